@@ -9,13 +9,14 @@ import (
 //
 //	parcel := workflow.Go(w, func(w *workflow.Run) (Label, error) { … })
 //
-// The future has the result and the error of f. Cancelling it cancels the branch's steps, and the branch gets
-// [ErrCancelled] where it waits. A cancellation of the run reaches all branches. Their compensations are the run's.
+// The future yields the result and the error of f. Cancelling it cancels the branch's steps, and the branch gets
+// [ErrCancelled] where it waits. A cancellation of the run reaches all branches. The compensations that a branch adds
+// belong to the run.
 //
 // After the workflow's function has returned, a branch goes on for as long as it waits for activities, calls or
 // children. It is dropped when it waits only for a timer, a signal or a condition, and the run gets a note.
 //
-// A run has up to 1,000 open branches, and a further one fails with the reason "too_large". In a compensation, Go
+// A run has up to 1,000 open branches, and a further branch fails with the reason "too_large". In a compensation, Go
 // returns only when f has returned.
 func Go[T any](w *Run, f func(w *Run) (T, error)) Future[T] {
 	return futureOf[T](replay.Go(w.replay, func() (T, error) { return f(w) }))

@@ -13,8 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
-// A parent calls its child with a join, and the child answers with a report when it has ended. So a Failure in
-// place of the report is always the runtime's, and says nothing about the child. Both messages are stored.
+// A parent calls its child with a join, and the child answers with a report when it has ended. So a Failure in place of
+// the report always comes from the runtime, and says nothing about the child. Both messages are stored.
 
 func openingOfChild(m stored.Join) opening {
 	o := opening{input: m.Input, terms: m.Options, origin: m.Origin}
@@ -81,7 +81,7 @@ func (j *runTurn) retryForParent() *Error {
 	return nil
 }
 
-// beginAgain is a join with ToRetry, as parents send it below feature level 5.
+// beginAgain handles a parent's retry below feature level 5. From that level on, parents send a join with ToRetry.
 func (j *runTurn) beginAgain(input []byte) *Error {
 	if j.Phase == "" {
 		return errorFrom(j.Gone())
@@ -95,7 +95,7 @@ func (j *runTurn) beginAgain(input []byte) *Error {
 // Several steps of a parent may use one id, for different runs. So all that it sends to a child carries the origin of
 // the child's step, and reaches only the run that this step has started or joined.
 
-// onCommand is the turn of ToCancel and ToKill.
+// onCommand handles a parent's command to cancel or kill its child.
 func (j *runTurn) onCommand(m stored.Join) error {
 	obey, why := j.cancelFor, ErrCancelled
 	if m.Purpose == stored.ToKill {

@@ -35,16 +35,16 @@ const (
 type Status struct {
 	ID    string
 	Phase Phase
-	// Text is that of [Run.SetStatus].
+	// Text is the text that the function has set with [Run.SetStatus].
 	Text string
-	// Attributes are those of [Run.SetAttribute].
+	// Attributes are the values that the function has set with [Run.SetAttribute].
 	Attributes map[string]string
 	// Problem says why the run is parked, and Error why it has not completed.
 	Problem string
 	Error   *Error
 	Version int
 	Steps   int
-	// Ended is zero until it has.
+	// Ended is zero while the run is open.
 	Started, Ended time.Time
 	// Lifetime changes when the run is retried, or its id is used again.
 	Lifetime int64
@@ -52,7 +52,7 @@ type Status struct {
 	Cancelled bool
 	// Unread counts the signals that the run has accepted and its function has not read, by name.
 	Unread map[string]int
-	// CompensationError is that of the first step that has failed in a compensation.
+	// CompensationError is the error of the first step that has failed in a compensation.
 	CompensationError *Error
 	// Notes tell people what they may not expect of this run, such as a failure that the function never asked for.
 	Notes []string
@@ -62,7 +62,7 @@ type Status struct {
 type Step struct {
 	Sort StepSort
 	Name string
-	// Key is that of a call or a child.
+	// Key is the key that a call goes to, or the id of a child.
 	Key string
 	// Ended is zero until the step has a result, as JSON, or an error.
 	Ended  time.Time
@@ -85,8 +85,8 @@ type Step struct {
 // Continue and Retry. A handle from [Workflow.Run] reaches whichever run has the id at the time, and so do the
 // signals, queries and updates through a handle with [Workflow.OrStart].
 //
-// The errors of its methods are those of ringactor.Request. ringactor.ErrNotFound means that the run
-// doesn't exist, has expired, or was replaced by a later one. After ringactor.ErrUnknownOutcome each of them can simply be repeated.
+// Its methods return the same errors as ringactor.Request. ringactor.ErrNotFound means that the run doesn't exist, has
+// expired, or was replaced by a later run. After ringactor.ErrUnknownOutcome each method can simply be repeated.
 type Handle[Out any] struct {
 	d                *definition
 	result, unshared *ringactor.Method[stored.State, which, Out]
@@ -117,7 +117,7 @@ func (w *Workflow[In, Out]) Start(ctx context.Context, n ringactor.Node, id stri
 }
 
 // Execute is [Workflow.Start] and then [Handle.Result], in one request unless the run has options. It fails with
-// ringactor.ErrNotFound if the run has ended, and another one has replaced it before its result was read.
+// ringactor.ErrNotFound if the run has ended, and another run has replaced it before its result was read.
 func (w *Workflow[In, Out]) Execute(ctx context.Context, n ringactor.Node, id string, in In) (none Out, _ error) {
 	if w.options.Terms != (stored.Terms{}) {
 		run, err := w.Start(ctx, n, id, in)
@@ -167,7 +167,8 @@ func (h Handle[Out]) Result(ctx context.Context) (Out, error) {
 	return out, asError(err)
 }
 
-// sharedResult asks for the run whose status it has seen, so that the shared request id never keeps the result of another.
+// sharedResult asks for the run whose status it has seen, so that the shared request id never keeps the
+// result of another run.
 func (h Handle[Out]) sharedResult(ctx context.Context) (none Out, _ error) {
 	for seen := h; ; {
 		status, err := h.Status(ctx)
@@ -231,10 +232,10 @@ func (h Handle[Out]) Cancel(ctx context.Context) error { return h.command(ctx, h
 // whose compensation has failed, it gives that compensation up.
 func (h Handle[Out]) Kill(ctx context.Context) error { return h.command(ctx, h.d.kill) }
 
-// Retry takes the steps again that have failed at the end of a failed run, and lets the run go on from there.
-// A step after whose failure the run has taken others, such as compensations, is never taken again, unless
-// those were the independent steps of other branches. A failed child is retried in the same way.
-// If compensations have failed, Retry repeats those instead.
+// Retry takes the steps again that have failed at the end of a failed run, and lets the run go on from there. A step
+// after whose failure the run has taken others, such as compensations, is never taken again, unless the later steps
+// were the independent steps of other branches. A failed child is retried in the same way. If compensations have
+// failed, Retry repeats those instead.
 //
 // A step that may have taken effect keeps its identity: an activity has the same id, and the run waits for the
 // same call or child. Where that is no longer possible, Retry is refused with the reason "not_retryable".

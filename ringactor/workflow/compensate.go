@@ -4,9 +4,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/replay"
 )
 
-// Compensate adds a function that runs if the workflow's function returns an error, also after a
-// cancellation. Compensations run the last one first, and each after the steps of the one before. They wait
-// until no earlier step can still take effect, even if that step was cancelled or has timed out.
+// Compensate adds a function that runs if the workflow's function returns an error, also after a cancellation.
+// Compensations run in reverse order, and each waits for the steps of the previous compensation. They wait until no
+// earlier step can still take effect, even if that step was cancelled or has timed out.
 //
 // A step that fails in a compensation doesn't stop the other compensations. The run then ends as failed, and is
 // reported until [Handle.Retry] has called that compensation again with success, or [Handle.Kill] has given it up.
@@ -15,9 +15,9 @@ import (
 // step. For other steps, use [Future.Compensate].
 func (w *Run) Compensate(undo func()) { w.replay.Compensate(undo) }
 
-// Compensate adds a compensation, as [Run.Compensate] does, that runs only if this step has succeeded. That
-// includes a success after the step was cancelled or timed out, if the run learns of it before it compensates, and one
-// with the reason "bad_result", whose result is the zero value. It returns f.
+// Compensate adds a compensation, as [Run.Compensate] does, that runs only if this step has succeeded. That includes a
+// success after the step was cancelled or timed out, if the run learns of it before it compensates, and a success with
+// the reason "bad_result", whose result is the zero value. It returns f.
 func (f Future[T]) Compensate(undo func(result T)) Future[T] {
 	replay.CompensateSuccess(f.f.replay, undo)
 	return f

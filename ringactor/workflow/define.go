@@ -44,7 +44,7 @@ type definition struct {
 	signals, queries, updates map[string]*operation // by name
 
 	starts           map[protoreflect.FullName]*operation // by the name of their withStart
-	forRun           map[protoreflect.FullName]*operation // likewise
+	forRun           map[protoreflect.FullName]*operation // by the name of their forRun
 	startWithOptions *plain.Type
 
 	uniqueChildren  bool
@@ -99,9 +99,9 @@ func Retention(d time.Duration) Option {
 // already. Without it, the step gets the result of that run.
 func UniqueChildren() Option { return Option{func(d *definition) { d.uniqueChildren = true }} }
 
-// Earlier keeps the function of an earlier version for the runs that have begun with it. A workflow has
-// version 1 at first, and then the one after the highest that is given here. [Workflow.Runs] tells when a
-// version has no open runs any more. See the example "WorkflowVersions" of node.WithKinds.
+// Earlier keeps the function of an earlier version for the runs that have begun with it. A workflow has version 1 at
+// first, and then one more than the highest version that is given here. [Workflow.Runs] tells when a version has no
+// open runs any more. See the example "WorkflowVersions" of node.WithKinds.
 func Earlier[In, Out any](version int, f func(*Run, In) (Out, error)) Option {
 	return Option{func(d *definition) {
 		addVersion(d, version, f)
@@ -122,8 +122,8 @@ func (d *definition) describeTo(k *schema.Kind) {
 	}
 }
 
-// Define returns a workflow. Its name is that of its kind. The input and the result are plain Go values, as
-// in ringactor.Define, of up to 512 KiB each.
+// Define returns a workflow. The name is also the name of its kind. The input and the result are plain Go values, as in
+// ringactor.Define, of up to 512 KiB each.
 //
 // An error of the function fails the run, after its compensations. A panic, or a function that no longer
 // takes the steps in a run's journal, parks the run instead. The status of the cluster reports that, and
@@ -173,7 +173,7 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 	d.answers.Reply = func(t *ringactor.Turn, to stored.Waiter, run *stored.State) {
 		out, err := resultOf[Out](run, run.Result)
 		switch {
-		case err != nil: // of an earlier version
+		case err != nil: // the result was stored by an earlier version
 			t.Reject(to.Token, newError("", err.Error()))
 		case to.Method == stored.ExecuteName:
 			w.execute.Reply(t, to.Token, out)

@@ -12,11 +12,11 @@
 //
 //	receipt, err := checkout.Execute(ctx, n, "o-1", order)
 //
-// A workflow is a durable kind, and each run is one of its keys. A run keeps a journal of its steps and of
-// what has arrived for it. Whenever something arrives, the function runs again from the top, takes all
-// earlier results from the journal, and stops at the first one that is missing. So a run that waits takes
-// no memory, and the function must be deterministic: it takes the time and random numbers from its [Run],
-// uses [Go] instead of goroutines, ranges over no map, and does everything else in steps.
+// A workflow is a durable kind, and each run is one of its keys. A run keeps a journal of its steps and of what has
+// arrived for it. Whenever something arrives, the function runs again from the top, takes all earlier results from the
+// journal, and stops at the first result that is missing. So a run that waits takes no memory, and the function must be
+// deterministic: it takes the time and random numbers from its [Run], uses [Go] instead of goroutines, ranges over no
+// map, and does everything else in steps.
 //
 // docs/workflows.md is the manual.
 package workflow

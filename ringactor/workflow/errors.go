@@ -12,7 +12,8 @@ import (
 // Error is why a step or a run has failed. It is the same in every replay, so a function may depend on it.
 // errors.Is compares the reasons, and ringactor.RefusalReason returns the reason.
 type Error struct {
-	// Reason is that of ringactor.Refuse or of a ringactor.Failure. It is "failed" for any other error.
+	// Reason is the reason that was given to ringactor.Refuse, or the reason of a ringactor.Failure. It is "failed" for
+	// any other error.
 	Reason string
 	Text   string
 }

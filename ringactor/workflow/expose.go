@@ -21,8 +21,8 @@ func Expose() Option { return Option{func(d *definition) { d.exposed.all = true 
 //
 //	workflow.ExposeOnly("Start", "Result", "Approve")
 //
-// A name is one of those that Expose lists, or that of a signal, a query or an update. Several of these options add up,
-// also with Expose. A node refuses to start if a name is unknown.
+// A name is one of the messages that Expose lists, or the name of a signal, a query or an update. Several of these
+// options add up, also with Expose. A node refuses to start if a name is unknown.
 //
 // Two further names are not part of Expose. "Schedule" lets clients set and steer schedules. "_Start" lets them start
 // runs through [Workflow.Using] and [Workflow.OrStart], and so replace a run that has ended.
@@ -30,7 +30,7 @@ func ExposeOnly(names ...string) Option {
 	return Option{func(d *definition) { d.exposed.names = append(d.exposed.names, names...) }}
 }
 
-// exposure is what others than operators may send.
+// exposure lists the messages that callers who aren't operators may send.
 type exposure struct {
 	all   bool
 	names []string

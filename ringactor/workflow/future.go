@@ -27,8 +27,8 @@ func First(w *Run, futures ...Awaitable) (int, error) {
 	return replay.First(w.replay, replaysOf(futures)...)
 }
 
-// All waits for all futures, and returns their results in the same order. If some have failed, it returns
-// the error of the first of those, and still has the other results.
+// All waits for all futures, and returns their results in the same order. If some have failed, it returns the error of
+// the first failed future, together with the other results.
 func All[T any](w *Run, futures ...Future[T]) (results []T, err error) {
 	return replay.All[T](w.replay, replaysOf(futures)...)
 }
@@ -44,7 +44,7 @@ func (f Future[T]) AwaitStop() error { return f.f.replay.AwaitStop() }
 // future is a Future without its type.
 type future struct {
 	replay *replay.Future
-	child  *definition // of Start
+	child  *definition // the child's workflow, if the future comes from Start
 }
 
 func futureOf[T any](f *replay.Future) Future[T] { return Future[T]{future{replay: f}} }

@@ -17,7 +17,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
-// which is the answer to a start, and the input of the built-in questions and commands.
+// which names one particular run among the runs that have had an id. It is the answer to a start, and the input of the
+// built-in questions and commands.
 type which struct {
 	Run stored.RunRef `json:",omitempty"`
 }
@@ -48,7 +49,8 @@ type forRun struct {
 	Value plain.Encoded
 }
 
-// declareForRun is called once all operations are listed.
+// declareForRun declares, for each signal, query and update, the variant that reaches only one particular run. Call it
+// after all operations are listed.
 func (d *definition) declareForRun() (all []settings.Exchange) {
 	d.forRun = map[protoreflect.FullName]*operation{}
 	for _, listed := range []map[string]*operation{d.signals, d.queries, d.updates} {

@@ -64,7 +64,7 @@ func (f Filter) matches(run *stored.State) bool {
 		!slices.ContainsFunc(slices.Sorted(maps.Keys(f.Attributes)), func(name string) bool { return run.Attributes[name] != f.Attributes[name] })
 }
 
-// find reads the index of the first attribute, or else that of the phase, and checks the rest of the filter itself.
+// find reads the index of the first attribute, or else the index of phases, and checks the rest of the filter itself.
 func (x runIndexes) find(ctx context.Context, n ringactor.Node, f Filter) iter.Seq2[ringactor.Found[stored.State], error] {
 	index, options := x.started, []ringactor.QueryOption{ringactor.AfterCursor(f.After)}
 	switch names := slices.Sorted(maps.Keys(f.Attributes)); {
@@ -95,9 +95,9 @@ func (x runIndexes) find(ctx context.Context, n ringactor.Node, f Filter) iter.S
 //
 //	for run, err := range checkout.List(ctx, n, workflow.Filter{Phase: workflow.Failed, Since: yesterday}) {
 //
-// It is a query of an index, so it sees every change that was answered before it began, and its errors are
-// those of ringactor.DeclaredIndex.Find. With attributes it reads all runs of that time which have the first
-// of them, by name.
+// It is a query of an index, so it sees every change that was answered before it began, and it returns
+// the same errors as ringactor.DeclaredIndex.Find. With attributes it reads all runs of that time which
+// have the first of them, by name.
 func (w *Workflow[In, Out]) List(ctx context.Context, n ringactor.Node, f Filter) iter.Seq2[Status, error] {
 	return func(yield func(Status, error) bool) {
 		for run, err := range w.indexes.find(ctx, n, f) {

@@ -53,7 +53,8 @@ func (j *runTurn) killFor(origin int64) error {
 	return nil
 }
 
-// parkIfStranded doesn't start the work again by itself, because the operator has removed it on purpose.
+// parkIfStranded parks a run if an operator has removed the work of an open step. It doesn't start the work again by
+// itself, because the operator has removed it on purpose.
 func (j *runTurn) parkIfStranded() (parked bool) {
 	stranded := j.effects.Stranded()
 	if len(stranded) > 0 {

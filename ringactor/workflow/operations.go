@@ -20,7 +20,7 @@ import (
 type operation struct {
 	settings.Exchange
 	name string
-	// take is its turn. The answer is nil if it is empty or deferred.
+	// take handles the operation in a turn. The answer is nil if it is empty or deferred.
 	take func(j *runTurn, name string, input []byte) (answer []byte, _ error)
 	// withStart is the message that first starts a run, unless one is open. A query has none.
 	withStart *plain.Type

@@ -29,8 +29,8 @@ type Policy struct {
 // Overlap says what happens when a time is due while a run of the schedule is open. The values are stored.
 type Overlap string
 
-// With all but the first of these, a schedule starts a run only when its previous one has ended, and the work that
-// it gave up has stopped.
+// With all but the first of these, a schedule starts a run only when its previous run has ended, and the work that it
+// gave up has stopped.
 const (
 	OverlapAllow  Overlap = ""       // the run starts anyway
 	OverlapSkip   Overlap = "skip"   // the time is skipped
@@ -60,9 +60,9 @@ type ScheduleStatus struct {
 	Cron   string
 	Policy Policy
 	Paused bool
-	// Note is that of [ScheduleHandle.Pause].
+	// Note is the text that was given to [ScheduleHandle.Pause].
 	Note string
-	// Next is the next due time. Each earlier one waits, has got a run, or is among the Skips.
+	// Next is the next due time. Each earlier time waits, has got a run, or is among the Skips.
 	Next time.Time
 	// Waiting lists the ids of the runs that are still to start, and Open those that have not ended or whose work
 	// has yet to stop, the oldest first. A run that starts while 100 are open is listed only until it has confirmed its start.
@@ -86,7 +86,7 @@ type Skip struct {
 	First, Last time.Time
 	// Count is the number of times. At most 10,000 are counted for one outage.
 	Count int
-	// Reason is one of these, or that of the ringactor.Failure of the start:
+	// Reason is one of these, or the reason of the ringactor.Failure of the start:
 	//
 	//	missed     a later time had come before the schedule could act, as after an outage
 	//	overlap    another run of the schedule was open
@@ -148,7 +148,8 @@ func indexSchedules(k *ringactor.Typed[stored.State]) *ringactor.DeclaredIndex[s
 	})
 }
 
-// Schedules iterates over the workflow's schedules, by name. Its errors are those of ringactor.DeclaredIndex.Find.
+// Schedules iterates over the workflow's schedules, by name. It returns the same errors as
+// ringactor.DeclaredIndex.Find.
 func (w *Workflow[In, Out]) Schedules(ctx context.Context, n ringactor.Node) iter.Seq2[ScheduleStatus, error] {
 	return func(yield func(ScheduleStatus, error) bool) {
 		for found, err := range w.schedules.Find(ctx, n) {
@@ -192,7 +193,7 @@ func (w *Workflow[In, Out]) Scheduled(n ringactor.Node, name string) ScheduleHan
 }
 
 // Describe returns the status of the schedule. A removed schedule that has skips or open runs is kept for the
-// workflow's [Retention]. Errors are those of ringactor.Scan.
+// workflow's [Retention]. Errors are the same as for ringactor.Scan.
 func (h ScheduleHandle) Describe(ctx context.Context) (ScheduleStatus, error) {
 	// Unlike a request, a scan also reads a paused key. The schedule sorts before its runs.
 	for first, err := range h.d.kind.Scan(ctx, h.n, ringactor.Prefix(h.name)) {

@@ -51,8 +51,8 @@ func (s Signal[T]) Send(ctx context.Context, run Target, value T, options ...rin
 	return err
 }
 
-// Next returns a future for the next signal. It takes the oldest unread one when the function gets its value, or when
-// [First] names it. Until then the signal stays for any other wait.
+// Next returns a future for the next signal. It takes the oldest unread signal when the function gets its value, or
+// when [First] names it. Until then the signal stays for any other wait.
 func (s Signal[T]) Next(w *Run) Future[T] { return futureOf[T](s.of(w).Next(w.replay)) }
 
 // Poll returns the oldest unread signal, or false if there is none. It never waits, and is no step. Further signals

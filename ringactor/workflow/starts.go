@@ -65,10 +65,10 @@ func (w *Workflow[In, Out]) Using(options ...StartOption) *Workflow[In, Out] {
 //
 //	err := added.Send(ctx, digest.OrStart(Digest{}).Run(n, "ann"), item)
 //
-// An open run gets the message, whatever its input was. Otherwise a run starts with this input, and replaces one that
+// An open run gets the message, whatever its input was. Otherwise a run starts with this input, and replaces a run that
 // has ended, as with [ReuseID]. If the message is refused, no run starts. While a run is about to end, the request
-// fails with ringactor.ErrBusy, and a message from a turn or a run is kept for the next run. A signal that the old
-// run has accepted and never reads becomes a dead letter, unless the workflow has [ForwardSignals].
+// fails with ringactor.ErrBusy, and a message from a turn or a run is kept for the next run. A signal that the old run
+// has accepted and never reads becomes a dead letter, unless the workflow has [ForwardSignals].
 func (w *Workflow[In, Out]) OrStart(in In) *Workflow[In, Out] {
 	starting := *w
 	starting.orStart = new(w.startOf(in))
@@ -152,7 +152,8 @@ func (f startForm) Footprint(text []byte) int {
 	return len(text) + f.input.Footprint(s.Input) + f.value.Footprint(s.Value)
 }
 
-// declareStarts is called once all signals and updates are listed.
+// declareStarts declares the messages that start a run with options, with a signal or with an update. Call it after all
+// signals and updates are listed.
 func (d *definition) declareStarts() (all []settings.Exchange) {
 	declare := func(name string, value plain.Form, op *operation) *plain.Type {
 		op.withStart = plain.NewType(plain.Name(d.kind.Name, name), startForm{plain.For[stored.Start](), d.code.Input, value})
@@ -220,7 +221,7 @@ func (j *runTurn) onStart(op *operation) (proto.Message, error) {
 	return op.answer(j, s.Value)
 }
 
-// vacate removes a run that has ended, so that the turn can start another one under its id.
+// vacate removes a run that has ended, so that the turn can start another run under its id.
 func (j *runTurn) vacate() error {
 	switch {
 	case !j.Phase.HasEnded():
@@ -241,7 +242,7 @@ func (j *runTurn) vacate() error {
 		unread[a.Signal]--
 	}
 	maps.DeleteFunc(unread, func(_ string, count int) bool { return count == 0 })
-	// The origin tells a parent of the old run that the new one is not its child.
+	// The origin tells a parent of the old run that the new run is not its child.
 	*j.State = stored.State{
 		Progress: stored.Progress{Generation: j.Generation},
 		Lasting:  stored.Lasting{Lifetime: j.Lifetime, HasPostponed: j.HasPostponed, IsSuccessor: j.HasLifecycle, Origin: stored.SeedFrom(turn.RandomNumber(inner(j.Turn)))},

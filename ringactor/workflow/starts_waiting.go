@@ -20,7 +20,8 @@ func (j *runTurn) postponeStart(i stored.Intent, op *operation, s stored.Start) 
 	return j.postponed.Postpone(i, stored.AnyStep)
 }
 
-// onTakeUp is the turn of the reminder.
+// onTakeUp handles the reminder for postponed work: it forwards unread signals to a new run, or takes up the next
+// postponed message.
 func (j *runTurn) onTakeUp() error {
 	if j.Forwards && !j.NeedsUndoing() && !j.replayer.IsEnding() {
 		err := j.forward()

@@ -49,8 +49,8 @@ func Call[S, In, Out any](w *Run, method *ringactor.Method[S, In, Out], key stri
 // Start starts a run of another workflow as a child, which is cancelled, killed and retried with this one.
 // This run ends only after the child, unless [Workflow.Using] says otherwise.
 //
-// With an empty id, the child gets one that is unique to this step. If you choose the id, a run with the same id
-// and input counts as the same run: the step then does no new work, but gets that run's result. [Step] says so, and
+// With an empty id, the child gets an id that is unique to this step. If you choose the id, a run with the same id and
+// input counts as the same run: the step then does no new work, but gets that run's result. [Step] says so, and
 // [UniqueChildren] makes it an error.
 func Start[In, Out any](w *Run, child *Workflow[In, Out], id string, in In) Future[Out] {
 	what := effects.Work{BuildInput: func() proto.Message { return child.execute.Message(in) }, StartOptions: child.options, IsUnique: w.d.uniqueChildren}

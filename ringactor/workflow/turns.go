@@ -49,8 +49,8 @@ func (d *definition) open(t *ringactor.Turn, run *stored.State) *runTurn {
 	return j
 }
 
-// opening describes a new run. Callers, turns, parents, signals and schedules all start their runs with one, so the
-// same options and limits apply to all of them.
+// opening describes a new run. Callers, turns, parents, signals and schedules all start their runs with an opening, so
+// the same options and limits apply to all of them.
 type opening struct {
 	input []byte
 	terms stored.Terms

@@ -23,13 +23,14 @@ func AbandonCalls(d time.Duration) Option {
 const (
 	// stuckAfter is for how long a run that should end waits for a call before it is reported.
 	stuckAfter = 10 * time.Minute
-	// overdueName is the name of the reminder. It is stored.
+	// overdueName is the name of the reminder for unanswered calls. It is stored.
 	overdueName = "overdue"
 )
 
 func (j *runTurn) abandonsCalls() bool { return j.d.abandonAfter > 0 && j.Stage == stored.Settling }
 
-// watchCalls follows each replay after which the run stays open.
+// watchCalls sets a reminder if calls without a timeout keep the run from ending. It follows each replay after which
+// the run stays open.
 func (j *runTurn) watchCalls(v replay.Verdict) {
 	calls := v.UnboundedCalls()
 	if len(calls) == 0 || !j.HasLifecycle {
@@ -53,7 +54,7 @@ func (j *runTurn) watchFor(d time.Duration) {
 	j.SetTimer(overdueName, d)
 }
 
-// onOverdue is the turn of the reminder.
+// onOverdue handles the reminder for unanswered calls: it abandons them, or reports the run as stuck.
 func (j *runTurn) onOverdue() {
 	if j.Watch == nil {
 		return

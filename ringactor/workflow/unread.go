@@ -14,7 +14,8 @@ import (
 // All other unread signals become a dead letter when their run is replaced.
 func ForwardSignals() Option { return Option{func(d *definition) { d.forwardsSignals = true }} }
 
-// onLeftWork is mostly the turn of an operator's retry. The run takes all of the signals or none.
+// onLeftWork handles a record of dropped work, usually because an operator has retried that dead letter. The run takes
+// all of the signals or none.
 func (j *runTurn) onLeftWork(text []byte) error {
 	m, err := plain.For[stored.LeftWork]().Decode(text)
 	switch {
@@ -43,7 +44,7 @@ func (j *runTurn) onLeftWork(text []byte) error {
 	return nil
 }
 
-// forward replaces the run by one that gets its unread signals.
+// forward replaces the run with a new run that gets its unread signals.
 func (j *runTurn) forward() error {
 	signals, _ := j.DivideUnread()
 	if len(signals) == 0 {

@@ -56,13 +56,13 @@ func (u Update[In, Out]) Handle(w *Run, validate func(In) error, handle func(w *
 // Send gives a run the update, and waits for the result of its handler. With ringactor.WithRequestID it takes effect
 // once, so repeat it with the same id after ringactor.ErrUnknownOutcome.
 //
-// After ringactor.ErrRefused nothing was stored. The reason is that of the validator, "invalid" if it gave none,
-// "ended", "too_large", "would_park", or one of those of [Query.Ask]. ringactor.ErrBusy means that the run can take the
-// update later. After ringactor.ErrPanicked nothing was stored either. An update parks a run that the deployed function
-// no longer matches, and is then refused as "parked".
+// After ringactor.ErrRefused nothing was stored. The reason is the validator's reason, "invalid" if it gave none,
+// "ended", "too_large", "would_park", or one of the reasons of [Query.Ask]. ringactor.ErrBusy means that the run can
+// take the update later. After ringactor.ErrPanicked nothing was stored either. An update parks a run that the deployed
+// function no longer matches, and is then refused as "parked".
 //
-// After ringactor.ErrRejected the handler has run. The reason is that of its error, "bad_result", or "unfinished"
-// if the run has ended or continued before the handler returned.
+// After ringactor.ErrRejected the handler has run. The reason comes from the handler's error, or is "bad_result", or
+// "unfinished" if the run has ended or continued before the handler returned.
 func (u Update[In, Out]) Send(ctx context.Context, run Target, in In, options ...ringactor.RequestOption) (none Out, _ error) {
 	to := run.target()
 	op, err := findOperation[In, Out](to.d, to.d.updates, "update", u.name)

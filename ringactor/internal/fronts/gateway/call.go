@@ -23,10 +23,10 @@ import (
 
 const (
 	maxBodyBytes = 2 << 20
-	maxDepth     = 100 // of nested messages
+	maxDepth     = 100 // levels of nested messages
 	maxIDBytes   = 64
 	bodyTimeout  = 15 * time.Second
-	maxWait      = 30 * time.Minute // that of any request
+	maxWait      = 30 * time.Minute // the longest that any request may wait
 )
 
 // serveCall sends the message in the body to a key.
@@ -124,8 +124,8 @@ func (h *handler) servePost(w http.ResponseWriter, r *http.Request, handle func(
 	return nil
 }
 
-// checkHeaders refuses what the call would ignore. It needs the content type also because a
-// browser sends that for a page of another site only if the server agrees.
+// checkHeaders refuses headers that the call would otherwise silently ignore. It also requires the JSON content type,
+// which a browser sends for a page of another site only if the server agrees.
 func checkHeaders(header http.Header) *failure {
 	if f := checkContentType(header.Get("Content-Type")); f != nil {
 		return f
@@ -196,7 +196,8 @@ func waitUpTo(w http.ResponseWriter, r *http.Request, wait time.Duration) (conte
 	return ctx, cancel
 }
 
-// preferredWait returns 0 if there is no such preference. The standard has malformed ones ignored.
+// preferredWait returns the time in the header "Prefer: wait", or 0 if there is none. It ignores malformed preferences,
+// as RFC 7240 requires.
 func preferredWait(header http.Header) time.Duration {
 	for preference := range strings.SplitSeq(strings.Join(header["Prefer"], ","), ",") {
 		name, value, _ := strings.Cut(preference, "=")
@@ -210,7 +211,8 @@ func preferredWait(header http.Header) time.Duration {
 
 var errNoRoom = errors.New("no room for the body")
 
-// countedBody counts bytes as they arrive, so that announcing a long body takes nothing from others.
+// countedBody charges a request's body to the node's limit as its bytes arrive, so that merely announcing a long body
+// takes nothing from other requests.
 type countedBody struct {
 	io.ReadCloser
 	limit *limit
@@ -281,7 +283,8 @@ func decode(body []byte, into proto.Message) *failure {
 	return nil
 }
 
-// encode returns one line with all fields, also those that are zero, but for those that can be unset.
+// encode returns a message as one line of JSON. It includes fields with zero values, but not optional
+// fields that are unset.
 func encode(m proto.Message) ([]byte, error) {
 	b, err := protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(m)
 	if err != nil {

@@ -23,7 +23,8 @@ import (
 // ErrNotExposed is documented as ringactor.ErrNotExposed.
 var ErrNotExposed = errors.New("not exposed")
 
-// Client is the end of ringactor.Via in the calling process. To its queries and scans, each kind seems to have one partition.
+// Client is the calling side of ringactor.Via, which reaches kinds from outside the cluster. To its queries and scans,
+// each kind seems to have one partition.
 type Client struct{ Nodes relay.Client }
 
 // CallOf returns the call with a message to a key, which may be a transaction.
@@ -118,7 +119,8 @@ func (c Client) CurrentCursor(ctx context.Context, kind string) (watch.Cursor, e
 	return watch.Cursor(answer.Cursor), err
 }
 
-// ask returns the error that the same request has inside a node. what names the request, in case the token doesn't allow it.
+// ask relays a request to a node, and converts a failure to the error that the same request would get inside a node.
+// what names the request, in case the token doesn't allow it.
 func (c Client) ask(ctx context.Context, what string, r relay.Request) (none relay.Answer, _ error) {
 	if r.Kind == "" {
 		return none, protocol.Invalid("the kind has no name")

@@ -1,6 +1,6 @@
-// Package gateway serves the exposed messages and events of kinds over HTTP, as protobuf JSON.
-// It implements ringactor.Handler; docs/http.md describes the routes. It also has both ends of
-// ringactor.Via, whose requests package relay describes.
+// Package gateway serves the exposed messages and events of kinds over HTTP, as protobuf JSON. It implements
+// ringactor.Handler; docs/http.md describes the routes. It also implements both ends of ringactor.Via, whose requests
+// package relay describes.
 //
 // It knows a [Kind] only by the functions that reach it, and runs on the goroutines of an HTTP
 // server. It splits paths itself, because http.ServeMux can't match the key "/".

@@ -22,7 +22,7 @@ const (
 	resumeDelay = time.Second
 )
 
-// eventJSON is the data of a frame.
+// eventJSON is the JSON in the data field of one server-sent event.
 type eventJSON struct {
 	Key      string          `json:"key"`
 	Sequence uint64          `json:"sequence,string"`
@@ -53,7 +53,7 @@ func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request, k Kind, ke
 	s := &stream{out: sse.NewWriter(ctx, w), exposed: k.Exposed}
 	defer s.out.Close()
 
-	// A browser repeats the whole request with the header.
+	// A browser resumes by repeating the original URL with Last-Event-ID, so the header wins.
 	cursor := cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("after"))
 	delay := time.Duration(0)
 	if cursor == afterNow {
@@ -99,7 +99,7 @@ type watched struct {
 	err   error
 }
 
-// follow watches on a goroutine of its own, which ends with ctx.
+// follow runs a watch on its own goroutine until ctx ends, and returns a channel with its events.
 func follow(ctx context.Context, k Kind, key, cursor string) <-chan watched {
 	out := make(chan watched)
 	go func() {

@@ -8,7 +8,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 )
 
-// Exposed is what a kind offers over HTTP. Its methods return copies, because kinds share it.
+// Exposed lists the messages and events that a kind offers over HTTP. Its methods return copies, because
+// kinds share it.
 type Exposed struct {
 	messages []message
 	events   []protoreflect.MessageType
@@ -80,7 +81,7 @@ func (e Exposed) messageNames() []string {
 
 func (e Exposed) hasEvent(event protoreflect.MessageType) bool { return e.event(event) != nil }
 
-// event returns the exposed type with the name of another one, or nil.
+// event returns the exposed event type that has the same name as like, or nil.
 func (e Exposed) event(like protoreflect.MessageType) protoreflect.MessageType {
 	if i := slices.IndexFunc(e.events, func(t protoreflect.MessageType) bool { return fullName(t) == fullName(like) }); i >= 0 {
 		return e.events[i]

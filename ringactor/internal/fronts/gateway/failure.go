@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 )
 
-// code says why a request failed. The codes are those of the admin API, in package client.
+// code says why a request failed. The codes are the same as in the admin API, in package client.
 type code string
 
 const (
@@ -60,21 +60,22 @@ var statuses = map[code]int{
 // reasonPaused is the reason of a request to a key that an operator has paused.
 const reasonPaused = "paused"
 
-// maxRetryAfter is in seconds.
+// maxRetryAfter is the highest value of the header Retry-After, in seconds.
 const maxRetryAfter = 60
 
 // failure is the body of every unsuccessful answer.
 type failure struct {
 	Code    code   `json:"code"`
 	Message string `json:"message"`
-	Reason  string `json:"reason,omitempty"` // that the handler gave to Refuse, "paused" or "overloaded"
+	Reason  string `json:"reason,omitempty"` // the reason that the handler gave to Refuse, "paused" or "overloaded"
 }
 
 func failf(c code, format string, args ...any) *failure {
 	return &failure{Code: c, Message: fmt.Sprintf(format, args...)}
 }
 
-// knownErrors has the unknown outcome first, because it may wrap any of the others.
+// knownErrors maps errors to the codes of the API. The unknown outcome comes first, because it may wrap
+// any other error.
 var knownErrors = []struct {
 	err  error
 	code code
@@ -92,7 +93,7 @@ var knownErrors = []struct {
 	{partition.ErrUnavailable, codeUnavailable},
 }
 
-// failureOf converts an error of a kind.
+// failureOf converts the error of a request to the body of an HTTP answer.
 func failureOf(err error) *failure {
 	f := &failure{Code: codeInternal, Message: err.Error()}
 	for _, known := range knownErrors {

@@ -23,8 +23,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/urlpath"
 )
 
-// Kind is a kind as the gateway uses it. The errors of its functions are those of package
-// partition.
+// Kind is a kind as the gateway uses it. Its functions return the errors of package partition.
 type Kind struct {
 	Name    string
 	Sort    Sort
@@ -67,12 +66,14 @@ const (
 	maxKeyBytes  = 1024
 )
 
+// handler serves the exposed messages and events of a fixed set of kinds over HTTP. Safe for concurrent use.
 type handler struct {
 	kinds        map[string]Kind
 	transactions *Transactions // nil if it serves none
 	metrics      actors.Metrics
 	limits       limits
-	// succeeded has the counters of most requests, by kind and for none: finding one takes a lock.
+	// succeeded caches the counter of successful requests for each kind, and under "" for requests without a kind.
+	// Looking a counter up takes a lock.
 	succeeded map[string]func() actors.Counter
 
 	mu      sync.Mutex

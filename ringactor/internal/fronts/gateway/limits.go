@@ -10,7 +10,7 @@ import (
 // The limits of a node, for all its handlers together.
 const (
 	maxCalls     = 4096
-	maxCallBytes = 64 << 20 // of the bodies of these calls
+	maxCallBytes = 64 << 20 // the total size of the open calls' bodies
 	maxStreams   = 10_000
 )
 
@@ -33,7 +33,8 @@ type account struct {
 	name string
 }
 
-// used has what is in use, and no zeros: it keeps no node from being collected.
+// used counts how much of each limit each node is using. Entries are deleted at 0, so that the map doesn't keep a
+// stopped node from being garbage collected.
 var (
 	usedMu sync.Mutex
 	used   = map[account]int{}
@@ -46,7 +47,7 @@ type limit struct {
 	gauge   actors.Gauge
 }
 
-// take reports whether n more fit. If so, the caller must release them.
+// take reserves n units of the resource, and reports whether they fit. If so, the caller must release them.
 func (l *limit) take(n int) bool {
 	usedMu.Lock()
 	defer usedMu.Unlock()

@@ -35,7 +35,7 @@ func mountPoint(r *http.Request) string {
 		return "/"
 	}
 	prefix, ok := strings.CutSuffix(sent.EscapedPath(), kindsPath+documentName)
-	if !ok || strings.HasPrefix(prefix, "//") { // that would name another host
+	if !ok || strings.HasPrefix(prefix, "//") { // such a prefix would name another host
 		return "/"
 	}
 	return cmp.Or(prefix, "/")
@@ -135,7 +135,8 @@ func callOperation(k Kind, m message, types schemas) object {
 	}
 }
 
-// transactionOperation returns nil if the handler serves no transactions, or no message can be part of one.
+// transactionOperation describes the route for transactions in OpenAPI. It returns nil if the handler serves no
+// transactions, or no message can be part of one.
 func (h *handler) transactionOperation(types schemas) object {
 	var steps, answers []object
 	for _, name := range slices.Sorted(maps.Keys(h.kinds)) {

@@ -45,8 +45,8 @@ func encodeAs(t protoreflect.MessageType, m proto.Message) ([]byte, error) {
 	return plain.CompleteJSON(m)
 }
 
-// An answer is decoded in order to add its zero values. It is too late to refuse the request then, so answers
-// with a larger footprint than largeAnswer take turns.
+// An answer is decoded in order to add its zero values. It is too late to refuse the request then, so answers with a
+// larger footprint than largeAnswer are decoded one at a time.
 const largeAnswer = 1 << 20
 
 var completing sync.Mutex

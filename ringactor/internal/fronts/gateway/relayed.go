@@ -16,7 +16,7 @@ import (
 )
 
 // Relayed is a kind as the clients of ringactor.Via reach it. The server in front of the handler checks their
-// permission for the route and the kind in the path, and Transactions.Allow that for each message.
+// permission for the route and the kind in the path, and Transactions.Allow checks it for each message.
 type Relayed struct {
 	Reader      reach.Reader
 	Renames     settings.Renames
@@ -78,7 +78,8 @@ func (f *failure) because(reason string) *failure {
 	return f
 }
 
-// relayedFailure is [failureOf] with every reason, because errors such as ErrOverBudget depend on theirs. err may be nil.
+// relayedFailure is like [failureOf], but always keeps the reason, which the client needs to recognize errors such as
+// ErrOverBudget. err may be nil.
 func relayedFailure(err error) *failure {
 	if err == nil {
 		return nil

@@ -18,7 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// relayedStep is a message that its client may send.
+// relayedStep is a message from a client of ringactor.Via that has passed the permission check.
 type relayedStep struct {
 	relay.Step
 	kind    Kind
@@ -88,7 +88,8 @@ func (h *handler) admitRelayed(r *http.Request, sent relay.Step) (s relayedStep,
 	return s, checkKey(s.Key)
 }
 
-// notExposed names a message or an event as the app's code does.
+// notExposed returns the failure for a message or an event that isn't exposed. It uses the name that
+// appears in the app's code.
 func (k Kind) notExposed(what, name string) *failure {
 	if w := k.Relayed.Workflow; w.Is() {
 		name = w.Offer(protoreflect.FullName(name)).Name
@@ -105,7 +106,7 @@ func (s relayedStep) footprint() int {
 	return footprint.OfBinary(s.exposed.request.Descriptor(), s.Value)
 }
 
-// decode keeps the fields that only the client's program knows.
+// decode decodes the step's message, and keeps the fields that only the client's program knows.
 func (s relayedStep) decode() (_ proto.Message, err error) {
 	if typed, ok := s.exposed.request.(plainType); ok {
 		if s.Value, err = typed.Import(s.Value); err != nil {
@@ -164,7 +165,7 @@ func relayTransaction(ctx context.Context, call *relay.Call, steps []relayedStep
 		return nil, f
 	}
 	results, _ := answer.(*transactions.Results)
-	if err := t.Distribute(results, parts); err != nil { // they may be those of another transaction with this id
+	if err := t.Distribute(results, parts); err != nil { // the results may belong to another transaction with this id
 		return nil, relayedFailure(err)
 	}
 	for i, s := range steps {

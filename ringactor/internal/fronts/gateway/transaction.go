@@ -69,8 +69,8 @@ func (h *handler) serveTransaction(w http.ResponseWriter, r *http.Request) *fail
 	})
 }
 
-// admit asks the app first, so a client learns nothing about the kinds that it may not use. The app always gets the same
-// name for a message, although clients can also give its full name.
+// admit checks that a step is allowed and exposed. It asks the app first, so a client learns nothing about the kinds
+// that it may not use. The app always gets the same name for a message, although clients can also give its full name.
 func (h *handler) admit(r *http.Request, s sentStep) (message, *failure) {
 	name := s.name
 	if m, ok := h.kinds[s.kind].Exposed.message(name); ok {
@@ -181,7 +181,8 @@ func membersOf(text []byte, names ...string) ([][]byte, *failure) {
 	return values, nil
 }
 
-// stringOf returns "" for a value that is no string. Package json would change half a surrogate pair silently.
+// stringOf decodes a JSON string, and returns "" for any other value. Package json would change half a
+// surrogate pair silently.
 func stringOf(value []byte) string {
 	if plain, ok := jsonsplit.Plain(value); ok {
 		return string(plain)

@@ -6,8 +6,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 )
 
-// sortParameter lets a client say what it takes a message for. Signals, queries, updates and commands share their
-// route, so a name that a person has typed for a query could otherwise change the run.
+// sortParameter lets a client say whether it means a signal, a query or an update. Signals, queries, updates and
+// commands share their route, so a name that a person has typed for a query could otherwise change the run.
 const sortParameter = "sort"
 
 var sortDescriptions = map[settings.MessageSort]string{
@@ -32,7 +32,7 @@ func (k Kind) messageOfSort(name string, sort settings.MessageSort) (message, *f
 	return m, nil
 }
 
-// withSort adds to an OpenAPI operation what its message is to a run.
+// withSort notes in an OpenAPI operation whether its message is a signal, a query or an update.
 func withSort(operation object, sort settings.MessageSort) object {
 	if sort != "" {
 		operation["description"], operation["x-rivven-sort"] = sortDescriptions[sort], sort

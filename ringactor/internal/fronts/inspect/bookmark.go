@@ -16,12 +16,12 @@ import (
 // Pages go through the initial partitions in their order, each with all that were split off it. So
 // a split in between repeats nothing and skips nothing: both halves go on where the parent was.
 
-// cursorOf returns "" for nil, which is the end.
+// cursorOf encodes a bookmark as the cursor of the next page. It returns "" for nil, which means the end.
 func cursorOf(b *protocol.Bookmark) string {
 	if b == nil {
 		return ""
 	}
-	encoded, _ := b.MarshalVT() // it never fails
+	encoded, _ := b.MarshalVT() // encoding a bookmark never fails
 	return base64.RawURLEncoding.EncodeToString(encoded)
 }
 
@@ -43,8 +43,8 @@ func (k Kind) isValid(b *protocol.Bookmark) bool {
 	return b.GetPartition() < cmp.Or(b.GetModulus(), k.reach.Partitions) && checkText("", b.GetKey()) == nil
 }
 
-// askAt sends a request to the partition of a bookmark. It first adds the children to the bookmark
-// that were split off since it was made. request gets the bookmark without those.
+// askAt sends a request to the partition of a bookmark. If the partition has split since the bookmark was made, it
+// first adds the children to the bookmark, to be visited later. ask gets the bookmark without them.
 func askAt[T proto.Message](ctx context.Context, k *Kind, at *protocol.Bookmark, ask func(from *protocol.Bookmark) (T, error)) (T, error) {
 	return reach.Retry(ctx, &k.reach, func() (none T, _ error) {
 		modulus := k.reach.Modulus(at.Partition)
@@ -63,7 +63,8 @@ func askAt[T proto.Message](ctx context.Context, k *Kind, at *protocol.Bookmark,
 	})
 }
 
-// advance returns where the page after one begins. next is where its partition goes on, or nil.
+// advance returns the bookmark that follows at. next is where the current partition continues, or nil if
+// it is finished.
 func (k Kind) advance(at, next *protocol.Bookmark) *protocol.Bookmark {
 	switch n := len(at.Later); {
 	case next != nil:

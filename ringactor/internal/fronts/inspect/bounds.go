@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// operators has the names of the parameters, and so the order of the conditions.
+// operators gives the URL parameter for each operator of a query. Conditions are read in this order.
 var operators = [...]string{
 	indexes.Equal: "equal", indexes.AtLeast: "at_least", indexes.Above: "above", indexes.AtMost: "at_most", indexes.Below: "below", indexes.StartsWith: "starts_with",
 }
@@ -22,8 +22,9 @@ var operators = [...]string{
 type bounds struct {
 	querier reach.Querier
 	index   reach.Query
-	equal   []any // so far
-	// now is what "7d" counts back from. It must stay the same for all pages, so it follows the cursor if it is used.
+	equal   []any // the values of the equal conditions so far
+	// now is what "7d" counts back from. It must stay the same for all pages, so the cursor carries it if
+	// a condition uses it.
 	now     time.Time
 	usesNow bool
 }
@@ -68,7 +69,8 @@ func (b *bounds) span(parameters map[string][]string) (indexes.Span, error) {
 	return span, nil
 }
 
-// read returns the value with a number among those of a condition.
+// read converts one value of a condition from text to the type that the index holds. number is the
+// value's place in the condition.
 func (b *bounds) read(operator indexes.Operator, number int, text string) (any, error) {
 	value, err := indexes.Parse(text)
 	if operator == indexes.StartsWith {
@@ -99,7 +101,7 @@ func (b *bounds) read(operator indexes.Operator, number int, text string) (any, 
 }
 
 // sample returns the position of an entry that begins with the equal values, or "". If an index holds several types
-// after those, it prefers that of the value.
+// after those values, it prefers an entry with the same type as value.
 func (b *bounds) sample(value any, number int) (string, error) {
 	for _, span := range indexes.SpansToSample(b.equal, value, number == 0) {
 		q := b.index

@@ -21,7 +21,8 @@ const (
 	maxRecordBytes = 2*durable.MaxMessage - 1<<10
 	// importBytes is the size of a request to a partition, unless one record is larger.
 	importBytes = 128 << 10
-	// wholeImportBytes is the same for a request that has all lines. The client sends no more.
+	// wholeImportBytes is the size up to which an import for a single partition is sent as one request. The client
+	// never sends more at once.
 	wholeImportBytes = 1 << 20
 )
 
@@ -62,7 +63,7 @@ type Imported struct {
 	uncompared bool // a leader has not looked for unknown fields
 }
 
-// pass is what an import asks the partitions to do.
+// pass says whether the partitions are to check the lines of an import, or to store them.
 type pass int
 
 const (
@@ -76,22 +77,22 @@ const (
 // share is the part of an import for one partition.
 type share struct {
 	records []*protocol.KeyRecord
-	lines   []int // their numbers
-	bytes   int   // of the records
+	lines   []int // the line number of each record
+	bytes   int   // the size of the records
 
 	stored  bool // the leader has stored the records right after it checked them
 	done    int  // records that were stored or skipped
-	beyond  int  // those that were stored although an earlier one has failed
+	beyond  int  // records that were stored after an earlier record had failed
 	skipped []int
-	failure *partition.Error // of the record behind them
+	failure *partition.Error // why records[done] has failed
 
 	unknownFields []UnknownField
 	uncompared    bool
 }
 
 // Import stores JSON Lines, the first of which has the number first. existing is refuse, skip or
-// overwrite. It checks all lines before it stores one, and with check it stores none. An error names
-// its line, and says if others were stored.
+// overwrite. It checks all lines before it stores any, and with check it stores none. An error names its
+// line, and says if others were stored.
 func (k Kind) Import(ctx context.Context, text []byte, first int, existing string, check bool) (*Imported, error) {
 	rule := protocol.ImportKeys_Existing(slices.Index([]string{"refuse", "skip", "overwrite"}, cmp.Or(existing, "refuse")))
 	if rule < 0 {
@@ -169,8 +170,8 @@ func (k Kind) split(text []byte, number int) ([]share, error) {
 	return slices.DeleteFunc(shares, func(s share) bool { return len(s.records) == 0 }), nil
 }
 
-// importAll returns what was done, whether that was storing, and the failure of the first line that
-// has one.
+// importAll runs one pass of an import in all partitions. It returns the totals, whether the pass stored lines or only
+// checked them, and the failure of the earliest line that has failed.
 func (k Kind) importAll(ctx context.Context, shares []share, rule protocol.ImportKeys_Existing, p pass) (_ *Imported, stored bool, _ *partition.Error) {
 	shares = slices.Clone(shares)
 	fanout.Wait(len(shares), atOnce, func(i int) error {
@@ -212,7 +213,7 @@ func (k Kind) importShare(ctx context.Context, s *share, rule protocol.ImportKey
 	for s.done < len(s.records) && s.failure == nil {
 		rest, n := s.records[s.done:], 0
 		answer, err := reach.Retry(ctx, &k.reach, func() (*protocol.ImportedKeys, error) {
-			index, size := k.reach.Of(rest[0].Key), rest[0].SizeVT() // after a split, the share has several
+			index, size := k.reach.Of(rest[0].Key), rest[0].SizeVT() // after a split, the records belong to several partitions
 			for n = 1; n < len(rest) && size+rest[n].SizeVT() <= limit && k.reach.Of(rest[n].Key) == index; n++ {
 				size += rest[n].SizeVT()
 			}
@@ -259,7 +260,7 @@ func failureOf(answer *protocol.ImportedKeys) *partition.Error {
 	return &partition.Error{Code: partition.Code(answer.GetCode()), Reason: answer.GetReason(), Message: answer.GetText()}
 }
 
-// errorOf gives an error of package reach its code.
+// errorOf converts an error of package reach to a *partition.Error with a fitting code.
 func errorOf(err error) *partition.Error {
 	if known, ok := errors.AsType[*partition.Error](err); ok {
 		return known

@@ -21,8 +21,8 @@ const findAttempts = 3
 
 var activityIDPattern = regexp.MustCompile(`^[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}$`)
 
-// The id of a record has its partition and its present number, and that of a reminder also its clock and
-// its time. Older leaders know no other ids, and the report of a gap has no other.
+// The matches the older form of ids: a record's partition and present number, and for a reminder also its clock and due
+// time. Older leaders know only this form, and the report of a gap has no other id.
 var idPattern = regexp.MustCompile(`^(\d+)-(\d+)(?:([ar])(-?\d+))?$`)
 
 func idOf(index uint32, ref *protocol.Ref) string {
@@ -54,7 +54,7 @@ func parseID(id string) (index uint32, ref *protocol.Ref, ok bool) {
 	return uint32(wide), ref, cmp.Or(badIndex, badNumber, badDue) == nil
 }
 
-// ResolveOne retries or drops what has an id.
+// ResolveOne retries or drops the pending work with the given id.
 func (k Kind) ResolveOne(ctx context.Context, drop bool, id string) (*Resolved, error) {
 	_, isWork := protocol.ParseWorkID(id)
 	var err error
@@ -105,7 +105,8 @@ var placesOfSorts = map[byte]string{
 	protocol.SortReminder: messages.PlaceReminders, protocol.SortCall: messages.PlaceCalls, protocol.SortDeferred: messages.PlaceDeferred,
 }
 
-// find returns the record that has an id now. That of an activity doesn't tell its partition.
+// find looks up pending work by its id. An activity's id doesn't reveal its partition, so for an activity it searches
+// all partitions.
 func (k *Kind) find(ctx context.Context, id string) (*protocol.PendingView, error) {
 	work, isWork := protocol.ParseWorkID(id)
 	selection := &protocol.Selection{Id: id, Place: placesOfSorts[work.Sort]}

@@ -30,7 +30,8 @@ func (k Kind) ImportKnown(ctx context.Context, text []byte, first int, existing 
 	return k.Import(ctx, text, first, existing, false)
 }
 
-// noteUnknownFields takes the answer to the next count records of a share.
+// noteUnknownFields records the unknown fields that a leader has found in the next count records, with
+// their line numbers.
 func (s *share) noteUnknownFields(answer *protocol.ImportedKeys, count int) {
 	s.uncompared = s.uncompared || !answer.GetFieldsCompared()
 	for _, f := range answer.GetUnknownFields() {
@@ -38,7 +39,7 @@ func (s *share) noteUnknownFields(answer *protocol.ImportedKeys, count int) {
 	}
 }
 
-// addUnknownFields names each field once, in the order of the lines.
+// addUnknownFields merges the unknown fields from all partitions. It lists each field once, in the order of the lines.
 func (out *Imported) addUnknownFields(shares []share) {
 	var all []UnknownField
 	for _, s := range shares {

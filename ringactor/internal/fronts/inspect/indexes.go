@@ -20,7 +20,7 @@ import (
 type indexTally struct {
 	inspection.Index
 
-	// These count partitions.
+	// These count the partitions in which the index is in each condition.
 	declared, filled, walking, removing int
 }
 
@@ -34,7 +34,8 @@ func (k Kind) Indexes(ctx context.Context) (*inspection.Indexes, error) {
 	return out, err
 }
 
-// sortedIndexes leaves out the unique ones. It also returns the newest version of the state that a leader has.
+// sortedIndexes lists the kind's indexes, without the unique indexes. It also returns the newest version of the state
+// that a leader has.
 func (k Kind) sortedIndexes(ctx context.Context) (_ *inspection.Indexes, stateVersion uint32, _ error) {
 	lists, err := k.reach.Indexes(ctx)
 	if err != nil {
@@ -83,7 +84,7 @@ func (x *indexTally) add(view *protocol.IndexView) {
 	}
 }
 
-// state names what most needs to be known.
+// state sums up the partitions' reports as one state of the index, the one that matters most to an operator.
 func (x *indexTally) state(partitions int) inspection.IndexState {
 	switch {
 	case x.declared == 0 && x.removing > 0:
@@ -123,7 +124,7 @@ func (k Kind) Query(name string, parameters url.Values, descending bool) IndexQu
 	return IndexQuery{k, name, parameters, descending}
 }
 
-// newest returns the query for all entries of the index.
+// newest returns the query for all entries of the index's newest version.
 func (q IndexQuery) newest(ctx context.Context) (whole reach.Query, _ error) {
 	all, stateVersion, err := q.k.sortedIndexes(ctx)
 	if err != nil {
@@ -146,7 +147,7 @@ func (q IndexQuery) newest(ctx context.Context) (whole reach.Query, _ error) {
 	return whole, nil
 }
 
-// open returns the whole query, and what follows its cursor.
+// open parses the query. It returns the whole query, and the part that is left after its cursor.
 func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ *bounds, err error) {
 	if whole, err = q.newest(ctx); err != nil {
 		return whole, rest, nil, err

@@ -23,14 +23,14 @@ import (
 const (
 	defaultLimit = 100
 	maxLimit     = 1000
-	// A page that goes through the partitions ends after so many bytes, or requests.
+	// A page that spans partitions ends after this many bytes, or this many requests to partitions.
 	pageBytes    = 1 << 20
 	pageRequests = 64
 	// atOnce is how many partitions are asked at the same time.
 	atOnce = 32
 )
 
-// Kind is a durable kind as one node reaches it.
+// Kind is a handle through which operators inspect and change a durable kind from one node.
 type Kind struct{ reach reach.Kind }
 
 // Open looks a kind up.
@@ -39,7 +39,7 @@ func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error)
 	return Kind{k}, err
 }
 
-// payloadOf returns nil for the state of a key that has none.
+// payloadOf converts a state to its form in the admin API. It returns nil if the key has no state.
 func payloadOf(p *protocol.Payload) *inspection.Payload {
 	if p == nil || len(p.GetJson()) == 0 && p.Binary == nil {
 		return nil
@@ -85,7 +85,7 @@ func readAll[T proto.Message](ctx context.Context, k *Kind, request func(partiti
 
 // merge makes one page in the order of the keys out of a page of each partition.
 func merge[L interface{ GetMore() bool }, E interface{ GetKey() string }](lists []L, entriesOf func(L) []E, limit uint32) (all []E, more bool) {
-	known := "" // after this key, some may be missing
+	known := "" // beyond this key, some partition's entries may be missing
 	for _, list := range lists {
 		entries := entriesOf(list)
 		all = append(all, entries...)
@@ -101,7 +101,7 @@ func merge[L interface{ GetMore() bool }, E interface{ GetKey() string }](lists 
 	return all, more
 }
 
-// Key describes a key. It fails with partition.ErrNotFound if that has nothing.
+// Key describes a key. It fails with partition.ErrNotFound if nothing is stored for the key.
 func (k Kind) Key(ctx context.Context, key string) (*inspection.Key, error) {
 	if err := checkText("key", key); err != nil {
 		return nil, err

@@ -19,16 +19,16 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
-// usagePatience is for how long a list waits for the use of a limit.
+// usagePatience is how long a list of limits waits for their actors to report their usage.
 const usagePatience = 3 * time.Second
 
 // Limits are the limits of the cluster as one node reaches them.
 type Limits struct{ System *actor.ActorSystem }
 
-// KeyPrefix and its name form the configuration key that each limit has.
+// KeyPrefix returns the prefix of the limits' configuration keys. A limit's name follows it.
 func (Limits) KeyPrefix() string { return limits.NotePrefix }
 
-// Describe asks the actors of the limits that have these keys.
+// Describe returns the values and the usage of the limits with the given configuration keys.
 func (l Limits) Describe(ctx context.Context, keys []*metadata.ConfigEntry) inspection.Limits {
 	ctx, cancel := context.WithTimeout(ctx, usagePatience)
 	defer cancel()
@@ -40,11 +40,11 @@ func (l Limits) Describe(ctx context.Context, keys []*metadata.ConfigEntry) insp
 	return inspection.Limits{Limits: out}
 }
 
-// describe falls back on the values that the limit's key stores.
+// describe asks a limit's actor. If that doesn't answer, it shows the values from the limit's configuration key.
 func (l Limits) describe(ctx context.Context, name string, stored []byte) inspection.Limit {
 	out, err := l.ask(ctx, name, &limits.Describe{})
 	if err != nil {
-		note, _ := limits.ParseNote(stored) // its fault would be the actor's, too
+		note, _ := limits.ParseNote(stored) // the actor would fail on a malformed note too, which is reported below
 		out = limitOf(name, note.GetDeclared().Rule(), note.GetOverride().Rule())
 		out.Problem = fmt.Sprintf("its actor does not answer: %v", err)
 	}
@@ -64,14 +64,14 @@ func (l Limits) Override(ctx context.Context, name string, v inspection.LimitVal
 	return l.ask(ctx, name, &limits.Override{Values: rule.Values()})
 }
 
-// Reset goes back to the program's values.
+// Reset removes an operator's overrides, so that the limit has the program's values again.
 func (l Limits) Reset(ctx context.Context, name string) (inspection.Limit, error) {
 	return l.ask(ctx, name, &limits.Override{Replace: true})
 }
 
 func (l Limits) ask(ctx context.Context, name string, request proto.Message) (inspection.Limit, error) {
 	u, err := partition.Reply[*limits.Usage](router.Request(ctx, l.System, limiter.Kind, name, request))
-	if e, ok := errors.AsType[*partition.Error](err); ok && e.Code == partition.CodeRefused { // it is moving
+	if e, ok := errors.AsType[*partition.Error](err); ok && e.Code == partition.CodeRefused { // the limit's actor is moving
 		err = &partition.Error{Code: partition.CodeUnavailable, Message: e.Message}
 	}
 	if err != nil {

@@ -57,7 +57,7 @@ func parseLine(text []byte) (*protocol.KeyRecord, error) {
 		return nil, errors.New("it is not UTF-8: save the file in that encoding")
 	}
 	if !jsonsplit.Valid(text) {
-		err := json.Unmarshal(text, new(json.RawMessage)) // it says what is wrong
+		err := json.Unmarshal(text, new(json.RawMessage)) // only to get an error that says what is wrong
 		return nil, fmt.Errorf("%w: want one whole JSON object on each line", err)
 	}
 	record := &protocol.KeyRecord{}
@@ -81,12 +81,13 @@ func parseLine(text []byte) (*protocol.KeyRecord, error) {
 	return record, checkText("the key", record.Key)
 }
 
-// field reads a value, which is valid JSON.
+// field parses the value of one field in a line of an import. The value is known to be valid JSON.
 type field func(value []byte) error
 
 type fields map[string]field
 
-// object reads the fields of an object. One that is null counts as absent, unless it is a value.
+// object parses a JSON object, and refuses unknown and repeated fields. A null field counts as absent, except for the
+// field "value".
 func object(text []byte, known fields) error {
 	if text[0] != '{' {
 		return fmt.Errorf("it is %.30s, want an object", text)
@@ -120,7 +121,8 @@ func plain[T any](to *T, want string) field {
 	}
 }
 
-// str refuses half of a surrogate pair, for which package json would make up another key.
+// str returns a parser for a string. It refuses half of a surrogate pair, for which package json would
+// make up another key.
 func str(to *string) field {
 	return func(value []byte) error {
 		if content, ok := jsonsplit.Plain(value); ok {
@@ -136,7 +138,7 @@ func str(to *string) field {
 	}
 }
 
-// moment also takes a space between date and time, as RFC 3339 allows.
+// moment returns a parser for a time. It also accepts a space between date and time, as RFC 3339 allows.
 func moment(to **time.Time) field {
 	return func(value []byte) error {
 		if json.Unmarshal(bytes.Replace(value, []byte(" "), []byte("T"), 1), to) != nil {

@@ -52,7 +52,8 @@ func (k Kind) LockOf(ctx context.Context, key string) (*inspection.KeyLock, erro
 	return new(lockOf(list.GetLocks()[0])), nil
 }
 
-// Decide commits or aborts a transaction that is in doubt at a key. The keys before that one follow.
+// Decide commits or aborts a transaction that is in doubt at a key. The decision then travels to the earlier keys of
+// the transaction.
 func (k Kind) Decide(ctx context.Context, key, transaction string, commit bool) error {
 	if err := cmp.Or(checkText("key", key), checkText("transaction", transaction)); err != nil {
 		return err

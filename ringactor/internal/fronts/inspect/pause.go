@@ -18,7 +18,8 @@ func (k Kind) SetPause(ctx context.Context, key string, paused bool) (*inspectio
 	return k.setPause(ctx, &protocol.SetPause{Key: key, Paused: paused})
 }
 
-// setPause needs no care for splits but to begin again after one: a child gets the pause of its parent.
+// setPause sends the change to the partitions concerned. After a split it simply begins again, because a child inherits
+// its parent's pauses.
 func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*inspection.PauseSet, error) {
 	if err := checkText("key", m.GetKey()); err != nil {
 		return nil, err

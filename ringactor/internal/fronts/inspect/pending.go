@@ -52,7 +52,7 @@ func (k Kind) Select(key, place, messageType string) Selection {
 	return Selection{k, key, place, messageType}
 }
 
-// begin returns where a page begins.
+// begin validates the selection, and decodes the cursor at which the page begins.
 func (s Selection) begin(cursor string) (*protocol.Bookmark, error) {
 	if s.place != "" && messages.IndexOfPlace(s.place) < 0 {
 		return nil, invalid("place is %.50q, want one of %s", s.place, strings.Join(messages.AllPlaceNames, ", "))
@@ -87,7 +87,7 @@ func (s Selection) encode(stuck bool) *protocol.Selection {
 	return &protocol.Selection{Key: s.key, Place: s.place, Type: s.messageType, Stuck: stuck}
 }
 
-// Pending returns a page of what is selected, or of what is stuck among that.
+// Pending returns a page of the selected work. With stuck, it lists only work that is stuck.
 func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit uint32) (*inspection.PendingPage, error) {
 	at, err := s.begin(cursor)
 	if err != nil {
@@ -121,8 +121,8 @@ type Resolved struct {
 	Next  string `json:"next,omitempty"`
 }
 
-// Resolve retries or drops the next of what is selected and stuck. It changes one partition once,
-// so an error other than an unknown outcome means that it had no effect.
+// Resolve retries or drops the next batch of selected work that is stuck. It changes one partition once, so an error
+// other than an unknown outcome means that it had no effect.
 func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Resolved, error) {
 	at, err := s.begin(cursor)
 	if err != nil {
@@ -143,7 +143,7 @@ func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Reso
 	return out, nil
 }
 
-// change sends a request that has no answer but a failure.
+// change sends a request to a partition, again after a split, and returns only its error.
 func (k *Kind) change(ctx context.Context, index func() uint32, request proto.Message) error {
 	_, err := reach.Retry(ctx, &k.reach, func() (proto.Message, error) { return reach.Change[proto.Message](ctx, k.reach, index(), request) })
 	return err

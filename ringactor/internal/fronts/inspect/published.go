@@ -60,7 +60,7 @@ type lastEvents struct {
 	more         bool
 }
 
-// add reports whether it has reached the event with the number before.
+// add takes the events of a page whose numbers are below before, and reports whether it has reached that number.
 func (l *lastEvents) add(page []*events.Event, before uint64) bool {
 	for _, e := range page {
 		if before != 0 && e.GetNumber() >= before {

@@ -16,11 +16,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// A purge pauses its keys, and removes what they have. Then it waits until the outboxes of all kinds have
-// delivered what they had for these keys, and removes that too. Messages are never taken from their
-// senders, because one that is in flight could then arrive after the purge, and a call could fail twice.
+// A purge pauses its keys, and removes their pending work. Then it waits until the outboxes of all kinds have delivered
+// what they had for these keys, and removes that too. Messages are never taken from their senders, because a message
+// that is in flight could then arrive after the purge, and a call could fail twice.
 //
-// The cursor is all that a purge remembers. One that is abandoned leaves its keys paused.
+// The cursor is all that a purge remembers. An abandoned purge leaves its keys paused.
 
 const (
 	purgePoll = 20 * time.Millisecond
@@ -34,7 +34,7 @@ const (
 	purgeLockedKeys = 10
 )
 
-// Purge is the purge of a key or a kind.
+// Purge removes the pending work of a key or of a whole kind, page by page.
 type Purge struct {
 	kind          Kind
 	key           string
@@ -42,8 +42,8 @@ type Purge struct {
 	listSenders   func() ([]string, error)
 }
 
-// Purge describes that of a key, or with "" of the whole kind. listSenders returns the names of all
-// durable kinds.
+// Purge prepares the purge of a key, or of the whole kind if key is "". listSenders returns the names of
+// all durable kinds.
 func (k Kind) Purge(key string, keepReminders bool, listSenders func() ([]string, error)) Purge {
 	return Purge{k, key, keepReminders, listSenders}
 }
@@ -54,11 +54,11 @@ type Purged struct {
 	Next string `json:"next,omitempty"`
 }
 
-// purge is one page of a Purge.
+// purge holds the state of one call of [Purge.Continue].
 type purge struct {
 	Purge
 	senders []string // nil until they are needed
-	sender  Kind     // that of the cursor, once it is looked up
+	sender  Kind     // the sending kind that the cursor names, once it is looked up
 	cursor  *protocol.PurgeCursor
 	out     *Purged
 	waited  time.Duration
@@ -75,12 +75,12 @@ func (x Purge) Continue(ctx context.Context, cursor string) (*Purged, error) {
 	if err := checkText("key", p.key); err != nil {
 		return nil, err
 	}
-	// A page that has something to report ends before an error, which the next one meets again.
+	// If a page has something to report, it is returned without the error. The next page will meet that error again.
 	if err := p.takeSteps(ctx); len(p.out.Removed)+len(p.out.Unreached)+len(p.out.Locked) == 0 && err != nil {
 		return nil, err
 	}
 	if p.cursor.Phase != protocol.PurgeCursor_PHASE_DONE {
-		encoded, _ = p.cursor.MarshalVT() // it never fails
+		encoded, _ = p.cursor.MarshalVT() // encoding a cursor never fails
 		p.out.Next = base64.RawURLEncoding.EncodeToString(encoded)
 	}
 	return p.out, nil
@@ -135,8 +135,9 @@ func (p *purge) step(ctx context.Context) (err error) {
 	return nil
 }
 
-// remove goes on if a receiver doesn't confirm what was sent to it, or if a partition doesn't answer that
-// can only have copies from a split. Their outboxes are reported later.
+// remove takes the next step of removing work in the cursor's partition. It moves on if a receiver
+// doesn't confirm what was sent to it, or if a partition that can only hold copies from a split doesn't
+// answer. Their outboxes are reported later.
 func (p *purge) remove(ctx context.Context) error {
 	at := p.cursor.At
 	hasKeys := func() bool { return p.key == "" || p.kind.reach.Of(p.key) == at.GetPartition() }
@@ -164,8 +165,8 @@ func (p *purge) remove(ctx context.Context) error {
 	return nil
 }
 
-// leaveLocked lets a partition go on without the keys whose transactions don't end. They are only reported
-// in the second pass, which removes the work of those that have been unlocked since the first.
+// leaveLocked lets a partition go on without the keys whose transactions don't end. They are only reported in the
+// second pass, which removes the work of the keys that have been unlocked since the first.
 func (p *purge) leaveLocked(ctx context.Context, at *protocol.Bookmark) error {
 	list, err := reach.Read[*protocol.LockList](ctx, p.kind.reach, at.GetPartition(), &protocol.ListLocks{Key: p.key, Limit: purgeLockedKeys})
 	if err != nil {
@@ -196,14 +197,14 @@ func (p *purge) beginNext() {
 	c.Phase++
 }
 
-// awaitSender reports a kind that doesn't answer or deliver, and leaves it out. Otherwise the trouble of
-// any kind would keep the keys paused.
+// awaitSender waits until one kind has delivered its messages for the purged keys. It reports a kind that doesn't
+// answer or deliver, and leaves it out. Otherwise the trouble of any kind would keep the keys paused.
 func (p *purge) awaitSender(ctx context.Context) error {
 	stalled, err := p.walkSender(ctx)
 	switch {
 	case ctx.Err() != nil && err != nil:
 		return err
-	case errors.Is(err, partition.ErrNotFound): // it was deleted, with its outboxes
+	case errors.Is(err, partition.ErrNotFound): // the sending kind was deleted, with its outboxes
 		p.cursor.At = nil
 	case stalled || err != nil:
 		p.out.Unreached, p.cursor.At, p.waited = append(p.out.Unreached, p.cursor.GetSender()), nil, purgePageWait

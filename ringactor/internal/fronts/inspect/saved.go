@@ -29,7 +29,7 @@ func NewSaved(s settings.Settings) *Saved { return &Saved{settings: s} }
 // Machine returns the machine that gives the partition its state.
 func (s *Saved) Machine() consensus.Machine { return s.replica.NewMachine(nil) }
 
-// Modulus returns that of the keys that the partition takes for its own, 0 unless it has split.
+// Modulus returns the modulus by which the partition selects its keys, or 0 if it has never split.
 func (s *Saved) Modulus() uint32 { return s.replica.State().Share.GetModulus() }
 
 // AddCommits adds the ids of the transactions whose commits are on their way from this partition to another.
@@ -74,8 +74,8 @@ func (s *Saved) InDoubt(prefix string) (keys []string, err error) {
 	return keys, err
 }
 
-// Lines yields the export of the keys that have a prefix, and the remainder partition by modulus. During
-// a split, the state has records of other keys too. Locked keys have the changes of the committed transactions.
+// Lines yields the export of the keys that have a prefix, and whose hash % modulus equals partition. During a split,
+// the state has records of other keys too. Locked keys have the changes of the committed transactions.
 func (s *Saved) Lines(partition, modulus uint32, prefix string, committed map[string]bool) iter.Seq2[Line, error] {
 	state := *s.replica.State()
 	state.Share = &keymap.Share{Modulus: modulus, Partition: partition}

@@ -46,7 +46,8 @@ func gather[T proto.Message](ctx context.Context, k *Kind, request proto.Message
 	return all, unanswered, nil
 }
 
-// perSecond takes at least a second for the span, so that a new leader shows no wild rate.
+// perSecond converts a partition's count to a rate. It assumes a span of at least a second, so that a new
+// leader shows no wild rate.
 func perSecond(count uint64, of *protocol.Stats) float64 {
 	return float64(count) * 1000 / float64(max(of.GetSpanMs(), 1000))
 }
@@ -79,7 +80,7 @@ func (k Kind) Stats(ctx context.Context) (*inspection.KindStats, error) {
 	return out, nil
 }
 
-// percentile returns microseconds, and 0 for an empty histogram.
+// percentile returns a percentile of a latency histogram in microseconds, or 0 if the histogram is empty.
 func percentile(histogram []float64, share float64) int64 {
 	var total, sum float64
 	for _, weight := range histogram {

@@ -73,7 +73,7 @@ type Owner struct {
 	Key string `json:"key,omitempty"`
 }
 
-// Owner looks a value up.
+// Owner returns the key that owns a value in a unique index.
 func (k Kind) Owner(ctx context.Context, index, value string) (*Owner, error) {
 	if value == "" || len(value) > unique.MaxValue || !utf8.ValidString(value) {
 		return nil, invalid("the value has %d bytes or is not UTF-8: want 1 to %d bytes of UTF-8", len(value), unique.MaxValue)
@@ -85,7 +85,7 @@ func (k Kind) Owner(ctx context.Context, index, value string) (*Owner, error) {
 	return &Owner{key}, err
 }
 
-// Duplicates returns in order the next such keys.
+// Duplicates returns the next page of keys that couldn't claim their value in a unique index, in order.
 func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32) (*inspection.Duplicates, error) {
 	if err := cmp.Or(checkText("after", after), k.checkUnique(ctx, index)); err != nil {
 		return nil, err
@@ -101,7 +101,7 @@ func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32)
 		d := &out.Duplicates[i]
 		*d = inspection.UniqueFault{Key: views[i].GetKey(), Value: views[i].GetValue(), Problem: views[i].GetText()}
 		if d.Value != "" {
-			d.Owner, _ = k.reach.Owner(ctx, index, d.Value, unique.Edition{}) // the list is of use without it
+			d.Owner, _ = k.reach.Owner(ctx, index, d.Value, unique.Edition{}) // the list is useful even without the owner
 		}
 		return nil
 	})
@@ -114,7 +114,7 @@ func (k Kind) RetireUnique(ctx context.Context, index string) error {
 	if err != nil {
 		return err
 	}
-	// The partitions would refuse one by one, after the others have begun.
+	// Check first. Otherwise some partitions would refuse after others have begun the removal.
 	switch i := slices.IndexFunc(all, func(u inspection.UniqueIndex) bool { return u.Name == index }); {
 	case i < 0:
 		return k.noSuchUnique(index, all)
@@ -155,14 +155,14 @@ func (k Kind) checkReleases(ctx context.Context) error {
 // checkedAtOnce is the number of values or keys in one step of a check.
 const checkedAtOnce = 512
 
-// The cursor of a check is one of these, and then the last key in base64.
+// The cursor of a check is one of these letters, followed by the last key in base64.
 const (
 	checksValues = "v"
 	checksKeys   = "k"
 )
 
 // CheckUnique does the next step of a check, which begins with an empty cursor. It first asks the owner of each value
-// whether it has that, and then each key whether it owns its value. With repair it corrects what differs.
+// whether its state has that value, and then each key whether it owns its value. With repair it corrects what differs.
 func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor string) (*inspection.UniqueCheck, error) {
 	cursor = cmp.Or(cursor, checksValues)
 	stage := cursor[:1]
@@ -207,7 +207,7 @@ func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor
 	return out, err
 }
 
-// checkClaim gives d a problem if its key has one.
+// checkClaim compares a key's state with the owner of its unique value, and sets d.Problem if they disagree.
 func (k Kind) checkClaim(ctx context.Context, m *protocol.CheckClaim, d *inspection.UniqueFault) error {
 	answer, err := reach.AskKey[proto.Message](ctx, k.reach, d.Key, &protocol.ForKey{Change: &protocol.ForKey_Check{Check: m}})
 	switch owner, differs := answer.(*unique.Owner); {

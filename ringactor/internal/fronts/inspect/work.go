@@ -14,7 +14,8 @@ import (
 // shownTurns is how many turns are shown with a key.
 const shownTurns = 5
 
-// hasNoWork ignores the pause of the kind, which every key has.
+// hasNoWork reports whether a key has no pause, calls, deferred requests, history or lock. A pause of the whole kind
+// doesn't count.
 func hasNoWork(w *inspection.Key) bool {
 	return (w.Paused == nil || w.Paused.Key == "") && w.Calls == nil && w.Deferred == nil && len(w.History) == 0 && w.Lock == nil
 }
@@ -55,7 +56,8 @@ func (k Kind) addWork(ctx context.Context, out *inspection.Key) error {
 	return err
 }
 
-// History returns the turns of a key with numbers below before, or the last ones for 0. The newest is first.
+// History returns the turns of a key with numbers below before, or the latest turns if before is 0. The
+// newest is first.
 func (k Kind) History(ctx context.Context, key string, before uint64, limit uint32) (*inspection.History, error) {
 	if err := checkText("key", key); err != nil {
 		return nil, err

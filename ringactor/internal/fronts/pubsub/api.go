@@ -28,7 +28,7 @@ const (
 	subjectHeader = "rivven-subject"
 )
 
-// Bus is the state of one node, which outlives its broker.
+// Bus holds a node's publish/subscribe state, so that subscriptions survive a restart of the broker actor.
 type Bus struct {
 	queued atomic.Int64 // the bytes that were published, and wait for the broker
 	broker *broker      // nil until the first Props
@@ -104,7 +104,7 @@ func Subscribe(ctx actor.Context, subject string, confirmation any) error {
 
 // Unsubscribe ends a subscription of the actor of a context.
 func Unsubscribe(ctx actor.Context, subject string) {
-	_ = send(ctx.ActorSystem(), &Command{subject: subject, subscriber: ctx.Self()}) // after an error there is none
+	_ = send(ctx.ActorSystem(), &Command{subject: subject, subscriber: ctx.Self()}) // if this fails, there is no subscription
 }
 
 // Publish hands a message to the broker.

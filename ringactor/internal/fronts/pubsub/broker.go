@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// A subscriber gets no message while its mailbox has so many, or may have so many bytes.
+	// A subscriber gets no further message while its mailbox holds this many messages, or may hold this many bytes.
 	maxMailbox      = 10_000
 	maxMailboxBytes = 64 << 20
 
@@ -28,7 +28,9 @@ const (
 	renewInterval = 30 * time.Second
 )
 
-// broker is the actor. One instance serves a process, also after a restart.
+// broker is the actor that keeps a node's subscriptions, delivers publications to them, and forwards publications to
+// the nodes that want them. It delivers at most once, and drops messages for slow receivers. The same value is reused
+// when the actor restarts.
 type broker struct {
 	bus              *Bus
 	node, generation uint64
@@ -45,7 +47,7 @@ type broker struct {
 
 	members membership.View  // nil until the membership has answered
 	peers   map[uint64]*peer // by node id
-	sorted  []*peer          // the same, in the order of their ids
+	sorted  []*peer          // the peers in the order of their ids
 	// hasForgotten is true once a peer was removed because the membership had removed it.
 	hasForgotten bool
 }
@@ -55,14 +57,16 @@ type subscriber struct {
 	process actor.Process
 	mailbox actor.Mailbox
 	places  map[string]int // by subject, its index among the subscribers
-	// The sum and the largest size of what it was sent since its mailbox was last seen empty.
+	// These estimate the mailbox's size: the total and the largest of the messages that were sent since
+	// it was last seen empty.
 	bytes, largest int
 }
 
-// subscribers are those of one subject.
+// subscribers lists the local subscribers of one subject.
 type subscribers struct{ all []*subscriber }
 
-// unconfirmed is a subscription that waits until all members have a version of the interest.
+// unconfirmed is a subscription whose confirmation waits until all members know the version of this node's interest
+// that includes it.
 type unconfirmed struct {
 	pid      *actor.PID
 	message  any
@@ -70,7 +74,7 @@ type unconfirmed struct {
 	deadline time.Duration
 }
 
-// Timers. They aren't empty, so that each has an address of its own.
+// The broker's timer messages. The structs aren't empty, so that each timer has its own address.
 type (
 	renew      struct{ _ byte }
 	confirmDue struct{ _ byte }
@@ -271,7 +275,7 @@ func (s *subscriber) runs(ctx actor.Context) bool {
 func (b *broker) onSubscriberStopped(ctx actor.Context, who *actor.PID) {
 	switch s := b.subscribers[who.GetId()]; {
 	case s == nil:
-	case s.runs(ctx): // it is still stopping, or an earlier actor with its id has stopped
+	case s.runs(ctx): // the subscriber is still stopping, or an earlier actor with its id has stopped
 		b.env.After(retryDelay, ctx.Self(), &watchAgain{s})
 	default:
 		b.unsubscribeAll(ctx, s)
@@ -323,7 +327,7 @@ func (b *broker) deliver(ctx actor.Context, p *Publication) {
 			continue
 		}
 		delivered++
-		// Each has a header of its own, because middleware may change it.
+		// Each envelope has a header of its own, because middleware may change it.
 		envelope := &actor.MessageEnvelope{Header: map[string]string{subjectHeader: p.GetSubject()}, Message: message}
 		s.process.SendUserMessage(s.pid, envelope)
 	}

@@ -19,14 +19,15 @@ const (
 	// levelTag is the tag with which a member announces its feature level.
 	levelTag = "feature-level"
 
-	// maxChanges is how many changes of the interest are kept. A node that lacks more gets all of it.
+	// maxChanges is how many changes of the interest are kept. A node that lacks more gets the whole interest.
 	maxChanges = 16_384
-	// batchBytes bounds the publications in one message, unless a single one is larger.
+	// batchBytes limits the size of the publications that are sent in one message. A larger publication is still sent.
 	batchBytes = 1 << 20
 	askTimeout = 5 * time.Second
 )
 
-// ownInterest has the subjects with subscribers on this node.
+// ownInterest is this node's interest: the set of subjects that have subscribers here. It is versioned, so that peers
+// need to get only its changes.
 type ownInterest struct {
 	counts  map[uint64]int // subjects by their hash
 	version uint64
@@ -44,7 +45,7 @@ func (o *ownInterest) change(hash uint64, by int) {
 	o.changed = append(o.changed, hash)
 }
 
-// since returns what a node lacks that has a version.
+// since returns the changes of the interest after a version, or the whole interest if those changes are no longer kept.
 func (o *ownInterest) since(version uint64) *Interest {
 	if version == 0 || o.version-version > uint64(len(o.changed)) {
 		return &Interest{Version: o.version, Added: slices.Sorted(maps.Keys(o.counts))}
@@ -64,13 +65,14 @@ func (o *ownInterest) since(version uint64) *Interest {
 type peer struct {
 	node, generation uint64
 	router           *actor.PID
-	// reachable is false while the membership says that it is dead or has left, or too old.
+	// reachable is false while the membership says that the peer is dead, has left, or runs a version without
+	// publish/subscribe.
 	reachable bool
 
 	knows   uint64 // the version of this node's interest that it has
-	syncing bool   // it is being told, or will be again after a pause
+	syncing bool   // an update of the interest is under way, or waits for a retry
 
-	version uint64 // of wants
+	version uint64 // the version of the peer's interest in wants
 	wants   map[uint64]bool
 
 	queue   []*Publication
@@ -81,7 +83,7 @@ type peer struct {
 // retryDue is the timer after which a peer is told the interest again.
 type retryDue struct{ peer *peer }
 
-// peerOf returns the peer of a process, which replaces an earlier one. It returns nil if a later
+// peerOf returns the peer of a process, which replaces an earlier process of the same node. It returns nil if a later
 // process of the node is known.
 func (b *broker) peerOf(node, generation uint64, address string) *peer {
 	p := b.peers[node]
@@ -148,7 +150,7 @@ func (b *broker) onMember(ctx actor.Context, m *membership.Member) {
 		return
 	}
 	if isNew && b.hasForgotten {
-		// It may be a process that was dead for long, and takes its interest for known.
+		// The process may have counted as dead for so long that we forgot its interest. Make it send that again.
 		actors.Send(actors.Default, ctx, p.router, &Known{Generation: p.generation})
 	}
 	p.reachable = true

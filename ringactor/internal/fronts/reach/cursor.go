@@ -29,7 +29,7 @@ func (q Query) head() []byte {
 	return table.Key{cursorFormat}.Uint(keymap.Hash(described.String()))
 }
 
-// Cursor returns the text with which a query goes on after a position. It is empty if that is.
+// Cursor returns the text with which a query continues after a position, or "" for an empty position.
 func (q Query) Cursor(position []byte) string {
 	if len(position) == 0 {
 		return ""

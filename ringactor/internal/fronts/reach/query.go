@@ -26,8 +26,8 @@ const (
 	MaxPageEntries = 1000
 	// MaxPageBytes is the size after which an app's page ends early.
 	MaxPageBytes = 16 << 20
-	// firstRound is small because many callers only want a few entries. Each further round of Find is
-	// four times as large.
+	// firstRound is how many entries Find asks for at first. It is small because many callers only want a few entries.
+	// Each further round of Find is four times as large.
 	firstRound   = 64
 	largestRound = 16 * MaxPageEntries
 )
@@ -46,10 +46,10 @@ type Query struct {
 // Hit is an entry with the state of its key.
 type Hit = protocol.IndexHit
 
-// Source is the partitions of a kind, at one moment.
+// Source gives a query access to the partitions that a kind has at one moment.
 type Source struct {
 	Partitions []uint32
-	// Ask sends one request to each of them. It skips those whose request is nil.
+	// Ask sends each partition its request, and returns their pages. It skips partitions whose request is nil.
 	Ask func(requests []*protocol.QueryIndex) ([]*protocol.IndexPage, error)
 }
 
@@ -110,7 +110,7 @@ func gather[T any](k Kind, n int, ask func(i int) (T, error)) ([]T, error) {
 	return answers, cmp.Or(faults...)
 }
 
-// readPage waits while a leader catches up.
+// readPage reads one page of an index from a partition. It retries while the index is catching up.
 func (k Kind) readPage(ctx context.Context, index uint32, m *protocol.QueryIndex) (*protocol.IndexPage, error) {
 	if m == nil {
 		return nil, nil
@@ -136,7 +136,8 @@ func IsUnknownRequest(err error) bool {
 	return errors.Is(err, partition.ErrInvalid) && strings.Contains(err.Error(), "the leader runs an older version")
 }
 
-// WithoutIndexes explains the answer of a leader that doesn't know the request.
+// WithoutIndexes replaces the error of a leader that is too old for indexes with advice to upgrade. It returns other
+// errors unchanged.
 func WithoutIndexes(err error) error {
 	if IsUnknownRequest(err) {
 		return &partition.Error{Code: partition.CodeUnavailable, Reason: protocol.ReasonIndexUnknown, Message: "indexes need feature level 4: upgrade or remove all older nodes"}
@@ -219,8 +220,8 @@ func (q Query) compare(a, b []byte) int {
 	return bytes.Compare(a, b)
 }
 
-// round asks each partition once, and returns up to limit of the first entries. last is the position after
-// which the next round begins, nil at the end. A round remembers nothing, so a split between two doesn't matter.
+// round asks each partition once, and returns up to limit of the first entries. last is the position after which the
+// next round begins, nil at the end. A round remembers nothing, so a split between two rounds doesn't matter.
 func (querier Querier) round(q Query, want protocol.QueryIndex_Want, limit int) (hits []*Hit, last []byte, _ error) {
 	var pages []*protocol.IndexPage
 	err := querier(func(s Source) (err error) {
@@ -311,7 +312,8 @@ func (querier Querier) Count(q Query) (count uint64, err error) {
 	return count, err
 }
 
-// AsOnePartition answers a request to a partition for the whole kind, so that a client needs to know of no partitions.
+// AsOnePartition answers an index request as if the whole kind were one partition, so that a client
+// needn't know about partitions.
 func (querier Querier) AsOnePartition(q Query, m *protocol.QueryIndex) (page *protocol.IndexPage, err error) {
 	page = &protocol.IndexPage{}
 	if m.GetWant() == protocol.QueryIndex_WANT_COUNT {

@@ -1,5 +1,5 @@
-// Package reach sends the runtime's requests to the partitions of durable kinds, for callers outside
-// of actors. Its functions block, and their errors are those of package partition.
+// Package reach sends the runtime's requests to the partitions of durable kinds, for callers outside of actors. Its
+// functions block, and their errors come from package partition.
 package reach
 
 import (
@@ -28,7 +28,9 @@ const (
 	splitPause = 20 * time.Millisecond
 )
 
-// Kind is a durable kind as one node reaches it.
+// Kind is a handle for sending requests to the partitions of a durable kind through one node. It knows
+// the partitions from when it was opened. After a split, a request with that outdated view fails without
+// effect, and [Retry] updates the view.
 type Kind struct {
 	keymap.Kind
 	Name string
@@ -71,7 +73,7 @@ func Retry[T any](ctx context.Context, k *Kind, f func() (T, error)) (T, error) 
 		if err != nil {
 			return result, err
 		}
-		if next.ID == k.ID { // otherwise the request says that it was deleted
+		if next.ID == k.ID { // if the kind was replaced, the next request reports it as deleted
 			k.Kind = next.Kind
 		}
 	}
@@ -135,7 +137,7 @@ func NextEvents[M watch.Next | watch.NextOrProgress](ctx context.Context, as *ac
 	return page, withoutEffect(err)
 }
 
-// CurrentCursor returns the position behind all events of the kind.
+// CurrentCursor returns the position after all events of the kind.
 func (k Kind) CurrentCursor(ctx context.Context) (watch.Cursor, error) {
 	return Retry(ctx, &k, func() (watch.Cursor, error) {
 		var ends []*events.Position

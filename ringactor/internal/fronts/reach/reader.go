@@ -15,7 +15,7 @@ import (
 type Reader interface {
 	// Scan iterates in order over the keys with a prefix that come after a key. An error ends it.
 	Scan(ctx context.Context, kind, prefix, after string) iter.Seq2[*protocol.KeyState, error]
-	// Querier returns the way to the partitions of a query.
+	// Querier returns the [Querier] through which a query reaches its kind's partitions.
 	Querier(ctx context.Context, q Query) (Querier, error)
 	// Owner returns the key that has a value in a unique index, as [Kind.Owner] does.
 	Owner(ctx context.Context, kind, index, value string, caller unique.Edition) (string, error)

@@ -24,7 +24,7 @@ func (k Kind) Uniques(ctx context.Context) ([]*protocol.UniqueList, error) {
 	return Retry(ctx, &k, func() (lists []*protocol.UniqueList, _ error) {
 		var answers []func() (*protocol.UniqueList, error)
 		for _, index := range k.All() {
-			k := k // an abandoned request must not see the next try's
+			k := k // copied, because Retry may change k while an abandoned request still reads it
 			answers = append(answers, live.Ahead(k.system, func() (*protocol.UniqueList, error) {
 				return Read[*protocol.UniqueList](ctx, k, index, &protocol.ListUniques{})
 			}))
@@ -65,11 +65,11 @@ func (k Kind) ownerAt(ctx context.Context, address unique.Address) (string, erro
 	return owner.GetKey(), withoutEffect(err)
 }
 
-// UniqueState is a unique index over all partitions.
+// UniqueState sums up the state of a unique index over all partitions.
 type UniqueState struct {
 	Index                 string
-	Version, StateVersion uint32 // the highest
-	// Declared, Known, Filled and Retired count the partitions of which that is true.
+	Version, StateVersion uint32 // the highest in any partition
+	// Declared, Known, Filled and Retired count the partitions in which the index is in that condition.
 	Partitions, Declared, Known, Filled, Retired int
 	Keys, Examined, Conflicts                    uint64
 }

@@ -32,11 +32,13 @@ var (
 	errScope     = errors.New("the cursor is of another key or kind")
 )
 
-// beforeOldest, as the epoch of a place, is before the oldest event. The ids of epochs are odd.
+// beforeOldest, is a special epoch that marks a place as before the oldest event. It can't collide, because the ids of
+// real epochs are odd.
 const beforeOldest = 2
 
-// position is immutable. Where it lacks an initial partition, it is before the oldest event of that
-// one. Where it lacks another one, it is from before the split, and the parent's place counts.
+// position is a decoded cursor: how far a watcher has read in each partition. It is immutable. An initial partition
+// without a place is read from its oldest event. Any other partition without a place was split off later, and continues
+// from its parent's place.
 type position struct {
 	scope  uint32
 	places []place
@@ -64,7 +66,7 @@ func CursorAt(kind string, partitions []uint32, ends []*events.Position) Cursor 
 	return p.cursor()
 }
 
-// inheriting returns the position with a place of its own for a partition that was split off.
+// inheriting returns p with an explicit place for a partition that was split off, copied from its nearest ancestor.
 func (p position) inheriting(kind keymap.Kind, partition uint32) position {
 	for from := partition; ; {
 		i, found := p.find(from)
@@ -81,8 +83,8 @@ func (p position) inheriting(kind keymap.Kind, partition uint32) position {
 	}
 }
 
-// aheadOf returns a partition of a kind that must have split for the position to be one of that
-// kind, and false if there is none.
+// aheadOf reports whether the position names a partition that kind doesn't have. If so, it returns the existing
+// partition from which that would have been split off.
 func (p position) aheadOf(kind keymap.Kind) (uint32, bool) {
 	for _, at := range p.places {
 		if index := at.partition; !kind.Has(index) {
@@ -118,7 +120,7 @@ func (p position) with(at place) position {
 	return p
 }
 
-// only returns the position in one partition.
+// only returns p without the places of all other partitions.
 func (p position) only(partition uint32) position {
 	if i, ok := p.find(partition); ok {
 		return position{p.scope, []place{p.places[i]}}
@@ -136,7 +138,7 @@ func (p position) cursor() Cursor {
 	return Cursor(base64.RawURLEncoding.EncodeToString(b))
 }
 
-// parse reads a cursor for watching a key. That of the whole kind serves for each of its keys.
+// parse reads a cursor for watching a key. A cursor for the whole kind is valid for each of its keys.
 func parse(c Cursor, kind, key string) (position, error) {
 	p := position{scope: scopeOf(kind, key)}
 	if c == "" {

@@ -25,19 +25,20 @@ const (
 	feedBytes = 512 << 10
 )
 
-// feed follows the events of one partition. Its timer delivers the feed itself.
+// feed reads the new events of one partition once for all watchers on this node, and buffers the latest of them without
+// gaps. The feed is also the message of its own timer.
 type feed struct {
 	kind  *kind
 	index uint32
 
-	// events are all between start and end. end is nil until the partition has answered.
+	// events contains every event between start and end. end is nil until the partition has answered.
 	start  *events.Position
 	end    *events.Position
 	events []*events.Event
 	bytes  int64
 
-	seated map[string][]*watcher // those that are at end, by key
-	parked []*watcher            // are served again after the next answer
+	seated map[string][]*watcher // watchers that have read everything and wait for more, by key
+	parked []*watcher            // watchers to serve again after the partition's next answer
 
 	timer     actors.Alarm
 	polling   bool
@@ -59,7 +60,7 @@ func (h *hub) feed(ctx actor.Context, k *kind, index uint32) *feed {
 	return f
 }
 
-// covers reports whether the feed has all events behind a position.
+// covers reports whether the feed's buffer reaches back to a position, so that a watcher there misses nothing.
 func (f *feed) covers(p *events.Position) bool {
 	if p == nil || f.end == nil || p.GetNumber() < f.start.GetNumber() || p.GetNumber() > f.end.GetNumber() {
 		return false
@@ -97,8 +98,8 @@ func (h *hub) onFeedTimer(ctx actor.Context, f *feed) {
 	h.poll(ctx, f)
 }
 
-// endWatchers ends those that wait for a silent feed. Watchers that come later wait for the next
-// round. So a client that resumes at once doesn't spin, and still gets the events of other partitions.
+// endWatchers fails the watchers of a feed whose partition has stopped answering. Watchers that come later wait for the
+// next round. So a client that resumes at once doesn't spin, and still gets the events of other partitions.
 func (h *hub) endWatchers(ctx actor.Context, f *feed) {
 	f.silence = 0
 	waiting := slices.Clone(f.parked)
@@ -112,7 +113,7 @@ func (h *hub) endWatchers(ctx actor.Context, f *feed) {
 	}
 }
 
-// poll reads the new events of a partition, and asks it for a notice of the next one.
+// poll reads the new events of a partition, and asks it for a notice of the next event.
 func (h *hub) poll(ctx actor.Context, f *feed) {
 	if f.again = f.polling; f.polling {
 		return
@@ -161,7 +162,8 @@ func (f *feed) extend(page *events.EventPage) []*watcher {
 	return woken
 }
 
-// wake adds the watchers of a key to a list. They stay at the present end.
+// wake takes the waiting watchers of a key off the feed, and appends them to woken. Their position
+// becomes the feed's present end.
 func (f *feed) wake(woken []*watcher, key string) []*watcher {
 	seated := f.seated[key]
 	delete(f.seated, key)

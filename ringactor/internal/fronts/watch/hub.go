@@ -17,8 +17,7 @@ import (
 )
 
 const (
-	// maxWait is after how long a watcher gets a page without events. One that has gone away is
-	// forgotten then.
+	// maxWait is after how long a watcher gets a page without events. A watcher that has gone away is forgotten then.
 	maxWait = 30 * time.Second
 	// progressInterval is how often a watcher that asks for it learns that its cursor has moved
 	// past the events of other keys. It divides maxWait.
@@ -34,11 +33,13 @@ func Props() *actor.Props {
 	}, actors.Named(actors.NameRouter+"/watch"))
 }
 
+// hub is the actor that serves all watchers on a node. It keeps one feed for each watched partition, and knows a
+// watcher only while that watcher's request for a page is open.
 type hub struct {
 	env      actors.Env
 	rand     *rand.Rand
 	kinds    map[string]*kind
-	watchers map[uint64]*watcher // that wait for a page, by id
+	watchers map[uint64]*watcher // the watchers that wait for a page, by id
 	lastID   uint64
 
 	waiting actors.Gauge
@@ -46,7 +47,7 @@ type hub struct {
 	stale   actors.Counter
 }
 
-// kind has the feeds of a kind. Its timer delivers the kind itself.
+// kind holds the hub's feeds for one kind. It is also the message of its own timer.
 type kind struct {
 	name    string
 	pid     *actor.PID
@@ -55,7 +56,7 @@ type kind struct {
 	feeds   map[uint32]*feed
 }
 
-// watcher is a request for a page. Its timer delivers the watcher itself.
+// watcher is an open request for the next page of events. It is also the message of its own timer.
 type watcher struct {
 	id      uint64
 	kind    *kind
@@ -63,14 +64,14 @@ type watcher struct {
 	sender  *actor.PID
 	convert func(*Page) any // see Next
 	timer   actors.Timer
-	period  time.Duration // of the timer
+	period  time.Duration // the timer's interval
 	waited  time.Duration
-	after   Cursor // that it came with
+	after   Cursor // the cursor in the request
 	at      position
 	heard   bool    // a partition has confirmed its position
 	reading bool    // from a partition
-	seats   []*feed // where it waits for new events
-	parked  []*feed // that it needs to hear from before it reads again
+	seats   []*feed // the feeds at which it waits for new events
+	parked  []*feed // the feeds that must get an answer before it reads again
 	done    bool
 }
 
@@ -176,7 +177,8 @@ func (h *hub) describe(ctx actor.Context, k *kind) {
 	})
 }
 
-// dropKind forgets a kind that is gone, or not there. Without a final reason its watchers are stale.
+// dropKind forgets a kind that was deleted or can't be looked up, and fails its watchers. Without a definite reason
+// they are told to resume elsewhere.
 func (h *hub) dropKind(ctx actor.Context, k *kind, why *partition.Failed) {
 	if h.kinds[k.name] != k {
 		return
@@ -189,7 +191,8 @@ func (h *hub) dropKind(ctx actor.Context, k *kind, why *partition.Failed) {
 	h.failAll(ctx, k, why)
 }
 
-// failAll answers the watchers of a kind, or of all if that is nil: with a failure, or else as stale.
+// failAll fails the watchers of kind k, or of all kinds if k is nil. They get why, or are told to resume
+// elsewhere if why is nil.
 func (h *hub) failAll(ctx actor.Context, k *kind, why *partition.Failed) {
 	for _, id := range slices.Sorted(maps.Keys(h.watchers)) {
 		switch w := h.watchers[id]; {
@@ -214,7 +217,7 @@ func (h *hub) answer(ctx actor.Context, w *watcher, answer any) {
 	ctx.Send(w.sender, answer)
 }
 
-// feedsOf returns the feeds of a watcher. They begin with a random one, so that none is starved.
+// feedsOf returns the feeds of a watcher. The list begins with a random feed, so that no partition is starved.
 func (h *hub) feedsOf(ctx actor.Context, w *watcher) []*feed {
 	info := w.kind.info
 	if w.key != "" {
@@ -231,7 +234,8 @@ func (h *hub) feedsOf(ctx actor.Context, w *watcher) []*feed {
 	return feeds
 }
 
-// serve gives a watcher events that a feed has, reads those that none has any more, or lets it wait.
+// serve answers a watcher from a feed's buffer if it can. It reads from the partition if the watcher is too far behind,
+// and lets it wait if there are no new events.
 func (h *hub) serve(ctx actor.Context, w *watcher) {
 	if w.done || w.reading {
 		return
@@ -309,14 +313,14 @@ func (h *hub) ask(ctx actor.Context, f *feed, read *events.ReadEvents, then func
 	})
 }
 
-// advance moves a watcher to the ends of the feeds where it has seats. It has missed none of their events.
+// advance moves a watcher to the ends of the feeds where it is waiting. It has missed none of their events.
 func (w *watcher) advance() {
 	for _, f := range w.seats {
 		w.at = w.at.with(placeOf(f.index, f.end))
 	}
 }
 
-// stand takes a watcher from its seats.
+// stand takes a watcher off the feeds where it is waiting, after moving its position to their ends.
 func (w *watcher) stand() {
 	w.advance()
 	for _, f := range w.seats {

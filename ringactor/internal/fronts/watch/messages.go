@@ -20,15 +20,15 @@ type Event struct {
 
 // Bookmark is the position of an event. Its cursor is encoded only when somebody asks for it.
 type Bookmark struct {
-	before  *position // of its page
+	before  *position // the position before the event's page
 	at      place
-	encoded Cursor // in place of those
+	encoded Cursor // used if before is nil
 }
 
 // BookmarkAt returns the bookmark of an event whose cursor another process has encoded.
 func BookmarkAt(c Cursor) Bookmark { return Bookmark{encoded: c} }
 
-// Cursor returns the position behind the event.
+// Cursor returns the position just after the event.
 func (b Bookmark) Cursor() Cursor {
 	if b.before == nil {
 		return b.encoded
@@ -83,7 +83,7 @@ func newPage(before position, partition uint32, events []*events.Event, end *eve
 	page := &Page{Events: make([]Event, len(events)), Cursor: before.with(placeOf(partition, end)).cursor()}
 	for i, e := range events {
 		message, err := protocol.Unpack(e.GetMessage())
-		if err != nil { // it is of a newer version of the app
+		if err != nil { // its type comes from a newer version of the app
 			message = proto.Clone(protocol.Bare(e.GetMessage()))
 		}
 		page.Events[i] = Event{

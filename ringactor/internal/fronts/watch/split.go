@@ -14,7 +14,7 @@ import (
 // splitPause gives the router time to learn of a split.
 const splitPause = 20 * time.Millisecond
 
-// followSplit replaces a kind whose partitions have changed. Its watchers wait for the new ones.
+// followSplit replaces a kind whose partitions have changed. Its watchers wait for the new partitions.
 func (h *hub) followSplit(ctx actor.Context, old *kind) {
 	if h.kinds[old.name] != old {
 		return

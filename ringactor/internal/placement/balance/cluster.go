@@ -21,7 +21,7 @@ type Partition struct {
 	Kind     string
 	Index    uint32
 	Replicas []uint64
-	// Leader has reported the load, and is 0 if none has. Preferred is the node that should lead.
+	// Leader is the node that has reported the load, or 0 if no node has. Preferred is the node that should lead.
 	Leader    uint64
 	Preferred uint64
 	// Home is the node that should lead all partitions of its kind, or 0.

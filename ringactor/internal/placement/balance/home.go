@@ -7,12 +7,13 @@ import (
 )
 
 const (
-	// A kind is worth a home if its partitions send each other leastHops a second, and one for every turnsPerHop turns.
+	// A kind is worth a home if its partitions send each other leastHops a second, and at least one hop for every
+	// turnsPerHop turns.
 	leastHops   = 10
 	turnsPerHop = 4
 
-	// A node becomes a home if its load with all of the kind, and the use of its processors so far, are below
-	// homeLoad. It stays one below idleLoad and homeUse. The use also counts replication, the network and the app.
+	// A node becomes a home if its load with all of the kind, and the use of its processors so far, are below homeLoad.
+	// It stays the home below idleLoad and homeUse. The use also counts replication, the network and the app.
 	homeLoad = 400
 	homeUse  = 800
 
@@ -36,7 +37,7 @@ type Homes struct{ kinds map[string]homeHistory }
 
 type homeHistory struct {
 	isWorthIt bool
-	since     time.Duration // when that last changed
+	since     time.Duration // when isWorthIt last changed
 	notBefore time.Duration
 }
 

@@ -8,10 +8,10 @@ import (
 
 // Loads in thousandths: of all processors of a node, or for a partition of one processor.
 const (
-	// A node above busyLoad gives leaderships to those below idleLoad. Loads between the two stay.
+	// A node above busyLoad gives leaderships to nodes below idleLoad. Loads between the two stay.
 	idleLoad = 600
 	busyLoad = 850
-	// moveGain is by how much the new leader must stay below the old one's load.
+	// moveGain is by how much the new leader must stay below the old leader's load.
 	moveGain = 100
 	// leastMove is the load from which a partition is worth a move.
 	leastMove = 50
@@ -19,7 +19,7 @@ const (
 	busyPartition = 700
 	leastSplit    = 150
 
-	// maxLeaderMoves bounds one plan.
+	// maxLeaderMoves limits how many leaderships one plan moves.
 	maxLeaderMoves = 16
 )
 
@@ -27,8 +27,8 @@ const (
 type LeaderMove struct {
 	Partition *Partition
 	To        uint64
-	// Exchange is set if To has no replica. It then gets that of the present leader, which gets its
-	// replica of Exchange, so that both keep their numbers of replicas.
+	// Exchange is set if To has no replica of Partition. The two nodes then swap: To gets the present leader's replica,
+	// and that leader gets To's replica of Exchange. So both keep their numbers of replicas.
 	Exchange *Partition
 }
 
@@ -43,10 +43,10 @@ type Split struct {
 type host struct {
 	*Node
 	led  []*Partition
-	busy int // their sum
-	// follows has the other partitions that it has a replica of.
+	busy int // the sum of the loads in led
+	// follows lists the partitions of which the node has a replica, but which it doesn't lead.
 	follows []*Partition
-	// changes is set if its load is not yet what was measured.
+	// changes is set if leaderships are moving to or from the node, so that its measured load is outdated.
 	changes bool
 }
 
@@ -105,8 +105,8 @@ func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits 
 	return moves, splits
 }
 
-// bestMove returns the move after which the higher of the two loads is lowest, among those that are
-// possible. Without one, its Partition is nil.
+// bestMove returns the move after which the higher of the two loads is lowest, among those that are possible. If there
+// is no such move, Partition is nil.
 func (h *host) bestMove(hosts []*host, possible func(*Partition, *host) (exchange *Partition, ok bool)) (best LeaderMove) {
 	lowest := h.load(0)
 	for _, p := range h.led {
@@ -126,8 +126,8 @@ func (h *host) bestMove(hosts []*host, possible func(*Partition, *host) (exchang
 	return best
 }
 
-// exchange returns the replica that a node in the same zone gives for the host's replica of p. It
-// is the one whose size is closest.
+// exchange picks the replica that the node to gives back in exchange for h's replica of p: the replica that is closest
+// in size. Both nodes must be in the same zone.
 func (h *host) exchange(p *Partition, to *host, up map[uint64]*host) (best *Partition, ok bool) {
 	lacksNode := func(p *Partition) bool {
 		return slices.ContainsFunc(p.Replicas, func(id uint64) bool { return up[id] == nil })

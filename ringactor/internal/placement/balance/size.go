@@ -12,8 +12,8 @@ const (
 	leastTradeBytes  = 64 << 20
 )
 
-// Trade moves a replica of a large partition from one node to another, and one of a small partition
-// the other way. It is comparable.
+// Trade moves a replica of a large partition from one node to another, and a replica of a small partition the other
+// way. It is comparable.
 type Trade struct {
 	Large, Small PartitionID
 	From, To     uint64
@@ -81,7 +81,8 @@ func (s *store) bestTrade(to *store, surplus uint64) (best Trade, ok bool) {
 	return best, ok
 }
 
-// movableTo leaves out the busy partitions that the node leads, whose load could move them back.
+// movableTo returns the replicas that could move to another node. It leaves out the busy partitions that the node
+// leads, whose load could move them back.
 func (s *store) movableTo(to *store) []*Partition {
 	return slices.DeleteFunc(slices.Clone(s.replicas), func(p *Partition) bool {
 		return !p.Quiet || p.Leader == s.ID && p.Busy >= leastMove || !to.runs(p) || slices.Contains(p.Replicas, to.ID)

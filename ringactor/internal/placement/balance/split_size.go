@@ -10,7 +10,7 @@ import (
 const (
 	// LeastSplitBytes is the size below which no partition splits for its size.
 	LeastSplitBytes = 512 << 20
-	// MostBytes is the size from which any partition does. A new replica needs minutes to copy it.
+	// MostBytes is the size from which any partition splits. A new replica needs minutes to copy it.
 	MostBytes = 4 << 30
 	// RoomFactor is how many times its size a partition needs free on the disks of its replicas. A node
 	// keeps one and a half times the size in reserve, and the split itself needs about once the size.

@@ -46,8 +46,9 @@ func (c *controller) assign(t *metadata.Topic, first, end uint32) ([]*metadata.A
 	return assignments, nil
 }
 
-// takers returns the nodes so that placement gives new replicas only to the right ones, and those that can lead
-// at once. If too few are up but they make the minimum, nodes that may only be restarting get the other replicas.
+// takers returns all nodes, weighted so that only suitable nodes get new replicas of a topic, and the ids
+// of the nodes that can lead at once. If too few are up but they make the minimum, nodes that may only be
+// restarting get the other replicas.
 func (c *controller) takers(cluster *tracking.Cluster, t *metadata.Topic) (nodes []placement.Node, up []uint64) {
 	nodes = c.nodes(cluster.State)
 	var away, withoutActors []int

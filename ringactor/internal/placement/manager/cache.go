@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// maxBuffered bounds the commands that are kept while the metadata is loaded. One more starts the load again.
+	// maxBuffered bounds the commands that are kept while the metadata is loaded. Beyond that, the cache
+	// starts the load again.
 	maxBuffered = 16_384
 
 	loadRetryInterval = 500 * time.Millisecond

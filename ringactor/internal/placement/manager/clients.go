@@ -34,8 +34,8 @@ type topicClients struct {
 	sessions clientsession.Sessions
 	calls    int
 
-	// All watchers have seen the topics of the state watched. Each gets one answer and then asks
-	// again, so nothing queues up for a slow one.
+	// All watchers have seen the topics of the state watched. Each watcher gets one answer and then asks again, so
+	// nothing queues up for a slow watcher.
 	watchers []*actor.PID
 	watched  *metadata.State
 }
@@ -108,8 +108,9 @@ func (c *topicClients) wake(ctx actor.Context) {
 	c.watchers, c.watched = nil, nil
 }
 
-// write reads the feature levels from the group, because the cache may not know yet that an older node has
-// joined. Its replica would halt at the command.
+// write proposes a command for a topic once it knows that all nodes understand it. It reads the feature
+// levels from the group, because the cache may not know yet that an older node has joined. That node's
+// replica would halt at the command.
 func (c *topicClients) write(ctx actor.Context, w *topicapi.Write, done func(proto.Message, error)) {
 	deadline, command := c.m.env.Boot()+w.Timeout, w.Command
 	if track, ok := command.(*metadata.TrackTopic); ok {
@@ -156,7 +157,8 @@ func (c *topicClients) call(ctx actor.Context, call *clientsession.Call, deadlin
 	}
 	call.Retry = func(again func()) bool {
 		pause := clientRetries.At(call.Retries)
-		// The caller can repeat a call that had no effect, also on another node. Only this session can settle any other.
+		// The caller can repeat a call that had no effect, also on another node. Only this session can settle a call
+		// whose outcome is unknown.
 		handBack := !call.Unsure && call.Retries >= clientQuickRetries
 		if handBack || call.Elsewhere || env.Boot()+pause >= deadline {
 			return false
@@ -181,7 +183,7 @@ func (c *topicClients) outcome(call *clientsession.Call) (proto.Message, error) 
 		return &metadata.Noop{}, nil
 	case call.Unsure && call.Command != nil:
 		return nil, c.refuse(partition.CodeUnknownOutcome, "the change may or may not take effect, describe the topic before you repeat it: %v", call.Err)
-	case !isFailure, failure.Code == consensus.CodeUnknownOutcome: // of a read, or of opening a session
+	case !isFailure, failure.Code == consensus.CodeUnknownOutcome: // only a read or the opening of a session is in doubt
 		failure = &consensus.Error{Code: consensus.CodeTimeout, Message: "no quorum of the metadata group answered in time, nothing was changed: try again"}
 	}
 	code := cmp.Or(clientCodes[failure.Code], partition.CodeUnavailable)

@@ -47,7 +47,7 @@ type Config struct {
 	MaxPending        int
 }
 
-// Reconfigure is the message *ringactor.Reconfigure, whose package imports this one.
+// Reconfigure is the message *ringactor.Reconfigure, whose package imports this package.
 type Reconfigure interface {
 	Settings() (replicationFactor int, failoverGrace, replacementDelay time.Duration)
 }
@@ -71,7 +71,7 @@ func (c *Config) EnsureDefaults() {
 	}
 }
 
-// Validate returns all faults at once.
+// Validate checks the configuration, and returns all its faults as one error.
 func (c *Config) Validate() error {
 	var faults []error
 	fault := func(bad bool, format string, args ...any) {
@@ -92,7 +92,8 @@ func (c *Config) Validate() error {
 	return errors.Join(faults...)
 }
 
-// Props returns the props of a node's partition manager. Its id is [actors.NameRing], whatever its parent. Errors: those of [Config.Validate].
+// Props returns the props of a node's partition manager. Its id is [actors.NameRing], whatever its parent. It returns
+// the error of [Config.Validate].
 func Props(cfg Config) (*actor.Props, error) {
 	cfg.Kinds = append([]Kind(nil), cfg.Kinds...)
 	cfg.EnsureDefaults()

@@ -15,8 +15,8 @@ import (
 
 var planRetries = backoff.Policy{Min: 250 * time.Millisecond, Max: 5 * time.Second}
 
-// controller changes the metadata. It is active on the node whose replica leads the metadata group, and has one proposal in flight at a time: the next one is
-// made from a state that contains it.
+// controller changes the metadata. It is active on the node whose replica leads the metadata group, and has one
+// proposal in flight at a time: each proposal is made from a state that includes the previous proposal.
 type controller struct {
 	m *manager
 
@@ -27,10 +27,10 @@ type controller struct {
 	queue       []queuedRequest
 
 	proposing bool
-	// proposedIndex is the log index of the last proposal. The cache must contain it before the next one.
+	// proposedIndex is the log index of the last proposal. The cache must contain it before the next proposal.
 	proposedIndex uint64
 	retry         *planRetry    // the timer until which nothing is planned, nil where there is none
-	retryDelay    time.Duration // of the next retry
+	retryDelay    time.Duration // the pause before the next retry
 
 	// activation counts how often this node became the controller.
 	activation int
@@ -44,7 +44,7 @@ type controller struct {
 	tracked tracking.Planner
 	// resignations times the handovers of partition actors.
 	resignations tracking.Waits
-	// alarm starts a plan when a wait of those two ends.
+	// alarm starts a plan when a wait in tracked or resignations ends.
 	alarm actors.Alarm
 }
 
@@ -66,7 +66,7 @@ func (c *controller) start() {
 	c.kinds = newKindPlanner(c.m)
 }
 
-// stepDown refuses the requests that wait. One that was proposed is answered with the outcome of its proposal.
+// stepDown refuses the requests that wait. A request that was proposed is answered with the outcome of its proposal.
 func (c *controller) stepDown(ctx actor.Context) {
 	queue := c.queue
 	c.queue = nil
@@ -134,7 +134,8 @@ func (c *controller) catchUp(ctx actor.Context) {
 	})
 }
 
-// removeTopic removes the next partitions of a topic that is being deleted, or of one whose creation failed half-way.
+// removeTopic removes the next partitions of a topic that is being deleted, or of a topic whose creation
+// failed half-way.
 func (c *controller) removeTopic(ctx actor.Context, t *metadata.Topic) {
 	if c.retry != nil {
 		return

@@ -9,13 +9,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// directory tells the servers of durable kinds where their messages go.
+// directory implements keymap.Directory over one state of the metadata. It tells the servers of durable kinds where
+// their messages go, and never changes once it is published.
 type directory struct {
 	state metadata.State
 	index uint64                 // the log index of the state
 	kinds map[string]keymap.Kind // see durableKinds
 
-	// expected has the names of the durable kinds, and of those that are about to be created.
+	// expected contains the names of the durable kinds, and of the kinds that are about to be created.
 	expected map[string]bool
 	// vanished says when names ceased to be expected. All others have been absent at least since began.
 	vanished  map[string]time.Duration
@@ -24,8 +25,8 @@ type directory struct {
 	regrouped uint64 // the highest id of a group so far
 }
 
-// vanishedMemory is for how long a directory remembers when a kind vanished. It is longer than
-// messages wait for one.
+// vanishedMemory is for how long a directory remembers when a kind vanished. It is longer than messages
+// wait for a missing kind.
 const vanishedMemory = time.Minute
 
 // next returns the directory of a newer state. d is nil before the first.
@@ -55,7 +56,8 @@ func (d *directory) next(state metadata.State, index uint64, kindsChanged bool, 
 	return &next
 }
 
-// expectedKinds leaves out what only stopped nodes list, because the controller creates no kind for those.
+// expectedKinds returns the durable kinds that exist or are about to be created. It leaves out kinds that only stopped
+// nodes list, because the controller won't create them.
 func expectedKinds(state metadata.State) map[string]bool {
 	expected := map[string]bool{}
 	for n := range state.Nodes() {

@@ -1,7 +1,8 @@
 // Package manager is the partition manager, which decides on which nodes partitions are.
 //
-// Every node runs one, the actor [actors.NameRing]. [Props] makes it from a [Config]; package node spawns it. It also places the partitions of topics, which belong to data planes outside of the
-// cluster; [github.com/hupe1980/rivven-cluster/actors/partition] has the requests for them.
+// Every node runs a manager, the actor [actors.NameRing]. [Props] makes it from a [Config]; package node spawns it. It
+// also places the partitions of topics, which belong to data planes outside of the cluster;
+// [github.com/hupe1980/rivven-cluster/actors/partition] has the requests for them.
 //
 // Partitions are placed by the metadata, a replicated table that all nodes agree on, and not by a hash ring. For sharding that needs no consensus, package node
 // offers a consistent-hash ring over the alive members, (*Node).HashRing().

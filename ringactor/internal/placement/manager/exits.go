@@ -32,10 +32,11 @@ type exit struct {
 	until      time.Duration
 }
 
-// pingDue isn't empty, so that the timer of an earlier incarnation has another address.
+// pingDue is the timer for the next round of pings. It isn't empty, so that the timer of an earlier incarnation has
+// another address.
 type pingDue struct{ _ byte }
 
-// IgnoreDeadLetterLogging keeps it out of protoactor's log after the manager has stopped.
+// IgnoreDeadLetterLogging keeps the timer out of protoactor's log after the manager has stopped.
 func (*pingDue) IgnoreDeadLetterLogging() {}
 
 // IgnoreDeadLetterLogging keeps a ping out of protoactor's log if the receiver is starting or stopping.

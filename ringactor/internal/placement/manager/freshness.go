@@ -8,14 +8,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// freshness says whether the cache has all that was committed before the manager started. Until
-// then the node runs no replica of a kind. A repair may have fenced it while the node was stopped,
-// and two such replicas would elect a leader and acknowledge writes that nobody reads again.
+// freshness says whether the cache has all that was committed before the manager started. Until then the node runs no
+// replica of a kind. A repair may have fenced a replica while the node was stopped, and two such replicas would elect a
+// leader and acknowledge writes that nobody reads again.
 type freshness struct {
 	confirmed bool
 	asking    bool
-	index     uint64 // of a linearizable read; 0 until it is answered
-	digest    uint64 // of the state at that index
+	index     uint64 // the log index of a linearizable read; 0 until it is answered
+	digest    uint64 // the digest of the state at that index
 }
 
 // confirmFreshness reads the metadata's digest once, and starts the groups when the cache has

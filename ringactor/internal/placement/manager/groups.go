@@ -23,14 +23,14 @@ const maxReported = 1_000
 type kindGroups struct {
 	m      *manager
 	opened *openedReplicas
-	// sentState is the state that the hosting actor and the router received last, sentIndex the last log index at which the kinds were those, and sentGroups the message with
-	// the groups that this node runs in it.
+	// sentState is the state that the hosting actor and the router received last, sentIndex the last log index at which
+	// the kinds were still the same, and sentGroups the message with the groups that this node runs in that state.
 	sentState  *metadata.State
 	sentIndex  uint64
 	sentGroups *consensus.HostGroups
-	// directory is the one that the servers have.
+	// directory is the view of the metadata that the servers were last given.
 	directory *directory
-	// servers has the running servers by the name of the group.
+	// servers holds the running servers by the name of the group.
 	servers map[string]*server
 	// stopping is set once the manager stops, and its servers with it.
 	stopping bool
@@ -38,9 +38,9 @@ type kindGroups struct {
 	retryNeeded bool
 	// openedCount is the number of opened replicas when syncServers last ran.
 	openedCount int
-	// unreported has the groups that are not reported yet. While it isn't nil, a reportDue is in the mailbox.
+	// unreported collects the groups that are not reported yet. While it isn't nil, a reportDue is in the mailbox.
 	unreported *partition.ReportSettled
-	// comparedKinds has the ids of the kinds whose settings were compared with those of this node.
+	// comparedKinds holds the ids of the kinds whose settings were already compared with this node's settings.
 	comparedKinds map[string]uint64
 	// raising is set while a proposal of raiseReplicas is in flight.
 	raising bool
@@ -52,7 +52,8 @@ type server struct {
 	stopping bool
 }
 
-// reportDue is sent to the manager itself. It arrives behind the GroupSettled events that are already in the mailbox, so that they go into one report.
+// reportDue is sent to the manager itself. It arrives after the GroupSettled events that are already in the mailbox, so
+// that they go into one report.
 type reportDue struct{}
 
 // update sends the wanted groups to the hosting actor and to the router if they have changed. With again it sends them in any case, because a receiver may have restarted.
@@ -91,7 +92,7 @@ type wantedGroups struct {
 	index   uint64 // the log index of the state
 	node    uint64
 	opened  *openedReplicas
-	leaders map[string]map[uint32]uint64 // the preferred ones, by kind and partition
+	leaders map[string]map[uint32]uint64 // the preferred leaders, by kind and partition
 }
 
 // onThisNode returns the groups with a wanted replica on this node, in the order of their names.
@@ -188,7 +189,8 @@ func (g *kindGroups) raiseReplicas(ctx actor.Context) {
 	}
 }
 
-// retryServers starts servers again that failed, and those of replicas that started although they are no longer wanted: these vote, and may lead, until the group has removed them.
+// retryServers restarts the servers that have failed. It also starts servers for replicas that run although they are no
+// longer wanted, because these vote, and may lead, until the group has removed them.
 func (g *kindGroups) retryServers(ctx actor.Context) {
 	if g.retryNeeded || g.opened.count() != g.openedCount {
 		g.syncServers(ctx)
@@ -281,7 +283,7 @@ func (g *kindGroups) stopServer(ctx actor.Context, group string) {
 	}
 }
 
-// onTerminated forgets a server. One that stopped by itself is started again at the next tick.
+// onTerminated forgets a server. A server that stopped by itself is started again at the next tick.
 func (g *kindGroups) onTerminated(ctx actor.Context, who *actor.PID) {
 	group := strings.TrimPrefix(who.GetId(), actors.DurablePrefix)
 	ended := g.servers[group]

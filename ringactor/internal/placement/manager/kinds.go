@@ -37,7 +37,7 @@ type Kind struct {
 // Replica is what a node runs for one partition of a kind. See ringactor.Replica.
 type Replica struct {
 	Machine func() consensus.Machine
-	Server  *actor.Props     // nil for kinds without one
+	Server  *actor.Props     // nil if the kind needs no server
 	Durable *durable.Replica // nil for other types of kinds
 }
 

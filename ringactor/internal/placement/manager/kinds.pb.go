@@ -26,7 +26,7 @@ const (
 // answer: the sender repeats it until the metadata have them all. It needs feature level 4.
 type ReportKinds struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// That of the sender.
+	// The sender's generation.
 	Generation uint64 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Without ids, in the order of their names.
 	Kinds         []*metadata.Kind `protobuf:"bytes,2,rep,name=kinds,proto3" json:"kinds,omitempty"`

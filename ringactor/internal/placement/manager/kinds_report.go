@@ -39,7 +39,7 @@ func newKindReporter(m *manager) kindReporter {
 	return r
 }
 
-// announce does what is missing for the cluster to know the kinds.
+// announce updates the node's tags and reports its kinds to the controller, unless the cluster knows them already.
 func (r *kindReporter) announce(ctx actor.Context) {
 	m := r.m
 	self, state := m.monitor.view[m.cfg.NodeID], m.cache.state
@@ -70,8 +70,8 @@ func (r *kindReporter) isKnown(self *membership.Member, state metadata.State) bo
 		!slices.ContainsFunc(r.kinds, func(k *metadata.Kind) bool { return state.Kind(k.Name) == nil })
 }
 
-// tags returns the tags that the node should have. An older controller reads nothing else, so during an upgrade
-// they have the kinds that exist, the oldest first. Those keep being served, and the new ones wait.
+// tags returns the tags that the node should have. An older controller reads nothing else, so during an upgrade the
+// tags list the kinds that exist, the oldest first. These kinds keep being served, and new kinds wait.
 func (r *kindReporter) tags(self *membership.Member, state metadata.State) map[string]string {
 	tags := map[string]string{}
 	maps.Copy(tags, self.GetTags())

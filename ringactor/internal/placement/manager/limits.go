@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// maxLimits bounds the limits of a node.
+// maxLimits is the maximum number of activity limits that a node may declare.
 const maxLimits = 64
 
 // limitsOf returns the different limits that the activities of kinds are under.

@@ -16,7 +16,7 @@ type instruments struct {
 	topics, partitions, led, servers, stuck    actors.Gauge
 	loads, overflows, withheld, invalidMembers actors.Counter
 	observed                                   *metadata.State // the state that the gauges show
-	kinds                                      []string        // those that the gauges show
+	kinds                                      []string        // the kinds that the gauges show
 }
 
 func newInstruments(m actors.Metrics) instruments {
@@ -73,7 +73,7 @@ func (i *instruments) observe(m *manager) {
 	}
 }
 
-// observeKinds sets the gauges of each kind. Those of a deleted kind are set to 0.
+// observeKinds sets the gauges of each kind. The gauges of a deleted kind are set to 0.
 func (i *instruments) observeKinds(state metadata.State) {
 	type counts struct{ partitions, moving, missing, filling int }
 	kinds := make(map[string]counts, state.KindCount())

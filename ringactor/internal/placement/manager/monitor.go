@@ -18,11 +18,12 @@ import (
 type nodeMonitor struct {
 	m    *manager
 	view membership.View // nil until the first snapshot
-	// downSince has the nodes that are registered as alive but are not up in the membership, and when that was first noticed on the boot clock.
+	// downSince holds the nodes that are registered as alive but are not up in the membership, and when that was first
+	// noticed on the boot clock.
 	downSince map[uint64]time.Duration
-	// deadOrLeftSince has the nodes that are registered as dead or left, and when that was first noticed.
+	// deadOrLeftSince holds the nodes that are registered as dead or left, and when that was first noticed.
 	deadOrLeftSince map[uint64]time.Duration
-	// reports has the last one of each node that has sent any while this node was the controller.
+	// reports holds the latest ReportKinds that each node has sent while this node was the controller.
 	reports map[uint64]*ReportKinds
 }
 
@@ -59,7 +60,8 @@ func (n *nodeMonitor) updateDownNodes(ctx actor.Context) {
 	n.downSince, n.deadOrLeftSince = down, deadOrLeft
 }
 
-// firstNoticed returns when a node was first seen in one of these states. If that is now, it schedules a plan for the end of the grace period.
+// firstNoticed returns when a node was first seen as down, dead or left, according to known. If that is now, it
+// schedules a plan for the end of the grace period.
 func (n *nodeMonitor) firstNoticed(ctx actor.Context, known map[uint64]time.Duration, id uint64, grace time.Duration) time.Duration {
 	if since, ok := known[id]; ok {
 		return since
@@ -155,7 +157,8 @@ func numberTag(member *membership.Member, tag string) uint32 {
 	return uint32(n)
 }
 
-// sameNode ignores the fields that a registration doesn't set.
+// sameNode reports whether a node is already registered as wanted. It ignores the fields that a
+// registration doesn't set.
 func sameNode(registered, want *metadata.Node) bool {
 	if registered == nil {
 		return false

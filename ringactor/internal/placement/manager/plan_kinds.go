@@ -25,13 +25,14 @@ const (
 // kindPlanner creates the kinds that nodes announce, and moves their replicas. It runs on the controller.
 type kindPlanner struct {
 	m *manager
-	// reported has, by group, the version of the wanted replicas that the group has reached and that the metadata doesn't record as settled yet.
+	// reported holds, by group, the version of the wanted replicas that the group has reached and that the metadata
+	// doesn't record as settled yet.
 	reported map[string]uint64
-	// stranded has, by group, the voters of groups whose wanted replicas have no majority.
+	// stranded holds, by group, the voters of groups whose wanted replicas have no majority.
 	stranded map[string]*partition.UnsettledGroup
-	// waiting has the kinds that wait for more nodes, and since when on the boot clock.
+	// waiting holds the kinds that wait for more nodes, and since when on the boot clock.
 	waiting map[string]time.Duration
-	// unserved has the kinds that no node runs.
+	// unserved contains the kinds that no node runs.
 	unserved map[string]bool
 	// balancedState and balancedNodes are the last input for which there was nothing to move.
 	balancedState *metadata.State
@@ -62,7 +63,8 @@ func (k *kindPlanner) onReport(ctx actor.Context, from uint64, report *partition
 	}
 }
 
-// unsettled returns the partition of a group if version is its current one and the metadata doesn't record it as settled yet. Otherwise it returns nil.
+// unsettled returns the partition of a group if version is the partition's current version and the metadata doesn't
+// record it as settled yet. Otherwise it returns nil.
 func (k *kindPlanner) unsettled(state metadata.State, group string, version uint64) *metadata.KindPartition {
 	if p := partitionAt(state, group, version); p.GetSettledVersion() != version {
 		return p
@@ -70,7 +72,7 @@ func (k *kindPlanner) unsettled(state metadata.State, group string, version uint
 	return nil
 }
 
-// partitionAt returns the partition of a group if version is its current one, and otherwise nil.
+// partitionAt returns the partition of a group if version is the partition's current version, and otherwise nil.
 func partitionAt(state metadata.State, group string, version uint64) *metadata.KindPartition {
 	id, ok := partition.ParseGroup(group)
 	p := state.KindPartition(id.Kind, id.Partition)
@@ -112,7 +114,7 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 		k.m.log.Error("planning the replicas of kinds failed", zap.Error(err))
 		return
 	}
-	moves = slices.DeleteFunc(moves, func(m placement.ReplicaMove) bool { // it could cost the split its leader
+	moves = slices.DeleteFunc(moves, func(m placement.ReplicaMove) bool { // such a move could cost the split its leader
 		return m.Reason == placement.ReplicaBalance && isSplitting(t.state, t.state.KindPartition(m.Name, m.Index))
 	})
 	k.create(t, created, moves)
@@ -335,7 +337,8 @@ func (k *kindPlanner) move(t *commandBatch, m *placement.ReplicaMove) {
 	}
 }
 
-// replicasAfter returns the replicas of a partition after a move. Those that were added belong to the present data directories of their nodes.
+// replicasAfter returns the replicas of a partition after a move. Added replicas belong to the present data directories
+// of their nodes.
 func replicasAfter(state metadata.State, before []*metadata.KindReplica, m *placement.ReplicaMove) []*metadata.KindReplica {
 	after := make([]*metadata.KindReplica, len(m.Replicas))
 	for i, id := range m.Replicas {

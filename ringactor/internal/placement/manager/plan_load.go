@@ -19,13 +19,13 @@ import (
 const (
 	// loadTicks is the time between two reports of a node's load, and between two plans for it.
 	loadTicks = 10
-	// loadLifetime is for how long a report counts.
+	// loadLifetime is how long the controller uses a node's report of its load.
 	loadLifetime = 25 * time.Second
 	// A partition below both of these is not reported, unless it sends hops.
 	reportedBytes = 1 << 20
 	reportedBusy  = 10
-	// tradePlans is how many plans in a row must have a trade. A size may be missing from fewer,
-	// while a partition or the metadata change their leader.
+	// tradePlans is how many plans in a row must suggest the same trade of replicas before it is made. A few plans may
+	// lack a partition's size, while that partition or the metadata change their leader.
 	tradePlans = 4
 
 	reasonSize = "balance of sizes"
@@ -67,7 +67,7 @@ type loads struct {
 	homes   balance.Homes
 
 	trade   balance.Trade
-	planned int // how often in a row
+	planned int // how many plans in a row have suggested trade
 }
 
 type loadReport struct {
@@ -199,8 +199,8 @@ func (k *kindPlanner) moveReplica(t *commandBatch, id balance.PartitionID, from,
 	}
 }
 
-// balanceNodes returns the nodes that may get replicas. One that has reported nothing is taken to be
-// like the smallest that has.
+// balanceNodes returns the nodes that may get replicas. A node that hasn't reported is assumed to have as few
+// processors as the smallest node that has.
 func (k *kindPlanner) balanceNodes(state metadata.State, all []placement.Node) (nodes []balance.Node) {
 	fewest := uint32(0)
 	for _, n := range all {

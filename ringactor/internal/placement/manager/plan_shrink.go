@@ -47,8 +47,8 @@ func countReplicas(state metadata.State) map[uint64]int {
 	return loads
 }
 
-// leastUseful returns the replica to remove first: one that is down, one that can't lead, one in
-// the zone with most of them, or the one on the node that has most for its weight.
+// leastUseful returns the replica to remove first. It prefers a replica that is down, then one that can't lead, then
+// one in the zone with the most replicas, and finally one on the node with the most replicas for its weight.
 func (k *kindPlanner) leastUseful(state metadata.State, kind string, replicas []*metadata.KindReplica, loads map[uint64]int) *metadata.KindReplica {
 	rank := func(r *metadata.KindReplica) int {
 		n := state.Node(r.NodeId)

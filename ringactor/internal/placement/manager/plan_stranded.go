@@ -13,7 +13,8 @@ import (
 // their data. That is so after a restore, and if the nodes to which it moves fail. Routers look for
 // it in the wrong places, so its voters become the wanted replicas, and it moves on from there.
 
-// noteStranded keeps those of a leader's reports that are about stranded groups.
+// noteStranded remembers the groups in a leader's report that are stranded: they have a leader, but no majority of
+// their wanted replicas is up.
 func (k *kindPlanner) noteStranded(state metadata.State, from uint64, groups []*partition.UnsettledGroup) {
 	for _, g := range groups {
 		p := partitionAt(state, g.GetGroup(), g.GetVersion())

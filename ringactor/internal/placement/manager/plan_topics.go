@@ -94,8 +94,9 @@ func requestedMoves(c *tracking.Cluster, sets []placement.ReplicaSet) (moves []p
 	return moves
 }
 
-// waitsForData reports whether the data of a partition is only on nodes that have failed. Then its replicas stay, because the nodes may return with the data. The data of nodes that have left
-// is given up, and so is that of a topic with unclean election.
+// waitsForData reports whether the data of a partition is only on nodes that have failed. Then its replicas stay,
+// because the nodes may return with the data. The data of nodes that have left is given up, and so is the data of a
+// topic with unclean election.
 func waitsForData(s metadata.State, t *metadata.Topic, p *metadata.Partition) bool {
 	if t.GetUncleanElection() {
 		return false
@@ -112,7 +113,8 @@ func waitsForData(s metadata.State, t *metadata.Topic, p *metadata.Partition) bo
 	return failed
 }
 
-// moveTopicReplica adds the new replicas, lets them enter the in-sync set, and then removes the old ones, so that the set never shrinks. It does all or nothing.
+// moveTopicReplica adds the new replicas, lets them enter the in-sync set, and then removes the old replicas, so that
+// the set never shrinks. It does all or nothing.
 func (c *controller) moveTopicReplica(t *commandBatch, move *placement.ReplicaMove) bool {
 	before := *t
 	p := t.state.Partition(move.Name, move.Index)
@@ -137,7 +139,8 @@ func reassignment(s metadata.State, move *placement.ReplicaMove, replicas []uint
 	}
 }
 
-// leaderAfter returns the leader of a partition after a move. Where the present one is removed, a new replica takes its place.
+// leaderAfter returns the leader of a partition after a move. Where the present leader is removed, a new
+// replica takes its place.
 func leaderAfter(s metadata.State, move *placement.ReplicaMove) uint64 {
 	p := s.Partition(move.Name, move.Index)
 	if slices.Contains(move.Replicas, p.Leader) {

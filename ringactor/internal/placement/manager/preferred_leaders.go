@@ -14,13 +14,14 @@ func canLead(n *metadata.Node, kind string) bool {
 	return serves && !n.GetDrain()
 }
 
-// preferredLeaders returns the node that should lead each partition of a kind. The kind's home comes first, if it has one.
-// While replicas of the kind move it has only those that were chosen for their load, because each
-// move may change the turns of the others. Whether a node is up doesn't matter, so its failure moves only the partitions that it leads. A partition that is being split has
-// none: another leader would begin the copy again.
+// preferredLeaders returns the node that should lead each partition of a kind. The kind's home comes
+// first, if it has one. While replicas of the kind move the result contains only the leaders that were
+// chosen for their load, because each move may change the turns of the others. Whether a node is up
+// doesn't matter, so its failure moves only the partitions that it leads. A partition that is being split
+// has no preferred leader: another leader would begin the copy again.
 func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 {
 	leaders, moves := map[uint32]uint64{}, false
-	keys := map[uint64]int{} // the part of them that a node leads
+	keys := map[uint64]int{} // the share of the kind's keys that each node leads
 	share := func(p *metadata.KindPartition) int { return 1 << 20 / int(k.Modulus(p)) }
 	for p := range state.KindPartitionsOf(k.Name) {
 		moves = moves || p.SettledVersion < p.Version

@@ -77,7 +77,8 @@ func (o *openedReplicas) open(k *metadata.Kind, g partition.Group) (r Replica, e
 	return r, nil
 }
 
-// machine returns the constructor of a partition's state machine, or nil if this node can't run a replica of it. Only those of state machines need code of the application.
+// machine returns the constructor of a partition's state machine, or nil if this node can't run a replica of it. Only
+// the kinds that are state machines need code of the application.
 func (o *openedReplicas) machine(k *metadata.Kind, g partition.Group) func() consensus.Machine {
 	switch {
 	case o.paused.Load() && k.GetType() == metadata.KindMachine:

@@ -155,8 +155,9 @@ func (r *topicRequests) send(ctx actor.Context, request *topicRequest) {
 	r.route(ctx, message, false, request.deadline-r.m.env.Boot(), func(ctx actor.Context, answer proto.Message) { r.onAnswer(ctx, request, answer) })
 }
 
-// onAnswer passes an answer on if it settles the request. After an attempt with an unknown outcome, the failure of a later one doesn't: the first may have taken
-// effect. The exception is CodeAlreadyExists, which says that the topic belongs to another request.
+// onAnswer passes an answer on if it settles the request. After an attempt with an unknown outcome, the failure of a
+// later attempt doesn't: the first may have taken effect. The exception is CodeAlreadyExists, which says that the topic
+// belongs to another request.
 func (r *topicRequests) onAnswer(ctx actor.Context, request *topicRequest, answer proto.Message) {
 	failure, isFailure := answer.(*partition.Failed)
 	if isFailure && failure.GetCode() == partition.CodeUnknownOutcome {

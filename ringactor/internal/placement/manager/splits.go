@@ -21,7 +21,7 @@ func isSplitting(state metadata.State, p *metadata.KindPartition) bool {
 	return p != nil && state.KindPartition(p.Kind, state.Kind(p.Kind).Child(p)) != nil
 }
 
-// setDirectory gives the servers the newest metadata, and wakes those whose split has made a step.
+// setDirectory gives the servers the newest metadata, and wakes the servers whose split has made a step.
 func (g *kindGroups) setDirectory(ctx actor.Context, kindsChanged bool) {
 	old := g.directory
 	g.directory = old.next(g.m.cache.state, g.m.cache.index, kindsChanged, g.m.env.Boot())
@@ -59,8 +59,8 @@ func (m *manager) onSealed(ctx actor.Context, sealed *split.Sealed) {
 	})
 }
 
-// belowMinimum returns the partitions that split next for a kind to have its least number: those
-// with the most keys.
+// belowMinimum returns the partitions to split next so that a kind reaches its minimum number of partitions. It picks
+// the partitions with the largest share of the keys.
 func belowMinimum(state metadata.State, k *metadata.Kind) (next []*metadata.KindPartition) {
 	if k.MinPartitions <= k.Partitions {
 		return nil

@@ -24,7 +24,7 @@ const (
 	TagPartitionActors = "cluster$partition-actors"
 )
 
-// TopicTags returns those tags.
+// TopicTags returns the tags by which a node declares its topics and partition actors.
 func TopicTags(declarations []topichost.Declaration, kinds []topichost.ActorKind) map[string]string {
 	tags := map[string]string{}
 	add := func(tag, value string) { tags[tag] = strings.TrimPrefix(tags[tag]+","+value, ",") }
@@ -37,7 +37,7 @@ func TopicTags(declarations []topichost.Declaration, kinds []topichost.ActorKind
 	return tags
 }
 
-// declaredIn returns the valid entries of one of those tags.
+// declaredIn returns the valid entries of a member's TagTopics or TagPartitionActors.
 func declaredIn(member *membership.Member, tag string) (names []string) {
 	for name := range strings.SplitSeq(member.GetTags()[tag], ",") {
 		if name != "" && metadata.ValidTopicPattern(name) == nil {

@@ -114,8 +114,8 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 	r.proposeCreation(ctx, command, done)
 }
 
-// checkNew refuses the settings of a new topic, or the moment: whether a topic is tracked is decided once, so the
-// metadata must first have all that the members declare about it.
+// checkNew refuses a new topic if its settings are invalid, or if it comes too early. Whether a topic is tracked is
+// decided once, so the metadata must first have all that the members declare about it.
 func (r *topicRequests) checkNew(t *metadata.Topic, adopt bool) *partition.Failed {
 	switch {
 	case t.MinIsr > t.ReplicationFactor:

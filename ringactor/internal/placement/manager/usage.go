@@ -41,8 +41,8 @@ func (u *usage) processorUse(env actors.Env) uint32 {
 	return uint32(max(1000*(u.processorTime-before.processorTime)/(u.measuredAt-before.measuredAt), 1)) //nolint:gosec // bounded by the processors
 }
 
-// addUsage adds the usage to a report. It has the free bytes only if they are few enough to make a
-// partition split, so that most nodes which lead nothing need not report at all.
+// addUsage adds the usage to a report. It includes the free bytes only if they are few enough to make a partition
+// split, so that most nodes which lead nothing need not report at all.
 func (m *manager) addUsage(ctx actor.Context, report *partition.ReportLoad) {
 	report.ProcessorUse = m.usage.processorUse(m.env)
 	if hosted := m.groups.sentGroups; hosted == nil || len(hosted.Groups) == 0 {

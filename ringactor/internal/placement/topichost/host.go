@@ -38,8 +38,8 @@ type Config struct {
 	Sequence *atomic.Uint64
 }
 
-// Table gives the host the metadata. The first one must contain all that was committed before the host started,
-// or a replica could follow a leader that it has already fenced.
+// Table gives the host the metadata. The first Table must contain all that was committed before the host started, or a
+// replica could follow a leader that it has already fenced.
 type Table struct {
 	State metadata.State
 	Index uint64
@@ -56,6 +56,8 @@ func Props(cfg Config) *actor.Props {
 // the processor however many partitions there are.
 const pausePerPartition = 5 * time.Microsecond
 
+// host is the actor that supervises the app's actors for topics on one node. Its messages only update what it knows,
+// and schedule a pass that compares this with the metadata.
 type host struct {
 	cfg      Config
 	env      actors.Env
@@ -73,7 +75,7 @@ type host struct {
 // quiet marks the messages that may arrive after the host has stopped.
 type quiet struct{}
 
-// IgnoreDeadLetterLogging keeps them out of protoactor's log.
+// IgnoreDeadLetterLogging keeps late messages out of protoactor's log.
 func (quiet) IgnoreDeadLetterLogging() {}
 
 type passDue struct{ quiet }

@@ -40,7 +40,7 @@ func peerOf(c *metadata.Copy) topic.Peer {
 	return topic.Peer{Node: c.GetNodeId(), ID: topic.ID(c.GetId())}
 }
 
-// statement is all that an actor has to say to the cluster. Each one replaces the one before.
+// statement is all that an actor has to say to the cluster. Each statement replaces the previous statement.
 type statement struct {
 	id      topic.ID
 	end     topic.Position
@@ -56,7 +56,7 @@ type statement struct {
 	progress       []progress
 }
 
-// news carries a statement to the host.
+// news is the message that carries a replica actor's latest statement to the host.
 type news struct {
 	quiet
 	from *link

@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// ActorKind has an actor on the leader of each partition of a topic. See ringactor.Kind.Props.
+// ActorKind declares an actor on the leader of each partition of a topic. See ringactor.Kind.Props.
 type ActorKind struct {
 	Name              string
 	Sort              uint8
@@ -53,7 +53,7 @@ func newPartitionActors(cfg *Config, sys *actors.System) *partitionActors {
 	return &partitionActors{cfg: cfg, sys: sys, supervision: actors.Supervise(actors.Supervision{GiveUp: stopChild}), byID: map[string]*partitionActor{}}
 }
 
-// tend starts and stops actors until they are those that the metadata names.
+// tend starts and stops actors until they match the partitions that this node leads according to the metadata.
 func (a *partitionActors) tend(ctx actor.Context, s *pass) {
 	left := maps.Clone(a.byID)
 	reports := s.State.MinFeatureLevel() >= featurelevel.Tracking

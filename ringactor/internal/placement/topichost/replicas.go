@@ -20,7 +20,7 @@ import (
 // maxBusy bounds the actors that open or delete their data at the same time. Each may block a thread.
 const maxBusy = 256
 
-// reopenPauses lie between the failure of a replica's actor and the start of the next.
+// reopenPauses is the backoff between the failure of a replica's actor and the start of the next actor.
 var reopenPauses = backoff.Policy{Min: 100 * time.Millisecond, Max: 10 * time.Second}
 
 // replicas runs the actors of the tracked topics' replicas. An actor that fails is stopped and never restarted:
@@ -30,7 +30,7 @@ type replicas struct {
 	sys         *actors.System
 	supervision actor.SupervisorStrategy
 	inventory   inventory
-	// byKey contains all that the app stores or should store, and byActor those with a running actor.
+	// byKey contains all replicas that the app stores or should store, and byActor the replicas with a running actor.
 	byKey   map[topic.Key]*replica
 	byActor map[string]*replica
 	// storedPartitions is, by topic id, one more than the highest partition that the app stored at the start.

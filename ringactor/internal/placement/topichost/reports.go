@@ -67,7 +67,7 @@ type reporter struct {
 	sent, refused actors.Counter
 
 	inFlight bool
-	// The next command waits until the table contains the last one, which has this index, or until resumeAt.
+	// The next command waits until the table contains the previous command, which has this index, or until resumeAt.
 	index    uint64
 	resumeAt time.Duration
 }

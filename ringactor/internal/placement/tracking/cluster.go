@@ -16,7 +16,7 @@ type Presence uint8
 const (
 	// Down means that the process has exited, or that the membership has declared it dead.
 	Down Presence = iota
-	// Unheard means that the membership doesn't know the node yet. It keeps its roles, and gets no new ones.
+	// Unheard means that the membership doesn't know the node yet. It keeps its roles, and gets no new roles.
 	Unheard
 	// Leaving means that the process is stopping, and can still resign.
 	Leaving
@@ -24,7 +24,7 @@ const (
 	Up
 )
 
-// Cluster is the input of a plan.
+// Cluster is what the planner knows of the cluster: the metadata, and which nodes are up.
 type Cluster struct {
 	State metadata.State
 	// Nodes lists the registered nodes in the order of their ids.
@@ -47,8 +47,8 @@ func (c *Cluster) LeaderRuns(p *metadata.Partition) bool {
 	return c.Presence[p.Leader] != Down && c.State.Node(p.Leader).GetGeneration() == p.LeaderGeneration
 }
 
-// Restrict returns the placement.ReplicaSet.Kind that keeps replicas on some of the nodes, and adds it to their
-// kinds. Topics with the same nodes share one, which keeps the placement fast.
+// Restrict returns the placement.ReplicaSet.Kind that keeps replicas on some of the nodes, and adds it to their kinds.
+// Topics with the same nodes share a kind, which keeps the placement fast.
 func (c *Cluster) Restrict(allowed func(placement.Node) bool) string {
 	marks := make([]byte, len(c.Nodes))
 	for i, n := range c.Nodes {
@@ -132,7 +132,7 @@ type wait struct {
 	leaderEpoch uint64
 }
 
-// Begin starts a plan.
+// Begin starts a new plan. Waits that this plan doesn't ask about are forgotten.
 func (w *Waits) Begin(now time.Duration) {
 	w.now, w.next, w.before, w.since = now, 0, w.since, map[wait]time.Duration{}
 }

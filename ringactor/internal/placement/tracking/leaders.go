@@ -11,7 +11,7 @@ import (
 // maxBalanced bounds the leaders that are handed over at the same time for the sake of balance.
 const maxBalanced = 256
 
-// nobody stands in for a missing leader, because placement wants one. It treats an unknown node as dead.
+// nobody stands in for a missing leader, because placement requires a leader. It treats an unknown node as dead.
 const nobody = math.MaxUint64
 
 // chooseLeaders returns the best leader for each partition that has none, or should have another.
@@ -107,7 +107,7 @@ func (r *round) absentees(p *part, leader uint64) []uint64 {
 	absent := filter(p.Isr, func(node uint64) bool {
 		return node != leader && !slices.Contains(p.electable, node) && r.Presence[node] != Unheard
 	})
-	// Those whose nodes are up are likely to return first, so they go last.
+	// Replicas whose nodes are up are likely to return first, so they go last.
 	slices.SortStableFunc(absent, func(a, b uint64) int { return int(r.Presence[a]) - int(r.Presence[b]) })
 	return absent[:min(spare, len(absent))]
 }

@@ -1,6 +1,6 @@
-// Package tracking makes the controller's decisions about tracked topics: who leads, who leaves an in-sync set,
-// and when moves and recoveries begin and end. It is pure, and the metadata checks each decision again, so a
-// wrong or late one can cost time but no data.
+// Package tracking makes the controller's decisions about tracked topics: who leads, who leaves an in-sync set, and
+// when moves and recoveries begin and end. It is pure, and the metadata checks each decision again, so a wrong or late
+// decision can cost time but no data.
 package tracking
 
 import (
@@ -29,7 +29,8 @@ type Settings struct {
 	FailoverGrace, ReplacementDelay time.Duration
 }
 
-// Planner remembers what one controller has seen. The zero value is ready for use.
+// Planner plans the elections and moves of tracked topics for one controller. Between plans it remembers only its last
+// input, and how long partitions have waited. The zero value is ready for use.
 type Planner struct {
 	Waits
 	last     Cluster
@@ -63,7 +64,7 @@ func (pl *Planner) Plan(c Cluster, settings Settings, now time.Duration) ([]*met
 	return r.steps, err
 }
 
-// round is one plan while it is made.
+// round holds the working state of one call of [Planner.Plan].
 type round struct {
 	Cluster
 	Settings
@@ -84,7 +85,7 @@ type part struct {
 	electable []uint64
 	// vacant means that the partition needs an election.
 	vacant bool
-	// planned means that it has its step.
+	// planned means that this round already has a step for the partition.
 	planned bool
 }
 

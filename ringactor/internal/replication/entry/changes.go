@@ -65,7 +65,7 @@ func (x *Counters) ApplyTo(tx *store.Tx) {
 	events.Dropped.Set(tx, x.GetDropped())
 }
 
-// ApplyTo makes the change.
+// ApplyTo applies the change to a state.
 func (x *Change) ApplyTo(tx *store.Tx) {
 	switch c := x.GetChange().(type) {
 	case *Change_Begin:
@@ -93,7 +93,7 @@ func (x *Change) ApplyTo(tx *store.Tx) {
 	}
 }
 
-// Prefetch adds the reads of the change, as far as it names its records.
+// Prefetch queues the disk reads that applying the change will need, if the change names its records.
 func (x *Change) Prefetch(p *store.Prefetch) {
 	switch c := x.GetChange().(type) {
 	case *Change_Put:

@@ -17,7 +17,7 @@ func Changes(e *Entry) bool {
 		len(e.Cancelled)+len(e.Effects)+len(e.Items)+len(e.Parts)+len(e.Records) > 0
 }
 
-// Check refuses an entry that can't be applied to any state. Its error is a *consensus.Refusal.
+// Check refuses a malformed entry, without looking at any state. Its error is a *consensus.Refusal.
 func Check(e *Entry) error {
 	if e.HasUnknownFields() {
 		return Invalid("the entry has fields that this version doesn't know: upgrade this node")

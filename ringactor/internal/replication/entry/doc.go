@@ -1,6 +1,6 @@
-// Package entry has the command with which a leader replicates the results of a batch of turns.
+// Package entry defines the command with which a leader replicates the results of a batch of turns.
 //
-// An entry has results, not requests. So followers never run an app's code, and a changed handler
-// can't make replicas diverge. The sorts of the first releases each have fields of their own, which
-// older nodes apply during a rolling upgrade. All later sorts share Entry.Records.
+// An entry contains results, not requests. So followers never run an app's code, and a changed handler can't make
+// replicas diverge. The types of records from the first releases each have fields of their own, which older nodes apply
+// during a rolling upgrade. All later types share Entry.Records.
 package entry

@@ -31,7 +31,7 @@ const (
 // Entry is the result of a batch of requests. It applies only directly behind the entry that it was evaluated on.
 type Entry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The random id of this entry, and that of the entry before it; 0 is the empty state.
+	// The random id of this entry, and the id of the entry before it; 0 is the empty state.
 	Id   uint64 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
 	Base uint64 `protobuf:"fixed64,2,opt,name=base,proto3" json:"base,omitempty"`
 	// The term of the leader that evaluated the requests. An entry that gets into the log in another term has no effect.

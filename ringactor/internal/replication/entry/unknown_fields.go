@@ -15,8 +15,8 @@ import (
 )
 
 // HasUnknownFields reports whether a newer version has written the entry, with a field or a table that
-// this one lacks. It implements consensus.HasUnknownFields without walking the descriptors, which took
-// longer than applying the entry.
+// this version lacks. It implements consensus.HasUnknownFields without walking the descriptors, which
+// took longer than applying the entry.
 func (x *Entry) HasUnknownFields() bool {
 	return x != nil && (len(x.unknownFields) > 0 || unknown(x.Clock) || unknown(x.Share) ||
 		slices.ContainsFunc(x.Parts, (*Entry).HasUnknownFields) ||
@@ -34,7 +34,7 @@ func (x *Entry) HasUnknownFields() bool {
 		slices.ContainsFunc(x.Records, (*store.Change).IsNewer))
 }
 
-// unknown looks at a message alone, and not at those in its fields.
+// unknown reports whether a message has unknown fields. It doesn't look into nested messages.
 func unknown[M interface {
 	comparable
 	proto.Message

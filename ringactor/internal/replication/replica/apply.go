@@ -22,12 +22,12 @@ import (
 // It had no effect.
 const ReasonStale = "stale"
 
-// Apply returns the state after an entry that is in the log with a term. It is a pure function, so all
-// replicas get the same. After an error, a *consensus.Refusal, the state is the old one.
+// Apply returns the state after an entry that was appended to the log in the given term. It is a pure function, so all
+// replicas get the same result. On an error, which is a *consensus.Refusal, it returns the state unchanged.
 //
-// An entry has the results of turns that ran on one state, so it applies only to that state. It must
-// also be of the term in which it was evaluated: a deposed leader may have missed a read that its
-// successor has answered since.
+// An entry contains the results of turns that ran on one state, so it applies only to that state. It must also have
+// been appended in the term in which it was evaluated: a deposed leader may have missed a read that its successor has
+// answered since.
 func (s State) Apply(term uint64, e *entry.Entry) (State, error) {
 	if !s.fits(term, e) {
 		return s, &consensus.Refusal{Reason: ReasonStale, Message: fmt.Sprintf("the requests were evaluated on entry %x in term %d, the state is at entry %x in term %d",
@@ -51,8 +51,9 @@ func (s *State) fits(term uint64, e *entry.Entry) bool {
 	return e.GetTerm() == term && e.GetBase() == s.Last
 }
 
-// applyRecords applies all changes of an entry or a part but those of items. The order is a format:
-// an id may refer to an answer of the same entry, and a cancel spares the reminders that it adds.
+// applyRecords applies all changes of an entry or a part, except the changes of items. The order must never change: a
+// request id may refer to an answer in the same entry, and cancelling a key's reminders must spare the reminders that
+// the same entry adds.
 func (s *State) applyRecords(e *entry.Entry) {
 	tx := &s.tables
 	for _, k := range e.GetKeys() {
@@ -101,7 +102,7 @@ func (s State) ApplyHold(m *holds.Hold) (State, *holds.Held) {
 	return s, held
 }
 
-// Check refuses a command that can't be applied to any state.
+// Check refuses a malformed command, without looking at any state.
 func Check(command proto.Message) error {
 	switch c := command.(type) {
 	case *entry.Entry:

@@ -5,7 +5,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 )
 
-// StateBytes counts the records of all tables.
+// StateBytes returns how much of the node's budget the partition's records take.
 //
 // A split stores half of the partition twice for a while. The budget counts it once, so that a split
 // needs room only on the disk, and takes none from requests.
@@ -16,8 +16,8 @@ func (m *machine) StateBytes() uint64 {
 	return uint64(max(m.state.Bytes()-m.givenAway, 0))
 }
 
-// givenAwayIn estimates the bytes of the next state that belong to the other half of a split: half of
-// the partition's own when the sweep begins, less what has been freed since.
+// givenAwayIn estimates the bytes of the next state that belong to the other half of a split: half of the partition's
+// size when the sweep begins, less what has been freed since.
 func (m *machine) givenAwayIn(next *State) int64 {
 	before := m.state.Share
 	switch sweeps := next.Share.GetSweeps() && next.Share.GetFilledBy() == 0; {

@@ -19,7 +19,8 @@ var (
 	_ stored.Exporter = (*machine)(nil)
 )
 
-// head returns all of the state that a checkpoint doesn't keep in its tables.
+// head encodes the header of a checkpoint: the resident records, the sums and counters, and all else that isn't in a
+// table on disk.
 func (s *State) head() []byte {
 	tx, format := &s.tables, uint32(headFirst)
 	if tx.Totals() != nil {
@@ -42,7 +43,7 @@ func (s *State) head() []byte {
 		}
 		out.WriteEncoded(x.kind, encoded)
 	}
-	_, _ = out.Close(s.end()) // a buffer takes all
+	_, _ = out.Close(s.end()) // writing to a buffer can't fail
 	return head.Bytes()
 }
 
@@ -65,7 +66,8 @@ func openState(base *stored.Version, head []byte) (State, error) {
 	})
 }
 
-// load replaces what the resident records have added to the sums, and returns the rest of the record.
+// load restores a family's digest, size and counters from a record in a checkpoint's head, and returns the rest of the
+// record. It overwrites what loading the resident records has added.
 func (x sums) load(tx *store.Tx, payload []byte) (rest []byte, err error) {
 	var digest, size uint64
 	rest, err = records.Numbers(payload, &digest, &size)

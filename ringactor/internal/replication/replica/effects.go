@@ -20,15 +20,15 @@ type Effects store.Tx
 
 func (e *Effects) tx() *store.Tx { return (*store.Tx)(e) }
 
-// Item returns a pending record.
+// Item returns the pending record with a number, or nil.
 func (e *Effects) Item(number uint64) *messages.Pending { return messages.Get(e.tx(), number) }
 
-// Items iterates over those outside of the outbox.
+// Items iterates over the inbox, the activities and the dead letters, starting above the number after.
 func (e *Effects) Items(after uint64) iter.Seq[*messages.Pending] {
 	return messages.Kept(e.tx(), after)
 }
 
-// ItemsOf iterates over those of them that belong to a key.
+// ItemsOf is like Items, but only for the records of one key.
 func (e *Effects) ItemsOf(key string) iter.Seq[*messages.Pending] {
 	return messages.KeptFor(e.tx(), key)
 }
@@ -41,7 +41,7 @@ func (e *Effects) Outgoing(after uint64) iter.Seq[*messages.Pending] {
 // Usage counts the records of a place.
 func (e *Effects) Usage(p messages.Place) messages.Usage { return messages.UsageOf(e.tx(), p) }
 
-// Received returns the position of the messages from an epoch.
+// Received returns how far the messages from one epoch of a sender have been received.
 func (e *Effects) Received(epoch uint64) *messages.Stream { return messages.Received(e.tx(), epoch) }
 
 // HasMessages reports whether the partition has ever sent or received a message.
@@ -58,13 +58,13 @@ func (e *Effects) HoldCount() int { return holds.Table.Len(e.tx()) }
 // Holds iterates over the holds.
 func (e *Effects) Holds() iter.Seq[*holds.Active] { return holds.All(e.tx()) }
 
-// Hold returns one of them.
+// Hold returns the hold with an id, or nil.
 func (e *Effects) Hold(id uint64) *holds.Active { return holds.Get(e.tx(), id) }
 
-// SameHolds compares them with those of another state.
+// SameHolds reports whether another state has the same holds.
 func (e *Effects) SameHolds(other *Effects) bool { return holds.Same(e.tx(), other.tx()) }
 
-// Last returns the highest number so far.
+// Last returns the highest number that was given to a message, an activity or an event.
 func (e *Effects) Last() uint64 { return epochs.Last.Get(e.tx()) }
 
 // Epoch returns the present epoch.
@@ -73,10 +73,10 @@ func (e *Effects) Epoch() *epochs.Epoch { return epochs.Present(e.tx()) }
 // EpochByID returns an epoch.
 func (e *Effects) EpochByID(id uint64) *epochs.Epoch { return epochs.ByID(e.tx(), id) }
 
-// Memory estimates the bytes of all these records.
+// Memory estimates the memory of all messages, activities, events and holds, in bytes.
 func (e *Effects) Memory() int64 { return e.tx().Sum(store.Effects).Bytes }
 
-// EventBytes estimates those of the events.
+// EventBytes estimates the memory of the events alone, in bytes.
 func (e *Effects) EventBytes() int64 { return int64(events.Bytes.Get(e.tx())) }
 
 // HasUnbound reports whether the outbox has messages to a kind that lack its id.
@@ -87,7 +87,7 @@ func (e *Effects) FirstInInbox(it *messages.Pending) *messages.Pending {
 	return messages.FirstInInbox(e.tx(), it)
 }
 
-// Scheduled iterates over the records of a lane that are due.
+// Scheduled iterates over the numbers and due times of the records in a lane, the earliest first.
 func (e *Effects) Scheduled(lane string) iter.Seq2[uint64, int64] {
 	return messages.Scheduled(e.tx(), lane)
 }
@@ -95,10 +95,10 @@ func (e *Effects) Scheduled(lane string) iter.Seq2[uint64, int64] {
 // ActivityLanes iterates over the lanes that have activities.
 func (e *Effects) ActivityLanes() iter.Seq[string] { return messages.ActivityLanes(e.tx()) }
 
-// Counters returns the counters and the digest of these records, nil if there never were any.
+// Counters returns the counters and the digest of the effects, nil if there never were any.
 func (e *Effects) Counters() *entry.Counters { return (&State{tables: store.Tx(*e)}).counters() }
 
-// Digest is a hash of these records, 0 if there never were any.
+// Digest is a hash of the effects, 0 if there never were any.
 func (e *Effects) Digest() uint64 {
 	if c := e.Counters(); c != nil {
 		return records.Hash(kindCounters, c)

@@ -12,13 +12,13 @@ import (
 
 const (
 	snapshotMagic = "RVDU"
-	// The head of a checkpoint has the form of a snapshot. It has the records that are always in memory,
-	// and the sums over all.
+	// The head of a checkpoint has the form of a snapshot. It contains the records that are always in memory, and the
+	// digests and sizes of all tables.
 	headMagic = "RVDH"
 )
 
-// The formats of snapshots. A state is written in the oldest one that can hold it, so nodes of an older
-// version read it for as long as the cluster's feature level keeps newer records out.
+// The formats of snapshots. A state is written in the oldest format that can hold it, so nodes of an older version read
+// it for as long as the cluster's feature level keeps newer records out.
 const (
 	snapshotFirst   = 1
 	snapshotClock   = 2 // has a Clock
@@ -26,13 +26,13 @@ const (
 	snapshotItems   = 4 // has items
 	snapshotShare   = 5 // has a share
 	snapshotModuli  = 6 // has streams with a modulus
-	// snapshotPlain has records of plain tables. Their kind is the id of their table, so a further
-	// table needs no further format.
+	// snapshotPlain is the format for states with records of plain tables. Their kind is the id of their table, so a
+	// further table needs no further format.
 	snapshotPlain  = 7
 	snapshotNewest = snapshotPlain
 )
 
-// The formats of heads, which are chosen in the same way.
+// The formats of checkpoints' heads. As with snapshots, the oldest format that can hold the state is used.
 const (
 	headFirst  = 1
 	headPlain  = 2 // has the sums of plain tables
@@ -57,15 +57,16 @@ func (s *State) snapshotFormat() uint32 {
 	return snapshotFirst
 }
 
-// The kinds that are hashed into the digest although they are no records. The kinds of records are in
-// the declarations of their tables, and kindOfSums has the rest.
+// These tags mark values that are hashed into the digest although they aren't records. Further tags are taken by the
+// declarations of tables, and by kindOfSums.
 const (
 	kindClock    = 6
 	kindShare    = 8
 	kindCounters = 21
 )
 
-// sums is a record of a head. It has varints: the digest and the size of a family, and some counters.
+// sums describes one record in a checkpoint's head. The record stores the digest and size of a family of tables, and
+// then some counters, as varints.
 type sums struct {
 	kind     byte
 	family   store.Family
@@ -74,7 +75,8 @@ type sums struct {
 	optional bool
 }
 
-// kindOfSums lists them in the order of a head. The counts of all tables end the last one.
+// kindOfSums lists the records with sums in the order in which a head stores them. The last record ends with the number
+// of records in each table.
 var kindOfSums = []sums{
 	{kind: 23, family: store.Effects, counters: append([]store.Counter{events.Bytes}, messages.UsageCounters[:]...)},
 	{kind: 35, family: store.Items, optional: true},

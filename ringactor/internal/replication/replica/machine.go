@@ -14,12 +14,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 )
 
-// machine is the state machine of a partition's group.
+// machine is the state machine of a partition's Raft group. It applies committed entries to a [State], and publishes
+// each new state in its [Replica]. It never runs the app's code, because entries contain the results of turns.
 type machine struct {
 	replica *Replica
 	public  func(State) io.WriterTo
 	state   State
-	// givenAway is an estimate for the budget, and no part of the state. See StateBytes.
+	// givenAway estimates the bytes of the records that a split has moved away, but that are still stored here. It
+	// isn't replicated. See StateBytes.
 	givenAway int64
 }
 
@@ -36,7 +38,7 @@ func (m *machine) Apply(e consensus.Entry) (proto.Message, error) {
 	if !isEntry && !isHold {
 		return nil, entry.Invalid("%T is not a command of a partition", e.Command)
 	}
-	if consensus.HasUnknownFields(e.Command) { // replicas of that version apply them
+	if consensus.HasUnknownFields(e.Command) { // newer replicas apply these fields, so going on would diverge
 		return nil, fmt.Errorf("%w: an entry has fields of a newer version: upgrade this node", consensus.ErrHalt)
 	}
 	if isHold {

@@ -14,7 +14,8 @@ import (
 // maxOffers is more than a server usually has in flight. The replica applies further entries itself.
 const maxOffers = 16
 
-// offers has a state for each entry that the server has in flight.
+// offers holds the state that the server has computed for each of its entries in flight. The server adds offers and the
+// machine takes them, on different goroutines.
 type offers struct {
 	mu     sync.Mutex
 	all    [maxOffers]offer
@@ -23,7 +24,7 @@ type offers struct {
 }
 
 type offer struct {
-	term, base uint64 // of the entry
+	term, base uint64 // the entry's term, and the id of the entry that it builds on
 	after      *State
 }
 
@@ -40,7 +41,8 @@ func (r *Replica) Offer(e *entry.Entry, after State) {
 	}
 }
 
-// Withdraw forgets all offers.
+// Withdraw discards the precomputed states that the server has offered, so that the replica applies those
+// entries itself.
 func (r *Replica) Withdraw() {
 	r.offers.mu.Lock()
 	defer r.offers.mu.Unlock()
@@ -67,7 +69,7 @@ func (o *offers) has(e *entry.Entry) bool {
 	return o.index(e) >= 0
 }
 
-// take returns the offer for an entry, or nil. It forgets that one and those before it.
+// take returns the offer for an entry, or nil. It forgets this offer and all earlier offers.
 func (o *offers) take(e *entry.Entry) (after *State, verify bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -78,14 +80,15 @@ func (o *offers) take(e *entry.Entry) (after *State, verify bool) {
 	return after, o.verify
 }
 
-// after is [State.Apply] for the machine's state.
+// after returns the state after an entry. It uses the server's offer if that is still valid, and otherwise calls
+// [State.Apply].
 func (m *machine) after(term uint64, e *entry.Entry) (State, error) {
 	offered, verify := m.replica.offers.take(e)
 	if offered == nil || !offered.SameFooting(&m.state) || !m.state.fits(term, e) {
 		return m.state.Apply(term, e)
 	}
 	if verify {
-		applied, _ := m.state.Apply(term, e) // it fits
+		applied, _ := m.state.Apply(term, e) // can't fail, because the entry fits
 		if offered.Digest() != applied.Digest() || offered.TimeMs != applied.TimeMs || offered.tables.Summary() != applied.tables.Summary() {
 			panic(fmt.Sprintf("the leader's server has another state after entry %x than its replica: %+v, not %+v", e.GetId(), offered.tables.Summary(), applied.tables.Summary()))
 		}

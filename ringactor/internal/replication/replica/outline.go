@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-// ShareView is a share for packages that can't import it.
+// ShareView describes a keymap.Share to packages that can't import keymap.
 type ShareView = interface {
 	GetModulus() uint32
 	GetPartition() uint32
@@ -30,8 +30,8 @@ func (*machine) Outline(note func(index uint64, share ShareView, timeMs int64, u
 	return &outline{machine: machine{replica: &Replica{}}, note: note}
 }
 
-// outline keeps the share, and what decides whether an entry applies: the id of the last one, and
-// the holds, which change that id.
+// outline keeps the share, and what decides whether an entry applies: the id of the last entry, and the holds, which
+// change that id.
 type outline struct {
 	machine machine
 	used    bool

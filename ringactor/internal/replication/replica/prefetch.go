@@ -14,14 +14,15 @@ import (
 
 var _ fetch.Machine = (*machine)(nil)
 
-// ColdReads lists the records that an entry names. Those that it removes without naming them, such as
-// expired ids and cleared items, are read when it is applied, by the leader too.
+// ColdReads returns the disk reads for the records that an entry names, so that they can run before it is applied.
+// Records that the entry removes without naming them, such as expired ids and cleared items, are read only while it is
+// applied, also on the leader.
 func (m *machine) ColdReads(command proto.Message) []fetch.Read {
 	e, ok := command.(*entry.Entry)
-	if !ok || m.replica.offers.has(e) { // a leader has read it all
+	if !ok || m.replica.offers.has(e) { // the leader's server has already read these records
 		return nil
 	}
-	p := store.Prefetch{Tx: m.replica.State().Tx()} // unlike m.state, this one never changes
+	p := store.Prefetch{Tx: m.replica.State().Tx()} // unlike m.state, a published state never changes
 	for _, part := range e.GetParts() {
 		prefetchRecords(&p, part)
 	}
@@ -29,7 +30,8 @@ func (m *machine) ColdReads(command proto.Message) []fetch.Read {
 	return p.Reads
 }
 
-// prefetchRecords mirrors applyRecords. Only the sorts with a field of their own are named here.
+// prefetchRecords queues the disk reads for everything that applyRecords changes. Plain tables need no
+// case of their own.
 func prefetchRecords(p *store.Prefetch, e *entry.Entry) {
 	for _, k := range e.GetKeys() {
 		keystates.Table.PrefetchPut(p, k)

@@ -10,8 +10,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
-// Replica is where the state machine of a partition's group and the partition's server meet on one
-// node. The machine publishes each state here, and the server reads it. Safe for concurrent use.
+// Replica connects the state machine of a partition's Raft group with the partition's server on the same node. The
+// machine publishes each state here, and the server reads it. A published state is committed, and never changes. Safe
+// for concurrent use.
 type Replica struct {
 	// Level is the feature level that all nodes have.
 	Level atomic.Uint32
@@ -35,7 +36,7 @@ var empty = &State{}
 // State returns the state after the last entry that was applied here. It must not be changed.
 func (r *Replica) State() *State { return cmp.Or(r.state.Load(), empty) }
 
-// Budget returns that of the node, nil if it has none.
+// Budget returns the node's limits for stored state, or nil if it has none.
 func (r *Replica) Budget() consensus.Budget {
 	if b := r.budget.Load(); b != nil {
 		return *b
@@ -49,14 +50,14 @@ func (r *Replica) HasRoomToSpare() bool {
 	return ok && b.HasRoomToSpare()
 }
 
-// AppliedAt returns a time of Env.Boot that is not before the last entry was applied.
+// AppliedAt returns when the last entry was applied, on Env.Boot. The result may be too late, but never too early.
 func (r *Replica) AppliedAt() time.Duration { return time.Duration(r.appliedAt.Load()) }
 
-// GivenAway estimates the bytes of the state that a split has moved to another partition. The items among
-// them are removed only after the split has ended, and must not cause the next one meanwhile.
+// GivenAway estimates the bytes of the state that a split has moved to another partition. The items among them are
+// removed only after the split has ended, and must not cause another split meanwhile.
 func (r *Replica) GivenAway() int64 { return r.givenAway.Load() }
 
-// Attach is called by a server that starts.
+// Attach gives the replica its clock, and clears Released. A server calls it when it starts.
 func (r *Replica) Attach(env actors.Env) {
 	r.Released.Store(false)
 	if r.env.Swap(&env) == nil {

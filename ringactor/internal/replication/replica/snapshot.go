@@ -46,7 +46,7 @@ func ReadState(r io.Reader) (State, error) {
 	return readSnapshot(r, func(*State) error { return nil })
 }
 
-// readSnapshot calls added after each record but the last.
+// readSnapshot is like ReadState, but calls added after each record that it has loaded.
 func readSnapshot(r io.Reader, added func(*State) error) (State, error) {
 	in, err := records.NewReader(r, snapshotMagic, snapshotNewest, store.MaxRecord)
 	if err != nil {
@@ -60,7 +60,8 @@ func readSnapshot(r io.Reader, added func(*State) error) (State, error) {
 	})
 }
 
-// read gives all records of a snapshot or a head to load, and compares the result with the last one.
+// read passes the records of a snapshot or a head to load, and checks the resulting state against the counts and
+// digests in the final record.
 func read(in *records.Reader, load func(s *State, kind byte, payload []byte) error) (State, error) {
 	var s State
 	end := &SnapshotEnd{}

@@ -8,16 +8,20 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// State is the state of one partition at one log index. A copy is cheap and doesn't change with its
-// original, so any goroutine may read one. The zero value is the state before the first entry.
+// State is the replicated state of one partition at one log index. Replicas that have applied the same entries have
+// equal states. Each entry names the entry that it builds on, and applies only if that is Last.
+//
+// A copy is cheap and doesn't change with its original, so any goroutine may read a copy. The zero value is the state
+// before the first entry.
 type State struct {
 	Last   uint64        // id of the last entry
-	TimeMs int64         // of the last entry
+	TimeMs int64         // Unix time of the last entry
 	Clock  *entry.Clock  // of the last entry; nil below featurelevel.Clock
 	Share  *keymap.Share // nil until the partition takes part in a split
 
 	tables store.Tx
-	// footing is no part of the state. It changes whenever the machine puts its tables on something else.
+	// footing identifies the checkpoint and the frozen changes below the tables. It changes with every freeze, rebase
+	// or restore, and isn't replicated.
 	footing uint64
 }
 
@@ -39,13 +43,14 @@ func (s *State) ElapsedMs() int64 {
 	return s.Clock.GetElapsedMs()
 }
 
-// HasEffects reports whether the partition has a hold, or has ever had a message, an activity or an
-// event. Most never do, and their leaders skip all work for those.
+// HasEffects reports whether the partition has a hold, or has ever had a message, an activity or an event. Most
+// partitions never do, and their leaders skip all related work.
 func (s *State) HasEffects() bool {
 	return epochs.Last.Get(&s.tables) != 0 || s.tables.Sum(store.Effects).Bytes != 0
 }
 
-// counters returns what a snapshot has of the effects beside their records, nil if there are none.
+// counters returns the counters and the digest that a snapshot stores for messages, activities, events and holds, or
+// nil if the partition never had any.
 func (s *State) counters() *entry.Counters {
 	if !s.HasEffects() {
 		return nil
@@ -55,8 +60,8 @@ func (s *State) counters() *entry.Counters {
 	return c
 }
 
-// Digest is a hash of the state. Replicas that applied the same entries have the same. Whatever a state
-// lacks adds nothing, so a new sort doesn't change the digest of a partition that has none of it.
+// Digest returns a hash of the state, which is equal on replicas that have applied the same entries. An empty table
+// adds nothing, so a new type of record doesn't change the digest of a partition that doesn't use it.
 func (s *State) Digest() uint64 {
 	const multiplier = 0x9e3779b97f4a7c15 // any large odd number
 	tx := &s.tables

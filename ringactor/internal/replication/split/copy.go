@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// fillBytes is the size after which a Fill gets no further part.
+	// fillBytes is the size at which a Fill, the message that carries records to the child, is full.
 	fillBytes = 512 << 10
 	// Above backlogBytes of changes that the child lacks, the walk stops and requests wait for a moment.
 	// At maxBacklogBytes the attempt ends.
@@ -27,21 +27,22 @@ const (
 	Emptying Step = iota
 	// Walking sends the records that the parent has, and the changes that it makes meanwhile.
 	Walking
-	// CatchingUp sends only changes, until the child lacks few.
+	// CatchingUp sends only new changes, until the child is almost up to date.
 	CatchingUp
-	// Closing sends the last ones while requests wait.
+	// Closing sends the last changes, while the parent's requests wait.
 	Closing
 )
 
-// Copy is one attempt of a parent to fill its child.
+// Copy is one attempt of a splitting partition, the parent, to copy half of its records to the new partition, the
+// child, while the parent goes on serving.
 //
-// The child gets parts in the order of the parent's head: steps of a walk, and between them the changes
-// of each entry. Each record in a part sets or removes something, so it doesn't matter whether the walk
-// has passed that record yet. The entries need not be committed, because the seal only is if they all
-// are. So the attempt must end whenever the leader is unsure of its entries.
+// The child receives parts in the order in which the parent's state has changed: batches from a walk over all records,
+// interleaved with the changes of each new entry. Every record in a part sets or removes something, so it doesn't
+// matter whether the walk has passed that record yet. The entries need not be committed yet, because the entry that
+// seals the parent commits only if they all do. So the attempt must end whenever the leader is unsure of its entries.
 type Copy struct {
-	Child keymap.Share // has the keys that move
-	Group uint64       // the child's id
+	Child keymap.Share // the keys that move
+	Group uint64       // the id of the child's group
 
 	source, attempt uint64
 	step            Step
@@ -50,12 +51,12 @@ type Copy struct {
 	backlog [][]byte // encoded parts that are in no Fill yet
 	bytes   int
 
-	position uint64 // of the last Fill that the child has confirmed
-	fill     *Fill  // the next one, nil until it is made
+	position uint64 // the number of the last Fill that the child has confirmed
+	fill     *Fill  // the next Fill, nil until it is made
 }
 
-// NewCopy begins an attempt of the parent with a group, for its next child. The attempt's number must
-// be committed before anything is sent, which ends all earlier attempts.
+// NewCopy begins an attempt to fill the parent's next child, whose group has the id childGroup. The attempt's number
+// must be committed before anything is sent, which ends all earlier attempts.
 func NewCopy(parent partition.Group, kind keymap.Kind, childGroup, attempt uint64, low *lowered.Limits) *Copy {
 	child := kind.NextChild(parent.Partition)
 	return &Copy{
@@ -67,10 +68,10 @@ func NewCopy(parent partition.Group, kind keymap.Kind, childGroup, attempt uint6
 // Step returns how far the copy has got.
 func (c *Copy) Step() Step { return c.step }
 
-// Position returns that of the last Fill that the child has confirmed.
+// Position returns the sequence number of the last Fill that the child has confirmed.
 func (c *Copy) Position() uint64 { return c.position }
 
-// KeepsUp reports whether the child lacks so little that more may be queued for it.
+// KeepsUp reports whether the backlog for the child is small enough to queue more.
 func (c *Copy) KeepsUp() bool { return c.bytes <= c.walk.low.Int(lowered.BacklogBytes, backlogBytes) }
 
 // HasBacklog reports whether there are parts that are in no Fill yet.
@@ -81,7 +82,7 @@ func (c *Copy) MayRest() bool {
 	return c.step == Walking && c.bytes < c.walk.low.Int(lowered.FillBytes, fillBytes)
 }
 
-// IsComplete reports whether the child has all that the head has for it.
+// IsComplete reports whether the child has confirmed all its records, so that the parent can be sealed.
 func (c *Copy) IsComplete() bool { return c.step == Closing && c.fill == nil && c.bytes == 0 }
 
 func (c *Copy) push(parts []*entry.Entry) {
@@ -92,8 +93,8 @@ func (c *Copy) push(parts []*entry.Entry) {
 	}
 }
 
-// PassOn is called with each entry that is proposed, and the state after it. It reports false if the
-// child has fallen too far behind.
+// PassOn queues the child's part of an entry that the parent has just proposed. after is the state after the entry. It
+// reports false if the child has fallen too far behind.
 func (c *Copy) PassOn(e *entry.Entry, after *store.Tx) bool {
 	if c.walk.size > 0 { // before its first step the walk will see everything
 		c.push(changesOf(e, after, &c.Child, c.walk.ended()))
@@ -109,14 +110,14 @@ func (c *Copy) Walk(head *store.Tx) {
 	}
 }
 
-// Close queues the parent's history. The head must not change until the parent is sealed, or Reopen
-// is called.
+// Close queues the last part of the copy: the parent's epochs, streams and counters. The parent's state must not change
+// until it is sealed, or Reopen is called.
 func (c *Copy) Close(head *store.Tx) {
 	c.push(historyOf(head))
 	c.step = Closing
 }
 
-// Reopen lets the head change again.
+// Reopen undoes Close, so that the parent can serve requests again.
 func (c *Copy) Reopen() { c.step = CatchingUp }
 
 // Fill returns the Fill that the child has not confirmed, nil if there is none. The first has no

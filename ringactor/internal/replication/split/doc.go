@@ -1,4 +1,4 @@
-// Package split has the rules by which a durable partition gives half of its keys to a new one. It is
+// Package split implements the rules by which a durable partition gives half of its keys to a new partition. It is
 // pure: package leader adds the timers and the messages.
 //
 // A split has these steps. DESIGN.md of package durable has the reasons.
@@ -14,6 +14,6 @@
 // Before step 4 an operator can stop it. The metadata then refuse to finish it, and the parent serves
 // all its keys again and lets them remove the child.
 //
-// No leader remembers which step it is in. [CourseOf] derives the [Phase] from the partition's share
-// and the metadata, so the next leader goes on where the last one has stopped.
+// No leader remembers which step it is in. [CourseOf] derives the [Phase] from the partition's share and the metadata,
+// so the next leader goes on where the previous leader has stopped.
 package split

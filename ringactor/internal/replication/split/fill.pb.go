@@ -28,7 +28,7 @@ type Fill struct {
 	// The group id of the parent.
 	Source  uint64 `protobuf:"varint,1,opt,name=source,proto3" json:"source,omitempty"`
 	Attempt uint64 `protobuf:"varint,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
-	// From 1. The first has no records, and makes the child drop those of earlier attempts.
+	// Counts from 1. The first Fill is empty, and makes the child drop the records of earlier attempts.
 	Position uint64 `protobuf:"varint,3,opt,name=position,proto3" json:"position,omitempty"`
 	// Encoded entries. The last one has the clock of the parent.
 	Parts         [][]byte `protobuf:"bytes,4,rep,name=parts,proto3" json:"parts,omitempty"`

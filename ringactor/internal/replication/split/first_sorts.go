@@ -16,8 +16,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// This file has how the sorts of the first releases travel in parts. It is a format, and doesn't grow:
-// a new sort is a plain table, which walk.go and [changesOf] carry without knowing it.
+// This file says how a split copies and removes the types of records from the first releases. That is a format, and the
+// file doesn't grow: new types use plain tables, which walk.go and [changesOf] handle generically.
 
 func pendingStage(t *store.Table[*messages.Pending]) stage {
 	return stage{
@@ -107,8 +107,8 @@ func closeSessions(_ *walk, p *parts, tx *store.Tx, _ *keymap.Share) {
 	}
 }
 
-// historyOf returns the parts that give a child the epochs, the positions and the counters of its
-// parent. So it takes no message again, and can continue the parent's cursors.
+// historyOf returns the parts that give a child the epochs, the positions and the counters of its parent. So the child
+// accepts no message twice, and can continue the parent's cursors.
 func historyOf(parent *store.Tx) []*entry.Entry {
 	var p parts
 	for _, c := range entry.History(parent) {

@@ -19,15 +19,16 @@ import (
 // partBytes is the size after which a part gets no further record.
 const partBytes = 256 << 10
 
-// parts collects records. They must be added in the order in which an entry applies them.
+// parts packs records into parts of about partBytes each. Records must be added in the order in which an
+// entry applies them.
 type parts struct {
 	all     []*entry.Entry
-	size    int               // of the last one
-	bytes   int               // of all
-	written *items.Collection // that of the last write
+	size    int               // bytes in the last part
+	bytes   int               // bytes in all parts
+	written *items.Collection // the collection of the last write
 }
 
-// with returns the part that gets a record of a size.
+// with returns the part to which a record of the given size is to be added. It starts a new part if the last is full.
 func (p *parts) with(size int) *entry.Entry {
 	if len(p.all) == 0 || p.size >= partBytes {
 		p.all, p.size = append(p.all, &entry.Entry{}), 0

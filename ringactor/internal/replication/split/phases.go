@@ -15,19 +15,20 @@ import (
 //	child:   Filling → Rewriting → Serving
 type Phase uint8
 
-// The phases.
+// The phases of a split.
 const (
-	// Serving has nothing to do.
+	// Serving means that no split needs anything from the leader.
 	Serving Phase = iota
 	// Rewriting writes Course.Next before anything else, because the share contradicts the metadata.
 	Rewriting
-	// Filling is a child without keys. It serves only its parent.
+	// Filling is the phase of a child that owns no keys yet. It only accepts records from its parent.
 	Filling
-	// Copying serves, and fills its child.
+	// Copying is the phase of a parent that copies records to its child, while it serves requests.
 	Copying
 	// Finishing asks the metadata to give the child its keys.
 	Finishing
-	// FinishingAnyway does that although the split is stopped, because the parent no longer has them.
+	// FinishingAnyway is like Finishing for a split that was stopped too late: the parent has already
+	// given up the keys.
 	FinishingAnyway
 	// Cancelling asks the metadata to remove the child.
 	Cancelling
@@ -36,16 +37,16 @@ const (
 // Ends reports whether the phase waits for the metadata to end the split.
 func (p Phase) Ends() bool { return p >= Finishing }
 
-// Course is a phase with what it is about.
+// Course is what a leader has to do next for a split: the phase, and the share or the child that it concerns.
 type Course struct {
 	Phase Phase
-	Next  *keymap.Share // of Rewriting
+	Next  *keymap.Share // the share to write in phase Rewriting
 	Child uint64        // from Copying on: the id of the child's group
 }
 
-// CourseOf compares a share with the metadata, which may be older than the share. They can't be if
-// the share has another origin: a restore or a repair has come in between, and a node runs the group
-// only once it knows of that.
+// CourseOf derives the phase of a split by comparing the partition's share with the metadata, which may be older than
+// the share. If the share has another origin, the metadata are known to be newer: a restore or a repair has come in
+// between, and a node runs the group only once it knows of that.
 func CourseOf(share *keymap.Share, g partition.Group, origin uint64, directory keymap.Directory) Course {
 	kind, self, own := directory.Kind(g.Kind), directory.Partition(g.Kind, g.Partition), share.GetOrigin() == origin
 	switch {
@@ -90,8 +91,8 @@ func CourseOf(share *keymap.Share, g partition.Group, origin uint64, directory k
 	return Course{Phase: Finishing, Child: share.GetSealedFor()}
 }
 
-// cannotFinish reports whether metadata at a log index show that the child with a group id will never
-// get its keys. Older metadata, which may have no child or that of an earlier split, show nothing.
+// cannotFinish reports whether metadata at a log index show that the child with a group id will never get its keys.
+// Older metadata, which may have no child or the child of an earlier split, show nothing.
 func cannotFinish(groupID uint64, child keymap.Partition, index uint64) bool {
 	switch {
 	case !child.Filling: // the split was cancelled
@@ -99,5 +100,5 @@ func cannotFinish(groupID uint64, child keymap.Partition, index uint64) bool {
 	case child.GroupID == groupID:
 		return child.Stopped
 	}
-	return child.GroupID > groupID // it was repaired, or another split has begun
+	return child.GroupID > groupID // the child was repaired, or another split has begun
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// Sweep is how far a partition has removed the records that are not of its share. It is a value, so a
-// leader keeps the old one until the entry with the next step is committed.
+// Sweep is a partition's progress in deleting the records of keys that it doesn't own, as after a split. It is a value,
+// so a leader can keep the previous progress until the entry with the next step is committed.
 type Sweep struct {
 	of   [3]uint64 // modulus, parent and attempt of the share
 	walk walk

@@ -19,7 +19,7 @@ const (
 	stepPartsBytes = fillBytes * 7 / 8
 )
 
-// stage is one table in a walk, with the way in which parts carry its records.
+// stage describes how a walk handles one table: how to add a record, or its removal, to the parts.
 type stage struct {
 	table *store.Declaration
 	put   func(p *parts, encoded []byte)
@@ -28,11 +28,11 @@ type stage struct {
 	copyAll, dropAll func(w *walk, p *parts, tx *store.Tx, share *keymap.Share)
 }
 
-// urgentStages is the number of stages before that of the keys.
+// urgentStages is the number of stages that come before the keys' states. They cover pending work and reminders.
 const urgentStages = 3
 
-// stages has every table that a split copies or sweeps. Only the tables of the first releases are
-// named here, because older nodes expect their records in fields of their own.
+// stages lists every table that a split copies or sweeps. Only the tables of the first releases are named here, because
+// older nodes expect their records in fields of their own.
 var stages = sync.OnceValue(func() []stage {
 	all := []stage{
 		pendingStage(messages.KeptTable), // first, so that a sweep stops foreign activities soon
@@ -46,30 +46,31 @@ var stages = sync.OnceValue(func() []stage {
 			drop:  func(p *parts, at string, _ []byte) { p.addRecord(d.DeleteOf(at)) },
 		})
 	}
-	// Events must reach the child in order, so new ones are passed on only once the walk has ended.
+	// Events must reach the child in order, so new events are passed on only once the walk has ended.
 	// Nothing may come after them.
 	return append(all, eventStage)
 })
 
-// walk goes through the records of a state in bounded steps. The state may change between two.
+// walk is a position in a pass over all records of a partition, table by table, in steps of limited size. The state may
+// change between two steps.
 type walk struct {
 	stage  int
-	from   string // the position in its table
-	name   string // of an item in that collection
-	node   uint64 // of a session
+	from   string // where to continue in the stage's table
+	name   string // where to continue within a collection of items
+	node   uint64 // the session in which to continue
 	number uint64 // the last answer so far in that session
 
-	size      int // of the last step, in records
-	left      int // in this step
+	size      int // the last step's limit, in records
+	left      int // records that this step may still visit
 	bytesLeft int
-	parts     *parts // of this step
+	parts     *parts // what this step has collected
 	low       *lowered.Limits
 }
 
 func (w *walk) ended() bool { return w.stage == len(stages()) }
 
-// step calls visit for the stages until it is used up, and returns the parts. Steps grow from one
-// record, so that the small states of simulations are interrupted like large ones.
+// step calls visit for one stage after the other until the step reaches a limit, and returns the collected parts. Steps
+// grow from one record, so that the small states of simulations are interrupted like large ones.
 func (w *walk) step(visit func(*parts, stage)) []*entry.Entry {
 	p := &parts{}
 	w.size = min(max(2*w.size, 1), w.low.Int(lowered.StepRecords, stepRecords))

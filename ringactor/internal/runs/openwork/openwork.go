@@ -1,7 +1,7 @@
 // Package openwork says what becomes of each sort of a run's open work when something ends or interrupts the run.
 // Package workflow decides by this table, the manual prints it, and TestOpenWork tries every cell.
 //
-// The cells decide which steps a replay takes, so changing one needs new rules for the journal.
+// The cells decide which steps a replay takes, so changing a cell needs new rules for the journal.
 package openwork
 
 // Work is something that a run has begun or accepted, and has not finished.
@@ -10,19 +10,19 @@ type Work uint8
 // The sorts of work. A branch or a handler is working while it waits for an activity, a call or an awaited child.
 const (
 	Activity Work = iota
-	Call          // also one that is deferred, a transaction, and a signal to another run
+	Call          // includes deferred calls, transactions, and signals to other runs
 	Timer
 	Child
 	BoundChild
 	DetachedChild
 	WorkingBranch
 	IdleBranch
-	WorkingHandler // also one that sleeps, and a sleeping branch that it awaits
+	WorkingHandler // includes a sleeping handler, and a sleeping branch that it awaits
 	IdleHandler
-	StrayBranch // a handler has started it and doesn't await it, and it sleeps
-	Signal      // that the function has not read
+	StrayBranch // a sleeping branch that a handler has started and doesn't await
+	Signal      // a signal that the function has not read
 	Compensation
-	Works // their number
+	Works // the number of sorts of work
 )
 
 // Event ends or interrupts a run.
@@ -39,13 +39,13 @@ const (
 	Kill
 	Retry
 	Replacement
-	Events // their number
+	Events // the number of events
 )
 
 // Fate is what a run does with open work. The values are the words of the manual.
 type Fate string
 
-// The fates.
+// What a run can do with open work.
 const (
 	Waits   Fate = "waits"   // the event takes full effect only when the work has ended
 	Cancels Fate = "cancels" // the work is told to end

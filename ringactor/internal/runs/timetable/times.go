@@ -17,7 +17,7 @@ type Times struct {
 	seconds    int64 // 0 unless it is a valid interval
 }
 
-// TimesOf reads an expression. If that is invalid, After says why.
+// TimesOf parses a cron expression or an interval. If the text is invalid, [Times.After] returns the error.
 func TimesOf(expression string) Times {
 	text, isInterval := strings.CutPrefix(strings.TrimSpace(expression), "@every")
 	c := Times{expression: expression, IsInterval: isInterval}
@@ -66,7 +66,7 @@ func (c Times) last(first, until time.Time) time.Time {
 	return time.Unix(until.Unix()/c.seconds*c.seconds, 0).UTC()
 }
 
-// count includes both ends. It stops at maxCounted.
+// count returns the number of due times from first to last, inclusive, but at most maxCounted.
 func (c Times) count(first, last time.Time) int {
 	if c.seconds == 0 {
 		return reminders.CountCron(c.expression, first, last, maxCounted)
@@ -82,22 +82,23 @@ func (c Times) Label(at time.Time) Label {
 	return Label(at.Format(minuteLayout))
 }
 
-// Label is a time as it ends the id of a run. It also names the call to that run.
+// Label is a due time in the form in which it appears at the end of a run's id. It also names the call to that run.
 type Label string
 
-// The layouts of labels, which are stored. That of triggers keeps their ids apart from those of due times.
+// The layouts of labels, which are stored. Triggers have their own layout, so that a triggered run never gets the id of
+// a scheduled run.
 const (
 	minuteLayout  = "2006-01-02T15:04Z"
 	secondLayout  = "2006-01-02T15:04:05Z"
 	TriggerLayout = "2006-01-02T15:04:05.000Z"
 )
 
-// RunOf returns the id of the time's run.
+// RunOf returns the id of the run that a schedule starts for this time.
 func (l Label) RunOf(schedule string) string { return schedule + "/" + string(l) }
 
-// Time is zero for the empty label.
+// Time parses the label. It returns the zero time for an empty label.
 func (l Label) Time() time.Time {
-	layout := secondLayout // it also reads fractions
+	layout := secondLayout // this layout also parses fractions of a second
 	if len(l) == len(minuteLayout) {
 		layout = minuteLayout
 	}
@@ -105,5 +106,5 @@ func (l Label) Time() time.Time {
 	return at
 }
 
-// maxExpression bounds an interval, in bytes.
+// maxExpression limits the length of an "@every" expression, in bytes.
 const maxExpression = 256

@@ -11,7 +11,7 @@ import (
 const (
 	maxSkips   = 100
 	maxCounted = 10_000
-	MaxWaiting = 1000 // due times, and as many requested ones
+	MaxWaiting = 1000 // due times, and separately triggered or backfilled times
 )
 
 // The reasons of skips, which are stored. See [Skip].
@@ -33,7 +33,7 @@ type Policy struct {
 	MaxDelay        time.Duration
 }
 
-// The values of a policy that need a decision here.
+// The values of a schedule's policy that this package treats specially.
 const (
 	overlapSkip   = "skip"
 	overlapLatest = "latest"
@@ -48,8 +48,8 @@ type Skip struct {
 	Reason      string
 }
 
-// Table is stored. Each due time before Next is waiting, is open, has had its run, or is counted in Skips.
-// The command "schedules" and the console read it.
+// Table is the stored progress of a schedule. Each due time before Next is waiting, is open, has had its run, or is
+// counted in Skips. The command "schedules" and the console read it.
 type Table struct {
 	Policy Policy
 	Paused bool
@@ -61,13 +61,14 @@ type Table struct {
 	Waiting []Slot
 	Open    []Launched
 	Skips   []Skip
-	// AfterSkips is the due time with which the last of Skips could go on.
+	// AfterSkips is the first due time after the last of Skips. If that time is skipped too, the two
+	// skips can be merged.
 	AfterSkips time.Time
 	// Triggered is the time of the last trigger, in Unix milliseconds.
 	Triggered int64
 }
 
-// Planner changes a table at one moment.
+// Planner applies a schedule's policy to its [Table] at the time Now.
 type Planner struct {
 	*Table
 	Times Times
@@ -84,7 +85,7 @@ type Slot struct {
 	Requested bool
 }
 
-// IsRegular reports whether the time has come by itself.
+// IsRegular reports whether the time comes from the schedule, as opposed to a trigger or a backfill.
 func (s Slot) IsRegular() bool { return !s.Requested }
 
 // IsRequested is the opposite of IsRegular.
@@ -100,7 +101,8 @@ func (times *Table) Count(matches func(Slot) bool) (n int) {
 	return n
 }
 
-// CatchUp lets each time up to now wait for its start, or skips it. isSet is false if the schedule has lost its reminder.
+// CatchUp accounts for all due times up to now: each is either queued for a run or recorded as skipped. isSet is false
+// if the schedule has lost its reminder.
 func (s Planner) CatchUp(now time.Time, isSet bool) error {
 	first := s.Next
 	if first.After(now) {
@@ -146,7 +148,7 @@ func (s Planner) admitTimes(first, now time.Time) {
 	}
 }
 
-// admit lets a due time wait, or returns why it is skipped.
+// admit queues a due time for a run, or returns the reason why the policy skips it.
 func (s Planner) admit(due Slot) (reason string) {
 	switch s.Policy.Overlap {
 	case overlapSkip:
@@ -193,13 +195,13 @@ func (s Planner) SkipOne(at Label, reason string) {
 	s.record(Skip{First: at.Time(), Last: at.Time(), Count: 1, Reason: reason})
 }
 
-// skipTimes records the due time first, and those that follow it up to and including until.
+// skipTimes records all due times from first to until, inclusive, as skipped.
 func (s Planner) skipTimes(first, until time.Time, reason string) {
 	last := s.Times.last(first, until)
 	s.record(Skip{First: first, Last: last, Count: s.Times.count(first, last), Reason: reason})
 }
 
-// record adds a skip. It extends the last one instead if that has the same reason, and no due time lies between them.
+// record adds a skip. It extends the last skip instead if that has the same reason, and no due time lies between them.
 func (s Planner) record(skip Skip) {
 	s.OnSkip(skip)
 	if n := len(s.Skips); n > 0 && s.Skips[n-1].Reason == skip.Reason && s.AfterSkips.Equal(skip.First) {
@@ -207,7 +209,7 @@ func (s Planner) record(skip Skip) {
 	} else {
 		s.Skips = append(s.Skips, skip)
 	}
-	s.AfterSkips, _ = s.Times.After(skip.Last) // a removed schedule has none
+	s.AfterSkips, _ = s.Times.After(skip.Last) // a removed schedule has no next time
 	if len(s.Skips) <= maxSkips {
 		return
 	}
@@ -221,9 +223,9 @@ func (s Planner) record(skip Skip) {
 type Launched struct {
 	At               Label
 	Requested, Brief bool
-	// CutOff is the reason for which its first call has failed.
+	// CutOff is the reason why the schedule's first call to the run has failed.
 	CutOff string
-	// Lingers says that the run has landed, and the schedule only waits for its work to stop.
+	// Lingers says that the run has ended, and the schedule only waits for its work to stop.
 	Lingers bool
 }
 

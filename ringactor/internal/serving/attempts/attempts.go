@@ -1,4 +1,4 @@
-// Package attempts has the running attempts of activities, which belong to a node and not to a leader.
+// Package attempts runs the attempts of activities. A running attempt belongs to a node and not to a leader.
 //
 // The server that has started an attempt normally sees it end. But if the partition moves as planned,
 // by a transfer of the leadership or by a split, the server gives the attempt to its node's keeper. The
@@ -21,9 +21,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Node counts the attempts of one node. Safe for concurrent use.
+// Node starts and counts the activity attempts of all partitions on one node, so that a drain can wait for them. Safe
+// for concurrent use.
 type Node struct {
-	// Permits has what the node holds of the cluster's limits.
+	// Permits holds this node's permits for the cluster-wide limits.
 	Permits limits.Pools
 
 	keeper   atomic.Pointer[actor.PID] // nil while there is none
@@ -37,10 +38,12 @@ func (n *Node) Keeper() *actor.PID { return n.keeper.Load() }
 // Draining reports whether the node is about to stop, and is to start no further attempt.
 func (n *Node) Draining() bool { return n.draining.Load() }
 
-// Running is an attempt from its start until its outcome is committed, or nobody wants it any more.
+// Running tracks one call of an activity's function, from its start until its outcome is committed or no longer wanted.
+// It has one owner at a time, which is told when the function returns: first the server that started it, and after a
+// move the node's keeper. The owner must call Finish.
 type Running struct {
 	turn.Attempt
-	// Overdue is the time of Env.Boot at which the function should have returned for long.
+	// Overdue is the time, on Env.Boot, at which a function that has ignored its timeout is given up.
 	Overdue time.Duration
 
 	node     *Node
@@ -50,7 +53,7 @@ type Running struct {
 	owner    atomic.Pointer[actor.PID] // is told when the function returns
 	outcome  atomic.Pointer[turn.Outcome]
 	finished atomic.Bool
-	revoked  atomic.Bool // its permit was, before the function returned, or a test has lost its outcome
+	revoked  atomic.Bool // the permit was revoked while the function ran, or a test has lost the outcome
 }
 
 // Returned tells the owner of an attempt that its function has returned. Local message.
@@ -98,7 +101,8 @@ func (n *Node) Start(ctx actor.Context, attempt turn.Attempt, permit *limits.Per
 		defer func() {
 			a.revoked.Store(permit.Release() || outcome.Lost)
 			run.Return()
-			// A new owner looks at the outcome after it has named itself, so one of the two finds the other.
+			// We store the outcome and then read the owner, and a new owner does the reverse. So at least
+			// one side sees the other.
 			a.outcome.Store(&outcome)
 			if a.finished.Load() {
 				run.Close()
@@ -117,7 +121,7 @@ func (n *Node) Start(ctx actor.Context, attempt turn.Attempt, permit *limits.Per
 	return a
 }
 
-// Outcome returns nil until the function has returned.
+// Outcome returns the result of the activity's function, or nil while it is running.
 func (a *Running) Outcome() *turn.Outcome { return a.outcome.Load() }
 
 // IsCutOff reports whether the function has failed after it lost its permit. That is not its fault, and
@@ -130,7 +134,8 @@ func (a *Running) IsCutOff() bool {
 // Cancel ends the function's context.
 func (a *Running) Cancel() { a.cancel() }
 
-// Finish is Cancel for an attempt that a draining node no longer has to wait for. It may be repeated.
+// Finish cancels the attempt and stops counting it, so that a draining node no longer waits for it. It may be called
+// more than once.
 func (a *Running) Finish() {
 	a.cancel()
 	if !a.finished.Swap(true) {
@@ -141,8 +146,8 @@ func (a *Running) Finish() {
 	}
 }
 
-// ReportLate tells the key if an attempt that is finished has returned. Should the report get lost, the key
-// waits until the attempt is overdue.
+// ReportLate tells the key that the function has returned, if the attempt was given up before and the key waits for it
+// to stop. Should the report get lost, the key waits until the attempt is overdue.
 func (a *Running) ReportLate(ctx actor.Context) {
 	if o := a.Outcome(); o != nil && a.Lingers && a.finished.Load() {
 		ctx.Send(a.key(), a.LateReport(*o))
@@ -154,12 +159,12 @@ func (a *Running) key() *actor.PID {
 	return actor.NewPID(actors.KindAddressPrefix+a.Kind, a.Activity.GetKey())
 }
 
-// send is called by the activity's function.
+// send sends a report from the activity's function to its key, and waits for the answer.
 func (a *Running) send(ctx context.Context, system *actor.ActorSystem, report *protocol.Report) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if a.finished.Load() { // ctx may be another one than the attempt's
+	if a.finished.Load() { // the caller may pass a context that outlives the attempt
 		return protocol.Superseded.AsError()
 	}
 	res, err := live.Ask(ctx, system, a.key(), report)

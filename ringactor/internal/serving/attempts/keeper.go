@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// Lease is for how long a server waits for the next report of an attempt on another node, before it
-	// starts one of its own. The keeper gives up earlier, so the two don't overlap.
+	// Lease is for how long a server waits for the next report of an attempt on another node, before it starts an
+	// attempt of its own. The keeper gives up earlier, so the two don't overlap.
 	Lease       = 10 * time.Second
 	keeperLease = 8 * time.Second
 	renewEvery  = 2 * time.Second
-	// HandoverPatience is for how long a server that has taken over starts no activity, unless it has
-	// learned which ones are running.
+	// HandoverPatience is how long a new leader waits for the list of running attempts before it starts activities
+	// without that list.
 	HandoverPatience = 3 * time.Second
 
 	// leavePatience is for how long a node whose attempts have ended waits until the limiters know that. If it
@@ -32,13 +32,14 @@ const (
 type Adopt struct {
 	Kind     string
 	Attempts []*Running
-	// Handover is sent on to the server that has their keys now. It may be nil.
+	// Handover lists the running attempts. The keeper forwards it to the server that owns their keys now.
+	// It may be nil.
 	Handover *protocol.ToPartition
 }
 
 // Drain keeps further attempts from starting on the node. The answer is a Drain with Open. Local message.
 type Drain struct {
-	// Abandon ends the attempts that the keeper has, and lets their leaders start others at once.
+	// Abandon cancels the keeper's attempts, so that their leaders can start new attempts at once.
 	Abandon bool
 	// Open is the number of attempts on the node whose outcome is not committed. It is at least 1 while
 	// the node gives back its permits.
@@ -53,7 +54,9 @@ func KeeperProps(n *Node) *actor.Props {
 	return actor.PropsFromProducer(func() actor.Actor { return &keeper{node: n, byAttempt: map[*Running]*guest{}} }, actors.Named(actors.NameAttempts))
 }
 
-// keeper looks after the attempts whose partitions have moved.
+// keeper is the actor that owns a node's running attempts after their partitions have moved away. It renews each
+// attempt's lease with the key's new leader, and reports the outcome there. If it can't renew a lease, it cancels the
+// attempt before that leader may start another.
 type keeper struct {
 	node      *Node
 	env       actors.Env
@@ -66,7 +69,7 @@ type keeper struct {
 	cutOff actors.Counter
 }
 
-// guest is an attempt with its lease. All times are on Env.Boot.
+// guest is an attempt that the keeper has adopted, with its lease. All times are on Env.Boot.
 type guest struct {
 	*Running
 	leaseEnd time.Duration
@@ -74,7 +77,7 @@ type guest struct {
 	asking   bool
 }
 
-// Timers.
+// The keeper's timer messages.
 type (
 	check    struct{}
 	handover struct {
@@ -131,7 +134,8 @@ func (k *keeper) adopt(ctx actor.Context, m *Adopt) {
 	k.check(ctx)
 }
 
-// handOver tries again while the router doesn't know the partition, as right after a split.
+// handOver sends the list of running attempts to the new leader. It tries again while the router doesn't know the
+// partition, as right after a split.
 func (k *keeper) handOver(ctx actor.Context, m *handover) {
 	actors.Ask(ctx, actor.NewPID(actors.KindAddressPrefix+m.Kind, ""), m.Handover, 2*HandoverPatience, func(res any, _ error) {
 		if _, failed := res.(*partition.Failed); failed && k.env.Boot() < m.until {
@@ -195,7 +199,7 @@ func (k *keeper) report(ctx actor.Context, g *guest) {
 				k.report(ctx, g)
 			}
 		default:
-			g.reportAt = 0 // with the next check
+			g.reportAt = 0 // retry at the next check
 		}
 	})
 }

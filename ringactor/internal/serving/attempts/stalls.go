@@ -12,11 +12,11 @@ import (
 type pulse struct {
 	timeout   time.Duration // 0 if the activity has none
 	last      atomic.Int64
-	reporting atomic.Int32 // the time that the cluster takes to commit a report doesn't count
+	reporting atomic.Int32 // reports under way; waiting for their commit doesn't count as a stall
 	stalledAt atomic.Int64 // 0 unless the timeout has passed
 }
 
-// report is called when the function begins a report.
+// report suspends the progress timeout while the function sends a report. done restarts the timeout.
 func (p *pulse) report(env actors.Env) (done func()) {
 	p.reporting.Add(1)
 	return func() {
@@ -25,7 +25,7 @@ func (p *pulse) report(env actors.Env) (done func()) {
 	}
 }
 
-// checkPulse is a timer of the keeper.
+// checkPulse is the timer on which the keeper checks whether an attempt has stalled.
 type checkPulse struct{ *Running }
 
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.

@@ -1,7 +1,7 @@
 // Package coroutine runs an app's code in coroutines that the watchdog can find.
 //
-// A coroutine has its own goroutine, so the stack of a blocked handler ends where it has resumed one. Both stacks
-// therefore show a call with the coroutine's address as its argument, and [Follow] joins them.
+// A coroutine has its own goroutine, so the stack of a blocked handler ends where it has resumed a coroutine. Both
+// stacks therefore show a call with the coroutine's address as its argument, and [Follow] joins them.
 package coroutine
 
 import (
@@ -52,7 +52,7 @@ func outside(c *Coroutine, call func()) {
 
 var outsideFrame = regexp.MustCompile(`/coroutine\.outside(\(0x[0-9a-f]+,)`)
 
-// Follow extends a goroutine's stack by those of the coroutines that it waits for. all is the result of
+// Follow extends a goroutine's stack with the stacks of the coroutines that it waits for. all is the result of
 // runtime.Stack for all goroutines. Follow returns false if one of the stacks is missing there.
 func Follow(stack, all []byte) (joined []byte, isWhole bool) {
 	waits := outsideFrame.FindSubmatch(stack)

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Condition is what keeps an entrance from a key.
+// Condition is a reason why a key can't be used right now. [Open] means that there is none.
 type Condition uint8
 
 // [Gate.Judge] finds the conditions up to Locked. The others depend on the input too, so they are found
@@ -35,15 +35,16 @@ const (
 	SetAside   // the input must never run, because it ends processes or blocks the handler
 )
 
-// Passes reports whether a condition ends by itself within moments. What it stops waits in line at the key.
+// Passes reports whether a condition ends by itself within moments. Inputs that such a condition stops
+// are queued at the key.
 func (c Condition) Passes() bool { return c == Locked || c == CatchingUp }
 
 // Entrance is a way to reach a key. It lists the conditions that stop it, and the first that holds is reported.
 type Entrance []Condition
 
-// The entrances.
+// The ways to reach a key, each with the conditions that stop it.
 var (
-	// Turn is a request, a message or a reminder.
+	// Turn is the entrance for a request, a message or a reminder.
 	Turn = Entrance{Moved, Unserved, Paused, AppPaused, Locked}
 	// Step is a turn within a transaction. It waits for a lock before anything else may abort it, because a
 	// repair can repeat the prepare of the very transaction that holds the lock.
@@ -55,11 +56,11 @@ var (
 	// Edit changes a key without its handler: an import, a deletion, or the claim of a unique value.
 	// Operators pause keys in order to do just that.
 	Edit = Entrance{Moved, Unserved, Locked}
-	// Report is what a running attempt says of itself. Its result then enters as a message.
+	// Report is a running attempt's report of its progress or outcome. Its result then enters as a message.
 	Report = Entrance{Moved, Unserved}
 )
 
-// Gate judges the keys of one state of a partition.
+// Gate checks whether keys may be used, given one state of a partition. It never changes that state.
 type Gate struct {
 	Tx    *store.Tx
 	Share *keymap.Share

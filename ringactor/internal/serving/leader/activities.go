@@ -23,32 +23,35 @@ import (
 // scannedAtOnce bounds the records that one step of a leader reads to find its activities.
 const scannedAtOnce = 4096
 
-// activities runs the activities of a partition. An attempt leaves no trace in the state until its
-// outcome does, so the next leader simply starts all that are there. That is why each runs at least once.
+// activities is the part of the server that starts a partition's activities and tracks their attempts. It starts only
+// committed activities, and counts at most one attempt for each. Attempts aren't stored, only their outcomes are, so
+// after a failover the next leader starts every unfinished activity again. That is why an activity runs at least once.
 type activities struct {
 	*shared
 	waiting  *waiting
 	load     *load
 	findings *findings
 
-	// open has the attempts by the number of their activity, until their outcome is committed.
+	// open maps the number of an activity to its current attempt, until the attempt's outcome is committed.
 	open map[uint64]*attempt
-	// lanes has a lane for each type of message. It outlives a term, as the functions that run may.
+	// lanes contains a lane for each type of activity. Lanes outlive a term, because running functions may too.
 	lanes   map[string]*lane
-	scanned uint64 // the last number that it has seen in the state
-	// own has the attempts that this server has started, until their function returns or the keeper gets them.
+	scanned uint64 // the highest record number that scan has seen
+	// own contains the attempts that this server has started, until their function returns or the keeper gets them.
 	own      map[*attempts.Running]*attempt
 	takeover takeover
-	strays   *strays // nil until it serves in a term
-	// lingering has the attempts under a lease whose activity has ended, until their node has learned that.
+	strays   *strays // nil until the server serves in a term
+	// lingering contains the attempts on other nodes whose activity has ended. They keep their places until those nodes
+	// have had time to learn that.
 	lingering delayed[*attempt]
-	// held has the numbers of the activities that wait because of a trial: for their own, or for the end of another.
+	// held contains the numbers of the activities that must wait while the node finds out what has crashed it: for
+	// their own trial, or for the end of another trial.
 	held delayed[uint64]
 	// onPermits sends the server a permitsReady, from any goroutine.
 	onPermits func()
 }
 
-// attempt is one call of an activity, on this node or under a lease on another one.
+// attempt is one call of an activity, on this node or under a lease on another node.
 type attempt struct {
 	id       uint64
 	activity *messages.Pending
@@ -59,12 +62,12 @@ type attempt struct {
 	ended   bool // its outcome is queued
 
 	leaseEnd time.Duration // on Env.Boot
-	node     uint64        // that has renewed the lease, 0 before the first report
-	returned bool          // that node has reported the outcome
+	node     uint64        // the node that has renewed the lease, 0 before the first report
+	returned bool          // the attempt's node has reported the outcome
 }
 
-// start starts those that are due, as far as their limits allow. It reads the state that
-// is applied, because an entry in flight may have no effect.
+// start starts the activities that are due, as far as their limits allow. It reads the state that is applied, because
+// an entry in flight may have no effect.
 func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 	x.scan(ctx, applied)
 	x.held.release(ctx, x.shared, x.reschedule)
@@ -81,7 +84,8 @@ func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 			if s == nil {
 				break
 			}
-			// If it is open or has got another time, it is scheduled again once that is committed.
+			// An activity that is running or has a new due time is skipped. It is scheduled again when
+			// that change is committed.
 			it := messages.Get(applied, s.number)
 			if it != nil && it.GetDueMs() == s.dueMs && x.open[s.number] == nil && x.mayStart(s.key) {
 				x.startAttempt(ctx, l, it, awaited.For(applied, it), nowMs)
@@ -121,7 +125,8 @@ func (x *activities) schedule(it *messages.Pending) {
 	}
 }
 
-// mayStart goes by the pauses that are committed, because all activities are read again when those change.
+// mayStart reports whether a key's activities may start. It looks only at committed pauses, because all activities are
+// read again when those change.
 func (x *activities) mayStart(key string) bool {
 	return x.p.Gate(x.replica.State().Tx(), x.head.Share).Admits(key, gate.Attempt)
 }
@@ -138,7 +143,7 @@ func (x *activities) laneOf(it *messages.Pending) *lane {
 	return x.lanes[name]
 }
 
-// reschedule is called when an entry is committed that may have given an activity another time.
+// reschedule puts an activity back into its lane, after a commit that may have changed its due time.
 func (x *activities) reschedule(number uint64) {
 	x.schedule(messages.Get(x.replica.State().Tx(), number))
 }
@@ -173,7 +178,7 @@ func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pendi
 
 func (x *activities) onReturned(ctx actor.Context, m *attempts.Returned) {
 	a := x.own[m.Running]
-	if a == nil { // the keeper has it, or this actor has restarted
+	if a == nil { // the keeper has adopted the attempt, or this actor has restarted
 		return
 	}
 	x.disown(a)
@@ -185,7 +190,7 @@ func (x *activities) onReturned(ctx actor.Context, m *attempts.Returned) {
 	x.advance(ctx)
 }
 
-// disown frees the place of an attempt that this server has started.
+// disown stops tracking an attempt that this server has started, and frees its place in the lane.
 func (x *activities) disown(a *attempt) {
 	if x.own[a.running] != nil {
 		delete(x.own, a.running)
@@ -218,8 +223,7 @@ func (x *activities) queueOutcome(a *attempt, o turn.Outcome) {
 	})
 }
 
-// release is called when the present attempt of an activity no longer counts. The activity gets another
-// one if it is still there.
+// release gives up the current attempt of an activity, and schedules a new attempt if the activity still exists.
 func (x *activities) release(number uint64) {
 	if a := x.open[number]; a != nil {
 		if a.running == nil && !a.returned && messages.Get(x.replica.State().Tx(), number) != nil {
@@ -244,7 +248,7 @@ func (x *activities) close(a *attempt) {
 	a.lane.count(a.activity, -1)
 }
 
-// check ends the attempts whose lease has lapsed, and counts those as failed that ignore their context.
+// check ends the attempts whose lease has lapsed, and fails the attempts that have ignored their timeout for too long.
 func (x *activities) check(ctx actor.Context) {
 	now := x.env.Boot()
 	for _, a := range inOrder(x.open) {
@@ -253,7 +257,7 @@ func (x *activities) check(ctx actor.Context) {
 			x.release(a.activity.GetNumber())
 		case a.running != nil && a.running.IsOverdue(now):
 			x.endAttempt(ctx, a, attempts.Overrun)
-		case x.serving && messages.Get(x.replica.State().Tx(), a.activity.GetNumber()) == nil: // by an entry whose outcome was unknown
+		case x.serving && messages.Get(x.replica.State().Tx(), a.activity.GetNumber()) == nil: // removed by an entry whose outcome was unknown
 			x.close(a)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 // nothing before it has that list, so no activity runs twice and Concurrency holds throughout. If the
 // list doesn't come, the reports of the attempts themselves arrive within attempts.HandoverPatience.
 
-// takeover is a server's wait for that list. The zero value doesn't wait.
+// takeover is a new leader's wait for its predecessor's list of running attempts. The zero value doesn't wait.
 type takeover struct {
 	term  uint64        // see protocol.Handover
 	until time.Duration // on Env.Boot
@@ -29,7 +29,8 @@ func (x *activities) canMove() bool {
 	return x.replica.Level.Load() >= featurelevel.Work && x.cluster.Attempts.Keeper() != nil
 }
 
-// expectHandover is called when a server gets keys as planned.
+// expectHandover makes the server wait for the list of running attempts, after it has got keys through a planned
+// transfer or a split.
 func (x *activities) expectHandover(term uint64) {
 	if x.canMove() {
 		x.takeover = takeover{term, x.env.Boot() + attempts.HandoverPatience}
@@ -73,9 +74,10 @@ func (x *activities) Claim(it *messages.Pending, id uint64) bool {
 	return true
 }
 
-// handOver gives up the attempts of the keys that a partition has now. term is that of protocol.Handover.
+// handOver hands over the attempts of the keys for which moves is true: the node's keeper adopts them, and the leader
+// of partition to gets their list. term is sent as protocol.Handover.Term.
 func (x *activities) handOver(ctx actor.Context, to uint32, term uint64, moves func(key string) bool) {
-	if x.p.Settings.StandIn { // it knows of no attempts, although some may run
+	if x.p.Settings.StandIn { // a stand-in knows of no attempts, although some may be running
 		return
 	}
 	keeper, canMove := x.cluster.Attempts.Keeper(), x.canMove()
@@ -103,7 +105,8 @@ func (x *activities) handOver(ctx actor.Context, to uint32, term uint64, moves f
 	ctx.Send(keeper, adopt)
 }
 
-// followSplit is called when the partition has other keys than it had with an earlier share.
+// followSplit moves attempts along with their keys when a split ends. The parent hands them over, and the child waits
+// for their list.
 func (x *activities) followSplit(ctx actor.Context, old, next *keymap.Share) {
 	if old.GetFilledBy() != 0 {
 		x.suspectAll()

@@ -12,7 +12,8 @@ import (
 // maxHeld bounds the activities that a server takes out of their lanes while it looks for suspects.
 const maxHeld = 4096
 
-// admit asks the node's guard whether an activity may get an attempt now. If not, it deals with the activity.
+// admit asks the node's crash guard whether an activity may get an attempt now. If not, it delays the
+// activity or sets it aside.
 func (x *activities) admit(ctx actor.Context, l *lane, it *messages.Pending) (run *crashes.Run, admitted bool) {
 	if !x.crashes.Alert() {
 		return nil, true

@@ -10,19 +10,20 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// strays bounds the attempts that may be running although the server doesn't know them: those of an earlier
-// leader that was cut off, and those whose lease has lapsed. A workflow's compensation has to wait for them.
+// strays bounds the attempts that may be running although the server doesn't know them: attempts that an earlier leader
+// started before it was cut off, and attempts whose lease has lapsed. A workflow's compensation has to wait for them.
 type strays struct {
-	last  uint64        // they belong to activities up to this number
-	since time.Duration // and began before this time of Env.Boot
+	last  uint64        // strays belong to activities up to this number
+	since time.Duration // strays began before this time, on Env.Boot
 }
 
-// suspectAll is called when the server gets keys. A handover may tell it better later.
+// suspectAll assumes that any existing activity may still be running elsewhere. It is called when the server takes over
+// keys, and a handover may narrow the assumption later.
 func (x *activities) suspectAll() {
 	x.strays = &strays{epochs.Last.Get(x.head.Tx()), x.env.Boot()}
 }
 
-// loseTrack is called for an attempt under a lease that the server stops counting before it has returned.
+// loseTrack notes that an attempt on another node may still be running, although the server has stopped counting it.
 func (x *activities) loseTrack(number uint64) {
 	if x.strays != nil {
 		x.strays = &strays{max(x.strays.last, number), x.env.Boot()}

@@ -14,15 +14,16 @@ import (
 // a goroutine, and keeps the state that it began with in memory.
 const maxLeftBehind = 256
 
-// blockedCalls has those calls, and decides what becomes of their inputs. An input is put off for a while, because
-// the handler may only be slow. If the call returns, the next one gets twice as long as it took. Otherwise the
-// input is tried again, and is set aside for as long as three calls are blocked on it. Safe for concurrent use.
+// blockedCalls tracks the handler calls on a node that blocked and were left behind, and decides what becomes of their
+// inputs. An input is put off for a while, because the handler may only be slow. If the call returns, the next call
+// with this input gets twice as long as it took. Otherwise the input is tried again, and is set aside for as long as
+// three calls are blocked on it. Safe for concurrent use.
 type blockedCalls struct {
 	any atomic.Bool // there are calls or slow inputs
 
 	mu    sync.Mutex
 	calls []*leftCall
-	slow  map[uint64]time.Duration // by piece: for how long its next call may take
+	slow  map[uint64]time.Duration // how long the next call may take, by the id of its input
 }
 
 // leftCall is a call of a handler that a watchdog has left behind.
@@ -38,7 +39,8 @@ type leftCall struct {
 	excused            bool // a later call has returned from the same input
 }
 
-// leave adds a call if there is room for it, and if take gets it away from its goroutine.
+// leave records a blocked call, unless the node has too many. take detaches the call from its server, and returns nil
+// if the call has just returned.
 func (b *blockedCalls) leave(take func() *leftCall, gauge actors.Gauge) *leftCall {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -54,7 +56,8 @@ func (b *blockedCalls) leave(take func() *leftCall, gauge actors.Gauge) *leftCal
 	return c
 }
 
-// returned removes a call, on its own goroutine.
+// returned removes a blocked call that has returned after all, and remembers its input as slow. It runs on the call's
+// own goroutine.
 func (b *blockedCalls) returned(dog *watchdog, number uint64, now time.Duration, gauge actors.Gauge) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -67,7 +70,7 @@ func (b *blockedCalls) returned(dog *watchdog, number uint64, now time.Duration,
 	gauge.Set(float64(len(b.calls)))
 }
 
-// lastOf returns the last call that a watchdog has left behind, and how many it has.
+// lastOf returns the last call that a watchdog has left behind, and how many of its calls are still blocked.
 func (b *blockedCalls) lastOf(dog *watchdog) (last *leftCall, count int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -88,7 +91,7 @@ func (b *blockedCalls) judge(p crashes.Piece, now time.Duration) (verdict crashe
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var onInput int
-	var first *leftCall // of the key
+	var first *leftCall // the key's first blocked call
 	var inputWaits, keyWaits, several bool
 	for _, c := range b.calls {
 		if c.excused || c.key != p.Key || c.kind != p.Kind {
@@ -111,7 +114,8 @@ func (b *blockedCalls) judge(p crashes.Piece, now time.Duration) (verdict crashe
 	return crashes.Proceed, b.slow[id]
 }
 
-// excuse is called when the handler has returned in time from a piece.
+// excuse stops holding earlier blocked calls against an input, because the handler has now processed that
+// input in time.
 func (b *blockedCalls) excuse(piece uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -29,11 +29,10 @@ const (
 
 // clock derives the times of a partition from this node's clocks during one term.
 //
-// Elapsed time is a lower bound: a new leader continues from the last entry and the moment at which it
-// applied it. What the wall clocks show beyond that is missed time. It counts for reminders, which must
-// not be late, and not for ids and sessions, which must not be forgotten early. A leader asks for the
-// clocks of the other replicas only when its own surprises it, so an ordinary election costs no further
-// round trip.
+// Elapsed time is a lower bound: a new leader continues from the last entry and the moment at which it applied it. What
+// the wall clocks show beyond that is missed time. It counts for reminders, which must not be late, and not for ids and
+// sessions, which must not be forgotten early. A leader asks for the clocks of the other replicas only when its own
+// clock disagrees with the partition's time, so an ordinary election costs no further round trip.
 //
 // An offset is a clock's reading less Env.Boot, in milliseconds. It stays the same unless that clock is set.
 type clock struct {
@@ -44,7 +43,7 @@ type clock struct {
 	elapsed int64 // the offset of Clock.ElapsedMs
 	missed  int64 // Clock.MissedMs
 	own     int64 // the offset of this node's wall clock when it was checked last
-	trusted int64 // the offset of the wall clock that counts
+	trusted int64 // the offset of the wall clock that the partition follows
 	latest  int64 // the highest time of a turn
 }
 
@@ -90,7 +89,8 @@ func (c *clock) now() instant {
 	return instant{wallMs: wall, elapsedMs: max(boot+c.elapsed, c.head.ElapsedMs()), missedMs: max(c.missed, c.head.Clock.GetMissedMs())}
 }
 
-// ofNextEntry returns the time of its turns, and its clock if the feature level allows one.
+// ofNextEntry returns the time for the turns of the next entry, and the entry's Clock, which is nil below
+// feature level 3.
 func (c *clock) ofNextEntry() (timeMs int64, _ *entry.Clock) {
 	now := c.now()
 	if !c.started {
@@ -103,7 +103,8 @@ func (c *clock) forgetInFlight() { c.polling = false }
 
 func (c *clock) endTerm(actor.Context) { *c = clock{shared: c.shared, latest: c.latest} }
 
-// settle reports whether the time is known. If not, it finds out, and the server goes on once it is.
+// settle reports whether the leader can trust its time. If not, it asks the other replicas for theirs, and the server
+// continues once they have answered.
 func (c *clock) settle(ctx actor.Context) bool {
 	if !c.started && (c.head.Clock == nil && c.replica.Level.Load() < featurelevel.Clock || c.course().Phase == split.Filling) {
 		return true
@@ -123,7 +124,7 @@ func (c *clock) settle(ctx actor.Context) bool {
 		c.elapsed = c.head.ElapsedMs() - applied
 		c.missed = c.head.Clock.GetMissedMs()
 		c.trusted = cmp.Or(c.head.Clock.GetWallMs(), c.head.TimeMs) - applied
-		if c.head.Clock != nil && agree(own, c.trusted) { // as at most elections
+		if c.head.Clock != nil && agree(own, c.trusted) { // the usual case after an election
 			c.set(own, own)
 			return true
 		}
@@ -132,14 +133,14 @@ func (c *clock) settle(ctx actor.Context) bool {
 	return false
 }
 
-// recheck asks the replicas again while this node's clock is overruled.
+// recheck polls the other replicas' clocks again while the partition follows them instead of this node's clock.
 func (c *clock) recheck(ctx actor.Context) {
 	if c.serving && c.started && !c.polling && c.own != c.trusted {
 		c.poll(ctx, 1)
 	}
 }
 
-// set makes a wall clock the one that counts.
+// set makes the partition follow the wall clock with the offset trusted. own is the offset of this node's clock.
 func (c *clock) set(own, trusted int64) {
 	if !agree(trusted, c.trusted) && (reminders.Next(c.head.Tx(), true) != nil || expiry.Stamps.Len(c.head.Tx()) > 0) {
 		if !c.started { // this process has not seen all the time since the last entry
@@ -158,13 +159,13 @@ func (c *clock) set(own, trusted int64) {
 type clockPoll struct {
 	round    int
 	resets   uint64
-	offsets  []int64 // this node's is the first
+	offsets  []int64 // this node's offset comes first
 	majority int
 	open     int // questions without an answer
 	done     bool
 }
 
-// agreed returns an offset that a majority agrees with, this node's if it is one.
+// agreed returns a clock offset with which a majority agrees. It prefers this node's offset.
 func (p *clockPoll) agreed() (int64, bool) {
 	for _, candidate := range p.offsets {
 		votes := 0
@@ -180,7 +181,7 @@ func (p *clockPoll) agreed() (int64, bool) {
 	return 0, false
 }
 
-// pollAgain is the timer for the next round.
+// pollAgain is the timer for the next round of asking the replicas for their clocks.
 type pollAgain struct{ after *clockPoll }
 
 func (c *clock) onPollAgain(ctx actor.Context, m *pollAgain) {
@@ -219,8 +220,8 @@ func (c *clock) askVoter(ctx actor.Context, p *clockPoll, address string) {
 	})
 }
 
-// count ends a poll if it can. Where no majority agrees, the clock counts that is closest to
-// the partition's time so far.
+// count ends a poll of the clocks once it has enough answers. If no majority agrees, it picks the clock that is closest
+// to the partition's time so far.
 func (c *clock) count(ctx actor.Context, p *clockPoll) {
 	offset, agreed := p.agreed()
 	if p.done || p.resets != c.resets || !agreed && p.open > 0 {

@@ -12,12 +12,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// Cluster is what the servers of one node share. Safe for concurrent use.
+// Cluster holds what all partition servers on one node share: the node's view of the metadata, its running attempts and
+// blocked handlers, and totals for budgets and metrics. Safe for concurrent use.
 type Cluster struct {
-	// ID is that of the cluster.
+	// ID identifies the cluster.
 	ID string
 
-	// Attempts has the attempts of all their activities.
+	// Attempts tracks the activity attempts of all partitions on the node.
 	Attempts attempts.Node
 
 	blocked   blockedCalls
@@ -67,14 +68,15 @@ func (c *Cluster) setLoad(l *partition.GroupLoad) {
 	c.loads[l.Group] = l
 }
 
-// forgetLoad is called when this node no longer leads a partition.
+// forgetLoad stops reporting the load of a partition that this node no longer leads.
 func (c *Cluster) forgetLoad(group string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.loads, group)
 }
 
-// Loads returns the loads in the order of the groups' names. They must not be changed.
+// Loads returns the loads of the partitions that this node leads, in the order of the groups' names. They
+// must not be changed.
 func (c *Cluster) Loads() []*partition.GroupLoad {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
 )
 
-// expiredAtOnce is how many calls and activities may wait for their Failure at the same time.
+// expiredAtOnce limits how many timed-out calls and activities are queued at once for the turn that tells their key.
 const expiredAtOnce = 256
 
 // deadlines ends the calls and activities whose time has run out, or that are cancelled.
@@ -17,7 +17,7 @@ type deadlines struct {
 	*shared
 	waiting *waiting
 
-	queued map[string]bool // the positions of those whose job waits or is in flight
+	queued map[string]bool // positions of the awaited records whose job is queued or in flight
 }
 
 func (d *deadlines) queueDue(ctx actor.Context, nowMs int64) {

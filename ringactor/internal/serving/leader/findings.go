@@ -23,8 +23,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-// lastingFailures is after how many failures in a row a message or an activity is reported. They take
-// up to half a minute.
+// lastingFailures is after how many failures in a row a message or an activity is reported. That many attempts take up
+// to half a minute.
 const lastingFailures = 6
 
 // activityPatience is for how long an activity may wait for its turn before that is reported.
@@ -38,27 +38,27 @@ type findings struct {
 
 	panicLog, reminderLog, messageLog, activityLog logLimit
 	cronLog, reusedIDLog                           logLimit
-	// reminderErrors has the last errors of reminders, which the state doesn't.
+	// reminderErrors keeps the last error of each failing reminder, because the state doesn't store it.
 	reminderErrors map[errorKey]string
-	lastReminder   string // describes the last failure of one
+	lastReminder   string // describes the last failure of any reminder
 
 	oldest      uint64        // the number of the first message in the outbox
 	oldestSince time.Duration // on Env.Boot
 	queued      queuedWork    // set by the server before each review
 
-	oldestLock      string        // its transaction
+	oldestLock      string        // the transaction that holds the oldest lock
 	oldestLockSince time.Duration // on Env.Boot
 
-	reported [14]bool           // for each finding, whether the status has it
+	reported [14]bool           // whether each finding is currently reported
 	counted  [pendingPlaces]int // this partition's share of the gauges of pending records
 }
 
-// review keeps findings in the status while the head has what needs an operator, and so withdraws all
-// once a term has ended. Keys and the application's errors are only in Problem.Private, because reading
-// the status needs no permission for those.
+// review reports the partition's current problems to the node's status, and withdraws the solved ones. After a term has
+// ended the head is empty, so all are withdrawn. Keys and the application's errors are only in Problem.Private, because
+// reading the status needs no permission for those.
 func (f *findings) review(ctx actor.Context) {
 	tx, kind := f.head.Tx(), f.p.Group.Kind
-	if f.head.Share.GetFilledBy() != 0 { // the parent still reports what its child has
+	if f.head.Share.GetFilledBy() != 0 { // the parent still reports on these records
 		tx = &store.Tx{}
 	}
 	f.countPending(tx)
@@ -119,7 +119,7 @@ func (f *findings) withUncompensated(p actors.Problem, runs int) actors.Problem 
 	return p
 }
 
-// withUnanswered adds the runs that can't end because a call gets no answer.
+// withUnanswered adds to a problem the runs that can't end because a call gets no answer.
 func (f *findings) withUnanswered(p actors.Problem, runs int) actors.Problem {
 	if runs > 0 {
 		p.Message = strings.TrimSuffix(fmt.Sprintf("runs of the workflow can't end, because a call gets no answer (%d); %s", runs, p.Message), "; ")
@@ -138,13 +138,14 @@ type lasting struct {
 type lastingWork struct {
 	messages   lasting
 	activities lasting
-	gaps       int // dead letters that report one
+	gaps       int // dead letters that report a gap in a stream of messages
 	// uncompensated counts the messages with which runs of a workflow report a failed compensation.
 	uncompensated int
-	unanswered    int // the same for a call that keeps a run from ending
+	unanswered    int // messages that report a call which keeps a run from ending
 }
 
-// findLasting looks at the oldest records, which have had the most attempts.
+// findLasting counts the messages and activities that keep failing. It looks only at the oldest records, which have had
+// the most attempts.
 func findLasting(tx *store.Tx) (found lastingWork) {
 	if messages.UsageOf(tx, messages.Inbox).Failing+messages.UsageOf(tx, messages.Activities).Failing+messages.UsageOf(tx, messages.DeadLetters).Count == 0 {
 		return found
@@ -228,7 +229,7 @@ func (f *findings) outboxProblem(tx *store.Tx) actors.Problem {
 	return p
 }
 
-// roomProblem warns long before waiting messages are given up.
+// roomProblem reports that the node's queues are full, long before the messages that wait for room are given up.
 func (f *findings) roomProblem(tx *store.Tx) actors.Problem {
 	p := actors.Problem{Cause: finding.QueuesFull.Cause}
 	switch room := f.inbox.room.judge(); {
@@ -259,7 +260,8 @@ func deadLetterProblem(kind string, count, gaps int) actors.Problem {
 	return p
 }
 
-// countPending keeps this partition's share of the gauges up to date. It has one while it leads.
+// countPending updates what this partition contributes to the gauges of pending work. It contributes only while this
+// node leads it.
 func (f *findings) countPending(tx *store.Tx) {
 	var counts []int
 	for _, place := range messages.Places {

@@ -22,7 +22,7 @@ const longClosed = 5 * time.Minute
 // lockedKeys sums up the locks of a partition.
 type lockedKeys struct {
 	inDoubt, waiting int
-	oldest           *transactions.Lock // of those that wait
+	oldest           *transactions.Lock // the oldest lock that isn't in doubt
 }
 
 func findLocks(tx *store.Tx, share *keymap.Share) (found lockedKeys) {
@@ -50,7 +50,8 @@ func (l lockedKeys) doubtProblem(kind string) actors.Problem {
 	return p
 }
 
-// lockProblem goes by this leader's own clock, because the lock has the time of whichever node led before.
+// lockProblem reports a key that has been locked for too long. It measures with this leader's own clock, because the
+// lock has the time of whichever node led before.
 func (f *findings) lockProblem(l lockedKeys) actors.Problem {
 	p, now, h := actors.Problem{Cause: finding.KeysLocked.Cause}, f.env.Boot(), l.oldest.GetHop()
 	if name := h.Name(); name != f.oldestLock {

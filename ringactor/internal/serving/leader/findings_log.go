@@ -22,7 +22,7 @@ const (
 	maxReminderError  = 512
 )
 
-// errorKey stays the same in all attempts of a reminder.
+// errorKey identifies a reminder across its attempts, so that its last error can be looked up.
 type errorKey struct{ key, name, typeURL string }
 
 func errorKeyOf(r *reminders.Reminder) errorKey {
@@ -38,7 +38,8 @@ type logLimit struct {
 	count int
 }
 
-// add counts an event. It returns for how many a line is to be logged now, which is mostly 0.
+// add counts an event. If it is time to log a line, it returns the number of events since the last line,
+// and otherwise 0.
 func (l *logLimit) add(now time.Duration) int {
 	l.count++
 	if now < l.next {
@@ -104,7 +105,7 @@ func (f *findings) noteFailedReminder(r *turn.Request, failed *partition.Failed)
 	f.reminderErrors[id] = protocol.Encodable(failed.GetMessage(), maxReminderError)
 	f.lastReminder = fmt.Sprintf("last on %s for key %.100q: %.200q", r.Message.MessageName(), r.Key, failed.GetMessage())
 	if errors.Is(failed.AsError(), partition.ErrOverBudget) {
-		return // the node logs that once for all
+		return // the node logs that once for all partitions
 	}
 	if count := f.reminderLog.add(f.env.Boot()); count > 0 {
 		f.log.Warn("the handler failed on a reminder, delivering it again later", zap.String("key", r.Key), zap.String("message", protocol.Bare(r.Message).GetTypeUrl()),

@@ -17,8 +17,8 @@ import (
 // index, still counts as older than the repair. Clocks differ, and an emptied partition declares its indexes again.
 const repairMargin = 24 * time.Hour
 
-// tornProblem reports a repair of a kind with which this partition may have shared transactions. The
-// partition can't tell which ones are torn, because the other one has forgotten them.
+// tornProblem reports a repair of a kind with which this partition may have shared transactions. The partition can't
+// tell which transactions took effect only in part, because the repaired partition has forgotten them.
 func (f *findings) tornProblem(tx *store.Tx) actors.Problem {
 	p, directory := actors.Problem{Cause: finding.TransactionsTorn.Cause}, f.p.Directory()
 	if f.p.Group.Kind == unique.Kind || transactions.Outcomes.Len(tx) == 0 {

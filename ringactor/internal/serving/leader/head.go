@@ -8,8 +8,8 @@ import (
 
 var errHoldsChanged = errors.New("a hold has begun or ended")
 
-// followCheckpoint builds the head again when a checkpoint has begun or ended. The replica takes no
-// states from the old head, and the checkpoint below that can soon no longer be read.
+// followCheckpoint rebuilds the head on top of the replica's state when a checkpoint has begun or ended. The replica
+// would reject offers that derive from the old head, and the old checkpoint soon becomes unreadable.
 func (p *pipeline) followCheckpoint() {
 	applied := p.replica.State()
 	if !p.serving || applied.SameFooting(&p.head) {

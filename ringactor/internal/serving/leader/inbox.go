@@ -14,7 +14,8 @@ import (
 const (
 	// retriesAtOnce is how many messages of the inbox may wait for a turn at the same time.
 	retriesAtOnce = 256
-	// admittedAtOnce is the same for those that have waited for room. A few of them may fill it again.
+	// admittedAtOnce limits how many messages that have waited for room are queued at once. It is small, because a few
+	// of them may fill the queues again.
 	admittedAtOnce = 16
 	// roomCheckEvery is how often a leader looks for room that other partitions may have freed.
 	roomCheckEvery = 250 * time.Millisecond
@@ -28,7 +29,7 @@ type inbox struct {
 	waiting *waiting
 	room    *room
 
-	queued map[uint64]bool // the numbers of those whose job waits or is in flight
+	queued map[uint64]bool // numbers of the messages whose job is queued or in flight
 	// fullSince is the time of Env.Boot since which messages have waited in vain for room, or 0.
 	fullSince time.Duration
 }
@@ -53,7 +54,7 @@ func (x *inbox) queueForRoom(ctx actor.Context, nowMs int64) {
 	fullSince, left := x.fullSince, admittedAtOnce
 	x.fullSince = 0
 	for number, sinceMs := range messages.Scheduled(x.head.Tx(), messages.RoomLane) {
-		// Giving one up frees a little room. That must not let the others of an endless fan-out go on.
+		// Giving up a message frees a little room. That must not let the other messages of an endless fan-out go on.
 		hopeless := fullSince != 0 && x.env.Boot()-fullSince >= roomPatience && nowMs-sinceMs >= roomPatience.Milliseconds()
 		if hopeless || x.room.judge().IsFull() {
 			x.fullSince = cmp.Or(fullSince, x.env.Boot())

@@ -17,7 +17,7 @@ type jobs struct {
 	stepped bool // a step has ended since the last call of tend
 }
 
-// tend queues the steps that are due, and wakes the server for the next one.
+// tend queues the steps that are due, and wakes the server for the next step.
 func (j *jobs) tend(ctx actor.Context) {
 	j.stepped = false
 	if !j.serving {

@@ -8,24 +8,25 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
 )
 
-// lane decides in which order the activities of one type start. A free place goes to the tenant that has
-// the fewest attempts running, and there to the key that has the fewest. Those with equally many take
-// turns. So neither a tenant's backlog nor a key's delays another one by more than one attempt. That attempt
-// may hang, so the last few places can be reserved for keys that have none running.
+// lane decides in which order the activities of one type start. A free place goes to the tenant that has the fewest
+// attempts running, and there to the key that has the fewest. Ties take turns. So neither a tenant's backlog nor a
+// key's delays another tenant or key by more than one attempt. That attempt may hang, so the last few places can be
+// reserved for keys that have none running.
 //
 // The lane holds only hints: the state says whether an activity is still there, and still due.
 type lane struct {
 	limit    int
-	reserved int // of these places, only for keys that have no attempt running
+	reserved int // places within limit that only keys without a running attempt get
 	running  int // functions that have not returned
 	tenants  map[string]*laneTenant
-	ready    priority.Queue[*laneTenant] // those with activities that are due, and with a permit if they need one
+	ready    priority.Queue[*laneTenant] // tenants with due activities, and with a permit if they need one
 	later    priority.Queue[*scheduled]  // the activities that were not due yet
 	turns    uint64
 
-	// queue is nil unless the activities are under a limit. They take no place while they wait for it.
+	// queue asks for permits if the activities are under a cluster-wide limit, and is nil otherwise. An activity takes
+	// no place while it waits for a permit.
 	queue   *limits.Queue
-	changed []*laneTenant // those with permits, or with a demand that the queue doesn't know yet
+	changed []*laneTenant // tenants with permits, or with a demand that queue doesn't know yet
 }
 
 // scheduled is an activity that is to get an attempt.
@@ -40,7 +41,8 @@ func (s *scheduled) Before(o *scheduled) bool {
 	return cmp.Or(cmp.Compare(s.dueMs, o.dueMs), cmp.Compare(s.number, o.number)) < 0
 }
 
-// standing orders tenants, and the keys of a tenant.
+// standing ranks tenants, and the keys of a tenant: fewest running attempts first, and then the longest
+// wait for a turn.
 type standing struct {
 	running int
 	turn    uint64
@@ -74,7 +76,7 @@ type laneKey struct {
 
 func (k *laneKey) Before(o *laneKey) bool { return k.before(o.standing) }
 
-// promote queues the activities that are due with their keys.
+// promote moves the activities that have become due from later to the queues of their keys.
 func (l *lane) promote(nowMs int64) {
 	for l.later.Len() > 0 && l.later.First().dueMs <= nowMs {
 		s := l.later.First()
@@ -111,7 +113,7 @@ func (l *lane) nextTurn() uint64 {
 	return l.turns
 }
 
-// place puts a tenant where it belongs after a change.
+// place updates a tenant's position in the ready queue after a change, and forgets a tenant that has no work.
 func (l *lane) place(t *laneTenant) {
 	l.ready.Remove(t)
 	if t.due > 0 && (l.queue == nil || len(t.permits) > 0) {
@@ -133,7 +135,7 @@ func (l *lane) nextTenant() (next *laneTenant) {
 	if first := l.ready.First(); !l.isCrowded() || first.running == 0 {
 		return first
 	}
-	for _, t := range l.ready.All() { // each has an attempt running, so they are few
+	for _, t := range l.ready.All() { // each of these tenants has an attempt running, so they are few
 		if t.ready.First().running == 0 && (next == nil || t.Before(next)) {
 			next = t
 		}

@@ -21,7 +21,7 @@ func (l *lane) noteChange(t *laneTenant) {
 	}
 }
 
-// collect lets the tenants start for which there are permits.
+// collect takes the permits that the node's pool has for this lane, and gives them to their tenants.
 func (l *lane) collect(now time.Duration) {
 	if l.queue == nil {
 		return

@@ -14,40 +14,42 @@ import (
 const (
 	// loadPeriod is after how long the counts begin again. Operators see the last two periods.
 	loadPeriod = 30 * time.Second
-	// exactTurns is how many turns of a period are all sampled. Of n turns, the next sample then
-	// stands for about n/exactTurns.
+	// exactTurns is the number of turns in a period up to which every turn is sampled. After n turns, each sample
+	// stands for about n/exactTurns turns.
 	exactTurns = 1024
-	// hotSlots is how many keys a period counts. One with more than 1/hotSlots of the samples'
-	// weight is among them.
+	// hotSlots is how many keys are tracked in the search for hot keys. Any key with more than 1/hotSlots of a period's
+	// sampled turns is among them.
 	hotSlots = 32
-	// minHits is how many samples a key needs unless they are exact. Fewer may be chance.
+	// minHits is how many samples a key needs to be reported as hot, unless every turn was sampled. Fewer
+	// may be chance.
 	minHits = 3
 )
 
-// load measures what a leader does. A turn that is not sampled only changes counters.
+// load measures a leader's throughput, latencies, hot keys and processor time. A turn that is not sampled
+// only changes counters.
 type load struct {
 	*shared
 	busy busyness
 	counts
 }
 
-// counts is what operators see of that.
+// counts holds the statistics that operators see, for the current and the previous period.
 type counts struct {
 	current  period
 	previous period
 	requests sampler
-	others   sampler // of messages and reminders
-	random   uint64  // its own sequence, so that measuring changes nothing else
+	others   sampler // samples messages and reminders
+	random   uint64  // a separate random sequence, so that sampling doesn't disturb a simulation
 }
 
 type period struct {
 	began      time.Duration // on Env.Boot
 	requests   uint64
-	failed     uint64 // of the requests
+	failed     uint64 // requests that have failed
 	messages   uint64
 	reminders  uint64
 	activities uint64
-	samples    *samples // nil until the first
+	samples    *samples // nil until the first sample
 }
 
 type samples struct {
@@ -58,7 +60,7 @@ type samples struct {
 // hotKey is a counter of the algorithm Space-Saving (Metwally, Agrawal and El Abbadi, 2005).
 type hotKey struct {
 	key   string
-	rank  uint64 // turns, with those of the keys that had the slot before
+	rank  uint64 // turns, including the turns of the keys that had the slot before
 	turns uint64
 	hits  uint64 // samples
 }
@@ -66,10 +68,10 @@ type hotKey struct {
 // sampler picks turns at random distances, so that it doesn't fall in step with the callers.
 type sampler struct {
 	passed uint64 // turns since the last sample
-	gap    uint64 // that are left out before the next one
+	gap    uint64 // turns to skip before the next sample
 }
 
-// pick counts a turn, and returns for how many it stands. That is mostly 0.
+// pick counts a turn. If the turn is sampled, it returns how many turns the sample stands for, and otherwise 0.
 func (s *sampler) pick(l *counts, count uint64) uint64 {
 	s.passed++
 	if s.passed <= s.gap {
@@ -94,7 +96,7 @@ func (l *counts) roll(now time.Duration) {
 	}
 }
 
-// countRequest is called for each request of the application that is answered.
+// countRequest counts an answered request of the app, and samples its key and its latency.
 func (l *load) countRequest(r *request, reply *protocol.Reply) {
 	l.current.requests++
 	if reply.Failed != nil {

@@ -8,19 +8,19 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// busyWindows is how many times between two renewals the controller's figures cover.
+// busyWindows is how many windows the load that the controller sees covers. A window lasts about renewInterval.
 const busyWindows = 6
 
 // busyness measures how much of a processor a leader takes, for the controller.
 type busyness struct {
 	since   time.Duration // when the present window began
-	time    time.Duration // of the server in it
-	windows []uint32      // the earlier ones in thousandths, the oldest first
+	time    time.Duration // how long the server was busy in the present window
+	windows []uint32      // the busy share of earlier windows in thousandths, the oldest first
 
 	hopCount, turnCount int // in the present window
 
-	// A weighted majority vote (Boyer and Moore, 1981) over the times of turns. lead is at least
-	// the time of a key less that of all others. Both times are halved with each window.
+	// A weighted majority vote (Boyer and Moore, 1981) finds a key that takes most of the time of all turns. lead is at
+	// least that key's time minus the time of all other keys. Both times are halved with each window.
 	key   string
 	lead  time.Duration
 	turns time.Duration
@@ -42,14 +42,14 @@ func (m *busyness) countTurn(key string, took time.Duration) {
 // forgetBusy begins to measure again, because the past says nothing about a new term or share.
 func (l *load) forgetBusy() { l.busy = busyness{since: l.env.Boot()} }
 
-// endWindow tells the controller what the partition has cost.
+// endWindow ends the current measuring window, and publishes the partition's load for the controller.
 func (l *load) endWindow() {
 	m, now := &l.busy, l.env.Boot()
 	if !l.serving || now-m.since < renewInterval/2 {
 		return
 	}
 	splitting := !l.isOpen() || l.course().Child != 0 || l.head.Share.GetSweeps()
-	if splitting { // its own work counts, too
+	if splitting { // the split's own work distorts the figures
 		m.windows = nil
 	}
 	m.windows = append(m.windows[max(len(m.windows)+1-busyWindows, 0):], uint32(min(1000*m.time/(now-m.since), 1000))) //nolint:gosec // bounded

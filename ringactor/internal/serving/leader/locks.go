@@ -12,19 +12,20 @@ import (
 )
 
 // lockPatience is for how long a request waits here for a locked key. Then it is refused, and waits in its router,
-// because an open request stalls the router's stream to the whole partition. At a lock that is older none waits here.
+// because an open request stalls the router's stream to the whole partition. If the lock is already older than this,
+// the request is refused at once.
 const lockPatience = 150 * time.Millisecond
 
-// locks lets all that waits for a key that is locked or is catching up take turns.
-// Requests of routers wait in memory, in their order. One job
-// waits among them on behalf of the messages, prepares and reminders in the state, so neither sort starves the other.
+// locks is the part of the server that queues the work for keys that are locked or catching up. Requests from routers
+// wait in memory, in order. Stored messages, prepares and reminders are represented in the same queue by one job, so
+// neither sort of work starves the other.
 type locks struct {
 	*shared
 	waiting *waiting
 
 	waking  map[string]bool // the keys whose job has not run yet
 	scanned bool            // each key with waiters in the head has a job
-	until   time.Duration   // when the patience with the first request ends, 0 if none waits
+	until   time.Duration   // when the first waiting request must be refused, 0 if none waits
 }
 
 // setsAside takes the next request out of the queue if it has to wait for its key.
@@ -52,7 +53,8 @@ func (l *locks) setsAside(ctx actor.Context, b *batch, r *request, now time.Dura
 	return true
 }
 
-// patienceEnd leaves the caller time to learn that its request had no effect.
+// patienceEnd returns when a request stops waiting for a lock. That is early enough for the caller to
+// learn that it had no effect.
 func (r *request) patienceEnd() time.Duration {
 	if r.timeout == 0 {
 		return r.arrived + lockPatience
@@ -101,7 +103,8 @@ func (l *locks) tend(ctx actor.Context) {
 	}
 }
 
-// endPatience lets all requests of a key be refused if one of them has waited long enough. So they keep their order.
+// endPatience stops waiting for a key's lock once any request of the key has waited long enough. All its requests are
+// released to be refused together, so they keep their order.
 func (l *locks) endPatience(now time.Duration) {
 	l.until = 0
 	for _, key := range slices.Sorted(maps.Keys(l.waiting.aside)) {
@@ -121,7 +124,8 @@ func (l *locks) endPatience(now time.Duration) {
 	}
 }
 
-// review is called every few seconds. It also frees the jobs of keys that a split has taken away.
+// review requeues everything that waits for a lock, every few seconds. That also frees the jobs of keys that a split
+// has taken away.
 func (l *locks) review() {
 	for _, key := range slices.Sorted(maps.Keys(l.waiting.aside)) {
 		l.waiting.restore(key)

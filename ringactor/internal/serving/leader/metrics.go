@@ -7,11 +7,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
-// pauseBounds are in seconds.
+// pauseBounds are the histogram buckets for the pauses that splits cause, in seconds.
 var pauseBounds = []float64{0.025, 0.1, 0.25, 1, 5}
 
-// pendingPlaces is the number of gauges of pending work: one for each place, and those of deferred requests,
-// of awaited calls and activities, of pauses, of the history, of the entries and marks in indexes, and of locks.
+// pendingPlaces is the number of gauges of pending work: one for each place, and one each for deferred requests,
+// awaited work, pauses, history, index entries, index marks and locks.
 const pendingPlaces = len(messages.Places) + 7
 
 // instruments are the metrics of all partitions of a kind on this node.
@@ -20,7 +20,7 @@ type instruments struct {
 
 	expired    actors.Counter
 	blocked    actors.Counter
-	leftBehind actors.Gauge // of all kinds
+	leftBehind actors.Gauge // shared by all kinds
 	fetches    actors.Counter
 
 	itemWrites   actors.Counter
@@ -97,7 +97,7 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 	}
 }
 
-// outcomes counts turns or attempts. One that has failed is tried again.
+// outcomes counts turns or attempts by their result. A refusal is final, while a failure is retried.
 type outcomes struct{ ok, refused, failed actors.Counter }
 
 func newOutcomes(counter func(outcome string) actors.Counter) outcomes {

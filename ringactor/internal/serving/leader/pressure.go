@@ -16,7 +16,8 @@ import (
 // an admission.Line leaves for an answer.
 const searchInterval = 25 * time.Millisecond
 
-// pressure refuses the requests and prepares that have waited for too long, and reports that.
+// pressure is the part of the server that sheds load: it refuses requests and prepares that have waited for too long,
+// and reports the overload.
 //
 // A refusal goes through a batch like any other answer. So a request that has taken effect before, under
 // its number or its id, gets its stored answer instead.
@@ -24,8 +25,8 @@ type pressure struct {
 	*shared
 
 	lines    [classes]admission.Line
-	prepares map[turn.PrepareLine]*admission.Line // those that were used since the review before the last
-	commit   time.Duration                        // of the last entry
+	prepares map[turn.PrepareLine]*admission.Line // review removes the lines that weren't used lately
+	commit   time.Duration                        // how long the last entry took to commit
 	searched time.Duration                        // when refuseLate has last looked at the queue
 	report   overload.Report
 }
@@ -42,7 +43,8 @@ func (p *pressure) expire(r *request, now time.Duration) {
 	}
 }
 
-// judge is called for a request that is about to be evaluated, and may give it a Refusal.
+// judge sets the Refusal of a request that is about to be evaluated, if the partition is too overloaded
+// to answer it in time.
 func (p *pressure) judge(r *request, now time.Duration) {
 	if r.timeout == 0 {
 		return
@@ -77,9 +79,9 @@ func (p *pressure) refuseLate(keys *rotation, now time.Duration) {
 	})
 }
 
-// keepsTurn reports whether a key stays in front after its first request. A refusal doesn't use up its turn,
-// unless the key itself has waited for too long. Many flooded keys would otherwise make each round longer
-// than the request of a quiet one may wait.
+// keepsTurn reports whether a key stays in front after its first request. A refusal doesn't use up its turn, unless the
+// key itself has waited for too long. Many flooded keys would otherwise make each round longer than the request of a
+// quiet key may wait.
 func (p *pressure) keepsTurn(k *keyQueue, now time.Duration) bool {
 	return overload.Is(k.first.Refusal) && now-k.since <= p.lines[k.first.class].Patience()
 }

@@ -7,25 +7,25 @@ import (
 	"time"
 )
 
-// queue holds the requests that wait for their evaluation. The keys take turns, so one with many
-// requests delays another one by one call of the handler. The requests of a key keep their order.
+// queue holds the requests that wait for their evaluation. The keys take turns, so a key with many requests delays
+// another key by only one call of the handler. The requests of a key keep their order.
 type queue struct {
 	shares
 	byKey map[string]*keyQueue
 	count int // without the requests of parked keys, and those that are set aside
-	// aside has the requests that wait for a locked key. Others of the same key may pass them meanwhile.
+	// aside holds the requests that wait for a locked key. Other requests for the same key may overtake them.
 	aside      map[string][]*request
 	asideCount int
 }
 
-// keyQueue has the requests of one key.
+// keyQueue is the list of waiting requests for one key, in order of arrival.
 type keyQueue struct {
 	first *request
 	last  *request
 	count int
-	took  time.Duration // the key's last call of the handler
+	took  time.Duration // how long the key's last call of the handler took
 
-	// Its place in the shares, and when it has got that.
+	// These fields are the key's place in the rotation of its class, and the time at which it got that place.
 	next   *keyQueue
 	ticket uint64
 	since  time.Duration
@@ -37,7 +37,7 @@ type keyQueue struct {
 
 func (q *queue) push(r *request) { q.add(r, false) }
 
-// add queues a request. If it is the only one of its key, park says whether the key is parked.
+// add queues a request. If no other request waits for its key, park says whether the key is parked.
 func (q *queue) add(r *request, park bool) *keyQueue {
 	k := q.byKey[r.queueKey()]
 	if k == nil {
@@ -60,7 +60,7 @@ func (q *queue) add(r *request, park bool) *keyQueue {
 	return k
 }
 
-// parkFirst parks the key whose turn it is.
+// parkFirst takes the key whose turn it is out of the rotation, until unpark is called.
 func (q *queue) parkFirst() *keyQueue {
 	k := q.front()
 	q.removeFront(k)
@@ -69,7 +69,7 @@ func (q *queue) parkFirst() *keyQueue {
 	return k
 }
 
-// unpark lets a key take turns, unless it is not parked in this queue.
+// unpark puts a parked key back into the rotation. It does nothing if the key isn't parked in this queue.
 func (q *queue) unpark(k *keyQueue) {
 	if k.parked && q.byKey[k.first.queueKey()] == k {
 		k.parked = false
@@ -99,7 +99,7 @@ func (q *queue) take(k *keyQueue, keepsTurn bool) *request {
 	return r
 }
 
-// setAside moves the next request out of the way.
+// setAside moves the next request to aside, where it waits for its key's lock.
 func (q *queue) setAside() {
 	if q.aside == nil {
 		q.aside = map[string][]*request{}
@@ -142,7 +142,8 @@ func (q *queue) putBack(requests []*request) {
 	}
 }
 
-// takeAll empties the queue. It returns its requests and some others, in the order of their arrival.
+// takeAll empties the queue. It returns the queued requests together with the given requests, in the
+// order of their arrival.
 func (q *queue) takeAll(requests []*request) []*request {
 	for _, key := range slices.Sorted(maps.Keys(q.aside)) {
 		q.restore(key)

@@ -6,12 +6,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
-// reads are batches without an effect. They need no entry, but their answers wait for two things: the
-// entries in flight that they read, and a confirmation, begun after their evaluation, that no other
-// leader has committed anything in between.
+// reads holds the batches that have changed nothing, until they can be answered. They need no entry, but their answers
+// wait for two things: the entries in flight that they read, and a confirmation, begun after their evaluation, that no
+// other leader has committed anything in between.
 type reads struct {
 	next      []*read // wait for the next confirmation
-	asked     []*read // wait for the one that is being asked for
+	asked     []*read // wait for the confirmation that is under way
 	confirmed []*read
 	asking    bool
 }
@@ -58,8 +58,8 @@ func (p *pipeline) confirmReads(ctx actor.Context) {
 	})
 }
 
-// readsConfirmed is the server's message to itself. The answer to an ask overtakes the messages in
-// the mailbox, and this one comes after the announcement of another leader.
+// readsConfirmed is sent by the server to itself when the read index has arrived. The answer to an ask overtakes the
+// messages in the mailbox. This message doesn't, so the server first sees any announcement of another leader.
 type readsConfirmed struct{ resets uint64 }
 
 // IgnoreDeadLetterLogging keeps protoactor quiet about a server that has just stopped.

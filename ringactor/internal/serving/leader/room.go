@@ -16,7 +16,8 @@ const (
 	drainPatience = 2 * time.Second
 	// backlogAge is after how long the leader looks again at who has caused a backlog.
 	backlogAge = time.Second
-	// crowdedFor is for how long a receiver's word of a backlog counts, and maxCrowded for how many pairs of keys.
+	// crowdedFor is how long a receiver's report of a backlog stays valid. maxCrowded limits the pairs of keys for
+	// which such reports are kept.
 	crowdedFor = 10 * time.Second
 	maxCrowded = 1024
 )
@@ -28,7 +29,7 @@ type room struct {
 	roomTerm
 }
 
-// roomTerm is what a leader forgets of that when its term ends. All times are on Env.Boot.
+// roomTerm holds the observations of the queues that a leader forgets when its term ends. All times are on Env.Boot.
 type roomTerm struct {
 	oldest      uint64 // the number of the first message in the outbox
 	oldestSince time.Duration
@@ -36,12 +37,12 @@ type roomTerm struct {
 		messages.Backlog
 		until time.Duration
 	}
-	crowded map[messages.Source]time.Duration // until when
+	crowded map[messages.Source]time.Duration // when each reported backlog expires
 }
 
 func (r *room) endTerm(actor.Context) { r.roomTerm = roomTerm{} }
 
-// judge returns the room in the head.
+// judge returns a turn.Room, which says whether the queues of the head can take more work.
 func (r *room) judge() turn.Room {
 	return turn.Room{Partition: &r.p, Tx: r.head.Tx(), Budget: r.replica.Budget()}
 }
@@ -83,7 +84,7 @@ func (r *room) IsCrowded(it *messages.Pending) bool {
 	return len(r.crowded) > 0 && r.env.Boot() < r.crowded[it.Pair()]
 }
 
-// noteCrowded is called with the messages that a receiver has named in messages.Delivered.
+// noteCrowded remembers that a receiver has reported a backlog for the pairs of keys of these messages.
 func (r *room) noteCrowded(numbers []uint64) {
 	for _, number := range numbers {
 		if it := messages.Get(r.replica.State().Tx(), number); it != nil {

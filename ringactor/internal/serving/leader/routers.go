@@ -15,10 +15,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// repliesBytes bounds the answers in one message, unless a single one is larger.
+// repliesBytes limits the size of the answers that are sent in one message. A larger answer is sent alone.
 const repliesBytes = 512 << 10
 
-// routers takes the requests of the nodes' routers in their order, and sends the answers back.
+// routers is the part of the server that talks to the nodes' routers. It accepts each router's requests strictly in the
+// order in which they were sent, limits how many are open, and sends the answers back.
 type routers struct {
 	*shared
 	waiting  *waiting
@@ -31,7 +32,7 @@ type routers struct {
 	searches map[uint64]*actor.PID // routers that look for the leader, by node id
 	askers   askers
 	open     int // requests that were received and not answered
-	bytes    int // of their messages
+	bytes    int // the size of the open requests
 }
 
 // router is what the leader keeps, during its term, for the router of one node.
@@ -48,9 +49,9 @@ func (rs *routers) hasOpen(node uint64) bool {
 	return r != nil && len(r.open) > 0
 }
 
-// receive queues the requests of a router, and reports whether they fit what it has sent before. A
-// message that is missing from a stream makes the router begin another one, so no request overtakes
-// an earlier one of its key.
+// receive queues the requests of a router, and reports whether they continue its stream without a gap. A
+// message that is missing from a stream makes the router begin a new stream, so no request overtakes an
+// earlier request for the same key.
 func (rs *routers) receive(ctx actor.Context, node uint64, m *protocol.Requests) bool {
 	if !rs.leads() || m.GetTerm() != rs.term {
 		rs.redirect(ctx, ctx.Sender(), m.GetStream())

@@ -13,11 +13,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// lateReplyBytes is the size up to which an answer travels with its notice. Its caller may no longer wait.
+// lateReplyBytes is the size up to which a deferred answer is sent along with the notice that it is ready. It is small,
+// because the caller may have stopped waiting.
 const lateReplyBytes = 16 << 10
 
-// askers remembers which routers wait for which deferred requests. A router asks again within seconds,
-// so one that hasn't for two renewals has stopped waiting.
+// askers remembers which routers wait for which deferred requests. A router asks again within seconds, so a router that
+// hasn't asked for two renewals has stopped waiting.
 type askers struct{ recent, older map[string][]*router }
 
 func (a *askers) add(token string, r *router) {
@@ -45,8 +46,8 @@ func (rs *routers) noteDeferred(r *request, reply *protocol.Reply) (replied []tu
 	return nil
 }
 
-// tellAskers tells the routers that wait for these requests that they have their answers. They don't wait
-// at the server, because an open request would stall its router's stream.
+// tellAskers notifies the routers that wait for deferred requests that the answers are ready. They don't wait at the
+// server, because an open request would stall its router's stream.
 func (rs *routers) tellAskers(ctx actor.Context, replied []turn.LateReply) {
 	if len(replied) == 0 {
 		return
@@ -66,7 +67,8 @@ func (rs *routers) tellAskers(ctx actor.Context, replied []turn.LateReply) {
 	}
 }
 
-// noticeOf includes the answers that fit. The router asks for the others.
+// noticeOf builds the notice that deferred requests were answered. It includes the answers that are small enough, and
+// the router asks for the rest.
 func (rs *routers) noticeOf(replied []turn.LateReply) *protocol.Replies {
 	notice, room := &protocol.Replies{Group: rs.name}, rs.p.Low.Int(lowered.RepliesBytes, repliesBytes)
 	for i, late := range replied {

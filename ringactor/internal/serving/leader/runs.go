@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
-// runBounds are in seconds, up to 30 days.
+// runBounds are the histogram buckets for the duration of runs, in seconds, up to 30 days.
 var runBounds = []float64{0.05, 0.25, 1, 5, 30, 120, 600, 3600, 6 * 3600, 86400, 7 * 86400, 30 * 86400}
 
 // otherReason is the label of the skips whose start has failed.
@@ -77,7 +77,8 @@ func (r *runReporter) report(observed turn.Observation) {
 	}
 }
 
-// appLog returns the node's log for the lines of an app. It adds no stack, which would be the leader's.
+// appLog returns the node's log for the lines of an app. It adds no stack trace, which would show the leader's code
+// instead of the app's.
 func appLog(system *actors.System, name string) slog.Handler {
 	return zapslog.NewHandler(system.Log().Core(), zapslog.WithName(name), zapslog.AddStacktraceAt(1<<30))
 }
@@ -85,6 +86,6 @@ func appLog(system *actors.System, name string) slog.Handler {
 func writeLines(log slog.Handler, lines []slog.Record, attrs ...slog.Attr) {
 	log = log.WithAttrs(attrs)
 	for _, line := range lines {
-		_ = log.Handle(context.Background(), line) // it checks the level, and never fails
+		_ = log.Handle(context.Background(), line) // Handle checks the level, and never fails
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// trialLingers is for how long a suspect turn keeps the server to itself if its entry isn't committed. A
-// goroutine that it has started has that long to end the process.
+// trialLingers is how long the server runs nothing else after a turn that is suspected of crashing the process, unless
+// the turn's entry is committed earlier. A goroutine that the turn has started has that long to cause the crash.
 const trialLingers = 250 * time.Millisecond
 
 var (
@@ -29,18 +29,20 @@ var (
 	failedPutOff    = protocol.Failedf(partition.CodeUnavailable, "an earlier call of the handler has not returned yet, so this had no effect")
 )
 
-// screen keeps the handler from the inputs that have ended processes or have blocked it, and tells the node's
-// guard which turns are open.
+// screen is the part of the server that keeps poisonous inputs from the handler: inputs that have crashed processes, or
+// have blocked the handler. It also tells the node's crash guard which turns are under way, so that a crash can be
+// blamed on them.
 type screen struct {
 	*shared
 	watcher *watcher
 
-	open    []openTurns  // of the batches that are not answered, in order
+	open    []openTurns  // the turns of the unanswered batches, in order
 	running *crashes.Run // the turn that may not have returned yet
-	// blocking is the id of that turn's piece if handlers were left behind on the node, and otherwise 0.
+	// blocking identifies the input of the running turn if any handler call was left behind on this node,
+	// and is 0 otherwise.
 	blocking uint64
 
-	trial      *crashes.Run // no other turn follows it until it is closed
+	trial      *crashes.Run // the suspect turn on trial; no other turn runs until it is closed
 	trialUntil time.Duration
 	// mustWait says that the batch has met a suspect that can't be tried yet, and must be discarded.
 	mustWait bool
@@ -72,7 +74,8 @@ func (s *screen) admit(r *turn.Request) turn.Verdict {
 	case crashes.Wait:
 		return turn.Verdict{Condition: gate.PutOff, Why: failedPutOff}
 	}
-	// A call that blocks is known exactly. A crash isn't, and a step can't be tried without the others.
+	// A blocked call can be blamed on one step of a transaction. A crash can't, because a step can't be tried without
+	// the other steps.
 	if !r.IsStep {
 		if v := s.beginRun(r, piece); !v.IsOpen() {
 			return v
@@ -99,7 +102,7 @@ func (s *screen) beginRun(r *turn.Request, piece crashes.Piece) turn.Verdict {
 		return turn.Verdict{Condition: gate.AppPaused}
 	case crashes.Wait:
 		s.mustWait = true
-		return turn.Verdict{Condition: gate.PutOff, Why: failedPutOff} // nobody sees it
+		return turn.Verdict{Condition: gate.PutOff, Why: failedPutOff} // the batch is discarded, so nobody sees this
 	}
 	s.keep(s.running)
 	return turn.Verdict{}
@@ -119,7 +122,7 @@ func (s *screen) keep(run *crashes.Run) {
 	}
 }
 
-// returned is called when the last turn is over.
+// returned tells the crash guard that the handler has returned from the latest turn.
 func (s *screen) returned() {
 	if s.running != nil {
 		s.running.Return()
@@ -140,7 +143,7 @@ func (s *screen) excuse() {
 // endsBatch reports whether the batch is to get no further turn.
 func (s *screen) endsBatch() bool { return s.trial != nil || s.mustWait }
 
-// filled is called when a batch has all its turns.
+// filled assigns the turns that were just run to their batch, once it is complete.
 func (s *screen) filled(b *batch) {
 	if n := len(s.open); n > 0 && s.open[n-1].batch == nil {
 		s.open[n-1].batch = b
@@ -160,7 +163,7 @@ func (s *screen) allowsBatch(ctx actor.Context) bool {
 	return false
 }
 
-// answered acquits the turns of a batch.
+// answered tells the crash guard that the turns of an answered batch have caused no crash.
 func (s *screen) answered(b *batch) {
 	i := slices.IndexFunc(s.open, func(o openTurns) bool { return o.batch == b })
 	if i < 0 {
@@ -188,7 +191,7 @@ func (s *screen) forgetInFlight() {
 	s.open, s.running, s.blocking, s.trial, s.mustWait = nil, nil, 0, nil, false
 }
 
-// putsOff reports whether a request is to wait, because the handler may be about to return from it after all.
+// putsOff reports whether a request must wait, because an earlier call of the handler is blocked and may still return.
 func (s *screen) putsOff(r *request) bool {
 	if !s.cluster.blocked.any.Load() || r.Caller == nil || r.OfRuntime || r.Refusal != nil {
 		return false

@@ -34,7 +34,7 @@ const (
 	renewInterval = 5 * time.Second
 )
 
-// Config is the configuration of a server. durable.Config has the meaning and the defaults.
+// Config is the configuration of a server. durable.Config explains the fields and their defaults.
 type Config struct {
 	// Partition needs Group, Handler, Settings and IDRetention. The server sets the rest.
 	Partition    turn.Partition
@@ -44,12 +44,15 @@ type Config struct {
 	MaxOpenBytes int
 }
 
-// server follows the leadership of the group, and dispatches each message to the part that handles it.
-// Each part owns its state, and has pointers to the other parts that it uses.
+// server is the actor that serves one partition. It runs beside every replica, but handles requests only while its
+// replica leads the group and has applied all that earlier leaders committed. Otherwise it redirects them.
+//
+// The server itself only follows the leadership, and dispatches each message to the part that handles it. Each part
+// owns its state, and has pointers to the other parts that it uses.
 type server struct {
 	shared
 	renewal     *renew // the timer for the next subscription
-	watchedTerm uint64 // the last one that it has told the guard of
+	watchedTerm uint64 // the last term that the crash guard was told of
 
 	routers    routers
 	waiting    waiting
@@ -81,7 +84,7 @@ func (s *server) parts() []part {
 	}
 }
 
-// Timers. They aren't empty, so that each has an address of its own.
+// The server's timer messages. The structs aren't empty, so that each timer has its own address.
 type (
 	renew struct{ _ byte }
 	retry struct{ resets uint64 }
@@ -294,19 +297,19 @@ func (s *server) onReadsConfirmed(ctx actor.Context, m *readsConfirmed) {
 	s.pipeline.readsConfirmed(ctx)
 	s.reminders.setAlarm(ctx) // reminders that were cancelled while they waited are among the reads
 	s.pipeline.confirmReads(ctx)
-	// So are jobs whose record has ended, and steps that find nothing.
+	// Reads also include jobs whose record is gone, and background steps that found nothing to do.
 	if s.head.HasEffects() || s.jobs.stepped {
 		s.advance(ctx)
 	}
 }
 
-// advance does all that the state and the time ask for. It may be called at any moment.
+// advance starts all work that is due, and evaluates the waiting requests. It may be called at any moment.
 func (s *server) advance(ctx actor.Context) {
 	s.reminders.setAlarm(ctx)
 	s.cleanup.tend()
 	s.locks.tend(ctx)
 	s.stages.tend(ctx)
-	// A child's records count once the entry is applied with which it has got its keys.
+	// The child of a split starts its pending work only after the entry that gives it its keys is applied.
 	applied := s.replica.State()
 	if s.head.HasEffects() && s.isOpen() && !applied.Share.Rests() && applied.Share.GetModulus() == s.head.Share.GetModulus() {
 		nowMs := s.clock.now().elapsedMs

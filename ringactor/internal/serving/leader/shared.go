@@ -24,7 +24,7 @@ import (
 type shared struct {
 	owner
 
-	name    string // of the group
+	name    string // the name of the partition's Raft group
 	p       turn.Partition
 	replica *replica.Replica
 	cluster *Cluster
@@ -42,7 +42,7 @@ type shared struct {
 	// resets counts how often the server has discarded what was in flight. Answers to questions that
 	// were asked with an earlier value are ignored.
 	resets uint64
-	// serving says that this node leads, and that head has all that earlier leaders committed.
+	// serving says that this node leads, and that head includes everything that earlier leaders committed.
 	serving bool
 
 	// head is the state after all entries in flight. Turns run on it, but whatever can't be taken back,
@@ -53,7 +53,7 @@ type shared struct {
 	entryNeeded bool
 
 	wakeAlarm actors.Alarm
-	// known is the result of the last call of course, with what it follows from.
+	// known caches the result of course, with the directory and the share from which it was computed.
 	known struct {
 		split.Course
 		directory keymap.Directory
@@ -61,7 +61,7 @@ type shared struct {
 	}
 }
 
-// owner is what the parts may ask of their server.
+// owner lists the methods of the server that its parts may call.
 type owner interface {
 	advance(ctx actor.Context)
 	restart(ctx actor.Context, err error, delay time.Duration)
@@ -70,7 +70,7 @@ type owner interface {
 
 func (s *shared) leads() bool { return s.node != 0 && s.leader.GetNodeId() == s.node }
 
-// course returns what the head and the newest metadata say of splits.
+// course returns the current phase of the partition's split, according to the head and the newest metadata.
 func (s *shared) course() split.Course {
 	if k, directory := &s.known, s.p.Directory(); directory != k.directory || s.head.Share != k.share {
 		k.directory, k.share = directory, s.head.Share
@@ -79,7 +79,7 @@ func (s *shared) course() split.Course {
 	return s.known.Course
 }
 
-// isOpen reports whether the partition has keys, and may give them turns.
+// isOpen reports whether this node serves the partition, and no split keeps it from running turns.
 func (s *shared) isOpen() bool {
 	phase := s.course().Phase
 	return s.serving && phase != split.Rewriting && phase != split.Filling && !s.head.Share.Rests()
@@ -99,7 +99,7 @@ func (s *shared) wakeIn(ctx actor.Context, d time.Duration) {
 	s.wakeAlarm.Set(ctx, s.env.Boot()+d, &wakeUp{})
 }
 
-// ask is actors.Ask with the answer under the server's guard.
+// ask is like actors.Ask, but runs then inside the server's guard, like the handling of any message.
 func (s *shared) ask(ctx actor.Context, to *actor.PID, request any, timeout time.Duration, then func(any, error)) {
 	actors.Ask(ctx, to, request, timeout, func(res any, err error) { s.guard(ctx, func() { then(res, err) }) })
 }

@@ -10,7 +10,8 @@ import (
 type class uint8
 
 const (
-	// acceptedWork is all that the cluster has promised to do, and what operators ask for. It is never refused for its wait.
+	// acceptedWork is all that the cluster has promised to do, and what operators ask for. It is never refused for
+	// having waited too long.
 	acceptedWork class = iota
 	newRequests
 	// queries read indexes or ranges of keys.
@@ -22,7 +23,7 @@ const (
 const queriesKey = "\xff"
 
 const (
-	// A class that has had maxLead more time than another lets that one go first.
+	// A class that has used maxLead more time than another class lets the other go first.
 	maxLead = timeSlice / 2
 	// maxCredit bounds the time that a class saves up while it has nothing to do.
 	maxCredit = 2 * timeSlice
@@ -110,7 +111,7 @@ func (s *shares) pushKey(k *keyQueue) {
 // removeFront removes the key that front has returned.
 func (s *shares) removeFront(k *keyQueue) { s.byClass[k.class].first, k.next = k.next, nil }
 
-// charge counts the time of a turn that has just ended. One that has blocked counts for no more than a second.
+// charge adds the time of a turn that has just ended to its class. A turn that has blocked counts for at most a second.
 func (s *shares) charge(to class, took, now time.Duration) {
 	before := s.byClass[to].used
 	s.byClass[to].used, s.now = before+min(took, time.Second), now

@@ -19,11 +19,12 @@ import (
 
 const (
 	fillTimeout = 10 * time.Second
-	// backlogPatience is for how long after its last answer requests wait for a child that doesn't keep up.
+	// backlogPatience is how long the parent holds back requests for a child that has fallen behind, counted from the
+	// child's last answer.
 	backlogPatience = 100 * time.Millisecond
 	// reachedFor is for how long an answer of the metadata allows the parent to seal itself.
 	reachedFor = time.Second
-	// roomCheck is the pause after an attempt for whose first records there was no room.
+	// roomCheck is the pause before the next attempt to copy, if the child had no room even for the first records.
 	roomCheck = 15 * time.Second
 )
 
@@ -31,23 +32,23 @@ var (
 	// closePatience is for how long requests wait for the child to take the last changes. It grows each
 	// time that the child doesn't.
 	closePatience = backoff.Policy{Min: 200 * time.Millisecond, Max: 8 * time.Second}
-	// attemptPause follows an attempt that has failed.
+	// attemptPause is the backoff after a failed attempt to fill the child.
 	attemptPause = backoff.Policy{Min: time.Second, Max: 5 * time.Minute}
 )
 
-// filler is a split.Copy with its timing.
+// filler is the parent's current attempt to fill its child: a split.Copy, with the timers and retries that it needs.
 type filler struct {
 	*split.Copy
-	began *batch // has counted the attempt
+	began *batch // records the attempt's number; nothing is sent before it is applied
 
 	busy        bool // a Fill is in flight
 	sendAt      time.Duration
-	pause       time.Duration // after the last Fill, which has failed
+	pause       time.Duration // the backoff if the last Fill has failed
 	confirmedAt time.Duration
 
-	asking       bool          // the metadata
+	asking       bool          // a request to the metadata is under way
 	reachedUntil time.Duration // see reachedFor
-	mayClose     bool          // the child has answered since it has last kept requests waiting in vain
+	mayClose     bool          // the child has answered since the last try to close timed out
 	closesUntil  time.Duration // the end of split.Closing
 	patience     time.Duration
 }
@@ -59,7 +60,7 @@ func (s *splits) beginFilling(began *batch, child uint64) {
 	s.stall.follow()
 }
 
-// passOn is called with each entry that is proposed, once the head has it.
+// passOn forwards a proposed entry to the child that is being filled. The head must already include the entry.
 func (s *splits) passOn(e *entry.Entry) {
 	if s.filler != nil && !s.filler.PassOn(e, s.head.Tx()) {
 		s.abandonFilling("the new partition doesn't keep up")
@@ -104,8 +105,8 @@ func (s *splits) holdsBack(ctx actor.Context) bool {
 	return false
 }
 
-// yieldToHold is called when the holds of the head have changed. The copy goes on under a hold, and only
-// its seal waits, so requests need not.
+// yieldToHold lets requests continue if a backup's hold arrives while they wait for the copy to close. The copy goes on
+// under a hold, but the parent can't be sealed.
 func (s *splits) yieldToHold() {
 	if f := s.filler; f != nil && f.Step() == split.Closing && holds.Any(s.head.Tx()) {
 		f.Reopen()
@@ -161,8 +162,8 @@ func (s *splits) makeFill(ctx actor.Context, f *filler) {
 	s.metrics.splitBytes.Add(uint64(size))
 }
 
-// close lets requests wait, and sends the rest. A sealed partition needs the metadata to serve
-// again, so it first asks whether they are there.
+// close pauses requests, and sends the child the last changes. A sealed partition needs the metadata to serve again, so
+// close first checks that they can be reached.
 func (s *splits) close(ctx actor.Context, f *filler) {
 	switch now := s.env.Boot(); {
 	case f.asking || !f.mayClose:
@@ -209,9 +210,8 @@ func (s *splits) onFilled(f *filler, res any, sentAt time.Duration) {
 	}
 }
 
-// awaitRoom ends an attempt that the child has refused for lack of room. The next one begins at once,
-// because that empties the child, but it copies only after a pause. The pause is long if the copy
-// itself may have filled the disk.
+// awaitRoom ends an attempt that the child has refused for lack of room. The next attempt begins at once, because that
+// empties the child, but it copies only after a pause. The pause is long if the copy itself may have filled the disk.
 func (s *splits) awaitRoom(f *filler, refusal string) {
 	now, pause := s.env.Boot(), roomCheck
 	if f.Position() > 1 {

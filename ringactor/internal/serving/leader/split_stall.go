@@ -20,20 +20,20 @@ const (
 	splitAttempts = 10
 )
 
-// stall watches a partition's split for operators. Followers keep it, too, because the leader may
-// change so often that none of them would see the split last.
+// stall reports a stuck split to operators. Followers watch the split too, because the leader may change so often that
+// no single leader would see it last for long.
 type stall struct {
 	*shared
 
 	child        uint64        // the group id, 0 while there is no split
-	firstAttempt uint64        // of the share when this server first saw the child
+	firstAttempt uint64        // the share's attempt number when this server first saw the child
 	progressAt   time.Duration // the last step of a copy or a sweep
 	failure      string        // what has gone wrong last
 	noRoom       string        // the child's refusal, until it takes records again
 	reported     bool          // the status has a finding
 }
 
-// follow begins to watch the split that the metadata have now.
+// follow starts watching afresh if the metadata show another split than before.
 func (st *stall) follow() {
 	g, directory := st.p.Group, st.p.Directory()
 	child := directory.Partition(g.Kind, directory.Kind(g.Kind).NextChild(g.Partition)).FillingID()
@@ -60,7 +60,7 @@ func (st *stall) review(ctx actor.Context) {
 	st.reported = problem.Message != ""
 }
 
-// whyStuck returns "" unless the split is stuck.
+// whyStuck explains why the split is stuck, and what an operator can do. Both results are empty if it isn't stuck.
 func (st *stall) whyStuck() (why, remedy string) {
 	attempt := st.head.Share.GetAttempt()
 	inspect := fmt.Sprintf(`solve what "rivven-node kinds describe %s" and the other findings show`, st.p.Group.Kind)

@@ -18,14 +18,14 @@ const (
 	finishTimeout = 2 * time.Second
 	finishPause   = 100 * time.Millisecond
 
-	// While a partition has requests, a copy or a sweep rests after each step, a multiple of the time that
-	// the step took, and at most maxRest. Requests wait for the step of a sweep, which is in the same log,
-	// but not for that of a copy. A sweep hurries if a split or the disk needs it.
+	// While a partition has requests, a copy or a sweep rests after each step, a multiple of the time that the step
+	// took, and at most maxRest. Requests wait for the step of a sweep, which is in the same log, but not for the step
+	// of a copy. A sweep hurries if a split or the disk needs it.
 	copyRest         = 1
 	sweepRest        = 8
 	hurriedSweepRest = 2
 	maxRest          = 200 * time.Millisecond
-	// servingFor is for how long a request makes them rest.
+	// servingFor is how long after a request a copy or a sweep still rests between its steps.
 	servingFor = time.Second
 
 	// A copy waits for the sweep if the state is more than maxUnswept times the partition's own records.
@@ -33,8 +33,8 @@ const (
 	maxUnswept = 12
 )
 
-// splits does what the phase of a split asks for: it writes shares, fills the child, tells the metadata,
-// and sweeps. Package split has the phases and the rules.
+// splits is the part of the server that carries out a split: it writes shares, fills the child, tells the metadata, and
+// sweeps. Package split defines the phases and the rules.
 type splits struct {
 	*shared
 	waiting    *waiting
@@ -50,11 +50,11 @@ type splits struct {
 	stall     stall
 }
 
-// splitTerm is what a leader forgets of splits when its term ends.
+// splitTerm holds the progress of a split that a leader forgets when its term ends.
 type splitTerm struct {
 	filler  *filler       // nil unless a child is being filled
 	beginAt time.Duration // the earliest time of the next attempt
-	pause   time.Duration // after the last one, which has failed
+	pause   time.Duration // the backoff after the last failed attempt
 
 	pausedAt time.Duration // 0 unless requests wait for the end of a split
 	reportAt time.Duration // the earliest time at which the manager is asked again
@@ -111,9 +111,9 @@ func (s *splits) nextShare() *keymap.Share {
 	}
 }
 
-// mayCopyFirst reports whether the next child may be filled before the last one's records are swept
-// out. A sweep rewrites every page of the state, however much it removes, so one sweep after several
-// splits costs much less than one after each. The price is room on the disk.
+// mayCopyFirst reports whether the next child may be filled before the previous child's records are swept out. A sweep
+// rewrites every page of the state, however much it removes, so one sweep after several splits costs much less than one
+// after each. The price is room on the disk.
 func (s *splits) mayCopyFirst() bool {
 	bytes, swept := s.head.Bytes(), turn.ProgressOf[sweep](&s.p.Jobs).at
 	return s.replica.Level.Load() >= featurelevel.CopyFirst && swept.CanWait(s.head.Share) && s.replica.HasRoomToSpare() &&
@@ -183,7 +183,8 @@ func (s *splits) tend(ctx actor.Context) {
 	}
 }
 
-// afterRest returns when the next step may begin after one that has ended now.
+// afterRest returns when the next background step may begin, given when the step that has just ended began. The rest is
+// factor times that duration, at most maxRest, and is skipped while there are no requests.
 func (s *splits) afterRest(began time.Duration, factor int) time.Duration {
 	now := s.env.Boot()
 	if now >= s.restsUntil {
@@ -205,7 +206,7 @@ func (s *splits) reportEnding(ctx actor.Context, c split.Course) {
 	})
 }
 
-// sweep is the job that removes the records of keys that the partition doesn't have.
+// sweep is the job that removes the records of keys that the partition doesn't own.
 type sweep struct {
 	splits *splits
 	at     split.Sweep

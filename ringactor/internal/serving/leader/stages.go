@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// stagePause follows a poll that has found a partition at an earlier stage.
+// stagePause is the backoff after a poll that has found another partition's unique index at an earlier stage.
 var stagePause = backoff.Policy{Min: 20 * time.Millisecond, Max: time.Second}
 
 // stages finds out whether the unique indexes that wait for other partitions may go on.
@@ -24,21 +24,21 @@ type stages struct {
 	poll    *stagePoll            // nil unless the partitions are being asked
 	reached []*unique.Declaration // the result of the last poll
 	pause   time.Duration
-	pollAt  time.Duration // the earliest time of the next one
+	pollAt  time.Duration // the earliest time of the next poll
 }
 
 // stagePoll asks one partition after the other how far it has got with the unique indexes.
 type stagePoll struct {
 	kind    keymap.Kind
 	left    []uint32              // the partitions that have not answered
-	reached []*unique.Declaration // those whose stage all others have reached
+	reached []*unique.Declaration // the indexes whose stage all partitions so far have reached
 }
 
 func (s *stages) allHaveReached(d *unique.Declaration) bool {
 	return slices.ContainsFunc(s.reached, func(other *unique.Declaration) bool { return proto.Equal(d, other) })
 }
 
-// tend begins a poll if one is needed. Only a committed stage counts.
+// tend starts to poll the other partitions if a unique index waits for them. It looks only at committed stages.
 func (s *stages) tend(ctx actor.Context) {
 	if s.poll != nil || s.p.Settings.StandIn || !s.isOpen() {
 		return
@@ -60,7 +60,8 @@ func (s *stages) tend(ctx actor.Context) {
 	s.continuePoll(ctx, s.poll)
 }
 
-// continuePoll misses no child of a split, because its parent refuses a request with an outdated modulus.
+// continuePoll asks the next partition, or ends the poll. It misses no child of a split, because the parent refuses a
+// request with an outdated modulus.
 func (s *stages) continuePoll(ctx actor.Context, p *stagePoll) {
 	switch {
 	case s.poll != p: // the term has ended

@@ -37,7 +37,8 @@ func (s *server) joinTest(test *boundary.Test) {
 	test.OnPartition(s.name, p)
 }
 
-// unfinishedWork leaves out repeating reminders unless they fail, because those never finish.
+// unfinishedWork lists the partition's pending work for a simulation. It leaves out repeating reminders unless they
+// fail, because those never finish.
 func (s *server) unfinishedWork() (all []boundary.Work) {
 	state, now := s.replica.State(), s.clock.now()
 	tx := state.Tx()

@@ -22,24 +22,24 @@ type request struct {
 	// done is called instead of an answer to a router, once the batch is committed.
 	done func()
 
-	order   uint64 // of arrival
+	order   uint64 // numbers the requests as they arrive
 	size    int
 	arrived time.Duration // on Env.Boot
 	timeout time.Duration // for how long the caller waits from then on, 0 if that is unknown
-	next    *request      // of the same key in the queue
+	next    *request      // the next request for the same key
 
 	class         class
 	wasPutOff     bool
-	wakes         bool // it is the job for what waits for a locked key
-	patienceEnded bool // it is refused if its key is still locked
+	wakes         bool // this job runs the stored work that waits for a locked key
+	patienceEnded bool // the request is refused if its key is still locked
 }
 
-// waiting has the requests that are not evaluated yet. It parks a key whose records are on the disk
-// while a pool fetches them, so that the other keys are served meanwhile.
+// waiting holds the requests that are not evaluated yet. It parks a key whose records are on the disk while a pool
+// fetches them, so that the other keys are served meanwhile.
 type waiting struct {
 	*shared
 	queue
-	order uint64 // of the last request
+	order uint64 // the number given to the last request
 
 	cold []*keyQueue // parked keys that the pool doesn't have yet
 	pool fetch.Pool
@@ -63,8 +63,8 @@ func (w *waiting) addOrPark(r *request) {
 	}
 }
 
-// begin parks the cold keys among those that have waited for the server to have a state. After a
-// failover these are all open requests, and their turns would read one record after the other.
+// begin starts to fetch the records of the requests that arrived before the server had a state. After a failover that
+// means all open requests, whose turns would otherwise read from the disk one after the other.
 func (w *waiting) begin(ctx actor.Context) {
 	for _, r := range w.takeAll(nil) {
 		w.addOrPark(r)

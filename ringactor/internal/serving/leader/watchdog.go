@@ -31,8 +31,8 @@ const (
 	maxFramesBytes = 400
 )
 
-// watchdog is a child of the server that reports a handler that doesn't return, and then leaves it behind,
-// because Go can't stop one. It has no timer while the server is idle.
+// watchdog is a child of the server that reports a handler that doesn't return, and then leaves it behind, because Go
+// can't stop a goroutine. It has no timer while the server is idle.
 type watchdog struct {
 	group      string
 	kind       string
@@ -46,18 +46,18 @@ type watchdog struct {
 	mailbox    actors.Continuer // the server's, nil if it can't go on without its goroutine
 	owner      *actor.PID       // the server's parent, nil if it has none
 
-	// Shared with the server.
+	// The server's goroutine also uses these fields.
 	mark        atomic.Uint32                // random; see runMarked
-	running     atomic.Pointer[turn.Request] // that is being evaluated
+	running     atomic.Pointer[turn.Request] // the request that is being evaluated
 	calls       atomic.Uint64
-	inHandler   atomic.Uint64 // calls while the handler runs, and otherwise 0
+	inHandler   atomic.Uint64 // equals calls while the handler runs, and is 0 otherwise
 	patience    atomic.Int64  // the time that the present call may take if it is known to be slow, or 0
 	interrupted atomic.Bool   // a call was left behind, and the server has not noticed yet
 	armed       atomic.Bool   // a watchCheck is on its way
 
 	seen   uint64 // calls at the last check
-	checks int    // since then
-	frames string // of the call that was reported last
+	checks int    // checks since calls last changed
+	frames string // the stack of the call that was reported last
 }
 
 type watchCheck struct{}

@@ -19,15 +19,16 @@ import (
 // lets another goroutine go on with the mailbox. The server then discards the batch, and evaluates its requests
 // again, as it does when an entry had no effect.
 //
-// Whoever takes watchdog.inHandler back to 0 owns the server. A goroutine that finds it taken ends right where
-// the handler returns, so none of the callers up its stack run on. All that it can reach through its Turn is the
-// discarded batch, which nothing else uses, and the server's random numbers, which have a lock.
+// Whoever resets watchdog.inHandler to 0 owns the server. A goroutine that finds it already reset ends right where the
+// handler returns, so none of the callers up its stack run on. All that it can reach through its Turn is the discarded
+// batch, which nothing else uses, and the server's random numbers, which have a lock.
 
 const (
 	// leaveChecks is after how many intervals a call is left behind. They are counted, not measured, so a
 	// process that is paused doesn't use them up.
 	leaveChecks = 10
-	// putOffChecks is for how many intervals its input then waits for it to return.
+	// putOffChecks is for how many intervals the input of a call that was left behind is put off, in case the call
+	// still returns.
 	putOffChecks = 60
 )
 
@@ -53,7 +54,7 @@ func (w *watcher) enterApp(call func()) {
 	call()
 }
 
-// enterAppFrame is how a stack shows that function. All frames inside of it are the app's.
+// enterAppFrame is how a stack trace shows enterApp. All frames inside it belong to the app.
 const enterAppFrame = ".(*watcher).enterApp("
 
 // appCall is a call of the app's code that can be left behind.
@@ -80,7 +81,8 @@ func (c appCall) exit() {
 	runtime.Goexit()
 }
 
-// leave leaves the present call behind, unless it has just returned or the node has too many.
+// leave abandons the blocked call of the handler, and lets the server continue on another goroutine. It reports false
+// if the call has just returned, or if the node has left too many calls behind.
 func (w *watchdog) leave(ctx actor.Context, r *turn.Request) bool {
 	if w.mailbox == nil {
 		return false
@@ -99,7 +101,7 @@ func (w *watchdog) leave(ctx actor.Context, r *turn.Request) bool {
 		return false
 	}
 	w.log.Error("leaving a call of the handler behind, so that its partition goes on", zap.String("key", r.Key), zap.String("message", protocol.Bare(r.Message).GetTypeUrl()))
-	w.mark.Add(1) // the stack of that goroutine keeps the old one
+	w.mark.Add(1) // the blocked goroutine's stack keeps the old mark
 	w.running.Store(nil)
 	w.checks = 0
 	w.reportLeft(ctx)
@@ -109,7 +111,8 @@ func (w *watchdog) leave(ctx actor.Context, r *turn.Request) bool {
 	return true
 }
 
-// resumeAfterWatchdog comes first on the goroutine that takes the place of one that was left behind.
+// resumeAfterWatchdog discards the unfinished batch if the watchdog has left a call behind. It is the first thing that
+// the server's new goroutine does.
 func (s *server) resumeAfterWatchdog(ctx actor.Context) {
 	if dog := s.watcher.dog; dog != nil && dog.interrupted.Load() {
 		dog.interrupted.Store(false)

@@ -22,8 +22,9 @@ func AgentProps(node uint64, pool *limits.Pool) *actor.Props {
 	return actor.PropsFromProducer(func() actor.Actor { return &agent{node: node, pool: pool} })
 }
 
-// agent has one Exchange under way at a time. What changes meanwhile goes into the next one, so the
-// batches grow with the load.
+// agent is the actor that connects a node's pool of permits to the limiter: it reports demand, receives permits and
+// renews their lease. It has one Exchange under way at a time. What changes meanwhile goes into the next Exchange, so
+// the batches grow with the load.
 type agent struct {
 	node  uint64
 	pool  *limits.Pool
@@ -84,7 +85,7 @@ func (a *agent) check(now time.Duration) limits.PoolState {
 	return s
 }
 
-// step does all that is due. It may be called at any moment.
+// step checks the lease, and starts an Exchange with the limiter if one is due. It may be called at any moment.
 func (a *agent) step(ctx actor.Context) {
 	now := a.env.Boot()
 	s := a.check(now)

@@ -1,6 +1,6 @@
-// Package limiter has the actors behind the limits of package limits. Each limit has one limiter in the
-// cluster, an ordinary actor that owns its ledger. Each node has an agent for each limit, which keeps
-// the node's pool in step with the limiter.
+// Package limiter implements the actors that enforce the limits of package limits. Each limit has one limiter in the
+// cluster, an ordinary actor that owns its ledger. Each node has an agent for each limit, which keeps the node's pool
+// in step with the limiter.
 package limiter
 
 import (
@@ -25,9 +25,9 @@ import (
 const Kind = "rivven-limits"
 
 const (
-	// interval is the time between two renewals of a lease, and between two looks at the note.
+	// interval is the time between two renewals of a lease, and between two checks of the limit's note in the metadata.
 	interval = time.Second
-	// patience is for how long a request may take.
+	// patience is for how long a request to the limiter or the metadata may take.
 	patience   = 2 * time.Second
 	retryDelay = 100 * time.Millisecond
 )
@@ -37,8 +37,9 @@ func Props(meta *actor.PID) *actor.Props {
 	return actor.PropsFromProducer(func() actor.Actor { return &limiter{meta: meta} })
 }
 
-// limiter serves one limit. Two may run at the same time, as any ordinary actors may. So it claims the
-// limit's note with a compare-and-set, and answers only while it has recently found the note to be its own.
+// limiter is the actor that grants the permits of one limit. Two limiters may run at the same time, as any ordinary
+// actors may. So it claims the limit's note, a record in the metadata, with a compare-and-set, and answers only while
+// it has recently found the note to be its own.
 type limiter struct {
 	meta  *actor.PID
 	id    ordinary.Identity
@@ -48,14 +49,14 @@ type limiter struct {
 
 	ledger          *limits.Ledger // nil unless it has claimed the note
 	epoch, revision uint64
-	// confirmedAt is when it sent the last read or write that found the note to be its own.
+	// confirmedAt is when the limiter sent the last read or write that found the note to be its own.
 	confirmedAt time.Duration
-	busy        bool // with the metadata
+	busy        bool // a request to the metadata is under way
 	mustRead    bool // a write has failed, so revision may be out of date
 	retryAt     time.Duration
 	quietUntil  time.Duration
 
-	requests []request // that wait for the authority to be answered
+	requests []request // wait until the limiter has confirmed that it is in charge
 	awaits   []request
 	unsaved  []answer
 }
@@ -66,13 +67,13 @@ type request struct {
 	since   time.Duration
 }
 
-// answer waits until the note has the changes that it reports.
+// answer is a reply that is held back until the changes that it reports are saved in the note.
 type answer struct {
 	request
 	changes uint64
 }
 
-// due is the timer of both actors.
+// due is the timer message of limiters and agents.
 type due struct{}
 
 // IgnoreDeadLetterLogging keeps protoactor quiet about an actor that has just stopped.
@@ -116,7 +117,8 @@ func (l *limiter) accept(ctx actor.Context, m proto.Message, values *limits.Valu
 	l.step(ctx)
 }
 
-// step does all that is due. It may be called at any moment.
+// step serves or times out the waiting requests, and keeps the note in the metadata up to date. It may be
+// called at any moment.
 func (l *limiter) step(ctx actor.Context) {
 	now := l.env.Boot()
 	inCharge := l.ledger != nil && now < l.confirmedAt+limits.Authority
@@ -145,7 +147,7 @@ func (l *limiter) step(ctx actor.Context) {
 	}
 }
 
-// sendIf answers and removes some requests.
+// sendIf sends answer to the requests for which ends is true, and returns the remaining requests.
 func sendIf(ctx actor.Context, requests []request, ends func(request) bool, answer any) []request {
 	return slices.DeleteFunc(requests, func(r request) bool {
 		ended := ends(r)
@@ -187,7 +189,7 @@ func (l *limiter) serve(ctx actor.Context, now time.Duration) {
 	}
 }
 
-// sync has one request to the metadata under way at a time.
+// sync saves or rereads the limit's note when that is due. At most one request to the metadata is under way.
 func (l *limiter) sync(ctx actor.Context, now time.Duration) {
 	switch {
 	case l.busy:
@@ -247,7 +249,7 @@ func (l *limiter) read(ctx actor.Context) {
 
 func (l *limiter) write(ctx actor.Context, note *limits.Note, saved func()) {
 	sentAt := l.env.Boot()
-	value, _ := note.MarshalVT() // it has nothing but numbers
+	value, _ := note.MarshalVT() // can't fail, because a note contains only numbers
 	command := &metadata.SetConfig{Key: limits.NotePrefix + l.id.Key, Value: value, ExpectedRevision: new(l.revision)}
 	l.ask(ctx, consensus.NewPropose(command), func(res any, err error) error {
 		changed, err := consensus.Reply[*metadata.ConfigChanged](res, err)

@@ -10,23 +10,25 @@ import (
 )
 
 const (
-	// PoolLease is for how long a node uses its permits after it has sent an Exchange that was answered.
+	// PoolLease is how long a node may use its permits, counted from when it sent the last Exchange that was answered.
 	PoolLease = 10 * time.Second
-	// Lease is for how long a ledger counts them after it has received one. The difference is the time
-	// that the attempts have to end.
+	// Lease is how long the ledger counts a node's permits as taken after the node's last Exchange. It exceeds
+	// PoolLease, so that the node's attempts have time to end.
 	Lease = PoolLease + 2*time.Second
-	// Authority is for how long a limiter uses its ledger after it has last found the note to be its own.
+	// Authority is how long a limiter may grant permits after it has last confirmed that the limit's note in the
+	// metadata is still its own.
 	Authority = 3 * time.Second
 	// silence is the time without an Exchange after which permits are no longer set aside for a node.
 	silence = 2500 * time.Millisecond
 )
 
-// Ledger allocates the permits of one limit. A free permit is first set aside for a node as an offer,
-// and the node's next Exchange collects it.
+// Ledger allocates the permits of one limit to the nodes of the cluster. It never offers a permit that
+// would exceed the limit's slots or rate. A free permit is first set aside for a node as an offer, and
+// the node's next Exchange collects it.
 //
-// A permit takes a slot until its node reports it no more. It takes a start of the rate until the node
-// reports that it has used it or given it back. Only then does a start enter the window, so that delays
-// on the way can't bring starts closer together than the rate allows.
+// A permit takes a slot until its node stops reporting it. It takes a start of the rate until the node reports that it
+// has used it or given it back. Only then does a start enter the window, so that delays on the way can't bring starts
+// closer together than the rate allows.
 type Ledger struct {
 	declared, override Rule
 	holders            []*holder // by node
@@ -38,37 +40,39 @@ type Ledger struct {
 	saving saving
 }
 
-// holder is a node with a lease.
+// holder is the ledger's record of a node that has a lease, and so may hold permits.
 type holder struct {
 	node, incarnation uint64
 	declared          Rule
 	heard             time.Duration
-	// awaited is set while it is known only from the note. It may then hold any number of permits.
+	// awaited is set while the ledger knows the node only from the stored note. Until the node reports, it may hold any
+	// number of permits.
 	awaited bool
-	// listed is set once the stored note has it. Until then it gets no permit, or a successor wouldn't wait for it.
+	// listed is set once the stored note names this node. Until then the node gets no permit, because the next limiter
+	// wouldn't wait for it.
 	listed bool
 
 	shares    []*share
-	held      int // with the offers
+	held      int // including offers
 	offered   int
 	unsettled int // permits that may have been used since its last report
 	started   uint64
 	waiting   uint64
 }
 
-// share is what a node has of a tenant's permits. The offers are a part of wanted.
+// share counts the permits that one node holds and wants for one tenant. wanted includes offered.
 type share struct {
 	holder                *holder
 	tenant                *tenant
 	held, offered, wanted int
 	turn                  uint64
-	stale                 bool // the report that is being read has not named it
+	stale                 bool // the report that is being read hasn't mentioned this share
 }
 
 type tenant struct {
 	priority.Slot
 	id     uint64
-	held   int // with the offers
+	held   int // including offers
 	shares []*share
 	rank   int
 	turn   uint64
@@ -126,7 +130,7 @@ func (l *Ledger) holder(node uint64) *holder {
 	return nil
 }
 
-// declare follows the strictest of the programs that use the limit, which differ during a deployment.
+// declare sets the limit to the strictest values that the nodes' programs declare. They may differ during a deployment.
 func (l *Ledger) declare(r Rule) {
 	var strictest Rule
 	for _, h := range l.holders {
@@ -138,7 +142,7 @@ func (l *Ledger) declare(r Rule) {
 	}
 }
 
-// record adds starts to the window.
+// record counts starts of attempts against the limit's rate.
 func (l *Ledger) record(starts uint64, now time.Duration) {
 	if r := l.Rule(); r.Starts > 0 && starts > 0 {
 		l.window.Add(stampFor(now, r.Per), int(min(starts, uint64(r.Starts))))
@@ -146,7 +150,7 @@ func (l *Ledger) record(starts uint64, now time.Duration) {
 	}
 }
 
-// remove forgets a node whose attempts have ended. It may have used all permits that it had.
+// remove forgets a node whose attempts have ended. All permits that the node hasn't accounted for count as used.
 func (l *Ledger) remove(h *holder, now time.Duration) {
 	l.record(uint64(h.unsettled), now)
 	l.setShares(h, nil)
@@ -196,7 +200,7 @@ func (l *Ledger) nextTurn() uint64 {
 	return l.turns
 }
 
-// set keeps the sums of the node and the tenant in step.
+// set changes the counts of a share, and updates the totals of its node and its tenant.
 func (s *share) set(held, offered int) {
 	change := held + offered - s.held - s.offered
 	s.tenant.held += change
@@ -205,7 +209,7 @@ func (s *share) set(held, offered int) {
 	s.held, s.offered = held, offered
 }
 
-// collect turns a node's offers into permits.
+// collect grants a node the permits that were set aside for it.
 func (l *Ledger) collect(h *holder, withFull bool) *Grant {
 	g, perTenant := &Grant{}, l.perTenant()
 	for _, s := range h.shares {
@@ -255,9 +259,9 @@ func (l *Ledger) Advance(now time.Duration) {
 	}
 }
 
-// offer shares permits among the tenants that wait. If slots are what is scarce, each goes to the tenant
-// that has the fewest. If starts are, tenants simply take turns: one with slow attempts would
-// otherwise leave the whole rate to one with quick attempts.
+// offer shares permits among the tenants that wait. If slots are what is scarce, each permit goes to the tenant that
+// has the fewest. If starts are, tenants simply take turns: a tenant with slow attempts would otherwise leave the whole
+// rate to a tenant with quick attempts.
 func (l *Ledger) offer(room int, bySlots bool) {
 	var waiting priority.Queue[*tenant]
 	perTenant := l.perTenant()
@@ -287,7 +291,7 @@ func (l *Ledger) offer(room int, bySlots bool) {
 	}
 }
 
-// nextShare returns the share of the node whose turn it is, nil if the tenant waits on none.
+// nextShare returns the share of the node that gets the tenant's next permit, or nil if no node is waiting for one.
 func (t *tenant) nextShare() (next *share) {
 	for _, s := range t.shares {
 		if s.wanted > s.offered && s.holder.listed && (next == nil || s.turn < next.turn) {
@@ -306,7 +310,7 @@ func (l *Ledger) HasOffers(node uint64) bool {
 // IsIdle reports whether no node has a lease.
 func (l *Ledger) IsIdle() bool { return len(l.holders) == 0 }
 
-// NextStarts returns when the rate has more room, if any of it is used.
+// NextStarts returns when the oldest start leaves the rate's window. It reports false if the window is empty.
 func (l *Ledger) NextStarts(now time.Duration) (at time.Duration, ok bool) {
 	per := l.Rule().Per
 	if l.window.Count(now, per) == 0 {

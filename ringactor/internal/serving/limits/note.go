@@ -25,14 +25,14 @@ const (
 	clockSlack = time.Second
 )
 
-// saving tracks what the stored note lacks.
+// saving tracks which changes of the ledger haven't been saved in the metadata yet.
 type saving struct {
-	changes, saved uint64 // counts of what must be stored at once
+	changes, saved uint64 // the changes that must be stored at once, and how many of them are
 	starts         bool
 	at             time.Duration
 }
 
-// ParseNote decodes a stored note. No bytes are the note of a limit that was never used.
+// ParseNote decodes a stored note. Empty input gives the note of a limit that was never used.
 func ParseNote(stored []byte) (*Note, error) {
 	n := &Note{}
 	if err := n.UnmarshalVT(stored); err != nil {
@@ -45,8 +45,8 @@ func ParseNote(stored []byte) (*Note, error) {
 	return n, errors.Join(n.GetDeclared().Rule().Validate(), n.GetOverride().Rule().Validate())
 }
 
-// NewLedger continues from a note. The caller has claimed that by now, so its predecessor renews leases
-// for no longer than [Authority].
+// NewLedger creates a ledger from a stored note. The caller must have claimed the note, so that the previous limiter
+// stops renewing leases within [Authority].
 func NewLedger(n *Note, now time.Duration, wall time.Time) *Ledger {
 	l := &Ledger{declared: n.GetDeclared().Rule(), override: n.GetOverride().Rule(), unsure: n.GetUnsure(), tenants: map[uint64]*tenant{}}
 	for _, h := range n.GetHolders() {
@@ -87,8 +87,8 @@ func (l *Ledger) Note(now time.Duration, wall time.Time) (n *Note, saved func())
 	}
 }
 
-// Changes returns a count for [Ledger.HasSaved].
+// Changes returns the number of changes so far. Pass it to [Ledger.HasSaved] to learn when they are stored.
 func (l *Ledger) Changes() uint64 { return l.saving.changes }
 
-// HasSaved reports whether the stored note has all that had changed when Changes returned a count.
+// HasSaved reports whether the stored note includes all changes up to a count that Changes has returned.
 func (l *Ledger) HasSaved(changes uint64) bool { return l.saving.saved >= changes }

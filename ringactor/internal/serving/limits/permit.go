@@ -16,7 +16,8 @@ type Permit struct {
 	cancel  func()
 }
 
-// Use counts a start. The caller must call Release when the attempt's function has returned.
+// Use marks the permit as used, which counts one start against the rate. The caller must call Release when the
+// attempt's function has returned.
 func (p *Permit) Use() {
 	if p == nil {
 		return
@@ -41,7 +42,7 @@ func (p *Permit) OnRevoke(cancel func()) {
 	}
 }
 
-// revoke reports whether it has ended an attempt.
+// revoke invalidates the permit, and reports whether that has cancelled a running attempt.
 func (p *Permit) revoke() bool {
 	ends := !p.revoked && p.cancel != nil
 	p.revoked = true

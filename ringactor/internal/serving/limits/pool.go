@@ -16,7 +16,7 @@ const (
 	collectWithin = time.Second
 )
 
-// Pools has a node's pool of each limit. The zero value has none. Safe for concurrent use.
+// Pools holds a node's [Pool] for each limit. The zero value is empty. Safe for concurrent use.
 type Pools struct {
 	mu  sync.Mutex
 	all []*Pool
@@ -34,7 +34,7 @@ func (ps *Pools) Of(limit Limit) *Pool {
 	return p
 }
 
-// Drain makes the pools want no more permits, and reports whether one still has a lease.
+// Drain stops the pools from asking for permits, and reports whether any pool still has a lease.
 func (ps *Pools) Drain() (leased bool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -44,8 +44,9 @@ func (ps *Pools) Drain() (leased bool) {
 	return leased
 }
 
-// Pool has the permits that one node holds of one limit. They belong to the node, so a move of a
-// partition doesn't affect them. Safe for concurrent use.
+// Pool holds one node's permits for one limit, and hands them to the partitions whose activities wait. Permits are
+// valid only until the node's lease ends, and their attempts are cancelled then. They belong to the node, so a move of
+// a partition doesn't affect them. Safe for concurrent use.
 type Pool struct {
 	Limit
 
@@ -62,13 +63,13 @@ type Pool struct {
 	tenants map[uint64]*account
 	wanting list.List // the accounts that have claims, in the order of their turns
 	holding list.List // the accounts that have permits
-	permits list.List // all that are held
+	permits list.List // all permits that the node holds
 	unused  int
 	waiting int
-	woken   []*Queue // those that have permits to collect
+	woken   []*Queue // the queues that have permits to collect
 }
 
-// account is what a pool has of a tenant.
+// account is a pool's record of one tenant: how many permits it holds, and in which queues it waits.
 type account struct {
 	id                   uint64
 	held                 int
@@ -109,7 +110,7 @@ func (p *Pool) drain() (leased bool) {
 	return p.leased
 }
 
-// PoolState is what an agent goes by.
+// PoolState is a snapshot of a pool, from which its agent decides when to contact the limiter.
 type PoolState struct {
 	Held, Waiting             int
 	Changed, Leased, Draining bool
@@ -126,7 +127,7 @@ func (p *Pool) Check(now time.Duration) PoolState {
 	for _, q := range slices.Clone(p.woken) {
 		if lapsed || p.draining || now >= q.wokenAt+collectWithin {
 			q.takeBack()
-			q.room = 0 // until its server, which was woken, settles
+			q.room = 0 // the queue gets no more permits until its server calls Settle
 		}
 	}
 	for e := p.permits.Front(); lapsed && e != nil; e = e.Next() {
@@ -203,7 +204,7 @@ func (p *Pool) endTurn(a *account) {
 	}
 }
 
-// assign gives a permit to the queue whose turn it is, and reports whether one wanted it.
+// assign gives a permit to the queue whose turn it is, and reports whether any queue wanted it.
 func (p *Pool) assign(a *account, now time.Duration) bool {
 	i := slices.IndexFunc(a.claims, func(c *claim) bool { return c.wanted() > 0 })
 	if i < 0 || p.draining {

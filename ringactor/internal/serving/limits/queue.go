@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Queue stands in a pool for the activities of one type that wait in one partition. Its server calls
-// Collect, starts what it can, and calls Settle.
+// Queue represents, in a pool, the waiting activities of one type in one partition. Its server calls Collect, starts
+// what it can, and calls Settle.
 type Queue struct {
 	pool    *Pool
 	wake    func()
@@ -19,7 +19,7 @@ type Queue struct {
 	collected []*Permit
 }
 
-// claim has the activities of one tenant in a queue.
+// claim counts the activities of one tenant that wait in one queue.
 type claim struct {
 	queue   *Queue
 	account *account
@@ -28,8 +28,8 @@ type claim struct {
 	granted int // permits that the queue has not settled
 }
 
-// wanted lets every tenant ask for all the room of its queue. If the room were dealt out in advance, a
-// tenant that is at its own limit would keep it from the others.
+// wanted returns how many more permits the claim can use. Every tenant may ask for all the room of its queue. If the
+// room were dealt out in advance, a tenant that is at its own limit would keep it from the others.
 func (c *claim) wanted() int { return max(min(c.due, c.queue.room)-c.granted, 0) }
 
 // Demand is the number of a tenant's activities that are due.

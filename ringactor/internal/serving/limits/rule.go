@@ -23,15 +23,15 @@ type Limit struct {
 	Fault string
 }
 
-// Rule has the values of a limit. Zero sets no bound.
+// Rule holds the values of a limit. A value of 0 means no bound.
 type Rule struct {
 	Running, PerTenant int
-	// No stretch of time as long as Per has more than Starts starts.
+	// At most Starts attempts may start in any period of length Per.
 	Starts int
 	Per    time.Duration
 }
 
-// Validate returns the first fault.
+// Validate returns an error if a value of the rule is out of range.
 func (r Rule) Validate() error {
 	switch {
 	case min(r.Running, r.PerTenant) < 0 || max(r.Running, r.PerTenant) > MaxRunning:
@@ -42,12 +42,12 @@ func (r Rule) Validate() error {
 	return nil
 }
 
-// With returns the rule with those values replaced that another one sets.
+// With returns r with each value replaced that is not 0 in o.
 func (r Rule) With(o Rule) Rule {
 	return Rule{cmp.Or(o.Running, r.Running), cmp.Or(o.PerTenant, r.PerTenant), cmp.Or(o.Starts, r.Starts), cmp.Or(o.Per, r.Per)}
 }
 
-// stricter returns the lower of each value.
+// stricter combines two rules by taking the stricter of each value.
 func (r Rule) stricter(o Rule) Rule {
 	lower := func(a, b int) int { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 	r.Running, r.PerTenant = lower(r.Running, o.Running), lower(r.PerTenant, o.PerTenant)
@@ -57,12 +57,12 @@ func (r Rule) stricter(o Rule) Rule {
 	return r
 }
 
-// Values encodes a valid rule.
+// Values converts a valid rule to its protobuf form.
 func (r Rule) Values() *Values {
 	return &Values{Running: uint32(r.Running), PerTenant: uint32(r.PerTenant), Starts: uint32(r.Starts), PerNs: int64(r.Per)}
 }
 
-// Rule decodes the values.
+// Rule converts the protobuf form back to a [Rule].
 func (v *Values) Rule() Rule {
 	return Rule{int(v.GetRunning()), int(v.GetPerTenant()), int(v.GetStarts()), time.Duration(v.GetPerNs())}
 }

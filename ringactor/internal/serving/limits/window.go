@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Window has the recent starts under a rate. Unlike a token bucket, which lets a burst through on top of
-// its refill, it keeps every stretch of time within the rate. The zero value is empty.
+// Window is a sliding window of the recent starts under a rate limit. Unlike a token bucket, which lets a burst through
+// on top of its refill, it keeps every stretch of time within the rate. The zero value is empty.
 type Window struct {
 	stamps []stamp // the oldest first
 	count  int
@@ -18,7 +18,7 @@ type stamp struct {
 	count int
 }
 
-// Add records starts.
+// Add records that count attempts started at the given time.
 func (w *Window) Add(at time.Duration, count int) {
 	if count <= 0 {
 		return
@@ -43,11 +43,13 @@ func (w *Window) Count(now, per time.Duration) int {
 // ShrinksAt returns when the count falls next. The window must not be empty.
 func (w *Window) ShrinksAt(per time.Duration) time.Duration { return w.stamps[0].at + per }
 
-// maxPause is the longest period that passes without a start after starts were lost.
+// maxPause is the longest Per for which all starts are held back for a whole period after the record of
+// starts was lost.
 const maxPause = 15 * time.Second
 
-// fill uses up a rate after starts were lost. It comes back when the period is over, which keeps the rate
-// whatever those were. A long period comes back evenly instead, and no faster than the known starts allow.
+// fill treats the rate as used up, after the record of recent starts was lost. The capacity returns when the period is
+// over, which keeps the rate whatever the lost starts were. For a long period it returns gradually instead, and no
+// faster than the known starts allow.
 func (w *Window) fill(now time.Duration, r Rule) {
 	known := *w
 	*w = Window{}
@@ -67,11 +69,11 @@ func (w *Window) fill(now time.Duration, r Rule) {
 	}
 }
 
-// windowSteps bounds the stamps of a ledger's window.
+// windowSteps is the number of intervals into which a rate's period is divided, which bounds the size of its window.
 const windowSteps = 128
 
-// stampFor rounds a time up. It adds a moment, because a node may report a start just before the
-// attempt's goroutine runs.
+// stampFor rounds the time of a start up to the window's resolution. It adds a moment, because a node may report a
+// start just before the attempt's goroutine runs.
 func stampFor(now, per time.Duration) time.Duration {
 	step := per / windowSteps
 	return (now + min(step, 10*time.Millisecond)).Truncate(step) + step

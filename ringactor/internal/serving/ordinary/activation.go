@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Identity says what an actor stands for.
+// Identity tells an ordinary actor which kind and key it serves, and its fencing token.
 type Identity struct {
 	Kind      string
 	Partition uint32
@@ -25,8 +25,8 @@ type Identity struct {
 	Token     uint64
 }
 
-// identitySlot is the place of the identity among the extensions of a context. protoactor gives out
-// ids from 1, and panics when it is asked for one above 2 that a context doesn't have.
+// identitySlot is the place of the identity among the extensions of a context. protoactor gives out ids from 1, and
+// panics when it is asked for an id above 2 that a context doesn't have.
 const identitySlot ctxext.ContextExtensionID = 0
 
 // ExtensionID makes the identity an extension of a context.
@@ -40,32 +40,33 @@ func IdentityOf(ctx actor.Context) Identity {
 	return Identity{}
 }
 
-// activation is one actor of a key, from its start until it has stopped.
+// activation is one life of a key's actor, from its start until it has stopped. A server has at most one activation for
+// each key. The mailbox belongs to the key, so waiting messages pass on to the next activation.
 type activation struct {
-	// These don't change, or are safe for the actor's turns.
+	// The actor's own goroutine may use these fields.
 	identity    Identity
 	env         actors.Env
 	mailbox     *mailbox
 	answers     *returnAddress
 	metrics     *instruments
 	crashes     *crashes.Guard
-	run         *crashes.Run    // of its start, or of the message that it is handling; for the actor's turns
+	run         *crashes.Run    // the crash guard's record of the start or the current message
 	next        actors.Deferred // the server sends it once for each message in the mailbox
 	tookMessage atomic.Bool
 	isFunction  bool
-	ready       atomic.Bool  // it has handled Started, and has not begun to restart since
-	anyStarted  *atomic.Bool // the server's
-	cantStart   *atomic.Bool // the key's
+	ready       atomic.Bool  // the actor has handled Started, and has not begun to restart since
+	anyStarted  *atomic.Bool // points to server.anyStarted
+	cantStart   *atomic.Bool // points to key.cantStart
 
-	// fault says why it has ended, and is empty after a regular end. A function sets it before it stops.
+	// fault says why the actor has ended, and is empty after a regular end. A function sets it before it stops.
 	fault string
 
-	// These belong to the server.
+	// Only the server uses these fields.
 	pid       *actor.PID
 	startedAt time.Duration
 	stopping  bool // further messages wait for the next actor
-	stopped   bool // it was told to stop at once
-	failed    bool // it was stopped because it has failed too often
+	stopped   bool // the actor was told to stop at once
+	failed    bool // the actor was stopped because it has failed too often
 	failures  int
 	failedAt  time.Duration
 }
@@ -95,8 +96,8 @@ func (s *server) activate(ctx actor.Context, k *key) (err error) {
 	if a.isFunction = props == nil; a.isFunction {
 		props = actor.PropsFromProducer(func() actor.Actor { return &function{run: s.host.settings.Run, of: a, log: s.log} })
 	}
-	// The id is not a reserved one, so that other nodes can answer and watch the actor. It is never
-	// used again, so that no actor gets the answers of an earlier one.
+	// The id is not a reserved one, so that other nodes can answer and watch the actor. It is never used again, so that
+	// no actor gets the answers of an earlier actor.
 	s.started++
 	id := fmt.Sprintf("actors$%s/%d/%d", s.id.Kind, s.token, s.started)
 	own := &activationContext{of: a}
@@ -113,7 +114,7 @@ func (s *server) activate(ctx actor.Context, k *key) (err error) {
 	return nil
 }
 
-// finish lets the actor stop behind the messages that it has been sent.
+// finish makes the actor stop after it has handled the messages that it was already sent.
 func (a *activation) finish(ctx actor.Context) {
 	switch {
 	case a.stopping:
@@ -204,7 +205,7 @@ func (c *activationContext) lifecycle(next actor.ReceiverFunc) actor.ReceiverFun
 			c.onStarted()
 		case *actor.Restarting, *actor.Stopping, *actor.Stopped:
 			c.of.ready.Store(false)
-			defer c.logPanic() // the actor would never end after it, and its key would get no other
+			defer c.logPanic() // after a panic here the actor would never stop, and its key would get no new actor
 			next(ctx, envelope)
 		default:
 			c.handle(next, ctx, envelope)
@@ -223,7 +224,8 @@ func (c *activationContext) onStarted() {
 	}
 }
 
-// handle answers a request at which the actor panics, unless the actor gets it again.
+// handle passes a message to the actor. If the actor panics, the request fails with an unknown outcome, unless the
+// actor has stashed it.
 func (c *activationContext) handle(next actor.ReceiverFunc, ctx actor.ReceiverContext, envelope *actor.MessageEnvelope) {
 	stashed, returned := len(c.stash), false
 	defer func() {

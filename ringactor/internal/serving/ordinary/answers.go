@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// maxAnswerBytes is the router's limit for a request.
+	// maxAnswerBytes limits an actor's answer. It equals the router's limit for a request.
 	maxAnswerBytes = 2 << 20
 	// maxTextBytes bounds the app's text in a failure.
 	maxTextBytes = 1024
@@ -35,7 +35,7 @@ type returnAddress struct {
 	mu       sync.Mutex
 	last     uint32
 	open     map[uint32]*message
-	answered []*message // the server has an answersReady while it isn't empty
+	answered []*message // while it isn't empty, an answersReady is on its way to the server
 }
 
 // answersReady tells the server that there are answers to send.
@@ -51,7 +51,7 @@ func newReturnAddress(ctx actor.Context) *returnAddress {
 	return a
 }
 
-// add gives a request its sender.
+// add registers an open request, and gives it a unique sender PID to which the actor can respond.
 func (a *returnAddress) add(m *message) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -143,8 +143,8 @@ func (a *returnAddress) close() []*message {
 	return append(open, a.collect()...)
 }
 
-// replyOf encodes what an actor has answered. Only a refusal says that the request had no effect: the
-// failure of a request that the actor has forwarded doesn't say what the actor did before.
+// replyOf encodes what an actor has answered. Only a refusal says that the request had no effect: the failure of a
+// request that the actor has forwarded doesn't say what the actor did before.
 func replyOf(answer any) *durable.Reply {
 	var failure *partition.Failed
 	switch m := answer.(type) {

@@ -16,7 +16,7 @@ import (
 // on one message doesn't count here, because any caller can cause that.
 
 const (
-	// A streak lasts once it has so many failures over so much time.
+	// A streak of failures is reported once it has reached both this count and this duration.
 	lastingFailures = 3
 	lastingTime     = 2 * time.Second
 	// streakMemory is after how long without a failure a streak is forgotten.
@@ -25,7 +25,7 @@ const (
 	findingTime = time.Minute
 	// reportInterval is the least time between two reports.
 	reportInterval = time.Second
-	// answerMargin is the time that a start and the answer to a caller are assumed to take.
+	// answerMargin is the time that starting an actor and answering a caller are assumed to take.
 	answerMargin = 50 * time.Millisecond
 )
 
@@ -35,7 +35,7 @@ type streak struct {
 	count       int
 	first, last time.Duration
 	reportAt    time.Duration // the earliest time of the next report; 0 before the first
-	shown       bool          // the status has it
+	shown       bool          // the status shows the finding
 }
 
 // noteFailure counts the failed run of a singleton, or the failed start of any actor.
@@ -107,7 +107,7 @@ func (*server) tellHost(system *actor.ActorSystem, m *serving.Failing) {
 	system.Root.Send(system.NewLocalPID(actors.NameGroups), m)
 }
 
-// noteEndOfRun is called when a singleton has ended, although the server has not asked for it.
+// noteEndOfRun updates the streak of failures when a singleton has ended by itself.
 func (s *server) noteEndOfRun(system *actor.ActorSystem, a *activation) {
 	if a.fault != "" {
 		s.noteFailure(system, "", a.fault)
@@ -133,7 +133,8 @@ func (k *key) startsTooLateFor(m *message) bool {
 	return k.cantStart.Load() && m.deadline != 0 && m.deadline < k.nextStart+answerMargin
 }
 
-// cantStartText leaves out the text of the panic, which may contain users' data.
+// cantStartText tells callers that an actor can't start. It leaves out the text of the panic, which may
+// contain users' data.
 func (s *server) cantStartText() string {
 	return fmt.Sprintf("it can't start; the log of node %d says why", s.node)
 }

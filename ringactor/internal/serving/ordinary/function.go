@@ -10,7 +10,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 )
 
-// function is the actor that stands for the function of a singleton. It stops when that returns.
+// function is the actor that runs a singleton which the app has given as a function. It stops when the
+// function returns.
 type function struct {
 	run       func(context.Context, *actor.ActorSystem, uint64) error
 	of        *activation
@@ -26,7 +27,7 @@ type (
 	runEnded  struct{ err error }
 )
 
-// IgnoreDeadLetterLogging keeps it out of protoactor's log if the function has just returned.
+// IgnoreDeadLetterLogging keeps the message out of protoactor's log if the function has just returned.
 func (*cancelRun) IgnoreDeadLetterLogging() {}
 
 // IgnoreDeadLetterLogging keeps the end of a function that took too long out of protoactor's log.

@@ -26,9 +26,9 @@ const (
 )
 
 const (
-	// maxMailboxBytes bounds the messages that wait for one key.
+	// maxMailboxBytes bounds the size of the messages that wait for one key.
 	maxMailboxBytes = 16 << 20
-	// maxHostBytes bounds those that wait for all keys of a kind on one node.
+	// maxHostBytes bounds the size of the messages that wait for all keys of a kind on one node.
 	maxHostBytes = 256 << 20
 	// messageOverhead is what a waiting message costs beside its encoding.
 	messageOverhead = 256
@@ -53,7 +53,7 @@ func (s Settings) IsZero() bool {
 	return s.Props == nil && s.Run == nil && s.IdleTimeout == 0 && s.MaxActors == 0 && s.MailboxLimit == 0
 }
 
-// Validate returns the first fault.
+// Validate checks the settings, and returns the first fault.
 func (s Settings) Validate() error {
 	switch {
 	case s.Props == nil && s.Run == nil:
@@ -69,9 +69,9 @@ type Host struct {
 	settings  Settings
 	singleton bool
 	clusterID string
-	meta      *actor.PID // nil for the one of this node
+	meta      *actor.PID // nil means this node's metadata actor
 
-	bytes   atomic.Int64 // of the messages that wait
+	bytes   atomic.Int64 // the size of all waiting messages
 	retired atomic.Bool  // the node stops, so no server serves again
 
 	mu   sync.Mutex
@@ -90,8 +90,8 @@ func NewHost(s Settings, singleton bool, clusterID string, meta *actor.PID) *Hos
 	return &Host{settings: s, singleton: singleton, clusterID: clusterID, meta: meta}
 }
 
-// Server returns the props of a partition's server. Call it once for each group and process,
-// because they hold what outlives the actor.
+// Server returns the props of a partition's server. Call it once for each group and process, because the props hold the
+// routers' sessions, which must outlive a restart of the server.
 func (h *Host) Server(group partition.Group) *actor.Props {
 	sessions := map[uint64]*session{}
 	return actor.PropsFromProducer(func() actor.Actor { return newServer(h, group, sessions) })

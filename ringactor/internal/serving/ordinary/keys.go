@@ -19,8 +19,8 @@ const (
 	// sweepInterval is the least time between two searches for idle actors and expired requests.
 	sweepInterval = time.Second
 
-	// An actor that fails is stopped at the failure after maxRestarts. Failures are forgotten after a
-	// failureWindow without one.
+	// An actor is restarted up to maxRestarts times, and stopped at its next failure. The count starts over after
+	// failureWindow without a failure.
 	maxRestarts   = 10
 	failureWindow = time.Minute
 )
@@ -31,17 +31,18 @@ var (
 	rerunPauses   = backoff.Policy{Min: time.Second, Max: 16 * time.Second}
 )
 
-// key exists while it has an actor or messages. That of a singleton has the name "".
+// key is a server's record of one key, which exists while the key has an actor or waiting messages. A singleton's key
+// has the name "".
 type key struct {
 	name       string
 	mailbox    mailbox
 	activation *activation // nil while it has no actor
-	requests   int         // that have no answer yet
+	requests   int         // requests that have no answer yet
 	usedAt     time.Duration
 	place      *list.Element // in server.byUse, nil once the key is forgotten
-	reruns     int           // of a singleton, in quick succession
+	reruns     int           // how often a singleton has ended in quick succession
 	cantStart  atomic.Bool   // the last start of its actor has failed
-	nextStart  time.Duration // when that is tried again
+	nextStart  time.Duration // when the next start is tried
 }
 
 // restartDue is the timer after which a failed actor is restarted.
@@ -137,8 +138,8 @@ func busy(format string, args ...any) *partition.Failed {
 	return failed(partition.CodeBusy, format+"; this message had no effect: try again later", args...)
 }
 
-// settle starts the actor of a key that needs one, and forgets a key that doesn't. After the
-// leadership it stops an actor that has answered all requests.
+// settle starts the actor of a key that needs one, and forgets a key that doesn't. Once the node has stopped leading,
+// it stops an actor that has answered all requests.
 func (s *server) settle(ctx actor.Context, k *key) {
 	if k.activation == nil {
 		waiting, _ := k.mailbox.size()
@@ -148,7 +149,7 @@ func (s *server) settle(ctx actor.Context, k *key) {
 		case waiting == 0 && (!s.serving || !s.host.singleton):
 			s.forget(k)
 			return
-		case !s.serving && s.host.singleton: // a later run must not have the token of the last one
+		case !s.serving && s.host.singleton: // a later run must not reuse the last run's token
 			s.dropWaiting(k, "its node no longer leads the partition")
 			s.forget(k)
 			return
@@ -170,8 +171,8 @@ func (s *server) settle(ctx actor.Context, k *key) {
 	}
 }
 
-// dropWaiting empties the mailbox of a key. If its actor can't start, callers hear that instead of why, which is
-// only a consequence.
+// dropWaiting fails all messages in a key's mailbox with the reason why. If the key's actor can't start, callers are
+// told that instead, because it is the real cause.
 func (s *server) dropWaiting(k *key, why string) {
 	if k.cantStart.Load() {
 		why = s.cantStartText()
@@ -202,7 +203,7 @@ func (s *server) onActorStopped(ctx actor.Context, who *actor.PID) {
 	case a.stopping && !a.failed:
 		s.settle(ctx, k)
 		return
-	case !s.host.singleton && !a.tookMessage.Load(): // the next one would end in the same way
+	case !s.host.singleton && !a.tookMessage.Load(): // the next actor would end in the same way
 		s.dropWaiting(k, "it has stopped before its first message")
 	case s.env.Boot()-a.startedAt > failureWindow:
 		k.reruns = 0
@@ -213,10 +214,11 @@ func (s *server) onActorStopped(ctx actor.Context, who *actor.PID) {
 	s.onEnded(ctx, k)
 }
 
-// onEnded is called when an actor has ended, although the server has not asked for it.
+// onEnded handles an actor that has ended by itself. A singleton runs again after a pause, and any other actor if
+// messages wait for it.
 func (s *server) onEnded(ctx actor.Context, k *key) {
 	if s.host.singleton && s.serving {
-		// A write of the last run may still be on its way, so the next one gets another token.
+		// A write of the last run may still be on its way, so the next run gets another token.
 		s.getToken(ctx, rerunPauses.At(k.reruns))
 		s.startsIn(k, rerunPauses.At(k.reruns))
 		k.reruns++
@@ -271,8 +273,8 @@ func (s *server) sweep(ctx actor.Context) {
 	}
 }
 
-// HandleFailure supervises the actors. [actors.Supervise] takes time in proportion to all children
-// that have failed, and logs each failure.
+// HandleFailure restarts a failed actor after a pause, or stops it if it fails too often. [actors.Supervise] isn't
+// used, because it takes time in proportion to all children that have failed, and logs each failure.
 func (s *server) HandleFailure(system *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID, _ *actor.RestartStatistics, reason, _ any) {
 	k := s.byActor[child.GetId()]
 	if k == nil {

@@ -72,7 +72,7 @@ func (b *mailbox) pop() *message {
 	return m
 }
 
-// admits reports whether a request that pop has returned has waited briefly enough.
+// admits reports whether a request may still be handled, or has waited so long that it is refused as overload.
 func (b *mailbox) admits(m *message, now time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -22,8 +22,8 @@ type Retire struct{}
 // retirement is the progress of a [Retire].
 type retirement struct {
 	sender      *actor.PID
-	transferred bool // or it has tried
-	transfer    bool // it has begun
+	transferred bool // the transfer of the leadership has ended, or has failed
+	transfer    bool // the transfer has begun
 }
 
 func (s *server) retire(ctx actor.Context) {
@@ -32,8 +32,8 @@ func (s *server) retire(ctx actor.Context) {
 	s.stepDown(ctx)
 }
 
-// continueRetirement hands a singleton over when it has stopped, so that two don't overlap. Actors by
-// key are handed over at once, because one may wait for the answer of another.
+// continueRetirement hands a singleton over when it has stopped, so that two instances don't overlap. Actors by key are
+// handed over at once, because one actor may wait for the answer of another.
 func (s *server) continueRetirement(ctx actor.Context) {
 	r := s.retirement
 	if r == nil || s.host.singleton && len(s.keys) > 0 {

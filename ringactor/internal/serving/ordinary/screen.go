@@ -13,7 +13,7 @@ import (
 // setAsidePause is how often a singleton that was set aside looks whether that still holds.
 const setAsidePause = time.Minute
 
-// admitSingleton asks the node's guard whether the singleton may start now. If not, it makes sure of another try.
+// admitSingleton asks the node's crash guard whether the singleton may start now. If not, it schedules another try.
 func (s *server) admitSingleton(ctx actor.Context, k *key) bool {
 	var verdict crashes.Verdict
 	s.singletonRun.Close()
@@ -28,7 +28,8 @@ func (s *server) admitSingleton(ctx actor.Context, k *key) bool {
 	return verdict == crashes.Proceed
 }
 
-// admitStart is the same for the start of a key's actor, which may load a state that crashes it.
+// admitStart asks the node's crash guard whether a key's actor may start, because it may load a state
+// that crashes the process.
 func (s *server) admitStart(a *activation) error {
 	if s.host.singleton || !s.crashes.ScreensTurns() {
 		return nil
@@ -41,7 +42,8 @@ func (s *server) admitStart(a *activation) error {
 	return nil
 }
 
-// admit is the same for a message, in the actor's turn. No router sends a message twice, but a client may.
+// admit asks the node's crash guard whether the actor may handle a message. It runs in the actor's turn. No router
+// sends a message twice, but a client may.
 func (a *activation) admit(m *message) *partition.Failed {
 	a.run.Close() // a middleware may have kept the last message from the actor
 	a.run = nil

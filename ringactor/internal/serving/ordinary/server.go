@@ -28,7 +28,9 @@ const (
 	logInterval = time.Second
 )
 
-// server runs the actors of a partition while this node's replica leads the group.
+// server runs the ordinary actors of a partition while this node's replica leads the group. It takes requests only once
+// it has a fencing token, and delivers each at most once. When it loses the leadership, its actors get [Grace] to
+// finish, so they may briefly overlap with their successors.
 type server struct {
 	host    *Host
 	id      partition.Group
@@ -46,21 +48,21 @@ type server struct {
 	term    uint64
 	leader  *consensus.Peer
 	attempt *tokenAttempt // nil unless it is getting a token
-	token   uint64        // of the actors that start now
-	serving bool          // it leads, has a token and takes requests
+	token   uint64        // the fencing token for actors that start now
+	serving bool          // the server leads, has a token and takes requests
 	grace   *graceEnded   // nil unless actors of an earlier leadership may finish
 
 	retirement *retirement // nil unless a [Retire] has no answer yet
 
 	sessions map[uint64]*session   // by node id; they outlive the actor
 	searches map[uint64]*actor.PID // routers that look for the leader, by node id
-	replying []*session            // those with replies to send
+	replying []*session            // the sessions with replies to send
 	ackAlarm actors.Alarm
 	answers  *returnAddress
 
 	keys       map[string]*key
 	byActor    map[string]*key // by the id of the actor
-	byUse      list.List       // of all keys, the least recently used one first
+	byUse      list.List       // all keys, the least recently used first
 	started    uint64          // counts the actors, for their ids
 	sweepAlarm actors.Alarm
 
@@ -70,7 +72,7 @@ type server struct {
 	singletonRun *crashes.Run
 }
 
-// Timers. They aren't empty, so that each has an address of its own.
+// The server's timer messages. The structs aren't empty, so that each timer has its own address.
 type (
 	renew      struct{ _ byte }
 	graceEnded struct{ _ byte }
@@ -209,11 +211,11 @@ func (s *server) onLeaderChanged(ctx actor.Context, term uint64, leader *consens
 	case s.leads():
 		s.getToken(ctx, 0)
 	case leader != nil:
-		clear(s.searches) // the routers have asked that one, too
+		clear(s.searches) // the routers have asked the new leader, too
 	}
 }
 
-// stepDown takes no more requests, and lets the actors finish those that they have.
+// stepDown stops taking requests, and lets the actors finish the requests that they already have.
 func (s *server) stepDown(ctx actor.Context) {
 	wasServing := s.serving
 	s.endService()
@@ -233,7 +235,7 @@ func (s *server) endService() {
 	s.closeStreams()
 }
 
-// endGrace stops the actors that have not finished.
+// endGrace stops the actors that are still running when the grace period after a loss of leadership ends.
 func (s *server) endGrace(ctx actor.Context) {
 	s.grace = nil
 	for _, k := range s.allKeys() {

@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// ackDelay is how long the confirmation of a request waits for an answer, which replaces it.
+	// ackDelay is how long the server delays acknowledging a request, in case the answer makes that unnecessary.
 	ackDelay = 20 * time.Millisecond
-	// ackAfter is the number of requests in one message that are confirmed at once.
+	// ackAfter is the number of requests in one message from which they are acknowledged without delay.
 	ackAfter = 256
-	// repliesBytes bounds the replies in one message, unless a single one is larger.
+	// repliesBytes limits the size of the replies that are sent in one message. A larger reply is still sent.
 	repliesBytes = 512 << 10
 )
 
@@ -60,7 +60,7 @@ func (s *server) receive(ctx actor.Context, node uint64, m *durable.Requests) {
 	}
 	r.pid = ctx.Sender()
 	if !s.serving || m.GetTerm() != s.term || !r.open || m.GetPosition() != r.position+1 {
-		// After a gap this process can't know whether an earlier one got the missing messages.
+		// After a gap this process can't know whether an earlier process got the missing messages.
 		s.closeStream(r, m.GetRequests()[0].GetNumber())
 		return
 	}

@@ -24,13 +24,13 @@ const (
 
 var tokenTimeouts = backoff.Policy{Min: time.Second, Max: 8 * time.Second}
 
-// tokenAttempt is the state of getting a token, and the timer of the next attempt.
+// tokenAttempt is the state of getting a fencing token, and the timer of the next attempt.
 type tokenAttempt struct {
 	since    time.Duration
 	failures int
 }
 
-// tokenConfirmed lets the server begin to serve.
+// tokenConfirmed tells the server that it has a valid fencing token, and may begin to serve.
 type tokenConfirmed struct {
 	attempt *tokenAttempt
 	token   uint64

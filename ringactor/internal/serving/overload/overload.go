@@ -37,7 +37,7 @@ type Report struct {
 	first, last time.Duration
 	byKey       map[string]int
 	hottest     string
-	shown       bool // the status has the finding
+	shown       bool // the status shows the finding
 }
 
 // Note counts a refusal. The key is empty for a request to the whole partition.
@@ -54,7 +54,8 @@ func (r *Report) Note(key string, now time.Duration) {
 	}
 }
 
-// Review updates the finding, and begins to count again. spread is the remedy if no single key is the cause.
+// Review reports or withdraws the finding that the partition is overloaded, and resets the counts. spread is the remedy
+// if no single key is the cause.
 func (r *Report) Review(system *actor.ActorSystem, group partition.Group, spread string) {
 	lasts := r.last-r.first >= lasting || r.shown && r.count > 0
 	if lasts {

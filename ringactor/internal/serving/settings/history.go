@@ -13,12 +13,12 @@ const MaxHistoryTurns = 500
 type History struct {
 	Turns int // 0: none
 	Time  time.Duration
-	// Chosen tells a kind that wants no history from one that hasn't said.
+	// Chosen says that the app has set the option. It distinguishes "no history" from the default.
 	Chosen bool
 }
 
-// ExpiredUntil returns the elapsed time of the last turns that are too old. Without a history that is all
-// of them, so switching it off removes what was kept.
+// ExpiredUntil returns the elapsed time up to which past turns are too old to keep. If the history is off, all turns
+// are too old, so switching it off removes what was kept.
 func (h History) ExpiredUntil(nowMs int64) int64 {
 	if h.Turns == 0 {
 		return math.MaxInt64

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
-// NewPolicy returns what options set for one start of an activity.
+// NewPolicy returns the retry policy that options set for a single start of an activity.
 func NewPolicy(apply func(*Activity)) (*messages.Policy, error) {
 	const unset = math.MinInt32
 	a := Activity{Attempts: unset, ProgressTimeout: unset}

@@ -1,4 +1,4 @@
-// Package settings has what the options of a durable kind set: its activities, its limits, and the
+// Package settings holds what the options of a durable kind set: its activities, its limits, and the
 // former names of its types.
 package settings
 
@@ -40,14 +40,14 @@ const (
 	reservedByDefault          = 4
 )
 
-// RetryPause follows a failed attempt of a message, and by default that of an activity.
+// RetryPause is the backoff after a failed attempt to handle a message. It is also the default for activities.
 var RetryPause = backoff.Policy{Min: time.Second, Max: time.Minute}
 
 // Settings are what the options of a durable kind set. Zero values mean the defaults.
 type Settings struct {
 	// State is the type of the keys' states, nil if it is unknown.
 	State protoreflect.MessageType
-	// Activities has the last one for a type of message after the earlier ones.
+	// Activities lists the kind's activities. If several take the same type of message, the last of them counts.
 	Activities  []Activity
 	Renames     Renames
 	OutboxLimit int
@@ -59,7 +59,7 @@ type Settings struct {
 	Indexes *indexes.Declared
 	// ExpireAfter is how long after its last change a key is deleted, 0 for never.
 	ExpireAfter time.Duration
-	// Removed has the paths of the fields that plain values no longer have.
+	// Removed lists the paths of the fields that plain values no longer have.
 	Removed []string
 	// Plain is zero unless the kind keeps plain Go values.
 	Plain plain.Declared
@@ -68,13 +68,13 @@ type Settings struct {
 	Workflow Workflow
 	// ActivityHooks wrap the function of each activity. The last hook is the outermost.
 	ActivityHooks []func(Run) Run
-	// StrictIDs refuses a request whose id the key has had with another input.
+	// StrictIDs refuses a request whose id the key has already seen with another input.
 	StrictIDs bool
 	// StandIn says that the program doesn't have the kind. There is no handler, and the server only ends transactions.
 	StandIn bool
 }
 
-// Workflow has what package workflow says of its kinds. It is zero for all others.
+// Workflow holds the settings that package workflow adds to its kinds. It is zero for other kinds.
 type Workflow struct {
 	// Resume is the message that keeps failing while a run is parked, or has a compensation that failed.
 	Resume protoreflect.FullName
@@ -86,22 +86,22 @@ type Workflow struct {
 	Offer func(message protoreflect.FullName) Offer
 	// Check returns what is wrong with the options of the workflow.
 	Check func() error
-	// Describe replaces the types of the runtime by those of the app.
+	// Describe replaces the runtime's types in the kind's schema with the app's types.
 	Describe func(*schema.Kind)
 	// BuiltIn messages are exposed like methods, but have names that no method can have.
 	BuiltIn []Exchange
 }
 
-// Exchange is the type of a request with that of its answer.
+// Exchange pairs the type of a request with the type of its answer.
 type Exchange struct{ Request, Answer *plain.Type }
 
 // Offer describes an exposed message of a workflow.
 type Offer struct {
-	// ForCallers lets others than operators send it, and OnlyFromGo leaves it out of the routes for JSON.
+	// ForCallers lets callers who aren't operators send the message. OnlyFromGo leaves it out of the JSON routes.
 	ForCallers, OnlyFromGo bool
-	// Name is the one that the app has to expose, unless it is ForCallers already.
+	// Name is the name that the app must expose so that callers may send the message.
 	Name string
-	// IsRead says that it can be repeated without a request id.
+	// IsRead says that the message can be repeated without a request id.
 	IsRead bool
 	// Sort is empty for the built-in messages.
 	Sort MessageSort
@@ -120,7 +120,7 @@ const (
 // Uncompensated begins the error of Workflow.Resume for a run whose compensation has failed.
 const Uncompensated = "a compensation of the run has failed"
 
-// Unanswered begins that error for a run that can't end because a call gets no answer.
+// Unanswered begins the error of Workflow.Resume for a run that can't end because a call gets no answer.
 const Unanswered = "the run is stuck, because a call gets no answer"
 
 // ForRun begins the name of a signal, a query or an update that is meant for one particular run. It is stored.
@@ -150,7 +150,7 @@ type Activity struct {
 	Reserved    int // the part of Concurrency that is only for keys without a running attempt
 	Attempts    int // 0: no limit
 	Backoff     backoff.Policy
-	Limit       *limits.Limit // nil if it is under none
+	Limit       *limits.Limit // nil if no cluster-wide limit applies
 	In, Out     plain.Form    // nil unless it takes plain Go values
 	// Progress is set together with In. It is a function because DefineProgress may be called after Implement,
 	// and returns nil if the activity saves no typed progress.
@@ -193,7 +193,7 @@ func (s *Settings) Activity(message *anypb.Any) Activity {
 	if found.Limit != nil {
 		found.Concurrency = cmp.Or(found.Concurrency, MaxActivityConcurrency)
 	}
-	if found.Concurrency == 0 { // an app that names a number may count on one key reaching it
+	if found.Concurrency == 0 { // reserve places only by default, because an app that sets a number may need one key to reach it
 		found.Concurrency, found.Reserved = DefaultActivityConcurrency, reservedByDefault
 	}
 	found.Backoff = cmp.Or(found.Backoff, RetryPause)
@@ -220,7 +220,7 @@ func (a Activity) CheckInput(input *anypb.Any, written plain.Layout) error {
 	return nil
 }
 
-// Limits returns the limits of the activities, without those that a later one has replaced.
+// Limits returns the cluster-wide limits of the activities. It skips activities that a later declaration has replaced.
 func (s *Settings) Limits() (all []limits.Limit) {
 	for i, a := range s.Activities {
 		if a.Limit != nil && !slices.ContainsFunc(s.Activities[i+1:], a.hasNameOf) {
@@ -230,7 +230,7 @@ func (s *Settings) Limits() (all []limits.Limit) {
 	return all
 }
 
-// Validate returns all faults at once.
+// Validate checks the settings, and returns all their faults as one error.
 func (s *Settings) Validate() error {
 	faults := []error{s.History.validate(), s.Indexes.Validate(), s.Uniques.Validate()}
 	for _, def := range s.Indexes.List() {

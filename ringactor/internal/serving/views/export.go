@@ -44,8 +44,8 @@ func (v *Partition) exportKeys(m *protocol.ExportKeys) *protocol.ExportPage {
 	return page
 }
 
-// recordOf returns the first record of a bookmark's key, which has the state, or the one that
-// continues there. next is where the key continues, and nil if nothing is left of it.
+// recordOf returns the next export record for a bookmark's key. A key's first record contains its state, and further
+// records continue its reminders and items. next is where the key continues, or nil if it is complete.
 func (v *Partition) recordOf(from *protocol.Bookmark, state []byte) (record *protocol.KeyRecord, next *protocol.Bookmark) {
 	key, after := from.GetKey(), from.GetAfter()
 	record, rest := &protocol.KeyRecord{Key: key, Continues: after != nil}, &protocol.Ref{}

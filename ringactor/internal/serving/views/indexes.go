@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	// maxCounted is how many entries a page of a count looks at.
+	// maxCounted limits how many index entries one request of a count looks at.
 	maxCounted = 16 << 10
-	// maxCountedKeys is the same for the marks and the conflicts of an index in a list. It bounds the work of a status.
+	// maxCountedKeys limits how many marks or conflicts of an index are counted when indexes are listed, so that a
+	// status stays cheap.
 	maxCountedKeys = 10_000
 )
 
@@ -64,8 +65,8 @@ func (v *Partition) hitAt(position, key string, want protocol.QueryIndex_Want) *
 	return &protocol.IndexHit{Position: []byte(position), State: keystates.Get(v.tx(), key)}
 }
 
-// readyIndex returns an index that has the entries of all states, or why there is none. The leader's
-// program needn't know one that is ready.
+// readyIndex returns the index for a query if it is complete and up to date, and otherwise the reason why it can't
+// answer. A ready index answers even if the leader's program doesn't declare it.
 func (v *Partition) readyIndex(m *protocol.QueryIndex) (*indexes.Index, *partition.Failed) {
 	name, version, ownState := m.GetName(), m.GetVersion(), v.Settings.Indexes.StateVersion()
 	stateVersion := cmp.Or(m.GetStateVersion(), ownState)
@@ -104,10 +105,10 @@ func (v *Partition) listIndexes(m *protocol.ListIndexes) *protocol.IndexList {
 	}
 	list.StateVersion = v.Settings.Indexes.StateVersion()
 	catalog := indexes.CatalogOf(v.tx())
-	catalog.Adopt(v.Settings.Indexes, false, v.ClockMs) // a copy, which then has those that the leader has not begun yet
+	catalog.Adopt(v.Settings.Indexes, false, v.ClockMs) // changes only our copy, to include indexes that the leader hasn't begun yet
 	for _, index := range catalog.GetIndexes() {
 		if own := catalog.Find(index.GetName(), index.GetVersion(), list.StateVersion); own != nil && own != index {
-			continue // it is for another version of the state
+			continue // this index is for another version of the state
 		}
 		view := &protocol.IndexView{
 			Name: index.GetName(), Version: index.GetVersion(), Declared: v.Settings.Indexes.Of(index) != nil,

@@ -53,7 +53,7 @@ func (v *Partition) usedKeys(prefix, after string) iter.Seq2[string, []byte] {
 	}
 }
 
-// nextWithItemsOrReminders returns the first such key that is not below from, and "" if there is none.
+// nextWithItemsOrReminders returns the first key at or after from that has items or reminders, or "" if there is none.
 func (v *Partition) nextWithItemsOrReminders(from string) string {
 	withItems, withReminders := items.NextKey(v.tx(), from), reminders.NextKey(v.tx(), from)
 	if withItems == "" || withReminders == "" {

@@ -44,7 +44,8 @@ func (v *Partition) showLock(lock *transactions.Lock) *protocol.LockView {
 	return view
 }
 
-// listUniques also has the indexes of the program that the partition has yet to declare.
+// listUniques describes the unique indexes, including any that the program declares and the partition
+// hasn't stored yet.
 func (v *Partition) listUniques() *protocol.UniqueList {
 	list := &protocol.UniqueList{Keys: uint64(keystates.Table.Len(v.tx()))}
 	for d := range unique.Declared(v.tx()) {

@@ -96,7 +96,7 @@ func (v *Partition) hasType(s *protocol.Selection, message *anypb.Any) bool {
 	return s.GetType() == "" || s.GetType() == v.typeOf(message)
 }
 
-// listPlace is listPending for any place.
+// listPlace returns a page of pending work. Unlike listPending, it also handles unanswered calls and deferred requests.
 func (v *Partition) listPlace(m *protocol.ListPending) *protocol.PendingList {
 	switch m.GetSelection().GetPlace() {
 	case messages.PlaceCalls:

@@ -24,8 +24,8 @@ import (
 // maxPayloadJSON is the longest JSON of a state or message. It fits a request of the runtime.
 const maxPayloadJSON = protocol.MaxRuntimeMessage - 256<<10
 
-// errorHeading begins the errors of the protobuf library. Its space varies by binary, and its line
-// is not that of the operator's file.
+// errorHeading begins the errors of the protobuf library. Its space varies by binary, and its line number doesn't refer
+// to the operator's file.
 var errorHeading = regexp.MustCompile(`^proto:[ \x{a0}]((syntax error )?\(line \d+:\d+\): )?`)
 
 func (v *Partition) showState(state []byte) *protocol.Payload {
@@ -36,7 +36,8 @@ func (v *Partition) showState(state []byte) *protocol.Payload {
 	return show(p, known, state)
 }
 
-// showMessage is for readers. In a Failure, protobuf's JSON would have a plain Go value as base64.
+// showMessage converts a message for people to read. Unlike exportMessage, it shows a plain Go value inside a Failure
+// as JSON instead of base64.
 func (v *Partition) showMessage(message *anypb.Any) *protocol.Payload {
 	if t := new(transactions.Transaction); message.UnmarshalTo(t) == nil {
 		message = consensus.Pack(t.Bare())
@@ -74,14 +75,14 @@ func ShowEvent(event *anypb.Any) *protocol.Payload {
 	return show(&protocol.Payload{Type: string(event.MessageName())}, KnownType(event.MessageName()), event.GetValue())
 }
 
-// KnownType returns nil for a type that this program doesn't have.
+// KnownType returns the registered message type with a name, or nil if this program doesn't have it.
 func KnownType(name protoreflect.FullName) protoreflect.MessageType {
 	t, _ := protoregistry.GlobalTypes.FindMessageByName(name)
 	return t
 }
 
-// show gives a payload the JSON of a value if there is one, and its encoding unless the JSON leads
-// back to exactly that.
+// show fills a payload with the JSON of an encoded value, if it can be converted. It adds the binary encoding too,
+// unless the JSON converts back to exactly the same bytes.
 func show(p *protocol.Payload, t protoreflect.MessageType, encoded []byte) *protocol.Payload {
 	if _, isPlain := t.(*plain.Type); isPlain {
 		var compact bytes.Buffer
@@ -99,7 +100,7 @@ func show(p *protocol.Payload, t protoreflect.MessageType, encoded []byte) *prot
 	return p
 }
 
-// exactly leaves a payload only the form that has all of it.
+// exactly drops a payload's JSON if it also has the binary encoding, so that only a lossless form remains.
 func exactly(p *protocol.Payload) *protocol.Payload {
 	if p.Binary != nil {
 		p.Json = nil
@@ -168,7 +169,8 @@ func TextOf(p *protocol.Payload) []byte {
 	return p.GetJson()
 }
 
-// MessageType is KnownType with the Go type that a kind has for a message.
+// MessageType returns the type of a message by name. It prefers the Go type that the kind declares, and
+// falls back on [KnownType].
 func MessageType(s *settings.Settings, name string) protoreflect.MessageType {
 	if declared := s.Plain.Messages[s.Renames.CurrentName(name)]; declared != nil {
 		return declared

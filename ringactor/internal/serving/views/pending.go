@@ -23,7 +23,7 @@ type Waiting struct {
 	Reminder *reminders.Reminder
 }
 
-// Ref names it in requests of operators.
+// Ref returns the reference by which operators' requests name the record or reminder.
 func (p Waiting) Ref() *protocol.Ref {
 	switch id := p.Reminder.GetId(); {
 	case p.Pending.GetPlace() == messages.Outbox:
@@ -64,7 +64,8 @@ func (v *Partition) remindersAfter(key string, after *protocol.Ref) iter.Seq[*re
 	}
 }
 
-// candidates iterates over the lists that may have what is selected, in the order of their refs.
+// candidates iterates over the pending records and reminders in the places that a selection may match, in
+// the order of their refs.
 func (v *Partition) candidates(selection *protocol.Selection, after *protocol.Ref) iter.Seq[Waiting] {
 	place := selection.GetPlace()
 	return func(yield func(Waiting) bool) {
@@ -93,7 +94,8 @@ func (v *Partition) candidates(selection *protocol.Selection, after *protocol.Re
 	}
 }
 
-// isStuck reports whether something has failed, waits for what has, or is not confirmed for long.
+// isStuck reports whether pending work has failed, waits for work that has failed, or has been in the
+// outbox for too long.
 func (v *Partition) isStuck(p Waiting) bool {
 	switch p.Pending.GetPlace() {
 	case messages.DeadLetters:
@@ -110,8 +112,8 @@ func (v *Partition) selects(s *protocol.Selection, p Waiting) bool {
 		v.hasType(s, message) && (s.GetId() == "" || s.GetId() == p.ID())
 }
 
-// EachSelected calls take for what is selected, until it returns false for one
-// that it leaves to the next page. It returns where that page begins, and false at the end.
+// EachSelected calls take for each selected record or reminder. take returns false to leave that record for the next
+// page. The results are where the next page begins, and whether there is a next page.
 func (v *Partition) EachSelected(s *protocol.Selection, after *protocol.Ref, take func(Waiting) bool) (*protocol.Ref, bool) {
 	var last Waiting
 	examined := 0
@@ -145,7 +147,7 @@ func (v *Partition) listPending(m *protocol.ListPending) *protocol.PendingList {
 func (v *Partition) viewOf(p Waiting) *protocol.PendingView {
 	key, place, message := p.parts()
 	out := &protocol.PendingView{Ref: p.Ref(), Place: place, Key: key, Message: v.showMessage(message), Stuck: v.isStuck(p)}
-	if transactions.IsHop(message) { // it has the messages and answers of other kinds, which the reader may not be allowed to see
+	if transactions.IsHop(message) { // a hop contains messages and answers of other kinds, which the reader may not be allowed to see
 		out.Message = v.showType(message)
 	}
 	if r := p.Reminder; r != nil {

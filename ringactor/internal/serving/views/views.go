@@ -1,5 +1,5 @@
-// Package views is what operators and scans see of one durable partition: pages of keys, states,
-// items, pending work and exports. Nothing here changes a state.
+// Package views builds what operators and scans see of one durable partition: pages of keys, states, items, pending
+// work and exports. Nothing here changes a state.
 //
 // The leader converts to and from JSON, because only its program is sure to have the app's types.
 package views
@@ -28,7 +28,8 @@ const (
 	shownPageBytes = 128 << 10
 )
 
-// Partition is a state with all that is needed to show it.
+// Partition answers read-only requests about one state of a partition. It bundles that state with the kind's settings
+// and the present time.
 type Partition struct {
 	State     *replica.State
 	Settings  *settings.Settings
@@ -36,14 +37,14 @@ type Partition struct {
 	Low       *lowered.Limits
 	// TimeMs is the present Unix time, and ElapsedMs the same moment on the partition's own clock.
 	TimeMs, ElapsedMs int64
-	// ClockMs is that moment on the clock of relative reminders and stamps.
+	// ClockMs is the present time on the clock of relative reminders and stamps.
 	ClockMs int64
 	// Level is the feature level that all nodes have, 0 if that is unknown.
 	Level  uint32
 	Leader Leader
 }
 
-// Leader has what is observed during a term, and is no part of the state.
+// Leader provides what only the partition's leader knows, because it isn't in the replicated state.
 type Leader interface {
 	// DescribeLoad adds what the leader has done lately.
 	DescribeLoad(stats *protocol.Stats)

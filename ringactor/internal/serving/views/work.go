@@ -18,7 +18,8 @@ const (
 	stateUnanswered = "unanswered"
 )
 
-// ID returns what operators call it. That is "" for the report of a gap, which belongs to its partition.
+// ID returns the id by which operators know the work. That is "" for the report of a gap, which belongs
+// to its partition.
 func (p Waiting) ID() string {
 	switch it := p.Pending; {
 	case it == nil:
@@ -40,7 +41,7 @@ func isAwaitedCall(it *messages.Pending) bool {
 	return it.GetPlace() == messages.Outbox && it.GetCall() && it.GetAwaited() != 0
 }
 
-// describeWork adds the id and the state to a view that has the rest.
+// describeWork completes a view of pending work with its id and its state, such as running or paused.
 func (v *Partition) describeWork(p Waiting, out *protocol.PendingView) *protocol.PendingView {
 	it, running := p.Pending, false
 	out.Id = p.ID()
@@ -74,8 +75,8 @@ func (v *Partition) describeWork(p Waiting, out *protocol.PendingView) *protocol
 	return out
 }
 
-// onlyWaitsForResume reports whether a message waits for an earlier one that has never failed, because
-// their key is paused.
+// onlyWaitsForResume reports whether a message waits for an earlier message that has never failed,
+// because their key is paused.
 func (v *Partition) onlyWaitsForResume(it *messages.Pending) bool {
 	return pauses.Holds(v.tx(), it.GetKey()) && messages.FirstInInbox(v.tx(), it).GetFailures() == 0
 }

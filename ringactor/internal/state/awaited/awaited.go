@@ -1,11 +1,11 @@
-// Package awaited has what the keys of a durable partition are waiting for: every call until its answer
-// arrives, and those activities that have a name, a deadline or progress.
+// Package awaited stores what the keys of a durable partition are waiting for: every call until its answer arrives, and
+// those activities that have a name, a deadline or progress.
 //
 // Whatever removes a record gives its key the outcome. An answer that finds no record comes too late,
 // and is dropped. That is why a key gets exactly one of an answer and a timeout.
 //
-// A workflow needs to know more, so its records linger after their Failure for as long as the work may
-// still take effect.
+// A workflow must also know when work that it has given up can no longer take effect. Its records therefore stay
+// ("linger") after their Failure until then.
 package awaited
 
 import (
@@ -21,13 +21,13 @@ import (
 
 // Limits, in bytes.
 const (
-	// MaxName bounds a name and a tenant.
+	// MaxName limits the name of a call or an activity, and the name of a tenant.
 	MaxName     = 256
 	MaxProgress = 256 << 10
 )
 
 var (
-	// Table has the records by key and name.
+	// Table stores the awaited calls and activities, ordered by key and name.
 	Table = store.Declare(store.Spec[*Awaited]{ID: 129, Key: (*Awaited).Position, OwnerAt: table.Text, Indexes: []*store.Index[*Awaited]{byDeadline}})
 
 	byDeadline = &store.Index[*Awaited]{ID: 130, Key: func(x *Awaited) (string, bool) {
@@ -45,7 +45,7 @@ func positionOf(key, name string, id uint64) string {
 	return table.Prefix(key).Text(name).Uint(id).String()
 }
 
-// IsCall tells a call from an activity.
+// IsCall reports whether the key waits for a call to another key, as opposed to an activity.
 func (x *Awaited) IsCall() bool { return x.GetOtherKind() != "" }
 
 // Lingers reports whether the work was given up, but may still take effect.
@@ -72,7 +72,8 @@ func (x *Awaited) IsOrphan(tx *store.Tx, directory keymap.Directory) bool {
 	return deleted && messages.Get(tx, cmp.Or(x.GetBoundNumber(), x.GetId())).GetPlace() != messages.Outbox
 }
 
-// PositionFor returns where the record is for an activity, for an outgoing call, or for the answer to one.
+// PositionFor returns the position in Table that belongs to a pending activity, an outgoing call, or the
+// answer to a call.
 func PositionFor(it *messages.Pending) string {
 	if it.GetPlace() == messages.Activities {
 		return positionOf(it.GetKey(), it.GetName(), it.GetNumber())
@@ -80,7 +81,7 @@ func PositionFor(it *messages.Pending) string {
 	return positionOf(it.GetKey(), it.GetName(), it.GetAwaited())
 }
 
-// For returns that record, nil if there is none.
+// For returns the record with which a key waits for the given pending work, or nil if there is none.
 func For(tx *store.Tx, it *messages.Pending) *Awaited {
 	if Table.Len(tx) == 0 {
 		return nil
@@ -88,12 +89,12 @@ func For(tx *store.Tx, it *messages.Pending) *Awaited {
 	return Table.Get(tx, PositionFor(it))
 }
 
-// Of iterates over the records of a key.
+// Of iterates over the calls and activities that a key is waiting for.
 func Of(tx *store.Tx, key string) iter.Seq[*Awaited] {
 	return Table.Range(tx, table.Prefix(key).String(), "")
 }
 
-// Named iterates over the records of a key that have a name.
+// Named iterates over a key's awaited calls and activities with the given name.
 func Named(tx *store.Tx, key, name string) iter.Seq[*Awaited] {
 	return Table.Range(tx, table.Prefix(key).Text(name).String(), "")
 }

@@ -14,22 +14,23 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// remembered is how many epochs a partition keeps. Cursors of earlier ones are lost.
+// remembered is how many epochs a partition keeps. Cursors of earlier epochs can't be continued.
 const remembered = 64
 
 var (
-	// Table has the epochs by their floor, so the oldest comes first.
+	// Table stores the epochs, ordered by the number at which each begins, so the oldest comes first.
 	Table = store.DeclareResident(keyOf, store.Format[*Epoch]{
 		Kind: 16, Rank: 6, Family: store.Effects, Overhead: 192,
 		Tally: func(tx *store.Tx, e *Epoch, _ int64) { Last.Raise(tx, e.GetFloor()) },
 	})
-	// Last is the highest number so far.
+	// Last is the highest number that the partition has given to a message, an activity or an event.
 	Last = store.NewCounter()
 )
 
 func keyOf(e *Epoch) string { return KeyOfNumber(e.GetFloor()) }
 
-// KeyOfNumber returns the position of a record in a table that is ordered by these numbers.
+// KeyOfNumber returns the position of a record in a table that is ordered by the numbers of messages,
+// activities or events.
 func KeyOfNumber(n uint64) string { return make(table.Key, 0, 8).Uint(n).String() }
 
 // NumberAtEnd returns the number with which a position in an index ends.
@@ -61,7 +62,7 @@ func Present(tx *store.Tx) (last *Epoch) {
 	return last
 }
 
-// ByID returns an epoch. Of one that is forgotten it has only the id.
+// ByID returns the epoch with an id. If the partition has forgotten that epoch, only the id of the result is set.
 func ByID(tx *store.Tx, id uint64) *Epoch {
 	for e := range All(tx) {
 		if e.GetId() == id {

@@ -15,11 +15,12 @@ const MaxDroppedKeys = 2048
 // droppedKeysAt is the position of the only record in droppedKeys. Stored format.
 const droppedKeysAt = "d"
 
-// droppedKeys says whose events were dropped last, so that the watcher of another key can go on. Both
-// halves of a split get it, as they get the counter [Dropped].
+// droppedKeys stores which keys have recently had events dropped, so that watchers of other keys can keep their
+// cursors. Both halves of a split get it, as they get the counter [Dropped].
 var droppedKeys = store.Declare(store.Spec[*DroppedKeys]{ID: 138, Key: func(*DroppedKeys) string { return droppedKeysAt }, Split: store.Both})
 
-// hashOf is a stored format. Keys with the same hash can only cost a watcher its cursor.
+// hashOf returns the hash under which droppedKeys stores a key, and so must never change. At worst, a collision makes a
+// watcher lose its cursor.
 func hashOf(key string) uint32 { return uint32(xxhash.Sum64String(key) >> 32) }
 
 // mark is the last dropped event of a key.
@@ -28,7 +29,8 @@ type mark struct {
 	number uint64
 }
 
-// marksOf returns the marks in ascending order. They are those of all keys with a dropped event above floor.
+// marksOf returns the last dropped event of each key, in ascending order. The list is complete for the events with
+// numbers above floor.
 func marksOf(tx *store.Tx) (floor uint64, marks []mark) {
 	x := droppedKeys.Get(tx, droppedKeysAt)
 	number := x.GetFloor()

@@ -1,5 +1,5 @@
-// Package events has the events that the keys of a durable partition have published, and the pages in
-// which watchers read them.
+// Package events stores the events that the keys of a durable partition have published, and builds the pages in which
+// watchers read them.
 package events
 
 import (
@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	// Table has the events by number.
+	// Table stores the published events, ordered by number.
 	Table = store.Declare(store.Spec[*Event]{
 		ID:      36,
 		Key:     func(e *Event) string { return epochs.KeyOfNumber(e.GetNumber()) },
@@ -24,8 +24,8 @@ var (
 
 	// Last is the number of the last event that was published.
 	Last = store.NewCounter()
-	// Dropped is the number of the last event that was removed for its age or for room. A cursor
-	// before it would miss events, though perhaps only those of other keys.
+	// Dropped is the number of the last event that was removed for its age or for room. A cursor before it would miss
+	// events, though perhaps only the events of other keys.
 	Dropped = store.NewCounter()
 	// Bytes estimates the memory of all events.
 	Bytes = store.NewCounter()

@@ -106,7 +106,7 @@ type DroppedKeys struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Floor  uint64                 `protobuf:"varint,1,opt,name=floor,proto3" json:"floor,omitempty"`
 	Hashes []uint32               `protobuf:"fixed32,2,rep,packed,name=hashes,proto3" json:"hashes,omitempty"`
-	// The number of that event, less that of the key before it, or less floor.
+	// The number of each key's last dropped event, as the difference from the previous number or from floor.
 	Steps         []uint64 `protobuf:"varint,3,rep,packed,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -219,7 +219,7 @@ func (x *Position) GetNumber() uint64 {
 // ReadEvents asks for the next events. The answer is EventPage.
 type ReadEvents struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: those of all keys.
+	// An empty key selects the events of all keys.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// Unset: from the oldest one.
 	After *Position `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`

@@ -22,7 +22,7 @@ var (
 	errUndone  = errors.New("the cursor is not of this history: it is of another kind, or a restore or repair went back behind it")
 )
 
-// Read returns a page of the events of a share, or an error if some would be missing from it.
+// Read returns the next page of events of the keys that the partition owns. It fails if the reader would miss events.
 func Read(tx *store.Tx, q *ReadEvents, share *keymap.Share) (*EventPage, error) {
 	page := &EventPage{End: &Position{Epoch: epochs.Present(tx).GetId(), Number: Last.Get(tx)}}
 	if q.GetLatest() {
@@ -50,7 +50,8 @@ func Read(tx *store.Tx, q *ReadEvents, share *keymap.Share) (*EventPage, error) 
 	return page, nil
 }
 
-// hasPassed reports whether a position is in the history of this state.
+// hasPassed reports whether a cursor's position lies in this partition's past. It doesn't if a restore or
+// a repair has undone it.
 func hasPassed(tx *store.Tx, p *Position) bool {
 	if p.GetNumber() == 0 || p.GetEpoch() == epochs.Present(tx).GetId() {
 		return p.GetNumber() <= Last.Get(tx)

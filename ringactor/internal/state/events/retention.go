@@ -6,7 +6,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-// slack is for how long an event may outlive its time, so that one entry drops many.
+// slack is how long an event may stay beyond its retention time, so that one log entry can drop many events.
 const slack = 5 * time.Second
 
 // Retention says for how long a partition keeps its events, and how many bytes of them.
@@ -24,11 +24,11 @@ func (r Retention) Exceeded(tx *store.Tx, nowMs int64) bool {
 	return false
 }
 
-// LastToDrop returns the number up to which events are to be dropped, which are at most limit.
+// LastToDrop returns the number of the newest event to drop. It selects at most limit events.
 func (r Retention) LastToDrop(tx *store.Tx, nowMs int64, limit int) (upTo uint64) {
 	keep, bytes, count := r.Bytes, int64(Bytes.Get(tx)), 0
 	if bytes > keep {
-		keep -= keep / 8 // or each event would be followed by an entry that drops one
+		keep -= keep / 8 // make extra room, or every new event would need an entry that drops an old event
 	}
 	for e := range After(tx, "", 0) {
 		if count == limit || bytes <= keep && nowMs-e.GetElapsedMs() <= r.Time.Milliseconds() {

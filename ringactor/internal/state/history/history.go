@@ -1,4 +1,4 @@
-// Package history has the last turns of each key, for operators. Nothing else reads it, so a missing
+// Package history stores the last turns of each key, for operators. Nothing else reads it, so a missing
 // record harms no guarantee.
 package history
 
@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// MaxMessage is the largest message or answer that a record has whole, in bytes.
+	// MaxMessage is the largest message or answer that the history stores in full, in bytes.
 	MaxMessage = 4 << 10
 	// MaxEffects is how many effects of a turn its record lists.
 	MaxEffects = 16
@@ -24,7 +24,7 @@ const (
 const numberBytes = 8
 
 var (
-	// Table has the records by key and number.
+	// Table stores the past turns, ordered by key and number.
 	Table = store.Declare(store.Spec[*PastTurn]{
 		ID: 132, Key: (*PastTurn).position, OwnerAt: table.Text, Indexes: []*store.Index[*PastTurn]{byTime},
 		Reads: func(key string, _ []byte) (string, bool) { return table.Prefix(key).String(), true },
@@ -42,7 +42,7 @@ func positionOf(key string, number uint64) string { return table.Prefix(key).Uin
 
 func numberAt(position string) uint64 { return table.Uint(position[len(position)-numberBytes:]) }
 
-// Add gives a record its number and stores it. It removes those of the key that are not among the last keep.
+// Add numbers a turn and appends it to its key's history, which it trims to the last keep turns.
 func Add(tx *store.Tx, x *PastTurn, keep int) {
 	prefix := table.Prefix(x.GetKey()).String()
 	x.Number = 1
@@ -59,14 +59,14 @@ func Add(tx *store.Tx, x *PastTurn, keep int) {
 	Table.Put(tx, x)
 }
 
-// Clear removes all records of a key.
+// Clear removes the history of a key.
 func Clear(tx *store.Tx, key string) {
 	for at := range Table.Rows(tx).Range(table.Prefix(key).String(), "") {
 		Table.Delete(tx, at)
 	}
 }
 
-// Has reports whether a key has records.
+// Has reports whether a key has any history.
 func Has(tx *store.Tx, key string) bool {
 	for range Table.Rows(tx).Range(table.Prefix(key).String(), "") {
 		return true
@@ -100,7 +100,8 @@ func OldestMs(tx *store.Tx) (elapsedMs int64, exists bool) {
 	return 0, false
 }
 
-// ExcerptOf returns what a record keeps of a message, which may be nil.
+// ExcerptOf returns what the history keeps of a message: all of it, or only its type and size if it exceeds MaxMessage.
+// message may be nil.
 func ExcerptOf(message *anypb.Any) *Excerpt {
 	if message == nil {
 		return nil
@@ -113,5 +114,5 @@ func ExcerptOf(message *anypb.Any) *Excerpt {
 	return x
 }
 
-// IsWhole reports whether the excerpt has the value of its message.
+// IsWhole reports whether the excerpt contains the whole message, and not only its type and size.
 func (x *Excerpt) IsWhole() bool { return len(x.GetMessage().GetValue()) == int(x.GetBytes()) }

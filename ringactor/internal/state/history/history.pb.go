@@ -26,7 +26,7 @@ const (
 type PastTurn struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// One more than that of the key's last record.
+	// One more than the number of the key's last record.
 	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	// In Unix milliseconds, and on the partition's clock of elapsed time.
 	TimeMs    int64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`

@@ -1,5 +1,5 @@
-// Package holds has the holds of a durable partition. A backup takes one on each partition, so that no
-// message moves between them while they are copied one after the other.
+// Package holds stores the holds of a durable partition. A backup puts a hold on each partition, so that no message
+// moves between them while they are copied one after the other.
 package holds
 
 import (
@@ -13,11 +13,11 @@ import (
 const (
 	// Lifetime is after how long a leader ends a hold that is not renewed.
 	Lifetime = 15 * time.Second
-	// Max is the number of holds of a partition. All replicas must have the same.
+	// Max is the maximum number of holds on a partition. All replicas must use the same value.
 	Max = 64
 )
 
-// Table has the holds by id.
+// Table stores the active holds by id.
 var Table = store.DeclareResident(func(h *Active) string { return epochs.KeyOfNumber(h.GetId()) },
 	store.Format[*Active]{Kind: 20, Rank: 11, Family: store.Effects, Overhead: 192})
 

@@ -11,22 +11,22 @@ import (
 )
 
 const (
-	// Grace is for how long an index stays that the leaders' programs lack. A leader can't tell an index
-	// that was removed from one that a deployment has not yet brought to its node.
+	// Grace is how long a partition keeps an index that its leader's program doesn't declare. A leader can't tell an
+	// index that was removed from one that a deployment has not yet brought to its node.
 	Grace = time.Hour
-	// maxKept is the number of indexes above which there is no grace, so that all entries of a key fit
-	// into one record.
+	// maxKept is the number of indexes above which undeclared indexes are removed without waiting for Grace, so that
+	// all entries of a key still fit into one record.
 	maxKept = 3 * MaxDeclared
 	// Never is the time of work that is not planned.
 	Never = math.MaxInt64
 )
 
-// catalogs has one record at most.
+// catalogs stores the partition's catalog of indexes, as its only record.
 var catalogs = store.Declare(store.Spec[*Catalog]{ID: 143, Key: func(*Catalog) string { return catalogAt }, Split: store.Both})
 
 const catalogAt = "c"
 
-// HasCatalog reports whether a partition derives anything.
+// HasCatalog reports whether a partition maintains any index or expiry stamps.
 func HasCatalog(tx *store.Tx) bool { return catalogs.Len(tx) > 0 }
 
 // CatalogOf returns a copy of the catalog, which may be empty.
@@ -41,7 +41,7 @@ func (x *Catalog) Store(tx *store.Tx) {
 	}
 }
 
-// Find returns nil unless the catalog has this version of an index, and is not removing it.
+// Find returns the given version of an index, or nil if the catalog lacks it or is removing it.
 func (x *Catalog) Find(name string, version, stateVersion uint32) *Index {
 	for _, index := range x.GetIndexes() {
 		if index.GetName() == name && index.GetVersion() == version && index.isFor(stateVersion) && !index.GetRemoving() {
@@ -51,13 +51,14 @@ func (x *Catalog) Find(name string, version, stateVersion uint32) *Index {
 	return nil
 }
 
-// isFor reports whether an index has the entries for a version of the state. One that doesn't know serves all.
+// isFor reports whether the index was computed from the given version of the state. An index that has recorded no
+// version matches all.
 func (x *Index) isFor(stateVersion uint32) bool {
 	return x.GetStateVersion() == 0 || x.GetStateVersion() == stateVersion
 }
 
-// NameSources gives the indexes of a program its version of the state, and reports whether that has changed
-// any. A migration may have come after the entries of such an index, so a walk checks them.
+// NameSources records the program's state version in those of its indexes that have none yet, and reports whether it
+// changed any. The entries of such an index may be older than a migration, so a walk over the keys checks them.
 func (x *Catalog) NameSources(declared *Declared) (changed bool) {
 	for _, index := range x.GetIndexes() {
 		if index.GetStateVersion() != 0 || declared.Of(index) == nil {
@@ -71,8 +72,8 @@ func (x *Catalog) NameSources(declared *Declared) (changed bool) {
 	return changed
 }
 
-// Adopt makes a catalog follow a program, and reports whether it has changed. expires says that the
-// program wants stamps.
+// Adopt updates the catalog to match the indexes that a program declares, and reports whether it changed anything.
+// expires says that the program lets keys expire, and so needs stamps.
 func (x *Catalog) Adopt(declared *Declared, expires bool, nowMs int64) (changed bool) {
 	for _, def := range declared.List() {
 		if x.Find(def.Name, def.Version, declared.StateVersion()) == nil {
@@ -84,14 +85,16 @@ func (x *Catalog) Adopt(declared *Declared, expires bool, nowMs int64) (changed 
 	for _, index := range x.Indexes {
 		changed = index.follow(declared.Of(index) != nil, crowded, nowMs) || changed
 	}
-	// The stamps that a removal has left are right, because a change removes the stamp of its key.
+	// Stamps that an unfinished removal has left are still correct, because during a removal every change
+	// deletes its key's stamp.
 	if expires && (x.Stamps == nil || x.Stamps.Removing) {
 		x.Stamps, changed = &Index{Walk: &Walk{}}, true
 	}
 	return x.Stamps != nil && x.Stamps.follow(expires, false, nowMs) || changed
 }
 
-// freeID can be that of an earlier index, because one leaves the catalog only after all its entries.
+// freeID returns the id for a new index. Reusing the id of a removed index is safe, because an index leaves the catalog
+// only after all its entries are gone.
 func (x *Catalog) freeID() uint32 {
 	if n := len(x.Indexes); n > 0 {
 		return x.Indexes[n-1].GetId() + 1
@@ -115,7 +118,7 @@ func (x *Index) follow(known, crowded bool, nowMs int64) (changed bool) {
 	return true
 }
 
-// RemovalMs returns when the grace of an index ends, or Never. x may be nil.
+// RemovalMs returns when an index that the program no longer declares is to be removed, or Never. x may be nil.
 func (x *Index) RemovalMs() int64 {
 	if x == nil || x.UnknownSinceMs == nil {
 		return Never

@@ -7,21 +7,21 @@ import (
 	"slices"
 )
 
-// Limits.
+// Limits of indexes.
 const (
 	// MaxDeclared is how many indexes a kind may have.
 	MaxDeclared = 16
 	// MaxEntries is how many entries a key may have in one index.
 	MaxEntries = 256
-	// MaxTuple is the size of an encoded tuple, and MaxBytes that of all that a key has in one index.
+	// MaxTuple limits one encoded tuple, and MaxBytes all tuples of a key in one index. Both are in bytes.
 	MaxTuple = 2 << 10
 	MaxBytes = 16 << 10
 )
 
-// Declared is the indexes of a kind in this program. It may be nil. Package variables add to it after
-// the kind is made, so all copies of the kind share one.
+// Declared lists the indexes that this program declares for a kind. It may be nil. Package variables add to it after
+// the kind is made, so all copies of the kind share one Declared.
 type Declared struct {
-	// Decode returns a pointer to the value of a state.
+	// Decode decodes a stored state for the index functions, and returns a pointer to it.
 	Decode func(state []byte) (any, error)
 	All    []*Definition
 	// Migrated is the highest version of the state that the program converts, 0 if there is none.
@@ -46,7 +46,7 @@ type Definition struct {
 	Fault error
 }
 
-// List returns All.
+// List returns all declared indexes. d may be nil.
 func (d *Declared) List() []*Definition {
 	if d == nil {
 		return nil
@@ -54,7 +54,7 @@ func (d *Declared) List() []*Definition {
 	return d.All
 }
 
-// Find returns nil unless the program has exactly this version.
+// Find returns the definition of an index, or nil unless the program declares exactly this version.
 func (d *Declared) Find(name string, version uint32) *Definition {
 	for _, def := range d.List() {
 		if def.Name == name && def.Version == version {
@@ -74,7 +74,7 @@ func (d *Declared) Of(x *Index) *Definition {
 
 var validName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
 
-// Validate returns all faults at once.
+// Validate checks the declared indexes, and returns all their faults as one error.
 func (d *Declared) Validate() error {
 	var faults []error
 	all := d.List()

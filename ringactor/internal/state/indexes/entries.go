@@ -13,7 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// The marks.
+// A mark stands in for a key's entries in an index. Stale means that they have yet to be computed, and Failed that the
+// index's function has failed on the key's state.
 const (
 	Stale  = Mark_MARK_STALE
 	Failed = Mark_MARK_FAILED
@@ -22,7 +23,7 @@ const (
 // A position within an index is an encoded tuple, endOfTuple and the key. In byValue it follows the id
 // of the index. A position in marks is that id, the mark and the key.
 var (
-	// Table has a record for each key that has entries or marks. Its position is the key.
+	// Table stores each key's entries and marks for all indexes, in one record. Its position is the key.
 	Table = store.Declare(store.Spec[*Indexed]{
 		ID: 140, Key: (*Indexed).GetKey, OwnerAt: func(key string) string { return key }, Lists: []*store.List[*Indexed]{byValue, marks},
 		Reads: func(key string, _ []byte) (string, bool) { return key, true },
@@ -49,7 +50,7 @@ func prefixOf(id uint32) string { return string(binary.BigEndian.AppendUint32(ma
 
 func prefixOfMarks(id uint32, mark Mark) string { return prefixOf(id) + string(rune(mark)) }
 
-// Set replaces all that the indexes have of a key. It writes nothing if that stays the same.
+// Set replaces a key's entries and marks in all indexes. It writes nothing if they are unchanged.
 func Set(tx *store.Tx, key string, all []*Entries) {
 	x := &Indexed{Key: key, Indexes: slices.DeleteFunc(all, (*Entries).isEmpty)}
 	if len(x.Indexes) == 0 {
@@ -61,7 +62,7 @@ func Set(tx *store.Tx, key string, all []*Entries) {
 
 func (x *Entries) isEmpty() bool { return len(x.GetTuples()) == 0 && x.GetMark() == Mark_MARK_NONE }
 
-// In returns what an index has of the key, or nil. x may be nil.
+// In returns the key's entries in one index, or nil. x may be nil.
 func (x *Indexed) In(id uint32) *Entries {
 	for _, in := range x.GetIndexes() {
 		if in.GetIndex() == id {
@@ -83,7 +84,7 @@ func Positions(tx *store.Tx, id uint32, within Span, descending bool) iter.Seq[s
 	}
 }
 
-// Marked iterates in order over the keys after one that have a mark in an index.
+// Marked iterates in order over the keys that have the given mark in an index, starting after the key after.
 func Marked(tx *store.Tx, id uint32, mark Mark, after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if rows := marks.Rows(tx); rows.Len() > 0 {
@@ -93,7 +94,8 @@ func Marked(tx *store.Tx, id uint32, mark Mark, after string) iter.Seq[string] {
 	}
 }
 
-// FirstMarked returns "" unless a key of a share has a mark in the index. x may be nil.
+// FirstMarked returns the first key that the partition owns and that has the given mark in the index, or "" if there is
+// none. x may be nil.
 func (x *Index) FirstMarked(tx *store.Tx, share *keymap.Share, mark Mark) string {
 	for key := range Marked(tx, x.GetId(), mark, "") {
 		if share.Owns(key) {
@@ -103,7 +105,7 @@ func (x *Index) FirstMarked(tx *store.Tx, share *keymap.Share, mark Mark) string
 	return ""
 }
 
-// AnyKey returns a key of which an index has entries or a mark, "" if there is none.
+// AnyKey returns any key that has entries or a mark in an index, or "" if the index is empty.
 func AnyKey(tx *store.Tx, id uint32) string {
 	for position := range Positions(tx, id, Whole, false) {
 		return KeyAt(position)
@@ -116,11 +118,11 @@ func AnyKey(tx *store.Tx, id uint32) string {
 	return ""
 }
 
-// Count returns the number of entries, and that of marks, in all indexes.
+// Count returns how many entries and how many marks all indexes contain together.
 func Count(tx *store.Tx) (entries, marked int) { return byValue.Rows(tx).Len(), marks.Rows(tx).Len() }
 
-// Compare returns how what an index has of a key differs from what the key's state gives, "" if it doesn't. A
-// key that waits for an update is no fault, because no query is answered meanwhile.
+// Compare describes how a key's stored entries in an index differ from want, the entries computed from its state. It
+// returns "" if they agree. A key that waits for an update is no fault, because no query is answered meanwhile.
 func Compare(tx *store.Tx, key string, id uint32, want *Entries) string {
 	got := Table.Get(tx, key).In(id)
 	switch {

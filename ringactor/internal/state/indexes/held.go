@@ -13,11 +13,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// Held is an encoded value of an entry, which stands for the type that its index holds in that place. It is
-// empty if the entry has fewer values.
+// Held is one encoded value from an index entry. It serves as a sample of the type that the index holds at that place
+// in its tuples, so that an operator's text can be converted to this type. It is empty if the entry has fewer values.
 type Held string
 
-// HeldAt returns the value with a number at a position.
+// HeldAt returns one value of the tuple at an index position. number counts from 0.
 func HeldAt(position string, number int) Held {
 	value, rest := cut(position)
 	for range number {
@@ -26,8 +26,9 @@ func HeldAt(position string, number int) Held {
 	return Held(value)
 }
 
-// SpansToSample returns where to look for an entry that says how a value after some equal ones is meant, the best place
-// first. isNext says that the value follows those directly.
+// SpansToSample returns the ranges of an index in which to look for a sample entry that shows the type of
+// a query's value, the best range first. equal lists the leading values that the query fixes, and isNext
+// says that value directly follows them.
 func SpansToSample(equal []any, value any, isNext bool) (spans []Span) {
 	within := func(prefix string) Span { return Span{prefix, prefix + aboveTags} }
 	prefix, _ := Encode(equal) // Parse returns no other types
@@ -54,9 +55,10 @@ func isBinary(text string) bool {
 	return strings.ContainsFunc(text, func(r rune) bool { return r == unicode.ReplacementChar || unicode.IsControl(r) && !unicode.IsSpace(r) })
 }
 
-// Convert returns what a text means for the held type. value is what [Parse] has made of it. The error says what the type is.
+// Convert converts an operator's text to the type of the sample h. value is what [Parse] has made of the text. An error
+// names the expected type.
 func (h Held) Convert(text string, value any, now time.Time) (any, error) {
-	isQuoted := strings.HasPrefix(text, `"`) // it may be meant as bytes
+	isQuoted := strings.HasPrefix(text, `"`) // a quoted text may be meant as raw bytes
 	if unquoted, isString := value.(string); isString {
 		text = unquoted
 	}
@@ -84,7 +86,7 @@ func (h Held) Convert(text string, value any, now time.Time) (any, error) {
 	return nil, errors.New("is a bool: want true or false")
 }
 
-// CheckPrefix returns why no value of the held type begins with a text.
+// CheckPrefix returns an error if a search for the prefix text makes no sense for the type of the sample h.
 func (h Held) CheckPrefix(text string) error {
 	if h == "" || h[0] == tagNil || h[0] == tagText && (!h.isUUID() || strings.Trim(text, "0123456789abcdefABCDEF-") != "") {
 		return nil

@@ -19,21 +19,23 @@ const maxErrorText = 512
 
 // App runs the functions of indexes, which are the app's code.
 type App interface {
-	// CallApp runs one, and turns a panic into an error.
+	// CallApp runs f, which calls the app's code, and turns a panic into an error.
 	CallApp(f func() error) error
-	// Screen comes before they run outside of a turn. It returns why they may not run on a key's state, and
-	// whether that is for good because they keep crashing or blocking on it.
+	// Screen must be called before index functions run outside of a turn. It returns an error if they may not run on
+	// the key's state. forGood says that this is permanent, because they keep crashing or blocking on that state.
 	Screen(key string, state []byte) (forGood bool, why error)
 }
 
-// Host is what a [Keeper] needs of the batch in which it works.
+// Host is the interface through which a [Keeper] uses the current batch of turns.
 type Host interface {
 	App
 	// Grow calls write if the node's budget has room, and counts what that adds.
 	Grow(write func())
 }
 
-// Keeper keeps the entries and stamps of one state in line with its keys, and with the leader's program.
+// Keeper maintains the indexes and expiry stamps of one partition during a batch of turns. It updates them in the same
+// log entry that changes a key, and fills or removes indexes in the background to match the leader's program. Where it
+// can't compute a key's entries it leaves a mark, so that no index is wrong unnoticed.
 type Keeper struct {
 	// Host may be nil for the methods that only say when work is due.
 	Host Host
@@ -65,7 +67,7 @@ func (k *Keeper) catalog() *Catalog {
 // Change is what a turn does to a key, as far as indexes and stamps follow from that.
 type Change struct {
 	Key          string
-	State        []byte // the new one
+	State        []byte // the state after the turn
 	StateChanged bool   // otherwise only its items have changed
 	// Decided says that the change can no longer be refused. If a function fails on it, the key gets a mark.
 	Decided bool
@@ -106,8 +108,8 @@ func (k *Keeper) Check(state []byte) error {
 	return err
 }
 
-// marksFor returns what the indexes have of a state that no function has seen: a mark in each. If why isn't
-// nil, the functions that this program has count as failed.
+// marksFor returns a mark for each index, for a state whose entries haven't been computed. The marks are Stale. If why
+// isn't nil, they are Failed for the indexes that this program declares.
 func (k *Keeper) marksFor(state []byte, why error) (all []*Entries) {
 	for _, index := range k.catalog().GetIndexes() {
 		if len(state) == 0 || index.GetRemoving() {
@@ -126,8 +128,8 @@ func markFailed(in *Entries, why error) {
 	in.Mark, in.Tuples, in.Error = Failed, nil, protocol.Encodable(protocol.FailedFrom("", why).GetMessage(), maxErrorText)
 }
 
-// entriesOf returns what the indexes have of a state. Those that the program lacks have a mark, and so
-// have those whose function fails. The error is the first of these failures.
+// entriesOf computes the entries of a state for all indexes. An index gets a mark instead if the program doesn't
+// declare it, or if its function fails. The error is the first such failure.
 func (k *Keeper) entriesOf(state []byte) (all []*Entries, first error) {
 	declared := k.Declared
 	if len(state) == 0 || len(declared.List()) == 0 {

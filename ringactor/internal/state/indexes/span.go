@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Span is the positions of an index from one up to another, without the latter.
+// Span is a range of positions in an index. It includes From and excludes To.
 type Span struct{ From, To string }
 
-// Whole has all positions.
+// Whole is the span that covers an entire index.
 var Whole = Span{To: aboveTags}
 
 // Contains reports whether a position is in the span.
@@ -26,7 +26,7 @@ func (s Span) After(position string, descending bool) Span {
 // Operator says how a [Condition] compares.
 type Operator uint8
 
-// The operators.
+// The comparisons that a query can use.
 const (
 	Equal Operator = iota
 	AtLeast
@@ -36,8 +36,8 @@ const (
 	StartsWith // has one value, a string
 )
 
-// Condition is a part of a query. Those with Equal are about the first values of a tuple, in their
-// order. All others are about the values that follow these.
+// Condition is a part of a query. Equal conditions apply to the first values of a tuple, in their order. All other
+// conditions apply to the values that follow these.
 type Condition struct {
 	Operator Operator
 	Values   []any
@@ -68,7 +68,8 @@ func SpanOf(conditions []Condition) (Span, error) {
 	return Span{prefix + within.From, prefix + within.To}, nil
 }
 
-// span keeps within the type of the bound, so that "below 5" doesn't find nil.
+// span returns the positions that satisfy the comparison with bound. It stays within the type of the bound, so that
+// "below 5" doesn't find nil.
 func (o Operator) span(bound string) Span {
 	first, end := bound[:1], successor(bound[:1])
 	switch o {

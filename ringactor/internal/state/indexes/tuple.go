@@ -16,16 +16,16 @@ import (
 const (
 	endOfTuple = "\x00"
 	tagNil     = 1
-	tagBool    = 2 // and 0 or 1
+	tagBool    = 2 // followed by 0 or 1
 	// tagNumber is followed by the nearest float64, and by what an integer has beyond that. So all types of
 	// numbers have one order, and the untyped constant in a query finds a field of any of them.
 	tagNumber = 3
-	tagText   = 4 // and a table.Key's Text
-	tagTime   = 5 // and the Unix seconds and the nanoseconds
+	tagText   = 4 // followed by the string, as table.Key.Text encodes it
+	tagTime   = 5 // followed by the Unix seconds and the nanoseconds
 	aboveTags = "\xff"
 )
 
-// sizes has the length of the values that have a fixed one, with their tags.
+// sizes gives the encoded length, including the tag, for each type whose length is fixed.
 var sizes = [...]int{tagNil: 1, tagBool: 2, tagNumber: 11, tagTime: 13}
 
 // Encode returns the encoding of a tuple.
@@ -93,7 +93,7 @@ func isNullable(t reflect.Type) bool {
 }
 
 func appendInteger(k table.Key, sign int64, magnitude uint64) table.Key {
-	nearest, rest := float64(magnitude), magnitude // which is 2^64 less than that, if nearest is 2^64
+	nearest, rest := float64(magnitude), magnitude // if nearest is 2^64, rest already is the difference modulo 2^64
 	if nearest < 1<<64 {
 		rest -= uint64(nearest)
 	}

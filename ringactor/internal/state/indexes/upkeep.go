@@ -14,8 +14,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-// Upkeep is what a leader remembers of its work on the indexes. All else is in the catalog. The zero value
-// is the beginning of a term.
+// Upkeep is the part of a leader's progress in maintaining indexes that it keeps only in memory. The rest is stored in
+// the catalog. Each term begins with the zero value.
 type Upkeep struct {
 	// Each leader tries the keys with the mark Failed once, because its program may be a corrected one.
 	// These are the last index and key that it has tried.
@@ -67,7 +67,7 @@ func (u *Upkeep) nextMarked(tx *store.Tx, index *Index) string {
 	return ""
 }
 
-// upkeep is one step of that work.
+// upkeep holds the state of one call of [Keeper.Tend].
 type upkeep struct {
 	*Keeper
 	Upkeep
@@ -92,7 +92,8 @@ func (k *Keeper) Tend(at Upkeep, goesOn func() bool) Upkeep {
 	return u.Upkeep
 }
 
-// grows is goesOn for work that adds records. write reports false if it has to wait.
+// grows runs write, which adds records, if the step may go on and the node's budget has room. It reports whether the
+// records were written. write returns false if it has to wait.
 func (u *upkeep) grows(write func() bool) bool {
 	if u.Blocked || !u.goesOn() {
 		return false
@@ -103,8 +104,8 @@ func (u *upkeep) grows(write func() bool) bool {
 	return written
 }
 
-// refresh gives a key the entries of its state in all indexes that the program has. It reports false if
-// the step has ended instead.
+// refresh recomputes a key's entries in all indexes that the program declares. It reports false if the
+// step has ended instead.
 func (u *upkeep) refresh(key string, state []byte) bool {
 	return u.grows(func() bool {
 		if !u.Share.Owns(key) {
@@ -156,8 +157,8 @@ func (u *upkeep) catchUp() {
 	}
 }
 
-// fill goes on with the walk that is furthest behind. A key gets the entries of all indexes at once, so
-// the other walks join it when it reaches them.
+// fill continues to fill new indexes, starting with the index whose walk over the keys is furthest behind. A key gets
+// the entries of all indexes at once, so the other walks join it when it reaches them.
 func (u *upkeep) fill() {
 	var walking []*Index
 	for _, index := range u.catalog().GetIndexes() {
@@ -178,7 +179,7 @@ func (u *upkeep) fill() {
 	}
 }
 
-// stampAll lets the time of the keys begin that have not changed since the kind has had expiry.
+// stampAll stamps the keys that haven't changed since expiry was turned on, so that their time to live starts now.
 func (u *upkeep) stampAll() {
 	stamps := u.catalog().GetStamps()
 	if stamps.GetWalk() == nil {
@@ -221,7 +222,8 @@ func keysAfter(tx *store.Tx, after string, others nextKey) iter.Seq2[string, []b
 	return keystates.With(tx, after+"\x00", func(from string) string { return others(tx, from) })
 }
 
-// removeEntries needs none of the app's code, because the record of a key says where its entries are.
+// removeEntries deletes the next entries of the indexes that are being removed. It needs none of the app's code,
+// because the record of a key says where its entries are.
 func (u *upkeep) removeEntries() {
 	for _, index := range u.catalog().GetIndexes() {
 		if !index.GetRemoving() {

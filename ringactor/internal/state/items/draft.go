@@ -23,16 +23,16 @@ const (
 // ErrEnded is the panic of a draft that is used after its turn.
 var ErrEnded = errors.New("the items of a turn were used after its handler had returned")
 
-// A Spec is a collection as a program knows it.
+// A Spec describes a collection of items as the program declares it.
 type Spec struct {
 	Name     string
 	Type     string // the full name of the values' message
 	Numbered bool
 }
 
-// A Draft is the items of one key during one turn. It changes the turn's transaction, and collects
-// what an entry needs to do the same. The ids of new collections may differ from those that the entry
-// will give them.
+// A Draft reads and changes the items of one key during one turn. It changes the turn's transaction, and collects what
+// the log entry needs to repeat the changes on every replica. The ids of new collections may differ from those that the
+// entry will give them.
 //
 // A method that fails panics, because no result would be true: with a *partition.Error, or with a
 // *stored.Fault. The draft then stays failed, so it does no harm to recover.
@@ -67,7 +67,7 @@ func (d *Draft) End() error {
 	return d.err
 }
 
-// Changes returns what an entry needs to do the same.
+// Changes returns the draft's changes, for the log entry.
 func (d *Draft) Changes() []*Change {
 	if d == nil {
 		return nil
@@ -75,7 +75,7 @@ func (d *Draft) Changes() []*Change {
 	return d.changes
 }
 
-// Written returns at least the bytes that the changes add to an entry.
+// Written returns an upper bound on the bytes that the changes add to the log entry.
 func (d *Draft) Written() int {
 	if d == nil {
 		return 0
@@ -83,11 +83,11 @@ func (d *Draft) Written() int {
 	return d.written
 }
 
-// Try calls use, which uses the draft, and returns why that has failed. A *stored.Fault goes on.
+// Try calls use, and returns a failure of the draft as an error instead of a panic. A *stored.Fault still panics.
 func (d *Draft) Try(use func()) (err error) {
 	defer func() {
 		if d.err != nil {
-			_ = recover() // it is d.err
+			_ = recover() // the panic's value is d.err
 			err = d.End()
 		}
 	}()
@@ -111,7 +111,7 @@ func (d *Draft) check() {
 	}
 }
 
-// guard runs all that reads the state.
+// guard runs f, which reads the state. If the disk fails, it marks the draft as failed before it panics.
 func (d *Draft) guard(f func()) {
 	d.check()
 	if err := stored.Catch(f); err != nil {
@@ -120,7 +120,7 @@ func (d *Draft) guard(f func()) {
 	}
 }
 
-// summary returns a collection of any type, nil if it has no items.
+// summary returns the record that describes a collection, without checking its type, or nil if the collection is empty.
 func (d *Draft) summary(name string) (c *Collection) {
 	if !validCollection(name) {
 		d.Fail(partition.CodeInvalid, name, "want a name of 1 to %d letters, digits, _ and -", maxCollectionName)
@@ -129,7 +129,8 @@ func (d *Draft) summary(name string) (c *Collection) {
 	return c
 }
 
-// open is summary for a collection that must be as the program expects it.
+// open is like summary, but fails the turn unless the stored collection has the types of names and values
+// that spec expects.
 func (d *Draft) open(spec Spec) *Collection {
 	c := d.summary(spec.Name)
 	switch {
@@ -158,7 +159,8 @@ func (d *Draft) Get(spec Spec, name string) (value []byte, ok bool) {
 	return d.get(d.open(spec), spec.Name, name)
 }
 
-// get also counts what a write replaces, because every replica reads that.
+// get reads an item, and counts it towards the turn's read limit. Writes use it too, because every replica reads the
+// value that they replace.
 func (d *Draft) get(c *Collection, collection, name string) (value []byte, ok bool) {
 	d.guard(func() { value, ok = Get(d.tx, c, name) })
 	d.countRead(collection, name, value)
@@ -235,7 +237,7 @@ func (d *Draft) ClearAll() {
 	})
 }
 
-// Repeat makes the changes of another draft, on the items that that one began with.
+// Repeat applies the changes of another draft. The key's items must be as they were when that draft began.
 func (d *Draft) Repeat(changes []*Change) {
 	for _, c := range changes {
 		d.changes, d.written = append(d.changes, c), d.written+c.SizeVT()+ItemBytes
@@ -259,7 +261,7 @@ func (d *Draft) clear(c *Collection) {
 	change.Clear, change.Writes = true, nil
 	change.Type, change.Numbered = "", false
 	apply(d.tx, change)
-	d.tx.WillFree(int64(c.GetCount()*overhead + c.GetBytes())) // they take a little more
+	d.tx.WillFree(int64(c.GetCount()*overhead + c.GetBytes())) // a slight underestimate
 }
 
 func (d *Draft) changeOf(collection string) *Change {

@@ -10,15 +10,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// Limits. All replicas must have the same.
+// Limits of items. All replicas must use the same values.
 const (
 	MaxName  = 1 << 10 // bytes of the name of an item, and of a type
 	MaxValue = 1 << 20 // bytes of an encoded value
 	// MaxPerKey is how many collections a key may have.
 	MaxPerKey = 64
 
-	// An entry removes so many items of cleared collections, or bytes, beyond as many as it writes.
-	// So they become fewer under any load. These are rules of Apply.
+	// Each log entry removes as many items of cleared collections as it writes items, plus this many items or bytes. So
+	// the cleanup keeps up under any load. These numbers affect the result of Apply, and must not change.
 	clearedItems = 512
 	clearedBytes = 1 << 20
 )
@@ -27,7 +27,7 @@ const (
 const overhead = 80
 
 var (
-	// Collections has the summary of each collection that has items, by key and name.
+	// Collections stores the summary of each collection that has items, by key and name.
 	Collections = store.Declare(store.Spec[*Collection]{
 		ID:      64,
 		Key:     func(c *Collection) string { return table.Prefix(c.GetKey()).With(c.GetName()) },
@@ -36,7 +36,7 @@ var (
 		Fetch:   fetch,
 		Format:  &store.Format[*Collection]{Kind: 32, Rank: 13, Family: store.Items, Overhead: overhead, CountsKey: true},
 	})
-	// cleared has the ids of the collections whose items are being removed.
+	// cleared stores the ids of the collections whose items are being removed.
 	cleared = store.Declare(store.Spec[*Collection]{
 		ID:     65,
 		Key:    func(c *Collection) string { return prefixOfID(c.GetId()).String() },
@@ -58,7 +58,8 @@ func prefixOfID(id uint64) table.Key { return make(table.Key, 0, 8).Uint(id) }
 // Clearing reports whether further entries would remove items of cleared collections.
 func Clearing(tx *store.Tx) bool { return cleared.Len(tx) > 0 }
 
-// TotalsOf returns what the last record of a snapshot has, nil for a state without items.
+// TotalsOf returns the counts and the digest of the items for the last record of a snapshot, or nil if
+// there are no items.
 func TotalsOf(tx *store.Tx) *Totals {
 	if Collections.Len(tx)+cleared.Len(tx)+Table.Len(tx) == 0 {
 		return nil
@@ -98,19 +99,19 @@ func Get(tx *store.Tx, c *Collection, name string) ([]byte, bool) {
 	return records.BytesField(encoded, valueField), ok
 }
 
-// valueField is the number of Item.Value.
+// valueField is the protobuf field number of Item.Value.
 const valueField = 3
 
-// A Range is the items from a name on, or backward those before a name.
+// A Range selects the items from Name on. With Backward, it selects the items before Name, in descending order.
 type Range struct {
 	Name     string
 	Backward bool
 }
 
-// AboveAll is above every name: it is no UTF-8, and longer than a number.
+// AboveAll sorts after the name of every item: it isn't valid UTF-8, and is longer than an encoded number.
 const AboveAll = "\xff\xff\xff\xff\xff\xff\xff\xff\xff"
 
-// In iterates over names and values as they were when it was called. c may be nil.
+// In iterates over the names and values in a range of a collection, as they were when In was called. c may be nil.
 func In(tx *store.Tx, c *Collection, r Range) iter.Seq2[string, []byte] {
 	prefix := prefixOfID(c.GetId()).String() // no collection has the id 0
 	all := Table.Rows(tx).Range(prefix, prefix+r.Name)
@@ -180,8 +181,8 @@ func apply(tx *store.Tx, change *Change) {
 	Collections.Put(tx, c)
 }
 
-// Prefetch adds the reads of a change. Its items can be found only through their collection. If that is
-// on the disk, each read begins with it, so that the items are still read in parallel.
+// Prefetch queues the disk reads that applying a change will need. Its items can be found only through their
+// collection. If that is on the disk, each read begins with it, so that the items are still read in parallel.
 func Prefetch(p *store.Prefetch, change *Change) {
 	collections, at := Collections.Rows(p.Tx), table.Prefix(change.GetKey()).With(change.GetCollection())
 	prefetchItems := func(p *store.Prefetch, writes []*Write) {
@@ -205,8 +206,8 @@ func Prefetch(p *store.Prefetch, change *Change) {
 	}
 }
 
-// freeID needs no counter, because each collection has an item, also a cleared one. So nothing
-// stays in a state whose items are all gone.
+// freeID returns an unused id for a collection: one above the highest id in Table. That works because every collection,
+// even a cleared one, still has an item there. Unlike a counter, it leaves nothing in a state whose items are all gone.
 func freeID(tx *store.Tx) uint64 {
 	if last, _, ok := Table.Rows(tx).Before(AboveAll); ok {
 		return table.Uint(last) + 1

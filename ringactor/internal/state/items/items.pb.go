@@ -333,7 +333,7 @@ type Totals struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Collections uint64                 `protobuf:"varint,1,opt,name=collections,proto3" json:"collections,omitempty"`
 	Cleared     uint64                 `protobuf:"varint,2,opt,name=cleared,proto3" json:"cleared,omitempty"`
-	// With those of cleared collections.
+	// Includes the items of cleared collections.
 	Items         uint64 `protobuf:"varint,3,opt,name=items,proto3" json:"items,omitempty"`
 	Digest        uint64 `protobuf:"varint,4,opt,name=digest,proto3" json:"digest,omitempty"`
 	unknownFields protoimpl.UnknownFields

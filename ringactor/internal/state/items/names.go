@@ -13,7 +13,7 @@ const (
 	numberBytes       = 8
 )
 
-// validCollection allows the names that kinds may have.
+// validCollection reports whether a collection may have this name. The rules are the same as for the names of kinds.
 func validCollection(name string) bool {
 	return name != "" && len(name) <= maxCollectionName && !strings.ContainsFunc(name, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '_' && r != '-'
@@ -41,7 +41,7 @@ func Text(name string, numbered bool) string {
 	return name
 }
 
-// ParseText is the inverse of Text. It reports false for what is no number and should be one.
+// ParseText is the inverse of Text. It reports false if the collection is numbered and text isn't a number.
 func ParseText(text string, numbered bool) (name string, ok bool) {
 	if !numbered {
 		return text, true

@@ -1,4 +1,4 @@
-// Package keystates has the state of each key of a durable partition, as its handler has encoded it.
+// Package keystates stores the state of each key of a durable partition, as its handler has encoded it.
 package keystates
 
 import (
@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-// Table has a record for each key whose state is not empty. Its position is the key.
+// Table stores a record for each key whose state is not empty. Its position is the key.
 var Table = store.Declare(store.Spec[*Key]{
 	ID:      1,
 	Key:     (*Key).GetKey,
@@ -37,8 +37,8 @@ func From(tx *store.Tx, first string) iter.Seq2[string, []byte] {
 	}
 }
 
-// With is like From, but also has other keys, with empty states. next returns the first of those that is not
-// below a key, and "" if there is none.
+// With is like From, but merges in further keys, which may have no state. next returns the first further key at or
+// after from, or "" if there is none.
 func With(tx *store.Tx, first string, next func(from string) string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		other := next(first)

@@ -5,7 +5,7 @@ import (
 )
 
 const (
-	// heavyShare says that a source is heavy from this fraction of a backlog on.
+	// A source is heavy if it accounts for at least 1/heavyShare of a backlog.
 	heavyShare = 8
 	// backlogExamined bounds the records that BacklogOf reads.
 	backlogExamined = 100_000
@@ -14,17 +14,18 @@ const (
 // Source is what a backlog is blamed on: a key, and in the inbox a pair of keys.
 type Source struct{ Key, OtherKind, OtherKey string }
 
-// Pair returns the two keys of a message.
+// Pair returns the two keys between which a message travels.
 func (x *Pending) Pair() Source { return Source{x.GetKey(), x.GetOtherKind(), x.GetOtherKey()} }
 
-// Backlog says who has filled a place. The zero value blames nobody in particular.
+// Backlog says which keys have filled a queue such as the outbox, so that its limit can hold back these keys and spare
+// the rest. The zero value blames no key.
 type Backlog struct {
-	// Heavy has the few sources that each have a large part of the records, and Usage counts those records.
+	// Heavy contains the few sources that each account for a large part of the queue. Usage counts their records.
 	Heavy map[Source]bool
 	Usage Usage
 }
 
-// BacklogOf looks at the oldest records of a place.
+// BacklogOf finds the sources that have filled a place. It examines only the oldest records.
 func BacklogOf(tx *store.Tx, place Place) Backlog {
 	records := Kept(tx, 0)
 	if place == Outbox {

@@ -1,5 +1,6 @@
-// Package messages has the work that turns of a durable partition leave for after their commit:
-// messages between keys, and activities. Each is a [Pending] record in one of four places.
+// Package messages stores the work that turns of a durable partition leave for after their commit:
+// messages between keys, and activities. Each is a [Pending] record in one of four places: the outbox,
+// the inbox, the activities or the dead letters.
 //
 // The functions here do what an entry says and decide nothing. The leader decides, so its rules can
 // change without a feature level.
@@ -24,13 +25,13 @@ const (
 	DeadLetters = Place_PLACE_DEAD_LETTERS
 )
 
-// Places has all of them, in their order.
+// Places lists all places in which a pending record can be, in order.
 var Places = [...]Place{Outbox, Inbox, Activities, DeadLetters}
 
 // PlaceReminders is the place of reminders for operators, who see them among the pending records.
 const PlaceReminders = "reminders"
 
-// PlaceNames has what operators call the places, in their order, and then PlaceReminders.
+// PlaceNames lists the names that operators see for the places, in order, followed by PlaceReminders.
 var PlaceNames = [...]string{"outbox", "inbox", "activities", "dead_letters", PlaceReminders}
 
 // The places of a key's unanswered calls and of the requests that it has deferred.
@@ -39,7 +40,7 @@ const (
 	PlaceDeferred = "deferred"
 )
 
-// AllPlaceNames has PlaceNames, and then those two.
+// AllPlaceNames is PlaceNames followed by PlaceCalls and PlaceDeferred.
 var AllPlaceNames = slices.Concat(PlaceNames[:], []string{PlaceCalls, PlaceDeferred})
 
 // IndexOfPlace returns where a name is in AllPlaceNames, or -1.
@@ -57,8 +58,8 @@ const (
 
 // Both tables are ordered by number.
 var (
-	// OutboxTable goes whole to both halves of a split, because a receiver takes the messages of an
-	// epoch only in the order of their numbers. It drops those that it gets twice.
+	// OutboxTable stores the outgoing messages. It is copied whole to both halves of a split, because a receiver takes
+	// the messages of an epoch only in the order of their numbers. The receiver drops the duplicates.
 	OutboxTable = store.Declare(store.Spec[*Pending]{
 		ID:    32,
 		Key:   keyOf,
@@ -68,7 +69,7 @@ var (
 			Takes: func(it *Pending) bool { return it.GetPlace() == Outbox },
 		},
 	})
-	// KeptTable has the records of the other places.
+	// KeptTable stores the inbox, the activities and the dead letters.
 	KeptTable = store.Declare(store.Spec[*Pending]{
 		ID:      33,
 		Key:     keyOf,
@@ -83,12 +84,12 @@ var (
 
 func keyOf(it *Pending) string { return epochs.KeyOfNumber(it.GetNumber()) }
 
-// prefixOfPair keeps the messages between two keys together.
+// prefixOfPair returns the index prefix that all messages between the same two keys share in a place.
 func prefixOfPair(it *Pending, place Place) table.Key {
 	return table.Prefix(it.GetKey()).Byte(byte(place)).Text(it.GetOtherKind()).Text(it.GetOtherKey())
 }
 
-// TableOf returns the table that has a record.
+// TableOf returns the table in which a pending record belongs.
 func TableOf(it *Pending) *store.Table[*Pending] {
 	if it.GetPlace() == Outbox {
 		return OutboxTable
@@ -144,12 +145,12 @@ func keptWith(tx *store.Tx, prefix table.Key) iter.Seq[*Pending] {
 	}
 }
 
-// InInbox iterates over the messages in the inbox between the same two keys as it, the oldest first.
+// InInbox iterates over the inbox's messages with the same sender and receiver as the given message, the oldest first.
 func InInbox(tx *store.Tx, it *Pending) iter.Seq[*Pending] {
 	return keptWith(tx, prefixOfPair(it, Inbox))
 }
 
-// FirstInInbox returns the oldest message in the inbox between the same two keys as it, or nil.
+// FirstInInbox returns the oldest message in the inbox with the same sender and receiver as the given message, or nil.
 func FirstInInbox(tx *store.Tx, it *Pending) *Pending {
 	if UsageOf(tx, Inbox).Count > 0 {
 		for first := range keptWith(tx, prefixOfPair(it, Inbox)) {
@@ -170,11 +171,11 @@ func (x *Pending) IsFromKey() bool { return x.GetOtherKind() != "" }
 // IsAnswer reports whether a message is known to be the answer to a call.
 func (x *Pending) IsAnswer() bool { return !x.GetCall() && x.GetAwaited()|x.GetCallNumber() != 0 }
 
-// Origin returns the number that the record had first.
+// Origin returns the record's original number, which stays the same if the record is renumbered.
 func (x *Pending) Origin() uint64 { return cmp.Or(x.GetFirstNumber(), x.GetNumber()) }
 
-// IsForDeleted reports whether an outgoing message is bound to a kind that had the name before the
-// one with this id.
+// IsForDeleted reports whether an outgoing message is addressed to a deleted kind. kindID identifies the kind that has
+// the same name now.
 func (x *Pending) IsForDeleted(kindID uint64) bool {
 	return x.GetKindId() != 0 && x.GetKindId() < kindID
 }

@@ -9,22 +9,23 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// InboxLane is the lane of the messages in the inbox that wait for no other. The lane of an activity is
-// the URL of its message's type, so that a type at its limit holds up no other.
+// InboxLane is the lane of the inbox's messages that wait only for their due time. A lane is a section of
+// the schedule, ordered by time. Each type of activity has its own lane, named by its type URL, so that a
+// type at its limit delays no other type.
 const InboxLane = ""
 
-// RoomLane is the lane of those messages in the inbox that wait for room instead of a time. It sorts
-// before every URL.
+// RoomLane is the lane of the messages in the inbox that wait for room instead of a time. It sorts before every URL.
 const RoomLane = " "
 
-// heldLane is the lane of those that wait until their key is resumed. It sorts before RoomLane, and they
-// all have the time 0.
+// heldLane is the lane of the messages that wait for their paused key to be resumed. It sorts before RoomLane. All its
+// messages have the time 0.
 const heldLane = "\x01"
 
-// lockLanes begins the lanes of those that wait for a locked key, which have the time 0. The key follows.
+// lockLanes followed by a key is the lane of the messages that wait for that key to be unlocked. They all
+// have the time 0.
 const lockLanes = "\x02"
 
-// schedule has the records that are to get an attempt, by lane and time.
+// schedule indexes the messages and activities that wait for an attempt, by lane and due time.
 var schedule = &store.Index[*Pending]{ID: 35, Key: func(it *Pending) (string, bool) {
 	lane := InboxLane
 	if it.GetPlace() == Activities {
@@ -65,7 +66,7 @@ func FirstScheduled(tx *store.Tx, lane string) *Pending {
 	return nil
 }
 
-// Held iterates in order over the numbers above after of the messages that wait until their key is resumed.
+// Held iterates in order over the numbers of the messages that wait for their key to be resumed, starting above after.
 func Held(tx *store.Tx, after uint64) iter.Seq[uint64] {
 	all := schedule.Rows(tx).Range(table.Prefix(heldLane).String(), table.Prefix(heldLane).Int(0).Uint(after+1).String())
 	return func(yield func(uint64) bool) {
@@ -81,7 +82,7 @@ func FirstLockedOut(tx *store.Tx, key string) *Pending {
 	return nil
 }
 
-// LockedOutKeys iterates over the keys that have such messages.
+// LockedOutKeys iterates over the keys for which messages are waiting because of a lock.
 func LockedOutKeys(tx *store.Tx) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for lane := range lanesAfter(tx, Inbox, lockLanes) {
@@ -95,7 +96,7 @@ func LockedOutKeys(tx *store.Tx) iter.Seq[string] {
 // ActivityLanes iterates over the lanes that have activities.
 func ActivityLanes(tx *store.Tx) iter.Seq[string] { return lanesAfter(tx, Activities, RoomLane) }
 
-// lanesAfter iterates over the lanes after one, unless a place is empty.
+// lanesAfter iterates over the lanes whose names sort after the given name. It yields nothing if the place is empty.
 func lanesAfter(tx *store.Tx, place Place, after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for lane := after; UsageOf(tx, place).Count > 0; {

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// Streams has how far the messages between this partition and each other one have got.
+// Streams stores how far the delivery of messages has got between this partition and each other partition.
 //
 // A receiver keeps only the highest number that it has taken of each epoch. That is enough, because
 // every delivery begins with the oldest message that is not confirmed. A sender keeps what each
@@ -23,8 +23,8 @@ func keyOfStream(x *Stream) string {
 	return keyOfReceiver(x.GetKind(), x.GetPartition(), x.GetModulus())
 }
 
-// keyOfReceiver has the modulus, so the position of a receiver from before its split stays. It still
-// holds for the other half.
+// keyOfReceiver returns where Streams stores what a receiver has confirmed. The key includes the modulus, so that the
+// record from before a split of the receiver isn't overwritten: it still applies to the other half.
 func keyOfReceiver(kind string, partition, modulus uint32) string {
 	return make(table.Key, 0, 64).Uint(0).Text(kind).Uint(uint64(partition)).Uint(uint64(modulus)).String()
 }
@@ -33,7 +33,8 @@ func keyOfReceiver(kind string, partition, modulus uint32) string {
 // effect. It never becomes false again, unless all those in the outbox are given up.
 func HaveFlowed(tx *store.Tx) bool { return Streams.Len(tx)+OutboxTable.Len(tx) > 0 }
 
-// Received returns the position of the messages from an epoch of another partition, or nil.
+// Received returns how far this partition has received the messages from one epoch of a sender, or nil if it has
+// received none.
 func Received(tx *store.Tx, epoch uint64) *Stream {
 	return Streams.Get(tx, keyOfStream(&Stream{Epoch: epoch}))
 }
@@ -75,10 +76,10 @@ func HasUndone(tx *store.Tx, m *Deliver) bool {
 	if len(m.GetHistory()) == 0 {
 		return false
 	}
-	// The sender may have lost whole epochs. Their numbers are above those of the common past.
+	// The sender may have lost whole epochs. Their numbers are above the numbers of the epochs that both sides know.
 	floor := common.GetNumber()
 	if common == nil && e.GetPrevious() != 0 {
-		floor = e.GetFloor() // it has so many epochs that it has forgotten the older ones
+		floor = e.GetFloor() // the sender has forgotten its older epochs
 	}
 	for x := range Streams.From(tx, "") {
 		known := func(e *epochs.Epoch) bool { return e.GetId() == x.GetEpoch() }
@@ -96,7 +97,7 @@ func (x *Stream) hadKeysOf(m *Deliver) bool {
 		x.GetModulus() != 0 && x.GetModulus() <= m.GetModulus() && m.GetPartition()%x.GetModulus() == x.GetPartition()
 }
 
-// Taken returns the position after the messages of an epoch up to a number. The stream keeps the
+// Taken returns the stream record that says that an epoch's messages were received up to number. The stream keeps the
 // sender that it had first, because both halves of a split send the rest of their common epoch.
 func Taken(tx *store.Tx, m *Deliver, epoch, number uint64) *Stream {
 	x := &Stream{Kind: m.GetKind(), Partition: m.GetPartition(), Epoch: epoch, Number: number, Modulus: m.GetModulus(), SenderId: m.GetKindId()}

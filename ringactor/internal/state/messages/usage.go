@@ -12,11 +12,11 @@ const (
 	// whatever the budget allows. A leader keeps a little memory for each.
 	MaxOpen = 2_000_000
 
-	// MaxKept and MaxKeptBytes bound the dead letters of a partition. So much fits into its inbox in any case.
+	// MaxKept and MaxKeptBytes bound the dead letters of a partition. The inbox always has room for at least as much.
 	MaxKept      = 10_000
 	MaxKeptBytes = 32 << 20
-	// OutboxBytes is to the size of the open messages what a kind's OutboxLimit is to their number.
-	// The activities have the same two limits.
+	// OutboxBytes limits the total size of unconfirmed messages, as a kind's OutboxLimit limits their number. The same
+	// two limits apply to activities.
 	OutboxBytes = 32 << 20
 	// OutboxPatience is after how long a message in the outbox counts as stuck. It is longer than an
 	// election, and than the wait for a kind that doesn't exist.
@@ -39,14 +39,15 @@ const (
 	ReasonBlocked    = "blocked"
 )
 
-// Usage counts the records of one place.
+// Usage counts the pending records in one place, such as the outbox.
 type Usage struct {
 	Count   int
 	Bytes   int
-	Failing int // those that have failed at least once
+	Failing int // records that have failed at least once
 }
 
-// UsageCounters has the three numbers of each place, in the order in which a checkpoint stores them.
+// UsageCounters holds the counters for the three fields of each place's Usage, in the order in which a
+// checkpoint stores them.
 var UsageCounters = func() (all [3 * len(Places)]store.Counter) {
 	for i := range all {
 		all[i] = store.NewCounter()
@@ -65,7 +66,7 @@ func UsageOf(tx *store.Tx, p Place) Usage {
 	return Usage{Count: int(count.Get(tx)), Bytes: int(bytes.Get(tx)), Failing: int(failing.Get(tx))}
 }
 
-// Reaches reports whether there are at least so many records, or OutboxBytes.
+// Reaches reports whether the place holds at least count records, or at least OutboxBytes bytes.
 func (u Usage) Reaches(count int) bool { return u.Count >= count || u.Bytes >= OutboxBytes }
 
 // QueuedBytes estimates what the outbox, the inbox and the activities take of the budget.
@@ -77,7 +78,7 @@ func QueuedBytes(tx *store.Tx) (bytes int64) {
 	return bytes
 }
 
-// HasRoom reports whether a place has less than MaxKept records, and than MaxKeptBytes.
+// HasRoom reports whether a place is below both MaxKept records and MaxKeptBytes bytes.
 func HasRoom(tx *store.Tx, p Place) bool {
 	u := UsageOf(tx, p)
 	return u.Count < MaxKept && u.Bytes < MaxKeptBytes

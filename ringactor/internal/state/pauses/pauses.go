@@ -1,4 +1,4 @@
-// Package pauses has the keys of a durable partition that an operator has paused.
+// Package pauses stores the keys of a durable partition that an operator has paused.
 //
 // The pause of a whole kind is a record without a key in each of its partitions. It is in their logs and
 // not in the metadata, so that no turn follows it in the log, whatever a new leader's node knows.
@@ -15,7 +15,7 @@ const Max = 10_000
 // Reason is why a request to a paused key fails. Programs compare it.
 const Reason = "paused"
 
-// Table has the pauses by key, so that of the kind comes first.
+// Table stores the pauses by key. The pause of the whole kind has the empty key, and comes first.
 var Table = store.Declare(store.Spec[*Pause]{
 	ID: 131, Key: func(x *Pause) string { return PositionOf(x.GetKey()) }, OwnerAt: table.Text, Split: store.FollowsOrBoth,
 })
@@ -23,10 +23,10 @@ var Table = store.Declare(store.Spec[*Pause]{
 // PositionOf returns where the pause of a key is in Table.
 func PositionOf(key string) string { return table.Prefix(key).String() }
 
-// Get returns the pause of exactly this key, or that of the kind for "". It is nil if there is none.
+// Get returns the pause of exactly this key, or the pause of the whole kind for "". It is nil if there is none.
 func Get(tx *store.Tx, key string) *Pause { return Table.Get(tx, PositionOf(key)) }
 
-// Of returns the pause that keeps a key from having turns: its own, or else that of its kind, or nil.
+// Of returns the pause that keeps a key from having turns: its own, or else the pause of its kind, or nil.
 func Of(tx *store.Tx, key string) *Pause {
 	if Table.Len(tx) == 0 {
 		return nil

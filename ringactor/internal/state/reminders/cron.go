@@ -105,7 +105,8 @@ func parseCron(expression string) (calendar, error) {
 	return c, nil
 }
 
-// next searches one period of constant offset after the other.
+// next returns the expression's first time after a Unix time. It searches the periods between the zone's
+// clock changes one by one.
 func (c calendar) next(after int64) (int64, bool) {
 	for from, offset := after+1, c.offset(after); from-after < cronHorizon; {
 		match := c.readings.Next(time.Unix(from+offset-1, 0).UTC())
@@ -116,7 +117,7 @@ func (c calendar) next(after int64) (int64, bool) {
 		at := reading - offset
 		if change, ok := c.firstChange(from, at, offset); ok {
 			from, offset = change, c.offset(change)
-			if c.fixed && reading < change+offset { // The clocks skip the reading.
+			if c.fixed && reading < change+offset { // The clocks jump over this local time.
 				return change, true
 			}
 		} else if c.fixed && c.repeats(at) {

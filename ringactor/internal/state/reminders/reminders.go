@@ -1,5 +1,5 @@
-// Package reminders has the messages that keys have left for themselves at a later time, and the
-// calendars of those that repeat.
+// Package reminders stores the messages that keys have left for themselves at a later time, and evaluates the cron
+// expressions of repeating reminders.
 //
 // A reminder stays in the state until the entry that has the effects of its turn removes it. So it
 // takes effect once, whichever leader delivers it.
@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// Max is the number of reminders of one partition.
+	// Max is the maximum number of reminders of one partition.
 	Max = 1_000_000
 	// MaxName is the longest name of a reminder, in bytes.
 	MaxName = 256
@@ -24,7 +24,7 @@ const (
 )
 
 var (
-	// Table has the reminders by time. The relative ones, which go by another clock, come last.
+	// Table stores the reminders in order of due time. Relative reminders use another clock, and come last.
 	Table = store.Declare(store.Spec[*Reminder]{
 		ID:      2,
 		Key:     func(r *Reminder) string { return keyOf(r.GetId()) },
@@ -35,7 +35,7 @@ var (
 	byKey = &store.Index[*Reminder]{ID: 3, Key: func(r *Reminder) (string, bool) {
 		return table.Prefix(r.GetKey()).With(keyOf(r.GetId())), true
 	}}
-	// ByName has the reminders that have a name.
+	// ByName finds a named reminder by its key and name.
 	ByName = &store.Index[*Reminder]{
 		ID: 4,
 		Key: func(r *Reminder) (string, bool) {
@@ -90,12 +90,13 @@ func From(tx *store.Tx, from *ReminderID) iter.Seq[*Reminder] {
 	return Table.Range(tx, "", keyOf(from))
 }
 
-// ByTime iterates over the relative reminders, or over the others.
+// ByTime iterates in order of due time over either the relative reminders or the reminders for a wall-clock time.
 func ByTime(tx *store.Tx, relative bool) iter.Seq[*Reminder] {
 	return Table.Range(tx, keyOf(&ReminderID{Relative: relative})[:1], "")
 }
 
-// Held iterates over those of them that are held and have numbers above after, in the order of the numbers.
+// Held iterates over the reminders that came due while their key was paused or locked, in order of number, starting
+// above after. relative selects the clock, as for [ByTime].
 func Held(tx *store.Tx, relative bool, after uint64) iter.Seq[*Reminder] {
 	from := keyOf(&ReminderID{Relative: relative, DueMs: HeldMs, Number: after + 1})
 	return Table.Range(tx, from[:1], from)
@@ -107,7 +108,7 @@ func FirstHeld(tx *store.Tx, key string) (first *Reminder) {
 		return nil
 	}
 	for _, relative := range [...]bool{false, true} {
-		for range Held(tx, relative, 0) { // mostly no key has one, and that end of the table is in memory
+		for range Held(tx, relative, 0) { // a cheap check first: usually no reminder is held, and that end of the table is in memory
 			for id := range OfKey(tx, key, &ReminderID{Relative: relative, DueMs: HeldMs}) {
 				if id.GetDueMs() == HeldMs && (first == nil || id.GetNumber() < first.GetId().GetNumber()) {
 					first = Get(tx, id)
@@ -120,10 +121,10 @@ func FirstHeld(tx *store.Tx, key string) (first *Reminder) {
 	return first
 }
 
-// Origin returns the number that the reminder had first.
+// Origin returns the reminder's original number, which stays the same if the reminder is renumbered.
 func (x *Reminder) Origin() uint64 { return cmp.Or(x.GetFirstNumber(), x.GetId().GetNumber()) }
 
-// Next returns the first of the relative reminders or of the others, nil if there is none.
+// Next returns the earliest relative reminder or the earliest wall-clock reminder, or nil if there is none.
 func Next(tx *store.Tx, relative bool) *Reminder {
 	for r := range ByTime(tx, relative) {
 		return r
@@ -131,7 +132,7 @@ func Next(tx *store.Tx, relative bool) *Reminder {
 	return nil
 }
 
-// OfKey iterates over the ids of a key's reminders, from one on, or over all if that is nil.
+// OfKey iterates over the ids of a key's reminders, starting at from, or at the beginning if from is nil.
 func OfKey(tx *store.Tx, key string, from *ReminderID) iter.Seq[*ReminderID] {
 	prefix := table.Prefix(key).String()
 	all := byKey.Rows(tx).Range(prefix, prefix+keyOf(from))
@@ -153,8 +154,8 @@ func Cancel(tx *store.Tx, key string) {
 	}
 }
 
-// PrefetchCancel adds the reads of Cancel. A key's reminders may fill many pages of the index, so the
-// search for them counts as cold.
+// PrefetchCancel queues the disk reads that Cancel will need. A key's reminders may fill many pages of the index, so
+// the search for them is assumed to need the disk.
 func PrefetchCancel(p *store.Prefetch, key string) {
 	if Table.Len(p.Tx) == 0 {
 		return

@@ -1,7 +1,7 @@
-// Package replies has the requests and calls that a key has accepted, and will answer in a later turn.
+// Package replies stores the requests and calls that a key has accepted, and will answer in a later turn.
 //
-// The turn that answers a request replaces its record with a request id, so the caller finds the answer
-// where it would find that of any repeated request.
+// The turn that answers a request replaces its record with a request id, so the caller finds the answer where it would
+// find the answer to any repeated request.
 package replies
 
 import (
@@ -21,7 +21,7 @@ const MaxPerKey = 1024
 // ReasonDeleted is why a request is rejected whose key is deleted. It is stored, and programs compare it.
 const ReasonDeleted = "deleted"
 
-// Table has the open requests by key and id.
+// Table stores the requests whose answers are deferred, by key and id.
 var Table = store.Declare(store.Spec[*OpenRequest]{ID: 128, Key: (*OpenRequest).Position, OwnerAt: table.Text})
 
 func positionOf(key string, id []byte) string { return table.Prefix(key).With(string(id)) }

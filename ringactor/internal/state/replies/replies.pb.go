@@ -31,9 +31,9 @@ type OpenRequest struct {
 	IdIsRandom bool   `protobuf:"varint,3,opt,name=id_is_random,json=idIsRandom,proto3" json:"id_is_random,omitempty"`
 	// Tells it from an earlier request with the same id, whose token a key may still have.
 	Nonce uint64 `protobuf:"fixed64,4,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// The message. That of a request from outside has only its type.
+	// The message. For a request from outside, only its type is kept.
 	Request *messages.Pending `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`
-	// From feature level 5, in a message that is postponed and has had no effect yet: its position among those of
+	// From feature level 5, in a message that is postponed and has had no effect yet: its position in the queue of
 	// the key, from 1, and what the key has noted about it.
 	Order uint64 `protobuf:"varint,6,opt,name=order,proto3" json:"order,omitempty"`
 	Label string `protobuf:"bytes,7,opt,name=label,proto3" json:"label,omitempty"`

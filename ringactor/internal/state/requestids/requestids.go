@@ -1,5 +1,5 @@
-// Package requestids remembers the answers to requests that their callers have given an id. Unlike a
-// session, an id outlives the caller's process, and is forgotten after a time.
+// Package requestids stores the answers to requests that their callers have given an id. Unlike a session, an id
+// outlives the caller's process, and is forgotten after a time.
 package requestids
 
 import (
@@ -15,20 +15,20 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// These are rules of applying an entry, so all replicas must have the same.
+// These constants affect the result of applying an entry, so all replicas must use the same values.
 const (
 	// Retention is for how long after RequestID.TimeMs an id is remembered.
 	Retention = 10 * time.Minute
-	// MaxWithoutClock is the number of ids of a partition below feature level 3. Entries forget the
+	// MaxWithoutClock is the maximum number of request ids of a partition below feature level 3. Entries forget the
 	// oldest ones above it, so a leader refuses further ids.
 	MaxWithoutClock = 100_000
-	// ForgottenPerEntry bounds the work of one entry. It is more than an entry adds on average, so the
-	// ids that are too old become fewer.
+	// ForgottenPerEntry limits how many expired request ids one log entry removes. It is more than an entry adds on
+	// average, so the ids that are too old become fewer.
 	ForgottenPerEntry = 1024
 )
 
 var (
-	// Table has the ids by key.
+	// Table stores the request ids with their answers, ordered by key.
 	Table = store.Declare(store.Spec[*RequestID]{
 		ID:      5,
 		Key:     func(r *RequestID) string { return keyOf(r.GetKey(), r.GetId()) },
@@ -74,7 +74,8 @@ func Expire(tx *store.Tx, nowMs int64, hasClock bool) {
 	}
 }
 
-// WithAnswer completes an id of an entry that only refers to the answer in a session.
+// WithAnswer returns a request id with its answer filled in. In a log entry, an id may only refer to the answer in the
+// router's session.
 func WithAnswer(tx *store.Tx, r *RequestID) *RequestID {
 	if r.GetAnsweredTo() == 0 {
 		return r

@@ -1,5 +1,5 @@
-// Package sessions has what a durable partition remembers of the routers that send it requests: one
-// session for each node, and the answers that the node has not confirmed.
+// Package sessions stores what a durable partition remembers of the routers that send it requests: one session for each
+// node, and the answers that the node has not confirmed.
 //
 // An answer is stored by the entry that has its request's effects. So a router may send a request
 // again, to any later leader, and gets the same answer without a second effect.
@@ -18,7 +18,8 @@ import (
 // Lifetime is for how long an unused session is remembered. Routers give up a request long before.
 const Lifetime = time.Hour
 
-// The records change with almost every entry and are bounded by the routers, so they stay in memory.
+// Sessions and their answers stay in memory, because almost every entry changes them and the routers
+// limit their number.
 var (
 	Table = store.DeclareResident(func(x *Session) string { return keyOfNode(x.GetNodeId()) },
 		store.Format[*Session]{Kind: 2, Rank: 2, Family: store.Keys, Overhead: 128})
@@ -35,7 +36,7 @@ func keyOfAnswer(node, number uint64) string {
 // Of returns the session of a node's router, nil if it has none.
 func Of(tx *store.Tx, node uint64) *Session { return Table.Get(tx, keyOfNode(node)) }
 
-// From iterates over the sessions, from that of a node on.
+// From iterates over the sessions in order of node id, starting at node.
 func From(tx *store.Tx, node uint64) iter.Seq[*Session] { return Table.From(tx, keyOfNode(node)) }
 
 // AnswerTo returns the answer to a request of a node's session, nil if there is none.

@@ -25,12 +25,13 @@ const (
 	// MaxMessages and MaxAnswers are for all steps together, in bytes.
 	MaxMessages = 512 << 10
 	MaxAnswers  = 512 << 10
-	// MaxIntent bounds what one of its turns changes, and MaxIntents what all do.
+	// MaxIntent limits the bytes that one step of a transaction changes, and MaxIntents the bytes that
+	// all steps change together.
 	MaxIntent  = 1 << 20
 	MaxIntents = 3 << 19
 )
 
-// The phases of a hop.
+// The phases of a hop, the message that travels between the keys of a transaction.
 const (
 	Prepare = Hop_PHASE_PREPARE
 	Ask     = Hop_PHASE_ASK
@@ -50,8 +51,9 @@ func Is(m *anypb.Any) bool { return m.GetTypeUrl() == transactionURL }
 // IsHop reports whether a message is a Hop.
 func IsHop(m *anypb.Any) bool { return m.GetTypeUrl() == hopURL }
 
-// compare is the order of locks, and so a format. A split goes by the low bits of a key's hash. Comparing those
-// first keeps the keys of a partition together, so that they share an entry, however often the kind has split.
+// compare defines the order in which a transaction locks its keys. All versions must agree on it. A split goes by the
+// low bits of a key's hash. Comparing those first keeps the keys of a partition together, so that they share an entry,
+// however often the kind has split.
 func compare(a, b *Step) int {
 	reversed := func(s *Step) uint64 { return bits.Reverse64(keymap.Hash(s.GetKey())) }
 	return cmp.Or(strings.Compare(a.GetKind(), b.GetKind()), cmp.Compare(reversed(a), reversed(b)), strings.Compare(a.GetKey(), b.GetKey()))
@@ -87,7 +89,7 @@ func (x *Transaction) Check() error {
 
 const maxKindName = 64
 
-// shapeOf hashes the named keys and their places.
+// shapeOf hashes the keys that the caller has named, and the order in which it named them.
 func shapeOf(steps []*Step) uint64 {
 	var all table.Key
 	for _, s := range named(steps) {
@@ -110,7 +112,7 @@ func HashOfInputs(encoded []byte) uint64 {
 	return xxhash.Sum64(all)
 }
 
-// named returns the steps without those of unique values.
+// named returns the steps that the caller has named, without the steps that were added for unique values.
 func named(steps []*Step) []*Step {
 	if i := slices.IndexFunc(steps, (*Step).IsClaim); i >= 0 {
 		return steps[:i]
@@ -118,7 +120,7 @@ func named(steps []*Step) []*Step {
 	return steps
 }
 
-// IsClaim reports whether the step is that of a unique value.
+// IsClaim reports whether the step claims or releases a unique value.
 func (x *Step) IsClaim() bool { return x.GetKind() == unique.Kind }
 
 // NewID returns the id of a transaction that begins at a Unix time.
@@ -161,7 +163,8 @@ func (x *Hop) Abort(why *partition.Failed, final bool) {
 	}
 }
 
-// ForLock returns what the lock of a step keeps of a prepare.
+// ForLock returns the part of a prepare hop that a step's lock stores: the transaction's id and its chain of keys,
+// without messages or answers.
 func (x *Hop) ForLock(at int32) *Hop {
 	kept := &Hop{Id: x.GetId(), At: at}
 	for _, s := range x.GetSteps() {

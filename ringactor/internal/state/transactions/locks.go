@@ -16,11 +16,11 @@ const (
 )
 
 var (
-	// Locks has the locks by key.
+	// Locks stores the lock of each key that waits for a transaction's decision.
 	Locks = store.Declare(store.Spec[*Lock]{ID: 150, Key: (*Lock).GetKey, OwnerAt: func(key string) string { return key }})
 
-	// Outcomes has the last decisions that the partition has sent to others, the oldest first. They only matter after
-	// a repair, when a key has lost one.
+	// Outcomes stores the latest commit and abort decisions that the partition has sent to other partitions, the oldest
+	// first. They are needed only when a repair has made a key lose a decision.
 	Outcomes = store.Declare(store.Spec[*Outcome]{ID: 151, Key: func(x *Outcome) string { return string(x.GetId()) }, Split: store.Both})
 )
 
@@ -59,8 +59,9 @@ func Remember(tx *store.Tx, x *Outcome, limit int) {
 	}
 }
 
-// RememberFirst is for a decision that has reached the first key. Nobody asks that key for it, so the partition
-// only stores it if it has no other, for [MayPredate]. A turn that merely changes unique values doesn't count.
+// RememberFirst handles a commit that has travelled back to the transaction's first key. Nobody asks that key for it,
+// so the partition only stores it if it has no other, for [MayPredate]. A turn that merely changes unique values
+// doesn't count.
 func RememberFirst(tx *store.Tx, h *Hop) {
 	if Outcomes.Len(tx) == 0 && h.GetPhase() == Commit && len(h.GetSteps()) > 1 && h.Steps[1].GetKind() != unique.Kind {
 		Outcomes.Put(tx, &Outcome{Id: h.GetId(), Committed: true})

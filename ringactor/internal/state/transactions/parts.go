@@ -13,7 +13,7 @@ import (
 // ReasonResultsLost says that a transaction has taken effect, but a repair has lost the answers of its steps.
 const ReasonResultsLost = "results_lost"
 
-// Part is a step as its caller has it. ringactor.Step is its API.
+// Part is one step of a transaction on the caller's side. Apps know it as ringactor.Step.
 type Part interface{ part() *Caller }
 
 // Caller implements [Part], also for the types that embed it.
@@ -31,13 +31,14 @@ func NewCaller(kind, key string, message proto.Message, take func(answer proto.M
 	return Caller{kind: kind, key: key, message: message, take: take}
 }
 
-// Expect gives a part a description of its answer's type. These are no methods, because apps would see those.
+// Expect gives a part a description of its answer's type. Expect and [Expected] are functions, because methods would be
+// visible to apps.
 func Expect(p Part, answer any) { p.part().answer = answer }
 
 // Expected returns what was given to [Expect], or nil.
 func Expected(p Part) any { return p.part().answer }
 
-// Build returns the transaction of parts. It goes to the key of its first step.
+// Build assembles a transaction from parts, with its steps in locking order. Send it to the key of its first step.
 func Build(parts []Part) (*Transaction, error) {
 	x := &Transaction{}
 	for i, p := range parts {

@@ -14,17 +14,18 @@ import (
 type Unique struct {
 	Name    string
 	Version uint32
-	// Value returns that of an encoded state, or "" if it has none. It is nil if the program removes the index.
+	// Value computes the unique value of an encoded state, or "" if the state has none. The function is nil if the
+	// program removes the index.
 	Value func(state []byte) (string, error)
 	// Fault says what is wrong with the declaration.
 	Fault error
 }
 
-// Uniques are those of a kind. All copies of the kind share them, because package variables add to a kind after
-// it is made. The methods work on nil.
+// Uniques lists the unique indexes that a program declares for a kind. All copies of the kind share them, because
+// package variables add to a kind after it is made. The methods work on nil.
 type Uniques struct{ All []*Unique }
 
-// List returns all of them.
+// List returns all unique indexes of the kind.
 func (us *Uniques) List() []*Unique {
 	if us == nil {
 		return nil
@@ -40,10 +41,10 @@ func (us *Uniques) Named(name string) *Unique {
 	return nil
 }
 
-// IsActive reports whether the program computes values. u may be nil.
+// IsActive reports whether the program maintains the index, as opposed to removing or not knowing it. u may be nil.
 func (u *Unique) IsActive() bool { return u != nil && u.Value != nil }
 
-// Of returns the value of a state. It runs the application's code.
+// Of returns the unique value of a state. It runs the application's code.
 func (u *Unique) Of(state []byte) (string, error) {
 	value, err := u.Value(state)
 	if err == nil && (len(value) > MaxValue || !utf8.ValidString(value)) {

@@ -9,9 +9,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// A free value proves nothing unless all keys have claimed theirs with the same function. So a partition whose leader
-// brings another edition of an index closes it: no key there gets another value. It then takes three steps, and after
-// each it waits until all partitions of the kind have the same edition and have got as far.
+// That a value is unclaimed proves it unique only if all keys have claimed their values with the same function. So a
+// partition whose leader brings another edition of an index closes it: no key there gets another value. It then takes
+// three steps, and after each it waits until all partitions of the kind have the same edition and have got as far.
 //
 //	Closing    The transactions that were prepared under the old edition end.
 //	Closed     All old claims are kept, because other partitions may still rely on them.
@@ -33,19 +33,23 @@ const (
 	Checking  = Stage_STAGE_CHECKING
 )
 
-// Edition is all that the claims of an index depend on.
+// Edition identifies everything that the claims of a unique index depend on: the version of its function,
+// the version of the state, and the hidden kind that stores the values. When the edition changes, all
+// claims must be computed again.
 type Edition struct {
 	Version, StateVersion uint32
 	// ValuesID is the id of the hidden kind, or 0 if the node knows of none.
 	ValuesID uint64
 }
 
-// Fits reports whether the claims are those of an edition, as far as the declaration says.
+// Fits reports whether the stored claims are valid for edition e. Fields that the declaration hasn't
+// recorded match any edition.
 func (x *Declaration) Fits(e Edition) bool {
 	return x.GetVersion() == e.Version && (x.GetStateVersion() == 0 || x.GetStateVersion() == e.StateVersion) && !x.hasLostValues(e)
 }
 
-// hasLostValues ignores a lower id, which comes from a node whose metadata are behind.
+// hasLostValues reports whether the hidden kind was created again since the values were claimed. A lower id doesn't
+// count, because it comes from a node whose metadata are behind.
 func (x *Declaration) hasLostValues(e Edition) bool {
 	return x.GetValuesId() != 0 && x.GetValuesId() < e.ValuesID
 }
@@ -71,7 +75,8 @@ func Waiting(tx *store.Tx) []*Declaration {
 	return slices.DeleteFunc(slices.Collect(Declared(tx)), func(d *Declaration) bool { return !d.Waits() })
 }
 
-// For returns the declaration with which a leader of an edition replaces x, or nil if x stays. x may be nil.
+// For returns the declaration that must replace x when the leader's program has edition e, or nil if x
+// can stay. x may be nil.
 func (x *Declaration) For(index string, e Edition) *Declaration {
 	next := &Declaration{Index: index, Version: e.Version, StateVersion: e.StateVersion, ValuesId: max(e.ValuesID, x.GetValuesId())}
 	switch {

@@ -14,16 +14,17 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// atOnce is the number of locked keys at which a partition begins no further transaction of its own.
+// atOnce limits the background transactions that claim values: none begins while this many keys of the
+// partition are locked.
 const atOnce = 256
 
-// Fill is how far a leader has got in giving the keys that are older than a unique index their claims.
+// Fill is a leader's progress in claiming the values of keys that existed before a unique index did.
 //
-// Each claim is a transaction, which may fail. So a pass over the keys is followed by another one, from the first key
-// that was not in order, until one finds nothing to do. Turns keep the keys before that in order. Nothing of this is
+// Each claim is a transaction, which may fail. So the leader repeats its pass over the keys, from the first key whose
+// claim was wrong, until a pass finds nothing to do. Turns keep the claims of earlier keys correct. The progress isn't
 // stored: a new leader begins again, and quickly gets past the keys that are done.
 type Fill struct {
-	of    []*Declaration // those that are being filled
+	of    []*Declaration // the unique indexes that are being filled
 	after string         // the last key of this pass
 	// again says that another pass is needed, after the key inOrder.
 	again   bool
@@ -48,7 +49,7 @@ func (k *Keeper) NeedsFill() bool {
 	return len(k.unfilled()) > 0
 }
 
-// unfilled returns the indexes that need a pass over the keys, without those whose values the program can't compute.
+// unfilled returns the indexes that need a pass over the keys, if the program can compute their values.
 func (k *Keeper) unfilled() (all []*Declaration) {
 	if Declarations.Len(k.Tx) == 0 {
 		return nil
@@ -62,7 +63,8 @@ func (k *Keeper) unfilled() (all []*Declaration) {
 	return all
 }
 
-// Advance ends the present stage of those declarations that have not changed since.
+// Advance moves each of the given unique indexes to its next stage, unless its stored declaration has changed in the
+// meantime. A retired index is deleted.
 func (k *Keeper) Advance(all []*Declaration) {
 	for _, d := range all {
 		switch {
@@ -114,14 +116,16 @@ func (k *Keeper) Fill(at Fill, goesOn func() bool) Fill {
 	return Fill{}
 }
 
-// hasLockBefore reports whether a key has an intent that may not know of the declarations yet.
+// hasLockBefore reports whether a key is still locked by a transaction that may have been prepared before these unique
+// indexes were declared.
 func (k *Keeper) hasLockBefore(all []*Declaration) bool {
 	newest := slices.MaxFunc(all, func(x, y *Declaration) int { return cmp.Compare(x.GetSinceMs(), y.GetSinceMs()) })
 	return k.Host.HasLockFrom(newest.GetSinceMs())
 }
 
-// fillKey reports whether a key has its claims. Otherwise it begins a transaction for the first that is wrong.
-// A key whose state has another program's version blocks the fill, because any value could be the one that it has.
+// fillKey reports whether all claims of a key are correct. If not, it begins a transaction for the first wrong claim. A
+// state that only another version of the app can read blocks the fill, because its value is unknown and could collide
+// with any other.
 func (k *Keeper) fillKey(key string, all []*Declaration) (inOrder, blocked bool) {
 	if !k.Share.Owns(key) {
 		return true, false
@@ -208,8 +212,8 @@ func (k *Keeper) RetryConflicts(last *Claim, goesOn func() bool) *Claim {
 	return nil
 }
 
-// FirstOrphanedValues returns the prefix of the first values in a partition of the hidden kind whose owners' kind is
-// deleted, or "". It looks at one key for each kind.
+// FirstOrphanedValues searches a partition of the hidden kind for unique values that belong to a deleted kind. It
+// returns the prefix of their keys, or "" if there are none. It looks at one key for each kind.
 func FirstOrphanedValues(tx *store.Tx, directory keymap.Directory) string {
 	for from := ""; ; {
 		key, _, ok := keystates.Table.Rows(tx).From(from)

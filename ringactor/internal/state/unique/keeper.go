@@ -16,12 +16,12 @@ import (
 // maxErrorText bounds the text of a conflict, in bytes.
 const maxErrorText = 2 << 10
 
-// Host is what a [Keeper] needs of the batch in which it works.
+// Host is the interface through which a [Keeper] uses the current batch of turns.
 type Host interface {
 	indexes.App
 	// LockedKeys returns how many keys of the partition are locked.
 	LockedKeys() int
-	// HasLockFrom reports whether a key has been locked since a Unix time, or for longer.
+	// HasLockFrom reports whether any key holds a lock that was taken at or before a Unix time.
 	HasLockFrom(timeMs int64) bool
 	// Reclaim changes the claims of a key whose state stays as it is, unless that can't be done now.
 	Reclaim(key string, e Edit)
@@ -29,7 +29,9 @@ type Host interface {
 	DropValue(key string)
 }
 
-// Keeper keeps the claims of one state in line with its keys, and with the leader's program.
+// Keeper maintains the unique indexes of one partition during a batch of turns. It works out which values a changed key
+// must claim and release, and brings the stored indexes in line with the leader's program. It never takes a value
+// itself: it produces an [Edit], which the batch runs as a transaction.
 type Keeper struct {
 	// Host may be nil for [Keeper.NeedsFill].
 	Host Host
@@ -47,9 +49,9 @@ type Keeper struct {
 
 // Edit is what a turn has to add to its changes for the sake of unique values.
 type Edit struct {
-	// Claims are to be given to [Set].
+	// Claims are the key's new claims, which the turn must store with [Set].
 	Claims []*Claim
-	// Steps are the changes of the values, which make the turn a transaction.
+	// Steps claim and release values in the hidden kind. If there are any, the turn becomes a transaction.
 	Steps []*Change
 	// Filled is set if the key claims a value that its state already has. A violation then becomes a conflict.
 	Filled *Claim
@@ -176,7 +178,8 @@ func (k *Keeper) valueOf(u *Unique, state []byte) (value string, _ error) {
 	return value, nil
 }
 
-// change lets a turn replace a key's claim. have may be nil.
+// change adds to an edit what replaces the claim have with want: the new record, and the steps that release the old
+// value and take the new value. have may be nil.
 func (k *Keeper) change(e *Edit, have, want *Claim) error {
 	e.Claims = append(e.Claims, want)
 	if old := have.Owned(); old != "" && old != want.GetValue() && !k.valuesAreGone(want.GetIndex()) {
@@ -239,7 +242,7 @@ func (k *Keeper) Check(e *Edit, key string, m *protocol.CheckClaim) error {
 		return k.addStep(e, index, value, &Change{To: key, DryRun: true})
 	}
 	e.Filled = &Claim{Key: key, Index: index, Value: value}
-	e.Claims = append(e.Claims, e.Filled) // a value that it had before is released by the check of that value
+	e.Claims = append(e.Claims, e.Filled) // a former value of the key is released when that value is checked
 	return k.addStep(e, index, value, &Change{To: key})
 }
 

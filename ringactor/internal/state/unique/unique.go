@@ -12,21 +12,22 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// Limits.
+// Limits of unique indexes.
 const (
-	// MaxIndexes is the number of unique indexes of a kind.
+	// MaxIndexes is the maximum number of unique indexes of a kind.
 	MaxIndexes = 4
-	// MaxValue is the length of a value, in bytes.
+	// MaxValue is the maximum length of a unique value, in bytes.
 	MaxValue = 256
 	// MaxChanges is how many values one transaction may claim or release.
 	MaxChanges = 32
 )
 
 var (
-	// Declarations has the unique indexes of a partition by name. Only a leader that has them all may change states.
+	// Declarations stores the unique indexes of a partition by name. A leader may change states only if its program
+	// declares all of them.
 	Declarations = store.Declare(store.Spec[*Declaration]{ID: 152, Key: (*Declaration).GetIndex, Split: store.Both})
 
-	// Table has the claims by key and index.
+	// Table stores which unique value each key has claimed, ordered by key and index.
 	Table = store.Declare(store.Spec[*Claim]{
 		ID: 153, Key: (*Claim).Position, OwnerAt: table.Text, Indexes: []*store.Index[*Claim]{conflicts},
 		Reads: func(key string, _ []byte) (string, bool) { return positionOf(key, ""), true },
@@ -63,7 +64,7 @@ func (x *Claim) Owned() string {
 	return x.GetValue()
 }
 
-// Declared iterates over the declarations.
+// Declared iterates over the unique indexes that the partition has stored.
 func Declared(tx *store.Tx) iter.Seq[*Declaration] { return Declarations.Range(tx, "", "") }
 
 // Conflicts iterates over the keys after a key that have a conflict in an index.

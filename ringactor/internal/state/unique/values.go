@@ -13,10 +13,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Kind is the name of the hidden kind. It is a stored format.
+// Kind is the name of the hidden kind, which has one key for each unique value. It is a stored format.
 const Kind = "rivven-unique"
 
-// Address names a value. It has the id of the owner's kind, so a kind that is created again finds no value taken.
+// Address identifies a unique value in the cluster. It includes the id of the owner's kind, so a kind that is created
+// again finds no value taken.
 type Address struct {
 	Kind   string
 	KindID uint64
@@ -24,8 +25,8 @@ type Address struct {
 	Value  string
 }
 
-// String returns the value's key in the hidden kind. It is a stored format. Without a value it is the prefix of
-// those of an index.
+// String returns the value's key in the hidden kind. It is a stored format. If Value is empty, the result is the prefix
+// of all keys of the index.
 func (a Address) String() string { return a.OfKind() + a.Index + "/" + a.Value }
 
 // OfKind returns the prefix of all values of the owner's kind.
@@ -45,13 +46,15 @@ func ParseAddress(key string) (Address, bool) {
 // Reason returns the reason of the refusal when a value of an index is taken. Programs compare it.
 func Reason(index string) string { return "duplicate_" + index }
 
-// violation names neither the owner nor the value, because the caller may have no right to know them.
+// violation returns the refusal for a value that is already taken. It names neither the owner nor the value, because
+// the caller may have no right to know them.
 func violation(address string) error {
 	a, _ := ParseAddress(address)
 	return &consensus.Refusal{Reason: Reason(a.Index), Message: fmt.Sprintf("another key of kind %q has the same value in the unique index %q", a.Kind, a.Index)}
 }
 
-// Merge adds changes to those of a transaction, so that each value has one. That lets two keys swap their values.
+// Merge adds more to a transaction's changes of unique values, and combines changes of the same value into one. That
+// lets two keys swap their values.
 func Merge(all, more []*Change) ([]*Change, error) {
 	for _, c := range more {
 		i := slices.IndexFunc(all, func(other *Change) bool { return other.GetAddress() == c.GetAddress() })
@@ -72,10 +75,10 @@ func Merge(all, more []*Change) ([]*Change, error) {
 	return all, nil
 }
 
-// OwnerIn returns the key in the state of a value.
+// OwnerIn returns the key that owns a unique value, given the value's state in the hidden kind.
 func OwnerIn(state []byte) string { return records.Decode(state, &Owner{}).GetKey() }
 
-// Handle is the handler of the hidden kind.
+// Handle is the handler of the hidden kind. It looks up, releases or assigns the owner of one unique value.
 func Handle(state []byte, message proto.Message) (next []byte, answer proto.Message, _ error) {
 	before := &Owner{}
 	if err := before.UnmarshalVT(state); err != nil {

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Record is a message that a state contains. Records have no maps, so that equal records have equal
-// encodings.
+// Record is a protobuf message that is stored in a replicated state. Records have no maps, so that equal records have
+// equal encodings.
 type Record interface {
 	SizeVT() int
 	MarshalToSizedBufferVT(b []byte) (int, error)
@@ -34,7 +34,8 @@ func Decode[R interface{ UnmarshalVT([]byte) error }](encoded []byte, r R) R {
 	return r
 }
 
-// BytesField returns a field of what Encode has returned, without a copy. It is nil if it is empty.
+// BytesField returns a bytes field of an encoded record, without decoding the record or copying the field. It returns
+// nil for an empty field.
 func BytesField(encoded []byte, field protowire.Number) []byte {
 	for len(encoded) > 0 {
 		number, wire, n := protowire.ConsumeTag(encoded)
@@ -49,7 +50,8 @@ func BytesField(encoded []byte, field protowire.Number) []byte {
 
 var hashBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// Hash returns what a record adds to the digest of a state. It is a format.
+// Hash returns what a record adds to the digest of a state. Digests are stored and compared between replicas, so the
+// result must never change.
 func Hash(kind byte, r Record) uint64 {
 	pooled, size := hashBuffers.Get().(*[]byte), 1+r.SizeVT()
 	defer hashBuffers.Put(pooled)
@@ -71,7 +73,7 @@ func HashEncoded(kind byte, encoded []byte) uint64 {
 	return mix(d.Sum64())
 }
 
-// mix keeps the sum of hashes from being linear in them.
+// mix hashes a hash once more. A digest is a sum, in which related hashes could otherwise cancel each other out.
 func mix(hash uint64) uint64 {
 	var b [8]byte
 	binary.LittleEndian.PutUint64(b[:], hash)

@@ -73,7 +73,7 @@ func (o *Writer) Write(kind byte, m proto.Message) {
 	o.write(o.buf)
 }
 
-// WriteEncoded adds the bytes of a record, and reports whether all is well so far.
+// WriteEncoded adds a record that is already encoded. It reports false if any write has failed so far.
 func (o *Writer) WriteEncoded(kind byte, encoded []byte) bool {
 	o.buf = binary.AppendUvarint(append(o.buf[:0], kind), uint64(len(encoded)))
 	o.write(o.buf)
@@ -119,7 +119,7 @@ func NewReader(r io.Reader, magic string, version uint32, maxRecord int) (*Reade
 	return in, nil
 }
 
-// Each visits all records but the last, and decodes that one into end. A payload is valid during its visit.
+// Each visits all records but the last, and decodes the last record into end. A payload is valid during its visit.
 func (in *Reader) Each(end proto.Message, visit func(kind byte, payload []byte) error) error {
 	for {
 		kind, payload, err := in.Next()
@@ -138,7 +138,8 @@ func (in *Reader) Each(end proto.Message, visit func(kind byte, payload []byte) 
 	}
 }
 
-// Next returns the next record. After the one of [KindEnd] it has checked the checksum, and that nothing follows. The payload is valid until the next call.
+// Next returns the next record. At the last record, [KindEnd], it also verifies the checksum and that no bytes follow.
+// The payload is valid until the next call.
 func (in *Reader) Next() (kind byte, payload []byte, err error) {
 	if kind, err = in.ReadByte(); err != nil {
 		return 0, nil, err
@@ -169,7 +170,7 @@ func (in *Reader) Next() (kind byte, payload []byte, err error) {
 	return kind, payload, nil
 }
 
-// ReadByte is for binary.ReadUvarint.
+// ReadByte implements io.ByteReader, which binary.ReadUvarint needs.
 func (in *Reader) ReadByte() (byte, error) {
 	b, err := in.read(1)
 	if err != nil {

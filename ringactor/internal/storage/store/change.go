@@ -2,11 +2,11 @@ package store
 
 import "fmt"
 
-// Limits of a record, in bytes. All replicas must have the same.
+// Limits of a record, in bytes. All replicas must use the same values.
 const (
 	// MaxRecord allows for a state or a message of 1 MiB and what a record adds to it.
 	MaxRecord = 1<<20 + 64<<10
-	// MaxPosition bounds its positions in a plain table and in the indexes of that.
+	// MaxPosition limits the length of a record's position (its sort key) in a plain table and in the table's indexes.
 	MaxPosition = 8 << 10
 )
 
@@ -20,7 +20,8 @@ func (d *Declaration) DeleteOf(at string) *Change {
 	return &Change{Table: uint32(d.id), Change: &Change_Delete{Delete: []byte(at)}}
 }
 
-// table returns nil unless this program has the plain table of a change.
+// table returns the declaration of the plain table that the change is for, or nil if this program doesn't
+// know the table.
 func (x *Change) table() *Declaration {
 	if id := x.GetTable(); id >= FirstPlainID && int(id) < len(schema.byID) {
 		return schema.byID[id]
@@ -34,7 +35,7 @@ func (x *Change) IsNewer() bool { return x.table() == nil || len(x.unknownFields
 // Level returns the feature level that a valid change needs.
 func (x *Change) Level() uint32 { return x.table().level }
 
-// Check returns why a change can't be applied to any state.
+// Check returns an error if the change is malformed. The result doesn't depend on any state.
 func (x *Change) Check() error {
 	d := x.table()
 	switch {

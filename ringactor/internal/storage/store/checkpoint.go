@@ -8,13 +8,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// A checkpoint has the tables and indexes in a file, and all else in its head. The tables of a Tx are
-// the changes since then, above the version of that file.
+// A checkpoint stores the tables and indexes in the state file, and everything else in a header, its head. A Tx keeps
+// only the changes since the last checkpoint in memory, and reads the rest from that version of the file.
 
 // Base returns the checkpoint that the tables read from, nil if they are all in memory.
 func (tx *Tx) Base() *stored.Version { return tx.base }
 
-// set returns all tables and indexes, from Tx.rows or from Tx.edit.
+// set collects all tables and indexes. Pass Tx.rows to read them, or Tx.edit to change them.
 func set(get func(slot int) *table.Table) table.Set {
 	all := make(table.Set, len(schema.onDisk))
 	for i, s := range schema.onDisk {
@@ -23,19 +23,20 @@ func set(get func(slot int) *table.Table) table.Set {
 	return all
 }
 
-// Unwritten returns the memory of all changes, and how many were made since the last Freeze.
+// Unwritten returns the memory of the changes that are in no checkpoint yet, and the number of changes
+// since the last Freeze.
 func (tx *Tx) Unwritten() (bytes uint64, changes int) { return set(tx.rows).Unwritten() }
 
-// Freeze returns all changes since the last checkpoint, and keeps later ones apart from them.
+// Freeze returns all changes since the last checkpoint, and keeps later changes apart from them.
 func (tx *Tx) Freeze() stored.Changes { return set(tx.edit).Freeze() }
 
-// Rebase replaces the changes of the last Freeze with the checkpoint that has them.
+// Rebase drops the frozen changes from memory once they are written, and reads from the new checkpoint instead.
 func (tx *Tx) Rebase(base *stored.Version) {
 	set(tx.edit).Rebase(base)
 	tx.base = base
 }
 
-// WriteResident adds the records of all resident tables to a head.
+// WriteResident adds the records of all resident tables to the head of a checkpoint.
 func (tx *Tx) WriteResident(out *records.Writer) {
 	for _, d := range schema.tables {
 		if d.resident {
@@ -49,10 +50,11 @@ func (tx *Tx) LoadResident(kind byte, encoded []byte) error {
 	return tx.load(kind, encoded, func(d *Declaration) bool { return d.resident })
 }
 
-// SetSum gives a family the sums that a head has stored.
+// SetSum restores the digest and size of a family of tables from the head of a checkpoint.
 func (tx *Tx) SetSum(f Family, sum Sum) { tx.sums[f] = sum }
 
-// Counts returns what Open needs. It leaves out empty plain tables, so declaring one changes no head.
+// Counts encodes the number of records in each table, for Open. It leaves out empty plain tables, so that declaring a
+// new table doesn't change what checkpoints store.
 func (tx *Tx) Counts() []byte {
 	return slices.DeleteFunc(set(tx.rows), func(m table.Member) bool { return m.ID >= FirstPlainID && m.Table.Len() == 0 }).Counts()
 }

@@ -13,15 +13,16 @@ import (
 // FirstPlainID is the lowest id of a plain table and of its indexes. The highest is 254.
 const FirstPlainID = 128
 
-// Spec declares one sort of record. The ids and all that the functions return are a stored format.
+// Spec describes a table: how its records are ordered and indexed, and where they go in a split. The ids, and the
+// positions that the functions return, are stored and must never change.
 type Spec[R Record] struct {
-	// ID names the table in checkpoints, and a plain one also in entries and snapshots.
+	// ID identifies the table in checkpoints. For a plain table it is also used in log entries and snapshots.
 	ID byte
 	// Key returns a record's position in the table. Build it with table.Key.
 	Key func(R) string
 	// Indexes are kept up to date by Put and Delete.
 	Indexes []*Index[R]
-	// Lists are, too. Only a plain table can have any.
+	// Lists are kept up to date like Indexes. Only a plain table can have lists.
 	Lists []*List[R]
 
 	// Split says which half of a split gets a record.
@@ -36,41 +37,42 @@ type Spec[R Record] struct {
 	// Reads returns the position that a turn will probably read, so that it is fetched from the disk
 	// beforehand. It may be nil.
 	Reads func(key string, requestID []byte) (position string, ok bool)
-	// Fetch reads all that such a turn needs, if that is more than one record. The position from Reads is
-	// then a prefix. It may be nil.
+	// Fetch loads the records that a turn will probably read into the cache, for tables where that is more than one
+	// record. The position from Reads is then a prefix. It may be nil.
 	Fetch func(tx *Tx, rows *table.Table, position string)
 
 	// Level is the feature level that all nodes need before a plain table may change. It is at least
 	// featurelevel.PlainTables.
 	Level uint32
-	// Format is nil for a plain table.
+	// Format is set only for the tables of the first releases. Tables without it are called plain.
 	Format *Format[R]
 }
 
 // SplitRule says which half of a split gets the records of a table.
 type SplitRule uint8
 
-// The rules.
+// The rules for splits.
 const (
-	Follows SplitRule = iota // each goes with its owner's key
-	Both                     // the child gets a copy of all
-	Stays                    // the parent keeps all
+	Follows SplitRule = iota // each record goes to the half that gets its owner
+	Both                     // the child gets a copy of every record
+	Stays                    // the parent keeps every record
 	// FollowsOrBoth is Follows for the records that have an owner, and Both for the others.
 	FollowsOrBoth
 )
 
 func (r SplitRule) hasOwners() bool { return r == Follows || r == FollowsOrBoth }
 
-// Format is how the first releases store a table. New tables have none.
+// Format describes the stored layout of a table that is older than plain tables, so that its snapshots and digests stay
+// compatible. New tables have no Format.
 type Format[R Record] struct {
 	// Kind marks the records in snapshots and in the digest, and Rank orders the tables in a snapshot.
 	Kind, Rank byte
-	// Takes tells the records of this table from those of another one with the same Kind.
+	// Takes reports whether a loaded record belongs to this table. It is needed where two tables share a Kind.
 	Takes func(R) bool
-	// Family has the sums that the records count in.
+	// Family selects the digest and size to which the records are added.
 	Family Family
-	// Overhead is what a record takes in memory beside its data, with its share of the indexes.
-	// CountsKey adds the memory of its position. Checkpoints store the sums, so both are a format.
+	// Overhead is what a record takes in memory beside its data, with its share of the indexes. CountsKey adds the
+	// memory of its position. Checkpoints store the sums, so neither field may change.
 	Overhead  int64
 	CountsKey bool
 	// Tally keeps counters up to date. It is called with +1 after a record is added, and with -1 after
@@ -78,24 +80,27 @@ type Format[R Record] struct {
 	Tally func(tx *Tx, r R, sign int64)
 }
 
-// Family is a set of tables with a common digest and size. Snapshots store each pair in another place.
+// Family is a set of tables with a common digest and size. Snapshots store these two sums separately for each family.
 type Family uint8
 
-// The families.
+// The families of tables.
 const (
 	Keys    Family = iota // states, sessions, request ids and reminders
 	Effects               // messages, activities, events, epochs and holds
 	Items                 // collections and their items
 	Plain                 // all tables without a Format
-	// Derived records follow from others. They count in no sum and are in no snapshot.
+	// Derived records can be computed from other records. They are left out of the state's digest, size and snapshots.
 	Derived
 	families
 )
 
-// plainOverhead is Format.Overhead of a plain record, and of each entry in its indexes.
+// plainOverhead is the memory that a record of a plain table takes beside its data, in bytes. Each of its index entries
+// takes as much again.
 const plainOverhead = 80
 
-// Declaration is what the loops of the store know of a table, whatever the type of its records.
+// Declaration is the part of a table's definition that doesn't depend on the Go type of its records. Snapshots,
+// checkpoints and splits loop over all declarations, and handle the records in encoded form. Declarations are created
+// during package initialization, and never change afterwards.
 type Declaration struct {
 	id, kind, rank byte
 	family         Family
@@ -111,7 +116,7 @@ type Declaration struct {
 	reads    func(key string, requestID []byte) (string, bool)
 	fetch    func(tx *Tx, rows *table.Table, position string)
 
-	// load adds an encoded record. It reports false if that is of another table with the same kind.
+	// load adds an encoded record. It reports false if the record belongs to another table with the same kind.
 	load func(tx *Tx, encoded []byte) (bool, error)
 	// check returns why an encoded record can't be stored.
 	check    func(encoded []byte) error
@@ -119,18 +124,19 @@ type Declaration struct {
 	prefetch func(*Prefetch, *Change)
 }
 
-// These bound what can be declared. A Tx has a slot for each, so raising them makes it larger.
+// These constants limit how many tables and counters can be declared. Every Tx has a slot for each, so raising them
+// makes a Tx larger.
 const (
-	maxTables   = 43 // with indexes
+	maxTables   = 43 // indexes count as tables
 	maxResident = 8
 	maxCounters = 20
 )
 
-// schema is filled while packages are initialized, and never changes afterwards. All of it is sorted
-// by stored numbers, so nothing depends on the order of initialization.
+// schema is the registry of all declared tables. It is filled while packages are initialized, and never changes
+// afterwards. All of it is sorted by stored numbers, so nothing depends on the order of initialization.
 var schema struct {
 	tables   []*Declaration // in the order of a snapshot
-	plain    []*Declaration // the end of tables
+	plain    []*Declaration // the plain tables, which come last in tables
 	byID     [256]*Declaration
 	onDisk   []diskSlot // tables and indexes, by id
 	resident int
@@ -153,8 +159,8 @@ func declare[R Record](id byte, format *Format[R]) *Declaration {
 	return d
 }
 
-// reserve returns the slot for a table or an index on disk. A mistake here is one in the program,
-// which any test shows, so it panics.
+// reserve returns the slot for a table or an index on disk. It panics on a bad id or too many tables, because those are
+// programming errors that any test reveals.
 func reserve(id byte, plain bool) int {
 	at, taken := slices.BinarySearchFunc(schema.onDisk, id, func(s diskSlot, id byte) int { return cmp.Compare(s.id, id) })
 	switch {
@@ -174,8 +180,8 @@ func PlainTables() []*Declaration { return schema.plain }
 // MemoryOf estimates what a record of a size takes in a state, without its position.
 func (d *Declaration) MemoryOf(size int) int64 { return d.overhead + records.HeapBytes(size) }
 
-// Counter is a number that a table with a [Format] keeps beside its records. Those formats have a
-// place for each counter. A plain table keeps such a number in a record.
+// Counter is a number that a table with a [Format] keeps beside its records. Each counter has a fixed place in the
+// stored formats. A plain table keeps such a number in a record.
 type Counter struct{ slot int }
 
 // NewCounter declares a counter. It begins at 0.
@@ -187,14 +193,14 @@ func NewCounter() Counter {
 	return Counter{schema.counters - 1}
 }
 
-// Get returns the number.
+// Get returns the counter's value in a state.
 func (c Counter) Get(tx *Tx) uint64 { return tx.counters[c.slot] }
 
-// Set replaces the number.
+// Set replaces the counter's value in a state.
 func (c Counter) Set(tx *Tx, n uint64) { tx.counters[c.slot] = n }
 
-// Add adds to the number, or subtracts from it.
+// Add adds n, which may be negative, to the counter.
 func (c Counter) Add(tx *Tx, n int64) { tx.counters[c.slot] += uint64(n) }
 
-// Raise makes the number at least n.
+// Raise sets the counter to n, unless it is higher already.
 func (c Counter) Raise(tx *Tx, n uint64) { c.Set(tx, max(c.Get(tx), n)) }

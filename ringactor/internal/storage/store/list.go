@@ -7,13 +7,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// List is an [Index] in which a record has any number of positions, and no values. When a record is
-// replaced, only the positions that differ are written.
+// List is an [Index] in which a record has any number of positions, without values. When a record is replaced, only the
+// positions that differ are written.
 type List[R Record] struct {
-	// ID is from the same range as that of its table.
+	// ID identifies the list in checkpoints. Like the id of its table, it must be at least FirstPlainID.
 	ID byte
 	// Keys returns the positions of a record in ascending order, and none for an empty record. No two
-	// records may have the same one.
+	// records may share a position.
 	Keys func(R) []string
 
 	slot int
@@ -22,7 +22,7 @@ type List[R Record] struct {
 // Rows returns the list for reading.
 func (x *List[R]) Rows(tx *Tx) *table.Table { return tx.rows(x.slot) }
 
-// relist replaces the positions of an encoded record, which may be nil, with those of another record.
+// relist updates the table's lists when r replaces the encoded record, which is nil if r is new.
 func (t *Table[R]) relist(tx *Tx, encoded []byte, r R) {
 	if len(t.lists) == 0 {
 		return
@@ -33,7 +33,7 @@ func (t *Table[R]) relist(tx *Tx, encoded []byte, r R) {
 	}
 }
 
-// unlist removes the positions of an encoded record.
+// unlist removes an encoded record from the table's lists.
 func (t *Table[R]) unlist(tx *Tx, encoded []byte) {
 	if len(t.lists) > 0 {
 		t.relist(tx, encoded, t.empty())

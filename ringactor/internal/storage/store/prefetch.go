@@ -21,7 +21,7 @@ func (tx *Tx) Warm(key string, requestID []byte) bool {
 	return true
 }
 
-// Fetch reads what such a turn would. It blocks for the disk, and only fills the caches.
+// Fetch loads the records that a turn of the key will probably read into the caches. It blocks on the disk.
 func (tx *Tx) Fetch(key string, requestID []byte) {
 	for d, at := range tx.reads(key, requestID) {
 		if d.fetch != nil {
@@ -60,7 +60,7 @@ type Prefetch struct {
 	Reads []fetch.Read
 }
 
-// Row adds the read of a position in a table or an index, unless that is warm.
+// Row adds the read of a position in a table or an index, unless the row is already in memory.
 func (p *Prefetch) Row(rows *table.Table, at string) {
 	if !rows.Warm(at) {
 		p.Reads = append(p.Reads, func() { rows.Get(at) })
@@ -80,14 +80,15 @@ func (p *Prefetch) Later(find func(*Prefetch)) {
 	})
 }
 
-// PrefetchPut adds the reads of [Table.Put]: the record that it replaces, and the new positions in the indexes.
+// PrefetchPut queues the disk reads that [Table.Put] will need: the record that it replaces, and the new
+// positions in the indexes.
 func (t *Table[R]) PrefetchPut(p *Prefetch, r R) {
 	t.PrefetchDelete(p, t.key(r))
 	t.prefetchIndexes(p, r)
 }
 
-// PrefetchDelete adds the reads of [Table.Delete]. The record says where it is in the indexes, so a
-// read that finds it on the disk goes on with those.
+// PrefetchDelete queues the disk reads that [Table.Delete] will need. A record's positions in the indexes follow from
+// its content, so they are read after the record itself.
 func (t *Table[R]) PrefetchDelete(p *Prefetch, at string) {
 	switch rows := t.Rows(p.Tx); {
 	case len(t.indexes) == 0: // changing a list reads nothing
@@ -99,7 +100,7 @@ func (t *Table[R]) PrefetchDelete(p *Prefetch, at string) {
 	}
 }
 
-// PrefetchRecord is PrefetchDelete for a record that has at least the fields of its position.
+// PrefetchRecord is like PrefetchDelete, but takes a record. Only the fields that make up its position need to be set.
 func (t *Table[R]) PrefetchRecord(p *Prefetch, r R) { t.PrefetchDelete(p, t.key(r)) }
 
 func (t *Table[R]) prefetchStored(p *Prefetch, at string) {
@@ -116,7 +117,7 @@ func (t *Table[R]) prefetchIndexes(p *Prefetch, r R) {
 	}
 }
 
-// Change adds the reads of [Tx.Apply]. It ignores a change that this version can't apply.
+// Change queues the disk reads that [Tx.Apply] will need. It ignores a change that this version can't apply.
 func (p *Prefetch) Change(c *Change) {
 	if d := c.table(); d != nil {
 		d.prefetch(p, c)

@@ -96,7 +96,7 @@ func (t *Resident[R]) Delete(tx *Tx, at string) {
 	}
 }
 
-// DeleteRange removes the records from one position up to another one, with both.
+// DeleteRange removes the records from first to last, inclusive.
 func (t *Resident[R]) DeleteRange(tx *Tx, first, last string) {
 	rows := tx.resident[t.slot]
 	for at, r := range rows.From(position(first)) {

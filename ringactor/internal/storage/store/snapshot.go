@@ -6,8 +6,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 )
 
-// Write adds all records to a snapshot. It reports whether they have the digests of the state, which
-// finds damage in a checkpoint before another replica gets it.
+// Write adds all records to a snapshot. It reports whether their hashes add up to the state's digests, which finds
+// damage in a checkpoint before another replica receives the damaged records.
 func (tx *Tx) Write(out *records.Writer) (sound bool) {
 	var digests [families]uint64
 	for _, d := range schema.tables {

@@ -2,7 +2,7 @@ package store
 
 import "github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 
-// GoesTo reports whether a split copies a record to the child with a share.
+// GoesTo reports whether a split copies a record to the child partition, given the keys that the child owns.
 func (d *Declaration) GoesTo(child *keymap.Share, at string, encoded []byte) bool {
 	if !d.split.hasOwners() {
 		return d.split == Both
@@ -20,7 +20,8 @@ func (d *Declaration) Keeps(share *keymap.Share, at string, encoded []byte) bool
 	return d.KeepsAll(share) || d.split.hasOwners() && share.Owns(d.owner(at, encoded))
 }
 
-// KeepsAll reports whether a sweep can skip the table.
+// KeepsAll reports whether the partition keeps every record of the table, so that the cleanup after a
+// split can skip it.
 func (d *Declaration) KeepsAll(share *keymap.Share) bool {
 	return !d.split.hasOwners() && share.GetFilledBy() == 0
 }

@@ -16,14 +16,18 @@ type Record interface {
 	UnmarshalVT(encoded []byte) error
 }
 
-// pointer is a Record of which new ones can be made.
+// pointer constrains a Record to be a *T, so that generic code can allocate records.
 type pointer[T any] interface {
 	*T
 	Record
 }
 
-// Table reads and changes the records of one sort in any [Tx]. They are kept encoded, and may be more
-// than fit in memory.
+// Table gives typed access to one table. It holds no data itself: the records are in the [Tx] that each method takes,
+// so one Table serves all partitions. Records are kept encoded, ordered by a string that is called their position, and
+// need not fit in memory.
+//
+// Put and Delete also update the table's indexes, its counters and the state's digest, so these always
+// match the records.
 type Table[R Record] struct {
 	*Declaration
 	key     func(R) string
@@ -33,14 +37,15 @@ type Table[R Record] struct {
 	empty   func() R
 }
 
-// Index finds the records of a table in another order. Snapshots leave it out, and checkpoints have it.
+// Index is a secondary index, which finds the records of a table in another order. Checkpoints store it. Snapshots
+// don't, because loading their records rebuilds it.
 type Index[R Record] struct {
-	// ID is from the same range as that of its table.
+	// ID identifies the index in checkpoints. It must be at least FirstPlainID if the table is plain, and
+	// lower otherwise.
 	ID byte
-	// Key returns the position of a record in the index, or false if it has none. No two records may
-	// have the same.
+	// Key returns the position of a record in the index, or false if it has none. No two records may share a position.
 	Key func(R) (string, bool)
-	// Value returns what is stored there. It may be nil.
+	// Value returns the value to store in the record's index entry. The function may be nil.
 	Value func(R) []byte
 
 	slot int
@@ -129,7 +134,7 @@ func (t *Table[R]) Range(tx *Tx, prefix, from string) iter.Seq[R] {
 	}
 }
 
-// Put adds a record, or replaces the one at its position. It returns the encoding of that one.
+// Put adds a record, or replaces the one at its position. It returns the replaced record, encoded.
 func (t *Table[R]) Put(tx *Tx, r R) (old []byte, had bool) {
 	at, encoded := t.key(r), records.Encode(r)
 	old, had = tx.edit(t.slot).Put(at, encoded)
@@ -186,7 +191,7 @@ func (t *Table[R]) derive(tx *Tx, r R, sign int64) {
 		} else {
 			tx.edit(x.slot).Delete(at)
 		}
-		if t.family == Plain { // the others have their indexes in Format.Overhead
+		if t.family == Plain { // for other tables, Format.Overhead includes the indexes
 			tx.sums[Plain].Bytes += sign * (plainOverhead + records.HeapBytes(len(at)) + records.HeapBytes(len(value)))
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/tree"
 )
 
-// Tx is the records of a partition at one moment, and the way to change them.
+// Tx holds all records of a partition at one moment. Tables are read and changed through it.
 //
 // All tables are persistent: a change makes a new version and leaves the old one as it is. So a copy
 // of a Tx is a cheap snapshot that any goroutine may read, and a transaction that fails needs no undo.
@@ -24,15 +24,15 @@ type Tx struct {
 	journal *journal // nil unless this is a fork
 }
 
-// Sum is what the records of a family add up to.
+// Sum is the digest and the size of all records in a family of tables.
 type Sum struct {
-	// Digest is the sum of their hashes, so it doesn't depend on the order in which they were added.
+	// Digest is the sum of the records' hashes, so it doesn't depend on the order in which they were added.
 	Digest uint64
-	// Bytes estimates their memory.
+	// Bytes estimates the memory that the records take.
 	Bytes int64
 }
 
-// journal is what a fork has done.
+// journal records the changes that a fork has made to plain tables, so that the leader can put them into a log entry.
 type journal struct {
 	began    int64 // Bytes at the time of the fork
 	freed    int64 // see WillFree
@@ -44,19 +44,19 @@ type journal struct {
 // An Observer is told whenever the Changes of a fork have grown, and by how many bytes.
 type Observer interface{ Wrote(bytes int) }
 
-// Fork returns a transaction whose changes reach tx only through [Tx.Join]. It collects those of
-// plain tables for an entry.
+// Fork returns a transaction whose changes reach tx only through [Tx.Join]. It collects its changes to plain tables,
+// for the log entry.
 func (tx *Tx) Fork() *Tx {
 	fork := *tx
 	fork.journal = &journal{began: tx.Bytes()}
 	return &fork
 }
 
-// Observe gives a fork an observer. Its own forks have none, and their changes are reported by Join.
+// Observe sets the observer of a fork. Nested forks don't inherit it: their changes are reported when they are joined.
 func (tx *Tx) Observe(o Observer) { tx.journal.observer = o }
 
-// Join takes over the changes of a fork. tx must be a fork itself, and must not have changed since
-// the other one was made. fork may be nil, also for Changes, Written and Growth.
+// Join takes over the changes of a fork. tx must be a fork itself, and must not have changed since fork was made. fork
+// may be nil, also for Changes, Written and Growth.
 func (tx *Tx) Join(fork *Tx) {
 	if fork == nil {
 		return
@@ -91,7 +91,7 @@ func (tx *Tx) Written() int {
 	return tx.journal.written
 }
 
-// Growth returns by how many bytes a fork has grown. That is what the budget is asked for.
+// Growth returns by how many bytes the state has grown in a fork. The node's budget must have room for that amount.
 func (tx *Tx) Growth() int64 {
 	if tx == nil {
 		return 0
@@ -102,7 +102,7 @@ func (tx *Tx) Growth() int64 {
 // WillFree tells a fork that later entries remove records of this size because of its changes.
 func (tx *Tx) WillFree(bytes int64) { tx.journal.freed += bytes }
 
-// Sum returns the sums of a family.
+// Sum returns the digest and size of a family of tables.
 func (tx *Tx) Sum(f Family) Sum { return tx.sums[f] }
 
 // A Summary is equal for two Tx that have the same records and counters, and hardly ever otherwise.
@@ -113,7 +113,7 @@ type Summary struct {
 	sums     [families]Sum
 }
 
-// Summary reads no record.
+// Summary returns a fingerprint of the state. It is cheap, because it reads no record.
 func (tx *Tx) Summary() Summary {
 	s := Summary{counters: tx.counters, sums: tx.sums}
 	for slot := range s.rows {
@@ -125,7 +125,7 @@ func (tx *Tx) Summary() Summary {
 	return s
 }
 
-// Bytes estimates the memory of all records, wherever they are.
+// Bytes estimates the memory of all records, including the records that are only on disk.
 func (tx *Tx) Bytes() (bytes int64) {
 	for _, sum := range tx.sums[:Derived] {
 		bytes += sum.Bytes
@@ -149,7 +149,7 @@ var noRows = &table.Table{}
 // rows returns a table or an index for reading.
 func (tx *Tx) rows(slot int) *table.Table { return cmp.Or(tx.tables[slot], noRows) }
 
-// edit returns a table or an index that no other Tx shares.
+// edit returns a table or an index for writing. It makes a cheap copy first, so that no other Tx sees the changes.
 func (tx *Tx) edit(slot int) *table.Table {
 	tx.tables[slot] = new(*tx.rows(slot))
 	return tx.tables[slot]

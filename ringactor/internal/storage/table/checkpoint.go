@@ -19,7 +19,8 @@ type Member struct {
 
 func (m Member) prefix() string { return string([]byte{m.ID}) }
 
-// Unwritten returns the memory of all changes, and how many were made since the last Freeze.
+// Unwritten returns the memory of the changes that are in no checkpoint yet, and the number of changes
+// since the last Freeze.
 func (s Set) Unwritten() (bytes uint64, changes int) {
 	for _, m := range s {
 		t := m.Table
@@ -32,7 +33,7 @@ func (s Set) Unwritten() (bytes uint64, changes int) {
 	return bytes, changes
 }
 
-// Freeze returns all changes since the last checkpoint, and keeps later ones apart from them.
+// Freeze returns all changes since the last checkpoint, and keeps later changes apart from them.
 func (s Set) Freeze() stored.Changes {
 	frozen, growth := make(Set, len(s)), int64(0)
 	for i, m := range s {
@@ -49,12 +50,13 @@ func (s Set) Freeze() stored.Changes {
 	}}
 }
 
-// merged returns an equal table that lies directly on the checkpoint.
+// merged returns a table with the same records, in which the frozen and the newer changes form a single
+// layer above the checkpoint.
 func (t *Table) merged() *Table {
 	if t.below == nil || t.below.frozen == nil {
 		return new(*t)
 	}
-	m := *t.below.frozen // its checkpoint was not written
+	m := *t.below.frozen // the checkpoint for these changes was never written
 	for k := range t.hidden.All() {
 		m.Delete(string(k))
 	}
@@ -89,7 +91,7 @@ func (t *Table) changes(prefix string, yield func(stored.Change) bool) bool {
 	return true
 }
 
-// Rebase replaces the changes of the last Freeze with the checkpoint that has them.
+// Rebase drops the frozen changes from memory once they are written, and reads from the new checkpoint instead.
 func (s Set) Rebase(base *stored.Version) {
 	for _, m := range s {
 		if t := m.Table; t.below != nil { // otherwise it was made after the Freeze
@@ -114,7 +116,7 @@ func (t *Table) Write(out *records.Writer, kind byte) (digest uint64) {
 	return digest
 }
 
-// values fills no cache if the table has no changes.
+// values visits all values in order. If the table is unchanged since the checkpoint, it bypasses the cache.
 func (t *Table) values(yield func([]byte) bool) {
 	if l := t.below; l != nil && l.base != nil && t.bytes == 0 {
 		l.base.Scan(stored.Prefixed(l.prefix), func(_, v []byte) bool { return yield(v) })
@@ -123,7 +125,7 @@ func (t *Table) values(yield func([]byte) bool) {
 	t.Range("", "")(func(_ string, v []byte) bool { return yield(v) })
 }
 
-// Counts returns what Open needs. Stored format: id and number of records of each table, as varints.
+// Counts encodes the sizes of the tables, for Open. Stored format: id and number of records of each table, as varints.
 func (s Set) Counts() (encoded []byte) {
 	for _, m := range s {
 		encoded = records.AppendNumbers(encoded, uint64(m.ID), uint64(m.Table.count))

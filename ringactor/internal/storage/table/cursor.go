@@ -22,7 +22,7 @@ type course struct {
 
 func (c course) precedes(a, b string) bool { return c.backward && a > b || !c.backward && a < b }
 
-// beyond returns the start that leaves out a key and all before it.
+// beyond returns where to start in order to continue just past k, in the course's direction.
 func (c course) beyond(k string) string {
 	if c.backward {
 		return k
@@ -40,18 +40,20 @@ func firstIn[V any](in tree.Tree[key, V], c course, start string) (_ string, v V
 	return string(k), v, ok && strings.HasPrefix(string(k), c.prefix)
 }
 
-// A cursor joins the changes of a table with the records below them. It never goes back.
+// A cursor iterates over a table by merging its changes in memory with the layer below, which is either
+// frozen changes or the checkpoint. A put overrides a lower record with the same key, and deleted records
+// are skipped. A cursor never goes back.
 type cursor struct {
 	course
 	table Table
 
-	put, hidden, below record // the next of each; the one below is not hidden
+	put, hidden, below record // the next record of each source; below skips deleted records
 
-	frozen *cursor // one of these two reads the records below
+	frozen *cursor // either frozen or stored reads the lower layer
 	stored *reader
 }
 
-// begin returns the first record.
+// begin moves the cursor to start, and returns the first record from there.
 func (c *cursor) begin(start string) record {
 	t := &c.table
 	c.put.key, c.put.value, c.put.ok = firstIn(t.puts, c.course, start)
@@ -98,7 +100,7 @@ func (c *cursor) passBelow(k string) record {
 
 func (c *cursor) isHidden(r record) bool { return r.ok && c.hidden.ok && r.key == c.hidden.key }
 
-// skipHidden returns the first record below that is not hidden, from r on.
+// skipHidden returns the first record of the lower layer, from r on, that the table hasn't deleted.
 func (c *cursor) skipHidden(r record) record {
 	if !c.isHidden(r) {
 		return r

@@ -5,11 +5,12 @@ import (
 	"iter"
 )
 
-// A Key is being built from parts. Keys are ordered as their parts are. The encoding is a stored
-// format.
+// A Key is a composite table key, built by appending parts. Keys are ordered as their parts are. The encoding is a
+// stored format.
 type Key []byte
 
-// Text adds a string that is not the last part. No such part is the beginning of another.
+// Text appends a string that further parts may follow. It is escaped and terminated, so no encoded string
+// is a prefix of another.
 func (k Key) Text(s string) Key {
 	for i := range len(s) {
 		if k = append(k, s[i]); s[i] == 0 {
@@ -22,13 +23,13 @@ func (k Key) Text(s string) Key {
 // Byte adds a byte.
 func (k Key) Byte(b byte) Key { return append(k, b) }
 
-// Uint adds 8 bytes.
+// Uint appends an unsigned number as 8 bytes that sort in numeric order.
 func (k Key) Uint(n uint64) Key { return binary.BigEndian.AppendUint64(k, n) }
 
-// Int adds 8 bytes.
+// Int appends a signed number as 8 bytes that sort in numeric order.
 func (k Key) Int(n int64) Key { return k.Uint(uint64(n) ^ 1<<63) }
 
-// With returns the key with a last part.
+// With appends a last part without escaping it, and returns the finished key.
 func (k Key) With(last string) string { return string(k) + last }
 
 // String returns the key.
@@ -62,7 +63,7 @@ func AtTime(timeMs int64, position string) string {
 	return make(Key, 0, timeBytes).Int(timeMs).With(position)
 }
 
-// Times iterates over the times and the positions in such an index, from a key on.
+// Times iterates over the times and the positions in an index whose keys were made by [AtTime], from a key on.
 func (t *Table) Times(from string) iter.Seq2[int64, string] {
 	return func(yield func(timeMs int64, position string) bool) {
 		if t.Len() > 0 {

@@ -9,28 +9,29 @@ import (
 
 const (
 	markEvery = 8    // records
-	maxMarks  = 8192 // of one checkpoint of a table
+	maxMarks  = 8192 // for each table and checkpoint
 )
 
-// marks let a search jump over the records that a queue has lost since the checkpoint, although
-// deleting a record doesn't look at its neighbours.
+// marks let a search skip long runs of records that were deleted since the checkpoint, as at the head of a queue.
+// Searches leave the marks, so a delete doesn't have to look at neighbouring records.
 //
-// A mark says how many records lie below a table between two keys. That is true for all versions of
-// the table, so they share their marks. A version that hides just as many keys there hides them all.
+// A mark says how many records the lower layer contains between two keys. That layer is immutable, so all versions of
+// the table share their marks. If a version has deleted that many keys in the range, it has deleted them all, and can
+// skip the range.
 type marks struct {
 	mu    sync.Mutex
 	from  map[origin][]string // the keys of each markEvery-th record
 	count int
 }
 
-// An origin is the record with which counting begins.
+// An origin is the record from which marks are counted, with the direction of the search.
 type origin struct {
 	key      string
 	backward bool
 }
 
-// farthest returns the last known record up to which all are hidden, and their number. The record at
-// the origin must be hidden.
+// farthest returns the farthest marked key up to which all records from the origin on are deleted, and the number of
+// these records. The record at the origin must be deleted.
 func (m *marks) farthest(from origin, hidden tree.Tree[key, struct{}]) (last string, count int) {
 	m.mu.Lock()
 	all := m.from[from]
@@ -46,7 +47,7 @@ func (m *marks) farthest(from origin, hidden tree.Tree[key, struct{}]) (last str
 	return all[n-1], n * markEvery
 }
 
-// note learns that a key is that of the count-th record from an origin.
+// note records that k is the key of the count-th record from an origin. Only every markEvery-th key is kept.
 func (m *marks) note(from origin, count int, k string) {
 	if count%markEvery != 0 {
 		return

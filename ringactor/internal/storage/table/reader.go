@@ -10,7 +10,7 @@ import (
 // again, while a long one would push everything else out.
 const cachedBytes = 64 << 10
 
-// A chunkSize has two limits, and a chunk ends at the first that it reaches.
+// A chunkSize limits how much is read from a checkpoint at once. A chunk ends at whichever limit it reaches first.
 type chunkSize struct{ records, bytes int }
 
 // Most callers want only the first record, and most others one page. A search costs as much as some
@@ -30,10 +30,10 @@ type reader struct {
 	lower *lower
 
 	chunk []storedRecord
-	next  int  // the records of the chunk before it are used up
-	ended bool // the chunk has the last records
+	next  int  // index of the first unread record in chunk
+	ended bool // no records follow this chunk
 	size  chunkSize
-	bytes int // of all chunks
+	bytes int // read so far, in all chunks
 }
 
 type storedRecord struct{ key, value []byte }
@@ -73,7 +73,7 @@ func (r *reader) record() record {
 	return record{string(r.chunk[r.next].key), r.chunk[r.next].value, true}
 }
 
-// read replaces the chunk.
+// read loads the next chunk of records from the checkpoint, beginning at start.
 func (r *reader) read(start string, size chunkSize) {
 	span := stored.Prefixed(r.lower.prefix + r.prefix)
 	if r.backward {

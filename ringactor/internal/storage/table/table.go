@@ -1,5 +1,5 @@
-// Package table has a persistent sorted map of records that may be larger than memory. It keeps its
-// changes in memory, and reads the rest from a checkpoint. Without one, all records are changes.
+// Package table implements a persistent sorted map of records that may be larger than memory. It keeps its changes in
+// memory, and reads the rest from a checkpoint. Without a checkpoint, all records are in memory.
 //
 // Methods that read panic with a *stored.Fault if the checkpoint can't be read.
 package table
@@ -13,11 +13,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/tree"
 )
 
-// A Table is a value: a copy is cheap, and doesn't change with its original. Values must not be
-// changed once they are in it. The zero value is empty.
+// A Table is a sorted map in up to three layers: recent changes, frozen changes that a checkpoint is writing, and the
+// last checkpoint. A higher layer overrides the lower ones.
+//
+// Copying a Table is cheap, and the copy doesn't change with its original. Byte slices must not be changed once they
+// are in it. The zero value is empty.
 type Table struct {
 	puts tree.Tree[key, []byte]
-	// hidden has the keys of the records below that were deleted, and no others. puts count before them.
+	// hidden contains exactly the keys that exist in the lower layer and were deleted. If a key is also
+	// in puts, the put wins.
 	hidden tree.Tree[key, struct{}]
 	below  *lower // nil if there are no records but puts
 
@@ -26,11 +30,12 @@ type Table struct {
 	growth int64 // see stored.Changes
 }
 
-// lower is either the changes that a checkpoint is writing, or the last checkpoint.
+// lower is the layer below a table's recent changes: either the frozen changes that a checkpoint is writing, or the
+// last checkpoint.
 type lower struct {
 	frozen *Table
 	base   *stored.Version
-	prefix string // of the table's keys in base
+	prefix string // what the table's keys begin with in base
 	marks  marks
 }
 
@@ -46,7 +51,7 @@ func memoryOf(k string, v []byte) int64 {
 	return nodeBytes + records.HeapBytes(len(k)) + records.HeapBytes(len(v))
 }
 
-// sizeOf allows for the id of the table, with which a stored key begins.
+// sizeOf returns the size of a record in a checkpoint, including the table's id, with which a stored key begins.
 func sizeOf(k string, v []byte) int64 { return stored.SizeOf(1+len(k), len(v)) }
 
 // Len returns the number of records.
@@ -87,7 +92,7 @@ func (t *Table) Warm(k string) bool {
 	return t.below.base.Warm(t.below.prefix + k)
 }
 
-// WarmRange reports the same of the first stored record that has a prefix.
+// WarmRange reports whether the first stored record with a prefix can be read without waiting for the disk.
 func (t *Table) WarmRange(prefix string) bool {
 	switch {
 	case t.below == nil:
@@ -128,8 +133,8 @@ func (t *Table) Delete(k string) (old []byte, had bool) {
 	return old, had
 }
 
-// Add and [Table.Drop] are for a table without values that only these two change, and whose owner knows
-// which keys it has. They read nothing from the checkpoint. The table must not have the key.
+// Add inserts a key, which the table must not contain yet. Add and [Table.Drop] read nothing from the checkpoint. They
+// are for a table without values that is changed in no other way, and whose owner knows which keys it contains.
 func (t *Table) Add(k string) {
 	t.puts = t.puts.With(key(k), nil)
 	t.countPut(k, nil)
@@ -137,7 +142,7 @@ func (t *Table) Add(k string) {
 
 // Drop removes a key that the table must have.
 func (t *Table) Drop(k string) {
-	if _, added := t.puts.Get(key(k)); added { // so it is not below, or hidden already
+	if _, added := t.puts.Get(key(k)); added { // then the lower layer lacks the key, or it is already hidden
 		t.unput(k, nil)
 	} else {
 		t.hide(k)

@@ -1,4 +1,5 @@
-// Package tree has a persistent sorted map: a change returns a new tree and leaves the old one as it was, so a copy costs nothing.
+// Package tree implements a persistent sorted map: a change returns a new tree and leaves the old one as it was, so a
+// copy costs nothing.
 //
 //	var names tree.Tree[id, string]
 //	later := names.With(1, "one") // names is still empty
@@ -9,7 +10,7 @@ import (
 	"iter"
 )
 
-// Key orders a tree.
+// Key is the constraint for the keys of a tree: they must have an order.
 type Key[K any] interface{ Compare(K) int }
 
 // Tree is a persistent AVL tree: With and Without return a new tree that shares all nodes with the old one except those on one path. The zero value is an empty tree.
@@ -163,8 +164,8 @@ func (b *node[K, V]) insert(k K, v V, old *V) *node[K, V] {
 	return &node[K, V]{k, v, b.left, b.right, b.height, b.size}
 }
 
-// withLeft returns b with another left subtree. Unless the height of that has changed, it doesn't read
-// the right one, which is seldom in the processor's cache.
+// withLeft returns b with another left subtree. Unless the subtree's height has changed, it doesn't read the right
+// subtree, which is seldom in the processor's cache.
 func (b *node[K, V]) withLeft(left *node[K, V]) *node[K, V] {
 	if left.depth() != b.left.depth() {
 		return rebalance(b.key, b.value, left, b.right)
@@ -209,7 +210,7 @@ func (b *node[K, V]) split(k K) (below, rest *node[K, V]) {
 	return below, join(b.key, b.value, rest, b.right)
 }
 
-// concat returns a tree with the entries of two. All keys of the first must be lower than those of the second.
+// concat joins two trees. All keys in left must be lower than all keys in right.
 func concat[K Key[K], V any](left, right *node[K, V]) *node[K, V] {
 	if left == nil || right == nil {
 		return cmp.Or(left, right)

@@ -14,7 +14,7 @@ func OfBinary(d protoreflect.MessageDescriptor, encoded []byte) int {
 	return m.total
 }
 
-// message counts fields up to the end of b, or that of the open group. It returns the rest.
+// message counts fields up to the end of b, or to the end of the open group. It returns the rest.
 func (m *meter) message(of *shape, b []byte) []byte {
 	m.enter(of)
 	defer m.leave(of)
@@ -64,7 +64,7 @@ func (m *meter) message(of *shape, b []byte) []byte {
 	return b
 }
 
-// numbered returns nil for a field that is unknown.
+// numbered returns the field or extension with a number, or nil if it is unknown.
 func (s *shape) numbered(number protowire.Number) protoreflect.FieldDescriptor {
 	if f := s.descriptor.Fields().ByNumber(number); f != nil || !s.descriptor.ExtensionRanges().Has(number) {
 		return f

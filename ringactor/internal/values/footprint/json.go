@@ -9,12 +9,12 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// dynamicCost is that of a google.protobuf.Value, and again that of its Struct or ListValue.
+// dynamicCost is the memory of a google.protobuf.Value in bytes. Its Struct or ListValue takes as much again.
 const dynamicCost = 80
 
 // OfJSON returns the footprint of protobuf JSON, which is decoded with that recursion limit.
 func OfJSON(d protoreflect.MessageDescriptor, text []byte, recursionLimit int) int {
-	// A level of messages has up to two of JSON. The margin leaves the exact limit to the decoder.
+	// Each level of nested messages takes up to two levels of JSON. The margin leaves the exact limit to the decoder.
 	s := scanner{text: text, meter: meter{depth: 2*recursionLimit + 8}}
 	s.value(shapeOf(d))
 	return s.total
@@ -23,7 +23,7 @@ func OfJSON(d protoreflect.MessageDescriptor, text []byte, recursionLimit int) i
 // scanner walks through JSON. It must accept all that protojson accepts, and may accept more.
 type scanner struct {
 	meter
-	text []byte // that is left
+	text []byte // the input that is left
 }
 
 // peek returns the first byte of the next token, or 0 at the end. Commas and colons are no tokens.
@@ -74,7 +74,7 @@ func isDelimiter(c byte) bool {
 	return c <= ' ' || c == ',' || c == ':' || c == '"' || c == '{' || c == '}' || c == '[' || c == ']'
 }
 
-// more reports whether the open object or array has another element. If not, it closes that.
+// more reports whether the open object or array has another element. If not, it consumes the closing bracket.
 func (s *scanner) more() bool {
 	c := s.peek()
 	if c == '}' || c == ']' {
@@ -128,7 +128,7 @@ func (s *scanner) value(of *shape) {
 	}
 }
 
-// object counts the members of an open object.
+// object adds the memory of an object's members, after its opening brace was read.
 func (s *scanner) object(of *shape) {
 	switch {
 	case of == nil || of.form == asDynamic:
@@ -162,7 +162,7 @@ func (s *scanner) fields(of *shape) {
 	}
 }
 
-// field returns nil for a name that is unknown.
+// field returns the field or extension with a JSON name, or nil if it is unknown.
 func (s *shape) field(name []byte) protoreflect.FieldDescriptor {
 	if f, ok := s.fields[string(name)]; ok || !bytes.HasPrefix(name, []byte("[")) {
 		return f
@@ -174,7 +174,7 @@ func (s *shape) field(name []byte) protoreflect.FieldDescriptor {
 	return extension.TypeDescriptor()
 }
 
-// packed counts the members of an open Any.
+// packed adds the memory of a google.protobuf.Any, after its opening brace was read.
 func (s *scanner) packed() {
 	inner := s.findType()
 	if inner == nil {

@@ -50,13 +50,13 @@ var forms = map[protoreflect.FullName]form{
 type shape struct {
 	descriptor protoreflect.MessageDescriptor
 	form       form
-	size       int                                     // of its struct
+	size       int                                     // bytes of the generated struct
 	fields     map[string]protoreflect.FieldDescriptor // by both names that JSON may use
 }
 
 var shapes sync.Map // *shape by protoreflect.MessageDescriptor
 
-// shapeOf returns nil for nil.
+// shapeOf returns the cached shape of a message type, or nil if d is nil.
 func shapeOf(d protoreflect.MessageDescriptor) *shape {
 	if d == nil {
 		return nil
@@ -81,7 +81,7 @@ func shapeOf(d protoreflect.MessageDescriptor) *shape {
 func widthOf(f protoreflect.FieldDescriptor) int {
 	switch oneof := f.ContainingOneof(); {
 	case oneof != nil && oneof.Fields().Get(0) != f:
-		return 0 // they share one interface
+		return 0 // the fields of a oneof share one interface value
 	case f.IsList(), f.Kind() == protoreflect.BytesKind:
 		return 24
 	case oneof != nil, f.Kind() == protoreflect.StringKind:

@@ -17,13 +17,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/footprint"
 )
 
-// Codec encodes and decodes the values of one type. Safe for concurrent use.
+// Codec converts the values of one Go type to and from the JSON that is stored. Equal values always get equal bytes, so
+// that comparing encodings tells whether a state has changed. Safe for concurrent use.
 type Codec[T any] struct {
 	shape *shape // nil for a protobuf message, and after an error
 	err   error
 }
 
-// codecs has a *Codec by reflect.Type.
+// codecs caches the *Codec of each reflect.Type.
 var codecs sync.Map
 
 // For returns the codec of a type. If its values can't be stored, all methods return the error of [Codec.Check].
@@ -53,7 +54,7 @@ func (c *Codec[T]) layout() *shape { return c.shape }
 // IsMessage reports whether the type is a protobuf message. Its unknown fields aren't kept.
 func (c *Codec[T]) IsMessage() bool { return c.err == nil && c.shape == nil }
 
-// Encode returns the stable encoding of a value. It refuses one that couldn't be decoded again.
+// Encode returns the stable encoding of a value. It refuses a value that couldn't be decoded again.
 func (c *Codec[T]) Encode(value *T) ([]byte, error) { return c.encode(value, encoder{verifies: true}) }
 
 // spareBytes lets a text grow a little without being copied.
@@ -163,7 +164,8 @@ func (c *Codec[T]) Complete(stored []byte) ([]byte, error) {
 	return c.encode(&value, encoder{complete: true})
 }
 
-// MistakenField returns a member of an object that only the later of two forms has, or "".
+// MistakenField returns the name of a member in a JSON object that the later type has as a field, but the earlier type
+// doesn't. It returns "" if there is none.
 func MistakenField(text []byte, earlier, later Form) string {
 	for name := range jsonsplit.Members(text) {
 		if from, to := earlier.layout(), later.layout(); from != nil && to != nil && from.form == object && from.fieldNamed(name) == nil && to.fieldNamed(name) != nil {

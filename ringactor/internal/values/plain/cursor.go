@@ -21,7 +21,7 @@ func (c *cursor) peek() byte {
 
 func (c *cursor) isAtContainer() bool { return c.peek() == '{' || c.peek() == '[' }
 
-// enter passes an opening bracket, and reports whether it is that of an object.
+// enter consumes an opening bracket, and reports whether it opens an object.
 func (c *cursor) enter() bool {
 	isObject := c.peek() == '{'
 	c.at++
@@ -66,7 +66,7 @@ func (c *cursor) skip() (depth int) {
 	return depth + 1
 }
 
-// IsTooDeep reports whether a valid text is nested so deeply that it can't be a part of another one.
+// IsTooDeep reports whether a valid text is nested so deeply that it can't be embedded in another JSON text.
 func IsTooDeep(text []byte) bool { return isDeeperThan(text, maxTextDepth+wrappingDepth) }
 
 func isDeeperThan(text []byte, limit int) bool {
@@ -78,6 +78,6 @@ func unquote(quoted []byte) (text string) {
 		return string(quoted[1 : len(quoted)-1])
 	}
 	var escaped string
-	_ = json.Unmarshal(quoted, &escaped) // it is valid
+	_ = json.Unmarshal(quoted, &escaped) // the string is known to be valid JSON
 	return escaped
 }

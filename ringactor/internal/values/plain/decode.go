@@ -110,7 +110,7 @@ func (d *decoder) binary(v reflect.Value) {
 	d.at += len(text)
 	d.expect('"')
 	data, err := strictBase64.AppendDecode([]byte{}, text)
-	d.require(err == nil && strictBase64.EncodedLen(len(data)) == len(text)) // it skips line breaks
+	d.require(err == nil && strictBase64.EncodedLen(len(data)) == len(text)) // the base64 decoder would skip line breaks
 	v.SetBytes(data)
 }
 

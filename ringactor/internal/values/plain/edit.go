@@ -5,12 +5,13 @@ import (
 	"reflect"
 )
 
-// Edit is a stored value that is about to be replaced.
+// Edit is a decoded stored value that a turn may change. It remembers the stored text, so that encoding it again keeps
+// the fields that this program doesn't know.
 type Edit[T any] struct {
 	Value T
 
 	codec *Codec[T]
-	// before is what this program makes of stored.
+	// before is stored as this program would encode it, and so lacks the unknown fields.
 	stored, before []byte
 	memory         *Memory
 }
@@ -65,7 +66,7 @@ func (e *Edit[T]) Encode(removed []string) (text []byte, changed bool, err error
 	return text, true, nil
 }
 
-// rememberReplaced makes sure that a keeper knows what a place has, although the turn has not noted it.
+// rememberReplaced tells the keeper the stored value that a write replaces, in case the turn hasn't read it.
 func (c *Codec[T]) rememberReplaced(k *keeper, at Place, stored []byte) {
 	if k.places[at.Collection][at.Name] == nil && stored != nil {
 		if value, err := c.Decode(stored); err == nil {
@@ -89,8 +90,8 @@ func (c *Codec[T]) mayHaveUnknown(stored []byte) bool {
 	return c.shape != nil && bytes.IndexByte(stored, '{') >= 0 && surveyOf(c.shape, stored).mayHaveUnknown
 }
 
-// NoteMessage is called with the decoded message of a turn. Its unknown fields are stored if the handler stores
-// the struct that has them.
+// NoteMessage remembers the unknown fields of a turn's decoded message. Its unknown fields are stored if the handler
+// stores the struct that has them.
 func (c *Codec[T]) NoteMessage(m *Memory, value T, text []byte) {
 	if !c.mayHaveUnknown(text) {
 		return
@@ -101,7 +102,7 @@ func (c *Codec[T]) NoteMessage(m *Memory, value T, text []byte) {
 	}
 }
 
-// NoteItem is called with each item that a turn has decoded. at is called only if that matters.
+// NoteItem remembers the unknown fields of an item that a turn has decoded. It calls at only if there are any.
 func (c *Codec[T]) NoteItem(m *Memory, at func() Place, value T, stored []byte) {
 	if m.k != nil && m.k.size > maxRemembered || !c.mayHaveUnknown(stored) {
 		return

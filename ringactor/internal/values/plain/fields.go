@@ -27,7 +27,7 @@ type outline struct {
 	layout Layout
 }
 
-// outlines has an *outline by Form.
+// outlines caches the *outline of each Form.
 var outlines sync.Map
 
 func outlineOf(form Form) *outline {
@@ -84,7 +84,7 @@ func (s *shape) keyName() string {
 	return scalarName(s.t.Key())
 }
 
-// scalarName is the same on all platforms.
+// scalarName names a scalar type in the same way on all platforms: int and uint count as 64 bits.
 func scalarName(t reflect.Type) string {
 	switch kind := t.Kind(); kind {
 	case reflect.Bool:

@@ -25,7 +25,7 @@ const (
 	MaxLayoutFields = 512
 )
 
-// LayoutOf is empty for a nil form, and for a type with no fields or too many.
+// LayoutOf returns the layout of a type. It is empty for a nil form, and for a type with no fields or too many.
 func LayoutOf(form Form) Layout {
 	if form == nil {
 		return ""
@@ -96,7 +96,7 @@ func (r *reading) read(text []byte) *Misreading {
 type reading struct {
 	*outline
 	writers  []Layout
-	paths    map[*shape]string // of the shapes that are being visited
+	paths    map[*shape]string // the path of each shape that is being visited
 	harmless map[string]bool   // by path
 	found    *Misreading
 	// tellsScalarsApart says that a text, a number and a boolean are never the same field under two names.
@@ -136,7 +136,7 @@ func (r *reading) visit(s *shape, path string, value any) {
 	}
 }
 
-// judge looks at an unknown member of an object.
+// judge decides whether an unknown member of an object looks like a field that this program has renamed.
 func (r *reading) judge(s *shape, path, name string, present map[string]any) {
 	stored, instead := below(path, name), ""
 	if r.harmless[stored] {
@@ -165,7 +165,7 @@ func (r *reading) judge(s *shape, path, name string, present map[string]any) {
 	}
 }
 
-// isOtherScalar reports whether a field and a decoded value are two different ones of a text, a number and a boolean.
+// isOtherScalar reports whether a field and a decoded value are different sorts of scalar: text, number or boolean.
 func isOtherScalar(f Field, value any) bool {
 	isText, isBoolean := f.Form == "string", f.Form == "boolean"
 	isNumber := slices.Contains([]string{"int", "uint", "float"}, strings.TrimRight(f.Form, "0123456789"))

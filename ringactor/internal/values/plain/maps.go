@@ -73,7 +73,7 @@ func (s *shape) readKey(name string) (string, *fault) {
 	return again, nil
 }
 
-// nameOf returns the name under which a shape writes the member that it reads from another one.
+// nameOf returns the name under which this program writes the member that it reads as name.
 func (s *shape) nameOf(name string) string {
 	if f := s.field(name); f != nil {
 		return f.name
@@ -113,7 +113,7 @@ func (s *shape) verifyKey(name string, isRepeated bool) *fault {
 	return f
 }
 
-// dynamicShapes has the types that package json puts into an interface. Any other would come back as one of them.
+// dynamicShapes lists the types that package json puts into an interface. Any other would come back as one of them.
 var dynamicShapes = func() shapes {
 	value, all := &shape{t: reflect.TypeFor[any](), form: dynamic}, shapes{}
 	for _, s := range []*shape{

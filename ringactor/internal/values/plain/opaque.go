@@ -11,19 +11,20 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
 )
 
-// Package json reads 10,000 levels. A value leaves room for the journal of a workflow, and that for an export.
+// Package json reads 10,000 levels. A value leaves room for the journal of a workflow, and the journal
+// leaves room for an export.
 const (
 	maxTextDepth  = 9900
 	wrappingDepth = 50
 )
 
-// Encoded is the text of a value that is stored as a part of another one. It has passed all checks already.
+// Encoded is the text of a value that is stored as a part of another value. It has passed all checks already.
 type Encoded []byte
 
-// MarshalJSON is that of json.RawMessage.
+// MarshalJSON returns the text unchanged, as json.RawMessage does.
 func (e Encoded) MarshalJSON() ([]byte, error) { return json.RawMessage(e).MarshalJSON() }
 
-// UnmarshalJSON is that of json.RawMessage.
+// UnmarshalJSON stores a copy of the text, as json.RawMessage does.
 func (e *Encoded) UnmarshalJSON(text []byte) error { return (*json.RawMessage)(e).UnmarshalJSON(text) }
 
 var (
@@ -72,7 +73,7 @@ func (e *encoder) opaque(s *shape, v reflect.Value) *fault {
 	return nil
 }
 
-// pointerTo returns a pointer to a copy of a value, whose methods may need one.
+// pointerTo returns a pointer to a copy of a value, whose methods may need a pointer receiver.
 func pointerTo(v reflect.Value) reflect.Value {
 	p := reflect.New(v.Type())
 	p.Elem().Set(v)
@@ -96,7 +97,8 @@ func readBack(t reflect.Type, text []byte) (_ reflect.Value, f *fault) {
 	return p.Elem(), nil
 }
 
-// zero is value for a field that is never stored, and whose methods therefore needn't work. It adds nothing if they don't.
+// zero encodes the zero value of a field. Zero values are never stored, so the type's methods may fail or panic on
+// them. It writes nothing then.
 func (e *encoder) zero(s *shape, v reflect.Value) (f *fault) {
 	before := len(e.out)
 	defer func() {

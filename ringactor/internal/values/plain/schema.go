@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Schema is a JSON Schema, which is only written.
+// Schema is a JSON Schema. It is untyped, because it is only built and encoded, never read.
 type Schema = map[string]any
 
 // Schema implements [Form]. With complete, it describes what [Codec.Complete] returns.

@@ -13,7 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// shape is how the values of a Go type are stored.
+// shape describes how the values of a Go type are stored as JSON. It is built once by reflection, and guides the
+// encoder and the decoder.
 type shape struct {
 	t    reflect.Type
 	form form
@@ -23,8 +24,8 @@ type shape struct {
 	// hasTextKeys says that the keys of a map write themselves.
 	hasTextKeys bool
 
-	// structs has the type of a struct and those that it embeds. For a type that encodes itself it has all structs
-	// within, and largestPart is the most that decoding one of its values may allocate.
+	// structs lists the type of a struct and the types that it embeds. For a type that encodes itself it lists all
+	// structs within, and largestPart is the most that decoding one of its values may allocate.
 	structs     []reflect.Type
 	largestPart int
 }
@@ -34,7 +35,7 @@ type form uint8
 const (
 	scalar form = iota
 	binary      // a []byte, in base64
-	opaque      // it encodes itself
+	opaque      // a type that encodes itself
 	pointer
 	list
 	dictionary
@@ -48,7 +49,7 @@ type field struct {
 	label string // the name in quotes, with its colon
 	index []int
 	*shape
-	isOptional bool // it has the tag option omitempty or omitzero
+	isOptional bool // the field has the tag option omitempty or omitzero
 }
 
 var (
@@ -59,7 +60,7 @@ var (
 	protoMessage    = reflect.TypeFor[proto.Message]()
 )
 
-// shapes has the types that were seen, so that a type may contain itself.
+// shapes holds the shapes that are being built, by type, so that a type may contain itself.
 type shapes map[reflect.Type]*shape
 
 // of returns the shape of a type, or why its values would not come back as they were. path names the
@@ -128,7 +129,7 @@ func formOf(t reflect.Type) (form, error) {
 
 func isInteger(kind reflect.Kind) bool { return kind >= reflect.Int && kind <= reflect.Uint64 }
 
-// hidesFields reports whether a struct with several fields has its methods from an embedded one.
+// hidesFields reports whether a struct with several fields has its methods from an embedded field.
 func hidesFields(t reflect.Type) bool {
 	for i := 0; t.Kind() == reflect.Struct && t.NumField() > 1 && i < t.NumField(); i++ {
 		if f, p := t.Field(i), reflect.PointerTo(t.Field(i).Type); f.Anonymous && (p.Implements(jsonMarshaler) || p.Implements(textMarshaler)) {
@@ -187,7 +188,7 @@ func (s *shape) inQuotes(path string) (*shape, error) {
 	return s, nil
 }
 
-// fieldNamed is field for a name in quotes.
+// fieldNamed is like field, but takes the name as a JSON string with its quotes.
 func (s *shape) fieldNamed(quoted []byte) *field {
 	for i := range s.fields {
 		if s.fields[i].name == string(quoted[1:len(quoted)-1]) {

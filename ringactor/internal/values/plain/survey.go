@@ -39,7 +39,7 @@ func checkText(s *shape, text []byte) error {
 	case !utf8.Valid(text):
 		return &fault{"it", "is not UTF-8"}
 	case !jsonsplit.Valid(text):
-		return json.Unmarshal(text, new(json.RawMessage)) // it says what is wrong
+		return json.Unmarshal(text, new(json.RawMessage)) // only to get an error that says what is wrong
 	case IsTooDeep(text):
 		return &fault{"it", fmt.Sprintf("is nested more than %d times", maxTextDepth)}
 	case s == nil:
@@ -59,7 +59,7 @@ func checkText(s *shape, text []byte) error {
 
 func surveyOf(s *shape, text []byte) survey {
 	v := survey{cursor: cursor{text: text}}
-	_ = v.value(s) // only a strict one finds faults
+	_ = v.value(s) // only a strict survey finds faults
 	return v
 }
 
@@ -98,7 +98,7 @@ func (v *survey) leaf(s *shape, token []byte) *fault {
 	return nil
 }
 
-// isRounded reports whether a token is a whole number that would come back as another one.
+// isRounded reports whether a token is a whole number that a float64 would round.
 func isRounded(token string) bool {
 	number, err := strconv.ParseFloat(token, 64)
 	return err == nil && !strings.ContainsAny(token, ".eE") && strconv.FormatFloat(number, 'f', -1, 64) != token
@@ -166,7 +166,7 @@ func (v *survey) member(s *shape, quoted []byte, number int) (string, *shape) {
 	of, cost := s.inner()
 	switch {
 	case s.form == opaque && s != untyped:
-		v.bytes += dynamicCost // it is probably a field
+		v.bytes += dynamicCost // the member is probably a struct's field
 	case number == 0:
 		v.bytes += cost + mapCost*min(cost, 2*entryCost)
 	default:

@@ -29,11 +29,12 @@ type node struct {
 	// carried is the path of an unknown field in it, at any depth, and empty if there is none.
 	carried string
 
-	fate    fate // of one that was read
-	isTaken bool // it turns up in another place
+	fate    fate // set in nodes that were read
+	isTaken bool // the node is written to another place
 	// mayBeChance says that it was taken for lack of anything that tells it from an equal new value.
 	mayBeChance bool
-	// One that is written may be the same as one that was read, or replace one.
+	// In a node that is written, source is the read node that it is the same as, and replaced is the read node whose
+	// place it takes.
 	source, replaced *node
 }
 
@@ -89,13 +90,13 @@ func (n *node) pathOf(child *node, path string) string {
 	return strings.TrimPrefix(path+"."+child.name, ".")
 }
 
-// tree is a whole value.
+// tree is the root node of a state, a message or an item, with the text from which it was read.
 type tree struct {
 	*node
 	stored []byte // nil if it is being written
 }
 
-// newTree takes a value with its encoding.
+// newTree builds the tree of a value from the value and its encoding.
 func (k *keeper) newTree(s *shape, v reflect.Value, text []byte) *tree {
 	t := &tree{node: parse(text)}
 	k.describe(t.node, s, v)
@@ -117,13 +118,13 @@ func (k *keeper) describe(n *node, s *shape, v reflect.Value) {
 			k.describe(child, s.elem, v.Index(i))
 		}
 	case s.form == dictionary:
-		entries, _ := entriesOf(s, v) // it has been encoded
+		entries, _ := entriesOf(s, v) // can't fail, because the map was just encoded
 		for i, child := range n.children {
 			k.describe(child, s.elem, entries[i].value)
 		}
 	case s.form == object:
 		k.describeFields(n, v)
-	case v.Kind() == reflect.String && v.Len() > 1: // shorter ones share their bytes
+	case v.Kind() == reflect.String && v.Len() > 1: // shorter strings all share their bytes
 		n.identity = k.numberOf(v.String())
 	}
 	for _, child := range n.children {
@@ -165,7 +166,8 @@ func (k *keeper) describeFields(n *node, v reflect.Value) {
 	}
 }
 
-// attach finds what the stored form of a node has beyond it, except for the removed paths.
+// attach compares a node with its stored form, and attaches the members that this program doesn't know, except for the
+// removed paths.
 func (n *node) attach(stored *node, path string, removed []string) {
 	switch {
 	case bytes.Equal(n.text, stored.text) || n.shape.form == dynamic || n.shape.isVerbatim():

@@ -20,7 +20,8 @@ import (
 // maxRemembered bounds the items with unknown fields that one turn keeps track of, in bytes.
 const maxRemembered = 2 << 20
 
-// Memory has the unknown fields that one turn has read. The zero value has none, and costs nothing.
+// Memory holds the unknown fields of the values that one turn has read, so that they can be written back. The zero
+// value is empty, and costs nothing.
 type Memory struct{ k *keeper }
 
 // Place names an item. The zero value is the state.
@@ -34,22 +35,25 @@ const (
 	edited      // or replaced, which looks the same
 	emptied
 	gone
-	given // it is a part of the turn's message
+	given // a part of the turn's message
 )
 
+// keeper carries unknown fields from the values that one turn has read to the values that it writes. If it can't tell
+// which struct a field belongs to, it fails the turn instead of guessing.
 type keeper struct {
 	removed []string
 	read    []*tree
-	indexed int // how many of those are in twins
+	indexed int // how many of the read trees are in twins
 	size    int
 	places  map[string]map[string]*tree
 	twins   map[likeness]*twins
-	// aliases leads from the identities of a value that was read again to those of the first read.
+	// aliases leads from the identities of a value that was read again to the identities from its first read.
 	aliases map[uint64]uint64
 	strings map[*byte]uint64 // see numberOf
 
-	fresh []*shape // of the written structs that are new as far as it can tell
-	// doubts has the twins that an edited struct now equals. It may be one of those that has moved instead.
+	fresh []*shape // the shapes of the written structs that seem to be new
+	// doubts lists the twins that an edited struct now equals. The struct may really be one of these
+	// twins that was moved.
 	doubts []*twins
 	err    error
 }
@@ -62,13 +66,13 @@ type likeness struct {
 
 func (n *node) likeness() likeness { return likeness{n.shape.t, string(n.text), n.identity} }
 
-// twins are the parts that this program can't tell from each other.
+// twins is a group of read structs that look the same to this program, although their unknown fields may differ.
 type twins struct {
 	nodes   []*node
 	carried string
-	whole   []byte // of the first
-	differ  bool   // in their unknown fields
-	given   *node  // one of the message, if there is any
+	whole   []byte // the first twin's text, with its unknown fields
+	differ  bool   // the twins differ in their unknown fields
+	given   *node  // a twin from the turn's message, if there is any
 	passed  int    // see next
 	doubted string // the field that is at stake, if they are among the doubts
 }
@@ -144,7 +148,8 @@ func (k *keeper) resolveAliases(t *tree) {
 	t.walk(func(n *node) { n.identity = cmp.Or(k.aliases[n.identity], n.identity) })
 }
 
-// index is put off until a turn writes, because most only read.
+// index finds the unknown fields of the values that were read, and groups equal structs as twins. It is put off until a
+// turn writes, because most turns only read.
 func (k *keeper) index(removed []string) {
 	k.removed = removed
 	for _, t := range k.read[k.indexed:] {
@@ -277,8 +282,9 @@ func (k *keeper) addFresh(n *node) {
 	}
 }
 
-// next returns the twin that most probably has turned up in a further place: one that has left its own, that of
-// the message, or one that may still leave. All calls together pass the twins twice.
+// next returns the twin that is most likely the source of a written struct. It prefers a twin that has
+// left its place, then the twin from the message, and then a twin that may still leave. All calls
+// together make two passes over the twins.
 func (t *twins) next() *node {
 	for ; t.passed < 2*len(t.nodes); t.passed++ {
 		n, isSecondPass := t.nodes[t.passed%len(t.nodes)], t.passed >= len(t.nodes)
@@ -328,14 +334,15 @@ func (k *keeper) edit(n *node, same *twins) {
 	}
 }
 
-// refuse fails the turn, unless field is empty.
+// refuse fails the turn because an unknown field could be lost or misplaced. It does nothing if field is empty.
 func (k *keeper) refuse(field string) {
 	if field != "" && k.err == nil {
 		k.err = fmt.Errorf("a field that this program doesn't know (%.200s) could be lost, or end up with the wrong value: finish the deployment, or declare the field with Removed", field)
 	}
 }
 
-// check is called when a turn has written everything, because only then is the fate of each part known.
+// check returns an error if an unknown field could be lost or misplaced. It is called when a turn has written
+// everything, because only then is the fate of each part known.
 func (k *keeper) check() error {
 	for _, d := range k.doubts {
 		if slices.ContainsFunc(d.nodes, func(n *node) bool { return n.fate != stays }) {

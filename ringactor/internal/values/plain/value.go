@@ -32,14 +32,14 @@ type Form interface {
 	layout() *shape
 }
 
-// Type is a named sort of [Value]. It is its own protobuf descriptor and message type: those of a
-// BytesValue under another name.
+// Type is a named sort of [Value]. It is its own protobuf descriptor and message type, and looks like a
+// BytesValue with another name.
 type Type struct {
 	protoreflect.MessageDescriptor
 	name protoreflect.FullName
-	// Form is nil for the type under which a name is registered, because several Go types may share one.
+	// Form is nil for the type under which a name is registered, because several Go types may share a name.
 	Form Form
-	// Versions is set for the state of a kind.
+	// Versions reads the texts that earlier versions of the type have stored. It is set only for the state of a kind.
 	Versions Versions
 	// writer is computed late, because protobuf types can't be inspected while the program initializes.
 	writer func() Writer
@@ -49,7 +49,7 @@ type Type struct {
 type Versions interface {
 	// Import is [Type.Import].
 	Import(text []byte) ([]byte, error)
-	// Footprint is that of the text's own form.
+	// Footprint estimates the decoded size of a text, using the type of the version in which it was written.
 	Footprint(text []byte) int
 	// Unwrap returns the value in a text with its form, which is nil if the program lacks that version.
 	Unwrap(text []byte) (Form, []byte)
@@ -84,7 +84,7 @@ func NewType(name protoreflect.FullName, form Form) *Type {
 // Item is the type of all values in collections, and of a nil *Value.
 var Item = NewType(Name("Value"), nil)
 
-// FullName is stored with each message.
+// FullName returns the type's name, which is stored with each message.
 func (t *Type) FullName() protoreflect.FullName { return t.name }
 
 // Name is the last part of the full name.
@@ -156,7 +156,7 @@ func (t *Type) Import(text []byte) ([]byte, error) {
 	return compact.Bytes(), t.Form.CheckStored(compact.Bytes())
 }
 
-// Declared has the types that a kind has declared for its messages and items.
+// Declared lists the types that a kind has declared for its messages and items.
 type Declared struct {
 	Messages    map[protoreflect.FullName]*Type
 	Collections map[string]Collection

@@ -16,7 +16,7 @@ const maxWriterParts = 2
 
 // Carrier is the form of a runtime's message that contains encoded values of the app.
 type Carrier interface {
-	// PartForms returns the types of those values.
+	// PartForms returns the types of the app's values in the message.
 	PartForms() []Form
 	// PartsIn returns the values in a text, one for each form.
 	PartsIn(text []byte) [][]byte
@@ -65,7 +65,7 @@ func (w Writer) IsValid() bool {
 	return strings.Count(string(w), ".") < maxWriterParts
 }
 
-// WriterOf is empty for a message that is no [Value].
+// WriterOf returns the writer of a [Value], or "" for any other message.
 func WriterOf(m proto.Message) Writer {
 	if v, _ := m.(*Value); v != nil {
 		return v.writer
@@ -114,7 +114,7 @@ func (l Layout) Check(what string, form Form, text []byte) error {
 	return nil
 }
 
-// includes reports whether a layout has all the fields of another one.
+// includes reports whether a layout has all the fields of other.
 func (l Layout) includes(other Layout) bool {
 	for ; len(l) >= tokenBytes; l = l[tokenBytes:] {
 		other = Layout(strings.TrimPrefix(string(other), string(l[:tokenBytes])))

@@ -2,13 +2,15 @@ package keymap
 
 import "time"
 
-// Directory is one state of the metadata. It is immutable and comparable.
+// Directory is a node's view of the cluster's metadata at one moment. Partitions and routers use it to look up kinds
+// and their partitions. It may lag behind the metadata's leader. A Directory is immutable and comparable, so == tells
+// whether the view has been replaced.
 type Directory interface {
 	Kind(name string) Kind
-	// Absent reports whether there is no durable kind of that name and none is about to be
-	// created, although the metadata have reached a log index.
+	// Absent reports whether a durable kind is known not to exist: the metadata have reached the given log index,
+	// contain no such kind, and none is about to be created.
 	Absent(name string, index uint64) bool
-	// AbsentSince returns since when this node has known that of an absent kind, on Env.Boot.
+	// AbsentSince returns the time, on the clock Env.Boot, since which this node has known that the kind is absent.
 	AbsentSince(name string) time.Duration
 	// Deletions changes whenever a durable kind is deleted.
 	Deletions() uint64
@@ -22,11 +24,12 @@ type Directory interface {
 	Config(key string) (value []byte, revision uint64)
 }
 
-// Partition is what the metadata say of a partition that is split off another one.
+// Partition is the metadata's view of a partition that a split has created.
 type Partition struct {
-	// GroupID is the log index of the split, or a later one after a repair.
+	// GroupID identifies the partition's Raft group. It is the log index of the split, or of a later repair.
 	GroupID uint64
-	// Filling says that its keys still belong to its parent, and Stopped that they are to stay there.
+	// Filling says that the partition's keys still belong to its parent. Stopped says that the split was stopped, so
+	// they will stay there.
 	Filling, Stopped bool
 }
 

@@ -1,5 +1,6 @@
-// Package keymap says which partition of a durable kind has a key: as the metadata see it, in a [Kind],
-// and as a partition's own state sees it, in a [Share]. The two differ while a split is under way.
+// Package keymap maps the keys of a durable kind to its partitions. A [Kind] is the mapping according to
+// the metadata, and a [Share] is the set of keys that a partition owns according to its own state. The
+// two differ while a split is under way.
 package keymap
 
 import (
@@ -9,18 +10,19 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// ReasonSplit is the reason of a request of the runtime that had no effect, because its sender and
-// the partition disagree on the keys that the partition has. One of them is about to learn more.
+// ReasonSplit says that an internal request had no effect, because its sender and the partition disagree on which keys
+// the partition owns. One of them hasn't learned of a split yet.
 const ReasonSplit = "split"
 
-// Kind is what the metadata say of a durable kind. It is comparable.
+// Kind describes how the keys of a durable kind are divided among partitions, according to the metadata. Every key
+// belongs to exactly one partition. Kinds are comparable.
 //
-// A partition has the keys whose hash leaves its number as the remainder of a modulus. At first that
-// is the number of partitions. Partition p with the modulus m splits into p and p+m, both with 2m.
+// Partition p owns the keys for which hash % m == p, where m is the partition's modulus. At first m is the number of
+// partitions. A split turns p into the partitions p and p+m, both with the modulus 2m.
 type Kind struct {
-	// ID is the log index of its creation, 0 if there is no such durable kind.
+	// ID is the log index at which the kind was created, or 0 if there is no such durable kind.
 	ID uint64
-	// Partitions is how many it was created with.
+	// Partitions is the number of partitions that the kind was created with.
 	Partitions uint32
 
 	added string // has a bit for each partition that was split off
@@ -31,7 +33,7 @@ func PartitionOf(key string, partitions uint32) uint32 {
 	return uint32(xxhash.Sum64String(key) % uint64(max(partitions, 1)))
 }
 
-// NewKind returns a kind. modulusOf returns that of a partition, or 0 if it was never split.
+// NewKind returns a kind. modulusOf returns the modulus of a partition, or 0 if it was never split.
 func NewKind(id uint64, partitions uint32, modulusOf func(index uint32) uint32) Kind {
 	var added []byte
 	var visit func(index, modulus uint32)
@@ -92,12 +94,14 @@ func (k Kind) FirstModulus(index uint32) uint32 {
 	return initial << bits.Len32(index/initial)
 }
 
-// Parent returns the partition that another one is split off from, and false for an initial one.
+// Parent returns the partition from which the given partition was split off. It reports false for the
+// kind's initial partitions.
 func (k Kind) Parent(index uint32) (uint32, bool) {
 	return index - k.FirstModulus(index)/2, index >= k.Partitions
 }
 
-// Modulus returns that of a partition, and like Share.Modulus 0 before the first split.
+// Modulus returns the modulus by which a partition selects its keys. Like Share.Modulus, it is 0 for an initial
+// partition that has never split.
 func (k Kind) Modulus(index uint32) uint32 {
 	if k.added == "" {
 		return 0
@@ -112,17 +116,17 @@ func (k Kind) Modulus(index uint32) uint32 {
 	return modulus
 }
 
-// Divisor is like Modulus, but the number of initial partitions before the first split.
+// Divisor is like Modulus, but returns the initial number of partitions instead of 0.
 func (k Kind) Divisor(index uint32) uint32 { return cmp.Or(k.Modulus(index), k.Partitions) }
 
 // NextChild returns the number that the next child of a partition gets.
 func (k Kind) NextChild(index uint32) uint32 { return index + k.Divisor(index) }
 
-// Owns reports whether a key belongs to the partition. The empty one stands for the partition
-// itself. x may be nil.
+// Owns reports whether a key belongs to the partition. The empty key stands for the partition itself. x may be nil.
 func (x *Share) Owns(key string) bool {
 	return x == nil || x.FilledBy == 0 && (x.Modulus == 0 || key == "" || PartitionOf(key, x.Modulus) == x.Partition)
 }
 
-// Rests reports whether the partition may take no turns. x may be nil.
+// Rests reports whether a split keeps the partition from running turns, because it is a child that is being filled or a
+// parent that is sealed. x may be nil.
 func (x *Share) Rests() bool { return x.GetFilledBy() != 0 || x.GetSealedFor() != 0 }

@@ -33,7 +33,7 @@ type Share struct {
 	Origin uint64 `protobuf:"fixed64,3,opt,name=origin,proto3" json:"origin,omitempty"`
 	// The state may have records of other keys, which its leader removes.
 	Sweeps bool `protobuf:"varint,4,opt,name=sweeps,proto3" json:"sweeps,omitempty"`
-	// Counts the attempts to fill a child. In a child that is being filled, it is that of its parent.
+	// Counts the attempts to fill a child. In a child that is being filled, it is the parent's count.
 	Attempt uint64 `protobuf:"varint,5,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	// If set, the child with this group id has all its records, and the parent changes nothing more
 	// until the metadata say whether the split has happened.

@@ -2,7 +2,8 @@ package protocol
 
 import "bytes"
 
-// Base64Hint returns what an error about the size of a value adds if much of its JSON is base64, and otherwise "".
+// Base64Hint returns a hint to append to a "too large" error if more than a quarter of the JSON values is base64.
+// Otherwise it returns "".
 func Base64Hint(values ...[]byte) string {
 	const (
 		alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="

@@ -1,6 +1,6 @@
-// Package protocol has the messages that routers and the servers of durable partitions share: requests
-// and their replies, their limits and failures, and the requests of scans and of operators.
+// Package protocol defines the messages that routers and the servers of durable partitions exchange: requests and their
+// replies, their limits and failures, and the requests of scans and of operators.
 //
-// A request of the runtime travels like that of an app, with an empty key. The requests that only
-// partitions send to each other are with their sorts, in packages messages, events and split.
+// The runtime's own requests travel like an app's requests, but with an empty key. Requests that only partitions send
+// to each other are defined in packages messages, events and split.
 package protocol

@@ -26,7 +26,7 @@ func Invalid(format string, args ...any) error {
 	return &partition.Error{Code: partition.CodeInvalid, Message: fmt.Sprintf(format, args...)}
 }
 
-// Prefixed says what an error is about, and keeps its code.
+// Prefixed puts what in front of an error's message, and keeps the error's code.
 func Prefixed(what string, err error) error {
 	if err == nil {
 		return nil
@@ -49,7 +49,8 @@ func FailedFrom(key string, err error) *partition.Failed {
 	return Failedf(partition.CodeRefused, "key %q: %v", key, err)
 }
 
-// RefusalReason is ringactor.RefusalReason.
+// RefusalReason returns the reason with which the app refused a request, or "" for any other error. It implements
+// ringactor.RefusalReason.
 func RefusalReason(err error) string {
 	if failure, ok := errors.AsType[*partition.Error](err); ok {
 		// Other failures have reasons too, but not the app's. An Error without a code reaches the
@@ -84,7 +85,8 @@ func Encodable(text string, limit int) string {
 	return strings.ToValidUTF8(text, "\uFFFD")
 }
 
-// StillDeferred begins the text of an unknown outcome whose request is stored, and waits for a deferred reply.
+// StillDeferred returns the start of the error text for a caller who stops waiting for a deferred reply. The key has
+// stored the request, so the outcome is unknown.
 func StillDeferred(kind, key string) string {
 	return kind + "/" + key + " has accepted the request and not answered it yet"
 }

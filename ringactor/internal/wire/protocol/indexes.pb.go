@@ -83,7 +83,7 @@ type QueryIndex struct {
 	Limit uint32          `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
 	Bytes uint32          `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Want  QueryIndex_Want `protobuf:"varint,8,opt,name=want,proto3,enum=rivven.effects.v1.QueryIndex_Want" json:"want,omitempty"`
-	// The version of the state that the positions are meant for. 0 is that of the leader.
+	// The version of the state that the positions are meant for. 0 means the leader's version.
 	StateVersion uint32 `protobuf:"varint,9,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
 	// Answer although the index lacks keys on which its function has failed.
 	SkipFailed    bool `protobuf:"varint,10,opt,name=skip_failed,json=skipFailed,proto3" json:"skip_failed,omitempty"`
@@ -367,7 +367,7 @@ type IndexList struct {
 	ExpireAfterMs int64 `protobuf:"varint,3,opt,name=expire_after_ms,json=expireAfterMs,proto3" json:"expire_after_ms,omitempty"`
 	// In Unix milliseconds. 0 if it doesn't.
 	KeyExpiresMs int64 `protobuf:"varint,4,opt,name=key_expires_ms,json=keyExpiresMs,proto3" json:"key_expires_ms,omitempty"`
-	// That of the leader's program, 0 if it doesn't say.
+	// The version of the state in the leader's program, 0 if it doesn't say.
 	StateVersion  uint32 `protobuf:"varint,5,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

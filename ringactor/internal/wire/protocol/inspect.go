@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// These are about pending records and reminders. See inspect.proto for their other names.
+// With these messages, operators list and resolve pending records and reminders. inspect.proto explains why they have
+// other names on the wire.
 type (
-	// ListPending asks for the next ones.
+	// ListPending asks for the next page of pending work.
 	ListPending = ListItems
 	// PendingList answers ListPending.
 	PendingList = ItemList
-	// ResolvePending retries or drops the next ones that are stuck.
+	// ResolvePending retries or drops the next batch of stuck work.
 	ResolvePending = ResolveItems
 	// ResolvedPending answers ResolvePending.
 	ResolvedPending = ResolvedItems
@@ -52,5 +53,5 @@ func (*ImportedKeys) IgnoreDeadLetterLogging() {}
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
 func (*Stats) IgnoreDeadLetterLogging() {}
 
-// MaxUnknownFields is how many different fields the answer to an import names.
+// MaxUnknownFields limits how many different unknown fields the answer to an import reports.
 const MaxUnknownFields = 20

@@ -280,7 +280,7 @@ type Bookmark struct {
 	// and the stored name of its last item so far.
 	Collection string `protobuf:"bytes,6,opt,name=collection,proto3" json:"collection,omitempty"`
 	Item       []byte `protobuf:"bytes,7,opt,name=item,proto3" json:"item,omitempty"`
-	// That of the partition, as in Share.
+	// The partition's modulus, as in Share.
 	Modulus uint32 `protobuf:"varint,8,opt,name=modulus,proto3" json:"modulus,omitempty"`
 	// Where the partitions continue that were split off. The last one is next.
 	Later []*Bookmark `protobuf:"bytes,9,rep,name=later,proto3" json:"later,omitempty"`

@@ -2,11 +2,14 @@ package protocol
 
 import "github.com/hupe1980/rivven-cluster/actors/partition"
 
-// Reasons for which the leader's program doesn't fit the work. Nodes send them to each other, so they are formats.
+// These reasons say that the version of the app on the leader can't handle some work. Nodes send them to each other, so
+// the strings must not change.
 const (
-	// ReasonUnserved says that it lacks the kind. The request waits in its router, as it does for a locked key.
+	// ReasonUnserved says that the leader's program lacks the kind. The request waits in its router, as
+	// it does for a locked key.
 	ReasonUnserved = "kind_unserved"
-	// ReasonMisfit says that it lacks an activity, or can't read a message. For an activity, that is no attempt.
+	// ReasonMisfit says that the leader's program lacks an activity, or can't read a message. Such a failure doesn't
+	// count towards an activity's limit of attempts.
 	ReasonMisfit = "program_misfit"
 )
 

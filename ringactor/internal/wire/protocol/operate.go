@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// The sorts of a [WorkID].
+// These letters say which sort of pending work a [WorkID] names.
 const (
 	SortMessage  = 'm'
 	SortReminder = 'r'
@@ -19,8 +19,7 @@ const (
 // WorkID names a piece of pending work for as long as it exists. An activity needs none, because it has
 // a random id.
 //
-// It has the hash of the key and not the partition, so a split doesn't change it. The number is the one
-// that the record had first, so neither does a retry.
+// The id consists of the key's hash and the record's original number, so neither a split nor a retry changes it.
 type WorkID struct {
 	Sort    byte
 	KeyHash uint64

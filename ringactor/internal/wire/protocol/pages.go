@@ -5,7 +5,7 @@ import "google.golang.org/protobuf/encoding/protowire"
 // The states in a page are decoded and then dropped, so consensus.Unpack doesn't copy them. An entry is
 // different: a replica keeps its states, and each would keep the whole entry in memory.
 
-// The numbers of these fields are the same in both sorts of pages.
+// The protobuf field numbers of a row and of its state, which are the same in KeyPage and IndexPage.
 const (
 	rowsField  = 1
 	stateField = 2

@@ -12,15 +12,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// Limits of a request, in bytes. All replicas must have the same.
+// Limits of a request, in bytes. All replicas must use the same values.
 const (
 	MaxKey = 1 << 10
 	// MaxState is the largest encoded state of a key, MaxMessage the largest request, answer or reminder.
 	MaxState   = 1 << 20
 	MaxMessage = 1 << 20
-	// MaxRequestID is the largest id of a request.
+	// MaxRequestID is the maximum length of a request id.
 	MaxRequestID = 64
-	// MaxRuntimeMessage is like MaxMessage for the runtime's requests, which carry those of apps.
+	// MaxRuntimeMessage is like MaxMessage for the runtime's requests, which may wrap the messages of apps.
 	MaxRuntimeMessage = 2 * MaxMessage
 )
 
@@ -43,17 +43,17 @@ func MaxSizeOf(key string, message *anypb.Any) int {
 	return MaxMessage
 }
 
-// TooLong says which limit a request exceeds.
+// TooLong returns the failure for a request whose key, message or id exceeds its size limit.
 func TooLong(q *Request) *partition.Failed {
 	return &partition.Failed{Code: partition.CodeTooLarge, Message: fmt.Sprintf("the key has %d bytes, the message %d and the id %d, allowed are 1 to %d, %d and %d%s",
 		len(q.GetKey()), len(q.GetMessage().GetValue()), len(q.GetId()), MaxKey, MaxMessage, MaxRequestID, Base64Hint(q.GetMessage().GetValue()))}
 }
 
-// ToPartition is a request of the runtime to a partition of a durable kind. Send it to the PID of
-// any key of the kind. The answer is that of the server, or a partition.Failed. Local message.
+// ToPartition is a request of the runtime to a partition of a durable kind. Send it to the PID of any key of the kind.
+// The answer is the reply of the partition's server, or a partition.Failed. Local message.
 type ToPartition struct {
-	// Kind is the kind as the sender knows it. The request fails if there is another one, and with
-	// keymap.ReasonSplit if the partition has other keys.
+	// Kind is the sender's view of the kind. The request fails if the kind has been replaced since. It fails with
+	// keymap.ReasonSplit if the partition owns other keys than the sender assumes.
 	Kind      keymap.Kind
 	Partition uint32
 	// Request is nil to ask the router for the kind. The answer then is a *keymap.Kind.

@@ -129,7 +129,7 @@ type Request struct {
 	// it knows of no split. With another one the request fails without an effect.
 	Modulus uint32 `protobuf:"varint,6,opt,name=modulus,proto3" json:"modulus,omitempty"`
 	// W3C baggage, which a leader ignores below feature level 5. The headers, which carry the traces, have no room for
-	// that of every request.
+	// the baggage of every request.
 	Baggage string `protobuf:"bytes,15,opt,name=baggage,proto3" json:"baggage,omitempty"`
 	// The id need not be stored if the turn changes nothing. A leader may ignore this, and does below feature level 5.
 	IdOnlyForChanges bool `protobuf:"varint,7,opt,name=id_only_for_changes,json=idOnlyForChanges,proto3" json:"id_only_for_changes,omitempty"`
@@ -238,7 +238,7 @@ type Replies struct {
 	Group   string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Stream  uint64                 `protobuf:"varint,2,opt,name=stream,proto3" json:"stream,omitempty"`
 	Replies []*Reply               `protobuf:"bytes,3,rep,name=replies,proto3" json:"replies,omitempty"`
-	// That of the requests. A message may wait in a queue until the process that it was for has been replaced.
+	// Copied from the requests. A message may wait in a queue until the process that it was for has been replaced.
 	Incarnation uint64 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// Feature level 3. The partition has new events. Only the group is set beside it.
 	Published bool `protobuf:"varint,5,opt,name=published,proto3" json:"published,omitempty"`

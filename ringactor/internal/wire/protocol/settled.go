@@ -6,7 +6,8 @@ import "github.com/hupe1980/rivven-cluster/actors/partition"
 // the answer to an earlier attempt. So no attempt has had an effect. Callers don't see this reason.
 const ReasonSettled = "settled"
 
-// Settled returns the answer of a turn as it is sent to the router.
+// Settled prepares a turn's reply for the router: a busy failure without a reason gets [ReasonSettled]. Other replies
+// are returned unchanged.
 func Settled(reply *Reply) *Reply {
 	f := reply.GetFailed()
 	if f.GetCode() != partition.CodeBusy || f.GetReason() != "" {

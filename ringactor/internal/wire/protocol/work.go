@@ -10,10 +10,11 @@ import (
 // another attempt.
 const ReasonSuperseded = "superseded"
 
-// Superseded is the answer to such a report.
+// Superseded is the answer to a Report from an attempt that is no longer current.
 var Superseded = &partition.Failed{Code: partition.CodeUnavailable, Reason: ReasonSuperseded, Message: "the activity has ended, or another attempt has replaced this one"}
 
-// The runtime sends these to keys, so that they follow a key through splits as requests do.
+// The runtime addresses these messages to keys instead of partitions, so that they still reach the right partition
+// after a split.
 const (
 	awaitReplyURL = "type.googleapis.com/rivven.effects.v1.AwaitReply"
 	reportURL     = "type.googleapis.com/rivven.effects.v1.Report"

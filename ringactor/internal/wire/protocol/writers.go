@@ -11,8 +11,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
-// The plain.Writer of a message takes the place of the host in its type URL, as in "~1F6HjoG6/go.cart.Add". So it follows
-// the message through every queue and record, and programs that don't know of it read only the name. This is a format.
+// The plain.Writer of a message takes the place of the host in its type URL, as in "~1F6HjoG6/go.cart.Add". So it
+// follows the message through every queue and record, and programs that don't know of it read only the name. This
+// encoding is stored, and must not change.
 const (
 	writerMark = "~"
 	usualHost  = "type.googleapis.com/"
@@ -45,7 +46,7 @@ func Written(w plain.Writer, name protoreflect.FullName, value []byte) *anypb.An
 	return &anypb.Any{TypeUrl: writerMark + string(w) + "/" + string(name), Value: value}
 }
 
-// WriterOf is empty for a message that names no writer.
+// WriterOf returns the plain.Writer in a message's type URL, or "" if there is none.
 func WriterOf(packed *anypb.Any) plain.Writer {
 	rest, isMarked := strings.CutPrefix(packed.GetTypeUrl(), writerMark)
 	if !isMarked {

@@ -31,7 +31,7 @@ func (c *Waiting) AddSettler(origin int64) {
 func (c *Waiting) report(reused bool) proto.Message {
 	r := stored.Report{Result: c.run.Result, Error: c.run.Failure, Reused: reused, Lingers: c.run.Lingers()}
 	r.Writer = plain.WriterWith(c.run.Layouts[stored.ResultSource]...)
-	if err := c.answers.CheckResult(c.run.Result); err != nil { // of an earlier version
+	if err := c.answers.CheckResult(c.run.Result); err != nil { // the result was stored by an earlier version
 		r.Result, r.Error = nil, stored.NewFailure(stored.ReasonBadResult, err.Error())
 	}
 	if r.Error != nil {
@@ -42,7 +42,8 @@ func (c *Waiting) report(reused bool) proto.Message {
 
 func (c *Waiting) isSettled() bool { return !c.run.Phase.IsOpen() && !c.run.Lingers() }
 
-// AnswerSettlers does nothing until the run has ended, and none of its work lingers.
+// AnswerSettlers answers the parents and schedules that wait for the run's work to stop, once the run has ended and
+// none of its work lingers.
 func (c *Waiting) AnswerSettlers() {
 	if len(c.run.Settlers) > 0 && c.isSettled() {
 		for _, token := range c.run.Settlers {
@@ -76,7 +77,8 @@ func (c *Waiting) IsAnotherRun(m stored.Join) bool {
 	return c.run.IsSuccessor || m.Options.ReuseID && c.run.Phase.HasEnded() || c.run.Started.UnixMilli() > m.SinceMs
 }
 
-// rememberJoiner is called when a step gets the run's outcome, because that answer may be lost.
+// rememberJoiner records that a parent's step has been sent the run's outcome, so that the run recognizes the step if
+// that answer is lost.
 func (c *Waiting) rememberJoiner(origin int64) {
 	if c.run.HasLifecycle && origin != stored.AnyStep && origin != c.run.Origin && !slices.Contains(c.run.Joiners, origin) {
 		c.run.Joiners = append(c.run.Joiners[max(len(c.run.Joiners)+1-stored.MaxJoiners, 0):], origin)
@@ -115,7 +117,7 @@ func (c *Waiting) Landing() proto.Message {
 	return stored.Landing{Phase: c.run.Phase, Error: c.run.Failure, Result: c.run.ResultToPass(), Lingers: c.run.Phase.HasEnded() && c.run.Lingers()}.Message()
 }
 
-// LandAgain is called when a run ends. After a retry, its schedule no longer waits for it.
+// LandAgain tells the schedule how a retried run has ended, because the schedule no longer waits for that run.
 func (c *Waiting) LandAgain() {
 	if c.run.Scheduled == nil || !c.run.HasLifecycle || c.run.Lifetime == c.run.Started.UnixMilli() {
 		return

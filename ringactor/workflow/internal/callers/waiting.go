@@ -32,13 +32,14 @@ type Answers struct {
 	// Reply gives a waiter the result, and CheckResult returns why this program can't read it.
 	Reply       func(t *ringactor.Turn, to stored.Waiter, run *stored.State)
 	CheckResult func(result []byte) error
-	// OfUpdates has the types of the results of updates, by name.
+	// OfUpdates holds the types of the results of updates, by name.
 	OfUpdates map[string]*plain.Type
 	// Resume gives the run a further turn.
 	Resume *ringactor.Method[stored.State, struct{}, struct{}]
 }
 
-// AnswerWaiters answers as many as fit into a turn, and leaves the others to the next one.
+// AnswerWaiters gives the run's outcome to as many waiting callers as fit into one turn, and asks for
+// another turn for the rest.
 func (c *Waiting) AnswerWaiters() {
 	count := min(len(c.run.Waiters), (stored.MaxAnswerBytes-c.answeredBytes)/(len(c.run.Result)+stored.MaxErrorText))
 	for _, to := range c.run.Waiters[:count] {

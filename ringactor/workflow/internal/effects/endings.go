@@ -10,7 +10,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
-// KeepDeadline comes before each replay, so the reminder also returns after a Continue, a retry or a purge.
+// KeepDeadline sets the reminder for the run's timeout, or times the run out if that has passed. It runs before each
+// replay, so the reminder also returns after a Continue, a retry or a purge.
 func (e Effects) KeepDeadline() {
 	if !e.run.Deadline.IsPending() || e.run.Cancelled {
 		return
@@ -44,7 +45,8 @@ func (e Effects) KillStep(number int) {
 	}
 }
 
-// remindChild is called when a call turns out to be still open. A repair may have undone a command to the child.
+// remindChild repeats a cancellation or a kill to a child that turns out to be still open, because a repair may have
+// undone the first command.
 func (e Effects) remindChild(number int) {
 	switch s := e.run.AllSteps[number]; {
 	case s.Sort != stored.Child:

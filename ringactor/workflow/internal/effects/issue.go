@@ -189,8 +189,8 @@ func (e Effects) EndWaits() {
 	}
 }
 
-// ForgetDeferred stops listening for late answers that the journal has no place for: those of earlier
-// generations, or all.
+// ForgetDeferred stops listening for late answers that the journal has no place for: the answers for earlier
+// generations, or with all set, every answer.
 func (e Effects) ForgetDeferred(all bool) {
 	for _, w := range turn.WorkOf(inner(e.run.Turn)) {
 		_, isCurrent := e.run.StepOf(w.Name)
@@ -219,7 +219,7 @@ func (e Effects) GiveUpCall(number int) {
 // stopListening lets the work of a step go on, and ignores its outcome.
 func (e Effects) stopListening(number int) { turn.Abandon(inner(e.run.Turn), e.run.WorkName(number)) }
 
-// addressed returns the message of a call. One to a child gets the origin, which the replay can't know yet.
+// addressed returns the message of a call. A call to a child gets the origin, which the replay can't know yet.
 func (e Effects) addressed(s Order) proto.Message {
 	if s.Child == 0 {
 		return s.Message
@@ -231,7 +231,8 @@ func (e Effects) addressed(s Order) proto.Message {
 	return m.Message()
 }
 
-// maxIDPrefix is how many bytes of its parent's id begin the id of a child, so that Step.Key has all of that.
+// maxIDPrefix limits how many bytes of the parent's id a generated child id begins with, so that Step.Key
+// shows the whole id.
 const maxIDPrefix = 100
 
 // inner returns the runtime's view of a turn.

@@ -28,7 +28,7 @@ type Work struct {
 	Feature      string // names what the step needs feature level 5 for, if it does
 }
 
-// IsTimed is for a call, whose only option is a timeout.
+// IsTimed reports whether a call has a timeout, which is the only option that calls take.
 func (what Work) IsTimed() bool { return len(what.Options) > 0 }
 
 // StartOptions collects the options of Workflow.Using.

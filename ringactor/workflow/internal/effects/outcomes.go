@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
-// News is what a message says of the work with a name.
+// News is what an incoming message reports about the work of a step, such as its result or its failure.
 type News struct {
 	turn.Arrived
 	Name   string

@@ -33,10 +33,12 @@ func OfCompensations(e openwork.Event) openwork.Fate { return openwork.Compensat
 // OfSignals returns the fate of the signals that the function has not read.
 func OfSignals(e openwork.Event) openwork.Fate { return openwork.Signal.At(e) }
 
-// OfUnfinishedUpdates is about the handlers that a failure has dropped. It has waited for all but the idle ones.
+// OfUnfinishedUpdates returns the fate of the update handlers that a run dropped when it failed. They are all idle,
+// because the run has waited for the working handlers.
 func OfUnfinishedUpdates(e openwork.Event) openwork.Fate { return openwork.IdleHandler.At(e) }
 
-// CancellationOf tells a timeout from a Cancel, which are the same arrival.
+// CancellationOf returns whether a run was cancelled by its timeout or by Cancel. The journal stores both
+// as the same arrival.
 func CancellationOf(run *stored.State) openwork.Event {
 	if run.Deadline != nil && run.Deadline.Passed {
 		return openwork.Timeout

@@ -23,7 +23,7 @@ type History struct {
 	AllArrivals []stored.Arrival
 	// IsUpgraded says that all nodes have feature level 5.
 	IsUpgraded bool
-	// HasLifecycle says that they have level 6.
+	// HasLifecycle says that all nodes have feature level 6.
 	HasLifecycle bool
 }
 
@@ -87,8 +87,8 @@ func (h *History) CannotRepeat(number int) error {
 		number, h.AllSteps[number])
 }
 
-// LateSuccess returns the result of a failed step, if that arrived before the run had more than so many steps.
-// Later ones don't count, because a replay must decide as the first one did.
+// LateSuccess returns the result of a failed step, if that arrived before the run had more than the given number of
+// steps. Later results don't count, because a replay must decide as the first replay did.
 func (h *History) LateSuccess(number, steps int) *stored.Arrival {
 	for i, a := range h.AllArrivals {
 		if a.Sort == stored.LateArrival && a.Step == number && a.Steps <= steps && !a.AfterEnd && !stored.IsFailure(a.Error) {
@@ -118,7 +118,8 @@ func (h *History) WithEarlierCause(number int, err *stored.Failure) *stored.Fail
 	return err
 }
 
-// Fitted cuts what the journal has no room for.
+// Fitted shortens an arrival that doesn't fit into the journal. An error is cut, and a large result is
+// replaced by a failure.
 func (h *History) Fitted(a stored.Arrival) stored.Arrival {
 	switch {
 	case len(a.Value) <= stored.MaxValue && h.Bytes+a.Size() <= stored.MaxKeptBytes:
@@ -160,7 +161,8 @@ func (h *History) TakenAtMs(number int) int64 {
 	return 0
 }
 
-// Ref is empty below feature level 6, where the next leader might ignore it.
+// Ref returns the reference that identifies this run. It is empty below feature level 6, where the next
+// leader might ignore it.
 func (h *History) Ref() stored.RunRef {
 	if !h.HasLifecycle || h.Phase == "" {
 		return ""

@@ -98,7 +98,7 @@ func (j *Journal) Note(text string) bool {
 	return true
 }
 
-// NoteMistake also tells the test, if there is one.
+// NoteMistake is like Note, and also tells the test, if the run is in a test.
 func (j *Journal) NoteMistake(text string) {
 	isNew := j.Note(text)
 	if test := turn.TestOf(inner(j.Turn)); test != nil && isNew {

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
-// SenderOf is empty unless a key has sent the turn's message.
+// SenderOf returns "kind/key" for the sender of the turn's message, or "" if no key has sent it.
 func SenderOf(t *ringactor.Turn) string {
 	if kind, key := t.Sender(); kind != "" {
 		return kind + "/" + key
@@ -17,7 +17,8 @@ func SenderOf(t *ringactor.Turn) string {
 	return ""
 }
 
-// NotFound is a refusal for a key, whose message would otherwise be tried again and hold up its later ones.
+// NotFound returns the error for a run that doesn't exist. A sending key gets a final refusal, because its message
+// would otherwise be retried and hold up its later messages.
 func (j *Journal) NotFound() error {
 	text := fmt.Sprintf("workflow %q has no run %.100q", j.Workflow, j.ID)
 	if SenderOf(j.Turn) != "" {
@@ -42,7 +43,7 @@ func (j *Journal) Refuse(cause turn.RefusalCause, err error) error {
 	return err
 }
 
-// RefuseAsTooLarge is for a message that doesn't fit.
+// RefuseAsTooLarge refuses a message that exceeds a limit of the run, and counts the refusal.
 func (j *Journal) RefuseAsTooLarge(format string, args ...any) error {
 	return j.Refuse(turn.TooLarge, ringactor.Refuse(stored.ReasonTooLarge, format, args...))
 }

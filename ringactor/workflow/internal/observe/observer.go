@@ -19,7 +19,7 @@ type Observer struct{ run *journal.Journal }
 // For returns the observer of a turn.
 func For(run *journal.Journal) Observer { return Observer{run} }
 
-// Start is called before the first replay of a run.
+// Start reports that a run has started, and stores its trace and its parent. Call it before the first replay.
 func (o Observer) Start() {
 	turn.Observe(inner(o.run.Turn), turn.RunStarted{})
 	if o.run.IsUpgraded {
@@ -37,7 +37,7 @@ func (o Observer) ContinueTrace() {
 	turn.SetTrace(inner(o.run.Turn), span.WithBaggage(o.run.Trace.Baggage()))
 }
 
-// End is called once the run has its final phase.
+// End reports the outcome and the duration of a run. Call it once the run has its final phase.
 func (o Observer) End() {
 	turn.Observe(inner(o.run.Turn), turn.RunEnded{Outcome: string(o.run.Phase), Took: max(o.run.Ended.Sub(o.run.Started), 0)})
 	o.endSpan(string(o.run.Phase))

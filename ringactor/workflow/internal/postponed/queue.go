@@ -31,7 +31,7 @@ func For(run *journal.Journal, occupant Occupant) Queue { return Queue{run: run,
 
 // Occupant is the run that has the id now.
 type Occupant interface {
-	// IsEnding reports whether it will read no further message, but can't be replaced yet.
+	// IsEnding reports whether the run will read no further message, but can't be replaced yet.
 	IsEnding() bool
 }
 
@@ -84,8 +84,8 @@ func (q *Queue) MustWait(i stored.Intent) bool {
 	return len(q.postponedOfSender()) > 0
 }
 
-// JoinMustWait is MustWait for a join. One that starts nothing follows the joins of its step, and the messages of its
-// sender that are about to be taken up.
+// JoinMustWait is MustWait for a join. A join that starts nothing follows the joins of its step, and the messages of
+// its sender that are about to be taken up.
 func (q *Queue) JoinMustWait(m stored.Join) bool {
 	if m.Purpose == stored.ToStart {
 		return m.Origin != q.run.Origin && q.MustWait(m.Intent())
@@ -126,7 +126,8 @@ func (q *Queue) Postpone(i stored.Intent, origin int64) error {
 	return nil
 }
 
-// PostponeCancel passes the limit, so it stores no cancellation that directly follows another one.
+// PostponeCancel postpones a cancellation. Cancellations are exempt from the queue's limit, so a sender's consecutive
+// cancellations are stored only once.
 func (q *Queue) PostponeCancel() error {
 	if own := q.postponedOfSender(); intentOf(own[len(own)-1]) == stored.Cancelling {
 		return nil
@@ -135,7 +136,7 @@ func (q *Queue) PostponeCancel() error {
 	return q.Postpone(stored.Cancelling, stored.AnyStep)
 }
 
-// PostponeJoin refuses a parent that would wait for itself.
+// PostponeJoin postpones a parent's message, but refuses a start that would make the parent wait for itself.
 func (q *Queue) PostponeJoin(m stored.Join) error {
 	if m.Purpose == stored.ToStart && q.run.Phase.IsOpen() && (slices.Contains(m.Ancestors, q.run.Seed) || q.isParentOfSender()) {
 		return stored.NewFailure(stored.ReasonEnded, "the function of the run with this id has returned, and the run can't be replaced while it waits for the sender").Refusal()
@@ -143,7 +144,8 @@ func (q *Queue) PostponeJoin(m stored.Join) error {
 	return q.Postpone(m.Intent(), m.Origin)
 }
 
-// isParentOfSender is also true for a child that something else has started, and that therefore has other ancestors.
+// isParentOfSender reports whether the turn's sender is a child that the run waits for. That is also true for a child
+// that something else has started, and that therefore has other ancestors.
 func (q *Queue) isParentOfSender() bool {
 	q.run.Load()
 	kind, key := q.run.Turn.Sender()
@@ -162,15 +164,16 @@ func (q *Queue) WithdrawChild(origin int64, why *stored.Failure) {
 	q.Wake()
 }
 
-// Wake follows all that may let a message go on, or may have removed the reminder.
+// Wake sets the reminder that takes up postponed messages. Call it after anything that may unblock a
+// message or remove the reminder.
 func (q *Queue) Wake() {
 	if (q.run.HasPostponed || q.run.Forwards) && !turn.KeepsReminder(inner(q.run.Turn), stored.TakeUpName) {
 		q.run.SetTimer(stored.TakeUpName, 0)
 	}
 }
 
-// nextPostponed returns the oldest message that needn't wait any longer, or nil. A join for the present run passes
-// the messages for the next one, because that run may need it in order to end.
+// nextPostponed returns the oldest message that needn't wait any longer, or nil. A join for the present run passes the
+// messages for the next run, because the present run may need it in order to end.
 func (q *Queue) nextPostponed(all []*replies.OpenRequest) *replies.OpenRequest {
 	isOccupied, senderWaits, stepWaits := q.run.Forwards || q.run.NeedsUndoing() || q.occupant.IsEnding(), map[string]bool{}, map[int64]bool{}
 	for _, m := range all {

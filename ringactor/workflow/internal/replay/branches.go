@@ -18,10 +18,11 @@ import (
 
 // branching is what a replay knows of its branches.
 type branching struct {
-	branches []*branch // all of them, the oldest first
-	live     []*branch // those that have neither returned nor been dropped
+	branches []*branch // all branches, the oldest first
+	live     []*branch // the branches that have neither returned nor been dropped
 	running  *branch   // nil for the main function
-	// refusedBranches counts those beyond the limit, except where an earlier turn has been.
+	// refusedBranches counts the branches that were refused at the limit, without those that an earlier
+	// turn has counted.
 	refusedBranches int
 	// unfinished lists the handlers that dropUnfinished has yet to drop.
 	unfinished []*branch
@@ -35,7 +36,7 @@ type branch struct {
 
 	waitsFor []*Future
 	owned    []*Future // its steps, its waits for signals and conditions, and its own branches
-	// handler is the update's handler that it is, or that has started it. It is nil for other branches.
+	// handler is the update handler that this branch is, or that has started it. It is nil for other branches.
 	handler *branch
 	// A handler knows the arrival of its update, and all branches that it has started, directly or not.
 	update int

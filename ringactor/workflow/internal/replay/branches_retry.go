@@ -58,7 +58,7 @@ func (w *Run) owners() map[int]int {
 	return owners
 }
 
-// hasFailedWithin reports whether a branch has failed, and has taken no step beyond the run's first ones.
+// hasFailedWithin reports whether a branch has failed, and has taken no step whose number is steps or higher.
 func (b *branch) hasFailedWithin(steps int) bool {
 	return b.err != nil && !errors.Is(b.err, b.outcome.run.errorFor(ErrCancelled)) && !slices.ContainsFunc(b.owned, func(f *Future) bool { return f.step >= steps })
 }

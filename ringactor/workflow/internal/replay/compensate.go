@@ -61,8 +61,8 @@ func (f *Future) MarkHandled() {
 
 // undoing is how far a replay has got with the compensations.
 //
-// Other compensations have taken steps after one that failed, so a retry can't go back in the journal. It adds a
-// marker instead, at which a replay calls the failed compensations again. In that round, the steps that have
+// Other compensations have taken steps after the compensation that failed, so a retry can't go back in the journal. It
+// adds a marker instead, at which a replay calls the failed compensations again. In that round, the steps that have
 // succeeded return their results, and those that have failed are started again under their old numbers.
 type undoing struct {
 	compensations []*compensation // that are still to be called
@@ -121,7 +121,7 @@ func (w *Run) compensate() (failures error) {
 	return failures
 }
 
-// undoAll is one round.
+// undoAll runs one round of compensations, the latest first, and returns the compensations that have failed.
 func (w *Run) undoAll() (failed []*compensation) {
 	for len(w.compensations) > 0 {
 		w.holdBack()
@@ -155,7 +155,8 @@ func (w *Run) holdBack() {
 	}
 }
 
-// failures leaves out a step that the compensation has itself repeated with success.
+// failures returns the failed steps of a compensation. It leaves out a step that the compensation has
+// itself repeated with success.
 func (c *compensation) failures() (failed []*Future) {
 	for i, s := range c.steps {
 		if s.hasFailed() && !s.isHandled && !slices.ContainsFunc(c.steps[i+1:], s.isMendedBy) {
@@ -195,9 +196,9 @@ func (w *Run) takeToUndo(s stored.Step, what effects.Work) *Future {
 	return next.Future
 }
 
-// find returns which step of an earlier round the compensation asks for, or -1. An input may differ between
-// rounds, for example by a counter in it. But once a step that had failed succeeds, the compensation can take
-// another path, and a step with another input is then a new one.
+// find returns which step of an earlier round the compensation asks for, or -1. An input may differ between rounds, for
+// example by a counter in it. But once a step that had failed succeeds, the compensation can take another path, and a
+// step with another input is then a new step.
 func (c *compensation) find(s stored.Step, what effects.Work) int {
 	i := slices.IndexFunc(c.earlier, func(e undoStep) bool { return e.asked == s && e.hasInputOf(what) })
 	mayDiverge := slices.ContainsFunc(c.steps, func(e undoStep) bool { return e.retaken && e.seen && !e.hasFailed() })

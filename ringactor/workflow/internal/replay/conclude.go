@@ -83,7 +83,8 @@ func (w *Run) cancelAll() {
 	w.cancelReceivers()
 }
 
-// cancelLeftSteps takes no step for a timer, because the end of the journal removes all reminders.
+// cancelLeftSteps cancels the open work that must not outlast the function. It takes no step for a timer, because the
+// end of the journal removes all reminders.
 func (w *Run) cancelLeftSteps() {
 	w.ownSteps = len(w.taken)
 	for _, f := range w.taken {
@@ -103,8 +104,8 @@ func (w *Run) settle(steps []*Future) {
 	}
 }
 
-// finishBranches lets the branches finish their work, and drops the rest. A branch that another one may still
-// wake or wait for is dropped last.
+// finishBranches lets the branches finish their work, and drops the rest. A branch that another branch may still wake
+// or wait for is dropped last.
 func (w *Run) finishBranches() {
 	for w.runBranches(); len(w.live) > 0; w.runBranches() {
 		needed := w.awaitedByHandlers()
@@ -150,7 +151,8 @@ func (w *Run) awaitedByHandlers() map[*branch]bool {
 	return all
 }
 
-// dropBranches never resumes the branches that match. The turn answers and notes the updates of dropped handlers.
+// dropBranches abandons the branches that match, so that they are never resumed. The turn answers and notes the updates
+// of dropped handlers.
 func (w *Run) dropBranches(matches func(*branch) bool) {
 	w.live = slices.DeleteFunc(w.live, func(b *branch) bool {
 		switch {
@@ -167,7 +169,8 @@ func (w *Run) dropBranches(matches func(*branch) bool) {
 	})
 }
 
-// noteOpenBranches is called when the input of Continue is fixed already.
+// noteOpenBranches adds a note if a branch is still working at Continue, because the new input is already fixed and
+// will lack its changes.
 func (w *Run) noteOpenBranches() {
 	if slices.ContainsFunc(w.live, func(b *branch) bool { return b.handler != b && b.isWorking() }) {
 		w.notes = append(w.notes, "a branch was still working at Continue, so the new input lacks what it changed afterwards, even for a signal that it had read")

@@ -51,8 +51,8 @@ type openedInput interface {
 	Encode(removed []string) (text []byte, changed bool, err error)
 }
 
-// readInput remembers the fields that the type lacks, as a turn does for its state. A run that will continue with
-// another version of the function leaves them behind.
+// readInput decodes the function's input. It remembers the fields that the type lacks, as a turn does for its state. A
+// run that will continue with another version of the function leaves them behind.
 func readInput[In any](w *Run, input []byte) (In, error) {
 	codec := plain.For[In]()
 	if w.history.Rules >= stored.LifecycleRules && w.history.Version == w.code.Version && !codec.IsMessage() {
@@ -64,7 +64,8 @@ func readInput[In any](w *Run, input []byte) (In, error) {
 	return codec.Decode(input)
 }
 
-// nextInput fails if it can't tell which value an unknown field belongs to.
+// nextInput encodes the input for Continue, with the unknown fields of the previous input. It fails if it can't tell
+// which value an unknown field belongs to.
 func nextInput[In any](w *Run, input In) ([]byte, error) {
 	opened, isSameType := w.input.(*plain.Edit[In])
 	if !isSameType {

@@ -13,9 +13,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
-// A replay that asks for another step is parked at once. One that only gives a step another input may be right,
+// A replay that asks for another step is parked at once. A replay that only gives a step another input may be right,
 // because a deployment can add a field. It is wrong if the inputs have changed places, as when the function ranges over
-// a map: the function then takes the result of one step for that of another, and repeats the first.
+// a map: the function then takes the result of one step for the result of another step, and repeats the first step.
 
 // NotDeterministic is the problem of a run that has failed its test.
 const NotDeterministic = "the function is not deterministic: two replays of the same journal differ"
@@ -74,7 +74,7 @@ func (w *Run) changedInputs() (changed []int) {
 	return changed
 }
 
-// movedInputs returns those of the changed steps whose input a replay gives to another step instead.
+// movedInputs returns the changed steps whose input a replay gives to another step instead.
 func (w *Run) movedInputs(changed []int) []int {
 	given := map[stored.Step]bool{}
 	for number, hash := range w.inputs {

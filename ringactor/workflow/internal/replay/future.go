@@ -29,12 +29,12 @@ type Future struct {
 	condition   func() bool
 	signal      string
 	arrival     int // of the signal that it has taken
-	askedAt     int // as order
-	cancelledAt int // as order
+	askedAt     int // when it was created, on the same counter as order
+	cancelledAt int // when it was cancelled, on the same counter as order
 
 	done  bool
-	seen  bool // by the function
-	order int  // among all that are done
+	seen  bool // the function has looked at the outcome
+	order int  // its place in the order in which futures became done
 	value []byte
 	err   *stored.Failure
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
-// A run remembers the layouts of the types that its programs have had for each source of values. That tells a
-// renamed field, which parks the run, from an added one that was rolled back: see plain.Misread.
+// A run remembers the layouts of the types that its programs have had for each source of values. That tells a renamed
+// field, which parks the run, from an added field that was rolled back: see plain.Misread.
 
-// Source is a source with the type that this program has for it.
+// Source names a source of stored values, such as an activity or a signal, with the type that this program has for it.
 type Source struct {
 	Name string
 	Form plain.Form

@@ -11,13 +11,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
-// A function sees its cancellation when it waits, and one that a limit has parked never gets that far. So the
-// turn records a cut at the end of the journal. At the first cut the function gets the cancellation, and the steps
-// up to its next wait are not taken. If it carries on until it is full again, the second cut abandons it, and
-// only its compensations run.
+// A function sees its cancellation when it waits, and a function that a limit has parked never gets that far. So the
+// turn records a cut at the end of the journal. At the first cut the function gets the cancellation, and the steps up
+// to its next wait are not taken. If it carries on until it is full again, the second cut abandons it, and only its
+// compensations run.
 const maxCuts = 2
 
-// allowance is how a replay stands with the limits.
+// allowance tracks how close a replay is to the limits of a journal.
 type allowance struct {
 	usedBytes        int  // of the outcomes and signals that the function has got
 	asksToContinue   bool // it has called ShouldContinue
@@ -25,7 +25,7 @@ type allowance struct {
 
 	needsCut  bool // a cut would get a cancellation past the problem
 	cuts      int  // that the function has passed
-	skipped   int  // steps since the first one
+	skipped   int  // steps that were skipped since the first cut
 	abandoned bool
 }
 
@@ -67,7 +67,8 @@ func (w *Run) checked(s effects.Order) []byte {
 	return encoded
 }
 
-// parkUnlessCancelled is for a limit on something other than a step.
+// parkUnlessCancelled parks the run at a limit other than the limit of steps. If the run was cancelled, it returns
+// ErrCancelled instead, so that the run can end.
 func (w *Run) parkUnlessCancelled(format string, args ...any) error {
 	if !w.history.Cancelled {
 		w.Park(format, args...)

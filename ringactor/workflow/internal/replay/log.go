@@ -16,8 +16,9 @@ type logging struct {
 	lines    turn.Lines
 }
 
-// emitLines holds back the lines of a replay that a limit has stopped, because a cut would change their positions.
-// It drops those of a function that does not match the journal, because the run has never taken that path.
+// emitLines passes a replay's new log lines to the leader. It holds back the lines of a replay that a limit has
+// stopped, because a cut would change their positions. It drops the lines of a function that does not match the
+// journal, because the run has never taken that path.
 func (p Replayer) emitLines(w *Run) {
 	if len(w.log.lines.Kept)+w.log.lines.Dropped == 0 || w.needsCut || len(w.taken) < len(p.run.AllSteps) {
 		return

@@ -8,15 +8,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
-// mailbox has the signals that a replay has come across. A signal stays unread until a wait hands it to the
-// function, so a future that loses a race, or is never awaited, doesn't consume one.
+// mailbox holds the signals that a replay has come across. A signal stays unread until a wait hands it to the function,
+// so a future that loses a race, or is never awaited, doesn't consume a signal.
 type mailbox struct {
 	unread    []unreadSignal // the oldest first
 	receivers []*Future      // that a cancellation of the run ends
 	read      int
-	// matched has the futures that got a signal eagerly.
+	// matched lists the futures that got a signal eagerly.
 	matched []*Future
-	// collected has the futures for which All has set a signal aside while it waits for the others.
+	// collected lists the futures for which All has set a signal aside while it waits for the others.
 	collected []*Future
 	// readers lists all futures that have taken a signal.
 	readers []*Future
@@ -64,8 +64,8 @@ func (w *Run) cancelReceivers() {
 	w.receivers = nil
 }
 
-// oldest returns where the signal is that a future would get, or -1. A cancelled future can still get one
-// that was quicker.
+// oldest returns where the signal is that a future would get, or -1. A cancelled future can still get a signal that
+// arrived before the cancellation.
 func (f *Future) oldest() int {
 	return slices.IndexFunc(f.run.unread, func(s unreadSignal) bool {
 		return s.Signal == f.signal && (f.cancelledAt == 0 || s.order < f.cancelledAt)
@@ -132,8 +132,8 @@ func (w *Run) swallowed() (all []stored.Arrival) {
 	return all
 }
 
-// passedOver returns the arrivals of the unread signals after which the function has read another one with their name.
-// That is rare, so together with the counts it describes the unread signals briefly.
+// passedOver returns the arrivals of the unread signals after which the function has read a later signal with the same
+// name. That is rare, so together with the counts it describes the unread signals briefly.
 func (w *Run) passedOver() (numbers []int) {
 	unread := slices.Clip(w.unread)
 	for _, f := range w.swallowers() {

@@ -16,7 +16,7 @@ import (
 
 // Nothing in this file affects a replay. It is for the people who watch a run.
 
-// Limits of what a run stores for them, in bytes.
+// Limits of what a run stores only for display, in bytes.
 const (
 	maxShownInput = 160
 	maxStack      = 4 << 10

@@ -52,7 +52,7 @@ func (p Replayer) RefuseAfter(failed Error, cause turn.RefusalCause, text string
 	return p.run.Refuse(cause, ringactor.Refuse(string(cause), "%s: %s", text, failed.Problem))
 }
 
-// ErrParked leaves out the problem, which may be the value of a panic.
+// ErrParked refuses a query or an update of a parked run. It leaves out the problem, which may be the value of a panic.
 var ErrParked = ringactor.Refuse(string(stored.Parked), "the run is parked: its status says why")
 
 // reader looks at the variables of a function, in a replay that is then thrown away.

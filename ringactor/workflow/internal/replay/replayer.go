@@ -49,7 +49,7 @@ func (p Replayer) Advance() Verdict {
 	return w.verdict()
 }
 
-// takeStock stores what the limits, the status and later replays need to know of this one.
+// takeStock stores what the limits, the status and later replays need to know of this replay.
 func (p Replayer) takeStock(w *Run) {
 	if w.refusedBranches > 0 {
 		turn.Observe(inner(p.run.Turn), turn.RunRefused{Count: w.refusedBranches, Cause: turn.OpenBranches})
@@ -87,7 +87,8 @@ func (p Replayer) takeStock(w *Run) {
 	}
 }
 
-// HasRoomForSignal grants the reserve to a function that asks ShouldContinue.
+// HasRoomForSignal reports whether the journal can take another signal. It grants the reserve to a function that asks
+// ShouldContinue.
 func (p Replayer) HasRoomForSignal() bool {
 	if p.run.Signals < stored.MaxSignals && p.run.Bytes < stored.MaxBytes {
 		return true

@@ -84,9 +84,9 @@ func (r retrier) retrySteps() error {
 type leftBehind struct {
 	// The steps from ownSteps on are not the function's. They have cancelled the children with CancelWithParent.
 	ownSteps int
-	// updates lists the arrivals of those whose callers were told that they are unfinished.
+	// updates lists the arrivals of the updates whose callers were told that they are unfinished.
 	updates []int
-	// steps lists those children, and the steps of those updates.
+	// steps lists the steps of the cancelled children and of the unfinished updates.
 	steps []int
 }
 

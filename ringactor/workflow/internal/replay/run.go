@@ -19,8 +19,8 @@ import (
 // Run is one replay. It lives from the call of the function until that returns or is suspended.
 //
 // It has two positions in the history: the steps that the function has asked for again, and the arrivals that it has
-// consumed. Both only advance. While the history has further steps, each request must match the next one, or the run
-// is parked. Beyond them, requests become orders for the turn.
+// consumed. Both only advance. While the history has further steps, each request must match the next stored step, or
+// the run is parked. Beyond them, requests become orders for the turn.
 type Run struct {
 	// A replay reads these three, and writes only to the Run itself.
 	code    *Code
@@ -29,8 +29,8 @@ type Run struct {
 
 	taken    []*Future // one for each step so far
 	revoked  int       // cancellations among them, which count towards no limit
-	consumed int       // arrivals
-	resolved int       // futures and signals; it numbers them
+	consumed int       // the number of arrivals consumed so far
+	resolved int       // a counter that puts futures and signals in order
 	now      time.Time
 	source   rand.PCG
 	random   *rand.Rand
@@ -43,7 +43,7 @@ type Run struct {
 	branching
 
 	responders  map[string]responder
-	handling    int     // updates
+	handling    int     // the number of open update handlers
 	reader      *reader // nil unless the replay is for a query or a validator
 	inCondition bool
 	continues   bool // the function has returned the error of Continue
@@ -72,7 +72,7 @@ type findings struct {
 	freshBytes int
 	inputs     []uint32 // a hash for each step, or 0
 	status     string
-	attributes map[string]string // that it has set; an empty value removes one
+	attributes map[string]string // set by this replay; an empty value removes the attribute
 	stage      stored.Stage
 	// delay is the result of delayOfContinue, from before the branches were unwound.
 	delay string
@@ -124,8 +124,8 @@ func (c *Code) replayOnce(h *journal.History, outside journal.Surroundings, r *r
 	return w
 }
 
-// consume returns the next arrival, and suspends the function if there is none. The function sees an
-// arrival only when it waits, so it does the same whether or not later ones are in the journal already.
+// consume returns the next arrival, and suspends the function if there is none. The function sees an arrival only when
+// it waits, so it does the same whether or not later arrivals are in the journal already.
 func (w *Run) consume() stored.Arrival {
 	w.enter()
 	if w.isAtEnd() {
@@ -212,7 +212,7 @@ func (w *Run) Cancelled() bool {
 	return w.sawCancel || w.history.CancelledBefore || w.running != nil && w.running.cancelled
 }
 
-// SetStatus ignores a function that is being unwound.
+// SetStatus sets the run's status text, unless the function is being unwound.
 func (w *Run) SetStatus(text string) {
 	if !w.stopped.Load() {
 		w.enter()
@@ -229,8 +229,8 @@ func (w *Run) Patched(name string) bool {
 	return w.patches[name]
 }
 
-// mark makes a decision that every later replay repeats. While the journal has further steps, it returns whether
-// the marker is the next one. After that it returns wanted, and records the marker if that is true.
+// mark makes a decision that every later replay repeats. While the journal has further steps, it returns whether the
+// marker is the next step. After that it returns wanted, and records the marker if that is true.
 func (w *Run) mark(marker stored.Step, wanted bool) bool {
 	if known := w.history.AllSteps; len(w.taken) < len(known) {
 		wanted = known[len(w.taken)].Matches(marker)

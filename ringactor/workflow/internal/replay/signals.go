@@ -47,7 +47,7 @@ func (s Signal[T]) Poll(w *Run) (value T, ok bool) {
 	return value, true
 }
 
-// ReceiveUntil sets a timer only if no signal is unread or queued.
+// ReceiveUntil waits for the next signal until a deadline. It sets a timer only if no signal is unread or queued.
 func (s Signal[T]) ReceiveUntil(w *Run, deadline time.Time) (T, error) {
 	w.act()
 	w.receiveQueued()
@@ -58,7 +58,7 @@ func (s Signal[T]) ReceiveUntil(w *Run, deadline time.Time) (T, error) {
 	return s.race(w, next, w.At(deadline), "by "+deadline.UTC().Format(time.RFC3339))
 }
 
-// Receive sets a timer only if there is a timeout, and no signal is unread.
+// Receive waits for the next signal. It sets a timer only if there is a timeout, and no signal is unread.
 func (s Signal[T]) Receive(w *Run, timeout time.Duration) (T, error) {
 	next := s.Next(w)
 	if next.readyAt() != 0 || timeout == 0 {

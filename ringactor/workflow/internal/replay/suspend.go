@@ -77,7 +77,7 @@ func (w *Run) enter() {
 	}
 }
 
-// act is enter for what a condition must not do.
+// act is like enter, and also parks the run if a condition calls it, because conditions may only read.
 func (w *Run) act() {
 	w.enter()
 	if w.inCondition {
@@ -121,7 +121,7 @@ func (w *Run) checkWait() error {
 	return nil
 }
 
-// isReplaying reports whether a panic of the calling goroutine would reach guard. That of a coroutine does.
+// isReplaying reports whether a panic of the calling goroutine would reach guard. A panic in a coroutine does.
 func isReplaying() bool {
 	replays, _ := readStack()
 	return replays

@@ -43,7 +43,7 @@ func (w *Run) record(s stored.Step, what effects.Work) *Future {
 	case known[number].Again:
 		hash = w.start(number, known[number], what)
 	case comparesInput(w.history, number):
-		encoded, _ := stored.EncodeInput(what.BuildInput()) // one that can't be encoded has changed, too
+		encoded, _ := stored.EncodeInput(what.BuildInput()) // an input that can't be encoded has changed, too
 		hash = stored.HashOf(encoded)
 	}
 	f := &Future{run: w, asked: s, step: number, policy: what.ChildPolicy, isTimed: what.IsTimed()}

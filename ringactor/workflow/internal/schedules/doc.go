@@ -1,5 +1,5 @@
-// Package schedules handles the turns of a schedule. Package timetable decides which times are due, and this one starts and
-// follows their runs. It reaches them only through messages, and knows no journal.
+// Package schedules handles the turns of a schedule. Package timetable decides which times are due, and this package
+// starts and follows their runs. It reaches them only through messages, and knows no journal.
 //
 // A schedule is a key of the workflow's kind, with a reminder for its next time. Every turn that delivers that
 // reminder or changes the schedule first accounts for the times that have come. Each time takes this path:

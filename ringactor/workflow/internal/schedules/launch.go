@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// maxFollowed is for how many runs a schedule waits to end. Further ones only confirm their start, and
-	// as many of those can be on their way.
+	// maxFollowed is how many runs a schedule follows until they end. Further runs only confirm their start, and up to
+	// maxFollowed such confirmations may be pending.
 	maxFollowed = 100
 	// These bound the starts of one turn.
 	maxLaunches    = 8
@@ -44,7 +44,7 @@ func (s scheduler) goOnLater() {
 	}
 }
 
-// nextToStart returns an index of Waiting, or -1.
+// nextToStart returns the index in Waiting of the next time whose run may start, or -1.
 func (s scheduler) nextToStart() int {
 	if len(s.Open) >= 2*maxFollowed || len(s.Open) > 0 && s.Policy.Overlap != overlapAllow || s.checkInput() != nil {
 		return -1
@@ -150,7 +150,7 @@ func (s scheduler) land(l timetable.Launched, m stored.Landing) {
 	}
 }
 
-// TakeLaterLanding does nothing if the schedule has been removed.
+// TakeLaterLanding records how a retried run has ended. It does nothing if the schedule has been removed.
 func TakeLaterLanding(s *stored.State, name string, text []byte) error {
 	m, err := plain.For[stored.LaterLanding]().Decode(text)
 	if err == nil && s.Cron != "" && s.Timetable != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
-// scheduleReminder is stored.
+// scheduleReminder names the reminder for a schedule's next time. The name is stored.
 const scheduleReminder = "schedule"
 
 // scheduler is a schedule in one turn of its key. Every due time before Next is waiting, is open, has ended, or is
@@ -71,7 +71,7 @@ func (s scheduler) set(o Order) error {
 		if timetable.NeedsLevelLifecycle(o.Cron) {
 			return turn.LacksLevelLifecycle(fmt.Sprintf("the expression %.100q", o.Cron))
 		}
-		o.Options = s.Options // an older leader would ignore new ones
+		o.Options = s.Options // an older leader would ignore new options
 	}
 	isAhead := turn.HasReminder(inner(s.t), scheduleReminder) && s.Next.After(s.t.Time())
 	if isAhead && key.Cron == o.Cron && bytes.Equal(key.Input, o.Input) && s.Policy == o.Policy && s.Options == o.Options {
@@ -152,7 +152,7 @@ func (s scheduler) backfill(first, last time.Time) (int, error) {
 	return len(all), s.request(all)
 }
 
-// request lets times wait that somebody has asked for.
+// request queues the times of a trigger or a backfill.
 func (s scheduler) request(all []timetable.Label) error {
 	for _, at := range all {
 		if i := slices.IndexFunc(s.Waiting, func(w timetable.Slot) bool { return w.At == at }); i >= 0 {

@@ -34,7 +34,7 @@ func (f *Workflow) openSchedule(t *ringactor.Turn, key *stored.State) scheduler 
 		s.Next, _ = turn.DueTimeOf(inner(t), scheduleReminder)
 		s.keepTimetable()
 	}
-	turn.SetTrace(inner(t), "") // or each run would pass its trace on to the next one
+	turn.SetTrace(inner(t), "") // or each run would pass its trace on to the next run
 	return s
 }
 

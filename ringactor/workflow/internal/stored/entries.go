@@ -25,8 +25,9 @@ type Step struct {
 
 	// Lost is set with Again if the step hasn't failed, but has lost its work.
 	Lost bool
-	// Input is a hash, and Twins counts the earlier steps with the same name and input. The id of an activity is derived from
-	// both and from the number of Refusals so far. ID is the random one of an activity that began without a hash.
+	// Input is a hash, and Twins counts the earlier steps with the same name and input. The id of an
+	// activity is derived from both and from the number of Refusals so far. ID is the random id of an
+	// activity that began without a hash.
 	Input           uint32
 	Twins, Refusals int
 	ID              string
@@ -103,7 +104,7 @@ type Arrival struct {
 	Value  plain.Encoded
 	Error  *Failure
 	AtMs   int64
-	// Steps is how many the run had taken by then.
+	// Steps is how many steps the run had taken when this arrived.
 	Steps int
 	// From feature level 5. Refused says that a step has had no effect, and AfterEnd that the run had ended.
 	Refused, AfterEnd bool
@@ -171,10 +172,10 @@ const (
 // single record.
 const (
 	MaxFirstEntries = 8
-	MaxFirstBytes   = 256 // of the texts of one
+	MaxFirstBytes   = 256 // limits the texts of one such entry
 )
 
-// KeptResults is how a journal stores the answers of a transaction. Those of plain Go stay readable.
+// KeptResults is how a journal stores the answers of a transaction. Plain Go values stay readable.
 type KeptResults struct {
 	Shape   uint64 `json:",string"`
 	Answers []KeptAnswer

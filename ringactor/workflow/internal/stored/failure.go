@@ -61,7 +61,7 @@ const (
 	ReasonTooLarge     = "too_large"
 )
 
-// ReasonAskAgain is the reason of a request for the result that has made room for a later one.
+// ReasonAskAgain is the reason of a request for the result that has made room for a later request.
 const ReasonAskAgain = "ask_again"
 
 // IsUncertain reports whether a step may have taken effect in spite of its error. An app that refuses with one of

@@ -12,7 +12,7 @@ import (
 )
 
 // RunRef tells a run from the others that have had its id. It is the time of the start, which lasts through Continue
-// and Retry. The empty one stands for whichever run has the id now. It is stored.
+// and Retry. The empty RunRef stands for whichever run has the id now. It is stored.
 type RunRef string
 
 // RefAt returns the reference to the run that started at a time.
@@ -29,7 +29,7 @@ func (s *State) HasReplaced(meant RunRef) bool {
 // SeedFrom returns a number that is not 0, and that any reader of JSON keeps exactly.
 func SeedFrom(random uint64) int64 { return int64(random>>11) | 1 }
 
-// HashOf is never 0. It is stored.
+// HashOf hashes the input of a step. The result is stored, and is never 0.
 func HashOf(input []byte) uint32 { return max(uint32(xxhash.Sum64(input)>>32), 1) }
 
 // EncodeInput returns the bytes by which the input of a step is measured and compared.

@@ -18,7 +18,7 @@ const (
 )
 
 const (
-	// maxLayouts bounds the layouts of one source. The first one stays, and so do the latest.
+	// maxLayouts bounds the layouts of one source. The first layout and the latest layouts are kept.
 	maxLayouts = 8
 	// maxLayoutBytes bounds the size of all layouts of a run.
 	maxLayoutBytes = 16 << 10
@@ -91,7 +91,7 @@ func SourceText(source string) string {
 	return "the result of " + source
 }
 
-// CheckPart checks a value of the app inside another message. It accepts a missing one.
+// CheckPart checks a value of the app inside another message. It accepts a missing value.
 func CheckPart(name string, form plain.Form, text []byte) error {
 	if len(text) == 0 {
 		return nil

@@ -20,11 +20,11 @@ const (
 	MaxAllSteps = 3*MaxSteps + Reserve
 	// MaxUnreadBytes bounds the signals that wait for the function, so that Continue can keep them in one turn.
 	MaxUnreadBytes = 1 << 20
-	// MaxCallers bounds the requests for the result that a later one may replace. MaxAnswerBytes bounds the
-	// answers that one turn gives.
+	// MaxCallers bounds the requests for the result that a later request may replace. MaxAnswerBytes bounds the answers
+	// that one turn gives.
 	MaxCallers     = 256
 	MaxAnswerBytes = 1 << 20
-	// MaxBranches and MaxUpdates bound those that are open. Each takes a coroutine in every replay.
+	// MaxBranches and MaxUpdates bound the open branches and updates. Each takes a coroutine in every replay.
 	MaxBranches = 1000
 	MaxUpdates  = 256
 	// These bound the messages that wait for the next run. Deleting the key makes dead letters of all in one turn.

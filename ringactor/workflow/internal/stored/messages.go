@@ -178,7 +178,7 @@ func (i Intent) StartsChild() bool { return i == StartingChild || i == Replacing
 // IsJoin reports whether the message comes from a parent's step.
 func (i Intent) IsJoin() bool { return i.StartsChild() || i == SignallingChild || i == AskingChild }
 
-// Label is stored with a postponed message. That of a join ends with its origin.
+// Label returns the text that is stored with a postponed message. For a join, it ends with the origin.
 func (i Intent) Label(origin int64) string {
 	if origin == AnyStep {
 		return string(i)

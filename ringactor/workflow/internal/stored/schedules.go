@@ -36,7 +36,7 @@ func (a *Agenda) AddEnded(schedule string, at timetable.Label, m Landing) {
 	a.Last.add(at, m)
 }
 
-// IsSchedule is also true for a removed schedule that is still kept.
+// IsSchedule reports whether the key is a schedule, including a removed schedule that is still kept.
 func (s *State) IsSchedule() bool { return s.Phase == "" && (s.Cron != "" || s.Timetable != nil) }
 
 // Occasion is what a run knows of the schedule that has started it. It is stored, and never changes.
@@ -45,8 +45,8 @@ type Occasion struct {
 	Last Legacy
 }
 
-// Legacy is what the runs of a schedule leave to later ones. The latest due time counts, so that neither a
-// slow run nor a backfill brings an old result back.
+// Legacy is what the runs of a schedule leave to later runs. The latest due time counts, so that neither a slow run nor
+// a backfill brings an old result back.
 type Legacy struct {
 	Completed, Ended timetable.Label
 	Result           PassedResult // of Completed
@@ -84,8 +84,8 @@ func (r *PassedResult) Check(form plain.Form) error {
 	return nil
 }
 
-// DropIfUnreadable is called when a run starts. Otherwise a result of an earlier type would park every run,
-// and none would ever replace it.
+// DropIfUnreadable discards a result that the program can't read, when a run starts. Otherwise a result of an earlier
+// type would park every run, and none would ever replace it.
 func (r *PassedResult) DropIfUnreadable(form plain.Form) {
 	if err := r.Check(form); err != nil && len(r.Value) > 0 {
 		*r = PassedResult{Missing: Shortened(err.Error(), MaxErrorText)}

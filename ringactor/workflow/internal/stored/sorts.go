@@ -17,7 +17,7 @@ const (
 // IsOpen reports whether a run exists, and can still take steps.
 func (p Phase) IsOpen() bool { return p == Running || p == Parked }
 
-// HasEnded is false for a key without a run.
+// HasEnded reports whether a run has reached a final phase. It is false for a key without a run.
 func (p Phase) HasEnded() bool { return p != "" && !p.IsOpen() }
 
 // StepSort says what a step does. workflow.StepSort has the same values.

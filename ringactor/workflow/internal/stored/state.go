@@ -66,7 +66,7 @@ type Lasting struct {
 	Trace  actors.TraceContext
 	Notes  []string
 
-	// These need feature level 6. IsSuccessor says that the run has replaced another one. Joiners lists the origins of
+	// These need feature level 6. IsSuccessor says that the run has replaced another run. Joiners lists the origins of
 	// the latest steps that have got its outcome without having started it.
 	IsSuccessor bool
 	Joiners     []int64
@@ -75,8 +75,8 @@ type Lasting struct {
 // Progress describes the current journal, and how far the function has got in it. Continue begins it afresh.
 type Progress struct {
 	Version, Rules int
-	// Generation is in the names of its steps. It rises with each Continue, so that no late outcome is
-	// taken for that of another step.
+	// Generation is in the names of its steps. It rises with each Continue, so that no late outcome is taken for the
+	// outcome of another step.
 	Generation int64
 
 	Steps, Arrivals, Signals, Bytes int
@@ -93,16 +93,17 @@ type Progress struct {
 
 	// These need feature level 5.
 
-	// Build has taken the steps from BuildSince on. InputBytes is the size of the inputs of all steps.
+	// Build identifies the executable that has taken the steps from BuildSince on. InputBytes is the size
+	// of the inputs of all steps.
 	Build                  uint32
 	BuildSince, InputBytes int
-	// Changed lists the names of the steps that a replay has given another input. Unordered is the name of those
-	// which have changed their order.
+	// Changed lists the names of the steps that a replay has given another input. Unordered is the name of the steps
+	// that have changed their order.
 	Changed   []string
 	Unordered string
 
 	Cuts            []int // numbers of steps; see maxCuts in package replay
-	CancelledBefore bool  // its last Continue
+	CancelledBefore bool  // the run was cancelled before its last Continue
 	Stage           Stage
 
 	// DelayMs is the time of the timer that comes before the function.
@@ -138,7 +139,7 @@ type Ending struct {
 	Forwards bool
 }
 
-// ScheduleState is zero in a run.
+// ScheduleState is the part of the state that only a schedule uses. It is zero in a run.
 type ScheduleState struct {
 	Cron  string
 	Input plain.Encoded // of its runs
@@ -146,7 +147,7 @@ type ScheduleState struct {
 	Timetable *Agenda
 }
 
-// WasCancelled includes a cancellation before a Continue, and a timeout.
+// WasCancelled reports whether the run was cancelled or has timed out, even before its last Continue.
 func (s *State) WasCancelled() bool { return s.Cancelled || s.CancelledBefore }
 
 // NeedsUndoing reports whether a failed compensation waits for an operator.
@@ -205,7 +206,7 @@ type Deadline struct {
 // IsPending is false if d is nil, or has cancelled its run.
 func (d *Deadline) IsPending() bool { return d != nil && !d.Passed }
 
-// Restart does nothing if d is nil.
+// Restart lets the timeout begin again at from. It does nothing if d is nil.
 func (d *Deadline) Restart(from time.Time) {
 	if d != nil {
 		d.AtMs = from.UnixMilli() + d.TimeoutMs
@@ -266,7 +267,7 @@ type CallWatch struct {
 	// The reminder was set at this stage, for the calls among so many steps.
 	Stage Stage
 	Steps int
-	// Stuck names a call once the reminder has come. The run then keeps a failing Resume, as a parked one does.
+	// Stuck names a call once the reminder has come. The run then keeps a failing Resume, as a parked run does.
 	Stuck string
 }
 

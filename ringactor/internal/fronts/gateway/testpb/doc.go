@@ -1,2 +1,2 @@
-// Package testpb has the messages for the tests of package gateway.
+// Package testpb defines the messages for the tests of package gateway.
 package testpb
