@@ -4,7 +4,7 @@ package inspection
 type Indexes struct {
 	Indexes []Index       `json:"indexes"` // by name and version
 	Uniques []UniqueIndex `json:"uniques"` // by name
-	// ExpireAfterMs is the kind's option ringactor.ExpireAfter, 0 if its keys don't expire.
+	// ExpireAfterMs says after how long without a change a key is deleted (ringactor.ExpireAfter). It is 0 if keys don't expire.
 	ExpireAfterMs int64 `json:"expire_after_ms,omitempty"`
 }
 
@@ -40,21 +40,21 @@ const (
 // IndexEntries is a page of a query.
 type IndexEntries struct {
 	Entries []IndexEntry `json:"entries"`
-	Next    string       `json:"next,omitempty"` // empty after the last page
+	Next    string       `json:"next,omitempty" openapi:"Next"` // empty after the last page
 }
 
 // IndexEntry is an entry of an index, with the state of its key.
 type IndexEntry struct {
 	Key    string   `json:"key"`
-	Values []string `json:"values"` // as client.IndexQuery takes them
+	Values []string `json:"values"` // as a query takes them in equal
 	State  *Payload `json:"state,omitempty"`
 }
 
 // IndexVerified is a page of a verification.
 type IndexVerified struct {
-	Keys   uint64       `json:"keys"` // that were compared
+	Keys   uint64       `json:"keys"` // how many were compared
 	Faults []IndexFault `json:"faults"`
-	Next   string       `json:"next,omitempty"` // empty after the last page
+	Next   string       `json:"next,omitempty" openapi:"Next"` // empty after the last page
 }
 
 // IndexFault is a key whose entries don't fit its state, or on whose state the function of the index fails.
@@ -72,7 +72,7 @@ type UniqueIndex struct {
 	// Examined is how many of the kind's Keys a fill has been through.
 	Examined   uint64 `json:"examined"`
 	Keys       uint64 `json:"keys"`
-	Duplicates uint64 `json:"duplicates"` // it counts up to 10,000 of a partition
+	Duplicates uint64 `json:"duplicates"` // keys that don't own their value, up to 10,000 of each partition
 }
 
 // UniqueFault is a key whose state doesn't agree with a unique index.
@@ -81,7 +81,7 @@ type UniqueFault struct {
 	Value     string `json:"value,omitempty"`
 	Owner     string `json:"owner,omitempty"` // the other key that has the value
 	Problem   string `json:"problem"`
-	Corrected bool   `json:"corrected,omitempty"` // by client.Durable.RebuildUnique
+	Corrected bool   `json:"corrected,omitempty"` // the rebuild has removed the problem
 }
 
 // Duplicates is a page of the keys that keep a unique index from becoming ready, in the order of their bytes.
@@ -92,7 +92,7 @@ type Duplicates struct {
 
 // UniqueCheck is a page of the comparison of a unique index with the states.
 type UniqueCheck struct {
-	Checked     int           `json:"checked"` // values and keys
+	Checked     int           `json:"checked"` // how many values or keys were compared
 	Differences []UniqueFault `json:"differences"`
-	Next        string        `json:"next,omitempty"` // empty after the last page
+	Next        string        `json:"next,omitempty" openapi:"Next"` // empty after the last page
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Payload is a state or a message of an app.
+// Payload is a state or a message of an app. In an export it has either Value or Base64.
 type Payload struct {
 	Type  string          `json:"type,omitempty"`  // the full protobuf name, if the leader knows it
 	Value json.RawMessage `json:"value,omitempty"` // protobuf JSON, if the leader can write that
@@ -29,7 +29,7 @@ type Keys struct {
 // KeySize is a key with the size of its encoded state, and the number of its items.
 type KeySize struct {
 	Key   string `json:"key"`
-	Bytes int    `json:"bytes"`
+	Bytes int    `json:"bytes"` // of the encoded state
 	Items uint64 `json:"items"`
 }
 
@@ -40,12 +40,12 @@ type Key struct {
 	State       *Payload     `json:"state,omitempty"` // nil if it has none
 	Collections []Collection `json:"collections"`     // of its items, by name
 	Pending     []Pending    `json:"pending"`         // the first page of what is pending
-	Next        string       `json:"next,omitempty"`
+	Next        string       `json:"next,omitempty" openapi:"Next"`
 
 	Paused   *Pause       `json:"paused,omitempty"`   // its own pause, or else that of its kind
 	Calls    *PendingPage `json:"calls,omitempty"`    // the first page of its open calls, nil if it has none
 	Deferred *PendingPage `json:"deferred,omitempty"` // the same for the requests that it has deferred
-	History  []Turn       `json:"history,omitempty"`  // its last five turns
+	History  []Turn       `json:"history,omitempty"`  // its last five turns, the newest first
 	Expires  *time.Time   `json:"expires,omitempty"`  // when it is deleted unless it changes
 	Lock     *KeyLock     `json:"lock,omitempty"`     // nil unless a transaction has locked it
 }
@@ -69,14 +69,14 @@ type KeyLock struct {
 // LockMember is a key of a transaction. Unlike a KeyAddress, its JSON leaves out a key that is concealed.
 type LockMember struct {
 	Kind string `json:"kind"`
-	Key  string `json:"key,omitempty"`
+	Key  string `json:"key,omitempty"` // absent if the token may not read the states of that kind
 }
 
 // KeyLocks is a page of locked keys, in the order of their bytes.
 type KeyLocks struct {
 	Locks      []KeyLock `json:"locks"`
 	More       bool      `json:"more"`
-	Unanswered []uint32  `json:"unanswered"` // partitions whose keys are missing
+	Unanswered []uint32  `json:"unanswered" openapi:"Unanswered"` // partitions whose keys are missing
 }
 
 // Collection describes the items that a key has under one name.
@@ -90,8 +90,8 @@ type Collection struct {
 
 // Item is a value in a collection. Value and Base64 are those of a [Payload].
 type Item struct {
-	Name   string          `json:"name"` // a number is decimal
-	Value  json.RawMessage `json:"value,omitempty"`
+	Name   string          `json:"name"`            // a number is decimal
+	Value  json.RawMessage `json:"value,omitempty"` // protobuf JSON
 	Base64 []byte          `json:"base64,omitzero"`
 }
 
@@ -106,7 +106,8 @@ type Items struct {
 type History struct {
 	Turns []Turn `json:"turns"`
 	More  bool   `json:"more"`
-	// KeptTurns and KeptMs are the kind's option ringactor.History. KeptTurns is 0 if it keeps none.
+	// KeptTurns and KeptMs say how many turns the kind keeps of each key, and for how long (ringactor.History).
+	// KeptTurns is 0 if it keeps none.
 	KeptTurns int   `json:"kept_turns"`
 	KeptMs    int64 `json:"kept_ms"`
 }
@@ -116,7 +117,7 @@ type Turn struct {
 	Number uint64    `json:"number"` // rises by one with each turn that is kept
 	Time   time.Time `json:"time"`
 	// Trigger is "request", "message", "call", "activity", "reminder" or "transaction". The answer to a call is a message.
-	Trigger string      `json:"trigger"`
+	Trigger string      `json:"trigger" jsonschema:"enum=request,enum=message,enum=call,enum=activity,enum=reminder,enum=transaction"`
 	From    *KeyAddress `json:"from,omitempty"` // of a message or a call
 	Name    string      `json:"name,omitempty"` // of the reminder, or of the call or activity that has ended
 	Message Payload     `json:"message"`
@@ -125,14 +126,14 @@ type Turn struct {
 	Deferred     bool     `json:"deferred,omitempty"` // a later turn answers
 	ChangedState bool     `json:"changed_state"`
 	ChangedItems bool     `json:"changed_items"`
-	Effects      []Effect `json:"effects"`      // the first 16
+	Effects      []Effect `json:"effects"`      // the first 16 of what the turn has asked for
 	EffectCount  int      `json:"effect_count"` // all
 }
 
 // Effect is something that a turn has asked for.
 type Effect struct {
-	Action string      `json:"action"`         // "send", "call", "run", "reply", "remind" or "publish"
-	Type   string      `json:"type,omitempty"` // of its message
+	Action string      `json:"action" jsonschema:"enum=send,enum=call,enum=run,enum=reply,enum=remind,enum=publish"` // "send", "call", "run", "reply", "remind" or "publish"
+	Type   string      `json:"type,omitempty"`                                                                       // of its message
 	To     *KeyAddress `json:"to,omitempty"`
 	Name   string      `json:"name,omitempty"`
 }

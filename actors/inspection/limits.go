@@ -21,11 +21,11 @@ type Limit struct {
 // LimitValues are the bounds of a limit. Zero sets none.
 type LimitValues struct {
 	// Running and PerTenant bound the attempts that run at the same time, up to 65,536.
-	Running   int `json:"running,omitempty"`
-	PerTenant int `json:"per_tenant,omitempty"`
+	Running   int `json:"running,omitempty" jsonschema:"minimum=1,maximum=65536"`
+	PerTenant int `json:"per_tenant,omitempty" jsonschema:"minimum=1,maximum=65536"`
 	// At most Rate attempts start within PerMillis. The two are set together.
-	Rate      int   `json:"rate,omitempty"`
-	PerMillis int64 `json:"per_ms,omitempty"`
+	Rate      int   `json:"rate,omitempty" jsonschema:"minimum=1,maximum=1000000000"`
+	PerMillis int64 `json:"per_ms,omitempty" jsonschema:"minimum=1,maximum=2678400000"`
 }
 
 // LimitUsage is what the nodes have reported last.

@@ -2,7 +2,7 @@ package inspection
 
 import "time"
 
-// Place says what a [Pending] is.
+// Place says what a [Pending] is. Calls and deferred requests are listed only if they are asked for.
 type Place string
 
 // WorkState says what a [Pending] is waiting for.
@@ -14,10 +14,10 @@ type Pending struct {
 	// function gets, and its result keeps it.
 	ID      string    `json:"id"`
 	Place   Place     `json:"place"`
-	State   WorkState `json:"state,omitempty"`
-	Node    uint64    `json:"node,omitempty"` // that runs the attempt, if the leader knows it
-	Key     string    `json:"key"`            // empty for the dead letter that reports a gap after a repair
-	Message Payload   `json:"message"`        // only the type is kept of most calls and deferred requests
+	State   WorkState `json:"state,omitempty"` // a dead letter has none
+	Node    uint64    `json:"node,omitempty"`  // that runs the attempt, if the leader knows it
+	Key     string    `json:"key"`             // empty for the dead letter that reports a gap after a repair
+	Message Payload   `json:"message"`         // only the type is kept of most calls and deferred requests
 
 	From       *KeyAddress `json:"from,omitempty"`        // the sender of a message to the key
 	To         *KeyAddress `json:"to,omitempty"`          // the receiver of a message of the key
@@ -43,7 +43,7 @@ type Pending struct {
 // PendingPage is a page of pending work. It may be empty although others follow.
 type PendingPage struct {
 	Pending []Pending `json:"pending"`
-	Next    string    `json:"next,omitempty"` // for client.PendingOptions.After; empty on the last page
+	Next    string    `json:"next,omitempty" openapi:"Next"` // where the next page begins; empty on the last page
 }
 
 // PauseSet is the outcome of pausing or resuming.
@@ -68,12 +68,12 @@ type Pauses struct {
 
 // Purged says what a purge has done.
 type Purged struct {
-	// Removed lacks the places where it found nothing. A call may count in PlaceOutbox and in PlaceCalls.
+	// Removed has the number in each place that had any. A call may count in PlaceOutbox and in PlaceCalls.
 	Removed map[Place]uint64 `json:"removed"`
 	// Unreached has the kinds whose outboxes did not answer or deliver. Their messages may still arrive.
 	Unreached []string `json:"unreached"`
 	// Locked lists keys that have kept their work because transactions have locked them, up to 10 for each partition.
 	Locked []string `json:"locked,omitempty"`
-	// Paused says that the keys are still paused, because an operator had paused them before.
+	// On the last page, Paused says that the keys are still paused, because an operator had paused them before.
 	Paused bool `json:"paused"`
 }

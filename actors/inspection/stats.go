@@ -4,14 +4,15 @@ import "time"
 
 // KindStats has what a kind holds, and what its leaders have done in the last 30 to 65 seconds.
 type KindStats struct {
-	Keys       uint64           `json:"keys"`  // that have a state
-	Bytes      uint64           `json:"bytes"` // as one replica of each partition counts in budgets
-	Items      uint64           `json:"items"` // with cleared ones that are still being removed
-	Pending    map[Place]uint64 `json:"pending"`
-	PerSecond  KindRates        `json:"per_second"`
-	Latency    KindLatency      `json:"latency"`
-	Unanswered []uint32         `json:"unanswered"` // partitions that the figures lack
-	Paused     KindPaused       `json:"paused"`
+	Keys      uint64           `json:"keys"`    // that have a state
+	Bytes     uint64           `json:"bytes"`   // as one replica of each partition counts in budgets
+	Items     uint64           `json:"items"`   // with cleared ones that are still being removed
+	Pending   map[Place]uint64 `json:"pending"` // the number in each Place
+	PerSecond KindRates        `json:"per_second"`
+	// Percentiles of the time from a request's arrival at the leader to its answer.
+	Latency    KindLatency `json:"latency"`
+	Unanswered []uint32    `json:"unanswered" openapi:"Unanswered"` // partitions that the figures lack
+	Paused     KindPaused  `json:"paused"`
 }
 
 // KindRates are numbers per second.
@@ -42,7 +43,7 @@ type KindPaused struct {
 // HotKeys has up to ten keys with the most turns, the hottest first.
 type HotKeys struct {
 	Keys       []HotKey `json:"keys"`
-	Unanswered []uint32 `json:"unanswered"` // partitions whose keys are missing
+	Unanswered []uint32 `json:"unanswered" openapi:"Unanswered"` // partitions whose keys are missing
 }
 
 // HotKey is a key with an estimate of its turns.

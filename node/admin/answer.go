@@ -20,10 +20,6 @@ import (
 // maxBody fits the largest configuration value, even if JSON escapes every byte of it.
 const maxBody = 6*metadata.MaxConfigValue + 4<<10
 
-func (s *Server) answer(w http.ResponseWriter, status int, body any) error {
-	return writeJSON(w, status, body, true)
-}
-
 func writeJSON(w http.ResponseWriter, status int, body any, escapeHTML bool) error {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
@@ -49,16 +45,12 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, e *client.Error) {
 	}
 	w.Header().Del("ETag")
 	w.Header().Set(relay.CodeHeader, string(e.Code))
-	if err := s.answer(w, e.Code.HTTPStatus(), e); err != nil {
+	if err := writeJSON(w, e.Code.HTTPStatus(), e, true); err != nil {
 		s.log.Error("answer failed", zap.Error(err))
 	}
 }
 
-// decode reads a JSON request body. It refuses what the JSON package would drop or change silently.
-func decode(w http.ResponseWriter, r *http.Request, out any) error {
-	return decodeUpTo(w, r, maxBody, out)
-}
-
+// decodeUpTo reads a JSON request body. It refuses what the JSON package would drop or change silently.
 func decodeUpTo(w http.ResponseWriter, r *http.Request, most int64, out any) error {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		return &client.Error{Code: client.CodeMediaType, Message: fmt.Sprintf("content type is %.100q, want application/json", r.Header.Get("Content-Type"))}

@@ -84,31 +84,30 @@ func (s backupHandlers) getBackup(w http.ResponseWriter, r *http.Request) error 
 	return nil
 }
 
-func (s backupHandlers) renew(w http.ResponseWriter, r *http.Request) error {
+func (s backupHandlers) renew(_ http.ResponseWriter, r *http.Request) (none, error) {
 	unencrypted, err := flag(r, "unencrypted")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.order(w, r, &backup.Renew{Unencrypted: unencrypted})
+	return s.order(r, &backup.Renew{Unencrypted: unencrypted})
 }
 
-func (s backupHandlers) acceptLosses(w http.ResponseWriter, r *http.Request) error {
-	return s.order(w, r, &backup.AcceptLosses{})
+func (s backupHandlers) acceptLosses(_ http.ResponseWriter, r *http.Request) (none, error) {
+	return s.order(r, &backup.AcceptLosses{})
 }
 
-func (s backupHandlers) order(w http.ResponseWriter, r *http.Request, order any) error {
+func (s backupHandlers) order(r *http.Request, order any) (none, error) {
 	if s.cfg.Self.ClusterID() == "" {
-		return &client.Error{Code: client.CodeUnavailable, Message: "this node has no state yet"}
+		return nil, &client.Error{Code: client.CodeUnavailable, Message: "this node has no state yet"}
 	}
 	noted, err := backend.AskReplica[*backup.Noted](r.Context(), s.backend, s.backupActor(), order)
 	if err == nil {
 		err = noted.Err
 	}
 	if err != nil {
-		return backend.GroupError(actors.GroupMeta, err)
+		return nil, backend.GroupError(actors.GroupMeta, err)
 	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return nil, nil
 }
 
 // backupActor returns the node's actor for backups. It starts one in a program that has made the

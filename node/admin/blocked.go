@@ -20,10 +20,10 @@ import (
 // maxReason limits the reason for blocking a node, in bytes.
 const maxReason = 255
 
-func (s blockHandlers) listBlocked(w http.ResponseWriter, r *http.Request) error {
+func (s blockHandlers) listBlocked(_ http.ResponseWriter, r *http.Request) (*client.Blocked, error) {
 	entries, err := s.keys.All(r.Context(), bootstrap.BlockedPrefix)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out := client.Blocked{Nodes: []client.BlockedNode{}}
 	for _, e := range entries {
@@ -32,41 +32,40 @@ func (s blockHandlers) listBlocked(w http.ResponseWriter, r *http.Request) error
 		}
 	}
 	slices.SortFunc(out.Nodes, func(a, b client.BlockedNode) int { return cmp.Compare(a.ID, b.ID) })
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 // blockNode first removes the node's replica from the metadata group, so that its vote no longer counts, and then blocks the node.
-func (s blockHandlers) blockNode(w http.ResponseWriter, r *http.Request, node uint64) error {
+func (s blockHandlers) blockNode(_ http.ResponseWriter, r *http.Request, node uint64) (*client.BlockedNode, error) {
 	reason := r.URL.Query().Get("reason")
 	switch {
 	case node == s.cfg.Self.ID:
-		return invalid("node %d can't block itself: send the request to another node", node)
+		return nil, invalid("node %d can't block itself: send the request to another node", node)
 	case !utf8.ValidString(reason):
-		return invalid("parameter reason is not UTF-8")
+		return nil, invalid("parameter reason is not UTF-8")
 	case len(reason) > maxReason:
-		return invalid("parameter reason has %d bytes, allowed are %d", len(reason), maxReason)
+		return nil, invalid("parameter reason has %d bytes, allowed are %d", len(reason), maxReason)
 	}
 	if err := s.removeReplicas(r.Context(), node); err != nil {
-		return err
+		return nil, err
 	}
 	if _, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: bootstrap.BlockedKey(node), Value: []byte(reason)}); err != nil {
-		return err
+		return nil, err
 	}
 	s.log.Info("node blocked", zap.Uint64("node_id", node), zap.String("reason", reason), zap.String("client", r.RemoteAddr))
-	return s.answer(w, http.StatusOK, client.BlockedNode{ID: node, Reason: reason})
+	return &client.BlockedNode{ID: node, Reason: reason}, nil
 }
 
-func (s blockHandlers) unblockNode(w http.ResponseWriter, r *http.Request, node uint64) error {
+func (s blockHandlers) unblockNode(_ http.ResponseWriter, r *http.Request, node uint64) (none, error) {
 	changed, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: bootstrap.BlockedKey(node), Delete: true})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if changed.GetRevision() == 0 {
-		return &client.Error{Code: client.CodeNotFound, Message: "node " + strconv.FormatUint(node, 10) + " is not blocked"}
+		return nil, &client.Error{Code: client.CodeNotFound, Message: "node " + strconv.FormatUint(node, 10) + " is not blocked"}
 	}
 	s.log.Info("node unblocked", zap.Uint64("node_id", node), zap.String("client", r.RemoteAddr))
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return nil, nil
 }
 
 // removeReplicas removes a node from the metadata group. If the node leads the group, another one takes over first.

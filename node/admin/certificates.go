@@ -12,54 +12,53 @@ import (
 // joinPath is followed by the id of a sealed certificate. A new machine takes it with POST, and has no token of the API.
 const joinPath = "/v1/join/"
 
-func (s certificateHandlers) requestCertificate(w http.ResponseWriter, _ *http.Request) error {
+func (s certificateHandlers) requestCertificate(_ http.ResponseWriter, _ *http.Request) (*client.CertificateRequest, error) {
 	if s.cfg.Renewer == nil {
-		return errForeignCertificate
+		return nil, errForeignCertificate
 	}
 	request, err := s.cfg.Renewer.Request(time.Now())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.answer(w, http.StatusOK, request)
+	return request, nil
 }
 
-func (s certificateHandlers) installCertificate(w http.ResponseWriter, r *http.Request) error {
+func (s certificateHandlers) installCertificate(_ http.ResponseWriter, _ *http.Request, decode func(*client.NewCertificate) error) (*client.CertificateInstalled, error) {
 	if s.cfg.Renewer == nil {
-		return errForeignCertificate
+		return nil, errForeignCertificate
 	}
 	var in client.NewCertificate
-	if err := decode(w, r, &in); err != nil {
-		return err
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	certificate, err := s.cfg.Renewer.Install(in.Certificate, time.Now())
 	if err != nil {
-		return &client.Error{Code: client.CodeRefused, Message: "the certificate is not installed: " + err.Error()}
+		return nil, &client.Error{Code: client.CodeRefused, Message: "the certificate is not installed: " + err.Error()}
 	}
-	return s.answer(w, http.StatusOK, client.CertificateInstalled{NodeID: s.cfg.Self.ID, NotAfter: certificate.NotAfter})
+	return &client.CertificateInstalled{NodeID: s.cfg.Self.ID, NotAfter: certificate.NotAfter}, nil
 }
 
 var errForeignCertificate = &client.Error{Code: client.CodeRefused, Message: "the node does not manage its certificate itself"}
 
-func (s certificateHandlers) putBundle(w http.ResponseWriter, r *http.Request) error {
+func (s certificateHandlers) putBundle(_ http.ResponseWriter, r *http.Request, decode func(*client.SealedBundle) error) (none, error) {
 	var in client.SealedBundle
-	if err := decode(w, r, &in); err != nil {
-		return err
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	err := s.bundles.Put(r.PathValue("id"), in.Bundle, time.Now(), time.Duration(in.LifetimeSeconds)*time.Second)
 	if errors.Is(err, enroll.ErrTooManyBundles) {
-		return &client.Error{Code: client.CodeBusy, Message: err.Error()}
+		return nil, &client.Error{Code: client.CodeBusy, Message: err.Error()}
 	}
 	if err != nil {
-		return invalid("%v", err)
+		return nil, invalid("%v", err)
 	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return nil, nil
 }
 
-func (s certificateHandlers) takeBundle(w http.ResponseWriter, r *http.Request) error {
+func (s certificateHandlers) takeBundle(_ http.ResponseWriter, r *http.Request) (*client.SealedBundle, error) {
 	sealed, ok := s.bundles.Take(r.PathValue("id"), time.Now())
 	if !ok {
-		return &client.Error{Code: client.CodeNotFound, Message: "the node has no certificate for this token: it was fetched already, has expired, or the node was restarted; create another token"}
+		return nil, &client.Error{Code: client.CodeNotFound, Message: "the node has no certificate for this token: it was fetched already, has expired, or the node was restarted; create another token"}
 	}
-	return s.answer(w, http.StatusOK, client.SealedBundle{Bundle: sealed})
+	return &client.SealedBundle{Bundle: sealed}, nil
 }

@@ -15,29 +15,29 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-func (s configHandlers) getConfig(w http.ResponseWriter, r *http.Request) error {
+func (s configHandlers) getConfig(w http.ResponseWriter, r *http.Request) (*coordwire.Entry, error) {
 	key, err := configKey(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	stale, err := flag(r, "stale")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	entry, err := s.keys.Get(r.Context(), key, stale)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	w.Header().Set("ETag", etag(entry.Revision))
-	return s.answer(w, http.StatusOK, encodeEntry(entry))
+	return new(encodeEntry(entry)), nil
 }
 
 // readKeys reads several keys, each on its own. A fault of a key is its result, and one of the
 // cluster that of the request, so that the client asks another node.
-func (s configHandlers) readKeys(w http.ResponseWriter, r *http.Request) error {
+func (s configHandlers) readKeys(_ http.ResponseWriter, r *http.Request) (*coordwire.Reads[client.Error], error) {
 	keys, allowed := r.URL.Query()["keys"], scopeOf(r)
 	if len(keys) == 0 || len(keys) > coordwire.MaxReads {
-		return invalid("parameter keys is given %d times, want 1 to %d", len(keys), coordwire.MaxReads)
+		return nil, invalid("parameter keys is given %d times, want 1 to %d", len(keys), coordwire.MaxReads)
 	}
 	out := coordwire.Reads[client.Error]{Results: make([]coordwire.Read[client.Error], len(keys))}
 	faults := fanout.Wait(len(keys), len(keys), func(i int) error { // at the same time, so that they share a round of the group
@@ -58,75 +58,75 @@ func (s configHandlers) readKeys(w http.ResponseWriter, r *http.Request) error {
 		return result.Error
 	})
 	if err := cmp.Or(faults...); err != nil {
-		return err
+		return nil, err
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 func encodeEntry(e coord.Entry) coordwire.Entry {
 	return coordwire.Entry{Key: e.Key, Value: coordwire.EncodeValue(e.Value), Revision: e.Revision, Lease: e.Lease}
 }
 
-func (s configHandlers) putConfig(w http.ResponseWriter, r *http.Request) error {
+func (s configHandlers) putConfig(w http.ResponseWriter, r *http.Request, decode func(*client.ConfigWrite) error) (*client.ConfigChanged, error) {
 	key, err := writableKey(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var in client.ConfigWrite
-	if err := decode(w, r, &in); err != nil {
-		return err
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	if len(in.Value) > metadata.MaxConfigValue {
-		return &client.Error{Code: client.CodeTooLarge, Message: "value has " + strconv.Itoa(len(in.Value)) +
+		return nil, &client.Error{Code: client.CodeTooLarge, Message: "value has " + strconv.Itoa(len(in.Value)) +
 			" bytes, allowed are " + strconv.Itoa(metadata.MaxConfigValue)}
 	}
 	expected, err := expectedRevision(r, in.Revision)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	return s.changeConfig(w, r, &metadata.SetConfig{Key: key, Value: in.Value, ExpectedRevision: expected})
 }
 
-func (s configHandlers) deleteConfig(w http.ResponseWriter, r *http.Request) error {
+func (s configHandlers) deleteConfig(w http.ResponseWriter, r *http.Request) (*client.ConfigChanged, error) {
 	key, err := writableKey(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	expected, err := expectedRevision(r, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	return s.changeConfig(w, r, &metadata.SetConfig{Key: key, Delete: true, ExpectedRevision: expected})
 }
 
-func (s configHandlers) changeConfig(w http.ResponseWriter, r *http.Request, command *metadata.SetConfig) error {
+func (s configHandlers) changeConfig(w http.ResponseWriter, r *http.Request, command *metadata.SetConfig) (*client.ConfigChanged, error) {
 	changed, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, command)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if !command.GetDelete() {
 		w.Header().Set("ETag", etag(changed.GetRevision()))
 	}
-	return s.answer(w, http.StatusOK, client.ConfigChanged{Key: command.GetKey(), Revision: changed.GetRevision()})
+	return &client.ConfigChanged{Key: command.GetKey(), Revision: changed.GetRevision()}, nil
 }
 
-func (s configHandlers) listConfig(w http.ResponseWriter, r *http.Request) error {
+func (s configHandlers) listConfig(_ http.ResponseWriter, r *http.Request) (*client.ConfigList, error) {
 	p, err := pageOf(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := scopeOf(r).check(p.prefix); err != nil {
-		return err
+		return nil, err
 	}
 	list, err := s.keys.List(r.Context(), &metadata.ListConfig{Prefix: p.prefix, After: p.after, Limit: p.limit}, p.stale)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out := client.ConfigList{Entries: []client.ConfigEntry{}, More: list.More, Revision: list.Revision, Cluster: s.cfg.Self.ClusterID()}
 	for _, e := range list.Entries {
 		out.Entries = append(out.Entries, client.ConfigEntry(e))
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 // writableKey refuses the keys that the cluster uses for its own state.

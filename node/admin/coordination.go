@@ -14,12 +14,10 @@ import (
 )
 
 const (
-	txnPath       = "/v1/txn"
 	changesPath   = "/v1/changes"
 	leasesPath    = "/v1/leases"
 	keepAlivePath = "/v1/keepalive"
-	locksPath     = "/v1/locks"
-	lockPath      = locksPath + "/"
+	lockPath      = "/v1/locks/"
 )
 
 // coordHandlers serve transactions, changes, leases and locks.
@@ -31,19 +29,19 @@ type coordHandlers struct {
 func (s *Server) coordinationTable() []route {
 	h := coordHandlers{s, s.cfg.Coordination}
 	table := []route{
-		{pattern: "POST /v1/txn", serve: h.postTxn, body: jsonBody},
-		{pattern: "GET /v1/changes", serve: h.getChanges, query: []string{"prefix", "after", "until", "wait_ms"}, polls: true},
-		{pattern: "GET /v1/leases", serve: h.listLeases, query: []string{"after", "limit"}},
-		{pattern: "POST /v1/leases", serve: h.grantLease, body: jsonBody},
-		{pattern: "GET /v1/leases/{id}", serve: h.withOwnLease(h.getLease)},
-		{pattern: "DELETE /v1/leases/{id}", serve: h.withOwnLease(h.revokeLease)},
-		{pattern: "POST /v1/leases/{id}/keepalive", serve: h.withOwnLease(h.keepAlive)},
-		{pattern: "POST /v1/keepalive", serve: h.keepAllAlive, body: jsonBody},
-		{pattern: "GET /v1/locks", serve: h.listLocks, query: []string{"prefix", "after", "limit"}},
-		{pattern: "GET /v1/locks/{name...}", serve: h.getLock, query: []string{"token", "wait_ms"}, polls: true},
-		{pattern: "POST /v1/locks/{name...}", serve: h.acquire, query: []string{"wait_ms"}, body: jsonBody, polls: true},
-		{pattern: "DELETE /v1/locks/{name...}", serve: h.release, query: []string{"lease", "number"}},
-		{pattern: "POST /v1/fencing/raise", serve: h.raiseTokens, body: jsonBody},
+		accepts(api.ApplyTxn(), h.postTxn),
+		answers(api.GetChanges(), h.getChanges),
+		answers(api.ListLeases(), h.listLeases),
+		accepts(api.GrantLease(), h.grantLease),
+		answers(api.GetLease(), withOwnLease(h, h.getLease)),
+		answers(api.RevokeLease(), withOwnLease(h, h.revokeLease)),
+		answers(api.KeepAlive(), withOwnLease(h, h.keepAlive)),
+		accepts(api.KeepAllAlive(), h.keepAllAlive),
+		answers(api.ListLocks(), h.listLocks),
+		answers(api.GetLock(), h.getLock),
+		accepts(api.AcquireLock(), h.acquire),
+		answers(api.ReleaseLock(), h.release),
+		accepts(api.RaiseTokens(), h.raiseTokens),
 	}
 	for i, r := range table {
 		table[i].serve = func(w http.ResponseWriter, req *http.Request) error {
@@ -80,24 +78,24 @@ func coordError(r *http.Request, err error) error {
 	return out
 }
 
-func (s coordHandlers) postTxn(w http.ResponseWriter, r *http.Request) error {
+func (s coordHandlers) postTxn(_ http.ResponseWriter, r *http.Request, decode func(*coordwire.Txn) error) (*coordwire.TxnResult, error) {
 	var in coordwire.Txn
-	if err := decodeUpTo(w, r, coordwire.MaxTxnBytes, &in); err != nil {
-		return err
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	t, err := in.Decode()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	auditChanges(r, t.Then)
 	if err := s.checkTxn(r, t); err != nil {
-		return err
+		return nil, err
 	}
 	result, err := s.service.Txn(r.Context(), t)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.answer(w, http.StatusOK, coordwire.TxnResult(result))
+	return new(coordwire.TxnResult(result)), nil
 }
 
 // checkTxn also covers the conditions, because their result tells something about a key.
@@ -124,23 +122,23 @@ func (s coordHandlers) checkTxn(r *http.Request, t coord.Txn) error {
 	return nil
 }
 
-func (s coordHandlers) getChanges(w http.ResponseWriter, r *http.Request) error {
+func (s coordHandlers) getChanges(w http.ResponseWriter, r *http.Request) (*coordwire.Changes, error) {
 	q := parametersOf(r)
 	request := coordapi.ChangesRequest{Prefix: q.Get("prefix"), After: q.required("after", 64), Until: q.number("until", 64), Wait: q.wait()}
 	if q.err != nil {
-		return q.err
+		return nil, q.err
 	}
 	if err := scopeOf(r).check(request.Prefix); err != nil {
-		return err
+		return nil, err
 	}
 	var changes coordapi.Changes[coord.Update]
 	if err := s.poll(w, r, request.Wait, func(ctx context.Context) (err error) {
 		changes, err = s.service.Changes(ctx, request)
 		return err
 	}); err != nil {
-		return err
+		return nil, err
 	}
-	return s.answer(w, http.StatusOK, coordwire.EncodeChanges(changes))
+	return new(coordwire.EncodeChanges(changes)), nil
 }
 
 // poll calls ask, which may wait for as long as the request allows. The time limit of a request
@@ -163,15 +161,15 @@ func (s *Server) poll(w http.ResponseWriter, r *http.Request, wait time.Duration
 	return err
 }
 
-func (s coordHandlers) raiseTokens(w http.ResponseWriter, r *http.Request) error {
+func (s coordHandlers) raiseTokens(_ http.ResponseWriter, r *http.Request, decode func(*coordwire.Floor) error) (*coordwire.Floor, error) {
 	var in coordwire.Floor
-	if err := decode(w, r, &in); err != nil {
-		return err
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	auditDetail(r, func() string { return "floor " + strconv.FormatUint(in.Floor, 10) })
 	floor, err := s.service.RaiseTokens(r.Context(), in.Floor)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.answer(w, http.StatusOK, coordwire.Floor{Floor: floor})
+	return &coordwire.Floor{Floor: floor}, nil
 }

@@ -16,10 +16,10 @@ type devHandlers struct{ *Server }
 func (s *Server) devTable() []route {
 	dev := devHandlers{s}
 	table := []route{
-		{pattern: "GET /v1/dev/nodes", serve: dev.listNodes},
-		{pattern: "POST /v1/dev/nodes/{node}/stop", serve: dev.change(devhost.Cluster.Stop), slow: true},
-		{pattern: "POST /v1/dev/nodes/{node}/kill", serve: dev.change(devhost.Cluster.Kill), slow: true},
-		{pattern: "POST /v1/dev/nodes/{node}/restart", serve: dev.change(devhost.Cluster.Restart), slow: true},
+		answers(api.ListDevNodes(), dev.listNodes),
+		answers(api.StopDevNode(), dev.change(devhost.Cluster.Stop)),
+		answers(api.KillDevNode(), dev.change(devhost.Cluster.Kill)),
+		answers(api.RestartDevNode(), dev.change(devhost.Cluster.Restart)),
 	}
 	for i, r := range table {
 		table[i].serve = r.only(dev.onlyUnderDev(r.serve))
@@ -36,14 +36,14 @@ func (s devHandlers) onlyUnderDev(next handler) handler {
 	}
 }
 
-func (s devHandlers) listNodes(w http.ResponseWriter, _ *http.Request) error {
-	return s.answer(w, http.StatusOK, s.dev.Cluster.Nodes())
+func (s devHandlers) listNodes(_ http.ResponseWriter, _ *http.Request) (*client.DevNodes, error) {
+	return new(s.dev.Cluster.Nodes()), nil
 }
 
-func (s devHandlers) change(action func(devhost.Cluster, uint64) error) handler {
-	return withNode(func(w http.ResponseWriter, r *http.Request, node uint64) error {
+func (s devHandlers) change(action func(devhost.Cluster, uint64) error) answerer[*client.DevNodes] {
+	return withNode(func(w http.ResponseWriter, r *http.Request, node uint64) (*client.DevNodes, error) {
 		if err := action(s.dev.Cluster, node); err != nil {
-			return err
+			return nil, err
 		}
 		return s.listNodes(w, r)
 	})

@@ -30,21 +30,21 @@ const (
 	changePatience = 5 * time.Second
 )
 
-func (s memberHandlers) canStop(w http.ResponseWriter, r *http.Request, node uint64) error {
+func (s memberHandlers) canStop(_ http.ResponseWriter, r *http.Request, node uint64) (*client.StopCheck, error) {
 	patience, cancel := context.WithTimeout(r.Context(), changePatience)
 	defer cancel()
 	for {
 		o := s.cluster.overview(r.Context())
 		if o.err != nil {
-			return o.err
+			return nil, o.err
 		}
 		if !o.view.Knows(node) {
-			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("node %d knows no node %d", s.cfg.Self.ID, node)}
+			return nil, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("node %d knows no node %d", s.cfg.Self.ID, node)}
 		}
 		if o.view.MayStopSoon(node) && live.Sleep(patience, nil, changePoll) == nil {
 			continue
 		}
-		return s.answer(w, http.StatusOK, o.view.CanStop(node))
+		return new(o.view.CanStop(node)), nil
 	}
 }
 

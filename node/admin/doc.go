@@ -1,6 +1,6 @@
 // Package admin serves the HTTP API of a node: health, metrics, status, members, topics, Raft groups, backups and the
-// cluster's replicated configuration, as JSON. openapi.yaml describes the API, and a test compares it with the routes.
-// Apps don't need this package.
+// cluster's replicated configuration, as JSON. Package client declares the operations, and openapi.yaml is generated
+// from those declarations. Apps don't need this package.
 //
 // [New] returns a [Server] for the actors of a node. [Server.Serve] serves the whole API, [Server.ServeHealth] only /livez, /readyz and
 // /metrics. Programs with an HTTP server of their own use [Server.Handler] and [Server.HealthHandler]. The types of requests, answers and
@@ -13,8 +13,8 @@
 //   - cluster (cluster.go), which collects what this node knows about all nodes, and diagnoses it (diagnosis.go)
 //   - package sse, to stream events
 //
-// The routes to the data of kinds have a table of their own (kind_routes.go), with the permission
-// that each needs. Exposed messages and events are passed to ringactor.Handler (exposed.go).
+// The routes to the data of kinds have a table of their own (inspect.go).
+// Exposed messages and events are passed to ringactor.Handler (exposed.go).
 //
 // Transactions, leases and locks are passed to the node's coordapi.Service (coordination.go). Their
 // handlers, and those of configuration keys, limit a token to its prefixes and leases (scope.go).

@@ -39,12 +39,12 @@ func (s *Server) exposedTable() []route {
 		streamSlots:  make(chan struct{}, max(s.cfg.MaxRequests/4, 1)),
 	}
 	return append([]route{
-		{pattern: "GET " + documentPath, serve: h.getDocument, needs: access.Describe},
-		{pattern: "GET /v1/kinds/{name}/openapi.json", serve: h.getKindDocument, needs: access.Describe},
-		{pattern: "GET /v1/kinds/{name}/events", serve: h.getEvents, needs: access.Watch, query: []string{"after"}, slow: true},
-		{pattern: "GET /v1/kinds/{name}/keys/{key}/events", serve: h.getEvents, needs: access.Watch, query: []string{"after"}, slow: true},
-		{pattern: "POST /v1/kinds/{name}/keys/{key}/{message}", serve: h.postMessage, needs: access.Call, query: []string{"sort"}, body: streamedBody},
-		{pattern: "POST /v1/transactions", serve: h.postMessage, needs: access.Call, body: jsonBody},
+		writes(api.GetAppDocument().Spec, h.getDocument),
+		writes(api.GetKindDocument().Spec, h.getKindDocument),
+		writes(api.WatchKind().Spec, h.getEvents),
+		writes(api.WatchKey().Spec, h.getEvents),
+		passes(api.CallKey().Spec, h.postMessage, streamedBody),
+		passes(api.Transact().Spec, h.postMessage, jsonBody),
 	}, h.relayTable()...)
 }
 

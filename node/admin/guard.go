@@ -20,6 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
 // limitByClass gives keep-alives and requests that wait limits of their own. So waiters don't keep a
@@ -148,13 +149,28 @@ type need struct {
 	scoped     bool   // in place of the role, one for prefixes will do
 }
 
+// permissions translates the needs that concern a kind.
+var permissions = map[operation.Need]access.Permission{
+	operation.DescribeKind:   access.Describe,
+	operation.WatchKind:      access.Watch,
+	operation.CallKind:       access.Call,
+	operation.ReadStates:     access.ReadStates,
+	operation.AdministerKind: adminOnly,
+}
+
 func (s *Server) needOf(r *http.Request) need {
-	found := s.router.find(r)
-	if found.needs != 0 {
-		return need{permission: found.needs, kind: found.values["name"], revocable: found.slow}
+	switch found := s.router.find(r); {
+	case found.Spec == nil:
+		return need{role: roleWithoutRoute(r), scoped: s.router.isScoped(r.URL.Path)}
+	case permissions[found.Needs] != 0:
+		return need{permission: permissions[found.Needs], kind: found.values["name"], revocable: found.Slow}
+	case found.Needs == operation.NoToken:
+		return need{}
+	case found.Needs == operation.ReadOnly:
+		return need{role: access.ReadOnly, revocable: found.Slow, scoped: found.Scoped}
+	default:
+		return need{role: access.Admin, scoped: found.Scoped}
 	}
-	role := neededRole(r)
-	return need{role: role, revocable: role == access.ReadOnly && found.slow, scoped: isScoped(r.URL.Path)}
 }
 
 // adminOnly is a permission that only the role admin has.
@@ -196,14 +212,14 @@ func (n need) lacking(role access.Role) string {
 // noRole is needed for requests that anybody may send.
 const noRole access.Role = ""
 
-// neededRole returns Admin for requests that change something, and for those whose answers contain the whole state or the memory of the
-// node. A new machine has no token of the API: the id of its sealed certificate is secret.
-func neededRole(r *http.Request) access.Role {
+// roleWithoutRoute returns who may learn that a request has no route. It also guards the profiles, which contain the
+// memory of the node.
+func roleWithoutRoute(r *http.Request) access.Role {
 	if r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, joinPath) {
 		return noRole
 	}
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if !reads || r.URL.Path == "/v1/backup" || strings.HasPrefix(r.URL.Path, "/debug/") {
+	if !reads || strings.HasPrefix(r.URL.Path, "/debug/") {
 		return access.Admin
 	}
 	return access.ReadOnly

@@ -13,17 +13,17 @@ import (
 
 const statusOK = "ok"
 
-func (s healthHandlers) getLive(w http.ResponseWriter, _ *http.Request) error {
+func (s healthHandlers) getLive(_ http.ResponseWriter, _ *http.Request) (*client.Health, error) {
 	if err := s.cfg.Health.Live(); err != nil {
-		return &client.Error{Code: client.CodeNotLive, Message: err.Error()}
+		return nil, &client.Error{Code: client.CodeNotLive, Message: err.Error()}
 	}
-	return s.answer(w, http.StatusOK, client.Health{Status: statusOK})
+	return &client.Health{Status: statusOK}, nil
 }
 
-func (s healthHandlers) getReady(w http.ResponseWriter, r *http.Request) error {
+func (s healthHandlers) getReady(_ http.ResponseWriter, r *http.Request) (*client.Health, error) {
 	verbose, err := flag(r, "verbose")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	conditions := s.cfg.Health.Ready()
 	var missing []string
@@ -37,9 +37,9 @@ func (s healthHandlers) getReady(w http.ResponseWriter, r *http.Request) error {
 		answer.Conditions, answer.Diagnosis = conditions, s.cluster.diagnosis(r.Context())
 	}
 	if len(missing) > 0 {
-		return &client.Error{Code: client.CodeNotReady, Message: strings.Join(missing, "; "), Conditions: answer.Conditions, Diagnosis: answer.Diagnosis}
+		return nil, &client.Error{Code: client.CodeNotReady, Message: strings.Join(missing, "; "), Conditions: answer.Conditions, Diagnosis: answer.Diagnosis}
 	}
-	return s.answer(w, http.StatusOK, answer)
+	return &answer, nil
 }
 
 func (s healthHandlers) getMetrics(w http.ResponseWriter, r *http.Request) error {

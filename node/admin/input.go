@@ -9,17 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 	"github.com/hupe1980/rivven-cluster/node/internal/strictjson"
-)
-
-var (
-	pageParameters   = []string{"prefix", "after", "limit", "stale"}
-	repairParameters = []string{"lost", "empty", "other_cluster", "group", "node"}
-	// tupleParameters are given once for each value of a tuple.
-	tupleParameters = []string{"equal", "at_least", "above", "at_most", "below"}
-	listParameters  = slices.Concat([]string{"drain", "lost", "keys"}, tupleParameters)
-	// valueParameters would change something else than intended if empty counted as absent.
-	valueParameters = []string{"revision", "to", "replica", "number"}
 )
 
 // only refuses requests with input that next would ignore.
@@ -32,7 +23,17 @@ func (in route) only(next handler) handler {
 	}
 }
 
-func (in route) parameters() string { return cmp.Or(strings.Join(in.query, ", "), "none") }
+// query returns the names of the parameters in the query.
+func (in route) query() (names []string) {
+	for _, p := range in.Parameters {
+		if p.In == operation.Query {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+func (in route) parameters() string { return cmp.Or(strings.Join(in.query(), ", "), "none") }
 
 func (in route) checkQuery(r *http.Request) error {
 	if r.URL.RawQuery == "" {
@@ -43,13 +44,13 @@ func (in route) checkQuery(r *http.Request) error {
 		return invalid("the query is malformed: %v", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		switch values := query[name]; {
+		switch values, declared := query[name], in.Parameter(operation.Query, name); {
 		case name == "_": // browsers' libraries add it to avoid caches
-		case !slices.Contains(in.query, name):
+		case declared == nil:
 			return invalid("parameter %.50q is unknown; parameters of this request: %s", name, in.parameters())
-		case len(values) > 1 && !slices.Contains(listParameters, name):
+		case len(values) > 1 && !declared.List:
 			return invalid("parameter %s is given %d times, want it once", name, len(values))
-		case values[0] == "" && slices.Contains(valueParameters, name):
+		case values[0] == "" && declared.NotEmpty:
 			return invalid("parameter %s is empty: give a value, or leave it out", name)
 		}
 	}
@@ -63,7 +64,7 @@ func (in route) checkConditions(r *http.Request) error {
 	for _, name := range [...]string{"If-Match", "If-None-Match", "If-Unmodified-Since"} {
 		switch values := r.Header[name]; {
 		case len(values) == 0:
-		case !in.conditional || name == "If-Unmodified-Since":
+		case in.Parameter(operation.Header, "If-Match") == nil || name == "If-Unmodified-Since":
 			return invalid("this request does not support the header %s", name)
 		case len(values) > 1 || values[0] == "":
 			return invalid("header %s is empty or repeated, want one value", name)

@@ -13,7 +13,7 @@ func TestInputsMatchOpenAPI(t *testing.T) {
 		var want []string
 		parameters, _ := operation["parameters"].([]any)
 		for _, p := range parameters {
-			if p := document.resolve(p); p["in"] == "query" && name != "GET /readyz" {
+			if p := document.resolve(p); p["in"] == "query" {
 				want = append(want, fmt.Sprint(p["name"]))
 			}
 		}

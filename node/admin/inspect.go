@@ -5,10 +5,11 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"slices"
 
-	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/internal/web/adminwire"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -18,39 +19,37 @@ const maxImportBody = 4 << 20
 
 // inspectionTable has the routes that let operators look into durable kinds.
 func (s *Server) inspectionTable() []route {
-	importing := s.inspecting("POST /v1/kinds/{name}/import", adminOnly, inspection.importLines, "existing", "check", "first_line", "refuse_unknown")
-	importing.body = linesBody
 	return []route{
-		s.inspecting("GET /v1/kinds/{name}/stats", access.Describe, inspection.getStats),
-		s.inspecting("GET /v1/kinds/{name}/hot-keys", access.ReadStates, inspection.getHotKeys),
-		s.inspecting("GET /v1/kinds/{name}/keys", access.ReadStates, inspection.listKeys, "prefix", "after", "limit"),
-		s.inspecting("GET /v1/kinds/{name}/keys/{key}", access.ReadStates, inspection.getKey),
-		s.inspecting("DELETE /v1/kinds/{name}/keys/{key}", adminOnly, inspection.deleteKey),
-		s.inspecting("GET /v1/kinds/{name}/keys/{key}/items/{collection}", access.ReadStates, inspection.listItems, "after", "limit"),
-		s.inspecting("GET /v1/kinds/{name}/keys/{key}/history", access.ReadStates, inspection.getHistory, "before", "limit"),
-		s.inspecting("GET /v1/kinds/{name}/keys/{key}/published", access.ReadStates, inspection.listPublished, "before", "limit"),
-		s.inspecting("GET /v1/kinds/{name}/indexes", access.Describe, inspection.listIndexes),
-		s.inspecting("GET /v1/kinds/{name}/indexes/{index}/entries", access.ReadStates, inspection.listEntries, slices.Concat(tupleParameters, []string{"starts_with", "descending", "after", "limit"})...),
-		s.inspecting("GET /v1/kinds/{name}/indexes/{index}/count", access.ReadStates, inspection.countEntries, slices.Concat(tupleParameters, []string{"starts_with"})...),
-		s.inspecting("GET /v1/kinds/{name}/indexes/{index}/verify", access.ReadStates, inspection.verifyIndex, "after"),
-		s.inspecting("POST /v1/kinds/{name}/indexes/{index}/rebuild", adminOnly, inspection.rebuildIndex),
-		s.inspecting("DELETE /v1/kinds/{name}/uniques/{index}", adminOnly, inspection.dropUnique),
-		s.inspecting("GET /v1/kinds/{name}/uniques/{index}/owner", access.ReadStates, inspection.getOwner, "value"),
-		s.inspecting("GET /v1/kinds/{name}/uniques/{index}/duplicates", access.ReadStates, inspection.listDuplicates, "after", "limit"),
-		s.inspecting("GET /v1/kinds/{name}/uniques/{index}/verify", access.ReadStates, inspection.verifyUnique, "after"),
-		s.inspecting("POST /v1/kinds/{name}/uniques/{index}/rebuild", adminOnly, inspection.rebuildUnique, "after"),
-		s.inspecting("GET /v1/kinds/{name}/locks", access.ReadStates, inspection.listLockedKeys, "in_doubt", "after", "limit"),
-		s.inspecting("POST /v1/kinds/{name}/locks/commit", adminOnly, decide(true), "key", "transaction"),
-		s.inspecting("POST /v1/kinds/{name}/locks/abort", adminOnly, decide(false), "key", "transaction"),
-		s.inspecting("GET /v1/kinds/{name}/pauses", access.ReadStates, inspection.listPauses, "after", "limit"),
-		s.inspecting("POST /v1/kinds/{name}/pause", adminOnly, setPause(true), "key", "all"),
-		s.inspecting("POST /v1/kinds/{name}/resume", adminOnly, setPause(false), "key", "all"),
-		s.inspecting("POST /v1/kinds/{name}/purge", adminOnly, inspection.purge, "key", "all", "keep_reminders", "after"),
-		s.inspecting("GET /v1/kinds/{name}/pending", access.ReadStates, inspection.listPending, "key", "place", "type", "stuck", "after", "limit"),
-		s.inspecting("POST /v1/kinds/{name}/pending/retry", adminOnly, resolvePending(false), "id", "key", "place", "type", "all", "after"),
-		s.inspecting("POST /v1/kinds/{name}/pending/drop", adminOnly, resolvePending(true), "id", "key", "place", "type", "all", "after"),
-		s.inspecting("GET /v1/kinds/{name}/export", access.ReadStates, inspection.export, "prefix", "after"),
-		importing,
+		inspects(s, api.GetKindStats(), inspection.getStats),
+		inspects(s, api.ListHotKeys(), inspection.getHotKeys),
+		inspects(s, api.ListKeys(), inspection.listKeys),
+		inspects(s, api.GetKey(), inspection.getKey),
+		inspects(s, api.DeleteKey(), inspection.deleteKey),
+		inspects(s, api.ListItems(), inspection.listItems),
+		inspects(s, api.GetHistory(), inspection.getHistory),
+		inspects(s, api.ListPublished(), inspection.listPublished),
+		inspects(s, api.ListIndexes(), inspection.listIndexes),
+		inspects(s, api.QueryIndex(), inspection.listEntries),
+		inspects(s, api.CountIndex(), inspection.countEntries),
+		inspects(s, api.VerifyIndex(), inspection.verifyIndex),
+		inspects(s, api.RebuildIndex(), inspection.rebuildIndex),
+		inspects(s, api.DropUnique(), inspection.dropUnique),
+		inspects(s, api.GetUniqueOwner(), inspection.getOwner),
+		inspects(s, api.ListDuplicates(), inspection.listDuplicates),
+		inspects(s, api.VerifyUnique(), inspection.verifyUnique),
+		inspects(s, api.RebuildUnique(), inspection.rebuildUnique),
+		inspects(s, api.ListLockedKeys(), inspection.listLockedKeys),
+		inspects(s, api.CommitTransaction(), decide(true)),
+		inspects(s, api.AbortTransaction(), decide(false)),
+		inspects(s, api.ListPauses(), inspection.listPauses),
+		inspects(s, api.Pause(), setPause(true)),
+		inspects(s, api.Resume(), setPause(false)),
+		inspects(s, api.Purge(), inspection.purge),
+		inspects(s, api.ListPending(), inspection.listPending),
+		inspects(s, api.RetryPending(), resolvePending(false)),
+		inspects(s, api.DropPending(), resolvePending(true)),
+		inspects(s, api.ExportKeys(), inspection.export),
+		inspects(s, api.ImportKeys(), inspection.importLines),
 	}
 }
 
@@ -69,25 +68,20 @@ type inspection struct {
 	refuseUnknown                                         bool
 }
 
-// inspector returns the body of an answer, or nil if that has none.
-type inspector func(inspection) (any, error)
+// inspector returns the body of the answer to an inspection.
+type inspector[Out any] = func(inspection) (Out, error)
 
-func (s *Server) inspecting(pattern string, needs access.Permission, inspect inspector, query ...string) route {
-	return route{pattern: pattern, needs: needs, query: query, serve: func(w http.ResponseWriter, r *http.Request) error {
+// inspects serves an operation that looks into the kind in its path.
+//
+//go:noinline
+func inspects[Out any](s *Server, op operation.Of[none, Out], inspect inspector[Out]) route {
+	return answers(op, func(_ http.ResponseWriter, r *http.Request) (nothing Out, _ error) {
 		in, err := s.inspectionOf(r)
 		if err != nil {
-			return err
+			return nothing, err
 		}
-		body, err := inspect(in)
-		if err != nil {
-			return err
-		}
-		if body == nil {
-			w.WriteHeader(http.StatusNoContent)
-			return nil
-		}
-		return writeJSON(w, http.StatusOK, body, false) // escapes would change the states in an export
-	}}
+		return inspect(in)
+	})
 }
 
 func (s *Server) inspectionOf(r *http.Request) (_ inspection, err error) {
@@ -108,19 +102,19 @@ func (s *Server) inspectionOf(r *http.Request) (_ inspection, err error) {
 	return in, err
 }
 
-func (in inspection) getStats() (any, error) {
+func (in inspection) getStats() (*client.KindStats, error) {
 	return in.kind.Stats(in.Context())
 }
 
-func (in inspection) getHotKeys() (any, error) {
+func (in inspection) getHotKeys() (*client.HotKeys, error) {
 	return in.kind.HotKeys(in.Context())
 }
 
-func (in inspection) listKeys() (any, error) {
+func (in inspection) listKeys() (*client.Keys, error) {
 	return in.kind.Keys(in.Context(), in.Get("prefix"), in.Get("after"), in.limit)
 }
 
-func (in inspection) getKey() (any, error) {
+func (in inspection) getKey() (*client.Key, error) {
 	key, err := in.kind.Key(in.Context(), in.PathValue("key"))
 	if err == nil && key.Lock != nil {
 		conceal(key.Lock, in.readableKinds())
@@ -128,20 +122,20 @@ func (in inspection) getKey() (any, error) {
 	return key, err
 }
 
-func (in inspection) deleteKey() (any, error) {
+func (in inspection) deleteKey() (none, error) {
 	return nil, in.kind.Delete(in.Context(), in.PathValue("key"))
 }
 
-func (in inspection) listItems() (any, error) {
+func (in inspection) listItems() (*client.Items, error) {
 	return in.kind.Items(in.Context(), in.PathValue("key"), in.PathValue("collection"), in.Get("after"), in.limit)
 }
 
-func (in inspection) listPending() (any, error) {
+func (in inspection) listPending() (*client.PendingPage, error) {
 	return in.kind.Select(in.Get("key"), in.Get("place"), in.Get("type")).Pending(in.Context(), in.stuck, in.Get("after"), in.limit)
 }
 
-func resolvePending(drop bool) inspector {
-	return func(in inspection) (any, error) {
+func resolvePending(drop bool) inspector[*adminwire.Resolved] {
+	return func(in inspection) (*adminwire.Resolved, error) {
 		if err := in.checkSelection(); err != nil {
 			return nil, err
 		}
@@ -171,11 +165,11 @@ func (in inspection) checkSelection() error {
 	return nil
 }
 
-func (in inspection) export() (any, error) {
+func (in inspection) export() (*adminwire.Exported, error) {
 	return in.kind.Export(in.Context(), in.Get("prefix"), in.Get("after"))
 }
 
-func (in inspection) importLines() (any, error) {
+func (in inspection) importLines() (*adminwire.Imported, error) {
 	store := in.kind.Import
 	if in.refuseUnknown {
 		store = in.kind.ImportKnown

@@ -25,10 +25,10 @@ const (
 	leaderWorkers = 32
 )
 
-func (s kindHandlers) listKinds(w http.ResponseWriter, r *http.Request) error {
+func (s kindHandlers) listKinds(_ http.ResponseWriter, r *http.Request) (*client.Kinds, error) {
 	p, err := pageOf(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// Only a kind that is splitting makes the list ask other nodes.
 	observe := sync.OnceValue(func() *survey.View { return s.cluster.overview(r.Context()).view })
@@ -42,7 +42,7 @@ func (s kindHandlers) listKinds(w http.ResponseWriter, r *http.Request) error {
 	for out.More && len(out.Kinds) == 0 { // the query knows no prefix
 		list, err := backend.Query[*metadata.KindList](r.Context(), s.backend, &metadata.ListKinds{After: p.after, Limit: p.limit}, p.stale)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		out.More = list.GetMore()
 		for _, k := range list.GetKinds() {
@@ -58,7 +58,7 @@ func (s kindHandlers) listKinds(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 func kindStatusOf(k *metadata.KindView) client.KindStatus {
@@ -87,18 +87,18 @@ func (s kindHandlers) namedKind(r *http.Request, stale bool) (*metadata.KindView
 	return backend.Query[*metadata.KindView](r.Context(), s.backend, &metadata.GetKind{Name: name}, stale)
 }
 
-func (s kindHandlers) getKind(w http.ResponseWriter, r *http.Request) error {
+func (s kindHandlers) getKind(_ http.ResponseWriter, r *http.Request) (*client.Kind, error) {
 	stale, err := flag(r, "stale")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	k, err := s.namedKind(r, stale)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	o := s.cluster.overview(r.Context())
 	if o.err != nil {
-		return o.err
+		return nil, o.err
 	}
 	groups := o.view.Partitions(k.GetKind().GetName())
 	out := client.Kind{KindStatus: kindStatusOf(k), PartitionList: make([]client.KindPartition, len(groups))}
@@ -106,22 +106,22 @@ func (s kindHandlers) getKind(w http.ResponseWriter, r *http.Request) error {
 	for i, g := range groups {
 		out.PartitionList[i] = g.Describe()
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 // getPlan returns the moves of replicas that the cluster would make now. With drain=ID, which may be repeated, it plans as if these nodes were draining.
-func (s kindHandlers) getPlan(w http.ResponseWriter, r *http.Request) error {
+func (s kindHandlers) getPlan(_ http.ResponseWriter, r *http.Request) (*client.Plan, error) {
 	request := &partition.GetPlan{}
 	for _, text := range r.URL.Query()["drain"] {
 		id, err := strconv.ParseUint(text, 10, 64)
 		if err != nil || id == 0 {
-			return invalid("parameter drain is %q, want the id of a node", text)
+			return nil, invalid("parameter drain is %q, want the id of a node", text)
 		}
 		request.Drain = append(request.Drain, id)
 	}
 	plan, err := s.plan(r, request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out := client.Plan{Moves: []client.ReplicaMove{}, More: plan.GetMore()}
 	for _, m := range plan.GetMoves() {
@@ -132,7 +132,7 @@ func (s kindHandlers) getPlan(w http.ResponseWriter, r *http.Request) error {
 	for _, s := range plan.GetSplits() {
 		out.Splits = append(out.Splits, client.Split{Kind: s.GetKind(), Partition: s.GetPartition(), Child: s.GetChild(), Reason: s.GetReason(), Begun: s.GetBegun()})
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 // plan asks the partition controller.
@@ -145,46 +145,45 @@ func (s kindHandlers) plan(r *http.Request, request *partition.GetPlan) (*partit
 }
 
 // deleteKind deletes a kind that no node runs any more. Otherwise it would be created again at once.
-func (s kindHandlers) deleteKind(w http.ResponseWriter, r *http.Request) error {
+func (s kindHandlers) deleteKind(_ http.ResponseWriter, r *http.Request) (none, error) {
 	k, err := s.namedKind(r, false)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	name := k.GetKind().GetName()
 	nodes, err := backend.Query[*metadata.NodeList](r.Context(), s.backend, &metadata.ListNodes{}, false)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, n := range nodes.GetNodes() {
 		if n.GetState() == metadata.NodeAlive && slices.Contains(n.GetKinds(), name) {
-			return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("node %d runs kind %s and would create it again: start the nodes without the kind first", n.GetNodeId(), name)}
+			return nil, &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("node %d runs kind %s and would create it again: start the nodes without the kind first", n.GetNodeId(), name)}
 		}
 	}
 	if _, err := backend.Propose[*metadata.KindChanged](r.Context(), s.backend, &metadata.DeleteKind{Name: name, Id: k.GetKind().GetId()}); err != nil {
-		return err
+		return nil, err
 	}
 	s.log.Info("kind deleted", zap.String("kind", name), zap.String("client", r.RemoteAddr))
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return nil, nil
 }
 
 // getExplanation says why the replicas of a kind or topic are where they are, and which will move next.
-func (s kindHandlers) getExplanation(w http.ResponseWriter, r *http.Request) error {
+func (s kindHandlers) getExplanation(_ http.ResponseWriter, r *http.Request) (*client.Explanation, error) {
 	name := r.PathValue("name")
 	if err := metadata.ValidTopicName(name); err != nil { // names of kinds are valid names of topics
-		return err
+		return nil, err
 	}
 	topic, err := flag(r, "topic")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	plan, err := s.plan(r, &partition.GetPlan{})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	o := s.cluster.overview(r.Context())
 	if o.err != nil {
-		return o.err
+		return nil, o.err
 	}
 	facts := o.view.Facts()
 	out := diagnose.Explain(facts, name, topic)
@@ -192,7 +191,7 @@ func (s kindHandlers) getExplanation(w http.ResponseWriter, r *http.Request) err
 		out = diagnose.Explain(facts, name, true)
 	}
 	if out == nil {
-		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("there is no kind or topic %q", name)}
+		return nil, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("there is no kind or topic %q", name)}
 	}
 	for _, m := range plan.GetMoves() {
 		if m.GetName() != out.Name || m.GetTopic() != out.Topic {
@@ -203,5 +202,5 @@ func (s kindHandlers) getExplanation(w http.ResponseWriter, r *http.Request) err
 			out.Partitions[i].Next, out.Partitions[i].Reason = m.GetAfter(), m.GetReason()
 		}
 	}
-	return s.answer(w, http.StatusOK, out)
+	return out, nil
 }

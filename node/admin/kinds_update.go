@@ -49,14 +49,14 @@ func (s kindHandlers) requireLevel(r *http.Request, level uint32) error {
 }
 
 // updateKind changes the replication factor of a kind, or whether it splits by itself.
-func (s kindHandlers) updateKind(w http.ResponseWriter, r *http.Request) error {
+func (s kindHandlers) updateKind(_ http.ResponseWriter, r *http.Request, decode func(*client.KindUpdate) error) (*client.KindStatus, error) {
 	var update client.KindUpdate
-	if err := decode(w, r, &update); err != nil {
-		return err
+	if err := decode(&update); err != nil {
+		return nil, err
 	}
 	k, err := s.kindToChange(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	name, id, batch := k.GetKind().GetName(), k.GetKind().GetId(), &metadata.Batch{}
 	if update.ReplicationFactor != 0 || update.AutoSplit == nil {
@@ -67,30 +67,30 @@ func (s kindHandlers) updateKind(w http.ResponseWriter, r *http.Request) error {
 	}
 	applied, err := backend.Propose[*metadata.BatchApplied](r.Context(), s.backend, batch)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	changed := &metadata.KindChanged{}
 	if err := applied.GetResults()[len(batch.Commands)-1].UnmarshalTo(changed); err != nil {
-		return err
+		return nil, err
 	}
 	out := kindStatusOf(changed.GetKind())
 	s.log.Info("kind updated", zap.String("kind", name), zap.Uint32("replication_factor", out.ReplicationFactor), zap.Bool("auto_split", out.AutoSplit), zap.String("client", r.RemoteAddr))
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 // splitKind begins the split of one partition, tells the controller how many a kind should have, or
 // cancels the splits.
-func (s kindHandlers) splitKind(w http.ResponseWriter, r *http.Request) error {
+func (s kindHandlers) splitKind(_ http.ResponseWriter, r *http.Request, decode func(*client.KindSplit) error) (*client.KindStatus, error) {
 	var split client.KindSplit
-	if err := decode(w, r, &split); err != nil {
-		return err
+	if err := decode(&split); err != nil {
+		return nil, err
 	}
 	if split.To != 0 && split.Partition != nil || split.Stop && (split.To != 0 || split.Partition != nil) {
-		return invalid("give only one of to, partition and stop")
+		return nil, invalid("give only one of to, partition and stop")
 	}
 	k, err := s.kindToChange(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	switch {
 	case split.Stop:
@@ -101,11 +101,11 @@ func (s kindHandlers) splitKind(w http.ResponseWriter, r *http.Request) error {
 		k, err = s.splitTo(r, k, split)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out := kindStatusOf(k)
 	s.log.Info("kind splits", zap.String("kind", out.Name), zap.Uint32("splits", out.Splitting), zap.String("client", r.RemoteAddr))
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 func (s kindHandlers) splitTo(r *http.Request, k *metadata.KindView, split client.KindSplit) (*metadata.KindView, error) {

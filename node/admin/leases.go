@@ -27,60 +27,59 @@ func leaseEnded(id uint64) error {
 	return coordapi.Errorf(coordapi.ErrLeaseEnded, "lease %d has ended, or never existed", id)
 }
 
-func (s coordHandlers) grantLease(w http.ResponseWriter, r *http.Request) error {
+func (s coordHandlers) grantLease(_ http.ResponseWriter, r *http.Request, decode func(*coordwire.Grant) error) (*coordwire.Alive, error) {
 	var in coordwire.Grant
-	if err := decode(w, r, &in); err != nil {
-		return err
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	allowed := scopeOf(r)
 	ttl := time.Duration(in.TTLMillis) * time.Millisecond
 	id, err := s.service.Grant(r.Context(), coordapi.GrantRequest{TTL: ttl, Name: in.Name, Owner: allowed.principal.Name})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if allowed.limited {
 		s.owners.add(id, allowed.principal.Name)
 	}
 	auditDetail(r, func() string { return "lease " + strconv.FormatUint(id, 10) })
-	return s.answer(w, http.StatusCreated, coordwire.Alive{ID: id, TTLMillis: ttl.Milliseconds()})
+	return &coordwire.Alive{ID: id, TTLMillis: ttl.Milliseconds()}, nil
 }
 
-func (s coordHandlers) revokeLease(w http.ResponseWriter, r *http.Request, id uint64) error {
+func (s coordHandlers) revokeLease(_ http.ResponseWriter, r *http.Request, id uint64) (none, error) {
 	if err := s.service.Revoke(r.Context(), id); err != nil {
-		return err
+		return nil, err
 	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return nil, nil
 }
 
-func (s coordHandlers) keepAlive(w http.ResponseWriter, r *http.Request, id uint64) error {
+func (s coordHandlers) keepAlive(_ http.ResponseWriter, r *http.Request, id uint64) (*coordwire.Alive, error) {
 	ttl, err := s.service.KeepAlive(r.Context(), id)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.answer(w, http.StatusOK, coordwire.Alive{ID: id, TTLMillis: ttl.Milliseconds()})
+	return &coordwire.Alive{ID: id, TTLMillis: ttl.Milliseconds()}, nil
 }
 
-func (s coordHandlers) keepAllAlive(w http.ResponseWriter, r *http.Request) error {
+func (s coordHandlers) keepAllAlive(_ http.ResponseWriter, r *http.Request, decode func(*coordwire.KeepAlives) error) (*coordwire.KeptAlive, error) {
 	var in coordwire.KeepAlives
-	if err := decode(w, r, &in); err != nil {
-		return err
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	if len(in.Leases) == 0 || len(in.Leases) > coordwire.MaxKeepAlives {
-		return invalid("the request has %d leases, want 1 to %d", len(in.Leases), coordwire.MaxKeepAlives)
+		return nil, invalid("the request has %d leases, want 1 to %d", len(in.Leases), coordwire.MaxKeepAlives)
 	}
 	if err := s.hideForeign(r.Context(), scopeOf(r), in.Leases); err != nil {
-		return err
+		return nil, err
 	}
 	ttls, err := s.service.KeepAliveAll(r.Context(), in.Leases)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out := coordwire.KeptAlive{TTLMillis: make([]int64, len(ttls))}
 	for i, ttl := range ttls {
 		out.TTLMillis[i] = ttl.Milliseconds()
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 // hideForeign replaces the ids that the sender may not use by 0, which no lease has.
@@ -149,22 +148,22 @@ func (o *owners) add(id uint64, owner string) {
 	o.byID[id] = owner
 }
 
-func (s coordHandlers) getLease(w http.ResponseWriter, r *http.Request, id uint64) error {
+func (s coordHandlers) getLease(_ http.ResponseWriter, r *http.Request, id uint64) (*client.Lease, error) {
 	lease, err := s.service.Lease(r.Context(), id)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out, allowed := leaseOf(lease), scopeOf(r) // an admin may have used the lease for other keys
 	out.Keys = slices.DeleteFunc(slices.Clone(lease.Keys), func(key string) bool { return !allowed.contains(key) })
 	out.Claims = slices.DeleteFunc(claimsOf(lease.Claims), func(c client.Claim) bool { return !allowed.contains(c.Lock) })
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
-func (s coordHandlers) listLeases(w http.ResponseWriter, r *http.Request) error {
+func (s coordHandlers) listLeases(_ http.ResponseWriter, r *http.Request) (*client.LeaseList, error) {
 	q := parametersOf(r)
 	after, limit := q.number("after", 64), int(min(q.number("limit", 64), maxPage))
 	if q.err != nil {
-		return q.err
+		return nil, q.err
 	}
 	if limit == 0 {
 		limit = maxPage
@@ -177,7 +176,7 @@ func (s coordHandlers) listLeases(w http.ResponseWriter, r *http.Request) error 
 	for out.More && len(out.Leases) == 0 {
 		leases, more, err := s.service.Leases(r.Context(), after, perRead)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, lease := range leases {
 			if after = lease.ID; !allowed.limited || lease.Owner == allowed.principal.Name {
@@ -187,7 +186,7 @@ func (s coordHandlers) listLeases(w http.ResponseWriter, r *http.Request) error 
 		out.More = more || len(out.Leases) > limit
 	}
 	out.Leases = out.Leases[:min(len(out.Leases), limit)]
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 func leaseOf(l coordapi.LeaseInfo) client.Lease {
@@ -198,14 +197,14 @@ func leaseOf(l coordapi.LeaseInfo) client.Lease {
 }
 
 // withOwnLease gives a handler the lease in the path of the request, if the caller may use it.
-func (s coordHandlers) withOwnLease(serve func(w http.ResponseWriter, r *http.Request, id uint64) error) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
+func withOwnLease[Out any](s coordHandlers, serve func(w http.ResponseWriter, r *http.Request, id uint64) (Out, error)) answerer[Out] {
+	return func(w http.ResponseWriter, r *http.Request) (nothing Out, _ error) {
 		id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 		if err != nil {
-			return invalid("the id of the lease is %.50q, want a number", r.PathValue("id"))
+			return nothing, invalid("the id of the lease is %.50q, want a number", r.PathValue("id"))
 		}
 		if err := s.checkOwner(r.Context(), scopeOf(r), id); err != nil {
-			return err
+			return nothing, err
 		}
 		return serve(w, r, id)
 	}

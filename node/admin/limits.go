@@ -15,17 +15,17 @@ import (
 // limitHandlers let operators see and change the limits that apps have declared.
 type limitHandlers struct{ *Server }
 
-func (s limitHandlers) listLimits(w http.ResponseWriter, r *http.Request) error {
+func (s limitHandlers) listLimits(_ http.ResponseWriter, r *http.Request) (*client.Limits, error) {
 	limits := ringactor.InspectLimits(systemNode{s.cfg.System})
 	entries, err := s.keys.All(r.Context(), limits.KeyPrefix())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var notes []*metadata.ConfigEntry
 	for _, e := range entries {
 		notes = append(notes, &metadata.ConfigEntry{Key: e.Key, Value: e.Value})
 	}
-	return s.answer(w, http.StatusOK, limits.Describe(r.Context(), notes))
+	return new(limits.Describe(r.Context(), notes)), nil
 }
 
 // namedLimit returns the name in the path, if a node has ever declared such a limit.
@@ -42,32 +42,32 @@ func (s limitHandlers) namedLimit(r *http.Request) (string, error) {
 	return name, err
 }
 
-func (s limitHandlers) overrideLimit(w http.ResponseWriter, r *http.Request) error {
+func (s limitHandlers) overrideLimit(_ http.ResponseWriter, r *http.Request, decode func(*client.LimitValues) error) (*client.Limit, error) {
 	var values client.LimitValues
-	if err := decode(w, r, &values); err != nil {
-		return err
+	if err := decode(&values); err != nil {
+		return nil, err
 	}
 	name, err := s.namedLimit(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	limit, err := ringactor.InspectLimits(systemNode{s.cfg.System}).Override(r.Context(), name, values)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.log.Info("limit overridden", zap.String("limit", name), zap.Any("values", values), zap.String("client", r.RemoteAddr))
-	return s.answer(w, http.StatusOK, limit)
+	return &limit, nil
 }
 
-func (s limitHandlers) resetLimit(w http.ResponseWriter, r *http.Request) error {
+func (s limitHandlers) resetLimit(_ http.ResponseWriter, r *http.Request) (*client.Limit, error) {
 	name, err := s.namedLimit(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	limit, err := ringactor.InspectLimits(systemNode{s.cfg.System}).Reset(r.Context(), name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.log.Info("limit reset", zap.String("limit", name), zap.String("client", r.RemoteAddr))
-	return s.answer(w, http.StatusOK, limit)
+	return &limit, nil
 }

@@ -5,7 +5,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
-func (in inspection) listLockedKeys() (any, error) {
+func (in inspection) listLockedKeys() (*client.KeyLocks, error) {
 	page, err := in.kind.Locks(in.Context(), in.inDoubt, in.Get("after"), in.limit)
 	if err != nil {
 		return nil, err
@@ -41,8 +41,8 @@ func (in inspection) readableKinds() func(kind string) bool {
 	}
 }
 
-func decide(commit bool) inspector {
-	return func(in inspection) (any, error) {
+func decide(commit bool) inspector[none] {
+	return func(in inspection) (none, error) {
 		return nil, in.kind.Decide(in.Context(), in.Get("key"), in.Get("transaction"), commit)
 	}
 }

@@ -11,52 +11,52 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 )
 
-func (s coordHandlers) listLocks(w http.ResponseWriter, r *http.Request) error {
+func (s coordHandlers) listLocks(_ http.ResponseWriter, r *http.Request) (*client.LockList, error) {
 	p, err := pageOf(r)
 	if err == nil {
 		err = scopeOf(r).check(p.prefix)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	locks, more, err := s.service.Locks(r.Context(), p.prefix, p.after, int(min(p.limit, maxPage)))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out := client.LockList{Locks: make([]client.Lock, len(locks)), More: more}
 	for i, lock := range locks {
 		out.Locks[i] = lockOf(lock)
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
-func (s coordHandlers) getLock(w http.ResponseWriter, r *http.Request) error {
+func (s coordHandlers) getLock(w http.ResponseWriter, r *http.Request) (*client.Lock, error) {
 	q := parametersOf(r)
 	request := coordapi.LockRequest{Name: r.PathValue("name"), Token: q.number("token", 64), Wait: q.wait()}
 	if q.err != nil {
-		return q.err
+		return nil, q.err
 	}
 	if err := scopeOf(r).check(request.Name); err != nil {
-		return err
+		return nil, err
 	}
 	var lock coordapi.LockInfo
 	if err := s.poll(w, r, request.Wait, func(ctx context.Context) (err error) {
 		lock, err = s.service.Lock(ctx, request)
 		return err
 	}); err != nil {
-		return err
+		return nil, err
 	}
-	return s.answer(w, http.StatusOK, lockOf(lock))
+	return new(lockOf(lock)), nil
 }
 
-func (s coordHandlers) acquire(w http.ResponseWriter, r *http.Request) error {
+func (s coordHandlers) acquire(w http.ResponseWriter, r *http.Request, decode func(*coordwire.Acquire) error) (*coordwire.Acquired, error) {
 	var in coordwire.Acquire
-	if err := decode(w, r, &in); err != nil {
-		return err
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	value, err := in.DecodeOptional()
 	if err != nil {
-		return invalid("body: %v", err)
+		return nil, invalid("body: %v", err)
 	}
 	q := parametersOf(r)
 	request := coordapi.AcquireRequest{
@@ -65,15 +65,15 @@ func (s coordHandlers) acquire(w http.ResponseWriter, r *http.Request) error {
 	}
 	switch {
 	case q.err != nil:
-		return q.err
+		return nil, q.err
 	case in.Lease == 0:
-		return invalid(`body lacks "lease": POST %s grants one`, leasesPath)
+		return nil, invalid(`body lacks "lease": POST %s grants one`, leasesPath)
 	case in.Try:
 		request.Wait = 0
 	}
 	auditDetail(r, func() string { return "lease " + strconv.FormatUint(in.Lease, 10) })
 	if err := scopeOf(r).check(request.Lock); err != nil {
-		return err
+		return nil, err
 	}
 	var out coordwire.Acquired
 	err = s.poll(w, r, request.Wait, func(ctx context.Context) (err error) {
@@ -82,20 +82,17 @@ func (s coordHandlers) acquire(w http.ResponseWriter, r *http.Request) error {
 		}
 		return err
 	})
-	switch {
-	case err != nil && !errors.Is(err, client.CodeShuttingDown): // that code would deny that the claim may be queued
-		return err
-	case out.Token == 0:
-		return s.answer(w, http.StatusAccepted, out)
+	if err != nil && !errors.Is(err, client.CodeShuttingDown) { // that code would deny that the claim may be queued
+		return nil, err
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
-func (s coordHandlers) release(w http.ResponseWriter, r *http.Request) error {
+func (s coordHandlers) release(_ http.ResponseWriter, r *http.Request) (none, error) {
 	q := parametersOf(r)
 	claim := coordapi.ClaimID{Lock: r.PathValue("name"), Lease: q.required("lease", 64), Number: q.number("number", 64)}
 	if q.err != nil {
-		return q.err
+		return nil, q.err
 	}
 	allowed := scopeOf(r)
 	err := allowed.check(claim.Lock)
@@ -106,10 +103,9 @@ func (s coordHandlers) release(w http.ResponseWriter, r *http.Request) error {
 		err = s.service.Release(r.Context(), claim)
 	}
 	if err != nil && !errors.Is(err, coordapi.ErrLeaseEnded) { // such a lease has no claims
-		return err
+		return nil, err
 	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return nil, nil
 }
 
 func lockOf(l coordapi.LockInfo) client.Lock {

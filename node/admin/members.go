@@ -20,28 +20,28 @@ import (
 )
 
 // drainMember marks a node as draining. The partition manager then moves its replicas and its leaderships.
-func (s memberHandlers) drainMember(w http.ResponseWriter, r *http.Request, id uint64) error {
+func (s memberHandlers) drainMember(w http.ResponseWriter, r *http.Request, id uint64) (*client.DrainStatus, error) {
 	return s.setDrain(w, r, id, true)
 }
 
-func (s memberHandlers) undrainMember(w http.ResponseWriter, r *http.Request, id uint64) error {
+func (s memberHandlers) undrainMember(w http.ResponseWriter, r *http.Request, id uint64) (*client.DrainStatus, error) {
 	return s.setDrain(w, r, id, false)
 }
 
-func (s memberHandlers) setDrain(w http.ResponseWriter, r *http.Request, id uint64, drain bool) error {
+func (s memberHandlers) setDrain(w http.ResponseWriter, r *http.Request, id uint64, drain bool) (*client.DrainStatus, error) {
 	n, err := s.registeredNode(r.Context(), id)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if drain {
 		if err := s.checkOthersStay(r.Context(), n.GetNodeId()); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if n.GetDrain() != drain {
 		command := &metadata.UpdateNode{NodeId: n.GetNodeId(), Generation: n.GetGeneration(), Drain: &drain}
 		if _, err := backend.Propose[*metadata.NodeChanged](r.Context(), s.backend, command); err != nil {
-			return err
+			return nil, err
 		}
 		s.log.Info("drain of a node changed", zap.Uint64("node_id", n.GetNodeId()), zap.Bool("drain", drain), zap.String("client", r.RemoteAddr))
 	}
@@ -78,14 +78,14 @@ func (s memberHandlers) registeredNode(ctx context.Context, id uint64) (*metadat
 }
 
 // getDrain returns what the node still has, whether it drains or not.
-func (s memberHandlers) getDrain(w http.ResponseWriter, r *http.Request, id uint64) error {
+func (s memberHandlers) getDrain(_ http.ResponseWriter, r *http.Request, id uint64) (*client.DrainStatus, error) {
 	n, err := s.registeredNode(r.Context(), id) // a linearizable read: this node's replica then has all earlier moves
 	if err != nil {
-		return err
+		return nil, err
 	}
 	o := s.cluster.overview(r.Context())
 	if o.err != nil {
-		return o.err
+		return nil, o.err
 	}
 	out := client.DrainStatus{Node: n.GetNodeId(), Draining: n.GetDrain()}
 	led := s.countHoldings(r.Context(), o, &out)
@@ -98,7 +98,7 @@ func (s memberHandlers) getDrain(w http.ResponseWriter, r *http.Request, id uint
 			out.Blocked = f.Message + ": " + f.NextStep
 		}
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 // isVoteNeeded reports whether a node that drains votes in the metadata group, and the voters that
@@ -155,40 +155,39 @@ func (s memberHandlers) countLed(ctx context.Context, m *membership.Member, grou
 
 // removeMember removes a node that has stopped from the metadata. It refuses a node that still has replicas, because their data could be
 // lost.
-func (s memberHandlers) removeMember(w http.ResponseWriter, r *http.Request, id uint64) error {
+func (s memberHandlers) removeMember(_ http.ResponseWriter, r *http.Request, id uint64) (none, error) {
 	n, err := s.registeredNode(r.Context(), id)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	members, err := s.cluster.members(r.Context())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	refused := func(format string, args ...any) error {
 		return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf(format, args...)}
 	}
 	if slices.ContainsFunc(members.GetMembers(), func(m *membership.Member) bool { return m.GetNodeId() == id && m.Up() }) {
-		return refused(`node %d runs: drain it with "rivven-node members drain %d", stop it, and then remove it`, id, id)
+		return nil, refused(`node %d runs: drain it with "rivven-node members drain %d", stop it, and then remove it`, id, id)
 	}
 	o := s.cluster.overview(r.Context())
 	if o.err != nil {
-		return o.err
+		return nil, o.err
 	}
 	held := client.DrainStatus{Node: id}
 	s.countHoldings(r.Context(), o, &held)
 	if n.GetDrain() && held.Progress != "" {
-		return refused("node %d still has replicas of %s, whose data could be lost: its drain waits for %s", id, plural.Of(held.Replicas, "partition"), held.Progress)
+		return nil, refused("node %d still has replicas of %s, whose data could be lost: its drain waits for %s", id, plural.Of(held.Replicas, "partition"), held.Progress)
 	}
 	if held.Replicas > 0 {
-		return refused(`node %d still has replicas of %s, whose data could be lost: move them to other nodes first, with "rivven-node members drain %d"`, id, plural.Of(held.Replicas, "partition"), id)
+		return nil, refused(`node %d still has replicas of %s, whose data could be lost: move them to other nodes first, with "rivven-node members drain %d"`, id, plural.Of(held.Replicas, "partition"), id)
 	}
 	if err := s.removeReplicas(r.Context(), id); err != nil {
-		return err
+		return nil, err
 	}
 	if _, err := backend.Propose[*metadata.NodeChanged](r.Context(), s.backend, &metadata.DeregisterNode{NodeId: id, Generation: n.GetGeneration()}); err != nil {
-		return err
+		return nil, err
 	}
 	s.log.Info("node removed", zap.Uint64("node_id", id), zap.String("client", r.RemoteAddr))
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return nil, nil
 }

@@ -3,7 +3,9 @@ package admin
 import (
 	"context"
 
+	"github.com/hupe1980/rivven-cluster/internal/web/adminwire"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -17,8 +19,8 @@ func (in inspection) keyOrAll() (string, error) {
 	return key, nil
 }
 
-func setPause(paused bool) inspector {
-	return func(in inspection) (any, error) {
+func setPause(paused bool) inspector[*client.PauseSet] {
+	return func(in inspection) (*client.PauseSet, error) {
 		key, err := in.keyOrAll()
 		if err != nil {
 			return nil, err
@@ -27,11 +29,11 @@ func setPause(paused bool) inspector {
 	}
 }
 
-func (in inspection) listPauses() (any, error) {
+func (in inspection) listPauses() (*client.Pauses, error) {
 	return in.kind.Pauses(in.Context(), in.Get("after"), in.limit)
 }
 
-func (in inspection) purge() (any, error) {
+func (in inspection) purge() (*adminwire.Purged, error) {
 	key, err := in.keyOrAll()
 	if err != nil {
 		return nil, err
@@ -58,10 +60,10 @@ func (s *Server) durableKinds(ctx context.Context) (names []string, _ error) {
 	return names, nil
 }
 
-func (in inspection) getHistory() (any, error) {
+func (in inspection) getHistory() (*client.History, error) {
 	return in.kind.History(in.Context(), in.PathValue("key"), in.before, in.limit)
 }
 
-func (in inspection) listPublished() (any, error) {
+func (in inspection) listPublished() (*adminwire.Published, error) {
 	return in.kind.Published(in.Context(), in.PathValue("key"), in.before, in.limit)
 }

@@ -92,11 +92,11 @@ func flag(r *http.Request, name string) (bool, error) {
 }
 
 // withNode gives a handler the node id in the path of the request.
-func withNode(serve func(w http.ResponseWriter, r *http.Request, node uint64) error) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
+func withNode[Out any](serve func(w http.ResponseWriter, r *http.Request, node uint64) (Out, error)) answerer[Out] {
+	return func(w http.ResponseWriter, r *http.Request) (nothing Out, _ error) {
 		node, err := strconv.ParseUint(r.PathValue("node"), 10, 64)
 		if err != nil || node == 0 {
-			return invalid("%.50q is not a node id", r.PathValue("node"))
+			return nothing, invalid("%.50q is not a node id", r.PathValue("node"))
 		}
 		return serve(w, r, node)
 	}

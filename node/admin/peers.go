@@ -11,19 +11,19 @@ import (
 )
 
 // getPeers returns the state of the node's connections, which may differ from what the membership reports.
-func (s statusHandlers) getPeers(w http.ResponseWriter, r *http.Request) error {
+func (s statusHandlers) getPeers(_ http.ResponseWriter, r *http.Request) (*client.Peers, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.backend.AttemptTimeout)
 	defer cancel()
 	res, err := live.Ask(ctx, s.cfg.System, s.cfg.PIDs.Remote, &remote.GetStatus{})
 	status, ok := res.(*remote.Status)
 	if err != nil || !ok {
-		return &client.Error{Code: client.CodeUnavailable, Message: "the remote does not answer: the node is starting or stopping, see /readyz?verbose", Cause: err}
+		return nil, &client.Error{Code: client.CodeUnavailable, Message: "the remote does not answer: the node is starting or stopping, see /readyz?verbose", Cause: err}
 	}
 	out := client.Peers{Self: s.cfg.Self.ID, Connections: status.Accepted, HalfOpen: status.HalfOpen, Peers: []client.Peer{}}
 	for i := range status.Peers {
 		out.Peers = append(out.Peers, peerOf(&status.Peers[i]))
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 func peerOf(p *remote.PeerStatus) client.Peer {

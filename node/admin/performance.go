@@ -34,33 +34,33 @@ const (
 )
 
 // checkPerformance measures the disk, the connections and the commits one after the other, so that they don't disturb each other.
-func (s supportHandlers) checkPerformance(w http.ResponseWriter, r *http.Request) error {
+func (s supportHandlers) checkPerformance(_ http.ResponseWriter, r *http.Request) (*client.Performance, error) {
 	if !s.measuring.TryLock() {
-		return &client.Error{Code: client.CodeBusy, Message: "this node is being measured already: try again in a few seconds"}
+		return nil, &client.Error{Code: client.CodeBusy, Message: "this node is being measured already: try again in a few seconds"}
 	}
 	defer s.measuring.Unlock()
 	ctx := r.Context()
 	out := client.Performance{Node: s.cfg.Self.ID, Peers: []client.PeerPerformance{}}
 	var err error
 	if out.Disk, err = s.measureDisk(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	if out.Peers, err = s.measurePeers(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	one, _, err := s.measureCommits(ctx, 1)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out.Commits = latencies(one)
 	many, took, err := s.measureCommits(ctx, perfWriters)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out.CommitsPerSecond = int(float64(len(many)) / took.Seconds())
 	out.Problems = diagnose.Performance(&out)
 	s.log.Info("performance checked", zap.Strings("problems", out.Problems), zap.String("client", r.RemoteAddr))
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 func latencies(times []time.Duration) client.Latencies {

@@ -18,13 +18,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
-func (s raftHandlers) getRaft(w http.ResponseWriter, r *http.Request) error {
+func (s raftHandlers) getRaft(_ http.ResponseWriter, r *http.Request) (*client.RaftNode, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
 	defer cancel()
 	res, err := live.Ask(ctx, s.cfg.System, s.cfg.Store.Writer, &logstore.GetStoreStatus{})
 	disk, ok := res.(*logstore.StoreStatus)
 	if err != nil || !ok {
-		return &client.Error{Code: client.CodeUnavailable, Message: "the log store does not answer: the node is starting or stopping, see /readyz?verbose", Cause: err}
+		return nil, &client.Error{Code: client.CodeUnavailable, Message: "the log store does not answer: the node is starting or stopping, see /readyz?verbose", Cause: err}
 	}
 	out := client.RaftNode{NodeID: s.cfg.Self.ID, Groups: logstore.GroupsWithState(s.cfg.Store.Reader), Disk: client.RaftDisk{
 		FileBytes: disk.Size.File + disk.Size.Journal, LiveBytes: disk.Size.Live, QueuedBytes: uint64(disk.QueuedBytes), InFlightMicro: disk.InFlight.Microseconds(),
@@ -33,17 +33,17 @@ func (s raftHandlers) getRaft(w http.ResponseWriter, r *http.Request) error {
 	if disk.Err != nil {
 		out.Disk.Error = disk.Err.Error()
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
-func (s raftHandlers) getRaftGroup(w http.ResponseWriter, r *http.Request, group string) error {
+func (s raftHandlers) getRaftGroup(_ http.ResponseWriter, r *http.Request, group string) (*client.RaftGroup, error) {
 	members, err := s.cluster.members(r.Context())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	statuses := s.cluster.askReplicas(r.Context(), members.GetMembers(), actors.RaftName(group))
 	if len(statuses) == 0 {
-		return &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("no replica of group %s answers", group)}
+		return nil, &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("no replica of group %s answers", group)}
 	}
 	out := groupOf(group, statuses)
 	if !s.mayReadStates(r)(survey.KindOf(group)) {
@@ -51,7 +51,7 @@ func (s raftHandlers) getRaftGroup(w http.ResponseWriter, r *http.Request, group
 			out.Replicas[i].Halted = survey.PublicReason(group, out.Replicas[i].Halted)
 		}
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 // groupOf combines the statuses of the replicas. If two report themselves as leader, the one with the higher term is the leader.
@@ -105,22 +105,22 @@ func replicaOf(st *consensus.Status) client.RaftReplica {
 
 func replicaID(p *consensus.Peer) string { return strconv.FormatUint(p.GetReplica(), 10) }
 
-func (s raftHandlers) transferLeadership(w http.ResponseWriter, r *http.Request, group string) error {
+func (s raftHandlers) transferLeadership(_ http.ResponseWriter, r *http.Request, group string) (*client.RaftTransferred, error) {
 	message := &consensus.TransferLeadership{}
 	if text := r.URL.Query().Get("to"); text != "" {
 		node, err := strconv.ParseUint(text, 10, 64)
 		if err != nil || node == 0 {
-			return invalid("parameter to is %.50q, want a node id", text)
+			return nil, invalid("parameter to is %.50q, want a node id", text)
 		}
 		if message.ToReplica, err = s.voterOn(r.Context(), group, node); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	done, err := backend.AskReplica[*consensus.LeadershipTransferred](r.Context(), s.backend, s.backend.Replica(group), message)
 	if err != nil {
-		return backend.GroupError(group, err)
+		return nil, backend.GroupError(group, err)
 	}
-	return s.answer(w, http.StatusOK, client.RaftTransferred{Leader: done.GetLeader().GetNodeId(), Term: done.GetTerm()})
+	return &client.RaftTransferred{Leader: done.GetLeader().GetNodeId(), Term: done.GetTerm()}, nil
 }
 
 // voterOn returns the replica of a node that votes in a group.
@@ -137,12 +137,12 @@ func (s raftHandlers) voterOn(ctx context.Context, group string, node uint64) (u
 	return 0, invalid("node %d has no voter in group %s", node, group)
 }
 
-func (s raftHandlers) takeSnapshot(w http.ResponseWriter, r *http.Request, group string) error {
+func (s raftHandlers) takeSnapshot(_ http.ResponseWriter, r *http.Request, group string) (*client.RaftSnapshot, error) {
 	taken, err := backend.AskReplica[*consensus.SnapshotTaken](r.Context(), s.backend, s.backend.Replica(group), &consensus.TakeSnapshot{})
 	if err != nil {
-		return backend.GroupError(group, err)
+		return nil, backend.GroupError(group, err)
 	}
-	return s.answer(w, http.StatusOK, client.RaftSnapshot{Index: taken.GetIndex()})
+	return &client.RaftSnapshot{Index: taken.GetIndex()}, nil
 }
 
 var changeKinds = map[client.RaftChange]consensus.ChangeKind{
@@ -153,26 +153,26 @@ var changeKinds = map[client.RaftChange]consensus.ChangeKind{
 }
 
 // changeMembers adds, promotes, demotes or removes the replica of a node. The group refuses invalid changes with the reason.
-func (s raftHandlers) changeMembers(w http.ResponseWriter, r *http.Request, group string) error {
+func (s raftHandlers) changeMembers(_ http.ResponseWriter, r *http.Request, group string) (*client.RaftMembers, error) {
 	query := r.URL.Query()
 	kind, ok := changeKinds[client.RaftChange(query.Get("change"))]
 	if !ok {
-		return invalid("parameter change is %.50q, want add-learner, promote, demote or remove", query.Get("change"))
+		return nil, invalid("parameter change is %.50q, want add-learner, promote, demote or remove", query.Get("change"))
 	}
 	node, err := strconv.ParseUint(query.Get("node"), 10, 64)
 	if err != nil || node == 0 {
-		return invalid("parameter node is %.50q, want a node id", query.Get("node"))
+		return nil, invalid("parameter node is %.50q, want a node id", query.Get("node"))
 	}
 	peer, err := s.replicaOn(r.Context(), group, node, kind, query.Get("replica"))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	done, err := backend.AskReplica[*consensus.MembershipChanged](r.Context(), s.backend, s.backend.Replica(group),
 		&consensus.ChangeMembership{Changes: []*consensus.Change{{Kind: kind, Peer: peer}}})
 	if err != nil {
-		return backend.GroupError(group, err)
+		return nil, backend.GroupError(group, err)
 	}
-	return s.answer(w, http.StatusOK, client.RaftMembers{Index: done.GetIndex(), Voters: nodeIDs(done.GetVoters()), Learners: nodeIDs(done.GetLearners())})
+	return &client.RaftMembers{Index: done.GetIndex(), Voters: nodeIDs(done.GetVoters()), Learners: nodeIDs(done.GetLearners())}, nil
 }
 
 // replicaOn returns the replica that a change refers to. A new replica is found in the membership, others among the group's members.
@@ -227,11 +227,11 @@ func nodeIDs(peers []*consensus.Peer) []uint64 {
 }
 
 // withGroup gives a handler the group in the path of the request, which this node must have.
-func (s raftHandlers) withGroup(serve func(w http.ResponseWriter, r *http.Request, group string) error) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
+func withGroup[Out any](s raftHandlers, serve func(w http.ResponseWriter, r *http.Request, group string) (Out, error)) answerer[Out] {
+	return func(w http.ResponseWriter, r *http.Request) (nothing Out, _ error) {
 		group := r.PathValue("group")
 		if !slices.Contains(s.cfg.Store.Reader.Groups(), group) {
-			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("this node has no Raft group %.130q: GET /v1/raft lists its groups", group)}
+			return nothing, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("this node has no Raft group %.130q: GET /v1/raft lists its groups", group)}
 		}
 		return serve(w, r, group)
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
-	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -26,11 +25,10 @@ func (s exposedHandlers) relayTable() []route {
 		quickSlots:      make(chan struct{}, share),
 		waitSlots:       make(chan struct{}, share),
 	}
-	query := []string{relay.Waits}
 	return []route{
-		{pattern: "POST /v1/kinds/{name}/relay/calls", serve: h.post, needs: access.Call, query: query, body: streamedBody, polls: true},
-		{pattern: "POST /v1/kinds/{name}/relay/states", serve: h.post, needs: access.ReadStates, query: query, body: streamedBody, polls: true},
-		{pattern: "POST /v1/kinds/{name}/relay/events", serve: h.post, needs: access.Watch, query: query, body: streamedBody, slow: true},
+		passes(api.RelayCalls().Spec, h.post, streamedBody),
+		passes(api.RelayStates().Spec, h.post, streamedBody),
+		passes(api.RelayEvents().Spec, h.post, streamedBody),
 	}
 }
 

@@ -21,44 +21,44 @@ const repairTimeout = 6 * time.Hour // for a request, with the upload of a backu
 
 type repairHandlers struct{ *Server }
 
-func (s repairHandlers) planRepair(w http.ResponseWriter, r *http.Request) error {
+func (s repairHandlers) planRepair(w http.ResponseWriter, r *http.Request) (*client.Repair, error) {
 	return s.repair(w, r, false)
 }
 
-func (s repairHandlers) applyRepair(w http.ResponseWriter, r *http.Request) error {
+func (s repairHandlers) applyRepair(w http.ResponseWriter, r *http.Request) (*client.Repair, error) {
 	if confirmed, err := flag(r, "confirm_stopped"); err != nil || !confirmed {
-		return invalid("a repair can lose writes: read its plan, stop the lost nodes, and set confirm_stopped")
+		return nil, invalid("a repair can lose writes: read its plan, stop the lost nodes, and set confirm_stopped")
 	}
 	return s.repair(w, r, true)
 }
 
-func (s repairHandlers) repair(w http.ResponseWriter, r *http.Request, apply bool) error {
+func (s repairHandlers) repair(w http.ResponseWriter, r *http.Request, apply bool) (*client.Repair, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), repairTimeout)
 	defer cancel()
 	_, run, err := s.newRun(ctx, w, r, apply)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if r.ContentLength != 0 {
 		if err := run.ReadBackup(r.Body, s.cfg.Self.ClusterID(), s.cfg.Store.Files); err != nil {
-			return repairError(err)
+			return nil, repairError(err)
 		}
 	}
 	if apply {
 		if err := repair.Outcome(live.Ask(ctx, s.cfg.System, s.cfg.System.NewLocalPID(repair.Name), &repair.Apply{Run: run, Cancelled: ctx.Err})); err != nil {
-			return &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("the repair was interrupted, repeat it: %v", err)}
+			return nil, &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("the repair was interrupted, repeat it: %v", err)}
 		}
 	}
-	return s.answer(w, http.StatusOK, run.Report())
+	return new(run.Report()), nil
 }
 
 // deleteSetAside deletes the data of replaced groups on all nodes.
-func (s repairHandlers) deleteSetAside(w http.ResponseWriter, r *http.Request) error {
+func (s repairHandlers) deleteSetAside(w http.ResponseWriter, r *http.Request) (*client.Repair, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), 6*s.cfg.RequestTimeout)
 	defer cancel()
 	plan, run, err := s.newRun(ctx, w, r, false)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	asked := map[uint64]bool{}
 	for _, c := range plan.SetAside {
@@ -68,12 +68,12 @@ func (s repairHandlers) deleteSetAside(w http.ResponseWriter, r *http.Request) e
 		asked[c.Node] = true
 		pid := actor.NewPID(plan.State.Node(c.Node).GetAddress(), repair.Name)
 		if err := repair.Outcome(live.Ask(ctx, s.cfg.System, pid, &repair.DeleteSetAside{})); err != nil {
-			return &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("node %d: %v: try again", c.Node, err)}
+			return nil, &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("node %d: %v: try again", c.Node, err)}
 		}
 	}
 	out := run.Report()
 	out.Partitions = out.Partitions[:0]
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 func repairOptionsOf(r *http.Request) (o client.RepairOptions, err error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/status/repairnotes"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -19,17 +20,16 @@ func (s *Server) writeNote(ctx context.Context, note repairnotes.Note) error {
 	return err
 }
 
-func (s repairHandlers) acceptRepairs(w http.ResponseWriter, r *http.Request) error {
+func (s repairHandlers) acceptRepairs(_ http.ResponseWriter, r *http.Request) (none, error) {
 	if err := s.writeNote(r.Context(), repairnotes.Accepted()); err != nil {
-		return err
+		return nil, err
 	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return nil, nil
 }
 
 // rebuildUnique takes the next step of a rebuild. A rebuild only makes up for the repairs before its first step,
 // so if there were any, its cursor ends with a dot and the newest revision of the notes at that time.
-func (in inspection) rebuildUnique() (any, error) {
+func (in inspection) rebuildUnique() (*client.UniqueCheck, error) {
 	cursor, revision, err := in.rebuildCursor()
 	if err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ type parsedRoute struct {
 
 func newRouter(table []route) (all router) {
 	for _, r := range table {
-		method, path, _ := strings.Cut(r.pattern, " ")
+		method, path, _ := strings.Cut(r.Route, " ")
 		methods := []string{method}
 		if method == http.MethodGet {
 			methods = append(methods, http.MethodHead)

@@ -1,12 +1,15 @@
 package admin
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
 // Any key arrives unchanged, and never changes the route.
@@ -15,7 +18,11 @@ func FuzzRouter(f *testing.F) {
 		f.Add(key)
 	}
 	const segment, rest = "GET /v1/keys/{key}/history", "GET /v1/config/{key...}"
-	all := newRouter([]route{{pattern: "GET /v1/status"}, {pattern: "GET /v1/config"}, {pattern: segment}, {pattern: rest}})
+	var table []route
+	for _, pattern := range []string{"GET /v1/status", "GET /v1/config", segment, rest} {
+		table = append(table, route{Spec: &operation.Spec{Route: pattern}})
+	}
+	all := newRouter(table)
 	f.Fuzz(func(t *testing.T, key string) {
 		escaped := url.PathEscape(key)
 		for path, want := range map[string]string{
@@ -30,8 +37,9 @@ func FuzzRouter(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := all.find(&http.Request{Method: http.MethodHead, URL: u}); got.pattern != want || got.values["key"] != key {
-				t.Errorf("%s has the route %q and the key %q, want %q and %q", path, got.pattern, got.values["key"], want, key)
+			got := all.find(&http.Request{Method: http.MethodHead, URL: u})
+			if pattern := cmp.Or(got.Spec, &operation.Spec{}).Route; pattern != want || got.values["key"] != key {
+				t.Errorf("%s has the route %q and the key %q, want %q and %q", path, pattern, got.values["key"], want, key)
 			}
 		}
 	})
@@ -42,8 +50,8 @@ func TestRoutesIntoAKindNeedAPermission(t *testing.T) {
 	s := &Server{cfg: Config{System: actor.NewActorSystem()}}
 	defer s.cfg.System.Shutdown()
 	for _, r := range s.routeTable() {
-		if strings.Contains(r.pattern, kindsPath+"{name}/") && r.needs == 0 {
-			t.Errorf("%s needs no permission", r.pattern)
+		if strings.Contains(r.Route, kindsPath+"{name}/") && permissions[r.Needs] == 0 {
+			t.Errorf("%s needs no permission", r.Route)
 		}
 	}
 }

@@ -13,16 +13,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 )
 
-// A token that is limited to prefixes may use only these paths. Their handlers must check each key,
-// lock and lease against scopeOf.
-var (
-	scopedPaths   = []string{"/v1/config", "/v1/read", "/v1/watch", txnPath, changesPath, leasesPath, keepAlivePath, locksPath}
-	scopedFolders = []string{configPath, leasesPath + "/", lockPath}
-)
-
-func isScoped(path string) bool {
-	return slices.Contains(scopedPaths, path) ||
-		slices.ContainsFunc(scopedFolders, func(folder string) bool { return strings.HasPrefix(path, folder) })
+// isScoped reports whether a path belongs to the routes that admit tokens for prefixes. Such a token is then
+// told that the method or the rest of the path is unknown, and not that it lacks a role.
+func (all router) isScoped(path string) bool {
+	return slices.ContainsFunc(all, func(r parsedRoute) bool {
+		_, pattern, _ := strings.Cut(r.Route, " ")
+		folder, _, hasWildcard := strings.Cut(pattern, "{")
+		return r.Scoped && (path == pattern || hasWildcard && strings.HasPrefix(path, folder))
+	})
 }
 
 // scope is what the sender of a request may see and change. The zero value allows everything.

@@ -72,13 +72,17 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.router = newRouter(s.routeTable())
 	failures := errorLog(s.log)
-	s.api = s.httpServer(s.limitByClass(console.Handler(s.authorize(s.routes()))), failures)
+	s.api = s.httpServer(s.guardedRoutes(), failures)
 	s.api.ConnState = s.countConnections
 	if s.dev != nil {
 		s.dev.API = s.api
 	}
 	s.health = s.httpServer(s.limitRequests(s.healthRoutes(), maxHealthRequests), failures) // with its own limit, so that health checks succeed while the API is busy
 	return s, nil
+}
+
+func (s *Server) guardedRoutes() http.Handler {
+	return s.limitByClass(console.Handler(s.authorize(s.routes())))
 }
 
 // Handler returns the handler of the whole API.

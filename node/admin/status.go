@@ -5,6 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
@@ -13,15 +14,15 @@ import (
 )
 
 // getStatus also answers if the node has not joined a cluster, or has lost its quorum or its leader: the diagnosis says so.
-func (s statusHandlers) getStatus(w http.ResponseWriter, r *http.Request) error {
+func (s statusHandlers) getStatus(_ http.ResponseWriter, r *http.Request) (*client.Status, error) {
 	o := s.cluster.overview(r.Context())
 	if o.view == nil {
-		return o.err
+		return nil, o.err
 	}
 	diagnosis := s.cluster.diagnose(o, s.mayReadStates(r))
 	own := o.view.Meta(s.cfg.Self.ID)
 	if o.err != nil && (own == nil || diagnosis.Verdict != client.VerdictUnavailable) {
-		return o.err
+		return nil, o.err
 	}
 	status := client.Status{
 		ClusterID: s.cfg.Self.ClusterID(), Leader: own.GetLeader().GetNodeId(), Term: own.GetTerm(), Diagnosis: diagnosis,
@@ -48,27 +49,27 @@ func (s statusHandlers) getStatus(w http.ResponseWriter, r *http.Request) error 
 		kind.Groups, kind.SplitProblem = survey.Count(o.view.Partitions(kind.Name)), o.view.SplitProblem(k)
 		status.Kinds = append(status.Kinds, kind)
 	}
-	return s.answer(w, http.StatusOK, status)
+	return &status, nil
 }
 
-func (s statusHandlers) getPrograms(w http.ResponseWriter, r *http.Request) error {
+func (s statusHandlers) getPrograms(_ http.ResponseWriter, r *http.Request) (*schema.Programs, error) {
 	o := s.cluster.overview(r.Context())
 	if o.err != nil {
-		return o.err
+		return nil, o.err
 	}
-	return s.answer(w, http.StatusOK, o.view.Programs())
+	return new(o.view.Programs()), nil
 }
 
-func (s statusHandlers) getMembers(w http.ResponseWriter, r *http.Request) error {
+func (s statusHandlers) getMembers(_ http.ResponseWriter, r *http.Request) (*client.Members, error) {
 	members, err := s.cluster.members(r.Context())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out := client.Members{Self: members.GetSelf(), Members: []client.Member{}}
 	for _, m := range members.GetMembers() {
 		out.Members = append(out.Members, memberOf(m))
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
 func memberOf(m *membership.Member) client.Member {
@@ -86,16 +87,16 @@ func memberOf(m *membership.Member) client.Member {
 const maxRingKeyBytes = 1024
 
 // getKeyOwner answers from the hash ring of this node.
-func (s statusHandlers) getKeyOwner(w http.ResponseWriter, r *http.Request) error {
+func (s statusHandlers) getKeyOwner(_ http.ResponseWriter, r *http.Request) (*client.Member, error) {
 	key := r.URL.Query().Get("key")
 	if !r.URL.Query().Has("key") || len(key) > maxRingKeyBytes {
-		return invalid("parameter key is missing or has %d bytes: want at most %d", len(key), maxRingKeyBytes)
+		return nil, invalid("parameter key is missing or has %d bytes: want at most %d", len(key), maxRingKeyBytes)
 	}
 	owner, err := s.cfg.KeyOwner(key)
 	if err != nil {
-		return &client.Error{Code: client.CodeUnavailable, Message: "the hash ring has no members yet: the node is starting, see /readyz?verbose", Cause: err}
+		return nil, &client.Error{Code: client.CodeUnavailable, Message: "the hash ring has no members yet: the node is starting, see /readyz?verbose", Cause: err}
 	}
-	return s.answer(w, http.StatusOK, memberOf(owner))
+	return new(memberOf(owner)), nil
 }
 
 func roleName(r consensus.Role) client.Role {

@@ -113,27 +113,27 @@ func (s supportHandlers) logLevel() (*zap.AtomicLevel, error) {
 	return s.cfg.Program.LogLevel, nil
 }
 
-func (s supportHandlers) getLogLevel(w http.ResponseWriter, _ *http.Request) error {
+func (s supportHandlers) getLogLevel(_ http.ResponseWriter, _ *http.Request) (*client.LogLevel, error) {
 	level, err := s.logLevel()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.answer(w, http.StatusOK, client.LogLevel{Level: level.Level().String()})
+	return &client.LogLevel{Level: level.Level().String()}, nil
 }
 
 // putLogLevel changes the level until the node restarts or reloads its configuration.
-func (s supportHandlers) putLogLevel(w http.ResponseWriter, r *http.Request) error {
+func (s supportHandlers) putLogLevel(w http.ResponseWriter, r *http.Request, decode func(*client.LogLevel) error) (*client.LogLevel, error) {
 	level, err := s.logLevel()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var in client.LogLevel
-	if err := decode(w, r, &in); err != nil {
-		return err
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	next, err := zapcore.ParseLevel(in.Level)
 	if err != nil || next > zapcore.ErrorLevel {
-		return invalid("level is %.50q, want debug, info, warn or error", in.Level)
+		return nil, invalid("level is %.50q, want debug, info, warn or error", in.Level)
 	}
 	s.log.Info("log level changed", zap.Stringer("from", level.Level()), zap.Stringer("to", next), zap.String("client", r.RemoteAddr))
 	level.SetLevel(next)

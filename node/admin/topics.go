@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/web/adminwire"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -15,21 +16,20 @@ import (
 )
 
 func (s *Server) topicTable() []route {
-	const partition = " /v1/topics/{name}/partitions/{partition}"
 	topics := topicHandlers{s}
 	return []route{
-		{pattern: "GET /v1/topics", serve: topics.listTopics, query: pageParameters},
-		{pattern: "POST /v1/topics", serve: topics.createTopic, body: jsonBody},
-		{pattern: "GET /v1/topics/{name}", serve: topics.getTopic, query: []string{"stale"}},
-		{pattern: "PATCH /v1/topics/{name}", serve: topics.updateTopic, body: jsonBody},
-		{pattern: "DELETE /v1/topics/{name}", serve: topics.deleteTopic},
-		{pattern: "GET /v1/topics/{name}/watch", serve: topics.watchTopics, query: []string{"follow"}, slow: true},
-		{pattern: "POST /v1/topics/{name}/track", serve: topics.trackTopic, body: jsonBody},
-		{pattern: "POST /v1/topics/{name}/partitions", serve: topics.addPartitions, body: jsonBody},
-		{pattern: "PUT" + partition + "/replicas", serve: changesPartition(topics.reassign), body: jsonBody},
-		{pattern: "DELETE" + partition + "/pin", serve: changesPartition(topics.unpin)},
-		{pattern: "DELETE" + partition + "/move", serve: changesPartition(topics.cancelMove)},
-		{pattern: "POST" + partition + "/leader", serve: changesPartition(topics.elect), body: jsonBody},
+		answers(api.ListTopics(), topics.listTopics),
+		accepts(api.CreateTopic(), topics.createTopic),
+		answers(api.GetTopic(), topics.getTopic),
+		accepts(api.UpdateTopic(), topics.updateTopic),
+		answers(api.DeleteTopic(), topics.deleteTopic),
+		writes(api.WatchTopics().Spec, topics.watchTopics),
+		accepts(api.TrackTopic(), topics.trackTopic),
+		accepts(api.AddPartitions(), topics.addPartitions),
+		accepts(api.ReassignPartition(), topics.reassign),
+		answers(api.UnpinPartition(), topics.unpin),
+		answers(api.CancelMove(), topics.cancelMove),
+		accepts(api.ElectLeader(), topics.elect),
 	}
 }
 
@@ -50,73 +50,58 @@ func topicReadError(err error) error {
 	return err
 }
 
-// answerChange answers a change of a topic unless it has failed.
-func answerChange(w http.ResponseWriter, err error) error {
-	if err == nil {
-		w.WriteHeader(http.StatusNoContent)
-	}
-	return err
-}
-
-func (s topicHandlers) listTopics(w http.ResponseWriter, r *http.Request) error {
+func (s topicHandlers) listTopics(_ http.ResponseWriter, r *http.Request) (*client.Topics, error) {
 	p, err := pageOf(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	list, more, err := s.reader(p.stale).List(r.Context(), topic.Page{Prefix: p.prefix, After: p.after, Limit: p.limit})
 	if err != nil {
-		return topicReadError(err)
+		return nil, topicReadError(err)
 	}
 	out := client.Topics{Topics: []client.Topic{}, More: more}
 	for _, d := range list {
 		out.Topics = append(out.Topics, topicOf(d))
 	}
-	return s.answer(w, http.StatusOK, out)
+	return &out, nil
 }
 
-func (s topicHandlers) getTopic(w http.ResponseWriter, r *http.Request) error {
+func (s topicHandlers) getTopic(_ http.ResponseWriter, r *http.Request) (*client.Topic, error) {
 	stale, err := flag(r, "stale")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	d, err := s.reader(stale).Describe(r.Context(), r.PathValue("name"))
 	if err != nil {
-		return topicReadError(err)
+		return nil, topicReadError(err)
 	}
-	return s.answer(w, http.StatusOK, topicOf(d))
+	return new(topicOf(d)), nil
 }
 
-func (s topicHandlers) createTopic(w http.ResponseWriter, r *http.Request) error {
-	var in struct { // client.CreateTopic and client.TopicOptions, whose names would show in errors if they were embedded
-		Name              string `json:"name"`
-		Partitions        uint32 `json:"partitions"`
-		ReplicationFactor uint32 `json:"replication_factor"`
-		MinInSync         uint32 `json:"min_in_sync"`
-		UncleanElection   bool   `json:"unclean_election"`
-		Adopt             string `json:"adopt"`
-	}
-	if err := decode(w, r, &in); err != nil {
-		return err
+func (s topicHandlers) createTopic(w http.ResponseWriter, r *http.Request, decode func(*adminwire.CreateTopic) error) (*client.Topic, error) {
+	var in adminwire.CreateTopic
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	if err := metadata.ValidTopicName(in.Name); err != nil {
-		return err
+		return nil, err
 	}
 	if in.Partitions == 0 || in.Partitions > metadata.MaxPartitions {
-		return invalid("partitions is %d, want 1 to %d", in.Partitions, metadata.MaxPartitions)
+		return nil, invalid("partitions is %d, want 1 to %d", in.Partitions, metadata.MaxPartitions)
 	}
 	if in.ReplicationFactor > metadata.MaxReplicationFactor {
-		return invalid("replication_factor is %d, want at most %d, or 0 for the cluster's default", in.ReplicationFactor, metadata.MaxReplicationFactor)
+		return nil, invalid("replication_factor is %d, want at most %d, or 0 for the cluster's default", in.ReplicationFactor, metadata.MaxReplicationFactor)
 	}
 	id, err := hex.DecodeString(in.Adopt)
 	if err != nil || len(id) != 0 && len(id) != metadata.TopicIDSize {
-		return invalid("adopt is %.50q, want 32 hexadecimal digits", in.Adopt)
+		return nil, invalid("adopt is %.50q, want 32 hexadecimal digits", in.Adopt)
 	}
 	created, err := backend.AskPartitionManager[*partition.TopicCreated](r.Context(), s.backend, &partition.CreateTopic{
 		Name: in.Name, Partitions: in.Partitions, ReplicationFactor: in.ReplicationFactor,
 		MinIsr: in.MinInSync, UncleanElection: in.UncleanElection, Id: id, Adopt: len(id) > 0,
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// The description adds the states, and the partitions of a large topic. The topic was created even if that read fails.
 	out := createdTopic(created.GetTopic())
@@ -124,7 +109,7 @@ func (s topicHandlers) createTopic(w http.ResponseWriter, r *http.Request) error
 		out = topicOf(d)
 	}
 	w.Header().Set("Location", "/v1/topics/"+in.Name)
-	return s.answer(w, http.StatusCreated, out)
+	return &out, nil
 }
 
 func createdTopic(t *partition.Topic) client.Topic {
@@ -135,14 +120,14 @@ func createdTopic(t *partition.Topic) client.Topic {
 	return topicOf(d)
 }
 
-func (s topicHandlers) deleteTopic(w http.ResponseWriter, r *http.Request) error {
-	return answerChange(w, s.topics().Delete(r.Context(), r.PathValue("name")))
+func (s topicHandlers) deleteTopic(_ http.ResponseWriter, r *http.Request) (none, error) {
+	return nil, s.topics().Delete(r.Context(), r.PathValue("name"))
 }
 
-func (s topicHandlers) updateTopic(w http.ResponseWriter, r *http.Request) error {
+func (s topicHandlers) updateTopic(_ http.ResponseWriter, r *http.Request, decode func(*client.UpdateTopic) error) (none, error) {
 	var in client.UpdateTopic
-	if err := decode(w, r, &in); err != nil {
-		return err
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	update := topic.Update{UncleanElection: in.UncleanElection}
 	if in.ReplicationFactor != nil {
@@ -152,74 +137,77 @@ func (s topicHandlers) updateTopic(w http.ResponseWriter, r *http.Request) error
 		update.MinInSync = int(*in.MinInSync)
 	}
 	if in.ReplicationFactor != nil && update.ReplicationFactor == 0 || in.MinInSync != nil && update.MinInSync == 0 {
-		return invalid("the replication factor and the minimum must be at least 1: leave out the one that should stay")
+		return nil, invalid("the replication factor and the minimum must be at least 1: leave out the one that should stay")
 	}
-	return answerChange(w, s.topics().Update(r.Context(), r.PathValue("name"), update))
+	return nil, s.topics().Update(r.Context(), r.PathValue("name"), update)
 }
 
-func (s topicHandlers) addPartitions(w http.ResponseWriter, r *http.Request) error {
-	var in struct {
-		Total uint32 `json:"total"`
+func (s topicHandlers) addPartitions(_ http.ResponseWriter, r *http.Request, decode func(*adminwire.AddPartitions) error) (none, error) {
+	var in adminwire.AddPartitions
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
-	if err := decode(w, r, &in); err != nil {
-		return err
-	}
-	return answerChange(w, s.topics().AddPartitions(r.Context(), r.PathValue("name"), int(in.Total)))
+	return nil, s.topics().AddPartitions(r.Context(), r.PathValue("name"), int(in.Total))
 }
 
-type trackRequest struct {
-	Sources []uint64 `json:"sources"`
+func (s topicHandlers) trackTopic(_ http.ResponseWriter, r *http.Request, decode func(*adminwire.TrackTopic) error) (none, error) {
+	var in adminwire.TrackTopic
+	if err := decode(&in); err != nil {
+		return nil, err
+	}
+	return nil, s.topics().Track(r.Context(), r.PathValue("name"), in.Sources)
 }
 
-// ListsOnlyNumbers lifts the limit on values, because the request has one for each partition.
-func (trackRequest) ListsOnlyNumbers() {}
-
-func (s topicHandlers) trackTopic(w http.ResponseWriter, r *http.Request) error {
-	var in trackRequest
-	if err := decode(w, r, &in); err != nil {
-		return err
+// partitionIn returns the partition in the path of a request.
+func partitionIn(r *http.Request) (uint32, error) {
+	partition, err := strconv.ParseUint(r.PathValue("partition"), 10, 32)
+	if err != nil {
+		return 0, invalid("%.50q is not the number of a partition", r.PathValue("partition"))
 	}
-	return answerChange(w, s.topics().Track(r.Context(), r.PathValue("name"), in.Sources))
+	return uint32(partition), nil
 }
 
-// changesPartition gives a change the partition in the path of the request, and answers for it.
-func changesPartition(change func(w http.ResponseWriter, r *http.Request, partition uint32) error) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		partition, err := strconv.ParseUint(r.PathValue("partition"), 10, 32)
-		if err != nil {
-			return invalid("%.50q is not the number of a partition", r.PathValue("partition"))
-		}
-		return answerChange(w, change(w, r, uint32(partition)))
+func (s topicHandlers) reassign(_ http.ResponseWriter, r *http.Request, decode func(*adminwire.Reassignment) error) (none, error) {
+	partition, err := partitionIn(r)
+	if err != nil {
+		return nil, err
 	}
-}
-
-func (s topicHandlers) reassign(w http.ResponseWriter, r *http.Request, partition uint32) error {
-	var in struct {
-		Nodes []uint64 `json:"nodes"`
-	}
-	if err := decode(w, r, &in); err != nil {
-		return err
+	var in adminwire.Reassignment
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
 	if len(in.Nodes) == 0 {
-		return invalid("nodes is empty, want as many node ids as the replication factor")
+		return nil, invalid("nodes is empty, want as many node ids as the replication factor")
 	}
-	return s.topics().Reassign(r.Context(), r.PathValue("name"), partition, in.Nodes)
+	return nil, s.topics().Reassign(r.Context(), r.PathValue("name"), partition, in.Nodes)
 }
 
-func (s topicHandlers) unpin(_ http.ResponseWriter, r *http.Request, partition uint32) error {
-	return s.topics().Reassign(r.Context(), r.PathValue("name"), partition, nil)
+func (s topicHandlers) unpin(_ http.ResponseWriter, r *http.Request) (none, error) {
+	partition, err := partitionIn(r)
+	if err != nil {
+		return nil, err
+	}
+	return nil, s.topics().Reassign(r.Context(), r.PathValue("name"), partition, nil)
 }
 
-func (s topicHandlers) cancelMove(_ http.ResponseWriter, r *http.Request, partition uint32) error {
-	return s.topics().CancelMove(r.Context(), r.PathValue("name"), partition)
+func (s topicHandlers) cancelMove(_ http.ResponseWriter, r *http.Request) (none, error) {
+	partition, err := partitionIn(r)
+	if err != nil {
+		return nil, err
+	}
+	return nil, s.topics().CancelMove(r.Context(), r.PathValue("name"), partition)
 }
 
-func (s topicHandlers) elect(w http.ResponseWriter, r *http.Request, partition uint32) error {
+func (s topicHandlers) elect(_ http.ResponseWriter, r *http.Request, decode func(*client.ElectLeader) error) (none, error) {
+	partition, err := partitionIn(r)
+	if err != nil {
+		return nil, err
+	}
 	var in client.ElectLeader
-	if err := decode(w, r, &in); err != nil {
-		return err
+	if err := decode(&in); err != nil {
+		return nil, err
 	}
-	return s.topics().Elect(r.Context(), r.PathValue("name"), partition, topic.Election(in))
+	return nil, s.topics().Elect(r.Context(), r.PathValue("name"), partition, topic.Election(in))
 }
 
 func topicOf(d topic.Description) client.Topic {

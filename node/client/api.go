@@ -2,40 +2,40 @@ package client
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
+
+	"github.com/hupe1980/rivven-cluster/internal/web/adminwire"
 )
 
 // Status returns the state of the cluster as seen by the node that answers.
 func (c *Client) Status(ctx context.Context) (*Status, error) {
-	return get[Status](ctx, c, "/v1/status", nil)
+	return Invoke(ctx, c, Operations.GetStatus(), nil, nil)
 }
 
 // Members returns the members as seen by the node that answers.
 func (c *Client) Members(ctx context.Context) (*Members, error) {
-	return get[Members](ctx, c, "/v1/members", nil)
+	return Invoke(ctx, c, Operations.ListMembers(), nil, nil)
 }
 
 // KeyOwner returns the member that the hash ring assigns a key to, as seen by the node that answers.
 func (c *Client) KeyOwner(ctx context.Context, key string) (*Member, error) {
-	return get[Member](ctx, c, "/v1/ring/owner", url.Values{"key": {key}})
+	return Invoke(ctx, c, Operations.GetKeyOwner(), nil, url.Values{"key": {key}})
 }
 
 // Ready returns the conditions of the node. If the node is not ready, the error has CodeNotReady and contains them.
 func (c *Client) Ready(ctx context.Context) (*Health, error) {
-	return get[Health](ctx, c, "/readyz", url.Values{"verbose": {"true"}})
+	return Invoke(ctx, c, Operations.CheckReady(), nil, url.Values{"verbose": {"true"}})
 }
 
 // Topics returns one page of the topics.
 func (c *Client) Topics(ctx context.Context, o ListOptions) (*Topics, error) {
-	return get[Topics](ctx, c, "/v1/topics", o.query())
+	return Invoke(ctx, c, Operations.ListTopics(), nil, o.query())
 }
 
 // Topic reads one topic, linearizably.
 func (c *Client) Topic(ctx context.Context, name string) (*Topic, error) {
-	return get[Topic](ctx, c, "/v1/topics/"+segment(name), nil)
+	return Invoke(ctx, c, Operations.GetTopic(), nil, nil, name)
 }
 
 // CreateTopic creates a topic and assigns its partitions.
@@ -45,11 +45,11 @@ func (c *Client) CreateTopic(ctx context.Context, topic CreateTopic) (*Topic, er
 
 // CreateTopicWith is [Client.CreateTopic] with options.
 func (c *Client) CreateTopicWith(ctx context.Context, topic CreateTopic, o TopicOptions) (*Topic, error) {
-	body := struct {
-		CreateTopic
-		TopicOptions
-	}{topic, o}
-	return send[Topic](ctx, c, call{method: http.MethodPost, path: "/v1/topics", body: body})
+	body := &adminwire.CreateTopic{
+		Name: topic.Name, Partitions: topic.Partitions, ReplicationFactor: topic.ReplicationFactor,
+		MinInSync: o.MinInSync, UncleanElection: o.UncleanElection, Adopt: o.Adopt,
+	}
+	return Invoke(ctx, c, Operations.CreateTopic(), body, nil)
 }
 
 // Plan returns the moves of replicas that the cluster would make now, as if the given nodes were draining. It changes nothing.
@@ -58,27 +58,27 @@ func (c *Client) Plan(ctx context.Context, draining ...uint64) (*Plan, error) {
 	for _, id := range draining {
 		query.Add("drain", strconv.FormatUint(id, 10))
 	}
-	return get[Plan](ctx, c, "/v1/plan", query)
+	return Invoke(ctx, c, Operations.GetPlan(), nil, query)
 }
 
 // Kinds returns one page of the kinds of replicated actors.
 func (c *Client) Kinds(ctx context.Context, o ListOptions) (*Kinds, error) {
-	return get[Kinds](ctx, c, "/v1/kinds", o.query())
+	return Invoke(ctx, c, Operations.ListKinds(), nil, o.query())
 }
 
 // Kind returns a kind with its partitions, their replicas and leaders.
 func (c *Client) Kind(ctx context.Context, name string) (*Kind, error) {
-	return get[Kind](ctx, c, "/v1/kinds/"+segment(name), nil)
+	return Invoke(ctx, c, Operations.GetKind(), nil, nil, name)
 }
 
 // DeleteKind deletes a kind that no node runs any more, with the state of all its keys.
 func (c *Client) DeleteKind(ctx context.Context, name string) error {
-	return c.do(ctx, call{method: http.MethodDelete, path: "/v1/kinds/" + segment(name), write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.DeleteKind(), nil, nil, name))
 }
 
 // KindUpdate has the settings of a kind that can be changed. Those that are zero stay.
 type KindUpdate struct {
-	ReplicationFactor uint32 `json:"replication_factor,omitempty"`
+	ReplicationFactor uint32 `json:"replication_factor,omitempty" jsonschema:"minimum=1"`
 	// AutoSplit says whether the partitions of a durable kind split when they are large or busy.
 	AutoSplit *bool `json:"auto_split,omitempty"`
 }
@@ -87,7 +87,7 @@ type KindUpdate struct {
 // while the kind is splitting.
 type KindSplit struct {
 	// To is the number of partitions that the kind should have. Those with the most keys split.
-	To uint32 `json:"to,omitempty"`
+	To uint32 `json:"to,omitempty" jsonschema:"minimum=1"`
 	// Partition is the only one that splits.
 	Partition *uint32 `json:"partition,omitempty"`
 	// Stop cancels the splits that have not finished. Their keys stay where they are.
@@ -97,17 +97,17 @@ type KindSplit struct {
 // SplitKind splits partitions of a durable kind while it runs. It returns at once, and the splits
 // have finished when KindStatus.Splitting is 0. Then they can't be undone.
 func (c *Client) SplitKind(ctx context.Context, name string, split KindSplit) (*KindStatus, error) {
-	return send[KindStatus](ctx, c, call{method: http.MethodPost, path: "/v1/splits/" + segment(name), body: split})
+	return Invoke(ctx, c, Operations.SplitKind(), &split, nil, name)
 }
 
 // UpdateKind changes a kind. It returns at once, and the cluster then adds or removes replicas.
 func (c *Client) UpdateKind(ctx context.Context, name string, update KindUpdate) (*KindStatus, error) {
-	return send[KindStatus](ctx, c, call{method: http.MethodPatch, path: "/v1/kinds/" + segment(name), body: update})
+	return Invoke(ctx, c, Operations.UpdateKind(), &update, nil, name)
 }
 
 // DeleteTopic deletes a topic and its partitions.
 func (c *Client) DeleteTopic(ctx context.Context, name string) error {
-	return c.do(ctx, call{method: http.MethodDelete, path: "/v1/topics/" + segment(name), write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.DeleteTopic(), nil, nil, name))
 }
 
 // GetConfig reads a key, linearizably. Calls that overlap may share a request.
@@ -122,31 +122,28 @@ func (c *Client) GetConfigStale(ctx context.Context, key string) (*ConfigEntry, 
 
 // PutConfig sets a key unconditionally.
 func (c *Client) PutConfig(ctx context.Context, key string, value []byte) (*ConfigChanged, error) {
-	return send[ConfigChanged](ctx, c, putCall(key, ConfigWrite{Value: value}))
+	return Invoke(ctx, c, Operations.PutConfig(), &ConfigWrite{Value: value}, nil, key)
 }
 
 // CompareAndSetConfig sets a key if its revision is the given one; with revision 0, if the key does not exist. Otherwise it returns
 // CodeRevisionMismatch.
 func (c *Client) CompareAndSetConfig(ctx context.Context, key string, value []byte, revision uint64) (*ConfigChanged, error) {
-	return send[ConfigChanged](ctx, c, putCall(key, ConfigWrite{Value: value, Revision: &revision}))
+	return Invoke(ctx, c, Operations.PutConfig(), &ConfigWrite{Value: value, Revision: &revision}, nil, key)
 }
 
 // DeleteConfig deletes a key. Deleting a key that does not exist is not an error.
 func (c *Client) DeleteConfig(ctx context.Context, key string) (*ConfigChanged, error) {
-	return send[ConfigChanged](ctx, c, call{method: http.MethodDelete, path: "/v1/config/" + segment(key)})
+	return Invoke(ctx, c, Operations.DeleteConfig(), nil, nil, key)
 }
 
 // CompareAndDeleteConfig deletes a key if its revision is the given one. Otherwise it returns CodeRevisionMismatch.
 func (c *Client) CompareAndDeleteConfig(ctx context.Context, key string, revision uint64) (*ConfigChanged, error) {
-	return send[ConfigChanged](ctx, c, call{
-		method: http.MethodDelete, path: "/v1/config/" + segment(key),
-		query: url.Values{"revision": {strconv.FormatUint(revision, 10)}},
-	})
+	return Invoke(ctx, c, Operations.DeleteConfig(), nil, url.Values{"revision": {strconv.FormatUint(revision, 10)}}, key)
 }
 
 // ListConfig returns one page of the configuration.
 func (c *Client) ListConfig(ctx context.Context, o ListOptions) (*ConfigList, error) {
-	return get[ConfigList](ctx, c, "/v1/config", o.query())
+	return Invoke(ctx, c, Operations.ListConfig(), nil, o.query())
 }
 
 // ListOptions select a page of topics or configuration keys. Each page is a separate linearizable read.
@@ -166,33 +163,4 @@ func (o ListOptions) query() url.Values {
 		query.Set("stale", "true")
 	}
 	return query
-}
-
-func putCall(key string, body ConfigWrite) call {
-	return call{method: http.MethodPut, path: "/v1/config/" + segment(key), body: body}
-}
-
-// segment escapes a name as a single path segment, including "." and "..".
-func segment(name string) string {
-	if name == "." || name == ".." {
-		return strings.ReplaceAll(name, ".", "%2E")
-	}
-	return url.PathEscape(name)
-}
-
-func get[T any](ctx context.Context, c *Client, path string, query url.Values) (*T, error) {
-	return answerTo[T](ctx, c, call{method: http.MethodGet, path: path, query: query})
-}
-
-func send[T any](ctx context.Context, c *Client, r call) (*T, error) {
-	r.write = true
-	return answerTo[T](ctx, c, r)
-}
-
-func answerTo[T any](ctx context.Context, c *Client, r call) (*T, error) {
-	out := new(T)
-	if err := c.do(ctx, r, out); err != nil {
-		return nil, err
-	}
-	return out, nil
 }

@@ -50,12 +50,12 @@ type RenewOptions struct {
 // that it keeps. It returns before that is done. A cluster without a schedule answers with CodeRefused.
 func (c *Client) RenewBackup(ctx context.Context, o RenewOptions) error {
 	query := url.Values{"unencrypted": {strconv.FormatBool(o.Unencrypted)}}
-	return c.do(ctx, call{method: http.MethodPost, path: "/v1/backup/renew", query: query, write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.RenewBackup(), nil, query))
 }
 
 // AcceptBackupLosses ends the finding [CauseBackupDamaged] for the points that are known to be broken.
 func (c *Client) AcceptBackupLosses(ctx context.Context) error {
-	return c.do(ctx, call{method: http.MethodPost, path: "/v1/backup/accept", write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.AcceptBackupLosses(), nil, nil))
 }
 
 // BackupOptions are the options of [Client.BackupWith].
@@ -77,7 +77,8 @@ func (c *Client) BackupWith(ctx context.Context, w io.Writer, o BackupOptions) e
 		}
 		return nil
 	}})
-	return c.download(ctx, fmt.Sprintf("/v1/backup?progress=%t&partial=%t", o.Preparing != nil, o.Partial), w)
+	query := url.Values{"progress": {strconv.FormatBool(o.Preparing != nil)}, "partial": {strconv.FormatBool(o.Partial)}}
+	return c.download(ctx, callOf(Operations.GetBackup().Spec, query), w)
 }
 
 // trailerError returns the error that a node reported after it had begun its answer, or nil.
@@ -93,12 +94,12 @@ func trailerError(res *http.Response) error {
 
 // download copies the body of an answer to w, from the first node that answers. Only ctx limits the time, because a node may have to prepare the
 // answer.
-func (n *nodes) download(ctx context.Context, path string, w io.Writer) error {
+func (n *nodes) download(ctx context.Context, r call, w io.Writer) error {
 	var last *Error
 	first := int(n.preferred.Load())
 	for i := range n.bases {
 		node := (first + i) % len(n.bases)
-		res, failure := n.open(ctx, n.pools[node].Load().Client, node, call{method: http.MethodGet, path: path})
+		res, failure := n.open(ctx, n.pools[node].Load().Client, node, r)
 		if failure == nil {
 			_, err := io.Copy(w, res.Body)
 			_ = res.Body.Close() // read to its end or given up

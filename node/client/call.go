@@ -68,18 +68,18 @@ func (c *Client) Call(ctx context.Context, m Call) (json.RawMessage, error) {
 	if len(m.Body) == 0 {
 		m.Body = json.RawMessage("{}")
 	}
-	return c.post(ctx, keyPath(m.Kind, m.Key)+"/"+segment(m.Message), m)
+	return c.post(ctx, callOf(Operations.CallKey().Spec, nil, m.Kind, m.Key, m.Message), m)
 }
 
-// post sends the body of a call to a path, at one node after the other.
-func (c *Client) post(ctx context.Context, path string, m Call) (json.RawMessage, error) {
+// post sends the body of a call to a target, at one node after the other.
+func (c *Client) post(ctx context.Context, target call, m Call) (json.RawMessage, error) {
 	end, pause := time.Now().Add(m.Wait), callPauses.Min
 	first, count := int(c.preferred.Load()), len(c.bases)
 	var reported *Error
 	for i := 0; ; i++ {
 		node := (first + i) % count
 		var reply json.RawMessage
-		request, began := m.request(path, time.Until(end)), time.Now()
+		request, began := m.request(target, time.Until(end)), time.Now()
 		failure := c.attempt(ctx, node, request, m.Body, &reply)
 		if failure == nil {
 			c.settle(first, node)
@@ -128,8 +128,8 @@ func (m Call) check() error {
 }
 
 // request returns what is sent to one node while so much of Wait is left.
-func (m Call) request(path string, left time.Duration) call {
-	r := call{method: http.MethodPost, path: path, body: m.Body, write: m.Sort != SortQuery, header: http.Header{}}
+func (m Call) request(r call, left time.Duration) call {
+	r.body, r.write, r.header = m.Body, m.Sort != SortQuery, http.Header{}
 	if m.Sort != "" {
 		r.query = url.Values{"sort": {string(m.Sort)}}
 	}
@@ -144,8 +144,6 @@ func (m Call) request(path string, left time.Duration) call {
 	}
 	return r
 }
-
-func keyPath(kind, key string) string { return "/v1/kinds/" + segment(kind) + "/keys/" + segment(key) }
 
 // goesOnAfter reports whether it is safe to ask another node, and may help. A node serves only the kinds
 // and messages that its own program has.

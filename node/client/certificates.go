@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"net/http"
-	"net/url"
 	"time"
 )
 
@@ -17,7 +15,7 @@ type CertificateRequest struct {
 
 // NewCertificate is a certificate to install, in DER.
 type NewCertificate struct {
-	Certificate []byte `json:"certificate"`
+	Certificate []byte `json:"certificate"` // the new certificates in DER
 }
 
 // CertificateInstalled describes the certificate that a node uses now.
@@ -29,7 +27,7 @@ type CertificateInstalled struct {
 // SealedBundle is the encrypted certificate of a new machine.
 type SealedBundle struct {
 	Bundle          []byte `json:"bundle"`
-	LifetimeSeconds uint32 `json:"lifetime_seconds,omitempty"` // after which the node deletes it; only in requests
+	LifetimeSeconds uint32 `json:"lifetime_seconds,omitempty"` // after which the node deletes it; at most a day, and only in requests
 }
 
 // Certificates renews the certificates of nodes and hands over those of new machines.
@@ -40,20 +38,20 @@ func (c *Client) Certificates() Certificates { return Certificates{c} }
 
 // Request makes the node prepare a new key and return a request for its certificate.
 func (c Certificates) Request(ctx context.Context) (*CertificateRequest, error) {
-	return send[CertificateRequest](ctx, c.client, call{method: http.MethodPost, path: "/v1/certificate"})
+	return Invoke(ctx, c.client, Operations.RequestCertificate(), nil, nil)
 }
 
 // Install gives the node the certificate that it requested. The node uses it for new connections at once.
 func (c Certificates) Install(ctx context.Context, der []byte) (*CertificateInstalled, error) {
-	return send[CertificateInstalled](ctx, c.client, call{method: http.MethodPut, path: "/v1/certificate", body: NewCertificate{der}, write: true})
+	return Invoke(ctx, c.client, Operations.InstallCertificate(), &NewCertificate{der}, nil)
 }
 
 // PutBundle leaves the sealed certificate of a new machine with the node.
 func (c Certificates) PutBundle(ctx context.Context, id string, bundle SealedBundle) error {
-	return c.client.do(ctx, call{method: http.MethodPut, path: "/v1/join/" + url.PathEscape(id), body: bundle, write: true}, nil)
+	return errorOf(Invoke(ctx, c.client, Operations.PutJoinBundle(), &bundle, nil, id))
 }
 
 // TakeBundle returns the sealed certificate of a new machine, once. It needs no token.
 func (c Certificates) TakeBundle(ctx context.Context, id string) (*SealedBundle, error) {
-	return send[SealedBundle](ctx, c.client, call{method: http.MethodPost, path: "/v1/join/" + url.PathEscape(id), write: true})
+	return Invoke(ctx, c.client, Operations.TakeJoinBundle(), nil, nil, id)
 }

@@ -38,11 +38,6 @@ type ConfigList struct {
 	Cluster string `json:"cluster,omitempty"`
 }
 
-type encodedWrite struct {
-	coordwire.Value
-	Revision *uint64 `json:"revision,omitempty"`
-}
-
 // MarshalJSON writes the value as text or as base64.
 func (e ConfigEntry) MarshalJSON() ([]byte, error) {
 	return json.Marshal(coordwire.Entry{Key: e.Key, Value: coordwire.EncodeValue(e.Value), Revision: e.Revision, Lease: e.Lease})
@@ -65,13 +60,13 @@ func (e *ConfigEntry) set(in coordwire.Entry) error {
 
 // MarshalJSON writes the value as text or as base64.
 func (w ConfigWrite) MarshalJSON() ([]byte, error) {
-	return json.Marshal(encodedWrite{Value: coordwire.EncodeValue(w.Value), Revision: w.Revision})
+	return json.Marshal(coordwire.ConfigWrite{Value: coordwire.EncodeValue(w.Value), Revision: w.Revision})
 }
 
 // UnmarshalJSON reads the value from either field. It refuses unknown fields, because a misspelled revision would make the write
 // unconditional.
 func (w *ConfigWrite) UnmarshalJSON(b []byte) error {
-	var in encodedWrite
+	var in coordwire.ConfigWrite
 	if err := unmarshalStrict(b, &in); err != nil {
 		return err
 	}

@@ -46,8 +46,8 @@ func (b backend) List(ctx context.Context, prefix, after string, limit int) (coo
 
 func (b backend) Changes(ctx context.Context, r coordapi.ChangesRequest) (coordapi.Changes[coord.Update], error) {
 	query := url.Values{"prefix": {r.Prefix}, "after": {decimal(r.After)}, "until": {decimal(r.Until)}}
-	var changes coordwire.Changes
-	if err := b.do(ctx, call{method: http.MethodGet, path: "/v1/changes", query: query}.waiting(r.Wait), &changes); err != nil {
+	changes, err := prepare(Operations.GetChanges(), nil, query).waiting(r.Wait).send(ctx, b.Client)
+	if err != nil {
 		return coordapi.Changes[coord.Update]{}, coordError(err)
 	}
 	return changes.Decode()
@@ -58,9 +58,11 @@ func (b backend) Txn(ctx context.Context, t coord.Txn) (coordapi.TxnResult, erro
 	if err != nil {
 		return coordapi.TxnResult{}, coordError(&Error{Code: CodeInvalid, Message: err.Error()})
 	}
-	var result coordwire.TxnResult
-	err = b.do(ctx, call{method: http.MethodPost, path: "/v1/txn", body: body, write: true}, &result)
-	return coordapi.TxnResult(result), coordError(err)
+	result, err := Invoke(ctx, b.Client, Operations.ApplyTxn(), &body, nil)
+	if err != nil {
+		return coordapi.TxnResult{}, coordError(err)
+	}
+	return coordapi.TxnResult(*result), nil
 }
 
 func (b backend) Grant(ctx context.Context, r coordapi.GrantRequest) (uint64, error) {
@@ -74,27 +76,31 @@ func (b backend) KeepAlive(ctx context.Context, lease uint64) (time.Duration, er
 }
 
 func (b backend) Revoke(ctx context.Context, lease uint64) error {
-	r := revokeCall(lease)
+	r := prepare(Operations.RevokeLease(), nil, nil, decimal(lease))
 	r.repeatable = true // its holder doesn't mind which attempt has ended the lease
-	return coordError(b.do(ctx, r, nil))
+	return coordError(errorOf(r.send(ctx, b.Client)))
 }
 
 func (b backend) Acquire(ctx context.Context, r coordapi.AcquireRequest) (uint64, error) {
 	body := coordwire.Acquire{Lease: r.Lease, Number: r.Number, Limit: r.Limit, Value: coordwire.EncodeOptional(r.Value), Try: r.Try}
-	var acquired coordwire.Acquired
-	err := b.do(ctx, call{method: http.MethodPost, path: lockPath(r.Lock), query: url.Values{}, body: body, write: true}.waiting(r.Wait), &acquired)
-	return acquired.Token, coordError(err)
+	acquired, err := prepare(Operations.AcquireLock(), &body, url.Values{}, r.Lock).waiting(r.Wait).send(ctx, b.Client)
+	if err != nil {
+		return 0, coordError(err)
+	}
+	return acquired.Token, nil
 }
 
 func (b backend) Release(ctx context.Context, c coordapi.ClaimID) error {
 	query := url.Values{"lease": {decimal(c.Lease)}, "number": {decimal(c.Number)}}
-	return coordError(b.do(ctx, call{method: http.MethodDelete, path: lockPath(c.Lock), query: query, write: true, repeatable: true}, nil))
+	r := prepare(Operations.ReleaseLock(), nil, query, c.Lock)
+	r.repeatable = true
+	return coordError(errorOf(r.send(ctx, b.Client)))
 }
 
 func (b backend) Lock(ctx context.Context, r coordapi.LockRequest) (coordapi.LockInfo, error) {
-	var lock Lock
 	query := url.Values{"token": {decimal(r.Token)}}
-	if err := b.do(ctx, call{method: http.MethodGet, path: lockPath(r.Name), query: query}.waiting(r.Wait), &lock); err != nil {
+	lock, err := prepare(Operations.GetLock(), nil, query, r.Name).waiting(r.Wait).send(ctx, b.Client)
+	if err != nil {
 		return coordapi.LockInfo{}, coordError(err)
 	}
 	return coordapi.LockInfo{Name: lock.Name, Limit: lock.Limit, Holders: claimsOf(lock.Holders), Waiters: claimsOf(lock.Waiters), Claims: lock.ClaimCount}, nil
@@ -108,7 +114,7 @@ func claimsOf(claims []Claim) (out []coordapi.Claim) {
 }
 
 // waiting returns the call as one that the node may hold back for d.
-func (r call) waiting(d time.Duration) call {
+func (r prepared[Out]) waiting(d time.Duration) prepared[Out] {
 	if r.wait = d; d > 0 {
 		r.isPoll = true
 		r.query.Set("wait_ms", strconv.FormatInt(d.Milliseconds(), 10))

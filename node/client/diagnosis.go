@@ -21,11 +21,11 @@ const (
 // Finding is one problem, with its cause and its remedy.
 type Finding struct {
 	Cause    Cause    `json:"cause"`
-	Nodes    []uint64 `json:"nodes,omitempty"`  // ids of the affected nodes
-	Kinds    []string `json:"kinds,omitempty"`  // names of the affected kinds
-	Topics   []string `json:"topics,omitempty"` // names of the affected tracked topics
-	Message  string   `json:"message"`          // what is wrong, with the values
-	NextStep string   `json:"next_step"`        // what the operator can do
+	Nodes    []uint64 `json:"nodes,omitempty" openapi:"[]NodeID"` // ids of the affected nodes
+	Kinds    []string `json:"kinds,omitempty"`                    // names of the affected kinds
+	Topics   []string `json:"topics,omitempty"`                   // names of the affected tracked topics
+	Message  string   `json:"message"`                            // what is wrong, with the values
+	NextStep string   `json:"next_step"`                          // what the operator can do
 }
 
 // Cause identifies a kind of problem. Causes are stable.

@@ -102,11 +102,11 @@ func (c Code) isTemporary() bool {
 type Error struct {
 	Code       Code        `json:"code"`
 	Message    string      `json:"message"`
-	Reason     string      `json:"reason,omitempty"`     // that the handler of a kind gave for a refusal
-	Condition  *int        `json:"condition,omitempty"`  // index of the first false condition of a transaction
-	Leader     uint64      `json:"leader,omitempty"`     // node id of the leader, if known; it may be outdated
-	Conditions []Condition `json:"conditions,omitempty"` // of /readyz?verbose
-	Diagnosis  *Diagnosis  `json:"diagnosis,omitempty"`  // of /readyz?verbose
+	Reason     string      `json:"reason,omitempty"`                  // that the handler of a kind gave for a refusal
+	Condition  *int        `json:"condition,omitempty"`               // index of the first false condition of a transaction
+	Leader     uint64      `json:"leader,omitempty" openapi:"NodeID"` // node id of the leader, if known; it may be outdated
+	Conditions []Condition `json:"conditions,omitempty"`              // of /readyz?verbose
+	Diagnosis  *Diagnosis  `json:"diagnosis,omitempty"`               // of /readyz?verbose
 
 	Status int   `json:"-"` // HTTP status; 0 without an answer
 	Cause  error `json:"-"` // error of the transport; may be nil

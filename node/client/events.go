@@ -13,17 +13,17 @@ import (
 
 // Event is something that a node has seen happen in the cluster. Fields that don't apply to its type are empty.
 type Event struct {
-	ID        string    `json:"id"`   // position in the stream; see EventOptions.After
+	ID        string    `json:"id"`   // the position to continue after
 	Time      time.Time `json:"time"` // when the node learned of it
 	Type      EventType `json:"type"`
 	Message   string    `json:"message"` // the event as a sentence
-	Node      uint64    `json:"node,omitempty"`
+	Node      uint64    `json:"node,omitempty" openapi:"NodeID"`
 	Group     string    `json:"group,omitempty"` // Raft group
 	Term      uint64    `json:"term,omitempty"`
 	Kind      string    `json:"kind,omitempty"`
 	Topic     string    `json:"topic,omitempty"`
-	Partition *uint32   `json:"partition,omitempty"` // of the kind or the topic
-	Replicas  []uint64  `json:"replicas,omitempty"`  // node ids
+	Partition *uint32   `json:"partition,omitempty"`                   // of the kind or the topic
+	Replicas  []uint64  `json:"replicas,omitempty" openapi:"[]NodeID"` // node ids
 	Reason    string    `json:"reason,omitempty"`
 	Key       string    `json:"key,omitempty"` // of the configuration
 	Revision  uint64    `json:"revision,omitempty"`
@@ -104,7 +104,7 @@ type EventOptions struct {
 //	}
 func (c *Client) Events(ctx context.Context, o EventOptions) iter.Seq2[Event, error] {
 	query := url.Values{"tail": {strconv.Itoa(o.Tail)}}
-	return follow[Event](ctx, c, subscription{path: "/v1/events", query: query, after: o.After, recorded: o.Recorded, interrupted: o.Interrupted})
+	return follow(ctx, c, Operations.WatchEvents(), subscription{query: query, after: o.After, recorded: o.Recorded, interrupted: o.Interrupted})
 }
 
 // ConfigEvent is a change of the cluster's configuration.
@@ -151,28 +151,19 @@ type WatchOptions struct {
 // Events, and misses no change without saying so. After a restore of the cluster it sends a ConfigReset.
 func (c *Client) WatchConfig(ctx context.Context, o WatchOptions) iter.Seq2[ConfigEvent, error] {
 	query := valuesOf(map[string]string{"key": o.Key, "prefix": o.Prefix})
-	s := subscription{path: "/v1/watch", query: query, recorded: o.Recorded, interrupted: o.Interrupted}
+	s := subscription{query: query, recorded: o.Recorded, interrupted: o.Interrupted}
 	if o.After != 0 {
 		s.after = strconv.FormatUint(o.After, 10)
 		if o.Cluster != "" {
 			s.after += "@" + o.Cluster
 		}
 	}
-	return follow[ConfigEvent](ctx, c, s)
-}
-
-type encodedChange struct {
-	Type ConfigEventType `json:"type"`
-	Key  string          `json:"key,omitempty"`
-	coordwire.Value
-	Revision uint64 `json:"revision,omitempty"`
-	Lease    uint64 `json:"lease,omitempty"`
-	Cluster  string `json:"cluster,omitempty"`
+	return follow(ctx, c, Operations.WatchConfig(), s)
 }
 
 // MarshalJSON writes the value as text or as base64, like that of a ConfigEntry.
 func (e ConfigEvent) MarshalJSON() ([]byte, error) {
-	out := encodedChange{Type: e.Type, Key: e.Key, Revision: e.Revision, Lease: e.Lease, Cluster: e.Cluster}
+	out := coordwire.ConfigEvent{Type: string(e.Type), Key: e.Key, Revision: e.Revision, Lease: e.Lease, Cluster: e.Cluster}
 	if e.Type == ConfigPut {
 		out.Value = coordwire.EncodeValue(e.Value)
 	}
@@ -181,12 +172,12 @@ func (e ConfigEvent) MarshalJSON() ([]byte, error) {
 
 // UnmarshalJSON reads the value from either field.
 func (e *ConfigEvent) UnmarshalJSON(b []byte) error {
-	var in encodedChange
+	var in coordwire.ConfigEvent
 	if err := json.Unmarshal(b, &in); err != nil {
 		return err
 	}
-	*e = ConfigEvent{Type: in.Type, Key: in.Key, Revision: in.Revision, Lease: in.Lease, Cluster: in.Cluster}
-	if in.Type != ConfigPut {
+	*e = ConfigEvent{Type: ConfigEventType(in.Type), Key: in.Key, Revision: in.Revision, Lease: in.Lease, Cluster: in.Cluster}
+	if e.Type != ConfigPut {
 		return nil
 	}
 	var err error

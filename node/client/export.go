@@ -8,11 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
+	"github.com/hupe1980/rivven-cluster/internal/web/adminwire"
 )
 
 const (
@@ -28,11 +28,12 @@ const (
 // activities, events and request ids are not in it.
 func (d Durable) Export(ctx context.Context, w io.Writer, prefix string) (lines int, _ error) {
 	for after := ""; ; {
-		page, err := get[struct {
+		var page struct { // the lines stay as they are, also if a newer node has written them
 			Lines []json.RawMessage `json:"lines"`
 			Next  string            `json:"next"`
-		}](ctx, d.client, d.path+"/export", valuesOf(map[string]string{"prefix": prefix, "after": after}))
-		if err != nil {
+		}
+		query := valuesOf(map[string]string{"prefix": prefix, "after": after})
+		if err := d.client.do(ctx, callOf(Operations.ExportKeys().Spec, query, d.kind), &page); err != nil {
 			return lines, err
 		}
 		var text []byte
@@ -229,27 +230,25 @@ func (im *importer) add(ctx context.Context, line []byte) error {
 }
 
 func (im *importer) flush(ctx context.Context) error {
-	var result struct {
-		Imported      int            `json:"imported"`
-		SkippedLines  []int          `json:"skipped_lines"`
-		UnknownFields []UnknownField `json:"unknown_fields"`
-	}
 	query := valuesOf(map[string]string{
 		"first_line": strconv.Itoa(im.done.Lines + 1), "existing": string(im.options.Existing), "check": strconv.FormatBool(im.options.Check),
 	})
 	if im.onUnknown == RefuseUnknown {
 		query.Set("refuse_unknown", "true")
 	}
-	request := call{method: http.MethodPost, path: im.kind.path + "/import", query: query, upload: bytes.NewReader(im.text), write: !im.options.Check}
-	if err := im.kind.client.do(ctx, request, &result); err != nil {
+	request := prepare(Operations.ImportKeys(), nil, query, im.kind.kind)
+	request.upload, request.write = bytes.NewReader(im.text), !im.options.Check
+	result, err := request.send(ctx, im.kind.client)
+	if err != nil {
 		goesOn := im.goesOnAfter(err)
 		if !goesOn {
 			return err
 		}
+		result = &adminwire.Imported{}
 	}
 	for _, f := range result.UnknownFields {
 		if len(im.unknown) < maxUnknownFields && !slices.ContainsFunc(im.unknown, func(seen UnknownField) bool { return seen.Field == f.Field }) {
-			im.unknown = append(im.unknown, f)
+			im.unknown = append(im.unknown, UnknownField(f))
 		}
 	}
 	im.done.Lines += im.count

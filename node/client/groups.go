@@ -50,7 +50,7 @@ const (
 
 // StopCheck is the result of CanStop.
 type StopCheck struct {
-	Node    uint64     `json:"node"`
+	Node    uint64     `json:"node" openapi:"NodeID"`
 	Answer  StopAnswer `json:"answer"`
 	Reasons []string   `json:"reasons"` // one for each group at risk, up to 20
 	More    int        `json:"more"`    // number of further reasons
@@ -61,5 +61,5 @@ type StopCheck struct {
 // that can lead, if the node stopped now. It reserves nothing: stop one
 // node at a time. A node that the cluster doesn't know is an error with CodeNotFound.
 func (c *Client) CanStop(ctx context.Context, node uint64) (*StopCheck, error) {
-	return get[StopCheck](ctx, c, memberPath(node)+"/can-stop", nil)
+	return Invoke(ctx, c, Operations.CanStop(), nil, nil, decimal(node))
 }

@@ -32,5 +32,5 @@ func (d Durable) History(ctx context.Context, key string, o HistoryOptions) (*Hi
 		return nil, errNoKey()
 	}
 	query := url.Values{"before": {strconv.FormatUint(o.Before, 10)}, "limit": {strconv.Itoa(o.Limit)}}
-	return get[History](ctx, d.client, d.path+"/keys/"+segment(key)+"/history", query)
+	return Invoke(ctx, d.client, Operations.GetHistory(), nil, query, d.kind, key)
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"strconv"
 
@@ -38,7 +37,7 @@ const (
 
 // Indexes lists the indexes of the kind.
 func (d Durable) Indexes(ctx context.Context) (*Indexes, error) {
-	return get[Indexes](ctx, d.client, d.path+"/indexes", nil)
+	return Invoke(ctx, d.client, Operations.ListIndexes(), nil, nil, d.kind)
 }
 
 // IndexQuery selects entries of an index, like the options of a query in package ringactor.
@@ -73,36 +72,25 @@ type IndexEntry = inspection.IndexEntry
 
 func errNoIndex() error { return &Error{Code: CodeInvalid, Message: "the name of the index is empty"} }
 
-func (d Durable) indexPath(index, action string) (string, error) {
-	if index == "" {
-		return "", errNoIndex()
-	}
-	return d.path + "/indexes/" + segment(index) + "/" + action, nil
-}
-
 // Query returns a page of the newest version of an index. It fails with CodeNotFound if no leader's program
 // has the index, and with CodeUnavailable while that is not ready.
 func (d Durable) Query(ctx context.Context, index string, q IndexQuery) (*IndexEntries, error) {
-	path, err := d.indexPath(index, "entries")
-	if err != nil {
-		return nil, err
+	if index == "" {
+		return nil, errNoIndex()
 	}
 	query := q.conditions()
 	query.Set("descending", strconv.FormatBool(q.Descending))
 	query.Set("after", q.After)
 	query.Set("limit", strconv.Itoa(q.Limit))
-	return get[IndexEntries](ctx, d.client, path, query)
+	return Invoke(ctx, d.client, Operations.QueryIndex(), nil, query, d.kind, index)
 }
 
 // Count returns the number of entries on all pages of a query.
 func (d Durable) Count(ctx context.Context, index string, q IndexQuery) (uint64, error) {
-	path, err := d.indexPath(index, "count")
-	if err != nil {
-		return 0, err
+	if index == "" {
+		return 0, errNoIndex()
 	}
-	answer, err := get[struct {
-		Count uint64 `json:"count"`
-	}](ctx, d.client, path, q.conditions())
+	answer, err := Invoke(ctx, d.client, Operations.CountIndex(), nil, q.conditions(), d.kind, index)
 	if err != nil {
 		return 0, err
 	}
@@ -120,19 +108,17 @@ type IndexFault = inspection.IndexFault
 // VerifyIndex lets the leaders compute the entries of the next keys again, and compare them with the stored
 // ones. It changes nothing. after is the Next of the page before.
 func (d Durable) VerifyIndex(ctx context.Context, index, after string) (*IndexVerified, error) {
-	path, err := d.indexPath(index, "verify")
-	if err != nil {
-		return nil, err
+	if index == "" {
+		return nil, errNoIndex()
 	}
-	return get[IndexVerified](ctx, d.client, path, url.Values{"after": {after}})
+	return Invoke(ctx, d.client, Operations.VerifyIndex(), nil, url.Values{"after": {after}}, d.kind, index)
 }
 
 // RebuildIndex lets the leaders replace all entries of an index in the background. The index goes on
 // answering, and [Durable.Indexes] shows the progress. It is safe to repeat.
 func (d Durable) RebuildIndex(ctx context.Context, index string) error {
-	path, err := d.indexPath(index, "rebuild")
-	if err != nil {
-		return err
+	if index == "" {
+		return errNoIndex()
 	}
-	return d.client.do(ctx, call{method: http.MethodPost, path: path, write: true}, nil)
+	return errorOf(Invoke(ctx, d.client, Operations.RebuildIndex(), nil, nil, d.kind, index))
 }

@@ -2,22 +2,23 @@ package client
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
+	"github.com/hupe1980/rivven-cluster/internal/web/adminwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
 // Durable looks into one durable kind. All its reads but Stats need the permission to read states,
 // and its changes the role admin.
 type Durable struct {
 	client *Client
-	path   string
+	kind   string
 }
 
 // Durable returns the requests about the keys of a durable kind.
-func (c *Client) Durable(kind string) Durable { return Durable{c, "/v1/kinds/" + segment(kind)} }
+func (c *Client) Durable(kind string) Durable { return Durable{c, kind} }
 
 // Payload is a state or a message of an app.
 // For its fields, see [inspection.Payload].
@@ -34,7 +35,7 @@ type KeySize = inspection.KeySize
 // Keys returns a page of keys: by default up to 100, and at most 1,000. It is never stale.
 func (d Durable) Keys(ctx context.Context, o ListOptions) (*Keys, error) {
 	o.Stale = false
-	return get[Keys](ctx, d.client, d.path+"/keys", o.query())
+	return Invoke(ctx, d.client, Operations.ListKeys(), nil, o.query(), d.kind)
 }
 
 // Key describes one actor: its state, items and pending work.
@@ -46,7 +47,7 @@ func (d Durable) Key(ctx context.Context, key string) (*Key, error) {
 	if key == "" {
 		return nil, errNoKey()
 	}
-	return get[Key](ctx, d.client, d.path+"/keys/"+segment(key), nil)
+	return Invoke(ctx, d.client, Operations.GetKey(), nil, nil, d.kind, key)
 }
 
 // DeleteKey removes the state, the items, the reminders and the history of a key, without a turn. Its
@@ -55,7 +56,7 @@ func (d Durable) DeleteKey(ctx context.Context, key string) error {
 	if key == "" {
 		return errNoKey()
 	}
-	return d.client.do(ctx, call{method: http.MethodDelete, path: d.path + "/keys/" + segment(key), write: true}, nil)
+	return errorOf(Invoke(ctx, d.client, Operations.DeleteKey(), nil, nil, d.kind, key))
 }
 
 func errNoKey() error { return &Error{Code: CodeInvalid, Message: "the key is empty"} }
@@ -138,45 +139,42 @@ func (d Durable) Pending(ctx context.Context, o PendingOptions) (*PendingPage, e
 	query.Set("stuck", strconv.FormatBool(o.Stuck))
 	query.Set("after", o.After)
 	query.Set("limit", strconv.Itoa(o.Limit))
-	return get[PendingPage](ctx, d.client, d.path+"/pending", query)
+	return Invoke(ctx, d.client, Operations.ListPending(), nil, query, d.kind)
 }
 
 // Retry makes a [Pending] due at once. A dead letter goes behind the other messages between its keys.
 func (d Durable) Retry(ctx context.Context, id string) error {
-	_, err := d.resolve(ctx, "retry", url.Values{"id": {id}})
+	_, err := d.resolve(ctx, Operations.RetryPending(), url.Values{"id": {id}})
 	return err
 }
 
 // Drop removes a [Pending] that is not in the outbox. A key that waits for it receives a Failure.
 func (d Durable) Drop(ctx context.Context, id string) error {
-	_, err := d.resolve(ctx, "drop", url.Values{"id": {id}})
+	_, err := d.resolve(ctx, Operations.DropPending(), url.Values{"id": {id}})
 	return err
 }
 
 // RetryStuck retries what is selected and stuck. It returns how many, also with an error.
 func (d Durable) RetryStuck(ctx context.Context, f PendingFilter) (int, error) {
-	return d.resolve(ctx, "retry", f.query())
+	return d.resolve(ctx, Operations.RetryPending(), f.query())
 }
 
 // DropStuck drops what is selected and stuck, which includes messages that only wait for
 // another one. It returns how many, also with an error.
 func (d Durable) DropStuck(ctx context.Context, f PendingFilter) (int, error) {
-	return d.resolve(ctx, "drop", f.query())
+	return d.resolve(ctx, Operations.DropPending(), f.query())
 }
 
-func (d Durable) resolve(ctx context.Context, action string, query url.Values) (count int, _ error) {
+func (d Durable) resolve(ctx context.Context, op operation.Of[none, *adminwire.Resolved], query url.Values) (count int, _ error) {
 	if len(query) == 0 {
 		query.Set("all", "true")
 	}
 	for {
-		page, err := send[struct {
-			Count int    `json:"count"`
-			Next  string `json:"next"`
-		}](ctx, d.client, call{method: http.MethodPost, path: d.path + "/pending/" + action, query: query})
+		page, err := Invoke(ctx, d.client, op, nil, query, d.kind)
 		if err != nil {
 			return count, err
 		}
-		if count += page.Count; page.Next == "" {
+		if count += int(page.Count); page.Next == "" {
 			return count, nil
 		}
 		query.Set("after", page.Next)
@@ -198,7 +196,7 @@ type KindLatency = inspection.KindLatency
 
 // Stats returns the figures of the partitions that answer within three seconds.
 func (d Durable) Stats(ctx context.Context) (*KindStats, error) {
-	return get[KindStats](ctx, d.client, d.path+"/stats", nil)
+	return Invoke(ctx, d.client, Operations.GetKindStats(), nil, nil, d.kind)
 }
 
 // HotKeys has up to ten keys with the most turns, the hottest first.
@@ -211,5 +209,5 @@ type HotKey = inspection.HotKey
 
 // HotKeys returns the hottest keys of the time that [KindStats] is about.
 func (d Durable) HotKeys(ctx context.Context) (*HotKeys, error) {
-	return get[HotKeys](ctx, d.client, d.path+"/hot-keys", nil)
+	return Invoke(ctx, d.client, Operations.ListHotKeys(), nil, nil, d.kind)
 }

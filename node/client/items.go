@@ -35,5 +35,5 @@ func (d Durable) Items(ctx context.Context, key, collection string, o ItemOption
 		return nil, &Error{Code: CodeInvalid, Message: "the name of the collection is empty"}
 	}
 	query := valuesOf(map[string]string{"after": o.After, "limit": strconv.Itoa(o.Limit)})
-	return get[Items](ctx, d.client, d.path+"/keys/"+segment(key)+"/items/"+segment(collection), query)
+	return Invoke(ctx, d.client, Operations.ListItems(), nil, query, d.kind, key, collection)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"sync"
 	"time"
 
@@ -52,7 +51,8 @@ func (n *nodes) keepAlive(ctx context.Context, renewals []renewal) ([]int64, *Er
 		answer coordwire.KeptAlive
 		err    *Error
 	}
-	r := call{method: http.MethodPost, path: "/v1/keepalive", body: coordwire.KeepAlives{Leases: leases}}
+	r := prepare(Operations.KeepAllAlive(), &coordwire.KeepAlives{Leases: leases}, nil).call
+	r.write = false                 // a lost keep-alive does no harm
 	body, _ := json.Marshal(r.body) // it has only numbers
 	results := make(chan result, len(n.bases))
 	first, asked := int(n.preferred.Load()), 0

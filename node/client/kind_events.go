@@ -42,11 +42,9 @@ type KindEventOptions struct {
 // An error that it can't solve is the last value. CodeCursorLost means that events are missing: follow them from
 // CursorNow, and then read the state again.
 func (c *Client) KindEvents(ctx context.Context, kind string, o KindEventOptions) iter.Seq2[KindEvent, error] {
-	path := "/v1/kinds/" + segment(kind)
+	s := subscription{query: url.Values{}, after: o.After, kind: kind, advanced: o.Advanced, interrupted: o.Interrupted}
 	if o.Key != "" {
-		path = keyPath(kind, o.Key)
+		return follow(ctx, c, Operations.WatchKey(), s, kind, o.Key)
 	}
-	return follow[KindEvent](ctx, c, subscription{
-		path: path + "/events", query: url.Values{}, after: o.After, kind: kind, advanced: o.Advanced, interrupted: o.Interrupted,
-	})
+	return follow(ctx, c, Operations.WatchKind(), s, kind)
 }

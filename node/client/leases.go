@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"math"
-	"net/http"
 	"net/url"
 	"strconv"
 	"time"
@@ -23,7 +22,7 @@ type Lease struct {
 	KeyCount        int   `json:"key_count"`
 	ClaimCount      int   `json:"claim_count"`
 	// Keys and Claims have up to 1,000 each. They are empty in a list.
-	Keys   []string `json:"keys,omitempty"`
+	Keys   []string `json:"keys,omitempty" jsonschema:"maxItems=1000"`
 	Claims []Claim  `json:"claims,omitempty"`
 }
 
@@ -42,12 +41,12 @@ func (c *Client) Leases() Leases { return Leases{c} }
 
 // List returns the first leases with an id above after.
 func (l Leases) List(ctx context.Context, after uint64) (*LeaseList, error) {
-	return get[LeaseList](ctx, l.client, "/v1/leases", url.Values{"after": {decimal(after)}})
+	return Invoke(ctx, l.client, Operations.ListLeases(), nil, url.Values{"after": {decimal(after)}})
 }
 
 // Get returns a lease with its keys and claims.
 func (l Leases) Get(ctx context.Context, id uint64) (*Lease, error) {
-	return get[Lease](ctx, l.client, "/v1/leases/"+decimal(id), nil)
+	return Invoke(ctx, l.client, Operations.GetLease(), nil, nil, decimal(id))
 }
 
 // Grant starts a lease that nothing keeps alive, and returns its id. The time to live is from 1 s
@@ -60,9 +59,13 @@ func (l Leases) Grant(ctx context.Context, ttl time.Duration, name string) (uint
 		return 0, &Error{Code: CodeInvalid, Message: "the time to live is " + ttl.String() + ", want 1s to 24h"}
 	}
 	body := coordwire.Grant{TTLMillis: uint32(ttl.Milliseconds()), Name: name}
-	var granted coordwire.Alive
-	err := l.client.do(ctx, call{method: http.MethodPost, path: "/v1/leases", body: body, write: true, repeatable: true}, &granted)
-	return granted.ID, err
+	r := prepare(Operations.GrantLease(), &body, nil)
+	r.repeatable = true
+	granted, err := r.send(ctx, l.client)
+	if err != nil {
+		return 0, err
+	}
+	return granted.ID, nil
 }
 
 // KeepAlive renews a lease once, and returns its time to live, which counts from before the call.
@@ -74,11 +77,7 @@ func (l Leases) KeepAlive(ctx context.Context, id uint64) (time.Duration, error)
 // Revoke ends a lease, deletes its keys, and passes its locks on. Its holder learns that at its next
 // keep-alive.
 func (l Leases) Revoke(ctx context.Context, id uint64) error {
-	return l.client.do(ctx, revokeCall(id), nil)
-}
-
-func revokeCall(id uint64) call {
-	return call{method: http.MethodDelete, path: "/v1/leases/" + decimal(id), write: true}
+	return errorOf(Invoke(ctx, l.client, Operations.RevokeLease(), nil, nil, decimal(id)))
 }
 
 func decimal(n uint64) string { return strconv.FormatUint(n, 10) }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 )
@@ -25,18 +24,16 @@ type LimitUsage = inspection.LimitUsage
 
 // Limits lists the limits with their use.
 func (c *Client) Limits(ctx context.Context) (*Limits, error) {
-	return get[Limits](ctx, c, "/v1/limits", nil)
+	return Invoke(ctx, c, Operations.ListLimits(), nil, nil)
 }
 
 // OverrideLimit sets the values that aren't zero, and leaves the others as they are. They outlast restarts
 // and deployments. Attempts that are running go on.
 func (c *Client) OverrideLimit(ctx context.Context, name string, values LimitValues) (*Limit, error) {
-	return send[Limit](ctx, c, call{method: http.MethodPatch, path: overridePath(name), body: values})
+	return Invoke(ctx, c, Operations.OverrideLimit(), &values, nil, name)
 }
 
 // ResetLimit goes back to the values in the app's code.
 func (c *Client) ResetLimit(ctx context.Context, name string) (*Limit, error) {
-	return send[Limit](ctx, c, call{method: http.MethodDelete, path: overridePath(name)})
+	return Invoke(ctx, c, Operations.ResetLimit(), nil, nil, name)
 }
-
-func overridePath(name string) string { return "/v1/limits/" + segment(name) + "/override" }

@@ -2,11 +2,11 @@ package client
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
+	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
 // KeyLock says that a key has run its turn of a transaction, and waits for the decision.
@@ -30,21 +30,21 @@ type KeyLockOptions struct {
 
 // Locks returns a page of the keys that transactions have locked.
 func (d Durable) Locks(ctx context.Context, o KeyLockOptions) (*KeyLocks, error) {
-	return get[KeyLocks](ctx, d.client, d.path+"/locks", url.Values{"in_doubt": {strconv.FormatBool(o.InDoubt)}, "after": {o.After}, "limit": {strconv.Itoa(o.Limit)}})
+	return Invoke(ctx, d.client, Operations.ListLockedKeys(), nil, url.Values{"in_doubt": {strconv.FormatBool(o.InDoubt)}, "after": {o.After}, "limit": {strconv.Itoa(o.Limit)}}, d.kind)
 }
 
 // Commit lets a transaction that is in doubt at a key take effect there, and at the keys before that one. It fails with
 // CodeInvalid if the transaction is not in doubt at the key, and with CodeNotFound if it has ended.
 func (d Durable) Commit(ctx context.Context, key, transaction string) error {
-	return d.decide(ctx, "commit", key, transaction)
+	return d.decide(ctx, Operations.CommitTransaction(), key, transaction)
 }
 
 // Abort is like [Durable.Commit], but leaves those keys as they were.
 func (d Durable) Abort(ctx context.Context, key, transaction string) error {
-	return d.decide(ctx, "abort", key, transaction)
+	return d.decide(ctx, Operations.AbortTransaction(), key, transaction)
 }
 
-func (d Durable) decide(ctx context.Context, action, key, transaction string) error {
+func (d Durable) decide(ctx context.Context, op operation.Of[none, none], key, transaction string) error {
 	query := url.Values{"key": {key}, "transaction": {transaction}}
-	return d.client.do(ctx, call{method: http.MethodPost, path: d.path + "/locks/" + action, query: query, write: true}, nil)
+	return errorOf(Invoke(ctx, d.client, op, nil, query, d.kind))
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 
 	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 )
@@ -32,22 +31,14 @@ type Claim struct {
 	Token  uint64 // 0 while it waits
 }
 
-type encodedClaim struct {
-	Lock   string `json:"lock"`
-	Lease  uint64 `json:"lease"`
-	Number uint64 `json:"number,omitempty"`
-	coordwire.Value
-	Token uint64 `json:"token,omitempty"`
-}
-
 // MarshalJSON writes the value as text or as base64.
 func (c Claim) MarshalJSON() ([]byte, error) {
-	return json.Marshal(encodedClaim{Lock: c.Lock, Lease: c.Lease, Number: c.Number, Value: coordwire.EncodeOptional(c.Value), Token: c.Token})
+	return json.Marshal(coordwire.Claim{Lock: c.Lock, Lease: c.Lease, Number: c.Number, Value: coordwire.EncodeOptional(c.Value), Token: c.Token})
 }
 
 // UnmarshalJSON reads the value from either field.
 func (c *Claim) UnmarshalJSON(b []byte) error {
-	var in encodedClaim
+	var in coordwire.Claim
 	if err := json.Unmarshal(b, &in); err != nil {
 		return err
 	}
@@ -65,20 +56,20 @@ func (c *Client) Locks() Locks { return Locks{c} }
 
 // List returns one page of the locks, each with up to 16 claims. It doesn't support o.Stale.
 func (l Locks) List(ctx context.Context, o ListOptions) (*LockList, error) {
-	return get[LockList](ctx, l.client, "/v1/locks", o.query())
+	return Invoke(ctx, l.client, Operations.ListLocks(), nil, o.query())
 }
 
 // Get returns a lock with up to 1,000 claims. One that nobody claims has no holders.
 func (l Locks) Get(ctx context.Context, name string) (*Lock, error) {
-	return get[Lock](ctx, l.client, lockPath(name), nil)
+	return Invoke(ctx, l.client, Operations.GetLock(), nil, nil, name)
 }
 
 // RaiseTokens makes all later fencing tokens higher than floor, and returns the floor that is then
 // in effect. It is needed after a restore on a machine whose clock is behind.
 func (l Locks) RaiseTokens(ctx context.Context, floor uint64) (uint64, error) {
-	var raised coordwire.Floor
-	err := l.client.do(ctx, call{method: http.MethodPost, path: "/v1/fencing/raise", body: coordwire.Floor{Floor: floor}, write: true}, &raised)
-	return raised.Floor, err
+	raised, err := Invoke(ctx, l.client, Operations.RaiseTokens(), &coordwire.Floor{Floor: floor}, nil)
+	if err != nil {
+		return 0, err
+	}
+	return raised.Floor, nil
 }
-
-func lockPath(name string) string { return "/v1/locks/" + segment(name) }

@@ -1,18 +1,14 @@
 package client
 
-import (
-	"context"
-	"net/http"
-	"strconv"
-)
+import "context"
 
 // DrainStatus says what a node still has.
 type DrainStatus struct {
-	Node     uint64 `json:"node"`
+	Node     uint64 `json:"node" openapi:"NodeID"`
 	Draining bool   `json:"draining"`
-	Replicas int    `json:"replicas"` // replicas of topics and kinds
+	Replicas int    `json:"replicas"` // replicas of topics and kinds on the node
 	Leaders  int    `json:"leaders"`  // partitions and Raft groups that the node leads
-	Done     bool   `json:"done"`     // the node drains and has neither
+	Done     bool   `json:"done"`     // the node drains and has neither replicas nor leaderships
 	// VoteNeeded is true while the metadata would lose its quorum if all nodes that drain were
 	// stopped, and this one votes. The drain is not done until the autopilot has taken the vote.
 	VoteNeeded bool `json:"vote_needed,omitempty"`
@@ -28,24 +24,21 @@ type DrainStatus struct {
 // Drain moves the replicas and leaderships of a node to other nodes, and gives it no new ones until Undrain. It returns at once; Drained
 // returns the progress. A drained node can be stopped without a loss of redundancy.
 func (c *Client) Drain(ctx context.Context, node uint64) (*DrainStatus, error) {
-	return send[DrainStatus](ctx, c, call{method: http.MethodPut, path: drainPath(node)})
+	return Invoke(ctx, c, Operations.Drain(), nil, nil, decimal(node))
 }
 
 // Undrain ends a drain: the node gets replicas again.
 func (c *Client) Undrain(ctx context.Context, node uint64) (*DrainStatus, error) {
-	return send[DrainStatus](ctx, c, call{method: http.MethodDelete, path: drainPath(node)})
+	return Invoke(ctx, c, Operations.Undrain(), nil, nil, decimal(node))
 }
 
 // Drained returns what a node still has.
 func (c *Client) Drained(ctx context.Context, node uint64) (*DrainStatus, error) {
-	return get[DrainStatus](ctx, c, drainPath(node), nil)
+	return Invoke(ctx, c, Operations.GetDrain(), nil, nil, decimal(node))
 }
 
 // RemoveMember removes a node that has stopped from the cluster. A node with replicas is refused with CodeRefused: drain it first. If the
 // node starts again, it joins again; BlockNode prevents that.
 func (c *Client) RemoveMember(ctx context.Context, node uint64) error {
-	return c.do(ctx, call{method: http.MethodDelete, path: memberPath(node), write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.RemoveMember(), nil, nil, decimal(node)))
 }
-
-func memberPath(node uint64) string { return "/v1/members/" + strconv.FormatUint(node, 10) }
-func drainPath(node uint64) string  { return memberPath(node) + "/drain" }

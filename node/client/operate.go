@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -19,29 +18,25 @@ type PauseSet = inspection.PauseSet
 //
 // After CodeUnknownOutcome only some partitions may be paused. It is safe to repeat.
 func (d Durable) Pause(ctx context.Context) (*PauseSet, error) {
-	return d.setPause(ctx, "/pause", wholeKind())
+	return Invoke(ctx, d.client, Operations.Pause(), nil, wholeKind(), d.kind)
 }
 
 // Resume lifts the pause of the kind. Keys that were paused one by one stay so.
 func (d Durable) Resume(ctx context.Context) (*PauseSet, error) {
-	return d.setPause(ctx, "/resume", wholeKind())
+	return Invoke(ctx, d.client, Operations.Resume(), nil, wholeKind(), d.kind)
 }
 
 // PauseKey is [Durable.Pause] for one key, which need not exist.
 func (d Durable) PauseKey(ctx context.Context, key string) (*PauseSet, error) {
-	return d.setPause(ctx, "/pause", url.Values{"key": {key}})
+	return Invoke(ctx, d.client, Operations.Pause(), nil, url.Values{"key": {key}}, d.kind)
 }
 
 // ResumeKey lifts the pause of one key.
 func (d Durable) ResumeKey(ctx context.Context, key string) (*PauseSet, error) {
-	return d.setPause(ctx, "/resume", url.Values{"key": {key}})
+	return Invoke(ctx, d.client, Operations.Resume(), nil, url.Values{"key": {key}}, d.kind)
 }
 
 func wholeKind() url.Values { return url.Values{"all": {"true"}} }
-
-func (d Durable) setPause(ctx context.Context, action string, query url.Values) (*PauseSet, error) {
-	return send[PauseSet](ctx, d.client, call{method: http.MethodPost, path: d.path + action, query: query})
-}
 
 // Pause is the pause of a key or of its kind.
 // For its fields, see [inspection.Pause].
@@ -53,7 +48,7 @@ type Pauses = inspection.Pauses
 
 // Pauses returns the paused keys after one: by default up to 100, and at most 1,000.
 func (d Durable) Pauses(ctx context.Context, after string, limit int) (*Pauses, error) {
-	return get[Pauses](ctx, d.client, d.path+"/pauses", url.Values{"after": {after}, "limit": {strconv.Itoa(limit)}})
+	return Invoke(ctx, d.client, Operations.ListPauses(), nil, url.Values{"after": {after}, "limit": {strconv.Itoa(limit)}}, d.kind)
 }
 
 // KindPaused says what is paused in a kind.
@@ -91,10 +86,7 @@ func (d Durable) purge(ctx context.Context, query url.Values, o PurgeOptions) (P
 	query.Set("keep_reminders", strconv.FormatBool(o.KeepReminders))
 	total := Purged{Removed: map[Place]uint64{}, Unreached: []string{}}
 	for {
-		page, err := send[struct {
-			Purged
-			Next string `json:"next"`
-		}](ctx, d.client, call{method: http.MethodPost, path: d.path + "/purge", query: query})
+		page, err := Invoke(ctx, d.client, Operations.Purge(), nil, query, d.kind)
 		if err != nil {
 			return total, err
 		}

@@ -4,15 +4,15 @@ import "context"
 
 // Peers returns the connections of the node that answers.
 func (c *Client) Peers(ctx context.Context) (*Peers, error) {
-	return get[Peers](ctx, c, "/v1/peers", nil)
+	return Invoke(ctx, c, Operations.ListPeers(), nil, nil)
 }
 
 // Peers is the state of one node's connections to the others.
 type Peers struct {
-	Self        uint64 `json:"self"`        // id of the node that answered
-	Connections int    `json:"connections"` // accepted connections
-	HalfOpen    int    `json:"half_open"`   // accepted connections whose peer has not identified itself yet
-	Peers       []Peer `json:"peers"`       // by address
+	Self        uint64 `json:"self" openapi:"NodeID"` // id of the node that answered
+	Connections int    `json:"connections"`           // accepted connections
+	HalfOpen    int    `json:"half_open"`             // accepted connections whose peer has not identified itself yet
+	Peers       []Peer `json:"peers"`                 // by address
 }
 
 // Peer is one of these nodes. Counters start with the process of the node that answers.
@@ -30,7 +30,7 @@ type Peer struct {
 	PacketsLost uint64               `json:"packets_lost"`
 	WatchesOut  int                  `json:"watches_out"` // actors of the peer that this node watches
 	WatchesIn   int                  `json:"watches_in"`  // actors of this node that the peer watches
-	Classes     map[string]PeerClass `json:"classes"`     // by delivery class
+	Classes     map[string]PeerClass `json:"classes"`     // by delivery class: default, control, append, bulk, datagram
 }
 
 // PeerClass contains the traffic of one delivery class.

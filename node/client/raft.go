@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"strconv"
 )
@@ -16,15 +15,15 @@ type RaftNode struct {
 
 // RaftDisk is the state of a node's log store. Times are those of write batches until they are durable.
 type RaftDisk struct {
-	FileBytes     uint64 `json:"file_bytes"` // database and journal; 0 if the store has no file
-	LiveBytes     uint64 `json:"live_bytes"` // part of the file that is in use
-	QueuedBytes   uint64 `json:"queued_bytes"`
+	FileBytes     uint64 `json:"file_bytes"`   // database and journal; 0 if the store has no file
+	LiveBytes     uint64 `json:"live_bytes"`   // part of the file that is in use
+	QueuedBytes   uint64 `json:"queued_bytes"` // writes that wait for the current batch
 	InFlightMicro int64  `json:"in_flight_us"` // age of the batch that is being written; 0 if there is none
 	Batches       uint64 `json:"batches"`      // since the start of the node
 	MedianMicro   int64  `json:"fsync_median_us"`
 	P99Micro      int64  `json:"fsync_p99_us"`
-	WorstMicro    int64  `json:"fsync_worst_us"` // of the last 1,024 batches
-	Error         string `json:"error,omitempty"`
+	WorstMicro    int64  `json:"fsync_worst_us"`  // of the last 1,024 batches, like median and p99
+	Error         string `json:"error,omitempty"` // why the store stopped
 }
 
 // RaftGroup is the state of one group as reported by the nodes that answered.
@@ -50,9 +49,9 @@ type RaftReplica struct {
 	LogBytes      uint64 `json:"log_bytes"`
 	SnapshotIndex uint64 `json:"snapshot_index"`
 	SnapshotBytes uint64 `json:"snapshot_bytes"`
-	SnapshotAgeMs int64  `json:"snapshot_age_ms"` // -1: taken before the node started
-	WriteMs       int64  `json:"write_ms"`        // age of the oldest write that is not durable yet
-	Halted        string `json:"halted,omitempty"`
+	SnapshotAgeMs int64  `json:"snapshot_age_ms"`  // -1: taken before the node started
+	WriteMs       int64  `json:"write_ms"`         // age of the oldest write that is not durable yet
+	Halted        string `json:"halted,omitempty"` // why the replica has stopped applying entries
 	// ApplyLagMs estimates the time that the replica needs to apply the committed entries in its log.
 	ApplyLagMs int64 `json:"apply_lag_ms,omitempty"`
 	// Problems lists conditions that an operator should look at although the replica runs.
@@ -61,11 +60,11 @@ type RaftReplica struct {
 	Lag *RaftLag `json:"lag,omitempty"`
 }
 
-// RaftLag is the distance of a replica to its leader.
+// RaftLag is the distance of a replica to its leader, as the leader sees it.
 type RaftLag struct {
 	Match        uint64 `json:"match"`   // index up to which its log matches the leader's
 	Entries      uint64 `json:"entries"` // number of entries that it may be missing
-	Ms           int64  `json:"ms"`      // age of the oldest of them
+	Ms           int64  `json:"ms"`      // age of the oldest entry that it may be missing
 	Active       bool   `json:"active"`  // has answered recently
 	Snapshotting bool   `json:"snapshotting"`
 	// SnapshotPercent is how much of the snapshot that is being sent it has, from 0 to 100.
@@ -103,21 +102,21 @@ type RaftSnapshot struct {
 
 // Raft returns the Raft groups and the log store's state of the node that answers.
 func (c *Client) Raft(ctx context.Context) (*RaftNode, error) {
-	return get[RaftNode](ctx, c, "/v1/raft", nil)
+	return Invoke(ctx, c, Operations.ListGroups(), nil, nil)
 }
 
 // Group is a Raft group of the cluster.
 type Group struct {
 	client *Client
-	path   string
+	name   string
 }
 
 // Group returns a Raft group by its name. The requests of the result fail if there is none.
-func (c *Client) Group(name string) Group { return Group{c, "/v1/raft/" + segment(name)} }
+func (c *Client) Group(name string) Group { return Group{c, name} }
 
 // Status returns the state of the group's replicas on all members.
 func (g Group) Status(ctx context.Context) (*RaftGroup, error) {
-	return get[RaftGroup](ctx, g.client, g.path, nil)
+	return Invoke(ctx, g.client, Operations.GetGroup(), nil, nil, g.name)
 }
 
 // TransferLeadership transfers the leadership to the replica on a node. With node 0 the leader chooses the replica.
@@ -126,12 +125,12 @@ func (g Group) TransferLeadership(ctx context.Context, to uint64) (*RaftTransfer
 	if to != 0 {
 		query.Set("to", strconv.FormatUint(to, 10))
 	}
-	return send[RaftTransferred](ctx, g.client, call{method: http.MethodPost, path: g.path + "/transfer", query: query})
+	return Invoke(ctx, g.client, Operations.TransferLeadership(), nil, query, g.name)
 }
 
 // TakeSnapshot takes a snapshot of the replica on the node that answers.
 func (g Group) TakeSnapshot(ctx context.Context) (*RaftSnapshot, error) {
-	return send[RaftSnapshot](ctx, g.client, call{method: http.MethodPost, path: g.path + "/snapshot"})
+	return Invoke(ctx, g.client, Operations.TakeSnapshot(), nil, nil, g.name)
 }
 
 // ChangeMember changes the membership of a node's replica. replica is the replica id in decimal. It is required only if the node has several replicas in the group,
@@ -141,5 +140,5 @@ func (g Group) ChangeMember(ctx context.Context, change RaftChange, node uint64,
 	if replica != "" {
 		query.Set("replica", replica)
 	}
-	return send[RaftMembers](ctx, g.client, call{method: http.MethodPost, path: g.path + "/members", query: query})
+	return Invoke(ctx, g.client, Operations.ChangeGroupMember(), nil, query, g.name)
 }

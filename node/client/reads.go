@@ -50,14 +50,16 @@ func (c *Client) read(ctx context.Context, key string) (*ConfigEntry, error) {
 }
 
 func (c *Client) readAll(ctx context.Context, keys []string) ([]coordwire.Read[Error], *Error) {
-	var answer coordwire.Reads[Error]
-	err := c.do(ctx, call{method: http.MethodGet, path: "/v1/read", query: url.Values{"keys": keys}}, &answer)
-	failure, _ := errors.AsType[*Error](err)
-	return answer.Results, failure
+	answer, err := Invoke(ctx, c, Operations.ReadConfigKeys(), nil, url.Values{"keys": keys})
+	if err != nil {
+		failure, _ := errors.AsType[*Error](err)
+		return nil, failure
+	}
+	return answer.Results, nil
 }
 
 func (c *Client) getConfig(ctx context.Context, key string, query url.Values) (*ConfigEntry, error) {
-	in, err := get[coordwire.Entry](ctx, c, "/v1/config/"+segment(key), query)
+	in, err := Invoke(ctx, c, Operations.GetConfig(), nil, query, key)
 	if err != nil {
 		return nil, err
 	}

@@ -7,12 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strings"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
+	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
 const (
@@ -180,8 +180,8 @@ func (r *relaying) ask(ctx context.Context, node int) (*relay.Answer, *Error) {
 	if err != nil {
 		return nil, &Error{Code: CodeInvalid, Message: fmt.Sprintf("encoding the request: %v", err), Cause: err}
 	}
-	path := fmt.Sprintf("/v1/kinds/%s/%s/%s", segment(r.request.Kind), relay.Segment, r.request.Route())
-	sent := call{method: http.MethodPost, path: path, body: body, write: r.request.MayChange(), slow: true}
+	sent := prepare(relayOperation(r.request.Route()), &r.request, nil, r.request.Kind).call
+	sent.write, sent.slow = r.request.MayChange(), true
 	if wait > relayTimeout || r.wait == waitAtOneNode {
 		sent.query = url.Values{relay.Waits: {"true"}}
 	}
@@ -197,6 +197,16 @@ func (r *relaying) ask(ctx context.Context, node int) (*relay.Answer, *Error) {
 		failure.Message = fmt.Sprintf("the node at %s takes no calls from ringactor.Via, so it probably runs an older version: upgrade it", r.bases[node].Host)
 	}
 	return answer, failure
+}
+
+func relayOperation(route relay.Route) operation.Of[*relay.Request, *relay.Answer] {
+	switch route {
+	case relay.Calls:
+		return Operations.RelayCalls()
+	case relay.Events:
+		return Operations.RelayEvents()
+	}
+	return Operations.RelayStates()
 }
 
 // lacksRelay reports whether the node doesn't know the route. It tells only admins so, and asks others for that role,

@@ -3,10 +3,11 @@ package client
 import (
 	"context"
 	"io"
-	"net/http"
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
 // RepairOptions says from what partitions without a quorum are repaired. A surviving replica is
@@ -51,16 +52,16 @@ type PartitionRepair struct {
 	Kind      string       `json:"kind"`
 	Partition uint32       `json:"partition"`
 	Source    RepairSource `json:"source"`
-	Node      uint64       `json:"node,omitempty"`     // that gets the first replica
-	Index     uint64       `json:"index,omitempty"`    // of the last log entry that is kept
-	MayLose   string       `json:"may_lose,omitempty"` // in words
-	Problem   string       `json:"problem,omitempty"`  // why the partition is not repaired
+	Node      uint64       `json:"node,omitempty" openapi:"NodeID"` // that gets the first replica
+	Index     uint64       `json:"index,omitempty"`                 // of the last log entry that is kept
+	MayLose   string       `json:"may_lose,omitempty"`              // in words
+	Problem   string       `json:"problem,omitempty"`               // why the partition is not repaired
 }
 
 // SetAsideCopy is a node's data of a group that a repair has replaced.
 type SetAsideCopy struct {
 	Group string `json:"group"`
-	Node  uint64 `json:"node"`
+	Node  uint64 `json:"node" openapi:"NodeID"`
 	Term  uint64 `json:"term"`  // of its last log entry
 	Index uint64 `json:"index"` // of its last log entry
 	Bytes uint64 `json:"bytes"`
@@ -68,32 +69,32 @@ type SetAsideCopy struct {
 
 // PlanRepair returns what [Client.ApplyRepair] would do now. Only ctx limits the time.
 func (c *Client) PlanRepair(ctx context.Context, o RepairOptions) (*Repair, error) {
-	return answerTo[Repair](ctx, c, o.call("/v1/repair/plan"))
+	r := o.prepare(Operations.PlanRepair())
+	r.write = false
+	return r.send(ctx, c)
 }
 
 // ApplyRepair gives each partition that has lost its quorum a new group. Acknowledged writes may
 // be lost. With the call, the caller confirms that the lost nodes are stopped. Partitions with a
 // Problem are not repaired, and the call can be repeated. Only ctx limits the time.
 func (c *Client) ApplyRepair(ctx context.Context, o RepairOptions) (*Repair, error) {
-	r := o.call("/v1/repair")
+	r := o.prepare(Operations.ApplyRepair())
 	r.query.Set("confirm_stopped", "true")
-	return send[Repair](ctx, c, r)
+	return r.send(ctx, c)
 }
 
 // AcceptRepairs ends the finding [CauseTransactionsTorn] for all repairs and recoveries so far. It changes no key.
 func (c *Client) AcceptRepairs(ctx context.Context) error {
-	return c.do(ctx, call{method: http.MethodPost, path: "/v1/repair/accept", write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.AcceptRepairs(), nil, nil))
 }
 
 // DeleteSetAside deletes the copies that repairs have set aside, and returns them. All nodes but
 // the lost ones must run.
 func (c *Client) DeleteSetAside(ctx context.Context, lost ...uint64) (*Repair, error) {
-	r := RepairOptions{Lost: lost}.call("/v1/repair/set-aside")
-	r.method = http.MethodDelete
-	return send[Repair](ctx, c, r)
+	return RepairOptions{Lost: lost}.prepare(Operations.DeleteSetAside()).send(ctx, c)
 }
 
-func (o RepairOptions) call(path string) call {
+func (o RepairOptions) prepare(op operation.Of[none, *Repair]) prepared[*Repair] {
 	query := url.Values{}
 	for _, id := range o.Lost {
 		query.Add("lost", strconv.FormatUint(id, 10))
@@ -108,5 +109,7 @@ func (o RepairOptions) call(path string) call {
 		query.Set("group", o.Group)
 		query.Set("node", strconv.FormatUint(o.Node, 10))
 	}
-	return call{method: http.MethodPost, path: path, query: query, upload: o.Backup, slow: true}
+	r := prepare(op, nil, query)
+	r.upload = o.Backup
+	return r
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
 const (
@@ -48,7 +49,8 @@ type framed interface{ setFrameID(id string) }
 var errStreamEnded = errors.New("the node ended the stream")
 
 // follow returns the data of a stream, and continues it after an interruption. Errors before the first connection are returned.
-func follow[T any](ctx context.Context, c *Client, s subscription) iter.Seq2[T, error] {
+func follow[T any](ctx context.Context, c *Client, op operation.Of[none, *T], s subscription, path ...string) iter.Seq2[T, error] {
+	_, s.path = op.Spec.Target(path...)
 	return func(yield func(T, error) bool) {
 		s := s // each iteration begins at the same position
 		var none T

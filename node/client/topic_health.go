@@ -39,7 +39,7 @@ type PartitionHealth struct {
 	Partition uint32         `json:"partition"`
 	State     PartitionState `json:"state"`
 	// InSync lists the members of the in-sync set that answer, and have opened their data.
-	InSync []uint64 `json:"in_sync,omitempty"`
+	InSync []uint64 `json:"in_sync,omitempty" openapi:"[]NodeID"`
 	// Detail gives the reason for the state, and the progress of replicas that are catching up.
 	Detail string `json:"detail"`
 }

@@ -2,24 +2,24 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"iter"
-	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/web/adminwire"
 )
 
 // TopicMove is a change of a partition's replicas that has not ended.
 type TopicMove struct {
-	From    []uint64  `json:"from"`
-	To      []uint64  `json:"to"`
+	From    []uint64  `json:"from" openapi:"[]NodeID"`
+	To      []uint64  `json:"to" openapi:"[]NodeID"`
 	Reason  string    `json:"reason"`
 	Started time.Time `json:"started,omitzero"` // zero while the move waits for its turn
 }
 
 // ReplicaProgress says how far a replica outside the in-sync set has got. The app chooses the unit of offsets.
 type ReplicaProgress struct {
-	Node     uint64    `json:"node"`
+	Node     uint64    `json:"node" openapi:"NodeID"`
 	Offset   uint64    `json:"offset"`
 	Goal     uint64    `json:"goal"`
 	Advanced time.Time `json:"advanced,omitzero"` // when Offset last rose
@@ -27,41 +27,41 @@ type ReplicaProgress struct {
 
 // UpdateTopic lists the settings of a topic to change. Nil keeps a setting.
 type UpdateTopic struct {
-	ReplicationFactor *uint32 `json:"replication_factor,omitempty"`
-	MinInSync         *uint32 `json:"min_in_sync,omitempty"`
-	UncleanElection   *bool   `json:"unclean_election,omitempty"`
+	ReplicationFactor *uint32 `json:"replication_factor,omitempty" jsonschema:"minimum=1,maximum=16"`
+	MinInSync         *uint32 `json:"min_in_sync,omitempty" jsonschema:"minimum=1,maximum=16"`
+	UncleanElection   *bool   `json:"unclean_election,omitempty"` // an offline partition may lose acknowledged writes in order to get a leader
 }
 
 // UpdateTopic changes all the given settings or none. After a change of the factor, moves add or remove replicas.
 func (c *Client) UpdateTopic(ctx context.Context, name string, update UpdateTopic) error {
-	return c.do(ctx, call{method: http.MethodPatch, path: topicPath(name), body: update, write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.UpdateTopic(), &update, nil, name))
 }
 
 // AddPartitions adds partitions until a topic has total of them, so it is safe to repeat.
 func (c *Client) AddPartitions(ctx context.Context, name string, total uint32) error {
-	return c.do(ctx, call{method: http.MethodPost, path: topicPath(name) + "/partitions", body: map[string]uint32{"total": total}, write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.AddPartitions(), &adminwire.AddPartitions{Total: total}, nil, name))
 }
 
 // TrackTopic turns an untracked topic into a tracked one, which can't be undone. For each partition in order,
 // sources names the node that has its data. The other replicas lose whatever that node lacks.
 func (c *Client) TrackTopic(ctx context.Context, name string, sources []uint64) error {
-	return c.do(ctx, call{method: http.MethodPost, path: topicPath(name) + "/track", body: map[string][]uint64{"sources": sources}, write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.TrackTopic(), &adminwire.TrackTopic{Sources: sources}, nil, name))
 }
 
 // ReassignPartition begins to move a topic's partition to the given nodes, as many as the replication factor.
 // It also pins the partition there, so that it doesn't move for the sake of balance.
 func (c *Client) ReassignPartition(ctx context.Context, name string, partition uint32, nodes []uint64) error {
-	return c.do(ctx, call{method: http.MethodPut, path: partitionPath(name, partition, "replicas"), body: map[string][]uint64{"nodes": nodes}, write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.ReassignPartition(), &adminwire.Reassignment{Nodes: nodes}, nil, name, decimal(uint64(partition))))
 }
 
 // UnpinPartition lets the cluster choose the replicas of a topic's partition again.
 func (c *Client) UnpinPartition(ctx context.Context, name string, partition uint32) error {
-	return c.do(ctx, call{method: http.MethodDelete, path: partitionPath(name, partition, "pin"), write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.UnpinPartition(), nil, nil, name, decimal(uint64(partition))))
 }
 
 // CancelMove takes a topic's moving partition back to its former replicas, and pins it there.
 func (c *Client) CancelMove(ctx context.Context, name string, partition uint32) error {
-	return c.do(ctx, call{method: http.MethodDelete, path: partitionPath(name, partition, "move"), write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.CancelMove(), nil, nil, name, decimal(uint64(partition))))
 }
 
 // ElectLeader chooses the leader of a topic's partition.
@@ -75,7 +75,7 @@ type ElectLeader struct {
 
 // ElectLeader asks for another leader of a topic's partition. It returns before the present one has handed over.
 func (c *Client) ElectLeader(ctx context.Context, name string, partition uint32, election ElectLeader) error {
-	return c.do(ctx, call{method: http.MethodPost, path: partitionPath(name, partition, "leader"), body: election, write: true}, nil)
+	return errorOf(Invoke(ctx, c, Operations.ElectLeader(), &election, nil, name, decimal(uint64(partition))))
 }
 
 // TopicEvent is a change of the watched topics.
@@ -108,11 +108,5 @@ type TopicWatchOptions struct {
 // The pattern is a name in which "*" stands for any text. A slow reader skips to the latest assignments. After a
 // lost connection the client connects again, like [Client.Events].
 func (c *Client) WatchTopics(ctx context.Context, pattern string, o TopicWatchOptions) iter.Seq2[TopicEvent, error] {
-	return follow[TopicEvent](ctx, c, subscription{path: topicPath(pattern) + "/watch", query: url.Values{}, interrupted: o.Interrupted})
-}
-
-func topicPath(name string) string { return "/v1/topics/" + segment(name) }
-
-func partitionPath(name string, partition uint32, part string) string {
-	return fmt.Sprintf("%s/partitions/%d/%s", topicPath(name), partition, part)
+	return follow(ctx, c, Operations.WatchTopics(), subscription{query: url.Values{}, interrupted: o.Interrupted}, pattern)
 }

@@ -18,10 +18,19 @@ type Transaction struct {
 
 // Step is one message of a transaction. Its fields are those of [Call].
 type Step struct {
-	Kind    string          `json:"kind"`
-	Key     string          `json:"key"`
-	Message string          `json:"message"`
-	Body    json.RawMessage `json:"body"`
+	Kind    string `json:"kind"`
+	Key     string `json:"key" jsonschema:"minLength=1,maxLength=1024"`
+	Message string `json:"message"` // the name of an exposed message
+	// The message. /v1/kinds/openapi.json has its schema.
+	Body json.RawMessage `json:"body"`
+}
+
+type transactionSteps struct {
+	Steps []Step `json:"steps" jsonschema:"minItems=1,maxItems=16"`
+}
+
+type transactionResults struct {
+	Results []json.RawMessage `json:"results"`
 }
 
 // Transact lets all steps take effect or none, and returns their replies in the order of the steps. It goes from node
@@ -39,17 +48,15 @@ func (c *Client) Transact(ctx context.Context, t Transaction) ([]json.RawMessage
 			steps[i].Body = json.RawMessage("{}")
 		}
 	}
-	body, err := json.Marshal(map[string][]Step{"steps": steps})
+	body, err := json.Marshal(transactionSteps{steps})
 	if err != nil {
 		return nil, &Error{Code: CodeInvalid, Message: fmt.Sprintf("the body of a step is no JSON: %v", err)}
 	}
-	reply, err := c.post(ctx, "/v1/transactions", Call{Body: body, RequestID: t.RequestID, Wait: t.Wait})
+	reply, err := c.post(ctx, callOf(Operations.Transact().Spec, nil), Call{Body: body, RequestID: t.RequestID, Wait: t.Wait})
 	if err != nil {
 		return nil, err
 	}
-	var answer struct {
-		Results []json.RawMessage `json:"results"`
-	}
+	var answer transactionResults
 	if json.Unmarshal(reply, &answer) != nil || len(answer.Results) != len(steps) {
 		return nil, &Error{Code: CodeInternal, Message: "the transaction has taken effect, but the node's answer doesn't have the replies of its steps"}
 	}

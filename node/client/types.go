@@ -5,7 +5,7 @@ import "strings"
 // Status is the state of a cluster as one node sees it.
 type Status struct {
 	ClusterID string        `json:"cluster_id"`
-	Leader    uint64        `json:"leader"` // node id of the metadata group's leader; 0 if unknown
+	Leader    uint64        `json:"leader" openapi:"NodeID"` // node id of the metadata group's leader; 0 if unknown
 	Term      uint64        `json:"term"`
 	Nodes     []Node        `json:"nodes"`  // by id
 	Topics    []TopicStatus `json:"topics"` // by name
@@ -21,42 +21,41 @@ type Status struct {
 
 // Node is one member in a Status.
 type Node struct {
-	ID            uint64 `json:"id"`
+	ID            uint64 `json:"id" openapi:"NodeID"`
 	Name          string `json:"name"`
 	Address       string `json:"address"`
 	GossipAddress string `json:"gossip_address"`
 	State         State  `json:"state"`
-	Draining      bool   `json:"draining"` // by Client.Drain: its replicas move to other nodes
+	Draining      bool   `json:"draining"` // its replicas move to other nodes
 	RaftRole      Role   `json:"raft_role"`
 	AppliedIndex  uint64 `json:"applied_index"` // of the metadata group; 0 if RaftRole is RoleUnknown
 }
 
 // TopicStatus is one topic in a Status.
 type TopicStatus struct {
-	Name       string      `json:"name"`
+	Name       string      `json:"name" openapi:"TopicName"`
 	Partitions []Partition `json:"partitions"`
 }
 
 // Partition contains the replicas of one partition, by node id.
 type Partition struct {
 	Partition   uint32   `json:"partition"`
-	Leader      uint64   `json:"leader"` // 0: none
+	Leader      uint64   `json:"leader" openapi:"NodeID"` // 0: none
 	LeaderEpoch uint64   `json:"leader_epoch"`
-	Replicas    []uint64 `json:"replicas"`
+	Replicas    []uint64 `json:"replicas" openapi:"[]NodeID"`
 	// ISR lists the replicas that may be elected. Only in a tracked topic does that mean that they have the
 	// data. In any other it means that their nodes were alive.
-	ISR []uint64 `json:"isr"`
+	ISR []uint64 `json:"isr" openapi:"[]NodeID"`
 
-	// A Status leaves out the following fields.
-
-	// State is "online", "under_replicated", "below_minimum", "starting", "recovering" or "offline".
-	State           string            `json:"state,omitempty"`
-	Move            *TopicMove        `json:"move,omitempty"`
+	// A Status leaves out this field and the following ones.
+	State string     `json:"state,omitempty" jsonschema:"enum=online,enum=under_replicated,enum=below_minimum,enum=starting,enum=recovering,enum=offline"`
+	Move  *TopicMove `json:"move,omitempty"`
+	// The progress of replicas outside the in-sync set. The app chooses the unit of offsets.
 	CatchingUp      []ReplicaProgress `json:"catching_up,omitempty"`
-	Pinned          bool              `json:"pinned,omitempty"`           // an operator has chosen the replicas
-	PreferredLeader uint64            `json:"preferred_leader,omitempty"` // chosen by an operator
-	Failing         []uint64          `json:"failing,omitempty"`          // replicas whose actors keep failing
-	Unanswered      []uint64          `json:"unanswered,omitempty"`       // nodes that a recovery waits for
+	Pinned          bool              `json:"pinned,omitempty"`                            // an operator has chosen the replicas
+	PreferredLeader uint64            `json:"preferred_leader,omitempty" openapi:"NodeID"` // chosen by an operator
+	Failing         []uint64          `json:"failing,omitempty" openapi:"[]NodeID"`        // replicas whose actors keep failing
+	Unanswered      []uint64          `json:"unanswered,omitempty" openapi:"[]NodeID"`     // nodes that a recovery waits for
 }
 
 // State is the state of a member.
@@ -87,13 +86,13 @@ const (
 
 // Members is the list of members as seen by one node.
 type Members struct {
-	Self    uint64   `json:"self"` // id of the node that answered
+	Self    uint64   `json:"self" openapi:"NodeID"` // id of the node that answered
 	Members []Member `json:"members"`
 }
 
 // Member is one node of the membership.
 type Member struct {
-	ID            uint64            `json:"id"`
+	ID            uint64            `json:"id" openapi:"NodeID"`
 	Name          string            `json:"name"`
 	Address       string            `json:"address"`
 	GossipAddress string            `json:"gossip_address"`
@@ -106,14 +105,14 @@ type Member struct {
 
 // Topic is one topic with its partitions.
 type Topic struct {
-	Name              string      `json:"name"`
+	Name              string      `json:"name" openapi:"TopicName"`
 	ID                string      `json:"id"` // hexadecimal; a topic that is deleted and created again gets another id
-	ReplicationFactor uint32      `json:"replication_factor"`
+	ReplicationFactor uint32      `json:"replication_factor" jsonschema:"minimum=1"`
 	Partitions        []Partition `json:"partitions"`
 	// Tracked is true if the app's replicas report who has the data. Nothing is known about the data of other topics.
 	Tracked         bool   `json:"tracked"`
-	MinInSync       uint32 `json:"min_in_sync,omitempty"`
-	UncleanElection bool   `json:"unclean_election,omitempty"`
+	MinInSync       uint32 `json:"min_in_sync,omitempty" jsonschema:"minimum=1"`
+	UncleanElection bool   `json:"unclean_election,omitempty"` // an offline partition may lose acknowledged writes in order to get a leader
 }
 
 // Topics is one page of the topics, by name.
@@ -142,10 +141,10 @@ type TopicOptions struct {
 // KindStatus describes a kind of replicated actors.
 type KindStatus struct {
 	Name              string `json:"name"`
-	Type              string `json:"type"` // "durable", "machine", "actors" or "singleton"
-	ReplicationFactor uint32 `json:"replication_factor"`
-	Partitions        uint32 `json:"partitions"` // with those that are being split off
-	Moving            uint32 `json:"moving"`     // partitions whose replicas are being created or moved
+	Type              string `json:"type" jsonschema:"enum=durable,enum=machine,enum=actors,enum=singleton"` // "durable", "machine", "actors" or "singleton"
+	ReplicationFactor uint32 `json:"replication_factor" jsonschema:"minimum=1"`
+	Partitions        uint32 `json:"partitions" jsonschema:"minimum=1"` // with those that are being split off
+	Moving            uint32 `json:"moving"`                            // partitions whose replicas are being created or moved
 	// Splitting counts the splits that are under way, or were asked for and have not begun.
 	Splitting uint32 `json:"splitting,omitempty"`
 	// SplitProblem says why one of them is stuck, "" if none is.
@@ -171,21 +170,21 @@ type Kind struct {
 // KindPartition is a partition of a kind. Its keys are served by the leader.
 type KindPartition struct {
 	Partition uint32   `json:"partition"`
-	Leader    uint64   `json:"leader"`         // 0: none is known
-	Replicas  []uint64 `json:"replicas"`       // where replicas are wanted
-	Voters    []uint64 `json:"voters"`         // where they are, empty if no replica answers
-	Down      []uint64 `json:"down,omitempty"` // those of Replicas whose nodes are dead or have left
-	Moving    bool     `json:"moving"`         // the voters are not the wanted replicas yet
-	Reason    string   `json:"reason"`         // of the last move
+	Leader    uint64   `json:"leader" openapi:"NodeID"`           // 0: none is known
+	Replicas  []uint64 `json:"replicas" openapi:"[]NodeID"`       // where replicas are wanted
+	Voters    []uint64 `json:"voters" openapi:"[]NodeID"`         // where they are, empty if no replica answers
+	Down      []uint64 `json:"down,omitempty" openapi:"[]NodeID"` // those of Replicas whose nodes are dead or have left
+	Moving    bool     `json:"moving"`                            // the voters are not the wanted replicas yet
+	Reason    string   `json:"reason"`                            // of the last move
 
 	State    GroupState `json:"state,omitempty"`
-	CaughtUp []uint64   `json:"caught_up,omitempty"` // those of Voters that follow the leader and have its log
-	Halted   []uint64   `json:"halted,omitempty"`    // nodes whose replicas have halted
-	Detail   string     `json:"detail,omitempty"`    // why the state is not GroupHealthy
+	CaughtUp []uint64   `json:"caught_up,omitempty" openapi:"[]NodeID"` // those of Voters that follow the leader and have its log
+	Halted   []uint64   `json:"halted,omitempty" openapi:"[]NodeID"`    // nodes whose replicas have halted
+	Detail   string     `json:"detail,omitempty"`                       // why the state is not GroupHealthy
 
-	// The partition has the keys for which router.PartitionOf(key, Modulus) is its number. While it
-	// is Filling, they still belong to the partition that it is split off from.
-	Modulus     uint32 `json:"modulus,omitempty"`
+	// The partition has the keys whose XXH64, divided by Modulus, leaves its number as the remainder (router.PartitionOf).
+	// While it is Filling, they still belong to the partition that it is split off from.
+	Modulus     uint32 `json:"modulus,omitempty" jsonschema:"minimum=1"`
 	Filling     bool   `json:"filling,omitempty"`
 	SplitReason string `json:"split_reason,omitempty"` // why it was split off
 }
@@ -202,7 +201,7 @@ type Plan struct {
 type Split struct {
 	Kind      string `json:"kind"`
 	Partition uint32 `json:"partition"`
-	Child     uint32 `json:"child"`
+	Child     uint32 `json:"child" jsonschema:"minimum=1"`
 	Reason    string `json:"reason"`
 	Begun     bool   `json:"begun"`
 }
@@ -212,14 +211,14 @@ type ReplicaMove struct {
 	Name      string   `json:"name"`  // of the kind or topic
 	Topic     bool     `json:"topic"` // whether it is a topic
 	Partition uint32   `json:"partition"`
-	Before    []uint64 `json:"before"`
-	After     []uint64 `json:"after"`
+	Before    []uint64 `json:"before" openapi:"[]NodeID"`
+	After     []uint64 `json:"after" openapi:"[]NodeID"`
 	Reason    string   `json:"reason"`
 }
 
 // Health is the answer of /livez and /readyz if the node is healthy. Otherwise the answer is an Error.
 type Health struct {
-	Status     string      `json:"status"` // "ok"
+	Status     string      `json:"status" jsonschema:"enum=ok"` // "ok"
 	Conditions []Condition `json:"conditions,omitempty"`
 	Diagnosis  *Diagnosis  `json:"diagnosis,omitempty"`
 }

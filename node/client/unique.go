@@ -2,11 +2,11 @@ package client
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
+	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
 // UniqueIndex is a unique index, in all partitions together.
@@ -18,19 +18,17 @@ type UniqueIndex = inspection.UniqueIndex
 type UniqueFault = inspection.UniqueFault
 
 // askUnique sends a request about a unique index.
-func askUnique[T any](ctx context.Context, d Durable, method, index, action string, query url.Values) (*T, error) {
+func askUnique[Out any](ctx context.Context, d Durable, op operation.Of[none, Out], index string, query url.Values) (nothing Out, _ error) {
 	if index == "" {
-		return nil, errNoIndex()
+		return nothing, errNoIndex()
 	}
-	return answerTo[T](ctx, d.client, call{method: method, path: d.path + "/uniques/" + segment(index) + action, query: query, write: method != http.MethodGet})
+	return Invoke(ctx, d.client, op, nil, query, d.kind, index)
 }
 
 // Lookup returns the key that has a value in a unique index, or "" if none has. While the index is not ready, it
 // fails with CodeUnavailable instead of finding none.
 func (d Durable) Lookup(ctx context.Context, index, value string) (key string, _ error) {
-	owner, err := askUnique[struct {
-		Key string `json:"key"`
-	}](ctx, d, http.MethodGet, index, "/owner", url.Values{"value": {value}})
+	owner, err := askUnique(ctx, d, Operations.GetUniqueOwner(), index, url.Values{"value": {value}})
 	if err != nil {
 		return "", err
 	}
@@ -43,7 +41,7 @@ type Duplicates = inspection.Duplicates
 
 // Duplicates returns those after a key: by default up to 100, and at most 1,000.
 func (d Durable) Duplicates(ctx context.Context, index, after string, limit int) (*Duplicates, error) {
-	return askUnique[Duplicates](ctx, d, http.MethodGet, index, "/duplicates", url.Values{"after": {after}, "limit": {strconv.Itoa(limit)}})
+	return askUnique(ctx, d, Operations.ListDuplicates(), index, url.Values{"after": {after}, "limit": {strconv.Itoa(limit)}})
 }
 
 // UniqueCheck is a page of the comparison of a unique index with the states.
@@ -53,12 +51,12 @@ type UniqueCheck = inspection.UniqueCheck
 // VerifyUnique checks for the next values that their owners have them, and after those for the next keys that they own
 // their values. It changes nothing, but locks each key for a moment. after is the Next of the page before.
 func (d Durable) VerifyUnique(ctx context.Context, index, after string) (*UniqueCheck, error) {
-	return askUnique[UniqueCheck](ctx, d, http.MethodGet, index, "/verify", url.Values{"after": {after}})
+	return askUnique(ctx, d, Operations.VerifyUnique(), index, url.Values{"after": {after}})
 }
 
 // RebuildUnique is [Durable.VerifyUnique], but also corrects the index. Duplicates remain. It is safe to repeat.
 func (d Durable) RebuildUnique(ctx context.Context, index, after string) (*UniqueCheck, error) {
-	return askUnique[UniqueCheck](ctx, d, http.MethodPost, index, "/rebuild", url.Values{"after": {after}})
+	return askUnique(ctx, d, Operations.RebuildUnique(), index, url.Values{"after": {after}})
 }
 
 // DropUnique removes a unique index that is IndexMissing, as after a rollback. Its values are released in the
@@ -67,5 +65,5 @@ func (d Durable) DropUnique(ctx context.Context, index string) error {
 	if index == "" {
 		return errNoIndex()
 	}
-	return d.client.do(ctx, call{method: http.MethodDelete, path: d.path + "/uniques/" + segment(index), write: true}, nil)
+	return errorOf(Invoke(ctx, d.client, Operations.DropUnique(), nil, nil, d.kind, index))
 }

@@ -99,7 +99,6 @@ func settingNames(t *testing.T) []string {
 
 // apiItem has what the test reads of an operation, a parameter or a schema in openapi.yaml.
 type apiItem struct {
-	Ref        string `yaml:"$ref"`
 	Name       string
 	Type       yaml.Node
 	Parameters []apiItem
@@ -111,7 +110,7 @@ func routeNames(t *testing.T) []string {
 	t.Helper()
 	var api struct {
 		Paths      map[string]map[string]yaml.Node
-		Components struct{ Parameters, Schemas map[string]apiItem }
+		Components struct{ Schemas map[string]apiItem }
 	}
 	b, err := os.ReadFile(filepath.Join("..", "admin", "openapi.yaml"))
 	if err == nil {
@@ -122,6 +121,12 @@ func routeNames(t *testing.T) []string {
 	}
 	var out []string
 	for path, methods := range api.Paths {
+		var inPath []apiItem
+		if list, ok := methods["parameters"]; ok {
+			if err := list.Decode(&inPath); err != nil {
+				t.Fatal(err)
+			}
+		}
 		for method, body := range methods {
 			if body.Kind != yaml.MappingNode {
 				continue // the parameters in the path
@@ -132,10 +137,7 @@ func routeNames(t *testing.T) []string {
 			}
 			route := "route " + strings.ToUpper(method) + " " + path
 			out = append(out, route)
-			for _, p := range operation.Parameters {
-				if p.Ref != "" {
-					p = api.Components.Parameters[filepath.Base(p.Ref)]
-				}
+			for _, p := range slices.Concat(inPath, operation.Parameters) {
 				out = append(out, route+" "+p.Name)
 			}
 		}

@@ -21,7 +21,6 @@ var generatedPart = regexp.MustCompile(`Generated from internal/status/finding\.
 func TestGenerated(t *testing.T) {
 	for name, part := range map[string]string{
 		"node/client/causes.go":   "\n" + forEach(constant) + "\n",
-		"node/admin/openapi.yaml": forEach(enumValue),
 		"node/deploy/alerts.yaml": "\n" + forEach(alertRule),
 		"docs/health.md":          "\n| exit code | cause | meaning |\n|---|---|---|\n" + forEach(tableRow) + "\n",
 	} {
@@ -64,8 +63,6 @@ func constant(t *Type) string {
 	}
 	return fmt.Sprintf("Cause%s Cause = %q // %d: %s\n", &name, t.Cause, t.ExitCode, t.Summary)
 }
-
-func enumValue(t *Type) string { return "                  - " + t.Cause + "\n" }
 
 func tableRow(t *Type) string {
 	return fmt.Sprintf("| %d | [`%s`](%s) | %s |\n", t.ExitCode, t.Cause, t.Link, strings.TrimSpace(capitalized(t.Summary)+". "+t.Detail))

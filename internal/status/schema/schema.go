@@ -21,12 +21,12 @@ const (
 type Programs struct {
 	Programs []Program `json:"programs"`
 	// Unknown lists the nodes that have not described their program.
-	Unknown []uint64 `json:"unknown"`
+	Unknown []uint64 `json:"unknown" openapi:"[]NodeID"`
 }
 
 // Program is a description that several nodes may share.
 type Program struct {
-	Nodes []uint64 `json:"nodes"`
+	Nodes []uint64 `json:"nodes" openapi:"[]NodeID"`
 	Kinds []Kind   `json:"kinds"`
 }
 
@@ -34,16 +34,16 @@ type Program struct {
 type Kind struct {
 	Name string `json:"name"`
 	// Version is that of the states that the program writes, or of the runs that it starts.
-	Version  int    `json:"version,omitempty"`
+	Version  int    `json:"version,omitempty" jsonschema:"minimum=1"`
 	Workflow bool   `json:"workflow,omitempty"`
 	Types    []Type `json:"types,omitempty"`
 	// Removed lists the paths that were given to ringactor.Removed.
 	Removed []string `json:"removed,omitempty"`
 	// Renames lists the old and the new names that were given to ringactor.Renamed.
 	Renames [][2]string `json:"renames,omitempty"`
-	// Keeps says for how long the kind keeps its data.
+	// Keeps says for how long the kind keeps unchanged keys, ended runs, events and request ids.
 	Keeps Retention `json:"keeps,omitzero"`
-	// TooLarge says that the kind had no room within MaxBytes, so only its name is set.
+	// TooLarge says that the kind had no room in the 1 MiB of its program's description, so only its name is set.
 	TooLarge bool `json:"too_large,omitempty"`
 
 	Own `json:"-"`

@@ -8,8 +8,9 @@ import (
 // Changes answers GET /v1/changes.
 type Changes struct {
 	Updates  []Update `json:"updates"`
-	Revision uint64   `json:"revision"`
-	Cluster  string   `json:"cluster"`
+	Revision uint64   `json:"revision"` // the parameter after of the next request
+	// The id of the cluster. A restore changes it, and uses revisions again.
+	Cluster string `json:"cluster"`
 }
 
 // Update has the changes of one revision.
@@ -58,4 +59,15 @@ func (in Changes) Decode() (coordapi.Changes[coord.Update], error) {
 		out.Updates = append(out.Updates, coord.Update{Revision: update.Revision, Changes: changes})
 	}
 	return out, nil
+}
+
+// ConfigEvent is a change of the cluster's configuration.
+type ConfigEvent struct {
+	// After a reset the present values follow, each as a put, and then current.
+	Type string `json:"type" jsonschema:"enum=put,enum=delete,enum=reset,enum=current"`
+	Key  string `json:"key,omitempty"`
+	Value
+	Revision uint64 `json:"revision,omitempty" jsonschema:"minimum=1"`
+	Lease    uint64 `json:"lease,omitempty" jsonschema:"minimum=1"` // the lease with which the key ends
+	Cluster  string `json:"cluster,omitempty"`                      // with the type current: the id of the cluster, which a restore changes
 }

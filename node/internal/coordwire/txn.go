@@ -11,35 +11,36 @@ import (
 // MaxTxnBytes fits the largest transaction, even if JSON escapes every byte of it.
 const MaxTxnBytes = 6*512<<10 + 64<<10
 
-// Txn is the body of POST /v1/txn.
+// Txn is the body of POST /v1/txn. Keys and values have at most 512 KiB together.
 type Txn struct {
-	If   []Condition `json:"if,omitempty"`
-	Then []Op        `json:"then,omitempty"`
+	If   []Condition `json:"if,omitempty"`   // at most 128
+	Then []Op        `json:"then,omitempty"` // at most 128, which are applied in order
 }
 
 // Condition has Key with one of Revision, Value and Exists, or Lock with Token.
 type Condition struct {
 	Key      *string `json:"key,omitempty"`
-	Revision *uint64 `json:"revision,omitempty"`
+	Revision *uint64 `json:"revision,omitempty"` // the key has this revision; 0: it does not exist
 	Value
 	Exists *bool   `json:"exists,omitempty"`
 	Lock   *string `json:"lock,omitempty"`
-	Token  *uint64 `json:"token,omitempty"`
+	Token  *uint64 `json:"token,omitempty"` // the grant with this token holds the lock
 }
 
 // Op has Put with Value and perhaps Lease, or Delete, or DeletePrefix.
 type Op struct {
-	Put *string `json:"put,omitempty"`
+	Put *string `json:"put,omitempty"` // the key to set
 	Value
-	Lease        *uint64 `json:"lease,omitempty"`
-	Delete       *string `json:"delete,omitempty"`
+	Lease  *uint64 `json:"lease,omitempty"`  // for put: the key ends with this lease
+	Delete *string `json:"delete,omitempty"` // the key to delete
+	// Delete all keys that begin with it. It must not be empty.
 	DeletePrefix *string `json:"delete_prefix,omitempty"`
 }
 
 // TxnResult answers a Txn.
 type TxnResult struct {
 	Revision uint64 `json:"revision"`
-	Deleted  int    `json:"deleted"`
+	Deleted  int    `json:"deleted"` // the number of keys
 }
 
 // CheckText refuses a name that JSON would change.

@@ -7,8 +7,8 @@ import (
 
 // Value is the string "value" if it is UTF-8, and otherwise "value_base64".
 type Value struct {
-	Text   *string `json:"value,omitempty"`
-	Base64 *[]byte `json:"value_base64,omitempty"`
+	Text   *string `json:"value,omitempty"`        // the value if it is UTF-8
+	Base64 *[]byte `json:"value_base64,omitempty"` // the value in base64 if it is not UTF-8
 }
 
 // EncodeValue sets one of the fields.
@@ -50,20 +50,24 @@ func (v Value) DecodeOptional() ([]byte, error) {
 	return v.Decode()
 }
 
-// Entry is a key with its value. Reads use it in place of client.ConfigEntry, whose methods make the
+// Entry is a key with its value.
+//
+// Reads use it in place of client.ConfigEntry, whose methods make the
 // JSON package go through the text twice more.
 type Entry struct {
 	Key string `json:"key"`
 	Value
-	Revision uint64 `json:"revision"`
-	Lease    uint64 `json:"lease,omitempty"`
+	// Of the last write. Later writes to any key have higher revisions.
+	Revision uint64 `json:"revision" jsonschema:"minimum=1"`
+	Lease    uint64 `json:"lease,omitempty" jsonschema:"minimum=1"` // the lease with which the key ends
 }
 
 // MaxReads is the number of keys in one GET /v1/read.
 const MaxReads = 32
 
-// Reads answers GET /v1/read, in the order of its keys. E is client.Error, whose package imports this
-// one.
+// Reads answers GET /v1/read, in the order of its keys.
+//
+// E is client.Error, whose package imports this one.
 type Reads[E any] struct {
 	Results []Read[E] `json:"results"`
 }
@@ -72,4 +76,10 @@ type Reads[E any] struct {
 type Read[E any] struct {
 	Entry Entry `json:"entry,omitzero"`
 	Error *E    `json:"error,omitempty"`
+}
+
+// ConfigWrite has exactly one of value and value_base64, of at most 64 KiB.
+type ConfigWrite struct {
+	Value
+	Revision *uint64 `json:"revision,omitempty"` // write only if the key has this revision; 0: only if it does not exist
 }

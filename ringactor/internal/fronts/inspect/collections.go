@@ -32,14 +32,6 @@ func (k Kind) Items(ctx context.Context, key, collection, after string, limit ui
 	return &inspection.Items{Collection: collectionOf(page), Items: listOf(page.GetItems(), itemOf), More: page.GetMore()}, nil
 }
 
-// LineCollection is items of one collection in a Line.
-type LineCollection struct {
-	Name     string            `json:"name"`
-	Type     string            `json:"type"`
-	Numbered bool              `json:"numbered,omitempty"`
-	Items    []inspection.Item `json:"items"`
-}
-
 func lineCollections(to *[]*protocol.CollectionView) field {
 	return array(func(text json.RawMessage) error {
 		c := &protocol.CollectionView{}

@@ -26,12 +26,6 @@ const (
 	wholeImportBytes = 1 << 20
 )
 
-// Exported is a page of an export. It may be empty although Next is not.
-type Exported struct {
-	Lines []Line `json:"lines"`
-	Next  string `json:"next,omitempty"`
-}
-
 // Export returns the next states, items and reminders, partition by partition.
 func (k Kind) Export(ctx context.Context, prefix, cursor string) (*Exported, error) {
 	at, err := k.bookmarkOf(cursor)
@@ -52,15 +46,6 @@ func (k Kind) Export(ctx context.Context, prefix, cursor string) (*Exported, err
 	}
 	out.Next = cursorOf(at)
 	return out, nil
-}
-
-// Imported is the result of an import.
-type Imported struct {
-	Imported      int            `json:"imported"`
-	SkippedLines  []int          `json:"skipped_lines"`
-	UnknownFields []UnknownField `json:"unknown_fields,omitempty"`
-
-	uncompared bool // a leader has not looked for unknown fields
 }
 
 // pass says whether the partitions are to check the lines of an import, or to store them.
@@ -193,7 +178,7 @@ func (k Kind) importAll(ctx context.Context, shares []share, rule protocol.Impor
 		unknown = unknown || s.failure != nil && s.failure.Code == partition.CodeUnknownOutcome
 	}
 	slices.Sort(out.SkippedLines)
-	out.addUnknownFields(shares)
+	addUnknownFields(out, shares)
 	if failed == nil {
 		return out, stored, nil
 	}

@@ -178,11 +178,6 @@ func entryOf(hit *reach.Hit) inspection.IndexEntry {
 	return inspection.IndexEntry{Key: indexes.KeyAt(position), Values: indexes.ShownAt(position), State: payloadOf(hit.GetShown())}
 }
 
-// IndexCount is the number of entries of a query.
-type IndexCount struct {
-	Count uint64 `json:"count"`
-}
-
 // Count counts all entries.
 func (q IndexQuery) Count(ctx context.Context) (*IndexCount, error) {
 	whole, _, b, err := q.open(ctx)
@@ -193,7 +188,7 @@ func (q IndexQuery) Count(ctx context.Context) (*IndexCount, error) {
 	if err != nil {
 		return nil, q.k.reach.WithProgress(ctx, whole, err)
 	}
-	return &IndexCount{count}, nil
+	return &IndexCount{Count: count}, nil
 }
 
 // VerifyIndex lets the leaders compare the entries of the next keys with their states.

@@ -15,37 +15,19 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Line is a line of an export. Its JSON is a format: files are kept.
-type Line struct {
-	Key         string              `json:"key"`
-	Continues   bool                `json:"continues,omitempty"`
-	State       *inspection.Payload `json:"state,omitempty"`
-	Reminders   []Reminder          `json:"reminders,omitempty"`
-	Collections []LineCollection    `json:"collections,omitempty"`
-}
-
-// Reminder is a reminder in a Line.
-type Reminder struct {
-	Name     string              `json:"name,omitempty"`
-	Due      time.Time           `json:"due"`
-	Relative bool                `json:"relative,omitempty"`
-	EveryMs  int64               `json:"every_ms,omitempty"`
-	Cron     string              `json:"cron,omitempty"`
-	Message  *inspection.Payload `json:"message"`
-}
-
 func lineOf(record *protocol.KeyRecord) Line {
 	line := Line{Key: record.GetKey(), Continues: record.GetContinues(), State: payloadOf(record.GetState())}
 	for _, r := range record.GetReminders() {
-		line.Reminders = append(line.Reminders, Reminder{r.GetName(), timeOf(r.GetDueMs()), r.GetRelative(), r.GetEveryMs(), r.GetCron(), payloadOf(r.GetMessage())})
+		line.Reminders = append(line.Reminders, Reminder{
+			Name: r.GetName(), Due: timeOf(r.GetDueMs()), Relative: r.GetRelative(), EveryMs: r.GetEveryMs(), Cron: r.GetCron(), Message: payloadOf(r.GetMessage()),
+		})
 	}
 	for _, c := range record.GetCollections() {
-		line.Collections = append(line.Collections, LineCollection{c.GetName(), c.GetType(), c.GetNumbered(), listOf(c.GetItems(), itemOf)})
+		line.Collections = append(line.Collections, LineCollection{Name: c.GetName(), Type: c.GetType(), Numbered: c.GetNumbered(), Items: listOf(c.GetItems(), itemOf)})
 	}
 	return line
 }

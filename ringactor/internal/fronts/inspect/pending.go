@@ -115,12 +115,6 @@ func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit
 	return out, nil
 }
 
-// Resolved says how many were retried or dropped, and where to continue.
-type Resolved struct {
-	Count uint32 `json:"count"`
-	Next  string `json:"next,omitempty"`
-}
-
 // Resolve retries or drops the next batch of selected work that is stuck. It changes one partition once, so an error
 // other than an unknown outcome means that it had no effect.
 func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Resolved, error) {

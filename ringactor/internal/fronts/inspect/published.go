@@ -4,26 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
-	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 )
-
-// Published is a page of the stored events of a key, the newest first.
-type Published struct {
-	Events []Event `json:"events"`
-	More   bool    `json:"more"`
-}
-
-// Event is something that a key has published.
-type Event struct {
-	Sequence uint64              `json:"sequence"`
-	Time     time.Time           `json:"time"`
-	Message  *inspection.Payload `json:"message"`
-}
 
 // Published returns the last events of a key whose sequence numbers are below before, or the last of all if that is 0.
 //
@@ -48,7 +33,7 @@ func (k Kind) Published(ctx context.Context, key string, before uint64, limit ui
 	}
 	out := &Published{Events: []Event{}, More: last.more}
 	for _, e := range slices.Backward(last.kept) {
-		out.Events = append(out.Events, Event{e.GetNumber(), timeOf(e.GetTimeMs()), messageOf(views.ShowEvent(e.GetMessage()))})
+		out.Events = append(out.Events, Event{Sequence: e.GetNumber(), Time: timeOf(e.GetTimeMs()), Message: messageOf(views.ShowEvent(e.GetMessage()))})
 	}
 	return out, nil
 }

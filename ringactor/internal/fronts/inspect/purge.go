@@ -48,12 +48,6 @@ func (k Kind) Purge(key string, keepReminders bool, listSenders func() ([]string
 	return Purge{k, key, keepReminders, listSenders}
 }
 
-// Purged says what one page of a purge has removed, and where to continue.
-type Purged struct {
-	inspection.Purged
-	Next string `json:"next,omitempty"`
-}
-
 // purge holds the state of one call of [Purge.Continue].
 type purge struct {
 	Purge

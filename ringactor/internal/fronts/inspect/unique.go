@@ -68,11 +68,6 @@ func (k Kind) noSuchUnique(index string, all []inspection.UniqueIndex) error {
 	return failf(partition.CodeNotFound, "kind %s has no unique index %.100q; its unique indexes: %s", k.reach.Name, index, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
-// Owner names the key that has a value in a unique index. Key is empty if none has.
-type Owner struct {
-	Key string `json:"key,omitempty"`
-}
-
 // Owner returns the key that owns a value in a unique index.
 func (k Kind) Owner(ctx context.Context, index, value string) (*Owner, error) {
 	if value == "" || len(value) > unique.MaxValue || !utf8.ValidString(value) {
@@ -82,7 +77,7 @@ func (k Kind) Owner(ctx context.Context, index, value string) (*Owner, error) {
 		return nil, err
 	}
 	key, err := k.reach.Owner(ctx, index, value, unique.Edition{})
-	return &Owner{key}, err
+	return &Owner{Key: key}, err
 }
 
 // Duplicates returns the next page of keys that couldn't claim their value in a unique index, in order.

@@ -1,0 +1,18 @@
+module github.com/hupe1980/rivven-cluster/node/admin/openapigen
+
+go 1.26.0
+
+require (
+	github.com/hupe1980/rivven-cluster v0.0.0
+	github.com/invopop/jsonschema v0.14.0
+	go.yaml.in/yaml/v4 v4.0.0
+)
+
+require (
+	github.com/bahlo/generic-list-go v0.2.0 // indirect
+	github.com/buger/jsonparser v1.1.2 // indirect
+	github.com/pb33f/ordered-map/v2 v2.3.1 // indirect
+	go.opentelemetry.io/otel v1.48.0 // indirect
+)
+
+replace github.com/hupe1980/rivven-cluster => ../../..
