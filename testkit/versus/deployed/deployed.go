@@ -31,6 +31,13 @@ const (
 	QuickFor = 1500 * time.Millisecond
 )
 
+// AtDistance describes the places of both systems, for [runner.Suite].
+const AtDistance = "the callers are one round trip from every server, and PostgreSQL's standbys are one round trip from the primary; " +
+	"--quick loads a twentieth of the keys, which fit into the caches"
+
+// A quick run at a distance has a part of the keys, because loading all of them can take many minutes there.
+const quickDivisor, quickKeysMin = 20, 1000
+
 // Data says what a system is filled with.
 type Data struct {
 	// Name tells apart the sorts of data that a suite has.
@@ -75,6 +82,9 @@ func (b *Bench) Measure(ctx context.Context, r runner.Round, data Data) (sample 
 			b.stop(buildOf(r))
 		}
 	}()
+	if r.Quick && r.Distance.IsFar() {
+		data.Keys = max(data.Keys/quickDivisor, quickKeysMin)
+	}
 	if d := b.running[buildOf(r)]; r.Case == Load || d == nil || d.data != data {
 		b.stop(buildOf(r))
 		if err := b.start(ctx, r, data); err != nil {

@@ -109,13 +109,10 @@ func (j Job) Join(ctx context.Context, kind string) (*node.Node, admin.Durable, 
 // Connect returns a connection to PostgreSQL for each caller. pgx prepares each statement once.
 func (j Job) Connect(ctx context.Context, callers int) ([]*pgx.Conn, error) {
 	all := make([]*pgx.Conn, callers)
-	for i := range all {
-		var err error
-		if all[i], err = pgx.Connect(ctx, j.Database); err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
+	return all, runner.Together(callers, func(i int) (err error) {
+		all[i], err = pgx.Connect(ctx, j.Database)
+		return err
+	})
 }
 
 // Answer is what a client does once it has started. It measures the rounds that the suite asks for.

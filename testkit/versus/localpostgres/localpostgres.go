@@ -16,6 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/hupe1980/rivven-cluster/testkit/versus/distance"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
@@ -60,6 +61,8 @@ func Version() string { return runner.VersionOf("postgres") }
 // Cluster is a primary with its standbys.
 type Cluster struct {
 	URL string // of the primary
+	// NearURL reaches the primary without the delay of a distance.
+	NearURL string
 
 	dir     string
 	servers []*exec.Cmd // the primary first
@@ -86,7 +89,8 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.URL = fmt.Sprintf("postgres://%s@%s/postgres?sslmode=disable", user, addresses[0])
+	const url = "postgres://%s@%s/postgres?sslmode=disable"
+	c.URL, c.NearURL = fmt.Sprintf(url, user, addresses[0]), fmt.Sprintf(url, user, distance.Near(addresses[0]))
 	if err := c.run(ctx, "initdb", "-D", "primary", "-U", user, "-A", "trust", "-E", "UTF8", "--locale", "C", "--no-sync"); err != nil {
 		return err
 	}
@@ -128,7 +132,7 @@ func (c *Cluster) serve(ctx context.Context, name, address string) error {
 	if err != nil {
 		return err
 	}
-	line := []string{"postgres", "-D", name, "-h", host, "-p", port, "-c", "unix_socket_directories=", "-c", "cluster_name=" + name}
+	line := []string{"postgres", "-D", name, "-h", host + "," + distance.NearHost, "-p", port, "-c", "unix_socket_directories=", "-c", "cluster_name=" + name}
 	for _, setting := range settings {
 		line = append(line, "-c", setting)
 	}

@@ -77,7 +77,7 @@ func suiteOf(keys int, warmUp time.Duration) runner.Suite {
 	hot.Measure[four] = spread.Measure[rivven]
 
 	return runner.Suite{
-		Name: "query", Process: runner.Jobs(process), Close: b.Close, For: deployed.For, QuickFor: deployed.QuickFor,
+		Name: "query", Process: runner.Jobs(process), Close: b.Close, For: deployed.For, QuickFor: deployed.QuickFor, AtDistance: deployed.AtDistance,
 		Systems: []runner.System{{
 			Name: rivven, Modules: []string{"github.com/hupe1980/rivven-cluster", "go.etcd.io/raft/v3", "go.etcd.io/bbolt"},
 			Settings: "defaults: ringactor.Durable with 3 replicas and a cache of 64 MiB, mutual TLS 1.3 between nodes; the callers are on a fourth node, which has no replica",

@@ -24,6 +24,7 @@ type hashicorpCluster struct {
 	dir       string
 	addresses []string
 	timers    timers
+	inFlight  int // requests to one follower; 0 is the default
 	replicas  []*hashicorpReplica
 }
 
@@ -44,6 +45,9 @@ func openHashicorp(ctx context.Context, dir string, s setup) (cluster, error) {
 		return nil, err
 	}
 	c := newHashicorp(dir, addresses, s.timers)
+	if s.longLinks {
+		c.inFlight = 130 // its earlier default; its documentation expects a gain only at a high latency
+	}
 	for at := range 3 {
 		if err := c.start(ctx, at); err != nil {
 			return nil, err
@@ -90,7 +94,9 @@ func (c *hashicorpCluster) start(_ context.Context, at int) error {
 	if err != nil {
 		return err
 	}
-	transport, err := raft.NewTCPTransport(c.addresses[at], nil, 3, 10*time.Second, io.Discard)
+	transport, err := raft.NewTCPTransportWithConfig(c.addresses[at], nil, &raft.NetworkTransportConfig{
+		MaxPool: 3, MaxRPCsInFlight: c.inFlight, Timeout: 10 * time.Second, Logger: hclog.NewNullLogger(),
+	})
 	if err != nil {
 		return err
 	}

@@ -119,7 +119,8 @@ func propose(ctx context.Context, c cluster, proposers, groups int, d time.Durat
 		return runner.Sample{}, *err
 	}
 	all := slices.Concat(times...)
-	return runner.Sample{Value: float64(len(all)) / took.Seconds(), P50: runner.Quantile(all, 0.5), P99: runner.Quantile(all, 0.99)}, nil
+	return runner.Sample{Value: float64(len(all)) / took.Seconds(), P50: runner.Quantile(all, 0.5), P99: runner.Quantile(all, 0.99),
+		From: began, To: began.Add(took)}, nil
 }
 
 // survivors are all replicas but one.

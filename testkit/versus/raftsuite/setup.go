@@ -4,9 +4,10 @@ import "time"
 
 // setup is what differs between the clusters of the cases.
 type setup struct {
-	groups   int
-	timers   timers // of the peers
-	wholeLog bool   // no snapshot replaces a part of 100 MB of log, as in the peers by default
+	groups    int
+	timers    timers // of the peers
+	wholeLog  bool   // no snapshot replaces a part of 100 MB of log, as in the peers by default
+	longLinks bool   // the replicas are in different regions
 }
 
 // timers are the times of a group. Election timeouts are drawn from election to twice as much.

@@ -10,13 +10,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/testkit/versus/distance"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
 // Suite is the raft suite.
 func Suite() runner.Suite {
-	return runner.Suite{Name: "raft", Systems: systems(), Cases: cases(), Process: runner.Jobs(process)}
+	return runner.Suite{Name: "raft", Systems: systems(), Cases: cases(), Process: runner.Jobs(process), AtDistance: atDistance}
 }
+
+const atDistance = "the proposers are at the leader; between regions hashicorp has MaxRPCsInFlight 130; " +
+	"failover, transfer and catchup are left out, because the peers' short timers are meant for loopback"
 
 const own, hashicorp, etcd, dragon, floor, oneGroup = "rivven", "hashicorp", "etcd", "dragonboat", "floor", "rivven-one-group"
 
@@ -59,10 +63,10 @@ func cases() []runner.Case {
 		{Name: "propose/1024/16groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.8), Slow: true},
 		{Name: "propose/1024/64groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.8)},
 		{Name: "propose/1024/256groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.5), Slow: true},
-		{Name: failoverAfterKill, Unit: "ms", Measure: runner.Each(failover, peers...), Limits: append(atMost(1), runner.Limit{AtMost: 100})},
-		{Name: failoverAfterCut, Unit: "ms", Measure: runner.Each(failover, append(peers, fastProfile)...)},
-		{Name: "transfer", Unit: "ms", Measure: runner.Each(measure, peers...), Limits: []runner.Limit{{AtMost: 50}}},
-		{Name: catchingUp, Unit: "s", Measure: runner.Each(measure, peers...)},
+		{Name: failoverAfterKill, LoopbackOnly: true, Unit: "ms", Measure: runner.Each(failover, peers...), Limits: append(atMost(1), runner.Limit{AtMost: 100})},
+		{Name: failoverAfterCut, LoopbackOnly: true, Unit: "ms", Measure: runner.Each(failover, append(peers, fastProfile)...)},
+		{Name: "transfer", LoopbackOnly: true, Unit: "ms", Measure: runner.Each(measure, peers...), Limits: []runner.Limit{{AtMost: 50}}},
+		{Name: catchingUp, LoopbackOnly: true, Unit: "s", Measure: runner.Each(measure, peers...)},
 		{Name: "fdatasync", Unit: "1/s", Measure: runner.Each(measure, floor)},
 	}
 }
@@ -82,15 +86,16 @@ func groupLimits(part float64) []runner.Limit {
 
 // task is what a process is to measure.
 type task struct {
-	System string
-	Case   string
-	For    time.Duration
-	Member *member // of a cluster whose replicas have a process each; nil: this process measures
+	System   string
+	Case     string
+	For      time.Duration
+	Distance distance.Distance
+	Member   *member // of a cluster whose replicas have a process each; nil: this process measures
 }
 
 // measure runs one sample in a fresh process.
 func measure(ctx context.Context, r runner.Round) (runner.Sample, error) {
-	return runner.SampleOf(runner.Start(ctx, r, runner.Job(task{System: r.System, Case: r.Case, For: r.For})))
+	return runner.SampleOf(runner.Start(ctx, r, runner.Job(task{System: r.System, Case: r.Case, For: r.For, Distance: r.Distance})))
 }
 
 // process measures and prints the sample.
@@ -122,7 +127,7 @@ func (t task) run(ctx context.Context, dir string) (runner.Sample, error) {
 	open := map[string]func(context.Context, string, setup) (cluster, error){
 		own: openRivven, oneGroup: openRivven, hashicorp: openHashicorp, etcd: openEtcd, dragon: dragonboatPeer.open,
 	}
-	s := setup{groups: groups, timers: shortTimers, wholeLog: t.Case == catchingUp}
+	s := setup{groups: groups, timers: shortTimers, wholeLog: t.Case == catchingUp, longLinks: t.Distance.RoundTrip >= distance.Regions.RoundTrip}
 	if proposers > 0 {
 		s.timers = longTimers
 	}

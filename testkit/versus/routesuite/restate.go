@@ -17,6 +17,7 @@ import (
 	restate "github.com/restatedev/sdk-go"
 	"github.com/restatedev/sdk-go/server"
 
+	"github.com/hupe1980/rivven-cluster/testkit/versus/distance"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
@@ -41,6 +42,9 @@ func describeRestate(service string) (runner.System, bool) {
 // measureIsolated measures in a process that has only loopback, because Restate's server asks
 // GitHub for its latest release, also without telemetry.
 func measureIsolated(ctx context.Context, r runner.Round) (runner.Sample, error) {
+	if r.Distance.IsFar() { // the run is isolated already, and a further namespace would have no delay
+		return measure(ctx, r)
+	}
 	return runner.SampleOf(runner.StartIsolated(ctx, r, runner.Job(job{Isolated: &r})))
 }
 
@@ -57,8 +61,15 @@ func runIsolated(ctx context.Context, r runner.Round) error {
 }
 
 // The spare addresses of a job are those of the admin APIs, and then that of the service.
-func (j job) restateAdmin() string   { return j.Spare[j.Number] }
-func (j job) restateService() string { return j.Spare[servers] }
+func (j job) restateAdmin() string { return j.Spare[j.Number] }
+
+// restateService is near to every server, as if each had an instance of the service beside it.
+func (j job) restateService() string {
+	if j.IsFar {
+		return distance.Near(j.Spare[servers])
+	}
+	return j.Spare[servers]
+}
 
 // startRestateService serves the virtual object and the workflow, which the servers call.
 func startRestateService(j job) error {

@@ -123,6 +123,7 @@ type job struct {
 	Spare        []string    // two more addresses for each server
 	Processes    []int       // of the servers, if the client can know their processor time
 	Dir          string      // that all processes share
+	IsFar        bool        // the round runs at a distance
 
 	// Isolated replaces all of the above for a process that runs a whole round in a network namespace.
 	Isolated *runner.Round
@@ -209,7 +210,7 @@ func prepare(r runner.Round, dir string) ([]job, error) {
 	}
 	jobs := make([]job, servers+1)
 	for i := range jobs {
-		jobs[i] = job{System: r.System, Case: r.Case, For: r.For, Number: i, Dir: dir,
+		jobs[i] = job{System: r.System, Case: r.Case, For: r.For, Number: i, Dir: dir, IsFar: r.Distance.IsFar(),
 			Members: addresses[:servers], HTTP: addresses[servers : 2*servers], Spare: addresses[2*servers:]}
 	}
 	if jobs[0].isRivven() {

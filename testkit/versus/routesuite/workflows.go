@@ -2,8 +2,10 @@ package routesuite
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"strconv"
 	"sync/atomic"
@@ -24,6 +26,9 @@ const (
 
 	runSteps   = 3
 	runCallers = 64
+
+	// distantConnections is enough for all callers and for DBOS itself. A commit occupies a connection for a round trip.
+	distantConnections = "80"
 )
 
 // WorkflowSuite returns the suite "workflow".
@@ -42,6 +47,8 @@ func WorkflowSuite() runner.Suite {
 	}
 	return runner.Suite{
 		Name: "workflow", Process: runner.Jobs(process), For: 5 * time.Second, QuickFor: 2 * time.Second,
+		AtDistance: "the callers are one round trip from every server; DBOS runs beside the primary with " + distantConnections +
+			" connections, and is called over HTTP; Restate's workflow runs beside its servers",
 		Systems: []runner.System{{
 			Name: rivven, Modules: []string{"github.com/hupe1980/rivven-cluster", "go.etcd.io/raft/v3", "go.etcd.io/bbolt"},
 			Settings: "defaults: workflow.Define with 3 replicas, mutual TLS 1.3 between nodes; the callers use Execute on a fourth node, which has no replica",
@@ -91,21 +98,53 @@ func workflowKind() ringactor.Kind {
 func (j job) startRuns(ctx context.Context) (execute, error) {
 	switch j.System {
 	case dbosSystem:
-		return startDBOS(context.WithoutCancel(ctx), j.Database)
+		run, err := startDBOS(context.WithoutCancel(ctx), j.Database)
+		if err != nil || !j.IsFar {
+			return run, err
+		}
+		return behindHTTP(run)
 	case restateSystem:
-		client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: runCallers}}
-		return func(ctx context.Context, id string, input int64) (int64, error) {
-			body, err := fetch(ctx, client, http.MethodPost, "http://"+j.HTTP[input%servers]+"/steps/"+id+"/run", fmt.Sprint(input))
-			if err != nil {
-				return 0, err
-			}
-			return strconv.ParseInt(string(body), 10, 64)
-		}, nil
+		return executeAt(j.HTTP...), nil
 	}
 	n, err := joinNode(ctx, j, workflowKind())
 	return func(ctx context.Context, id string, input int64) (int64, error) {
 		return threeSteps.Execute(ctx, n, id, input)
 	}, err
+}
+
+// executeAt sends the runs to HTTP servers in turn.
+func executeAt(addresses ...string) execute {
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: runCallers}}
+	return func(ctx context.Context, id string, input int64) (int64, error) {
+		body, err := fetch(ctx, client, http.MethodPost, "http://"+addresses[int(input)%len(addresses)]+"/steps/"+id+"/run", fmt.Sprint(input))
+		if err != nil {
+			return 0, err
+		}
+		return strconv.ParseInt(string(body), 10, 64)
+	}
+}
+
+// behindHTTP puts a link between a library and its callers, who then pay one round trip, as with the other systems.
+func behindHTTP(run execute) (execute, error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	routes := http.NewServeMux()
+	routes.HandleFunc("POST /steps/{id}/run", func(w http.ResponseWriter, r *http.Request) {
+		var number int64
+		err := json.NewDecoder(r.Body).Decode(&number)
+		if err == nil {
+			number, err = run(r.Context(), r.PathValue("id"), number)
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		_, _ = fmt.Fprint(w, number)
+	})
+	go func() { _ = http.Serve(listener, routes) }() // the callers report a server that has ended
+	return executeAt(listener.Addr().String()), nil
 }
 
 func restateWorkflow() restate.ServiceDefinition {
@@ -154,5 +193,8 @@ func measureDBOS(ctx context.Context, r runner.Round) (runner.Sample, error) {
 	}
 	defer database.Stop()
 	client := job{System: r.System, Case: r.Case, For: r.For, Number: servers, Database: database.URL, Processes: database.Processes()}
+	if r.Distance.IsFar() {
+		client.IsFar, client.Database = true, database.NearURL+"&pool_max_conns="+distantConnections
+	}
 	return runner.SampleOf(runner.Start(ctx, r, runner.Job(client)))
 }

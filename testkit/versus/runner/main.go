@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/distance"
 )
 
 // Known are the suites that the command line takes; one that is not registered is refused by name.
@@ -27,6 +29,10 @@ func Main(ctx context.Context, suites []Suite, args []string, stdout, stderr io.
 		}
 		return 0
 	}
+	isDistant := len(args) > 0 && args[0] == distantCommand
+	if isDistant {
+		args = args[1:]
+	}
 	s, o, format, err := parse(suites, args, stderr)
 	if errors.Is(err, flag.ErrHelp) {
 		return 0
@@ -34,6 +40,17 @@ func Main(ctx context.Context, suites []Suite, args []string, stdout, stderr io.
 	if err != nil {
 		_, _ = fmt.Fprintln(stderr, "versus:", err)
 		return 2
+	}
+	if isDistant {
+		o.meter, err = distance.Impose(o.distance)
+	} else if o.distance.IsFar() {
+		if err = runDistant(ctx, args, stdout, stderr); err == nil {
+			return 0
+		}
+	}
+	if err != nil {
+		_, _ = fmt.Fprintln(stderr, "versus: measuring at a distance:", err)
+		return 1
 	}
 	notes := stdout
 	var p printer = tablePrinter{out: stdout}
@@ -68,13 +85,18 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 		flags.PrintDefaults()
 	}
 	format := flags.String("o", "table", "output: table or json (one object a line)")
-	flags.BoolVar(&o.Quick, "quick", false, "end within five minutes")
+	flags.BoolVar(&o.Quick, "quick", false, "end within five minutes on loopback")
 	flags.IntVar(&o.Rounds, "rounds", roundsMin, "rounds, at least 5")
 	flags.DurationVar(&o.For, "for", 0, "how long one measurement takes; 0 means the suite's default: mostly 2s, and 400ms with -quick")
 	flags.StringVar(&cases, "case", "", "run only the cases with one of these names, or that begin with one, separated by commas")
 	flags.StringVar(&systems, "system", "", "run only these systems, separated by commas")
 	flags.StringVar(&o.Profile, "profile", "", "write CPU profiles of all processes into this folder")
 	other := flags.String(before, "", "another build of this program, which takes turns with this one as the system \"before\"")
+	flags.Func("distance", "delay packets and syncs as between zones or regions; needs Linux and root", func(name string) (err error) {
+		o.distance, err = distance.Parse(name)
+		return err
+	})
+	realDisk := flags.Bool("real-disk", false, "with -distance, delay only packets")
 	name := ""
 	for rest := args; ; {
 		if err := flags.Parse(rest); err != nil {
@@ -94,15 +116,25 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 	if o.Rounds < roundsMin {
 		return Suite{}, o, "", fmt.Errorf("%d rounds: a median takes at least %d", o.Rounds, roundsMin)
 	}
+	if *realDisk {
+		if !o.distance.IsFar() {
+			return Suite{}, o, "", errors.New("--real-disk needs --distance")
+		}
+		o.distance.Sync = 0
+	}
 	o.Cases, o.Systems = list(cases), list(systems)
 	s, err := choose(suites, name)
 	if err == nil && *other != "" {
 		s = s.withBefore(*other)
 	}
-	if o.Quick {
-		o.For = cmp.Or(o.For, s.QuickFor, 400*time.Millisecond)
+	if err == nil && o.distance.IsFar() {
+		s, err = s.atDistance(o.Cases)
 	}
-	o.For = cmp.Or(o.For, s.For, 2*time.Second)
+	usual := cmp.Or(s.For, 2*time.Second)
+	if o.Quick {
+		usual = cmp.Or(s.QuickFor, 400*time.Millisecond)
+	}
+	o.For = cmp.Or(o.For, max(usual, roundTripsMin*o.distance.RoundTrip))
 	if err == nil && o.Profile != "" {
 		err = os.MkdirAll(o.Profile, 0o755)
 	}

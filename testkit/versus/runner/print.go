@@ -53,6 +53,9 @@ func (p tablePrinter) rows(s Suite, c Case, rows []Row) error {
 		if r.CPU > 0 {
 			_, _ = fmt.Fprintf(p.out, "  %s: %s µs of processor time for each, in servers and clients\n", r.System, short(r.CPU))
 		}
+		if r.Distance != nil {
+			_, _ = fmt.Fprintf(p.out, "  %s: %s\n", r.System, r.Distance)
+		}
 	}
 	for _, verdict := range verdicts(s, c, rows) {
 		_, _ = fmt.Fprintln(p.out, "  "+verdict)

@@ -21,8 +21,8 @@ const processCommand = "process"
 // profileEnv names the file of a process's CPU profile.
 const profileEnv = "VERSUS_PROFILE"
 
-// lineDeadline is how long a process may keep silent.
-const lineDeadline = 10 * time.Minute
+// lineDeadline is how long a process may keep silent. Loading a large state between regions takes longest.
+const lineDeadline = 30 * time.Minute
 
 // Process is a run of this program on its own. It speaks in lines: what it prints on standard output, and what it is
 // sent on standard input; it ends when that is closed. Not safe for concurrent use.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/distance"
 )
 
 // roundsMin is how many rounds make a median here.
@@ -20,6 +22,9 @@ type Options struct {
 	Cases   []string      // names of the cases to run, or prefixes of names, all where empty
 	Systems []string      // to run, all where empty
 	Profile string
+
+	distance distance.Distance
+	meter    *distance.Meter // nil on loopback
 }
 
 // Run measures a suite and calls done with the rows of each case as it ends. A measurement that failed ends neither
@@ -65,6 +70,7 @@ func (o Options) runs(s System) bool {
 
 func runCase(ctx context.Context, s Suite, c Case, o Options) ([]Row, error) {
 	samples := make(map[string][]Sample)
+	readings := make(map[string][]distance.Reading)
 	var errs []error
 	for round := range max(o.Rounds, roundsMin) {
 		for _, system := range s.Systems {
@@ -72,7 +78,10 @@ func runCase(ctx context.Context, s Suite, c Case, o Options) ([]Row, error) {
 			if measure == nil || !o.runs(system) || ctx.Err() != nil {
 				continue
 			}
-			sample, err := measure(ctx, Round{Suite: s.Name, Case: c.Name, System: system.Name, Number: round, For: o.For, Quick: o.Quick, Profile: o.Profile})
+			if o.meter != nil {
+				measure = metered(measure, o.meter, func(r distance.Reading) { readings[system.Name] = append(readings[system.Name], r) })
+			}
+			sample, err := measure(ctx, Round{Suite: s.Name, Case: c.Name, System: system.Name, Number: round, For: o.For, Quick: o.Quick, Profile: o.Profile, Distance: o.distance})
 			if err != nil {
 				errs = append(errs, fmt.Errorf("%s %s, %s, round %d: %w", s.Name, c.Name, system.Name, round+1, err))
 				continue
@@ -83,7 +92,9 @@ func runCase(ctx context.Context, s Suite, c Case, o Options) ([]Row, error) {
 	var rows []Row
 	for _, system := range s.Systems {
 		if taken := samples[system.Name]; len(taken) > 0 {
-			rows = append(rows, row(s.Name, c, system.Name, taken))
+			r := row(s.Name, c, system.Name, taken)
+			r.Distance = delaysOf(o.distance, readings[system.Name])
+			rows = append(rows, r)
 		}
 	}
 	return rows, errors.Join(errs...)

@@ -16,8 +16,8 @@ import (
 
 // TestMain lets Start run this test binary as a process of the suite.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == processCommand {
-		os.Exit(Main(context.Background(), []Suite{{Name: "echo", Process: echoProcess}}, os.Args[1:], os.Stdout, os.Stderr))
+	if len(os.Args) > 1 && (os.Args[1] == processCommand || os.Args[1] == distantCommand) {
+		os.Exit(Main(context.Background(), []Suite{{Name: "echo", Process: echoProcess}, distantSuite()}, os.Args[1:], os.Stdout, os.Stderr))
 	}
 	os.Exit(m.Run())
 }

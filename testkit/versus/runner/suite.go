@@ -3,6 +3,8 @@ package runner
 import (
 	"context"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/distance"
 )
 
 // Suite is one table: cases × systems.
@@ -19,6 +21,9 @@ type Suite struct {
 	For, QuickFor time.Duration
 	// Axis says what the last parts of the names of the cases mean. If it is set, a chart follows the table.
 	Axis string
+	// AtDistance says where the callers are at a distance, and which settings differ there. If it is empty, the
+	// suite runs only on loopback.
+	AtDistance string
 }
 
 // System is one of those that are compared. The first of a suite is this project's own: ratios are its figure over
@@ -42,6 +47,8 @@ type Case struct {
 	Slow    bool // left out with Quick, unless it is asked for by name
 	// MemoryMB is the limit for the own memory of the first system; zero if there is none.
 	MemoryMB float64
+	// LoopbackOnly leaves the case out at a distance, where its settings would be unfair.
+	LoopbackOnly bool
 }
 
 // Limit is what the first system of a suite has to reach in a case.
@@ -71,6 +78,7 @@ type Round struct {
 	Quick               bool
 	Profile             string // folder for profiles of the processes, empty for none
 	Program             string // another build that [Start] runs, empty for this one
+	Distance            distance.Distance
 }
 
 // Sample is the result of one round.
@@ -79,19 +87,21 @@ type Sample struct {
 	P50, P99 time.Duration // zero where the case has none
 	CPU      time.Duration // processor time of all processes for one operation; zero if it isn't measured
 	Memory   Memory        // of the servers; zero if it isn't measured
+	From, To time.Time     // when answers counted; zero if the case doesn't say
 }
 
 // Row is the figure of one system in one case, in the form that -o json prints.
 type Row struct {
-	Suite  string   `json:"suite"`
-	Case   string   `json:"case"`
-	System string   `json:"system"`
-	Value  float64  `json:"value"`
-	Unit   string   `json:"unit"`
-	P50    *float64 `json:"p50_ms"` // null where the case has none
-	P99    *float64 `json:"p99_ms"`
-	CPU    float64  `json:"cpu_us,omitempty"` // for one operation
-	Memory          // the highest of all rounds
+	Suite    string   `json:"suite"`
+	Case     string   `json:"case"`
+	System   string   `json:"system"`
+	Value    float64  `json:"value"`
+	Unit     string   `json:"unit"`
+	P50      *float64 `json:"p50_ms"` // null where the case has none
+	P99      *float64 `json:"p99_ms"`
+	CPU      float64  `json:"cpu_us,omitempty"` // for one operation
+	Memory            // the highest of all rounds
+	Distance *Delays  `json:"distance,omitempty"` // nil on loopback
 
 	Low, High float64 `json:"-"` // of the rounds' values
 }

@@ -28,6 +28,7 @@ func (w Window) Run(callers int, call func(caller int) error) (Sample, error) {
 		return Sample{}, err
 	}
 	before := processorTime(w.Processes)
+	from := time.Now().Add(warmUp / 2)
 	calls, took, err := drive(callers, call, warmUp/2, w.Length)
 	used, all := processorTime(w.Processes)-before, slices.Concat(took...)
 	if err == nil && len(all) == 0 {
@@ -46,7 +47,7 @@ func (w Window) Run(callers int, call func(caller int) error) (Sample, error) {
 	}
 	return Sample{
 		Value: float64(counted) / w.Length.Seconds(), CPU: used / time.Duration(made),
-		P50: Quantile(all, 0.5), P99: Quantile(all, 0.99),
+		P50: Quantile(all, 0.5), P99: Quantile(all, 0.99), From: from, To: from.Add(w.Length),
 	}, nil
 }
 

@@ -38,7 +38,8 @@ func KV() runner.Suite {
 		measures[consul] = measureKV
 	}
 	limits := []runner.Limit{{Against: etcd, AtLeast: 1}, {Against: consul, AtLeast: 1}}
-	return runner.Suite{Name: "kv", Systems: all, Process: runner.Jobs(process), Cases: []runner.Case{
+	const atDistance = "the callers are one round trip from every server, and all clients are given only the leader's address"
+	return runner.Suite{Name: "kv", AtDistance: atDistance, Systems: all, Process: runner.Jobs(process), Cases: []runner.Case{
 		{Name: "put/1", Unit: "1/s", Measure: measures, Limits: limits},
 		{Name: "put/64", Unit: "1/s", Measure: measures, Limits: limits},
 		{Name: "get/64", Unit: "1/s", Measure: measures, Limits: limits},
@@ -63,6 +64,13 @@ func measureKV(ctx context.Context, r runner.Round) (sample runner.Sample, err e
 	}
 	defer s.stop()
 	j := job{System: r.System, Case: r.Case, For: r.For, Addresses: s.addresses}
+	if r.Distance.IsFar() {
+		leader, err := findLeader(ctx, r.System, s.addresses)
+		if err != nil {
+			return sample, err
+		}
+		j.Addresses = []string{leader}
+	}
 	for _, c := range s.commands {
 		j.Servers = append(j.Servers, c.Process.Pid)
 	}
@@ -144,12 +152,16 @@ func process(ctx context.Context, j job) error {
 		clients = append(clients, s)
 	}
 	requests, w := make([]request, callers), runner.Window{Length: j.For, Processes: append(j.Servers, os.Getpid())}
+	// Each key exists before the measurement.
+	if err := runner.Together(callers, func(caller int) error {
+		return insist(ctx, func() error {
+			return clients[caller/callersPerClient].put(ctx, keyOf(caller), make([]byte, valueBytes))
+		})
+	}); err != nil {
+		return err
+	}
 	for caller := range callers {
-		s, key := clients[caller/callersPerClient], fmt.Sprintf("key%d", caller)
-		// Each key exists before the measurement.
-		if err := insist(ctx, func() error { return s.put(ctx, key, make([]byte, valueBytes)) }); err != nil {
-			return err
-		}
+		s, key := clients[caller/callersPerClient], keyOf(caller)
 		share := (size + caller) / callers // they add up to size
 		w.Operations = append(w.Operations, share)
 		if err := insist(ctx, func() (err error) {
@@ -165,6 +177,8 @@ func process(ctx context.Context, j job) error {
 	}
 	return json.NewEncoder(os.Stdout).Encode(sample)
 }
+
+func keyOf(caller int) string { return fmt.Sprintf("key%d", caller) }
 
 // request is what a caller repeats.
 type request func(ctx context.Context) error

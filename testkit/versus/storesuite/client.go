@@ -60,6 +60,8 @@ func (c client) measure(ctx context.Context, r deployed.Round) (runner.Sample, e
 		return c.load(ctx)
 	case updateCase:
 		return w.Run(callers, func(caller int) error { return c.update(ctx, caller, rand.IntN(keys)) })
+	case singleCase:
+		return w.Run(1, func(caller int) error { return c.update(ctx, caller, rand.IntN(keys)) })
 	case crowdCase:
 		return w.Run(crowdCallers, func(caller int) error { return c.update(ctx, caller, rand.IntN(keys)) })
 	case deployed.Age:
@@ -89,8 +91,9 @@ func (c client) repeat(d time.Duration, all func() error) (runner.Sample, error)
 			return runner.Sample{}, err
 		}
 	}
-	value := float64(keys) / time.Since(began).Seconds()
-	return runner.Sample{Value: value, CPU: (runner.CPU(c.processes) - used) / time.Duration(keys)}, nil
+	ended := time.Now()
+	value := float64(keys) / ended.Sub(began).Seconds()
+	return runner.Sample{Value: value, CPU: (runner.CPU(c.processes) - used) / time.Duration(keys), From: began, To: ended}, nil
 }
 
 func (c client) load(ctx context.Context) (runner.Sample, error) {

@@ -19,6 +19,7 @@ const (
 	readCase   = "read"
 	scanCase   = "scan"
 
+	singleCase    = "update/single"
 	crowdCase     = "update/1024"
 	smallCartCase = "state/2KB"
 	largeCartCase = "state/50KB"
@@ -53,9 +54,12 @@ func suiteOf(keys int) runner.Suite {
 	crowd.Measure[rivven], crowd.Measure[whole] = b.With(deployed.Data{Keys: keys, Partitions: 16}), b.With(deployed.Data{Keys: keys, Partitions: 1})
 	small := both(smallCartCase, b.With(deployed.Data{Name: smallCartCase, Keys: max(keys/10, callers)}))
 	large := both(largeCartCase, b.With(deployed.Data{Name: largeCartCase, Keys: max(keys/200, callers)}))
-	crowd.Slow, small.Slow, large.Slow = true, true, true
+	single := both(singleCase, all)
+	single.Slow, crowd.Slow, small.Slow, large.Slow = true, true, true, true
+	crowd.LoopbackOnly = true
 	return runner.Suite{
 		Name: "store", Process: runner.Jobs(process), Close: b.Close, For: deployed.For, QuickFor: deployed.QuickFor,
+		AtDistance: deployed.AtDistance + "; " + crowdCase + " is left out, because PostgreSQL's 64 connections would decide it",
 		Systems: []runner.System{{
 			Name: rivven, Modules: []string{"github.com/hupe1980/rivven-cluster", "go.etcd.io/raft/v3", "go.etcd.io/bbolt"},
 			Settings: "defaults: ringactor.Durable with 3 replicas and a cache of 64 MiB, mutual TLS 1.3 between nodes; " +
@@ -64,7 +68,7 @@ func suiteOf(keys int) runner.Suite {
 		// Up to the scan, the cases use the keys of the last load, and the scan checks what all of them have left.
 		Cases: []runner.Case{
 			against(loadCase, all, 0.8), against(updateCase, all, 1.2), against(mixedCase, all, 1.5), against(readCase, all, 1.2),
-			against(scanCase, b.Aged(deployed.Data{Keys: keys}), 0.6), crowd, small, large,
+			against(scanCase, b.Aged(deployed.Data{Keys: keys}), 0.6), single, crowd, small, large,
 		},
 	}
 }
