@@ -189,11 +189,12 @@ func (r *reference) namedInManual(t *testing.T) map[symbol]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
+	pages = append(pages, "README.md", "docs/reference/actor-rules.md", "docs/reference/workflow-rules.md")
 	code := regexp.MustCompile("(?s)```(\\w*).*?```|`[^`]+`")
 	names := regexp.MustCompile("(?:^`|(\\w*)\\.)([A-Z]\\w*(?:\\.[A-Z]\\w*)*)")
 	quoted := regexp.MustCompile(`"[^"\n]*"`)
 	named := map[symbol]bool{}
-	for _, page := range append(pages, "README.md") {
+	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

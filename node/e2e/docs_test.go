@@ -210,10 +210,10 @@ func checkNamesInDocs(t *testing.T) {
 	metrics := regexp.MustCompile("`(rivven_\\w+)[`{]")
 	reference := textOf(t, filepath.Join(root, "docs", "reference", "metrics.md"))
 	for _, page := range sourceFiles(t, ".md") {
-		if filepath.Dir(page) != "docs" {
+		text := textOf(t, filepath.Join(root, page))
+		if !strings.HasPrefix(page, "docs/") || strings.HasPrefix(text, "<!-- Generated") {
 			continue
 		}
-		text := textOf(t, filepath.Join(root, page))
 		for _, m := range commands.FindAllStringSubmatch(text, -1) {
 			if err := findCommand(strings.Fields(m[1])); err != nil {
 				t.Errorf("%s: rivven-node %s: %v", page, m[1], err)

@@ -19,9 +19,11 @@ import (
 type behaviour struct {
 	name string
 	// test is a short test of its own. covered names other tests, after their package unless it is this one.
-	// A behaviour with neither has no direct counterpart here.
+	// A behaviour with neither has no counterpart here.
 	test    func(*testing.T)
 	covered string
+	// workaround is set if users get the behaviour only through another feature. All others that work are direct.
+	workaround bool
 }
 
 var behaviours = []behaviour{
@@ -35,7 +37,7 @@ var behaviours = []behaviour{
 	{name: "cancel an activity and wait until it has stopped", covered: "TestARunCanWaitUntilCancelledWorkHasStopped"},
 	{name: "abandon an activity"},
 	{name: "activities at shutdown", covered: "testkit/scenarios.TestScenarioAttemptsOutlastARollingRestart"},
-	{name: "local activities, side effects", covered: "TestARunTakesEachStepOnceAndThenExpires"},
+	{name: "local activities, side effects", covered: "TestARunTakesEachStepOnceAndThenExpires", workaround: true},
 	{name: "an activity without a workflow", covered: "ringactor.TestARequestWaitsForTheResultOfAnActivity"},
 	{name: "completion from outside"},
 	{name: "activities on one host, or on chosen workers"},
@@ -92,7 +94,8 @@ var behaviours = []behaviour{
 }
 
 func TestBehaviours(t *testing.T) {
-	manual, direct := readAll(t, "docs/from-temporal.md"), 0
+	manual := strings.Join(strings.Fields(readAll(t, "docs/from-temporal.md")), " ")
+	working, direct := 0, 0
 	for _, b := range behaviours {
 		if b.test == nil && b.covered == "" {
 			if !strings.Contains(manual, "| "+b.name+" |") {
@@ -100,13 +103,22 @@ func TestBehaviours(t *testing.T) {
 			}
 			continue
 		}
-		direct++
+		working++
+		if !b.workaround {
+			direct++
+		}
 		t.Run(b.name, b.check)
 	}
-	if !strings.Contains(manual, fmt.Sprintf("compared %d behaviours", len(behaviours))) || !strings.Contains(manual, fmt.Sprintf("Of those, %d work", direct)) {
-		t.Error("the manual has other numbers")
+	for _, claim := range []string{
+		fmt.Sprintf("compared %d behaviours", len(behaviours)),
+		fmt.Sprintf("Of those, %d work", working),
+		fmt.Sprintf("%d of them *direct*", direct),
+	} {
+		if !strings.Contains(manual, claim) {
+			t.Errorf("the manual doesn't say %q", claim)
+		}
 	}
-	t.Logf("%d of %d behaviours are direct", direct, len(behaviours))
+	t.Logf("%d of %d behaviours work, and %d are direct", working, len(behaviours), direct)
 }
 
 func (b behaviour) check(t *testing.T) {
