@@ -71,7 +71,7 @@ func (ri *requestIDs) compareInputs(r *Request, first uint64) *partition.Failed 
 		return nil
 	}
 	return protocol.NewFailed(partition.CodeInvalid, reasonReusedID,
-		fmt.Sprintf("key %q has already accepted a request with the id %q and another input: give each request an id of its own", r.Key, r.ID))
+		fmt.Sprintf("key %q has already accepted a request with the id %q and another input: if this is a retry, don't send it again; a new request needs a new id", r.Key, r.ID))
 }
 
 // inputHash returns the hash that is stored in RequestID.Input, so its result must never change. It leaves out all that
