@@ -13,6 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 // The versions of a sum. Its first field is what counts.
@@ -129,6 +130,24 @@ func TestAnAnswerOrEventWithARenamedFieldIsAnError(t *testing.T) {
 		last = err
 	}
 	wantError(t, last, ringactor.ErrUnreadable, centsRenamed)
+}
+
+func TestAnExportedReminderKeepsItsType(t *testing.T) {
+	old := newTillApp(sumInCents{500})
+	from, to := ringactor.NewHarness(t, old.tills.Kind), ringactor.NewHarness(t, newTillApp(sumAsAmount{}).tills.Kind)
+	wantError(t, onlyError(old.remind.Request(t.Context(), from, "a", 1)), nil, "")
+	page, err := ringactor.LocalOf(from).Serve("till", &protocol.ExportKeys{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantError(t, onlyError(ringactor.LocalOf(to).Serve("till", &protocol.ImportKeys{Records: page.(*protocol.ExportPage).GetRecords()})), nil, "")
+	to.Advance(time.Hour)
+	if stuck := to.Stuck(); len(stuck) != 1 {
+		t.Errorf("stuck are %s", stuck)
+	}
+	ringactor.Deploy(to, old.tills.Kind)
+	to.Advance(time.Hour)
+	wantBooked(t, to, old.tills, 500)
 }
 
 func TestAcceptedWorkWaitsForAProgramThatFits(t *testing.T) {

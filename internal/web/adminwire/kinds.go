@@ -65,6 +65,8 @@ type Reminder struct {
 	EveryMs  int64               `json:"every_ms,omitempty"`
 	Cron     string              `json:"cron,omitempty"`
 	Message  *inspection.Payload `json:"message"`
+	// Writer encodes which fields the type of a plain message had when the reminder was set.
+	Writer string `json:"writer,omitempty"`
 }
 
 // LineCollection is items of one collection in a Line.

@@ -23,7 +23,8 @@ func lineOf(record *protocol.KeyRecord) Line {
 	line := Line{Key: record.GetKey(), Continues: record.GetContinues(), State: payloadOf(record.GetState())}
 	for _, r := range record.GetReminders() {
 		line.Reminders = append(line.Reminders, Reminder{
-			Name: r.GetName(), Due: timeOf(r.GetDueMs()), Relative: r.GetRelative(), EveryMs: r.GetEveryMs(), Cron: r.GetCron(), Message: payloadOf(r.GetMessage()),
+			Name: r.GetName(), Due: timeOf(r.GetDueMs()), Relative: r.GetRelative(), EveryMs: r.GetEveryMs(), Cron: r.GetCron(),
+			Message: payloadOf(r.GetMessage()), Writer: r.GetWriter(),
 		})
 	}
 	for _, c := range record.GetCollections() {
@@ -183,6 +184,7 @@ func reminders(to *[]*protocol.ReminderRecord) field {
 			"every_ms": plain(&r.EveryMs, "a whole number"),
 			"cron":     str(&r.Cron),
 			"message":  payload(&r.Message),
+			"writer":   str(&r.Writer),
 		})
 		if err != nil {
 			return err

@@ -39,6 +39,13 @@ func TestALineIsWrittenAsItWasRead(t *testing.T) {
 	}
 }
 
+func TestALineKeepsTheWriterOfAReminder(t *testing.T) {
+	const line = `{"key":"a","reminders":[{"due":"2030-01-31T09:00:00Z","message":{"type":"go.till.Book","value":{"Cents":5}},"writer":"1F6H"}]}`
+	if record, err := parseLine([]byte(line)); err != nil || format(t, record) != line {
+		t.Errorf("got %v, %v", record, err)
+	}
+}
+
 func TestWrongLinesAreRefused(t *testing.T) {
 	const state = `"state":{"value":1}`
 	for line, want := range map[string]string{

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -220,13 +221,26 @@ func (im *importer) reminderOf(key string, r *protocol.ReminderRecord) (*reminde
 			return nil, protocol.Invalid("%v", err)
 		}
 	}
-	message, err := views.ParseMessage(&im.p.Settings, r.GetMessage())
+	message, err := im.messageOf(r)
 	if err != nil {
 		return nil, err
 	}
 	added := im.timers.newReminder(key, message, r.GetDueMs(), r.GetRelative())
 	added.Name, added.EveryMs, added.Cron = r.GetName(), r.GetEveryMs(), r.GetCron()
 	return added, nil
+}
+
+// messageOf keeps the type with which a reminder was set, so that it goes on waiting if a field has been renamed since.
+func (im *importer) messageOf(r *protocol.ReminderRecord) (*anypb.Any, error) {
+	message, err := views.ParseMessage(&im.p.Settings, r.GetMessage())
+	writer := plain.Writer(r.GetWriter())
+	switch {
+	case err != nil || writer == "":
+		return message, err
+	case !writer.IsValid():
+		return nil, protocol.Invalid("the writer %.50q is malformed: keep it as it was exported, or leave it out", writer)
+	}
+	return im.storable(protocol.Written(writer, message.MessageName(), message.GetValue())), nil
 }
 
 // importItems returns the draft that gives a key the items of a record.

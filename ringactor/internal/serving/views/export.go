@@ -60,7 +60,7 @@ func (v *Partition) recordOf(from *protocol.Bookmark, state []byte) (record *pro
 	for r := range v.remindersAfter(key, after) {
 		added := &protocol.ReminderRecord{
 			Name: r.GetName(), DueMs: reminders.WallMs(r), Relative: r.GetId().GetRelative(), EveryMs: r.GetEveryMs(), Cron: r.GetCron(),
-			Message: exactly(v.exportMessage(r.GetMessage())),
+			Message: exactly(v.exportMessage(r.GetMessage())), Writer: string(protocol.WriterOf(r.GetMessage())),
 		}
 		grown := size + max(added.SizeVT(), r.SizeVT()) + reminderRecordBytes
 		if size > 0 && grown > v.Low.Int(lowered.ExportRecordBytes, maxExportRecord) {

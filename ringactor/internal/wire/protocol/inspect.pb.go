@@ -1766,13 +1766,15 @@ func (x *KeyRecord) GetCollections() []*CollectionView {
 }
 
 type ReminderRecord struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	DueMs         int64                  `protobuf:"varint,2,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
-	Relative      bool                   `protobuf:"varint,3,opt,name=relative,proto3" json:"relative,omitempty"`
-	EveryMs       int64                  `protobuf:"varint,4,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
-	Cron          string                 `protobuf:"bytes,5,opt,name=cron,proto3" json:"cron,omitempty"`
-	Message       *Payload               `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	DueMs    int64                  `protobuf:"varint,2,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
+	Relative bool                   `protobuf:"varint,3,opt,name=relative,proto3" json:"relative,omitempty"`
+	EveryMs  int64                  `protobuf:"varint,4,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
+	Cron     string                 `protobuf:"bytes,5,opt,name=cron,proto3" json:"cron,omitempty"`
+	Message  *Payload               `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
+	// The plain.Writer of the message, if it was stored with one.
+	Writer        string `protobuf:"bytes,7,opt,name=writer,proto3" json:"writer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1847,6 +1849,13 @@ func (x *ReminderRecord) GetMessage() *Payload {
 		return x.Message
 	}
 	return nil
+}
+
+func (x *ReminderRecord) GetWriter() string {
+	if x != nil {
+		return x.Writer
+	}
+	return ""
 }
 
 // ExportKeys asks for the next records. The answer is ExportPage.
@@ -2573,14 +2582,15 @@ const file_ringactor_internal_wire_protocol_inspect_proto_rawDesc = "" +
 	"\x05state\x18\x02 \x01(\v2\x1a.rivven.effects.v1.PayloadR\x05state\x12?\n" +
 	"\treminders\x18\x03 \x03(\v2!.rivven.effects.v1.ReminderRecordR\treminders\x12\x1c\n" +
 	"\tcontinues\x18\x04 \x01(\bR\tcontinues\x12C\n" +
-	"\vcollections\x18\x05 \x03(\v2!.rivven.effects.v1.CollectionViewR\vcollections\"\xbc\x01\n" +
+	"\vcollections\x18\x05 \x03(\v2!.rivven.effects.v1.CollectionViewR\vcollections\"\xd4\x01\n" +
 	"\x0eReminderRecord\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12\x1a\n" +
 	"\brelative\x18\x03 \x01(\bR\brelative\x12\x19\n" +
 	"\bevery_ms\x18\x04 \x01(\x03R\aeveryMs\x12\x12\n" +
 	"\x04cron\x18\x05 \x01(\tR\x04cron\x124\n" +
-	"\amessage\x18\x06 \x01(\v2\x1a.rivven.effects.v1.PayloadR\amessage\"U\n" +
+	"\amessage\x18\x06 \x01(\v2\x1a.rivven.effects.v1.PayloadR\amessage\x12\x16\n" +
+	"\x06writer\x18\a \x01(\tR\x06writer\"U\n" +
 	"\n" +
 	"ExportKeys\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12/\n" +
