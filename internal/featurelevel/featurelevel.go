@@ -98,6 +98,8 @@ const (
 const (
 	// Tracking lets nodes declare topics, the cluster track their replicas, and operators change their partitions.
 	Tracking = 6
+	// LeaderZones makes nodes keep leaders in the zones that an operator prefers.
+	LeaderZones = 6
 	// Lifecycle adds the identities of runs, the third version of their rules, the records of what they drop, the last
 	// error of a call, and further spellings of cron expressions and intervals.
 	Lifecycle = 6

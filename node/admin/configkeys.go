@@ -80,6 +80,9 @@ func (s configHandlers) putConfig(w http.ResponseWriter, r *http.Request, decode
 		return nil, &client.Error{Code: client.CodeTooLarge, Message: "value has " + strconv.Itoa(len(in.Value)) +
 			" bytes, allowed are " + strconv.Itoa(metadata.MaxConfigValue)}
 	}
+	if err := checkLeaderZone(key, in.Value); err != nil {
+		return nil, err
+	}
 	expected, err := expectedRevision(r, in.Revision)
 	if err != nil {
 		return nil, err
@@ -132,7 +135,7 @@ func (s configHandlers) listConfig(_ http.ResponseWriter, r *http.Request) (*cli
 // writableKey refuses the keys that the cluster uses for its own state.
 func writableKey(r *http.Request) (string, error) {
 	key, err := configKey(r)
-	if err == nil && strings.HasPrefix(key, actors.ReservedPrefix) {
+	if err == nil && strings.HasPrefix(key, actors.ReservedPrefix) && !isLeaderZoneKey(key) {
 		err = invalid("key %.50q is reserved: keys must not start with %s", key, actors.ReservedPrefix)
 	}
 	return key, err

@@ -4088,6 +4088,14 @@ components:
       type: object
       required: [count, median_us, p99_us, worst_us]
       description: Latencies summarises measured times.
+    LeaderZone:
+      properties:
+        scope: {type: string, description: '"cluster", "kind" or "topic".'}
+        name: {type: string, description: Of the kind or the topic.}
+        zone: {type: string}
+      type: object
+      required: [scope, zone]
+      description: LeaderZone is the zone that is preferred for some leaders.
     Lease:
       properties:
         id: {type: integer, minimum: 0}
@@ -4900,6 +4908,7 @@ components:
           items: {$ref: '#/components/schemas/TopicHealth'}
           type: array
           description: '`topic_health` lists all tracked topics, by name. Nothing is known about the data of the others.'
+        zones: {$ref: '#/components/schemas/Zones', description: '`zones` is absent if no zone is preferred, and there is nothing to note about zones.'}
         backup:
           properties:
             to: {type: string}
@@ -5168,3 +5177,32 @@ components:
       additionalProperties: false
       type: object
       description: UpdateTopic lists the settings of a topic to change. Absence keeps a setting.
+    ZoneNote:
+      properties:
+        reason: {type: string, description: '`reason` is "depends_on_zone", "zone_missing" or "preference_unmet".'}
+        zone: {type: string}
+        kinds:
+          items: {type: string}
+          type: array
+          description: Names of the affected kinds.
+        topics:
+          items: {type: string}
+          type: array
+          description: Names of the affected topics.
+        message: {type: string}
+        next_step: {type: string, description: What the operator can do.}
+      type: object
+      required: [reason, message, next_step]
+      description: ZoneNote is advice about a zone. Unlike a Finding, it also appears in a healthy cluster.
+    Zones:
+      properties:
+        preferred:
+          items: {$ref: '#/components/schemas/LeaderZone'}
+          type: array
+          description: '`preferred` lists the zones that an operator prefers for leaders.'
+        notes:
+          items: {$ref: '#/components/schemas/ZoneNote'}
+          type: array
+          description: '`notes` lists the zones that the cluster can''t do without, and the preferences that it can''t follow.'
+      type: object
+      description: Zones describes how the cluster uses its zones. Nothing in it affects the verdict or the readiness.

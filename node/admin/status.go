@@ -27,7 +27,7 @@ func (s statusHandlers) getStatus(_ http.ResponseWriter, r *http.Request) (*clie
 	status := client.Status{
 		ClusterID: s.cfg.Self.ClusterID(), Leader: own.GetLeader().GetNodeId(), Term: own.GetTerm(), Diagnosis: diagnosis,
 		Nodes: []client.Node{}, Topics: []client.TopicStatus{}, Kinds: []client.KindStatus{}, Redundancy: o.view.Redundancy(),
-		TopicHealth: o.view.TopicHealth(),
+		TopicHealth: o.view.TopicHealth(), Zones: o.view.Zones(),
 	}
 	status.Backup, _ = backend.AskReplica[*client.BackupStatus](r.Context(), s.backend, backupHandlers(s).backupActor(), &backup.GetStatus{}) // the status is wanted most when parts fail
 	draining := map[uint64]bool{}

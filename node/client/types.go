@@ -15,6 +15,8 @@ type Status struct {
 	Redundancy *Redundancy `json:"redundancy,omitempty"`
 	// TopicHealth lists all tracked topics, by name. Nothing is known about the data of the others.
 	TopicHealth []TopicHealth `json:"topic_health,omitempty"`
+	// Zones is absent if no zone is preferred, and there is nothing to note about zones.
+	Zones *Zones `json:"zones,omitempty"`
 	// Backup is nil unless the node has the setting backup.to.
 	Backup *BackupStatus `json:"backup,omitempty"`
 }

@@ -77,7 +77,7 @@ func (h *host) balance(ctx actor.Context, r *replica, to *consensus.Peer) {
 			r.leader.preferred = 0
 			r.backoff.noteTransfer(to.GetReplica(), now)
 			h.meter.balanced.Add(1)
-			h.transfer(ctx, r, plan{transfer: to, reason: "the leaders of the kind are not balanced"})
+			h.transfer(ctx, r, plan{transfer: to, reason: "another replica is preferred, for balance or for its zone"})
 		})
 	}
 }

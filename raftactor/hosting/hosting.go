@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
 	"github.com/hupe1980/rivven-cluster/internal/status/serving"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
@@ -94,6 +95,8 @@ type host struct {
 	nodeStops bool         // see NodeStopping
 	working   bool         // a work message is in the mailbox
 	next      actors.Timer // of the next check; nil: there are no replicas
+
+	inZone leaderzone.Candidates
 }
 
 // work continues with the replicas that are due. check does the same, from time to time.
@@ -120,8 +123,10 @@ func (h *host) Receive(ctx actor.Context) {
 			}
 			store.Enable()
 		}
-		h.last.list, h.last.from = m, ctx.Sender()
+		h.last.list, h.last.from, h.inZone = m, ctx.Sender(), nil
 		h.update(ctx)
+	case leaderzone.Candidates:
+		h.inZone = m
 	case *work:
 		h.working = false
 		h.work(ctx)

@@ -95,7 +95,7 @@ func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 		}
 		r.due = now + reportIntervals*h.cfg.Interval
 	default:
-		h.balance(ctx, r, s.preferred())
+		h.balance(ctx, r, s.nextLeader(h.inZone[r.group]))
 	}
 }
 

@@ -42,9 +42,9 @@ func (s State) KindPartitionsOf(kind string) iter.Seq[*KindPartition] {
 //go:noinline
 func (s State) KindPartitionCount() int { return treeOf(s.kindPartitions).Len() }
 
-// SameKinds reports whether two states have the same nodes, kinds and partitions of kinds. It is fast, but only correct if one state was made from the other with Apply.
+// SameKinds reports whether two states have the same nodes, preferred zones, kinds and partitions of kinds. It is fast, but only correct if one state was made from the other with Apply.
 func (s State) SameKinds(o State) bool {
-	return s.nodes == o.nodes && s.kinds == o.kinds && s.kindPartitions == o.kindPartitions
+	return s.nodes == o.nodes && s.kinds == o.kinds && s.kindPartitions == o.kindPartitions && s.zoneChanges == o.zoneChanges
 }
 
 func (s *draft) putKind(k *Kind) { put(&s.State, &s.kinds, recordKind, name(k.Name), k) }

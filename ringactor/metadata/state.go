@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/tree"
 )
 
@@ -36,6 +37,9 @@ type State struct {
 	memory     int64  // of all records, in bytes
 	epochFloor uint64 // the highest leader epoch of all deleted topics
 	incomplete int    // number of topics whose partitions are still being added or removed
+
+	// zoneChanges counts the changes of preferred zones, which affect the placement like a change of a node. It isn't stored.
+	zoneChanges uint64
 }
 
 type nodeKey uint64
@@ -58,9 +62,9 @@ func (k partitionKey) Compare(o partitionKey) int {
 	return cmp.Or(strings.Compare(k.topic, o.topic), cmp.Compare(k.index, o.index))
 }
 
-// SameTopics reports whether two states share their nodes, topics and partitions, because no command has changed them in between. It takes no time.
+// SameTopics reports whether two states share their nodes, preferred zones, topics and partitions, because no command has changed them in between. It takes no time.
 func (s State) SameTopics(o State) bool {
-	return s.nodes == o.nodes && s.topics == o.topics && s.partitions == o.partitions && s.deleted == o.deleted
+	return s.nodes == o.nodes && s.topics == o.topics && s.partitions == o.partitions && s.deleted == o.deleted && s.zoneChanges == o.zoneChanges
 }
 
 // Node returns a registered node, or nil.
@@ -178,10 +182,10 @@ func (s State) Config(key string) *ConfigEntry {
 //go:noinline
 func (s State) ConfigCount() int { return treeOf(s.config).Len() }
 
-// SameTable reports whether two states have the same nodes, topics, kinds and partitions. It is fast, but only correct if one state was made from the other with Apply.
+// SameTable reports whether two states have the same nodes, preferred zones, topics, kinds and partitions. It is fast, but only correct if one state was made from the other with Apply.
 func (s State) SameTable(o State) bool {
 	return s.nodes == o.nodes && s.topics == o.topics && s.partitions == o.partitions &&
-		s.kinds == o.kinds && s.kindPartitions == o.kindPartitions && s.deleted == o.deleted
+		s.kinds == o.kinds && s.kindPartitions == o.kindPartitions && s.deleted == o.deleted && s.zoneChanges == o.zoneChanges
 }
 
 // Digest is the sum of the hashes of all records. Replicas with the same log index and different records have different digests, except with a probability of 2⁻⁶⁴.
@@ -319,6 +323,7 @@ func (s *draft) replacePartitions(topic string, first, end uint32, records []*Pa
 
 func (s *draft) putConfig(e *ConfigEntry) {
 	s.detachKey(e.Key)
+	s.countZoneChange(e.Key)
 	put(&s.State, &s.config, recordConfig, name(e.Key), e)
 	if e.Lease != 0 {
 		s.leasedKeys = rowsOf(treeOf(s.leasedKeys).With(ownedKey{lease: e.Lease, name: e.Key}, struct{}{}))
@@ -328,7 +333,14 @@ func (s *draft) putConfig(e *ConfigEntry) {
 
 func (s *draft) removeConfig(key string) {
 	s.detachKey(key)
+	s.countZoneChange(key)
 	remove(&s.State, &s.config, recordConfig, name(key))
+}
+
+func (s *draft) countZoneChange(key string) {
+	if strings.HasPrefix(key, leaderzone.Prefix) {
+		s.zoneChanges++
+	}
 }
 
 // detachKey takes a key out of the index of its lease.

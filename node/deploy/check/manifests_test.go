@@ -89,6 +89,21 @@ func TestManifests(t *testing.T) {
 	checkContainer(t, &pod.Spec, service)
 }
 
+func TestNodesSpreadOverZonesAndKnowTheirOwn(t *testing.T) {
+	for _, variant := range []string{"", "-cert-manager", "-app"} {
+		pod := render(t, manifests+variant)["StatefulSet rivven"].(*apps.StatefulSet).Spec.Template.Spec
+		spreads := slices.ContainsFunc(pod.TopologySpreadConstraints, func(c core.TopologySpreadConstraint) bool {
+			return c.TopologyKey == core.LabelTopologyZone && c.WhenUnsatisfiable == core.ScheduleAnyway
+		})
+		knows := slices.ContainsFunc(pod.Containers[0].Env, func(v core.EnvVar) bool {
+			return v.Name == "RIVVEN_ZONE" && v.ValueFrom.FieldRef.FieldPath == "metadata.labels['"+core.LabelTopologyZone+"']"
+		})
+		if !spreads || !knows {
+			t.Errorf("kubernetes%s: the pods spread: %t, and know their zones: %t", variant, spreads, knows)
+		}
+	}
+}
+
 func checkContainer(t *testing.T, pod *core.PodSpec, service *core.Service) {
 	t.Helper()
 	node := pod.Containers[0]

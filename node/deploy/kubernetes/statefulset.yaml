@@ -34,11 +34,26 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       topologySpreadConstraints:
+        # A volume stays in its first zone. If all your machines have a zone, DoNotSchedule makes the spread certain.
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: rivven}
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app.kubernetes.io/name: rivven}
+      # The scheduler ignores both constraints on machines without a zone. This keeps the pods apart there too.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: rivven}
       containers:
         - name: node
           image: rivven-node
@@ -52,6 +67,11 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            # Kubernetes 1.35 and later copy this label from the machine. Without the label, the node has no zone.
+            - name: RIVVEN_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
             - name: RIVVEN_ADVERTISE_ADDRESS
               value: "$(POD_NAME).rivven.$(POD_NAMESPACE).svc:9093"
             - name: RIVVEN_TLS_CA

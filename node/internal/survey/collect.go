@@ -57,7 +57,7 @@ func collect(ctx actor.Context, cfg Config, r *reporter, then func(*View)) {
 	c := &collection{ctx: ctx, env: env, cfg: cfg, reporter: r, view: v, deadline: env.Boot() + collectTime}
 	steps := []func(next func()){
 		c.readMembers, c.askMetadataReplicas,
-		c.readNodes, c.readBlocked, c.findRefusal, c.readTopics, c.readKinds,
+		c.readNodes, c.readBlocked, c.findRefusal, c.readTopics, c.readKinds, c.readLeaderZones,
 		c.askForReports, c.askOldNodes, c.judgeAndRecheck, c.recheckObstacles,
 	}
 	var next func()

@@ -35,6 +35,7 @@ func newMeters(s *actors.System) meters {
 		refused: s.Metrics().Counter("rivven_health_refused_total", "Requests for views and reports, and problems, that were beyond their limits."),
 	}
 	m.set(nil, nil, nil)
+	m.showZones(nil)
 	return m
 }
 
@@ -42,8 +43,10 @@ func (m *meters) show(v *View) {
 	m.views.Add(1)
 	if v.Meta(v.self).GetRole() == consensus.RoleLeader {
 		m.set(v.Groups, v.tracked, v.Diagnosis("").Findings)
+		m.showZones(v.Zones())
 	} else {
 		m.set(nil, nil, nil)
+		m.showZones(nil)
 	}
 }
 

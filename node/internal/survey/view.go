@@ -37,6 +37,8 @@ type View struct {
 	current bool
 	refusal string // why a peer refuses this node as blocked, or ""
 
+	leaderZones map[string]string // the preferred zones, by their keys
+
 	mayRead func(kind string) bool // nil: the reader sees no users' data
 }
 

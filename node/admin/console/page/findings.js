@@ -47,6 +47,6 @@ export function verdictSection(facts) {
     { class: `verdict ${level}`, "aria-label": "Verdict" },
     h("h1", { tabindex: -1, "aria-live": "polite" }, symbol(level), state.error ? `Last known: ${headline.toLowerCase()}` : headline),
     h("dl", { class: "facts" }, facts),
-    findingList(findings),
+    findingList([...findings, ...(state.status.zones?.notes ?? [])]),
   );
 }

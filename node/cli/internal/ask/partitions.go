@@ -14,7 +14,7 @@ import (
 
 func (a program) partitions() *cobra.Command {
 	var o command.Connection
-	return o.Group("partitions", "Show why replicas are where they are, and which would move", a.explain(&o), a.plan(&o))
+	return o.Group("partitions", "Show why replicas are where they are, and which would move", a.explain(&o), a.plan(&o), a.preferZone(&o))
 }
 
 func (a program) explain(o *command.Connection) *cobra.Command {

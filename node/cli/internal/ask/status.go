@@ -36,6 +36,7 @@ urgent problem:
 				StatusTables(b, status, nil, 0, a.Color)
 				b.WriteByte('\n')
 				writeTopicHealth(b, status.TopicHealth, a.Color)
+				writeZones(b, status.Zones)
 				writeDiagnosis(b, &status.Diagnosis, a.Color)
 			})
 			if err == nil && len(status.Diagnosis.Findings) > 0 {

@@ -30,6 +30,30 @@ func crowded() []Partition {
 	return []Partition{led(0, 1, 480), led(1, 1, 480), led(2, 2, 650), changed(led(3, 3, 650), func(p *Partition) { p.Replicas[0] = 4 })}
 }
 
+func zoned(zones ...string) []Node {
+	all := nodes(len(zones), 1)
+	for i, zone := range zones {
+		all[i].Zone = zone
+	}
+	return all
+}
+
+func preferring(zone string, all ...Partition) []Partition {
+	for i := range all {
+		all[i].LeaderZone = zone
+	}
+	return all
+}
+
+func TestHomeOutsideOfThePreferredZoneEnds(t *testing.T) {
+	for zone, want := range map[string]int{"a": 0, "b": 1} {
+		partitions := preferring(zone, changed(led(0, 1, 10), func(p *Partition) { p.Home = 1 }))
+		if changes := new(Homes).Plan(0, zoned("a", "b", "c"), partitions); len(changes) != want {
+			t.Errorf("zone %s is preferred: %v, want %d changes", zone, changes, want)
+		}
+	}
+}
+
 func using(all []Node, use uint32) []Node {
 	all[0].ProcessorUse = use
 	return all
@@ -64,6 +88,8 @@ func TestSplitsNeedAGain(t *testing.T) {
 		{"not allowed", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.MaySplit = false })}, 0, 0},
 		{"another leader is coming", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.Preferred = 2 })}, 0, 0},
 		{"a move is enough", nodes(3, 1), []Partition{led(0, 1, 480), led(1, 1, 480)}, 1, 0},
+		{"only other zones are idle", zoned("a", "b", "c"), preferring("a", led(0, 1, 480), led(1, 1, 480)), 0, 0},
+		{"a move within the preferred zone", zoned("a", "a", "c"), preferring("a", led(0, 1, 480), led(1, 1, 480)), 1, 0},
 		{"a replica moves", nodes(4, 1), crowded(), 1, 0},
 		{"not to another zone", append(nodes(3, 1), Node{ID: 4, Zone: "b", Weight: 1, Processors: 1, Kinds: []string{"k"}}), crowded(), 0, 1},
 		{"not while a replica is down", slices.Delete(nodes(4, 1), 1, 2), crowded(), 0, 1},

@@ -26,6 +26,8 @@ type Partition struct {
 	Preferred uint64
 	// Home is the node that should lead all partitions of its kind, or 0.
 	Home uint64
+	// LeaderZone is the zone that its leader must stay in, or "".
+	LeaderZone string
 
 	Bytes uint64
 	// Busy and Sustained are thousandths of a processor: on average, and at least, for half a minute.
@@ -42,6 +44,10 @@ type Partition struct {
 }
 
 func (n *Node) runs(p *Partition) bool { return slices.Contains(n.Kinds, p.Kind) }
+
+func (n *Node) mayLead(p *Partition) bool {
+	return n.runs(p) && (p.LeaderZone == "" || p.LeaderZone == n.Zone)
+}
 
 // ID returns the name of the partition.
 func (p *Partition) ID() PartitionID { return PartitionID{p.Kind, p.Index} }

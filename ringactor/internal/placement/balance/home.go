@@ -89,7 +89,7 @@ func (k kind) isWorthAHome() bool {
 }
 
 func (k kind) fits(h *host) bool {
-	return h.runs(&k[0]) && !slices.ContainsFunc(k, func(p Partition) bool { return !slices.Contains(p.Replicas, h.ID) })
+	return !slices.ContainsFunc(k, func(p Partition) bool { return !h.mayLead(&p) || !slices.Contains(p.Replicas, h.ID) })
 }
 
 // moveIn chooses the node that would have the lowest load as the kind's home, if any has room.

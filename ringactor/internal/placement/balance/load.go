@@ -115,7 +115,7 @@ func (h *host) bestMove(hosts []*host, possible func(*Partition, *host) (exchang
 		}
 		for _, to := range slices.Backward(hosts) { // the idle ones first
 			higher := max(h.load(-int(p.Busy)), to.load(int(p.Busy)))
-			if higher >= lowest || to.load(0) >= idleLoad || to.load(int(p.Busy))+moveGain > h.load(0) || !to.runs(p) {
+			if higher >= lowest || to.load(0) >= idleLoad || to.load(int(p.Busy))+moveGain > h.load(0) || !to.mayLead(p) {
 				continue
 			}
 			if exchange, ok := possible(p, to); ok {
@@ -169,7 +169,7 @@ func (h *host) splits(hosts []*host, forSize []Split) (splits []Split) {
 	for _, p := range h.led {
 		switch {
 		case !p.MaySplit || !p.Quiet || p.HotKey || slices.ContainsFunc(forSize, func(s Split) bool { return s.Partition == p }):
-		case !slices.ContainsFunc(hosts, func(other *host) bool { return other.runs(p) && other.load(0) < idleLoad }):
+		case !slices.ContainsFunc(hosts, func(other *host) bool { return other.mayLead(p) && other.load(0) < idleLoad }):
 		case h.used(int(p.Sustained)) >= busyPartition:
 			splits = append(splits, Split{p, fmt.Sprintf("it takes %d%% of a processor, and others are idle", p.Busy/10), true})
 		case isBusy && h.used(int(p.Sustained)) >= leastSplit && len(splits) == 0:

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -28,6 +29,7 @@ type kindGroups struct {
 	sentState  *metadata.State
 	sentIndex  uint64
 	sentGroups *consensus.HostGroups
+	sentZones  leaderzone.Candidates
 	// directory is the view of the metadata that the servers were last given.
 	directory *directory
 	// servers holds the running servers by the name of the group.
@@ -79,10 +81,14 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 			}
 		}
 		g.sentState, g.sentGroups = &state, &consensus.HostGroups{Groups: wanted.onThisNode(), Locate: wanted.locate, OnDisk: onDisk, SortedFiles: sorted}
+		g.sentZones = zoneCandidates(state)
 		g.compareSettings()
 		g.syncServers(ctx)
 	}
 	ctx.Request(g.m.cfg.Groups, g.sentGroups)
+	if len(g.sentZones) > 0 {
+		ctx.Send(g.m.cfg.Groups, g.sentZones)
+	}
 	ctx.Send(g.m.cfg.Router, &router.Table{State: g.m.reporter.routerTable(*g.sentState)})
 }
 

@@ -38,7 +38,7 @@ func (m *manager) successor(status *consensus.Status) *consensus.Peer {
 	var best *consensus.Progress
 	for _, p := range status.GetProgress() {
 		n := m.cache.state.Node(p.GetPeer().GetNodeId())
-		if p.GetLearner() || !p.GetRecentActive() || n == nil || n.State != metadata.NodeAlive || n.Drain || !m.monitor.isUp(n) {
+		if p.GetLearner() || !p.GetRecentActive() || !m.mayTakeOver(n) {
 			continue
 		}
 		if best == nil || p.GetMatch() > best.GetMatch() {
@@ -46,6 +46,12 @@ func (m *manager) successor(status *consensus.Status) *consensus.Peer {
 		}
 	}
 	return best.GetPeer()
+}
+
+// mayTakeOver reports whether a node is fit to lead the metadata. Every reason to give up that leadership must
+// count here too, or the preference for a zone would hand it back.
+func (m *manager) mayTakeOver(n *metadata.Node) bool {
+	return n.GetState() == metadata.NodeAlive && !n.Drain && m.monitor.isUp(n)
 }
 
 // publishDraining tells the autopilot of the metadata group which nodes are about to go.

@@ -46,7 +46,8 @@ type manager struct {
 	// subscribed is true once the metadata group has answered a subscription.
 	subscribed bool
 	// handingOver is true while the leadership of the metadata group is being transferred.
-	handingOver bool
+	handingOver  bool
+	zoneTransfer zoneTransfer
 	// hasReportedLoad is true if the last report of this node's load had any partition, or a lack of room.
 	hasReportedLoad bool
 	usage           usage
@@ -208,6 +209,7 @@ func (m *manager) onTick(ctx actor.Context) {
 	m.ticks++
 	m.controller.advance(ctx)
 	m.handOver(ctx)
+	m.moveToLeaderZone(ctx)
 	m.metrics.observe(m)
 	m.env.After(tickInterval, ctx.Self(), m.tick)
 }

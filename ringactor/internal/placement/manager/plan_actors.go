@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -27,19 +28,20 @@ func untracked(s metadata.State) iter.Seq2[*metadata.Topic, *metadata.Partition]
 
 // favourites returns the function that says who should lead a partition of an untracked topic.
 func favourites(c *tracking.Cluster) func(topic string, index uint32) []uint64 {
-	var last string
+	var last, zone string
 	var hasActors bool
 	return func(topic string, index uint32) []uint64 {
 		if topic != last {
 			last, hasActors = topic, c.State.HasActors(topic)
+			zone = tracking.LeaderZone(c.State, leaderzone.Topic(topic))
 		}
 		p := c.State.Partition(topic, index)
-		if !hasActors && p.PreferredLeader == 0 {
+		if !hasActors && p.PreferredLeader == 0 && zone == "" {
 			return nil
 		}
-		return c.Favourites(p, slices.DeleteFunc(slices.Clone(p.Isr), func(id uint64) bool {
+		return c.PreferZone(zone, c.Favourites(p, slices.DeleteFunc(slices.Clone(p.Isr), func(id uint64) bool {
 			return !c.IsUp(id) || hasActors && !c.State.Node(id).RunsActorsOf(topic)
-		}))
+		})))
 	}
 }
 

@@ -11,7 +11,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/balance"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -248,6 +250,7 @@ func (k *kindPlanner) balancePartitions(state metadata.State) (partitions []bala
 			continue
 		}
 		all, preferred := slices.Collect(state.KindPartitionsOf(kind.Name)), preferredLeaders(state, kind)
+		zone := tracking.LeaderZone(state, leaderzone.Kind(kind.Name))
 		quiet := !slices.ContainsFunc(all, func(p *metadata.KindPartition) bool { return p.Filling || p.SettledVersion < p.Version })
 		for _, p := range all {
 			l := newest[kind.Group(p).Name()]
@@ -255,7 +258,7 @@ func (k *kindPlanner) balancePartitions(state metadata.State) (partitions []bala
 			partitions = append(partitions, balance.Partition{
 				Kind: p.Kind, Index: p.Partition, Replicas: nodeIDs(p.Replicas), Leader: l.leader, Preferred: preferred[p.Partition], Home: kind.Home,
 				Bytes: l.GetBytes(), Busy: min(l.GetBusy(), 1000), Sustained: min(l.GetSustained(), 1000), HotKey: l.GetHotKey(), Hops: l.GetHops(), Turns: l.GetTurns(),
-				MaySplit: kind.AutoSplit && steady && state.CanSplit(p) == nil, Quiet: quiet && steady,
+				MaySplit: kind.AutoSplit && steady && state.CanSplit(p) == nil, Quiet: quiet && steady, LeaderZone: bindingZone(state, zone, p),
 			})
 		}
 	}

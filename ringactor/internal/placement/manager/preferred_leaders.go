@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -19,13 +21,16 @@ func canLead(n *metadata.Node, kind string) bool {
 // chosen for their load, because each move may change the turns of the others. Whether a node is up
 // doesn't matter, so its failure moves only the partitions that it leads. A partition that is being split
 // has no preferred leader: another leader would begin the copy again.
+//
+// If a partition can be led from the kind's preferred zone, only the nodes there are candidates.
 func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 {
+	zone := tracking.LeaderZone(state, leaderzone.Kind(k.Name))
 	leaders, moves := map[uint32]uint64{}, false
 	keys := map[uint64]int{} // the share of the kind's keys that each node leads
 	share := func(p *metadata.KindPartition) int { return 1 << 20 / int(k.Modulus(p)) }
 	for p := range state.KindPartitionsOf(k.Name) {
 		moves = moves || p.SettledVersion < p.Version
-		if p.PreferredLeader != 0 && canLead(state.Node(p.PreferredLeader), k.Name) {
+		if p.PreferredLeader != 0 && mayLeadFrom(bindingZone(state, zone, p), state.Node(p.PreferredLeader), k.Name) {
 			leaders[p.Partition] = p.PreferredLeader
 			keys[p.PreferredLeader] += share(p)
 		}
@@ -34,8 +39,9 @@ func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 
 	var candidates []uint64
 	for p := range state.KindPartitionsOf(k.Name) {
 		candidates = candidates[:0]
+		binding := bindingZone(state, zone, p)
 		for _, r := range p.Replicas {
-			if canLead(state.Node(r.NodeId), k.Name) {
+			if mayLeadFrom(binding, state.Node(r.NodeId), k.Name) {
 				candidates = append(candidates, r.NodeId)
 			}
 		}

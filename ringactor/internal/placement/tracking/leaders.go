@@ -49,14 +49,14 @@ func (r *round) chooseLeaders() (map[*part]placement.Move, error) {
 func (r *round) favourites(p *part) []uint64 {
 	candidates := p.electable
 	switch {
-	case p.Unused: // as they were spread when the topic was created
+	case p.Unused && p.leaderZone == "": // as they were spread when the topic was created
 		candidates = prefer(candidates, func(node uint64) bool { return node == p.Replicas[0] })
 	case p.Move != nil:
 		candidates = prefer(candidates, func(node uint64) bool {
 			return !slices.Contains(p.Failing, node) && (node == p.Leader && !p.vacant || slices.Contains(p.Move.Target, node))
 		})
 	}
-	return r.Favourites(p.Partition, candidates)
+	return r.PreferZone(r.zoneFor(p), r.Favourites(p.Partition, candidates))
 }
 
 // fill finds a leader for a partition that has none.

@@ -113,7 +113,7 @@ func (r *round) finishMove(p *part) {
 	case slices.Contains(staying, p.Leader):
 		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_FINISH_MOVE})
 	default:
-		best := prefer(r.Favourites(p.Partition, staying), func(node uint64) bool { return !slices.Contains(p.Move.Origin, node) })
+		best := prefer(r.PreferZone(p.leaderZone, r.Favourites(p.Partition, staying)), func(node uint64) bool { return !slices.Contains(p.Move.Origin, node) })
 		if !slices.Contains(p.Failing, best[0]) {
 			r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_HAND_OVER, NodeId: best[0]})
 		}

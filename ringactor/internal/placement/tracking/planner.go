@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -81,6 +82,8 @@ type round struct {
 type part struct {
 	*metadata.Partition
 	topic *metadata.Topic
+	// leaderZone is the zone that is preferred for the leader, or "".
+	leaderZone string
 	// electable lists the members of the in-sync set that run and have shown their ids.
 	electable []uint64
 	// vacant means that the partition needs an election.
@@ -106,9 +109,10 @@ func (r *round) plan() error {
 			continue
 		}
 		r.first[t.Name], r.parts = len(r.parts), slices.Grow(r.parts, int(t.Partitions))
+		zone := LeaderZone(r.State, leaderzone.Topic(t.Name))
 		for p := range r.State.PartitionsOf(t.Name) {
 			electable := filter(p.Isr, func(node uint64) bool { return r.IsUp(node) && r.State.IsOpen(p.CopyOn(node)) })
-			r.parts = append(r.parts, part{Partition: p, topic: t, electable: electable, vacant: !r.LeaderRuns(p) || r.waits.HandedOver(p)})
+			r.parts = append(r.parts, part{Partition: p, topic: t, leaderZone: zone, electable: electable, vacant: !r.LeaderRuns(p) || r.waits.HandedOver(p)})
 		}
 	}
 	if len(r.parts) == 0 {

@@ -1,0 +1,69 @@
+package manager
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+func TestPreferredZones(t *testing.T) {
+	w := newWorld(t, 6, Config{Kinds: []Kind{durableKind("cart", 24)}})
+	first, old := w.node(1), w.node(4) // both are in z0
+	old.tags[TagFeatureLevel] = "5"
+	for _, n := range w.nodes {
+		n.start()
+	}
+	w.run(10 * time.Millisecond)
+	w.elect(first)
+	w.run(10 * time.Second)
+	w.ask(1, &partition.CreateTopic{Name: "t", Partitions: 24, ReplicationFactor: 3}, time.Second)
+	prefer := func(target leaderzone.Target, zone string) {
+		first.group(fakePropose{n: first, command: &metadata.SetConfig{Key: target.Key(), Value: []byte(zone), Delete: zone == ""}})
+	}
+	expect := func(when string, wantKind, wantTopic []uint64) {
+		t.Helper()
+		w.run(5 * time.Second)
+		state, leadsTopic := first.machine.State(), map[uint64]bool{}
+		for p := range state.PartitionsOf("t") {
+			leadsTopic[p.Leader] = true
+		}
+		ofKind, ofTopic := slices.Compact(slices.Sorted(maps.Values(preferredLeaders(state, state.Kind("cart"))))), slices.Sorted(maps.Keys(leadsTopic))
+		if !slices.Equal(ofKind, wantKind) || !slices.Equal(ofTopic, wantTopic) {
+			t.Errorf("%s: %v lead the kind and %v the topic, want %v and %v", when, ofKind, ofTopic, wantKind, wantTopic)
+		}
+	}
+	all, z0, z1, z2 := []uint64{1, 2, 3, 4, 5, 6}, []uint64{1, 4}, []uint64{2, 5}, []uint64{3, 6}
+
+	prefer(leaderzone.Cluster(), "z0")
+	expect("beside an older node", all, all)
+	old.tags = first.tags
+	w.announce(&membership.Updated{Member: old.directory(membership.StateAlive)})
+	expect("after the upgrade", z0, z0)
+	prefer(leaderzone.Kind("cart"), "z1")
+	prefer(leaderzone.Topic("t"), "z2")
+	expect("with preferences of their own", z1, z2)
+	prefer(leaderzone.Kind("cart"), "")
+	prefer(leaderzone.Topic("t"), "")
+	expect("without them", z0, z0)
+	prefer(leaderzone.Cluster(), "nowhere")
+	expect("with a zone that has no nodes", all, all)
+}
+
+func TestMetadataReturnsToItsZoneLessAndLessOften(t *testing.T) {
+	var z zoneTransfer
+	var transfers []int
+	for second := range 200 {
+		if z.observe("a", 7, time.Duration(second)*time.Second) {
+			transfers = append(transfers, second)
+		}
+	}
+	if want := []int{10, 31, 72, 153}; !slices.Equal(transfers, want) {
+		t.Errorf("transfers begin in the seconds %v, want %v", transfers, want)
+	}
+}
