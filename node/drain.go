@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/checkup"
 	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
@@ -209,7 +210,7 @@ func (d *drainer) checkHandOver(ctx actor.Context, m *handOverCheck) {
 // wait for an answer, are notified immediately.
 func (d *drainer) stopActors(ctx actor.Context) {
 	// The actor that runs the groups of kinds stops before these, because it would start them again.
-	names := []string{actors.NameMetadata, actors.NameRouter, actors.NameRing, actors.NameGroups, actors.NameSwim, actors.NameBootstrap}
+	names := []string{checkup.Name, actors.NameMetadata, actors.NameRouter, actors.NameRing, actors.NameGroups, actors.NameSwim, actors.NameBootstrap}
 	for _, group := range d.root.runningGroups() {
 		names = append(names, actors.RaftName(group))
 	}

@@ -175,7 +175,7 @@ func (r *root) onReady(ctx actor.Context, m *bootstrap.Ready) {
 	}{
 		{run.swim, r.spawnSwim}, {run.raft, r.spawnGroup}, {run.raft && run.ring, r.spawnProxy},
 		{r.history != nil, r.spawnEvents}, {run.raft && run.ring, r.spawnHosting}, {run.ring, r.spawnRing},
-		{run.raft && run.ring, r.spawnRepair}, {run.raft && run.ring, r.spawnCoordinator},
+		{run.raft && run.ring, r.spawnRepair}, {run.raft && run.ring, r.spawnCoordinator}, {run.raft && run.ring && run.swim, r.spawnCheckup},
 	} {
 		if !step.runs {
 			continue

@@ -6,6 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/internal/checkup"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 )
 
@@ -39,6 +40,11 @@ func (r *root) spawnSurvey(ctx actor.Context) error {
 		},
 	})
 	return r.spawn(ctx, props.Configure(actors.Named(actors.NameHealth)), nil, actors.NameHealth)
+}
+
+// spawnCheckup starts the actor that notices when this node is slower than its peers.
+func (r *root) spawnCheckup(ctx actor.Context) error {
+	return r.spawn(ctx, checkup.Props(r.node.cfg.ID), nil, checkup.Name)
 }
 
 func (r *root) diagnose(ctx actor.Context) {

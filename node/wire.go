@@ -6,6 +6,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
+	"github.com/hupe1980/rivven-cluster/node/internal/checkup"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordinator"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
@@ -41,6 +42,7 @@ func WireTypes() map[string][]proto.Message {
 		actors.NameTicks:        ticker.WireTypes(),
 		actors.NameGroups:       hosting.WireTypes(),
 		coordinator.Name:        coordinator.WireTypes(),
+		checkup.Name:            checkup.WireTypes(),
 		repair.Name:             repair.WireTypes(),
 		actors.NameHealth:       survey.WireTypes(),
 		actors.RaftPrefix:       raftactor.WireTypes(),

@@ -105,6 +105,8 @@ const (
 	Lifecycle = 6
 	// LatePrepares makes the prepare of a transaction say how long its caller waits.
 	LatePrepares = 6
+	// Checkups makes a node answer a peer that wants to know whether it is slower than the others.
+	Checkups = 6
 	// Senders adds the writers of plain values, the inputs of request ids, and the principals of transactions.
 	Senders = 6
 )

@@ -3672,6 +3672,7 @@ components:
           - topic_undeclared
           - topic_replica_behind
           - overloaded
+          - node_slow
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array

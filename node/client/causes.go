@@ -55,6 +55,7 @@ const (
 	CauseTopicUndeclared    Cause = "topic_undeclared"     // 58: no node's program declares a tracked topic
 	CauseTopicReplicaBehind Cause = "topic_replica_behind" // 59: a replica of a tracked topic is missing or behind
 	CauseOverloaded         Cause = "overloaded"           // 60: a kind gets more requests than it can answer in time
+	CauseNodeSlow           Cause = "node_slow"            // 61: a node is much slower than its peers, and avoids leading
 
 	// End of what is generated.
 )

@@ -416,6 +416,15 @@ groups:
           description: Requests are refused. The status names the kind, its hottest key and the remedy.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenoverloaded
 
+      - alert: RivvenNodeSlow
+        expr: max by (job) (max_over_time(rivven_health_findings{cause="node_slow"}[2m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A node is much slower than its peers, and avoids leading
+          description: Other nodes do its work. If one of them fails, writes wait for the slow node.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvennodeslow
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

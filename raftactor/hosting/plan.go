@@ -77,7 +77,7 @@ func next(s situation) plan {
 	}
 	here, stays := s.want(s.members[i].id())
 	if to := s.successor(true); to != nil && !here.CanLead {
-		return plan{transfer: to, reason: "this node drains or doesn't serve the group"}
+		return plan{transfer: to, reason: "this node drains, is slow or doesn't serve the group"}
 	}
 	if p, ok := s.addMissing(); ok {
 		return p

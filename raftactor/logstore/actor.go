@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 )
 
 // Config limits the persistence actor. Fields that are zero take their defaults.
@@ -52,6 +53,7 @@ type writer struct {
 	refusals  map[string]refusal
 	failed    error
 	syncs     syncTimes
+	recent    vitals.Disk // since the last TakeDisk
 }
 
 // request is a Write or Open that waits.
@@ -93,6 +95,8 @@ func (w *writer) Receive(ctx actor.Context) {
 		w.open(ctx, msg)
 	case *GetStoreStatus:
 		reply(ctx, ctx.Sender(), w.status())
+	case *vitals.TakeDisk:
+		reply(ctx, ctx.Sender(), w.takeRecent())
 	case *flushBatch:
 		w.flushing = false
 		w.submit()
@@ -210,6 +214,7 @@ func (w *writer) submit() {
 	w.queued -= size
 	w.meter.queued.Set(float64(w.queued))
 	w.meter.bytes.Add(uint64(size))
+	w.recent.Bytes += uint64(size)
 	w.meter.batchBytes.Observe(float64(size))
 	w.dispatch(items)
 }
@@ -242,6 +247,7 @@ func (w *writer) complete(ctx actor.Context, d *storeCompletion) {
 			took := w.env.Boot() - done.since
 			w.meter.fsync.Observe(took.Seconds())
 			w.syncs.add(took)
+			w.recent.AddSync(took)
 		}
 		// The groups have their answers before the next batch begins, which then includes what they write next.
 		if d.answered {

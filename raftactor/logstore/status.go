@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 )
 
 const maxSyncTimes = 1024
@@ -39,6 +40,16 @@ func (w *writer) status() *StoreStatus {
 		s.Median, s.P99, s.Worst = sorted[n/2], sorted[n*99/100], sorted[n-1]
 	}
 	return s
+}
+
+// takeRecent also counts the batch in flight, because a disk that hangs completes none.
+func (w *writer) takeRecent() *vitals.Disk {
+	recent := w.recent
+	w.recent = vitals.Disk{}
+	if w.inFlight != nil && len(w.inFlight.items) > 0 {
+		recent.AddSync(w.env.Boot() - w.inFlight.since)
+	}
+	return &recent
 }
 
 type writerMetrics struct {

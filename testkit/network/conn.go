@@ -27,6 +27,7 @@ type conn struct {
 	toPeer    *link         // the direction in which this end sends
 	finishing bool
 	finished  bool
+	path      transport.PathStats
 }
 
 // stream is one direction of one class.
@@ -44,6 +45,15 @@ func (c *conn) Kind() transport.Kind { return c.kind }
 func (c *conn) NodeID() uint64       { return c.peer.transport.endpoint.nodeID }
 func (c *conn) RemoteAddr() string   { return c.peer.transport.endpoint.main }
 
+// Path implements [transport.Measured] for the packets of streams. The round trip leaves out the wait for bandwidth.
+func (c *conn) Path() transport.PathStats { return c.path }
+
+// measure counts a packet, and smooths the round trip as QUIC does.
+func (c *conn) measure(latency time.Duration) {
+	c.path.PacketsSent++
+	c.path.RTT += (2*latency - c.path.RTT) / time.Duration(min(c.path.PacketsSent, 8))
+}
+
 func (c *conn) endpoint() *Endpoint { return c.transport.endpoint }
 
 func (c *conn) link() *link {
@@ -58,7 +68,7 @@ func (c *conn) latency() time.Duration {
 	if c.endpoint() == c.peer.endpoint() {
 		return localLatency
 	}
-	return c.transport.network.model.Latency.Draw(c.link().rand)
+	return c.transport.network.model.Latency.Draw(c.link().rand) + c.link().delay
 }
 
 // open reports the new connection to the handler of its side, and then delivers the frames that have already arrived.
@@ -121,7 +131,9 @@ func (c *conn) send(p *packet) {
 	from, to := c.endpoint(), c.peer.endpoint()
 	p.link = c.link()
 	d := c.latency()
-	if from != to && n.model.Loss > 0 && p.link.rand.Float64() < n.model.Loss {
+	c.measure(d)
+	if from != to && p.link.loses(n.model) {
+		c.path.PacketsLost++
 		d += 25*time.Millisecond + 2*c.latency() // sent again after a probe timeout
 		n.world.Count("retransmit")
 	}
@@ -314,7 +326,7 @@ func (c *conn) datagram(b []byte) {
 	if from != to {
 		m := n.model
 		switch {
-		case l.cut, l.noDatagrams > 0, n.blocked[from.host.ID()], n.blocked[to.host.ID()], m.Loss > 0 && l.rand.Float64() < m.Loss, m.Corrupt > 0 && l.rand.Float64() < m.Corrupt:
+		case l.cut, l.noDatagrams > 0, n.blocked[from.host.ID()], n.blocked[to.host.ID()], l.loses(m), m.Corrupt > 0 && l.rand.Float64() < m.Corrupt:
 			n.world.Count("datagram lost")
 			return
 		case m.Dup > 0 && l.rand.Float64() < m.Dup:

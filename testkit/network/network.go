@@ -46,6 +46,9 @@ type link struct {
 
 	noDatagrams, noStreams int           // how many faults drop only these
 	busyUntil              time.Duration // with what was sent before
+
+	delay time.Duration // see Degrade
+	loss  float64
 }
 
 // New makes a network without nodes.
@@ -207,6 +210,19 @@ func (n *Network) Isolate(i int) {
 	}
 }
 
+// Degrade adds a delay, and a probability of loss, to each packet from or to a node. It replaces earlier values for
+// those links, and lasts until ClearFaults.
+func (n *Network) Degrade(i int, delay time.Duration, loss float64) {
+	n.world.Count("links degraded")
+	for other := 1; other <= len(n.endpoints); other++ {
+		there, back := n.link(i, other), n.link(other, i)
+		there.delay, there.loss, back.delay, back.loss = delay, loss, delay, loss
+	}
+}
+
+// loses draws whether a packet is lost.
+func (l *link) loses(m Model) bool { return m.Loss+l.loss > 0 && l.rand.Float64() < m.Loss+l.loss }
+
 // Flap cuts and restores the link between two nodes, in both directions, for a while, or until ClearFaults.
 func (n *Network) Flap(a, b int, period, during time.Duration) {
 	n.record("flap", a, b)
@@ -256,6 +272,7 @@ func (n *Network) ClearFaults() {
 		for b := 1; b <= len(n.endpoints); b++ {
 			l := n.link(a, b)
 			l.cut, l.held, l.noDatagrams, l.noStreams, l.busyUntil = false, 0, 0, 0, 0
+			l.delay, l.loss = 0, 0
 			l.heals++
 			n.release(l)
 		}

@@ -22,8 +22,9 @@ type env struct {
 	generators int // makes two generators of one name differ
 	ids        *rand.Rand
 	system     *actor.ActorSystem
-	over       atomic.Bool  // the life has ended
-	futile     atomic.Int64 // calls since then that no task made
+	over       atomic.Bool   // the life has ended
+	futile     atomic.Int64  // calls since then that no task made
+	spent      time.Duration // see World.Spend
 }
 
 func newEnv(h *Host) *env {
@@ -41,6 +42,9 @@ func (e *env) Now() time.Time { return Epoch.Add(e.Boot() + e.host.jump) }
 
 // Boot runs at the host's own rate and never jumps.
 func (e *env) Boot() time.Duration { return e.host.localTime(e.host.world.Now() + e.host.spent) }
+
+// Spent returns how long the turns of this life have kept the processor busy.
+func (e *env) Spent() time.Duration { return e.spent }
 
 func (e *env) After(d time.Duration, pid *actor.PID, msg any) actors.Timer {
 	t := &messageTimer{env: e, due: e.Boot() + max(d, 0), pid: pid, msg: msg}

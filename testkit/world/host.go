@@ -145,6 +145,7 @@ func (w *World) Spend(d time.Duration) {
 		panic("world: Spend is called outside of an actor's turn")
 	}
 	w.inTurn.spent += max(d, 0)
+	w.inTurn.env.spent += max(d, 0)
 }
 
 // endTurn lets the time pass that a turn has spent.

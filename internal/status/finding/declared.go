@@ -424,4 +424,13 @@ var (
 			Description: "Requests are refused. The status names the kind, its hottest key and the remedy.",
 		},
 	})
+	NodeSlow = declare(Type{
+		Cause: "node_slow", ExitCode: 61, Impact: Advisory,
+		Summary: "a node is much slower than its peers, and avoids leading",
+		Link:    "slow-nodes.md",
+		Alert: &Alert{
+			Name: "RivvenNodeSlow", For: 10 * time.Minute, Window: 2 * time.Minute,
+			Description: "Other nodes do its work. If one of them fails, writes wait for the slow node.",
+		},
+	})
 )

@@ -30,6 +30,7 @@ type kindGroups struct {
 	sentIndex  uint64
 	sentGroups *consensus.HostGroups
 	sentZones  leaderzone.Candidates
+	sentSlow   slowNodes
 	// directory is the view of the metadata that the servers were last given.
 	directory *directory
 	// servers holds the running servers by the name of the group.
@@ -64,6 +65,7 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 	level := cache.state.MinFeatureLevel()
 	onDisk, sorted := level >= metadata.LevelRepair, level >= featurelevel.SortedFiles
 	changed := g.sentState == nil || !cache.state.SameKinds(*g.sentState) || onDisk != g.sentGroups.OnDisk || sorted != g.sentGroups.SortedFiles
+	changed = changed || !g.sentSlow.equal(g.m.monitor.slow)
 	if !g.m.freshness.confirmed {
 		return
 	}
@@ -75,6 +77,7 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 	if changed {
 		state := cache.state
 		wanted := wantedGroups{state: state, index: cache.index, node: g.m.cfg.NodeID, opened: g.opened, leaders: map[string]map[uint32]uint64{}}
+		wanted.slow, g.sentSlow = g.m.monitor.slow, g.m.monitor.slow
 		for k := range state.Kinds() {
 			if canLead(state.Node(wanted.node), k.Name) { // otherwise this node gives up its leaderships anyway
 				wanted.leaders[k.Name] = preferredLeaders(state, k)
@@ -99,6 +102,7 @@ type wantedGroups struct {
 	node    uint64
 	opened  *openedReplicas
 	leaders map[string]map[uint32]uint64 // the preferred leaders, by kind and partition
+	slow    slowNodes
 }
 
 // onThisNode returns the groups with a wanted replica on this node, in the order of their names.
@@ -145,6 +149,7 @@ func (w wantedGroups) hostedGroup(k *metadata.Kind, p *metadata.KindPartition) c
 			CanLead: canLead(n, k.Name), Preferred: leaders[p.Partition] == r.NodeId,
 		})
 	}
+	w.slow.relieve(w.state, p.Partition, hosted.Replicas)
 	return hosted
 }
 

@@ -9,21 +9,25 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// handOver transfers the leadership of the metadata group to a node that doesn't drain if this node leads it and drains. The groups of kinds do the same themselves: see
+// handOver transfers the leadership of the metadata group to a node that doesn't drain if this node leads it and drains or is slow. The groups of kinds do the same themselves: see
 // [consensus.HostedReplica].
 func (m *manager) handOver(ctx actor.Context) {
-	if m.handingOver || !m.isController() || !m.cache.state.Node(m.cfg.NodeID).GetDrain() {
+	drains := m.cache.state.Node(m.cfg.NodeID).GetDrain()
+	if m.handingOver || !m.isController() || !drains && !m.monitor.slow.has(m.cfg.NodeID) {
 		return
 	}
 	m.handingOver = true
 	actors.Ask(ctx, m.cfg.Meta, &consensus.GetStatus{}, m.cfg.RequestTimeout, func(res any, err error) {
 		status, err := consensus.Reply[*consensus.Status](res, err)
-		to := m.successor(status)
+		to := m.successor(status, m.monitor.slow)
+		if to == nil && drains {
+			to = m.successor(status, slowNodes{})
+		}
 		if err != nil || to == nil {
 			m.handingOver = false
 			return
 		}
-		m.log.Info("transferring the leadership of the metadata because this node drains", zap.Uint64("to", to.GetNodeId()))
+		m.log.Info("transferring the leadership of the metadata because this node drains or is slow", zap.Uint64("to", to.GetNodeId()))
 		actors.Ask(ctx, m.cfg.Meta, &consensus.TransferLeadership{ToReplica: to.GetReplica()}, m.cfg.RequestTimeout, func(res any, err error) {
 			m.handingOver = false
 			if _, err := consensus.Reply[*consensus.LeadershipTransferred](res, err); err != nil {
@@ -33,12 +37,12 @@ func (m *manager) handOver(ctx actor.Context) {
 	})
 }
 
-// successor returns the voter with the most log entries whose node runs and doesn't drain, or nil.
-func (m *manager) successor(status *consensus.Status) *consensus.Peer {
+// successor returns the voter with the most log entries whose node runs, doesn't drain and isn't slow, or nil.
+func (m *manager) successor(status *consensus.Status, slow slowNodes) *consensus.Peer {
 	var best *consensus.Progress
 	for _, p := range status.GetProgress() {
 		n := m.cache.state.Node(p.GetPeer().GetNodeId())
-		if p.GetLearner() || !p.GetRecentActive() || !m.mayTakeOver(n) {
+		if p.GetLearner() || !p.GetRecentActive() || !m.mayTakeOver(n) || slow.has(n.NodeId) {
 			continue
 		}
 		if best == nil || p.GetMatch() > best.GetMatch() {
@@ -48,8 +52,8 @@ func (m *manager) successor(status *consensus.Status) *consensus.Peer {
 	return best.GetPeer()
 }
 
-// mayTakeOver reports whether a node is fit to lead the metadata. Every reason to give up that leadership must
-// count here too, or the preference for a zone would hand it back.
+// mayTakeOver reports whether a node is fit to lead the metadata. Callers also rule out slow nodes, which would
+// hand the leadership back.
 func (m *manager) mayTakeOver(n *metadata.Node) bool {
 	return n.GetState() == metadata.NodeAlive && !n.Drain && m.monitor.isUp(n)
 }

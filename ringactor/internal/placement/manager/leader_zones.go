@@ -123,7 +123,7 @@ func (m *manager) voterIn(zone string, status *consensus.Status) *consensus.Peer
 	for _, p := range status.GetProgress() {
 		n := m.cache.state.Node(p.GetPeer().GetNodeId())
 		keepsUp := p.GetMatch() > 0 && !p.GetSnapshotting() && p.GetLagMs() <= zoneLagTolerated.Milliseconds()
-		if n.GetZone() == zone && keepsUp && !p.GetLearner() && m.mayTakeOver(n) && m.exits.presence(n) == tracking.Up {
+		if n.GetZone() == zone && keepsUp && !p.GetLearner() && m.mayTakeOver(n) && !m.monitor.slow.has(n.NodeId) && m.exits.presence(n) == tracking.Up {
 			return p.GetPeer()
 		}
 	}

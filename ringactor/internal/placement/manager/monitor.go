@@ -25,6 +25,7 @@ type nodeMonitor struct {
 	deadOrLeftSince map[uint64]time.Duration
 	// reports holds the latest ReportKinds that each node has sent while this node was the controller.
 	reports map[uint64]*ReportKinds
+	slow    slowNodes
 }
 
 // planDue is the timer that starts a plan when a grace period or another delay ends.
@@ -39,6 +40,7 @@ func (n *nodeMonitor) apply(event any) bool {
 		return false
 	}
 	n.view.Apply(event)
+	n.slow = slowNodesOf(n.view)
 	return true
 }
 

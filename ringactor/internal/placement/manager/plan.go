@@ -91,10 +91,11 @@ type topicInput struct {
 	state    metadata.State
 	nodes    []placement.Status
 	presence []tracking.Presence
+	slow     []uint64
 }
 
 func (c *controller) topicInput(s metadata.State) topicInput {
-	input := topicInput{state: s}
+	input := topicInput{state: s, slow: c.m.monitor.slow.ids}
 	for _, n := range c.kinds.nodes(s) {
 		input.nodes = append(input.nodes, n.Status)
 		input.presence = append(input.presence, c.m.exits.presence(s.Node(n.ID)))
@@ -103,7 +104,7 @@ func (c *controller) topicInput(s metadata.State) topicInput {
 }
 
 func (i topicInput) equal(o topicInput) bool {
-	return i.state.SameTopics(o.state) && slices.Equal(i.nodes, o.nodes) && slices.Equal(i.presence, o.presence)
+	return i.state.SameTopics(o.state) && slices.Equal(i.nodes, o.nodes) && slices.Equal(i.presence, o.presence) && slices.Equal(i.slow, o.slow)
 }
 
 // commandBatch collects commands for one proposal. Each is tried on a copy of the state.

@@ -36,7 +36,7 @@ func favourites(c *tracking.Cluster) func(topic string, index uint32) []uint64 {
 			zone = tracking.LeaderZone(c.State, leaderzone.Topic(topic))
 		}
 		p := c.State.Partition(topic, index)
-		if !hasActors && p.PreferredLeader == 0 && zone == "" {
+		if !hasActors && p.PreferredLeader == 0 && zone == "" && len(c.Slow) == 0 {
 			return nil
 		}
 		return c.PreferZone(zone, c.Favourites(p, slices.DeleteFunc(slices.Clone(p.Isr), func(id uint64) bool {

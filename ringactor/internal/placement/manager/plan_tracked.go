@@ -12,7 +12,7 @@ import (
 
 // cluster returns the nodes of a state, with what this node knows about them.
 func (c *controller) cluster(s metadata.State) *tracking.Cluster {
-	cluster := &tracking.Cluster{State: s, Nodes: c.kinds.nodes(s), Presence: make(map[uint64]tracking.Presence, s.NodeCount())}
+	cluster := &tracking.Cluster{State: s, Nodes: c.kinds.nodes(s), Presence: make(map[uint64]tracking.Presence, s.NodeCount()), Slow: c.m.monitor.slow.ids}
 	for n := range s.Nodes() {
 		cluster.Presence[n.NodeId] = c.m.exits.presence(n)
 	}

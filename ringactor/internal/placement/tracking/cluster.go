@@ -30,6 +30,8 @@ type Cluster struct {
 	// Nodes lists the registered nodes in the order of their ids.
 	Nodes    []placement.Node
 	Presence map[uint64]Presence
+	// Slow lists the nodes that should only lead where no other node can.
+	Slow []uint64
 }
 
 func (c *Cluster) node(id uint64) placement.Node {
@@ -97,10 +99,15 @@ func (c *Cluster) Shrink(p *metadata.Partition, set placement.ReplicaSet) (kept 
 
 // Favourites returns the candidates that should lead a partition.
 func (c *Cluster) Favourites(p *metadata.Partition, candidates []uint64) []uint64 {
-	if len(p.Failing) == 0 && p.PreferredLeader == 0 {
+	if len(p.Failing) == 0 && p.PreferredLeader == 0 && len(c.Slow) == 0 {
 		return candidates
 	}
 	best := prefer(candidates, func(id uint64) bool { return !slices.Contains(p.Failing, id) })
+	if len(c.Slow) > 0 {
+		best = prefer(best, func(id uint64) bool {
+			return !slices.Contains(c.Slow, id) && !c.node(id).Drain && c.node(id).Weight > 0
+		})
+	}
 	return prefer(best, func(id uint64) bool { return id == p.PreferredLeader && !c.node(id).Drain })
 }
 

@@ -48,6 +48,7 @@ func (pl *Planner) Plan(c Cluster, settings Settings, now time.Duration) ([]*met
 	switch {
 	case !maps.Equal(c.Presence, pl.last.Presence):
 		pl.changedAt = now
+	case !slices.Equal(c.Slow, pl.last.Slow):
 	case pl.idle && !pl.IsDue(now) && settings == pl.settings && c.State.SameTopics(pl.last.State) && slices.EqualFunc(c.Nodes, pl.last.Nodes, sameStatus):
 		return nil, nil
 	}

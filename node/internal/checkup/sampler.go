@@ -1,0 +1,84 @@
+package checkup
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
+	"github.com/hupe1980/rivven-cluster/node/internal/slowness"
+	"github.com/hupe1980/rivven-cluster/remote"
+)
+
+const sampleTimeout = time.Minute
+
+// sampler turns the counters of the process, the log store and the remote into samples.
+type sampler struct {
+	used  time.Duration
+	peers map[string]traffic // by address
+}
+
+// traffic contains the remote's counters for one peer.
+type traffic struct{ sent, lost, bytes, streamed, requests uint64 }
+
+// take measures what has happened since its last call. A part that doesn't answer counts as idle.
+func (s *sampler) take(ctx actor.Context, lateness time.Duration, then func(slowness.Sample)) {
+	used := processorTime(actors.EnvOf(ctx))
+	sample := slowness.Sample{Lateness: lateness, Used: max(used-s.used, 0)}
+	s.used = used
+	actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(actors.NameStore), &vitals.TakeDisk{}, sampleTimeout, func(res any, _ error) {
+		if disk, ok := res.(*vitals.Disk); ok {
+			sample.Syncs, sample.SyncTime, sample.Written = disk.Syncs, disk.SyncTime(), disk.Bytes
+		}
+		actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(actors.NameRemote), &remote.GetStatus{}, sampleTimeout, func(res any, _ error) {
+			if status, ok := res.(*remote.Status); ok {
+				s.addLinks(&sample, status.Peers)
+			}
+			then(sample)
+		})
+	})
+}
+
+// processorTime returns what a real process has used, or what the turns of a simulated one have spent.
+func processorTime(env actors.Env) (used time.Duration) {
+	switch clock := env.(type) {
+	case interface{ ProcessorTime() (time.Duration, bool) }:
+		used, _ = clock.ProcessorTime()
+	case interface{ Spent() time.Duration }:
+		used = clock.Spent()
+	}
+	return used
+}
+
+func (s *sampler) addLinks(sample *slowness.Sample, peers []remote.PeerStatus) {
+	// The transport takes back losses of packets that arrive after all, so a counter may fall.
+	increase := func(from, to uint64) uint64 { return to - min(from, to) }
+	before := s.peers
+	s.peers = make(map[string]traffic, len(peers))
+	for i := range peers {
+		p := &peers[i]
+		if p.Info == nil {
+			continue
+		}
+		was, is := before[p.Address], trafficOf(p)
+		s.peers[p.Address] = is
+		link := slowness.Link{Peer: p.Info.NodeID, Sent: increase(was.sent, is.sent), Lost: increase(was.lost, is.lost), Bytes: increase(was.bytes, is.bytes)}
+		if is.streamed > was.streamed { // otherwise the round trip is an old one
+			link.RoundTrip = p.RTT
+		}
+		sample.Links = append(sample.Links, link)
+		sample.Messages += increase(was.requests, is.requests)
+	}
+}
+
+func trafficOf(p *remote.PeerStatus) traffic {
+	t := traffic{sent: p.PacketsSent, lost: p.PacketsLost, requests: p.Classes[actors.Default].ReceivedMessages}
+	for class, c := range p.Classes {
+		t.bytes += c.SentBytes + c.ReceivedBytes
+		if actors.Class(class) != actors.Datagram {
+			t.streamed += c.SentMessages
+		}
+	}
+	return t
+}

@@ -1,0 +1,156 @@
+package slowness
+
+import (
+	"fmt"
+	"time"
+)
+
+// Cause is the part of a node that is slow. The values appear in member tags and metrics.
+type Cause string
+
+// The causes.
+const (
+	Processor Cause = "processor"
+	Disk      Cause = "disk"
+	Delay     Cause = "link_delay"
+	Loss      Cause = "link_loss"
+)
+
+// Causes begins with the processor, because a starved process also sees slow syncs and round trips.
+var Causes = []Cause{Processor, Disk, Delay, Loss}
+
+// Below these floors a node is never slow, however fast its peers are.
+const (
+	latenessFloor = 25 * time.Millisecond
+	syncFloor     = 20 * time.Millisecond
+	delayFloor    = 20 * time.Millisecond // on top of the link's distance
+	lossFloor     = 0.015
+)
+
+// A slow node is worse than a witness by these factors.
+const (
+	timeFactor  = 4
+	delayFactor = 2
+	lossFactor  = 3
+)
+
+const (
+	// lightUse and lightWrites are loads in a round that excuse no processor and no disk.
+	lightUse    = 100 * time.Millisecond
+	lightWrites = 1 << 20
+	// luckyPackets is how many more packets a witness might have lost with less luck.
+	luckyPackets = 3
+)
+
+// Testimony is what a witness has measured in its last rounds.
+type Testimony struct {
+	Witness  uint64
+	Lateness time.Duration
+	Used     time.Duration // in a round
+	SyncTime time.Duration
+	Written  uint64 // in a round; 0 if the witness rarely writes
+	// The rest describes the links to other nodes than the suspect.
+	RoundTrip  time.Duration // of the fastest link; 0 if none is in use
+	Sent, Lost uint64
+}
+
+// Testify returns this node's measurements for a suspect, which fills in Witness.
+func (j *Judge) Testify(suspect uint64) Testimony {
+	t := Testimony{Lateness: j.lateness.peak(), Used: j.used.mean(), SyncTime: j.syncTime.peak()}
+	if j.syncs.frequent() > 0 {
+		t.Written = j.written.mean()
+	}
+	for _, l := range j.links {
+		if l.peer == suspect {
+			continue
+		}
+		t.Sent, t.Lost = t.Sent+l.sent.sum(), t.Lost+l.lost.sum()
+		if l.inUse() && (t.RoundTrip == 0 || l.roundTrip.peak() < t.RoundTrip) {
+			t.RoundTrip = l.roundTrip.peak()
+		}
+	}
+	return t
+}
+
+// exceeds compares a measurement with a limit. The limits are a third lower for the cause that has
+// made the node slow, so that a node near a limit doesn't keep changing its verdict.
+func exceeds[T time.Duration | float64](j *Judge, c Cause, value, limit T) bool {
+	if j.verdict.Cause == c {
+		limit -= limit / 3
+	}
+	return value > limit
+}
+
+// suspects reports whether the node's own measurements are above the floor of a cause.
+func (j *Judge) suspects(c Cause) bool {
+	switch c {
+	case Processor:
+		return exceeds(j, c, j.lateness.frequent(), latenessFloor)
+	case Disk:
+		return exceeds(j, c, j.net(j.syncTime.frequent()), syncFloor)
+	}
+	used, bad := 0, 0
+	for _, l := range j.links {
+		if !l.inUse() {
+			continue
+		}
+		used++
+		if j.isBad(c, l) {
+			bad++
+		}
+	}
+	return 2*bad > used
+}
+
+func (j *Judge) isBad(c Cause, l *linkHistory) bool {
+	switch {
+	case l.mayBeFull():
+		return false
+	case c == Loss:
+		return l.lost.highest(often/2) > 0 && exceeds(j, c, l.loss(), lossFloor) // a quiet link loses few packets until it is probed
+	}
+	return exceeds(j, c, j.net(l.roundTrip.frequent())-l.distance, max(l.distance, delayFloor))
+}
+
+// outcome says how a suspect compares with one witness.
+type outcome uint8
+
+const (
+	unknown outcome = iota // there are too few measurements
+	excused                // the witness is not much better, or has less to do
+	worse
+)
+
+func worseIf(is bool) outcome {
+	if is {
+		return worse
+	}
+	return excused
+}
+
+// compare also returns the evidence, in case the outcome is worse.
+func (j *Judge) compare(c Cause, t Testimony) (outcome, string) {
+	times := func(what string, here, there time.Duration) string {
+		return fmt.Sprintf("%s %v, against %v on node %d", what, here.Round(time.Millisecond), there.Round(100*time.Microsecond), t.Witness)
+	}
+	l := j.link(t.Witness)
+	switch {
+	case c == Processor:
+		here := j.lateness.frequent()
+		return worseIf(j.used.mean() <= max(lightUse, t.Used) && exceeds(j, c, here, timeFactor*t.Lateness)),
+			times("its processor is starved: timers are late by", here, t.Lateness)
+	case c == Disk && t.Written > 0:
+		here := j.syncTime.frequent()
+		return worseIf(j.written.mean() <= max(lightWrites, t.Written+t.Written/4) && exceeds(j, c, j.net(here), timeFactor*t.SyncTime)),
+			times("its disk is slow: syncs take", here, t.SyncTime)
+	case c == Delay && l.inUse() && t.RoundTrip > 0:
+		here := l.roundTrip.frequent()
+		return worseIf(j.isBad(c, l) && exceeds(j, c, j.net(here), delayFactor*t.RoundTrip)),
+			times("its links are slow: round trips take", here, t.RoundTrip)
+	case c == Loss && l.inUse() && t.Lost > 0 && !exceeds(j, c, l.loss(), lossFactor*share(t.Lost, t.Sent)):
+		return excused, ""
+	case c == Loss && j.isBad(c, l) && l.lost.frequent() > 0 && exceeds(j, c, l.loss(), lossFactor*share(t.Lost+luckyPackets, t.Sent)):
+		return worse, fmt.Sprintf("its links lose packets: %.1f %%, against %.1f %% on node %d", 100*l.loss(), 100*share(t.Lost, t.Sent), t.Witness)
+	}
+	return unknown, ""
+}

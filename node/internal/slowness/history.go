@@ -1,0 +1,135 @@
+package slowness
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// window is the number of rounds that a node remembers.
+	window = 15
+	// often is in how many of these rounds something must happen to count.
+	often = 6
+	// busyMessages is how many messages in a round show that a node has work, even if it writes nothing.
+	busyMessages = 10
+	// lightTraffic is how many bytes in a round any link is expected to carry without congestion.
+	lightTraffic = 256 << 10
+)
+
+// Sample is what a node has measured in one round.
+type Sample struct {
+	Lateness time.Duration // of the timer that ended the round
+	Used     time.Duration // processor time of the process
+	Syncs    int
+	SyncTime time.Duration
+	Written  uint64 // bytes
+	Messages uint64 // requests and answers from other nodes
+	Links    []Link
+}
+
+// Link is the traffic with one peer in one round.
+type Link struct {
+	Peer       uint64
+	RoundTrip  time.Duration // 0 if it wasn't measured
+	Sent, Lost uint64        // packets
+	Bytes      uint64        // in both directions
+}
+
+// series stores a measurement of the last rounds, the newest first.
+type series[T time.Duration | uint64] [window]T
+
+func (s *series[T]) add(v T) {
+	copy(s[1:], s[:])
+	s[0] = v
+}
+
+func (s series[T]) highest(n int) T {
+	slices.Sort(s[:])
+	return s[window-n]
+}
+
+// frequent returns the value that was often reached.
+func (s *series[T]) frequent() T { return s.highest(often) }
+
+// peak returns the highest value, apart from one outlier.
+func (s *series[T]) peak() T { return s.highest(2) }
+
+func (s *series[T]) sum() (sum T) {
+	for _, v := range s {
+		sum += v
+	}
+	return sum
+}
+
+func (s *series[T]) mean() T { return s.sum() / window }
+
+// history contains a node's samples.
+type history struct {
+	lateness, used, syncTime series[time.Duration]
+	syncs, written, messages series[uint64]
+	links                    []*linkHistory // in the order of the peers' ids
+}
+
+type linkHistory struct {
+	peer              uint64
+	roundTrip         series[time.Duration]
+	sent, lost, bytes series[uint64]
+	// distance is the shortest round trip so far. A node that has always been far away is not slow.
+	distance time.Duration
+	// carried is the most bytes in a round without any sign of congestion.
+	carried uint64
+}
+
+func (h *history) add(s Sample) {
+	h.lateness.add(s.Lateness)
+	h.used.add(s.Used)
+	h.syncTime.add(s.SyncTime)
+	h.syncs.add(uint64(s.Syncs))
+	h.written.add(s.Written)
+	h.messages.add(s.Messages)
+	links := make([]*linkHistory, len(s.Links))
+	for i, l := range s.Links {
+		links[i] = h.link(l.Peer)
+		links[i].add(l)
+	}
+	slices.SortFunc(links, func(a, b *linkHistory) int { return cmp.Compare(a.peer, b.peer) })
+	h.links = links
+}
+
+// link returns an empty history for an unknown peer.
+func (h *history) link(peer uint64) *linkHistory {
+	if i, ok := slices.BinarySearchFunc(h.links, peer, func(l *linkHistory, peer uint64) int { return cmp.Compare(l.peer, peer) }); ok {
+		return h.links[i]
+	}
+	return &linkHistory{peer: peer}
+}
+
+func (h *history) hasWork() bool {
+	return h.syncs.frequent() > 0 || h.messages.frequent() >= busyMessages
+}
+
+// net subtracts what a late processor may have added at both ends of a measured time.
+func (h *history) net(d time.Duration) time.Duration { return d - 2*h.lateness.peak() }
+
+func (l *linkHistory) add(s Link) {
+	l.roundTrip.add(s.RoundTrip)
+	l.sent.add(s.Sent)
+	l.lost.add(s.Lost)
+	l.bytes.add(s.Bytes)
+	if s.RoundTrip > 0 && (l.distance == 0 || s.RoundTrip < l.distance) {
+		l.distance = s.RoundTrip
+	}
+	if s.Lost == 0 && s.RoundTrip <= 2*l.distance {
+		l.carried = max(l.carried, s.Bytes)
+	}
+}
+
+func (l *linkHistory) inUse() bool { return l.roundTrip.frequent() > 0 }
+
+// mayBeFull reports whether the node's own traffic may explain delay and loss.
+func (l *linkHistory) mayBeFull() bool { return l.bytes.frequent() > max(lightTraffic, l.carried/2) }
+
+func (l *linkHistory) loss() float64 { return share(l.lost.sum(), l.sent.sum()) }
+
+func share(part, whole uint64) float64 { return float64(part) / float64(max(whole, 1)) }
