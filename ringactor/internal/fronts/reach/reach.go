@@ -140,14 +140,14 @@ func NextEvents[M watch.Next | watch.NextOrProgress](ctx context.Context, as *ac
 // CurrentCursor returns the position after all events of the kind.
 func (k Kind) CurrentCursor(ctx context.Context) (watch.Cursor, error) {
 	return Retry(ctx, &k, func() (watch.Cursor, error) {
-		var ends []*events.Position
-		for _, index := range k.All() {
-			page, err := Read[*events.EventPage](ctx, k, index, &events.ReadEvents{Latest: true})
-			if err != nil {
-				return "", err
-			}
-			ends = append(ends, page.GetEnd())
+		partitions := k.All()
+		ends, err := gather(k, len(partitions), func(i int) (*events.Position, error) {
+			page, err := Read[*events.EventPage](ctx, k, partitions[i], &events.ReadEvents{Latest: true})
+			return page.GetEnd(), err
+		})
+		if err != nil {
+			return "", err
 		}
-		return watch.CursorAt(k.Name, k.All(), ends), nil
+		return watch.CursorAt(k.Name, partitions, ends), nil
 	})
 }

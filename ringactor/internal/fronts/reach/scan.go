@@ -72,9 +72,13 @@ func FirstPage(scan iter.Seq2[*protocol.KeyState, error], bytes uint32) (*protoc
 // Merge is Scan over the pages that read returns.
 func Merge(partitions []uint32, prefix, after string, read PageReader) iter.Seq2[*protocol.KeyState, error] {
 	return func(yield func(*protocol.KeyState, error) bool) {
+		readers := make([]*reader, len(partitions))
+		for i, index := range partitions {
+			readers[i] = &reader{read: read, index: index, prefix: []byte(prefix), maxBytes: scanBytes / 2 / len(partitions), last: after}
+			readers[i].ask()
+		}
 		var open priority.Queue[*reader] // each has a key left
-		for _, index := range partitions {
-			r := &reader{read: read, index: index, prefix: []byte(prefix), maxBytes: scanBytes / 2 / len(partitions), last: after, more: true}
+		for _, r := range readers {
 			if err := r.nextPage(); err != nil {
 				yield(nil, err)
 				return
@@ -112,15 +116,15 @@ type reader struct {
 	prefix   []byte
 	maxBytes int // of a page
 
-	keys  []*protocol.KeyState // that are left of the present page
-	last  string               // the last key of that page
-	more  bool
+	keys  []*protocol.KeyState              // that are left of the present page
+	last  string                            // the last key of that page
+	more  bool                              // that page is not the last; false before the first page
 	bytes int                               // that the last request has asked for
 	ahead func() (*protocol.KeyPage, error) // nil unless a page is on its way
 }
 
 func (r *reader) nextPage() error {
-	first := r.bytes == 0
+	first := !r.more
 	if r.ahead == nil {
 		r.ask()
 	}

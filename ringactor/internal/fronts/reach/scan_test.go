@@ -73,3 +73,23 @@ func TestAPageThatFailsEndsTheScanAfterTheKeysBeforeIt(t *testing.T) {
 		t.Errorf("got %d results that end with %v, want %d", len(faults), faults[len(faults)-1], len(want))
 	}
 }
+
+func TestAScanAsksAllPartitionsBeforeItWaits(t *testing.T) {
+	s := &shelf{keys: 9000, partitions: 16}
+	var partitions []uint32
+	for index := range uint32(s.partitions) {
+		partitions = append(partitions, index)
+	}
+	rounds := 0 // a page arrives one round after it was asked for
+	read := func(index uint32, m *protocol.ReadKeys) func() (*protocol.KeyPage, error) {
+		wait, arrives := s.read(index, m), rounds+1
+		return func() (*protocol.KeyPage, error) {
+			rounds = max(rounds, arrives)
+			return wait()
+		}
+	}
+	page, err := FirstPage(Merge(partitions, "", "", read), 100)
+	if len(page.GetKeys()) < 10 || rounds != 1 || s.asked != s.partitions {
+		t.Errorf("%d keys have taken %d pages in %d rounds, want one page of each partition in one round: %v", len(page.GetKeys()), s.asked, rounds, err)
+	}
+}
