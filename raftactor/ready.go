@@ -255,7 +255,11 @@ func (g *group) written(ctx actor.Context, m *logstore.Written) {
 	case halted:
 		g.rebuilt(ctx, m)
 	case running:
-		g.proposals.rounds.Written(m.Writes)
+		if g.appends.Distant() { // the network is the limit then, however many groups write
+			g.proposals.rounds.Written(0)
+		} else {
+			g.proposals.rounds.Written(m.Writes)
+		}
 		if err := g.writes.written(ctx, m); err != nil {
 			g.storeFailed(ctx, err)
 			return

@@ -189,6 +189,9 @@ func (a *Appends) Deadline(moreToCommit bool) (deadline time.Duration, ok bool) 
 	return deadline, ok
 }
 
+// Distant reports whether the quorum is far away, which means that no commit since the last Reset was quick.
+func (a *Appends) Distant() bool { return a.pace.meanCommit > 0 && !a.pace.wasQuick }
+
 // Empty reports whether no append is held back.
 func (a *Appends) Empty() bool {
 	_, held := a.Deadline(false)

@@ -184,3 +184,20 @@ func TestAcknowledgedAppendsReplaceOneHeartbeat(t *testing.T) {
 		t.Error("an append without an answer replaced a heartbeat")
 	}
 }
+
+func TestAQuorumIsDistantUntilOneCommitIsQuick(t *testing.T) {
+	var appends outbox.Appends
+	appends.Reset(limits)
+	var now time.Duration
+	for i, c := range []struct {
+		took time.Duration // the commit of the entry before
+		want bool
+	}{{0, false}, {64 * time.Millisecond, true}, {5 * time.Millisecond, false}, {time.Second, false}} {
+		now += c.took
+		m := &raftpb.Message{Type: raftpb.MsgApp.Enum(), To: new(uint64(2)), Index: new(uint64(i)), Commit: new(uint64(i)), Entries: make([]*raftpb.Entry, 1)}
+		appends.Filter([]*raftpb.Message{m}, nil, now)
+		if got := appends.Distant(); got != c.want {
+			t.Errorf("after a commit of %v: distant is %v", c.took, got)
+		}
+	}
+}

@@ -17,6 +17,8 @@ const (
 	// overdueIntervals is after how many average intervals between appends the next commit of a busy group is overdue, but not before minOverdue.
 	overdueIntervals = 3
 	minOverdue       = 3 * time.Millisecond
+	// distantCommit is the time that every commit takes if the quorum is in other regions.
+	distantCommit = 20 * time.Millisecond
 )
 
 // pace measures how often a leader appends entries, and how long their commit takes.
@@ -32,6 +34,7 @@ type pace struct {
 	timed      uint64        // the index whose commit is being timed; 0: none
 	timedSince time.Duration // when it was appended
 	meanCommit time.Duration
+	wasQuick   bool // a commit has taken less than distantCommit
 }
 
 // note notes the last index and the commit index of an append.
@@ -39,6 +42,7 @@ func (p *pace) note(last, commit uint64, now time.Duration) {
 	if commit > p.commit {
 		p.commit, p.committed = commit, now
 		if p.timed != 0 && commit >= p.timed {
+			p.wasQuick = p.wasQuick || now-p.timedSince < distantCommit
 			p.timed, p.meanCommit = 0, movingAverage(p.meanCommit, now-p.timedSince)
 		}
 	}
