@@ -84,7 +84,7 @@ type request struct {
 }
 
 // isDelivery reports whether it carries the messages of another partition. Those were accepted, so new requests must
-// not keep them out. They need neither a limit nor an order here, because a sender has one in flight on each route.
+// not keep them out. They need neither a limit nor an order here, because a sender has few in flight, and they may overtake each other.
 func (q *request) isDelivery() bool {
 	if q.ofRuntime == nil {
 		return false

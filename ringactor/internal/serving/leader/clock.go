@@ -67,9 +67,9 @@ func (t instant) clock() *entry.Clock {
 	return &entry.Clock{ElapsedMs: t.elapsedMs, MissedMs: t.missedMs, WallMs: t.wallMs}
 }
 
-func distance(a, b int64) int64 { return max(a-b, b-a) }
+func apart(a, b int64) int64 { return max(a-b, b-a) }
 
-func agree(a, b int64) bool { return distance(a, b) <= clockTolerance.Milliseconds() }
+func agree(a, b int64) bool { return apart(a, b) <= clockTolerance.Milliseconds() }
 
 func (c *clock) ownOffset() int64 { return c.env.Now().UnixMilli() - c.env.Boot().Milliseconds() }
 
@@ -236,7 +236,7 @@ func (c *clock) count(ctx actor.Context, p *clockPoll) {
 		c.env.After(retryDelay, ctx.Self(), &pollAgain{p})
 		return
 	default:
-		offset = slices.MinFunc(p.offsets, func(a, b int64) int { return cmp.Compare(distance(a, before), distance(b, before)) })
+		offset = slices.MinFunc(p.offsets, func(a, b int64) int { return cmp.Compare(apart(a, before), apart(b, before)) })
 	}
 	c.set(p.offsets[0], offset)
 	c.advance(ctx)

@@ -30,6 +30,16 @@ const (
 	// minHops lets an overloaded receiver find prepares that it can run after those that it refuses.
 	minHops = 128
 
+	// A distant receiver works on a delivery for the time of deliveryCommits commits before it answers, but at most for
+	// deliveryTimeMax. After half a second the sender's router would look for another leader.
+	deliveryCommits = 16
+	deliveryTimeMax = 300 * time.Millisecond
+	// Between regions a route has up to maxOverlap deliveries in flight. Each repeats the messages of the earlier
+	// ones, so that is only done for a short queue and small deliveries.
+	maxOverlap      = 8
+	overlapMessages = 128
+	overlapBytes    = deliveryBytes / maxOverlap
+
 	// confirmDelay is for how long confirmed messages stay in the outbox, so that one entry removes
 	// many.
 	confirmDelay      = 50 * time.Millisecond
@@ -44,6 +54,7 @@ type courier struct {
 	*shared
 	room     *room
 	clock    *clock
+	distance *distance
 	*routing // nil until the head has effects
 }
 
@@ -79,16 +90,19 @@ type destination struct {
 // behind a message that waits for its lock. The routes' positions are stored, so it is a format.
 const hopRoutes = 1 << 31
 
-// route carries the messages to one partition. It has one delivery in flight, which always begins
+// route carries the messages to one partition. Each delivery begins
 // with the oldest message that is not confirmed. So the receiver needs only the highest number.
 type route struct {
 	owner     *routing
 	to        *destination
 	partition uint32 // may have hopRoutes
 	queue     []outgoing
-	busy      bool // a delivery is in flight, or a pause
-	sending   int  // how many of the queue are in flight
-	window    int  // the most messages in the next delivery
+	resting   bool          // until its timer fires
+	inFlight  int           // deliveries
+	sending   int           // how many of the queue are in flight
+	sentAt    time.Duration // when the last delivery left
+	sentBytes int           // of that delivery
+	window    int           // the most messages in the next delivery
 	pause     time.Duration
 	position  *messages.Stream // what the receiver has confirmed last
 	done      []outgoing       // confirmed, and still in the outbox
@@ -149,7 +163,7 @@ func (c *courier) send(ctx actor.Context, applied *store.Tx) {
 			continue
 		}
 		r.queue = append(r.queue, outgoing{it.GetEpoch(), it.GetNumber()})
-		if len(r.queue) == 1 {
+		if len(r.queue) == r.sending+1 {
 			changed = append(changed, r)
 		}
 	}
@@ -200,33 +214,56 @@ func (c *courier) routeOf(it *messages.Pending, directory keymap.Directory, appl
 	return r
 }
 
+// mayOverlap reports whether the new messages of a route needn't wait for the answers to its deliveries in flight.
+func (c *courier) mayOverlap(r *route) bool {
+	n := len(r.queue)
+	return c.distance.spansRegions() && r.inFlight < maxOverlap && r.pause == 0 && r.sentBytes < overlapBytes &&
+		n > r.sending && n <= min(c.windowOf(r), overlapMessages) && r.queue[0].epoch == r.queue[n-1].epoch
+}
+
+func (c *courier) windowOf(r *route) int { return c.p.Low.Int(lowered.DeliveryMessages, r.window) }
+
+// rest keeps a route from sending for a time, unless it is resting already.
+func (c *courier) rest(ctx actor.Context, r *route, d time.Duration) {
+	if !r.resting {
+		r.resting = true
+		c.env.After(d, ctx.Self(), r)
+	}
+}
+
 func (c *courier) sendDelivery(ctx actor.Context, r *route) {
-	if r.busy {
+	if r.resting || r.inFlight > 0 && !c.mayOverlap(r) {
+		return
+	}
+	now := c.env.Boot()
+	if wait := r.sentAt + 2*c.distance.least/maxOverlap - now; r.inFlight > 0 && wait > 0 { // an answer takes as long as two commits
+		c.rest(ctx, r, wait)
 		return
 	}
 	// An answer removes its call, and another leader what it has delivered.
 	applied := c.replica.State().Tx()
-	for len(r.queue) > 0 && messages.Get(applied, r.queue[0].number) == nil {
+	for r.sending == 0 && len(r.queue) > 0 && messages.Get(applied, r.queue[0].number) == nil {
 		r.queue = r.queue[1:]
 	}
 	if len(r.queue) == 0 {
 		return
 	}
-	epoch, n := r.queue[0].epoch, 0
+	epoch, n, size := r.queue[0].epoch, 0, 0
 	delivery := c.newDelivery(r, epoch, applied)
-	for size := 0; n < min(len(r.queue), c.p.Low.Int(lowered.DeliveryMessages, r.window)) && size < deliveryBytes && r.queue[n].epoch == epoch; n++ {
+	for ; n < min(len(r.queue), c.windowOf(r)) && size < deliveryBytes && r.queue[n].epoch == epoch; n++ {
 		if it := messages.Get(applied, r.queue[n].number); it != nil {
 			delivery.Messages = append(delivery.Messages, it)
 			size += it.SizeVT()
 		}
 	}
-	r.busy, r.sending = true, n
+	last := r.queue[n-1]
+	r.inFlight, r.sending, r.sentAt, r.sentBytes = r.inFlight+1, max(r.sending, n), now, size
 	request := &protocol.ToPartition{Kind: r.to.kind, Partition: r.partition &^ hopRoutes, Request: delivery, Timeout: deliveryTimeout}
 	c.ask(ctx, r.to.pid, request, 2*deliveryTimeout, func(res any, _ error) {
 		if r.owner == c.routing {
 			answer, _ := res.(*messages.Delivered)
 			c.room.noteCrowded(answer.GetCrowded())
-			c.onDelivered(ctx, r, epoch, n, answer.GetNumber())
+			c.onDelivered(ctx, r, last, answer.GetNumber())
 		}
 	})
 }
@@ -251,25 +288,35 @@ func (c *courier) newDelivery(r *route, epoch uint64, applied *store.Tx) *messag
 	return m
 }
 
-// onDelivered handles the end of a delivery of so many messages. position is 0 after a failure.
-func (c *courier) onDelivered(ctx actor.Context, r *route, epoch uint64, sent int, position uint64) {
-	r.sending = 0
+// onDelivered handles the end of a delivery with its last message. position is 0 after a failure.
+func (c *courier) onDelivered(ctx actor.Context, r *route, last outgoing, position uint64) {
 	n := 0
-	for n < len(r.queue) && r.queue[n].epoch == epoch && r.queue[n].number <= position {
+	for n < len(r.queue) && r.queue[n].epoch == last.epoch && r.queue[n].number <= position {
 		n++
+	}
+	r.inFlight, r.sending = r.inFlight-1, max(r.sending-n, 0)
+	if r.inFlight == 0 {
+		r.sending = 0
 	}
 	r.window = min(2*max(n, 1), deliveryMessages) // what the receiver leaves is sent again
 	if n > 0 && r.partition >= hopRoutes {
 		r.window = max(r.window, minHops)
 	}
-	if n >= sent {
+	if position >= last.number {
 		r.window = deliveryMessages
 	}
-	if n == 0 {
+	switch {
+	case n > 0:
+		c.confirm(ctx, r, n)
+	case position < last.number && r.inFlight == 0:
 		r.pause = deliveryPause.After(r.pause)
-		c.env.After(r.pause, ctx.Self(), r)
-		return
+		c.rest(ctx, r, r.pause)
 	}
+	c.sendDelivery(ctx, r)
+}
+
+// confirm notes that the receiver has committed the first n messages of a route.
+func (c *courier) confirm(ctx actor.Context, r *route, n int) {
 	if len(c.confirmed) == 0 {
 		c.confirmedAt = c.env.Boot()
 		c.wakeIn(ctx, c.confirmDelay())
@@ -280,15 +327,14 @@ func (c *courier) onDelivered(ctx actor.Context, r *route, epoch uint64, sent in
 	r.position = r.streamAt(r.queue[n-1])
 	r.done = append(r.done, r.queue[:n]...)
 	r.queue = r.queue[n:]
-	r.busy, r.pause = false, 0
+	r.pause = 0
 	c.metrics.sent.Add(uint64(n))
-	c.sendDelivery(ctx, r)
 }
 
 // onPauseEnded is called when the timer of a route delivers it.
 func (c *courier) onPauseEnded(ctx actor.Context, r *route) {
 	if r.owner == c.routing {
-		r.busy = false
+		r.resting = false
 		c.sendDelivery(ctx, r)
 		c.advance(ctx) // the kind may be gone
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -52,6 +53,9 @@ type pipeline struct {
 	fillBegan time.Duration
 	worked    time.Duration // in the handler since the server last yielded
 	yielded   bool          // it evaluates nothing until it receives resume
+	workedAll time.Duration // in the handler since the server started
+	// cutShort says that the last request has left work undone, because the time slice was over.
+	cutShort bool
 	// refused is set from a refusal until an entry takes effect. The next refusal is followed by a pause.
 	refused bool
 
@@ -61,12 +65,15 @@ type pipeline struct {
 // batch is a turn.Batch from its evaluation until its answers.
 type batch struct {
 	*turn.Batch
-	requests []*request        // in order
-	replies  []*protocol.Reply // nil where no answer is expected
-	refusals int               // no entry waits for the callers of these requests to ask again
-	tidied   bool              // the entry began with changes of the server
-	since    time.Duration     // when it was proposed
-	applied  bool              // this node has applied the entry
+	requests  []*request        // in order
+	replies   []*protocol.Reply // nil where no answer is expected
+	refusals  int               // no entry waits for the callers of these requests to ask again
+	tidied    bool              // the entry began with changes of the server
+	since     time.Duration     // when it was proposed
+	worked    time.Duration     // pipeline.workedAll at that time
+	bytes     int               // of the proposal
+	continued *request          // a delivery that has had turns in this batch, and is answered by a later one
+	applied   bool              // this node has applied the entry
 }
 
 type (
@@ -196,6 +203,7 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 		if r.Refusal != nil || r.patienceEnded {
 			b.refusals++
 		}
+		p.cutShort = false
 		b.requests = append(b.requests, p.waiting.take(key, p.pressure.keepsTurn(key, now)))
 		b.replies = append(b.replies, p.watcher.run(ctx, b.Batch, &r.Request))
 		p.screen.returned()
@@ -211,8 +219,24 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 			p.splits.noteRequest(now)
 		}
 	}
+	p.continueDelivery(b, now)
 	p.worked += now - p.fillBegan
+	p.workedAll += now - p.fillBegan
 	p.gathering.filled(turns, now-p.fillBegan)
+}
+
+// continueDelivery queues the last request of a batch again if it is a delivery that the time slice has cut short. Its
+// sender would need two round trips to send the rest. The stream's position tells the next batch where to go on.
+func (p *pipeline) continueDelivery(b *batch, now time.Duration) {
+	last, d := len(b.requests)-1, &p.gathering.distance
+	if last < 0 || !p.cutShort || !d.spansZones() {
+		return
+	}
+	r := b.requests[last]
+	if r.OfRuntime && r.Message.MessageIs((*messages.Deliver)(nil)) && !r.Alone && r.Refusal == nil && now-r.arrived < min(deliveryCommits*d.least, deliveryTimeMax) {
+		b.requests, b.replies, b.continued = b.requests[:last], b.replies[:last], r
+		p.waiting.push(r)
+	}
 }
 
 // discardFilling gives up the batch that is being evaluated.
@@ -246,12 +270,14 @@ func (p *pipeline) propose(ctx actor.Context, b *batch) {
 	p.room.count(&p.head)
 	p.splits.passOn(b.Entry)
 	p.replica.Unsettled.Store(p.term)
-	b.since = p.env.Boot()
+	proposal := consensus.NewPropose(b.Entry)
+	b.since, b.worked, b.bytes = p.env.Boot(), p.workedAll, len(proposal.GetCommand().GetValue())
+	p.gathering.bytes += b.bytes
 	p.gathering.proposed(b.since)
 	p.inFlight = append(p.inFlight, b)
 	p.metrics.entries.Add(1)
 	resets := p.resets
-	p.ask(ctx, p.group, actors.WithTrace(b.Trace, consensus.NewPropose(b.Entry)), proposeTimeout, func(res any, err error) {
+	p.ask(ctx, p.group, actors.WithTrace(b.Trace, proposal), proposeTimeout, func(res any, err error) {
 		if resets != p.resets {
 			return
 		}
@@ -273,11 +299,13 @@ func (p *pipeline) propose(ctx actor.Context, b *batch) {
 func (p *pipeline) committed(ctx actor.Context, b *batch) {
 	p.refused = false
 	now := p.env.Boot()
+	p.gathering.distance.note(now, now-b.since, p.workedAll-b.worked)
 	p.gathering.applied(now, now-b.since, p.routers.open-p.waiting.asideCount-b.refusals)
 	p.pressure.committed(now - b.since)
 	i := slices.Index(p.inFlight, b)
 	for _, done := range p.inFlight[:i+1] { // entries apply in order, so those before it were applied, too
 		done.applied = true
+		p.gathering.bytes -= done.bytes
 		for _, c := range done.Entry.GetItems() {
 			p.metrics.itemWrites.Add(uint64(len(c.GetWrites())))
 		}
@@ -334,6 +362,8 @@ func (p *pipeline) answer(ctx actor.Context, b *batch) {
 func (p *pipeline) onTooLarge(ctx actor.Context, b *batch, err error) {
 	delay := time.Duration(0)
 	switch n := len(b.requests); {
+	case b.continued != nil:
+		b.continued.Alone = true
 	case n > 1, n == 1 && !b.requests[0].Alone && (b.tidied || len(b.Handled) > 1):
 		b.requests[n-1].Alone = true
 	case n == 1 && b.requests[0].Refusal == nil:
@@ -354,5 +384,5 @@ func (p *pipeline) unanswered() []*request {
 }
 
 func (p *pipeline) forgetInFlight() {
-	p.reads, p.gathering, p.filling, p.holdsInFlight = reads{}, gathering{}, nil, 0
+	p.reads, p.gathering, p.filling, p.holdsInFlight = reads{}, gathering{distance: p.gathering.distance}, nil, 0
 }

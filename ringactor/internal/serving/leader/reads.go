@@ -1,19 +1,32 @@
 package leader
 
 import (
+	"slices"
+	"time"
+
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
+
+// maxConfirmations may be under way between regions, which is as many as a group asks for. Otherwise there is one.
+const maxConfirmations = 8
 
 // reads holds the batches that have changed nothing, until they can be answered. They need no entry, but their answers
 // wait for two things: the entries in flight that they read, and a confirmation, begun after their evaluation, that no
 // other leader has committed anything in between.
 type reads struct {
 	next      []*read // wait for the next confirmation
-	asked     []*read // wait for the confirmation that is under way
+	asked     []*read // wait for confirmations that are under way
 	confirmed []*read
-	asking    bool
+
+	asking   int           // confirmations under way
+	askedAt  time.Duration // when the last one began
+	distance distance      // of confirmations, which need no disk
+}
+
+func (q *reads) mayAsk(now time.Duration) bool {
+	return q.asking == 0 || q.asking < maxConfirmations && q.distance.spansRegions() && now-q.askedAt >= q.distance.least/maxConfirmations
 }
 
 type read struct {
@@ -41,11 +54,16 @@ func (p *pipeline) addRead(b *batch) {
 
 // confirmReads asks the group for a read index. If another leader was elected, the group has announced it to this actor before it answers.
 func (p *pipeline) confirmReads(ctx actor.Context) {
-	if p.reads.asking || len(p.reads.next) == 0 {
+	q := &p.reads
+	if len(q.next) == 0 {
 		return
 	}
-	p.reads.asking, p.reads.asked, p.reads.next = true, p.reads.next, nil
-	resets := p.resets
+	now, resets := p.env.Boot(), p.resets
+	if !q.mayAsk(now) {
+		return
+	}
+	confirmed := &readsConfirmed{resets: resets, last: q.next[len(q.next)-1], since: now, worked: p.workedAll}
+	q.asking, q.askedAt, q.asked, q.next = q.asking+1, now, append(q.asked, q.next...), nil
 	p.ask(ctx, p.group, &consensus.ReadIndex{}, proposeTimeout, func(res any, err error) {
 		if resets != p.resets {
 			return
@@ -54,20 +72,27 @@ func (p *pipeline) confirmReads(ctx actor.Context) {
 			p.restart(ctx, err, retryDelay)
 			return
 		}
-		ctx.Send(ctx.Self(), &readsConfirmed{resets})
+		ctx.Send(ctx.Self(), confirmed)
 	})
 }
 
 // readsConfirmed is sent by the server to itself when the read index has arrived. The answer to an ask overtakes the
 // messages in the mailbox. This message doesn't, so the server first sees any announcement of another leader.
-type readsConfirmed struct{ resets uint64 }
+type readsConfirmed struct {
+	resets        uint64
+	last          *read         // it confirms this read and all earlier ones
+	since, worked time.Duration // Env.Boot and pipeline.workedAll when it began
+}
 
 // IgnoreDeadLetterLogging keeps protoactor quiet about a server that has just stopped.
 func (*readsConfirmed) IgnoreDeadLetterLogging() {}
 
-func (p *pipeline) readsConfirmed(ctx actor.Context) {
-	p.reads.confirmed = append(p.reads.confirmed, p.reads.asked...)
-	p.reads.asking, p.reads.asked = false, nil
+func (p *pipeline) readsConfirmed(ctx actor.Context, m *readsConfirmed) {
+	q, now := &p.reads, p.env.Boot()
+	q.distance.note(now, now-m.since, p.workedAll-m.worked)
+	n := slices.Index(q.asked, m.last) + 1
+	q.confirmed = append(q.confirmed, q.asked[:n]...)
+	q.asking, q.asked = q.asking-1, slices.Delete(q.asked, 0, n)
 	p.answerReads(ctx)
 }
 

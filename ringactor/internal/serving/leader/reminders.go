@@ -13,14 +13,16 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 )
 
-// remindersAtOnce is how many reminders are delivered before the next ones are looked for.
+// remindersAtOnce is how many reminders are delivered before the next ones are looked for. The handler is idle
+// while the last of them are committed, so the number grows with the distance.
 const remindersAtOnce = 256
 
 // reminderTimer queues the reminders that are due, as requests of the server itself.
 type reminderTimer struct {
 	*shared
-	waiting *waiting
-	clock   *clock
+	waiting  *waiting
+	clock    *clock
+	distance *distance
 
 	alarm  actors.Alarm // for the next reminder
 	queued int          // reminders that wait or are in flight
@@ -53,14 +55,19 @@ func (t *reminderTimer) queueDue(ctx actor.Context) {
 	now := t.clock.now()
 	t.clock.latest = max(t.clock.latest, now.wallMs) // no turn may find that its reminder is early
 	var ready []*reminders.Reminder
-	atOnce := t.p.Low.Int(lowered.RemindersAtOnce, remindersAtOnce)
+	least := t.p.Low.Int(lowered.RemindersAtOnce, remindersAtOnce)
+	atOnce := least * t.distance.depth() / pipelineDepth
 	for _, relative := range [...]bool{false, true} {
-		limit := len(ready) + atOnce
+		count, bytes := 0, 0
 		for r := range reminders.ByTime(t.head.Tx(), relative) {
-			if now.until(r.GetId()) > 0 || len(ready) == limit {
+			if count >= least && bytes >= windowBytes/2 {
+				atOnce = count
+			}
+			if now.until(r.GetId()) > 0 || count == atOnce {
 				break
 			}
 			ready = append(ready, r)
+			count, bytes = count+1, bytes+len(r.GetKey())+len(r.GetMessage().GetValue())
 		}
 	}
 	slices.SortFunc(ready, func(a, b *reminders.Reminder) int {

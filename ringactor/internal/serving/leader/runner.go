@@ -21,7 +21,8 @@ func (p *pipeline) RandomNumber() uint64      { return p.random.Uint64() }
 func (p *pipeline) NewActivityID() string     { return p.env.NewID().String() }
 func (p *pipeline) BeginTurn(r *turn.Request) { p.watcher.begin(r) }
 func (p *pipeline) TimeIsUp() bool {
-	return p.env.Boot()-p.fillBegan >= timeSlice || p.screen.endsBatch()
+	p.cutShort = p.env.Boot()-p.fillBegan >= timeSlice
+	return p.cutShort || p.screen.endsBatch()
 }
 func (p *pipeline) DescribeLoad(stats *protocol.Stats) { p.load.describe(stats, p.env.Boot()) }
 func (p *pipeline) ErrorOf(r *reminders.Reminder) string {

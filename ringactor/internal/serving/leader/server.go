@@ -106,8 +106,8 @@ func New(cfg Config) actor.Actor {
 		locks: &s.locks, stages: &s.stages, pressure: &s.pressure,
 	}
 	s.clock = clock{shared: c}
-	s.reminders = reminderTimer{shared: c, waiting: &s.waiting, clock: &s.clock}
-	s.courier = courier{shared: c, clock: &s.clock, room: &s.room}
+	s.reminders = reminderTimer{shared: c, distance: &s.pipeline.gathering.distance, waiting: &s.waiting, clock: &s.clock}
+	s.courier = courier{shared: c, distance: &s.pipeline.gathering.distance, clock: &s.clock, room: &s.room}
 	s.inbox = inbox{shared: c, waiting: &s.waiting, room: &s.room, queued: map[uint64]bool{}}
 	s.room = room{shared: c}
 	s.deadlines = deadlines{shared: c, waiting: &s.waiting, queued: map[string]bool{}}
@@ -294,7 +294,7 @@ func (s *server) onReadsConfirmed(ctx actor.Context, m *readsConfirmed) {
 	if m.resets != s.resets {
 		return
 	}
-	s.pipeline.readsConfirmed(ctx)
+	s.pipeline.readsConfirmed(ctx, m)
 	s.reminders.setAlarm(ctx) // reminders that were cancelled while they waited are among the reads
 	s.pipeline.confirmReads(ctx)
 	// Reads also include jobs whose record is gone, and background steps that found nothing to do.
