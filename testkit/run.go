@@ -40,6 +40,7 @@ type result struct {
 	vary      uint64
 	lowLimits bool
 	extended  bool
+	distant   bool
 	hash      uint64
 	again     uint64 // the hash of the second run, if there was one
 	steps     uint64
@@ -192,6 +193,7 @@ type runOptions struct {
 	marks       *[]world.Mark
 	usualLimits bool // see savedPlan.LowLimits
 	basic       bool // see savedPlan.Extended
+	nearby      bool // see savedPlan.Distant
 }
 
 // tuneGC makes collections rarer: a world allocates much and keeps little. A heap that is much larger than that doesn't fit the processor's caches.
@@ -203,7 +205,7 @@ var tuneGC = sync.OnceFunc(func() {
 
 // runSeed runs one seed from its beginning to its last check.
 func runSeed(t testing.TB, seed uint64, s Scenario, o runOptions) (r result) {
-	s.basic = o.basic
+	s.basic, s.nearby = o.basic, o.nearby
 	if s.Vary != nil {
 		s.Vary(world.SeededRand(cmp.Or(o.vary, seed), "vary"), &s)
 	}
@@ -234,7 +236,7 @@ func runSeed(t testing.TB, seed uint64, s Scenario, o runOptions) (r result) {
 			n.disk.Close()
 		}
 		r = w.result()
-		r.vary, r.lowLimits, r.extended = o.vary, s.lowLimits, s.extended
+		r.vary, r.lowLimits, r.extended, r.distant = o.vary, s.lowLimits, s.extended, s.distant
 	})
 	return r
 }

@@ -97,7 +97,7 @@ func (l Workload) start(w *World) {
 	}
 }
 
-// VaryCluster, as [Scenario.Vary], makes every seed another cluster. It draws the number of nodes, timeouts, limits, the network, the disks, the
+// VaryCluster, as [Scenario.Vary], makes every seed another cluster. It draws the number of nodes, timeouts, limits, distances, the network, the disks, the
 // workload and the kinds of faults. Limits are low, so that what happens at a limit happens often; each seed leaves out some of the faults and
 // load, so that one kind does not hide another.
 func VaryCluster(r *rand.Rand, s *Scenario) {
@@ -143,6 +143,36 @@ func VaryCluster(r *rand.Rand, s *Scenario) {
 	// Saved plans depend on the sequence of r, so these come from a generator of their own.
 	own := rand.New(rand.NewPCG(uint64(s.Chaos.Crash), uint64(s.Chaos.Cut+s.For))) //nolint:gosec // repeatable
 	s.Chaos.WriteErr, s.Chaos.Damage = often(own, 10*time.Second), often(own, 12*time.Second)
+	if !s.nearby {
+		varyDistance(own, s)
+	}
+}
+
+// varyDistance spreads a quarter of the clusters over zones, and another quarter over regions.
+func varyDistance(r *rand.Rand, s *Scenario) {
+	const zones, regions, sync = 1500 * time.Microsecond, 60 * time.Millisecond, 4 * time.Millisecond
+	roundTrip := oneOf(r, 0, 0, zones, regions)
+	if roundTrip == 0 {
+		return
+	}
+	s.distant = true
+	s.Net.Latency.Min, s.Net.Latency.Max = roundTrip/2, roundTrip/2+s.Net.Latency.Max
+	s.Disk.SyncLatency.Min, s.Disk.SyncLatency.Max = sync, sync+s.Disk.SyncLatency.Max
+	if roundTrip < regions {
+		return
+	}
+	// The shortest timeouts and the smallest windows would let no cluster work at that distance.
+	configure, limit := s.Configure, s.Limits.Raft
+	s.Configure = func(id int, cfg *node.Config) {
+		configure(id, cfg)
+		cfg.Raft.ElectionTimeoutMin = max(cfg.Raft.ElectionTimeoutMin, 10*regions)
+		cfg.Gossip.ProtocolPeriod = max(cfg.Gossip.ProtocolPeriod, 500*time.Millisecond)
+	}
+	s.Limits.Raft = func(c *raftactor.Config) {
+		limit(c)
+		c.MaxInflightMsgs = max(c.MaxInflightMsgs, 64)
+	}
+	s.Limits.Snapshots.ChunkBytes = 0
 }
 
 func varyConfig(r *rand.Rand, before func(int, *node.Config)) func(int, *node.Config) {
