@@ -26,14 +26,14 @@ func newSickCluster(t *testing.T) *appCluster {
 	return newAppCluster(t, 3)
 }
 
-// Each write of the journal includes its sync, and takes 90 ms on one node.
+// Each sync takes 90 ms on one node. The journal syncs with io_submit where it can.
 func TestSickDisk(t *testing.T) {
 	c := newSickCluster(t)
 	if _, err := exec.LookPath("strace"); err != nil {
 		t.Skip(err)
 	}
 	c.start(c.members[1:]...)
-	script := "#!/bin/sh\nexec strace -D -f --seccomp-bpf -o /dev/null -e trace=pwrite64 -e inject=pwrite64:delay_exit=90ms '" + c.programs.app + "' \"$@\"\n"
+	script := "#!/bin/sh\nexec strace -D -f --seccomp-bpf -o /dev/null -e trace=io_submit,fdatasync -e inject=io_submit,fdatasync:delay_enter=90ms '" + c.programs.app + "' \"$@\"\n"
 	c.programs.app = filepath.Join(c.dir, "slow-app")
 	if err := os.WriteFile(c.programs.app, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
