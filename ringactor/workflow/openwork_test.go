@@ -224,7 +224,7 @@ func (o openWork) observe(t *testing.T, event openwork.Event) openwork.Fate {
 		t.Fatalf("the run has done %q, and is %+v", y.done, status)
 	case !atOnce:
 		return openwork.Waits
-	case hasEffect && event == openwork.Retry: // the notes are those of the failure
+	case hasEffect && event == openwork.Retry: // the notes come from the failure
 		return openwork.Keeps
 	case strings.Contains(records, o.record):
 		return openwork.Drops

@@ -33,7 +33,7 @@ func (o observation) equals(other observation) bool {
 
 func (o observation) hasNote(text string) bool { return strings.Contains(fmt.Sprint(o.Notes), text) }
 
-// firstGeneration returns the effects up to the return of the first function, except for those of stray branches.
+// firstGeneration returns the effects up to the return of the first function, except for the effects of stray branches.
 func (o observation) firstGeneration() []string {
 	effects := slices.DeleteFunc(slices.Clone(o.Effects), func(e string) bool { return e == "stray" })
 	if last := slices.IndexFunc(effects, func(e string) bool { return strings.HasPrefix(e, "saw") }); last >= 0 {

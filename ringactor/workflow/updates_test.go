@@ -31,7 +31,8 @@ func misbehave(w *workflow.Run, how string) error {
 	return nil
 }
 
-// notebook collects the results of its updates, whose inputs are those of sequence. A signal tells it how to end.
+// notebook collects the results of its updates, whose inputs are the same as for sequence. A signal tells
+// it how to end.
 func notebook(_ *desk, w *workflow.Run, _ int) (string, error) {
 	text := ""
 	defer func() { text += "." }()

@@ -17,9 +17,9 @@ import (
 // sessionsClosed is how many sessions one entry closes.
 const sessionsClosed = 100
 
-// cleanup removes what has had its time: sessions, request ids, holds, events, and the items of cleared
-// collections. Only an entry removes anything, and a partition has none while it is idle or refuses all
-// requests. So this part mostly asks for one.
+// cleanup is the part of the server that removes expired sessions, request ids, holds and events, and the items of
+// cleared collections. Only a log entry can remove anything, and a partition writes no entries while it is idle or
+// refuses all requests. So this part mostly just asks for an entry.
 type cleanup struct {
 	*shared
 	clock   *clock
@@ -29,7 +29,7 @@ type cleanup struct {
 	holds  map[uint64]seenHold
 }
 
-// seenHold is when a leader has first seen a hold with its number of renewals.
+// seenHold records when the leader first saw a hold's latest renewal. The hold's lifetime counts from then.
 type seenHold struct {
 	renewals uint64
 	at       time.Duration
@@ -63,8 +63,7 @@ func (c *cleanup) checkEvents(nowMs int64) {
 	}
 }
 
-// expiredHolds returns the holds that were not renewed in time, or are of a backup that has been
-// restored.
+// expiredHolds returns the holds that were not renewed in time, or belong to a backup that has been restored.
 func (c *cleanup) expiredHolds() (ids []uint64) {
 	if !holds.Any(c.head.Tx()) {
 		c.holds = nil
@@ -85,7 +84,7 @@ func (c *cleanup) expiredHolds() (ids []uint64) {
 	return ids
 }
 
-// tidy begins an entry with the end of expired holds and events.
+// tidy adds the removal of expired holds and events to the start of a batch.
 func (c *cleanup) tidy(b *turn.Batch) {
 	for _, id := range c.expiredHolds() {
 		b.Change(entry.EndHold(id))

@@ -45,7 +45,7 @@ type Config struct {
 }
 
 // server is the actor that serves one partition. It runs beside every replica, but handles requests only while its
-// replica leads the group and has applied all that earlier leaders committed. Otherwise it redirects them.
+// replica leads the group and has applied all that earlier leaders committed. Beside a follower, it redirects requests.
 //
 // The server itself only follows the leadership, and dispatches each message to the part that handles it. Each part
 // owns its state, and has pointers to the other parts that it uses.

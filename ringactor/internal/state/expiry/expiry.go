@@ -23,14 +23,14 @@ type Deadlines struct {
 	ClockMs int64
 }
 
-// A leader looks again at the keys that could not expire after a time between these two. It grows with
-// their number, so that very many don't keep the leader busy.
+// These bound how long a leader waits before it retries the keys that could not expire. The wait grows with the number
+// of such keys, so that they can't keep the leader busy.
 const (
 	putOffMs    = 1000
 	maxPutOffMs = 60_000
 )
 
-// OverdueMs returns for how long a key's time has been up. That is negative while it isn't.
+// OverdueMs returns how long ago a key should have expired. The result is negative if the key isn't due.
 func (d Deadlines) OverdueMs(key string) int64 {
 	if d.ExpireAfter == 0 {
 		return -1
@@ -44,12 +44,12 @@ func (d Deadlines) OverdueMs(key string) int64 {
 
 func (d Deadlines) endMs(stamp *Stamp) int64 { return stamp.GetTimeMs() + d.ExpireAfter.Milliseconds() }
 
-// Walk is how far a leader has got through the keys whose time is up. It passes those that can't
-// expire yet, so they hold up no others and cost no write. The zero value is the beginning.
+// Walk is a leader's progress through the keys that are due to expire. It skips keys that can't expire yet, so they
+// delay no other keys and cost no write. The zero value starts at the oldest key.
 type Walk struct {
 	after   *Stamp // nil unless a key was put off
-	sinceMs int64  // when the first one was
-	count   int64  // of those keys
+	sinceMs int64  // when the first key was put off
+	count   int64  // how many keys were put off
 }
 
 // AgainMs returns when the keys that were put off are to be looked at again, or Never.
@@ -60,7 +60,7 @@ func (at Walk) AgainMs() int64 {
 	return at.sinceMs + min(max(at.count/4, putOffMs), maxPutOffMs)
 }
 
-// NextMs returns when the time of the next key is up, apart from those that were put off, or Never.
+// NextMs returns when the next key expires, or Never. It ignores the keys that were put off.
 func (d Deadlines) NextMs(at Walk) int64 {
 	for stamp := range Oldest(d.Tx, at.after) {
 		return d.endMs(stamp)

@@ -57,7 +57,7 @@ func (x *Index) isFor(stateVersion uint32) bool {
 	return x.GetStateVersion() == 0 || x.GetStateVersion() == stateVersion
 }
 
-// NameSources records the program's state version in those of its indexes that have none yet, and reports whether it
+// NameSources records the program's state version in each declared index that has none yet, and reports whether it
 // changed any. The entries of such an index may be older than a migration, so a walk over the keys checks them.
 func (x *Catalog) NameSources(declared *Declared) (changed bool) {
 	for _, index := range x.GetIndexes() {
