@@ -36,7 +36,7 @@ func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to t
 		return f
 	}
 	return h.servePost(w, r, func(id string, body []byte) ([]byte, *failure) {
-		// The reservation lasts until the answer, because the partition's leader decodes the message again.
+		// The memory stays reserved until the answer comes, because the partition's leader decodes the message again.
 		reserved, f := h.reserve(m.footprint(body))
 		if f != nil {
 			return nil, f
@@ -92,7 +92,8 @@ func (m message) encodeAnswer(kind string, answer proto.Message) ([]byte, *failu
 	return body, nil
 }
 
-// servePost reads the body and the request id within the node's limits, and answers with what handle makes of them.
+// servePost reads the body and the request id of a POST within the node's limits, passes them to handle, and writes the
+// JSON that handle returns. parameters names the query parameters that are allowed.
 func (h *handler) servePost(w http.ResponseWriter, r *http.Request, handle func(id string, body []byte) ([]byte, *failure), parameters ...string) *failure {
 	if _, f := accept(w, r, http.MethodPost, parameters...); f != nil {
 		return f
@@ -117,7 +118,7 @@ func (h *handler) servePost(w http.ResponseWriter, r *http.Request, handle func(
 	if body, f = handle(id, body); f != nil {
 		return f
 	}
-	if server := serverOf(r); server != nil && server.WriteTimeout == 0 { // or a client that doesn't read keeps its slot
+	if server := serverOf(r); server != nil && server.WriteTimeout == 0 { // else a client that never reads blocks the call
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(bodyTimeout))
 	}
 	writeJSON(w, http.StatusOK, body)
@@ -171,8 +172,8 @@ func requestID(header http.Header) (string, *failure) {
 	return id, nil
 }
 
-// waitingContext returns the context in which a call waits for its answer. "Prefer: wait=60" (RFC 7240)
-// sets the seconds, for deferred replies. Such a call doesn't hold up a server that stops.
+// waitingContext returns the context in which a call waits for its answer. A client that expects a deferred reply sets
+// the timeout in seconds with "Prefer: wait=60" (RFC 7240). Such a call is cancelled when the server stops.
 func waitingContext(w http.ResponseWriter, r *http.Request) (context.Context, context.CancelFunc) {
 	wait := preferredWait(r.Header)
 	if wait == 0 {
@@ -233,7 +234,7 @@ func readBody(w http.ResponseWriter, r *http.Request, from io.ReadCloser) ([]byt
 		return nil, failf(codeTooLarge, "the body has %d bytes, at most %d are allowed", r.ContentLength, maxBodyBytes)
 	}
 	if server := serverOf(r); server != nil && server.ReadTimeout == 0 {
-		// The server lifts the deadline at the end of the body.
+		// net/http clears this read deadline once the whole body has been read.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, from, maxBodyBytes))
@@ -246,10 +247,11 @@ func readBody(w http.ResponseWriter, r *http.Request, from io.ReadCloser) ([]byt
 	case err != nil:
 		return nil, failf(codeInvalid, "reading the body: %v", err)
 	}
-	return bytes.TrimPrefix(body, []byte("\ufeff")), nil // editors on Windows add it
+	return bytes.TrimPrefix(body, []byte("\ufeff")), nil // editors on Windows add a byte order mark
 }
 
-// reserve takes the memory that a body will decode to from the node's limit, and returns how much.
+// reserve charges size, the estimated memory of a decoded body, to the node's limit. It returns the bytes that the
+// caller must release, which are 0 for a small body.
 func (h *handler) reserve(size int) (int, *failure) {
 	switch {
 	case size <= footprint.Small:
@@ -295,5 +297,5 @@ func encode(m proto.Message) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// causeOf returns an error of protojson without its prefix.
+// causeOf returns the text of a protobuf error without the prefix "proto:".
 func causeOf(err error) string { return strings.TrimSpace(strings.TrimPrefix(err.Error(), "proto:")) }

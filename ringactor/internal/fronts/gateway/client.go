@@ -20,14 +20,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// ErrNotExposed is documented as ringactor.ErrNotExposed.
+// ErrNotExposed means that a kind doesn't offer a message or event over HTTP. Apps know it as ringactor.ErrNotExposed.
 var ErrNotExposed = errors.New("not exposed")
 
 // Client is the calling side of ringactor.Via, which reaches kinds from outside the cluster. To its queries and scans,
 // each kind seems to have one partition.
 type Client struct{ Nodes relay.Client }
 
-// CallOf returns the call with a message to a key, which may be a transaction.
+// CallOf builds the request with which a client sends a message to a key through a node. If message is a transaction,
+// the call contains all its steps, in the order in which the app gave them.
 func CallOf(kind, key string, message proto.Message, encoded *anypb.Any) *relay.Call {
 	t, ok := message.(*transactions.Transaction)
 	if !ok {
@@ -40,7 +41,7 @@ func CallOf(kind, key string, message proto.Message, encoded *anypb.Any) *relay.
 	return &relay.Call{Steps: steps, IsTransaction: true}
 }
 
-// Call returns the answer of a key, or the results of a transaction.
+// Call sends a call through a node, and returns the key's answer or the results of the transaction.
 func (c Client) Call(ctx context.Context, call *relay.Call) (proto.Message, error) {
 	first := call.Steps[0]
 	what := first.Type
@@ -120,7 +121,7 @@ func (c Client) CurrentCursor(ctx context.Context, kind string) (watch.Cursor, e
 }
 
 // ask relays a request to a node, and converts a failure to the error that the same request would get inside a node.
-// what names the request, in case the token doesn't allow it.
+// what names the request in the error if the client's access token doesn't allow it.
 func (c Client) ask(ctx context.Context, what string, r relay.Request) (none relay.Answer, _ error) {
 	if r.Kind == "" {
 		return none, protocol.Invalid("the kind has no name")
@@ -146,7 +147,8 @@ func (c Client) ask(ctx context.Context, what string, r relay.Request) (none rel
 	return none, relayedError{e, f.Cause}
 }
 
-// meanings lists the codes of definite outcomes. After any other code, a request may have taken effect.
+// meanings maps the API's error codes to the codes of package partition. It lists only definite outcomes: after any
+// other code, a request may have taken effect.
 var meanings = map[code]partition.Code{
 	codeInvalid:      partition.CodeInvalid,
 	codeCursorLost:   partition.CodeInvalid,
@@ -166,7 +168,7 @@ var meanings = map[code]partition.Code{
 	codeMediaType:    partition.CodeUnavailable,
 }
 
-// relayedError is the error of a request, and also matches its cause.
+// relayedError is the error of a request through ringactor.Via. errors.Is matches both the error and its cause.
 type relayedError struct {
 	error
 	cause error

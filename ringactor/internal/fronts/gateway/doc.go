@@ -2,6 +2,6 @@
 // ringactor.Handler; docs/http.md describes the routes. It also implements both ends of ringactor.Via, whose requests
 // package relay describes.
 //
-// It knows a [Kind] only by the functions that reach it, and runs on the goroutines of an HTTP
-// server. It splits paths itself, because http.ServeMux can't match the key "/".
+// It reaches a kind only through the functions in [Kind], and runs on the goroutines of an HTTP server. It splits paths
+// itself, because http.ServeMux can't match the key "/".
 package gateway

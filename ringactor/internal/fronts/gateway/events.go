@@ -14,11 +14,12 @@ import (
 )
 
 const (
-	// afterNow is the value of the parameter after that skips all earlier events.
+	// afterNow, as in "?after=now", starts a stream with the next event that is published.
 	afterNow = "now"
 
-	// resumeDelay is how long a resumed stream without events holds back its status, which is then
-	// 410 for a lost cursor. Only a status keeps a browser from resuming again and again.
+	// resumeDelay is how long a resumed stream waits for an event or error before it sends HTTP status 200. Until then
+	// it can answer 410 if the events after the cursor are gone. Only an error status stops a browser from
+	// reconnecting.
 	resumeDelay = time.Second
 )
 
@@ -119,11 +120,12 @@ func follow(ctx context.Context, k Kind, key, cursor string) <-chan watched {
 type stream struct {
 	out     *sse.Writer
 	exposed Exposed
-	// unsent returns the cursor if the client doesn't have it, because events were skipped.
+	// unsent returns the cursor that the client has yet to get because events were skipped. It is nil if there is none.
 	unsent func() string
 }
 
-// run sends events, and returns why the stream ends, or nil if the client can't be told.
+// run sends events and keep-alives, the first keep-alive after delay. It returns why the stream has ended, or nil if a
+// write to the client has failed.
 func (s *stream) run(ctx context.Context, events <-chan watched, delay time.Duration) *failure {
 	ended := failf(codeShuttingDown, "the server has ended the stream: resume it, also at another node")
 	idle := time.NewTimer(delay)
@@ -173,9 +175,9 @@ func frameOf(e Event, exposed protoreflect.MessageType) (sse.Frame, *failure) {
 	return sse.Frame{ID: e.Cursor(), Data: string(data)}, nil
 }
 
-// send writes a frame, and reports whether the client has taken it in time. If events were skipped,
-// a frame without data comes first and moves the client's cursor past them. Otherwise that cursor
-// could be lost although the client has missed nothing.
+// send writes a frame, and reports whether the client has taken it in time. If events were skipped, a frame without
+// data comes first and moves the client's cursor past them. Otherwise the cursor could become too old to resume from,
+// although the client has missed nothing.
 func (s *stream) send(frame sse.Frame) bool {
 	if s.unsent != nil {
 		position := sse.Frame{ID: s.unsent()}

@@ -16,13 +16,14 @@ type Exposed struct {
 }
 
 type message struct {
-	name    string // in the path
+	name    string // the message's name in URL paths
 	request protoreflect.MessageType
 	answer  protoreflect.MessageType
 	sort    settings.MessageSort
 }
 
-// WithMessage adds a message, or replaces the type of its answer.
+// WithMessage exposes a type of request with the type of its answer. If the request is exposed already, only the
+// answer's type is replaced.
 func (e Exposed) WithMessage(request, answer protoreflect.MessageType) Exposed {
 	e.messages = slices.Clone(e.messages)
 	for i, m := range e.messages {
@@ -39,7 +40,8 @@ func (e Exposed) WithMessage(request, answer protoreflect.MessageType) Exposed {
 	return e
 }
 
-// Select keeps those messages of a workflow for which a function returns true, and gives them their sorts.
+// Select keeps only the messages of a workflow that choose accepts, and records whether choose calls each a signal, a
+// query or an update. It keeps all events.
 func (e Exposed) Select(choose func(protoreflect.FullName) (settings.MessageSort, bool)) Exposed {
 	selected := Exposed{events: e.events}
 	for _, m := range e.messages {
@@ -59,7 +61,7 @@ func (e Exposed) WithEvent(event protoreflect.MessageType) Exposed {
 	return e
 }
 
-// message finds a message by its name in a path. A full name counts first.
+// message finds an exposed message by its full protobuf name, or else by the short name that it has in URL paths.
 func (e Exposed) message(name string) (message, bool) {
 	i := slices.IndexFunc(e.messages, func(m message) bool { return fullName(m.request) == name })
 	if i < 0 {

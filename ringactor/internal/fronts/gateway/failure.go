@@ -18,7 +18,7 @@ type code string
 
 const (
 	codeInvalid        code = "invalid"
-	codeUnauthorized   code = "unauthorized" // only from the server in front
+	codeUnauthorized   code = "unauthorized" // set only by the server that wraps this handler
 	codeForbidden      code = "forbidden"
 	codeNotFound       code = "not_found"
 	codeMethod         code = "method_not_allowed"
@@ -33,8 +33,8 @@ const (
 	codeUnavailable    code = "unavailable"
 	codeBusy           code = "busy"
 	codeShuttingDown   code = "shutting_down"
-	codeHalted         code = "halted"      // only from the server in front
-	codeUnreachable    code = "unreachable" // only from the client
+	codeHalted         code = "halted"      // set only by the server that wraps this handler
+	codeUnreachable    code = "unreachable" // set only by a client that can't reach a node
 	codeUnknownOutcome code = "unknown_outcome"
 )
 
@@ -57,7 +57,7 @@ var statuses = map[code]int{
 	codeUnknownOutcome: http.StatusGatewayTimeout,
 }
 
-// reasonPaused is the reason of a request to a key that an operator has paused.
+// reasonPaused is the failure's reason when a request goes to a key that an operator has paused.
 const reasonPaused = "paused"
 
 // maxRetryAfter is the highest value of the header Retry-After, in seconds.
@@ -81,7 +81,7 @@ var knownErrors = []struct {
 	code code
 }{
 	{partition.ErrUnknownOutcome, codeUnknownOutcome},
-	{partition.ErrCursorLost, codeCursorLost}, // a case of ErrInvalid
+	{partition.ErrCursorLost, codeCursorLost}, // before ErrInvalid, which it also matches
 	{partition.ErrRefused, codeRefused},
 	{partition.ErrRejected, codeRejected},
 	{partition.ErrInvalid, codeInvalid},
@@ -105,7 +105,7 @@ func failureOf(err error) *failure {
 	if cause, ok := errors.AsType[*partition.Error](err); ok && (f.Code == codeRefused || f.Code == codeRejected || cause.Reason == reasonPaused || cause.Reason == admission.Reason) {
 		f.Reason = cause.Reason
 	}
-	if f.Code == codePanicked { // the value of a panic isn't written for clients
+	if f.Code == codePanicked { // don't reveal the panic's value to clients
 		f.Message = "the handler panicked, and the request had no effect: see the log of the partition's leader"
 	}
 	return f

@@ -23,19 +23,20 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/urlpath"
 )
 
-// Kind is a kind as the gateway uses it. Its functions return the errors of package partition.
+// Kind describes one kind to the gateway: what it exposes, and the functions that call and watch its keys. These return
+// the errors of package partition.
 type Kind struct {
 	Name    string
 	Sort    Sort
 	Exposed Exposed
-	// Request sends a message to a key. An empty id means none.
+	// Request sends a message to a key, and returns the answer. id is the request id, or "" if there is none.
 	Request func(ctx context.Context, key, id string, message proto.Message) (proto.Message, error)
 	// Watch yields the events after a cursor until ctx ends or an error occurs. An empty key means
 	// all keys, and an empty cursor the oldest event.
 	Watch func(ctx context.Context, key, cursor string) iter.Seq2[Event, error]
 	// CurrentCursor returns the cursor after the latest event.
 	CurrentCursor func(ctx context.Context) (string, error)
-	// Relayed is what the clients of ringactor.Via reach. It is nil if the handler doesn't serve them.
+	// Relayed serves the kind to the clients of ringactor.Via. It is nil if the handler doesn't serve such clients.
 	Relayed *Relayed
 }
 
@@ -44,9 +45,9 @@ type Sort int
 
 // The sorts of kinds.
 const (
-	Durable  Sort = iota // messages with or without a request id, and watches
-	Ordinary             // messages without a request id
-	Other                // none
+	Durable  Sort = iota // takes messages with or without a request id, and can be watched
+	Ordinary             // takes only messages without a request id
+	Other                // takes no requests
 )
 
 // Event is an event that a key has published. Without a message it only moves the cursor.
@@ -61,7 +62,7 @@ type Event struct {
 }
 
 const (
-	documentName = "openapi.json" // no kind has a dot in its name
+	documentName = "openapi.json" // can't collide with a kind, whose name never has a dot
 	eventsName   = "events"
 	maxKeyBytes  = 1024
 )
@@ -69,7 +70,7 @@ const (
 // handler serves the exposed messages and events of a fixed set of kinds over HTTP. Safe for concurrent use.
 type handler struct {
 	kinds        map[string]Kind
-	transactions *Transactions // nil if it serves none
+	transactions *Transactions // nil if the handler serves no transactions
 	metrics      actors.Metrics
 	limits       limits
 	// succeeded caches the counter of successful requests for each kind, and under "" for requests without a kind.
@@ -80,8 +81,8 @@ type handler struct {
 	servers map[*http.Server]context.Context // each ends when its server shuts down
 }
 
-// New returns the handler for the kinds that expose anything. Handlers with the same node, which
-// is a pointer, share their limits.
+// New returns an HTTP handler for the kinds that expose anything. node is a pointer that identifies the node: all its
+// handlers share the limits on open calls, bytes and streams.
 func New[Node comparable](node Node, metrics actors.Metrics, kinds []Kind) http.Handler {
 	return NewWithTransactions(node, metrics, kinds, nil)
 }
@@ -115,7 +116,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if f == nil {
 		f = h.serve(w, callctx.Receive(r), to)
 	}
-	name := h.kinds[to.kind].Name // only names that the program has chosen become labels
+	name := h.kinds[to.kind].Name // "" for an unknown kind, so that clients can't create metric labels
 	if f != nil {
 		f.write(w, time.Since(began))
 		h.requests(name, string(f.Code)).Add(1)
@@ -129,7 +130,7 @@ func (h *handler) requests(kind, code string) actors.Counter {
 		"kind", kind, "code", code)
 }
 
-// serve answers a request, unless it returns a failure.
+// serve routes a request and writes the answer. If it returns a failure, the caller must write that instead.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request, to target) *failure {
 	if err := origin.Check(r); err != nil {
 		return failf(codeForbidden, "%v", err)
@@ -161,11 +162,11 @@ func (h *handler) kind(name string) (Kind, *failure) {
 	return k, nil
 }
 
-// target is what a path names: the document, transactions, the events of a kind, or a message to a key or the
-// key's events.
+// target is a parsed URL path. It names the OpenAPI document, the route for transactions, the events of a kind or key,
+// or a message to a key. last is the path's last segment.
 type target struct {
 	kind, key, last string
-	isRelayed       bool // last is a relay.Route
+	isRelayed       bool // the request comes from ringactor.Via, and last is a relay.Route
 }
 
 func parsePath(u *url.URL) (target, *failure) {
@@ -194,7 +195,7 @@ func checkKey(key string) *failure {
 	return nil
 }
 
-// accept refuses other methods and parameters than those given, and returns the parameters.
+// accept returns a request's query parameters. It fails if the HTTP method or a parameter isn't among those given.
 func accept(w http.ResponseWriter, r *http.Request, method string, parameters ...string) (url.Values, *failure) {
 	allowed := []string{method}
 	if method == http.MethodGet {
@@ -231,7 +232,6 @@ func serverOf(r *http.Request) *http.Server {
 
 func listOf(names []string) string { return cmp.Or(strings.Join(names, ", "), "none") }
 
-// writeJSON answers with a body.
 func writeJSON(w http.ResponseWriter, status int, body []byte) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)+1))

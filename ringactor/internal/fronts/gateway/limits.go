@@ -29,7 +29,7 @@ func newLimits[Node comparable](node Node, metrics actors.Metrics) limits {
 }
 
 type account struct {
-	node any // only compared
+	node any // identifies the node, and is used only as part of a map key
 	name string
 }
 

@@ -12,7 +12,7 @@ import (
 
 const kindsPath = "/v1/kinds/"
 
-// The names of the gateway's own schemas have a dash, which no name of a message has.
+// errorSchema names the OpenAPI schema of errors. The dash keeps it from colliding with the name of a message.
 const errorSchema = "rivven-Error"
 
 // serveDocument answers with the OpenAPI document.
@@ -65,7 +65,7 @@ func (h *handler) document(server string) object {
 			continue
 		}
 		event := eventSchema(k, types)
-		ofKey, _ := paths[keyPath+eventsName].(object) // a message may have that name
+		ofKey, _ := paths[keyPath+eventsName].(object) // the path exists already if a message is named "events"
 		paths[keyPath+eventsName] = merged(ofKey, object{"get": eventsOperation(k, "watch-key", "one key", event, keyParameter)})
 		paths[kindsPath+name+"/"+eventsName] = object{"get": eventsOperation(k, "watch-kind", "all keys", event)}
 	}
@@ -174,7 +174,7 @@ func (h *handler) transactionOperation(types schemas) object {
 	}
 }
 
-// stepSchema adds the schema of a step with a message, and returns a reference.
+// stepSchema adds to types the schema of a transaction's step that sends m to kind k, and returns a $ref to it.
 func stepSchema(k Kind, m message, types schemas) object {
 	name := k.Name + "-" + m.name + "-Step"
 	types[name] = object{
@@ -211,7 +211,7 @@ func eventsOperation(k Kind, id, of string, event object, parameters ...object) 
 	}
 }
 
-// eventSchema adds the schema of [eventJSON] for a kind, and returns a reference.
+// eventSchema adds to types the schema of a kind's events (see [eventJSON]), and returns a $ref to it.
 func eventSchema(k Kind, types schemas) object {
 	var each []object
 	for _, e := range k.Exposed.events {

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// plainType is the type of a plain Go value, which has JSON of its own.
+// plainType is the message type of a plain Go value. It converts JSON itself, without protojson.
 type plainType interface {
 	ParseJSON(text []byte) (proto.Message, error)
 	Import(text []byte) ([]byte, error)
@@ -32,7 +32,7 @@ func decodeAs(t protoreflect.MessageType, body []byte) (proto.Message, *failure)
 	return m, nil
 }
 
-// encodeAs is encode for a message that is exposed as a type.
+// encodeAs returns the JSON of m, whose exposed type t may be a protobuf message or a plain Go type.
 func encodeAs(t protoreflect.MessageType, m proto.Message) ([]byte, error) {
 	plain, ok := t.(plainType)
 	if !ok {
@@ -45,8 +45,8 @@ func encodeAs(t protoreflect.MessageType, m proto.Message) ([]byte, error) {
 	return plain.CompleteJSON(m)
 }
 
-// An answer is decoded in order to add its zero values. It is too late to refuse the request then, so answers with a
-// larger footprint than largeAnswer are decoded one at a time.
+// An answer of a plain Go type is decoded to add the zero-valued fields to its JSON. It is too late to refuse the
+// request then, so answers that take more than largeAnswer bytes of memory are decoded one at a time.
 const largeAnswer = 1 << 20
 
 var completing sync.Mutex

@@ -15,14 +15,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 )
 
-// Relayed is a kind as the clients of ringactor.Via reach it. The server in front of the handler checks their
-// permission for the route and the kind in the path, and Transactions.Allow checks it for each message.
+// Relayed contains what the handler needs to serve a kind to the clients of ringactor.Via. The server that wraps the
+// handler checks their permission for the route and the kind in the path, and Transactions.Allow checks each message.
 type Relayed struct {
 	Reader      reach.Reader
 	Renames     settings.Renames
 	IDRetention time.Duration
 	Workflow    settings.Workflow
-	// Request sends a message under the id of a call.
+	// Request sends a message to a key, with the request id of the client's call, and returns the answer.
 	Request func(ctx context.Context, key string, message proto.Message, of *relay.Call) (proto.Message, error)
 }
 

@@ -34,7 +34,7 @@ func relayed(m *anypb.Any) relay.Message {
 	return relay.Message{Type: string(m.MessageName()), Value: m.GetValue(), Writer: string(protocol.WriterOf(m))}
 }
 
-// repacked encodes a message that this node has just decoded.
+// repacked encodes a message that this node has just decoded, and so ignores the error.
 func repacked(m proto.Message) *anypb.Any {
 	encoded, _ := protocol.Pack(m)
 	return encoded
@@ -126,13 +126,14 @@ func (s relayedStep) request(ctx context.Context, call *relay.Call) (*anypb.Any,
 	return s.forClient(repacked(answer))
 }
 
-// forClient returns the step's answer under the name that its client knows.
+// forClient checks that an answer has the exposed type. If the client has sent its request under a type's former name,
+// the answer gets its former name too.
 func (s relayedStep) forClient(answer *anypb.Any) (*anypb.Any, *failure) {
 	return s.kind.Relayed.Renames.AnswerTo(packed(s.Message), answer), s.exposed.checkAnswer(s.Kind, string(answer.MessageName()))
 }
 
-// send gives the step's key a message. An attempt begins within half of the time for which the kind keeps ids, and takes at
-// most a third of it. So it never arrives after the id of an earlier attempt has expired.
+// send sends m to the step's key. With a request id, an attempt must begin within half of the time for which the kind
+// keeps ids, and may take a third of that time. So a retry never arrives after the key has forgotten the id.
 func (s relayedStep) send(ctx context.Context, call *relay.Call, m proto.Message) (proto.Message, *failure) {
 	if retention := s.kind.Relayed.IDRetention; len(call.ID) > 0 {
 		if call.AgeMs > retention.Milliseconds()/2 {
@@ -165,7 +166,7 @@ func relayTransaction(ctx context.Context, call *relay.Call, steps []relayedStep
 		return nil, f
 	}
 	results, _ := answer.(*transactions.Results)
-	if err := t.Distribute(results, parts); err != nil { // the results may belong to another transaction with this id
+	if err := t.Distribute(results, parts); err != nil { // they may be of another transaction with the same request id
 		return nil, relayedFailure(err)
 	}
 	for i, s := range steps {

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// object is an object of an OpenAPI document, which is only written.
+// object is a JSON object in the OpenAPI document. The gateway never parses one, so it needs no struct.
 type object = map[string]any
 
 // schemas are JSON Schemas of messages and enums by their full names. They describe the form in
@@ -15,11 +15,11 @@ type schemas map[string]object
 
 func reference(name string) object { return object{"$ref": "#/components/schemas/" + name} }
 
-// message adds the schemas of a message and of all that it uses, and returns a reference.
+// message adds the schemas of a message and of all types that it uses, and returns a $ref to the message's schema.
 func (s schemas) message(d protoreflect.MessageDescriptor) object {
 	name := string(d.FullName())
 	if _, known := s[name]; !known {
-		s[name] = nil // ends a recursion
+		s[name] = nil // a placeholder, which stops the recursion if the message contains itself
 		schema := s.wellKnown(d)
 		if schema == nil {
 			schema = s.fields(d)
@@ -29,7 +29,8 @@ func (s schemas) message(d protoreflect.MessageDescriptor) object {
 	return reference(name)
 }
 
-// wellKnown returns the schema of a type with a JSON form of its own, or nil.
+// wellKnown returns the schema of a plain Go type, or of a protobuf type with special JSON such as Timestamp. It
+// returns nil for other messages.
 func (s schemas) wellKnown(d protoreflect.MessageDescriptor) object {
 	if plain, ok := d.(plainType); ok {
 		return plain.JSONSchema(true)
@@ -78,13 +79,13 @@ func (s schemas) fields(d protoreflect.MessageDescriptor) object {
 			conflicts = append(conflicts, severalOf(fields))
 		}
 	}
-	if len(conflicts) > 0 { // under "not", so that generators of clients see a plain object
+	if len(conflicts) > 0 { // oneofs go under "not", so that generators of clients see a plain object
 		schema["not"] = object{"anyOf": conflicts}
 	}
 	return schema
 }
 
-// severalOf matches objects that have more than one of the fields.
+// severalOf returns a JSON Schema that matches objects in which more than one of the fields is set.
 func severalOf(fields protoreflect.FieldDescriptors) object {
 	var each []object
 	for i := range fields.Len() {

@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// The route is outside of /v1/kinds/, so a server that mounts only that prefix doesn't have it.
+	// Transactions are posted to /v1/transactions, so a server that mounts only /v1/kinds/ doesn't serve them.
 	transactionsName = "transactions"
 	maxSteps         = relay.MaxSteps
 )
 
-// Transactions lets clients send several exposed messages as one transaction. Their keys are in the body, where a check
-// of the path can't see them.
+// Transactions lets clients send several exposed messages as one transaction. The keys are in the request's body, so
+// middleware that authorizes by URL path can't see them, and Allow must check them.
 type Transactions struct {
 	// Allow reports whether the client may send a message to a key. It is asked for each step before anything is sent.
 	Allow func(r *http.Request, kind, key, message string) bool
-	// Run returns the answers of the steps in their order. An empty id means none.
+	// Run runs a transaction, and returns the answers in the order of the steps. id is the request id, or "".
 	Run func(ctx context.Context, id string, steps []Step) ([]proto.Message, error)
 }
 
@@ -36,7 +36,7 @@ type Step struct {
 	Message   proto.Message
 }
 
-// sentStep is a step as a client has written it.
+// sentStep is one step of a transaction as the client has sent it, with its message still in JSON.
 type sentStep struct {
 	kind, key, name string
 	body            []byte
@@ -69,8 +69,8 @@ func (h *handler) serveTransaction(w http.ResponseWriter, r *http.Request) *fail
 	})
 }
 
-// admit checks that a step is allowed and exposed. It asks the app first, so a client learns nothing about the kinds
-// that it may not use. The app always gets the same name for a message, although clients can also give its full name.
+// admit checks that a transaction's step is allowed and exposed. It calls Allow first, so a client learns nothing about
+// the kinds that it may not use. Allow gets a message's name in URL paths, even if the client gave the full name.
 func (h *handler) admit(r *http.Request, s sentStep) (message, *failure) {
 	name := s.name
 	if m, ok := h.kinds[s.kind].Exposed.message(name); ok {
@@ -165,7 +165,7 @@ func parseStep(text []byte) (s sentStep, _ *failure) {
 	return s, checkKey(s.key)
 }
 
-// membersOf returns the values of an object that has exactly these fields, each of them once.
+// membersOf returns the values of a JSON object in the order of names. It fails on a missing, unknown or repeated field.
 func membersOf(text []byte, names ...string) ([][]byte, *failure) {
 	values := make([][]byte, len(names))
 	for name, value := range jsonsplit.Members(text) {

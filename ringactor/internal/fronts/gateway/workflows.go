@@ -16,7 +16,8 @@ var sortDescriptions = map[settings.MessageSort]string{
 	settings.Update: "An update of the run with this id. The run validates it first, and answers when its handler has returned.",
 }
 
-// messageOfSort is [Kind.message] among the messages of a sort, or among all if that is empty.
+// messageOfSort finds an exposed message by name among a workflow's signals, queries or updates, as sort says. If sort
+// is empty, it searches all messages.
 func (k Kind) messageOfSort(name string, sort settings.MessageSort) (message, *failure) {
 	if sort == "" {
 		return k.message(name)

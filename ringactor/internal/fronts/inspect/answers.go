@@ -2,7 +2,7 @@ package inspect
 
 import "github.com/hupe1980/rivven-cluster/internal/web/adminwire"
 
-// These answers are declared where the client of the admin API can import them.
+// These result types are declared in package adminwire, so that the client of the admin API can import them.
 type (
 	Published      = adminwire.Published
 	Event          = adminwire.Event

@@ -13,8 +13,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Pages go through the initial partitions in their order, each with all that were split off it. So
-// a split in between repeats nothing and skips nothing: both halves go on where the parent was.
+// A bookmark says where the next page of a listing begins. A listing visits the kind's initial partitions in order,
+// each followed by the partitions that were split off it. A split between two pages repeats nothing and skips nothing,
+// because both halves continue from the parent's position.
 
 // cursorOf encodes a bookmark as the cursor of the next page. It returns "" for nil, which means the end.
 func cursorOf(b *protocol.Bookmark) string {

@@ -17,12 +17,12 @@ var operators = [...]string{
 	indexes.Equal: "equal", indexes.AtLeast: "at_least", indexes.Above: "above", indexes.AtMost: "at_most", indexes.Below: "below", indexes.StartsWith: "starts_with",
 }
 
-// bounds reads the values of a query as the types that its index holds. An index declares no types, so it
-// looks at entries.
+// bounds converts the conditions of an operator's query from text to the types that the index holds. An index declares
+// no types, so bounds infers them from sample entries.
 type bounds struct {
 	querier reach.Querier
 	index   reach.Query
-	equal   []any // the values of the equal conditions so far
+	equal   []any // the values of the "equal" parameters that have been parsed so far
 	// now is what "7d" counts back from. It must stay the same for all pages, so the cursor carries it if
 	// a condition uses it.
 	now     time.Time
@@ -100,12 +100,12 @@ func (b *bounds) read(operator indexes.Operator, number int, text string) (any, 
 	return value, nil
 }
 
-// sample returns the position of an entry that begins with the equal values, or "". If an index holds several types
-// after those values, it prefers an entry with the same type as value.
+// sample returns the position (the encoded values and key) of an index entry that begins with b.equal, or "" if there
+// is none. If the entries continue with different types, it prefers an entry with the same type as value.
 func (b *bounds) sample(value any, number int) (string, error) {
 	for _, span := range indexes.SpansToSample(b.equal, value, number == 0) {
 		q := b.index
-		q.Span, q.Descending = span, true // nil comes first, and says nothing
+		q.Span, q.Descending = span, true // from the end, because nil values sort first and reveal no type
 		hits, _, err := b.querier.Page(q, protocol.QueryIndex_WANT_STATES, 1, 1)
 		if err != nil {
 			return "", err

@@ -18,8 +18,8 @@ func itemOf(v *protocol.NamedValue) inspection.Item {
 	return inspection.Item{Name: v.GetName(), Value: v.GetValue().GetJson(), Base64: v.GetValue().GetBinary()}
 }
 
-// Items returns in order the next items of a collection. It fails with partition.ErrNotFound if the
-// key has none in it.
+// Items returns the next page of a key's collection, in order. It fails with partition.ErrNotFound if the collection
+// has no items.
 func (k Kind) Items(ctx context.Context, key, collection, after string, limit uint32) (*inspection.Items, error) {
 	if err := cmp.Or(checkText("key", key), checkText("collection", collection), checkText("after", after)); err != nil {
 		return nil, err

@@ -1,5 +1,5 @@
-// Package inspect does what operators ask of a durable kind, across its partitions. Its results have the JSON of the
-// admin API, and its errors come from package partition.
+// Package inspect implements the admin operations on a durable kind, such as listing, exporting and purging, across its
+// partitions. Its results marshal to the JSON of the admin API, and its errors come from package partition.
 //
-// It never decodes a state or a message: the leaders do, so it works without the app's types.
+// It leaves the decoding of states and pending messages to the partitions' leaders, so it works without the app's types.
 package inspect

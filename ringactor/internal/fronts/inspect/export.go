@@ -17,7 +17,7 @@ import (
 
 const (
 	maxImportKeys = 1000
-	// maxRecordBytes leaves a record room within a request of the runtime.
+	// maxRecordBytes limits one encoded line of an import, so that it fits into a request to a partition.
 	maxRecordBytes = 2*durable.MaxMessage - 1<<10
 	// importBytes is the size of a request to a partition, unless one record is larger.
 	importBytes = 128 << 10
@@ -26,7 +26,7 @@ const (
 	wholeImportBytes = 1 << 20
 )
 
-// Export returns the next states, items and reminders, partition by partition.
+// Export returns the next page of states, items and reminders of the keys with a prefix, partition by partition.
 func (k Kind) Export(ctx context.Context, prefix, cursor string) (*Exported, error) {
 	at, err := k.bookmarkOf(cursor)
 	if err = cmp.Or(err, checkText("prefix", prefix)); err != nil {
@@ -75,9 +75,9 @@ type share struct {
 	uncompared    bool
 }
 
-// Import stores JSON Lines, the first of which has the number first. existing is refuse, skip or
-// overwrite. It checks all lines before it stores any, and with check it stores none. An error names its
-// line, and says if others were stored.
+// Import stores keys from JSON Lines. first is the line number at which text begins, and existing says what to do with
+// a key that exists: refuse, skip or overwrite. It checks all lines before it stores any, and with check it stores
+// none. An error names its line, and says whether other lines were stored.
 func (k Kind) Import(ctx context.Context, text []byte, first int, existing string, check bool) (*Imported, error) {
 	rule := protocol.ImportKeys_Existing(slices.Index([]string{"refuse", "skip", "overwrite"}, cmp.Or(existing, "refuse")))
 	if rule < 0 {
@@ -116,13 +116,13 @@ func withProgress(failure *partition.Error, stored, first int) error {
 	default:
 		failure.Message += fmt.Sprintf("; %d other lines from line %d on are imported", stored, first)
 		if slices.Contains([]partition.Code{partition.CodeNoLeader, partition.CodeUnavailable, partition.CodeBusy}, failure.Code) && !errors.Is(failure, partition.ErrOverBudget) {
-			failure.Code = partition.CodeUnknownOutcome // with these codes a client asks the next node
+			failure.Code = partition.CodeUnknownOutcome // otherwise the client would repeat the import at the next node
 		}
 	}
 	return failure
 }
 
-// split parses the lines, and returns a share for each partition that has some.
+// split parses the lines of an import, and groups them by partition. number is the line number at which text begins.
 func (k Kind) split(text []byte, number int) ([]share, error) {
 	partitions := k.reach.All()
 	shares, seen := make([]share, len(partitions)), map[string]int{}
@@ -227,13 +227,14 @@ func (k Kind) importShare(ctx context.Context, s *share, rule protocol.ImportKey
 	}
 }
 
-// overwriteRest goes on after the records that have to wait for a unique index, because the index may in turn be
-// waiting for a later record. The share keeps its first failure, unless one of another sort follows.
+// overwriteRest continues an import past the records that failed because a unique index is still being filled, since
+// the fill may be waiting for a later record to be overwritten. s keeps its first failure, unless a later record fails
+// for another reason.
 func (k Kind) overwriteRest(ctx context.Context, s *share) {
 	first, failure, passed := s.done, s.failure, 0
 	for s.failure != nil && s.failure.Reason == protocol.ReasonIndexFilling && s.failure.Code == partition.CodeUnavailable {
 		passed++
-		s.done, s.beyond, s.failure = s.done+1, -passed, nil // done includes the records that were passed
+		s.done, s.beyond, s.failure = s.done+1, -passed, nil // done also counts the failed records, so beyond subtracts them
 		k.importShare(ctx, s, protocol.ImportKeys_EXISTING_OVERWRITE, storing)
 	}
 	if s.failure == nil {

@@ -16,13 +16,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// findAttempts is how often ResolveOne looks for work that has got another number in the meantime.
+// findAttempts is how often ResolveOne looks up pending work whose record is renumbered before it can be resolved.
 const findAttempts = 3
 
 var activityIDPattern = regexp.MustCompile(`^[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}$`)
 
-// The matches the older form of ids: a record's partition and present number, and for a reminder also its clock and due
-// time. Older leaders know only this form, and the report of a gap has no other id.
+// idPattern matches the older form of the ids of pending work: the partition and the record's present number, and for a
+// reminder also its clock (absolute or relative) and due time. Older leaders know only this form. It is also the only
+// id of a dead letter that reports the messages which a repair has lost.
 var idPattern = regexp.MustCompile(`^(\d+)-(\d+)(?:([ar])(-?\d+))?$`)
 
 func idOf(index uint32, ref *protocol.Ref) string {
@@ -127,7 +128,7 @@ func (k *Kind) find(ctx context.Context, id string) (*protocol.PendingView, erro
 		if err != nil {
 			return nil, err
 		}
-		for _, view := range list.GetPending() { // an older leader lists everything
+		for _, view := range list.GetPending() { // an older leader ignores the id in the request, and lists all work
 			if view.GetId() == id || view.GetActivityId() == id {
 				return view, nil
 			}

@@ -20,11 +20,12 @@ import (
 type indexTally struct {
 	inspection.Index
 
-	// These count the partitions in which the index is in each condition.
+	// These count the partitions whose leader's program declares the index, that have added all existing keys to it,
+	// that are going through their keys to fill or rebuild it, and that are removing it.
 	declared, filled, walking, removing int
 }
 
-// Indexes lists the indexes that a partition or the program of its leader has, by name and version.
+// Indexes lists the indexes that a partition stores or that its leader's program declares, by name and version.
 func (k Kind) Indexes(ctx context.Context) (*inspection.Indexes, error) {
 	out, _, err := k.sortedIndexes(ctx)
 	if err != nil {
@@ -34,8 +35,8 @@ func (k Kind) Indexes(ctx context.Context) (*inspection.Indexes, error) {
 	return out, err
 }
 
-// sortedIndexes lists the kind's indexes, without the unique indexes. It also returns the newest version of the state
-// that a leader has.
+// sortedIndexes lists the kind's indexes, without the unique indexes. It also returns the highest version of the
+// state's type in any leader's program.
 func (k Kind) sortedIndexes(ctx context.Context) (_ *inspection.Indexes, stateVersion uint32, _ error) {
 	lists, err := k.reach.Indexes(ctx)
 	if err != nil {
@@ -118,8 +119,8 @@ type IndexQuery struct {
 	descending bool
 }
 
-// Query returns a query of the newest version of an index that a leader has. It reads the conditions and
-// "after" from the parameters.
+// Query prepares a query of an index, in the newest version that a leader's program declares. The URL parameters
+// contain the conditions, and the cursor as "after".
 func (k Kind) Query(name string, parameters url.Values, descending bool) IndexQuery {
 	return IndexQuery{k, name, parameters, descending}
 }
@@ -160,7 +161,7 @@ func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ *bound
 	return whole, rest, b, err
 }
 
-// Entries returns the next entries.
+// Entries returns the next page of index entries that match the query, with the states of their keys.
 func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*inspection.IndexEntries, error) {
 	whole, rest, b, err := q.open(ctx)
 	if err != nil {
@@ -178,7 +179,7 @@ func entryOf(hit *reach.Hit) inspection.IndexEntry {
 	return inspection.IndexEntry{Key: indexes.KeyAt(position), Values: indexes.ShownAt(position), State: payloadOf(hit.GetShown())}
 }
 
-// Count counts all entries.
+// Count returns how many index entries match the query, regardless of its cursor.
 func (q IndexQuery) Count(ctx context.Context) (*IndexCount, error) {
 	whole, _, b, err := q.open(ctx)
 	if err != nil {
@@ -191,7 +192,7 @@ func (q IndexQuery) Count(ctx context.Context) (*IndexCount, error) {
 	return &IndexCount{Count: count}, nil
 }
 
-// VerifyIndex lets the leaders compare the entries of the next keys with their states.
+// VerifyIndex checks the next page of keys, and reports those whose index entries don't match their states.
 func (k Kind) VerifyIndex(ctx context.Context, name, cursor string) (*inspection.IndexVerified, error) {
 	at, err := k.bookmarkOf(cursor)
 	if err = cmp.Or(err, checkText("index", name)); err != nil {

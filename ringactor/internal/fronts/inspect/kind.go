@@ -33,7 +33,7 @@ const (
 // Kind is a handle through which operators inspect and change a durable kind from one node.
 type Kind struct{ reach reach.Kind }
 
-// Open looks a kind up.
+// Open returns a handle for the durable kind with the given name.
 func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error) {
 	k, err := reach.Open(ctx, as, name)
 	return Kind{k}, err
@@ -47,7 +47,7 @@ func payloadOf(p *protocol.Payload) *inspection.Payload {
 	return &inspection.Payload{Type: p.GetType(), Value: p.GetJson(), Base64: p.Binary}
 }
 
-// messageOf is payloadOf for a message, of which only the type may be known.
+// messageOf converts a message to its form in the admin API. If the content is missing, the result has only the type.
 func messageOf(p *protocol.Payload) *inspection.Payload {
 	if p == nil {
 		return nil
@@ -74,7 +74,8 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*in
 	return &inspection.Keys{Keys: listOf(keys, sizeOf), More: more}, nil
 }
 
-// readAll reads from all partitions. request is told how many there are.
+// readAll sends the same read to all partitions, and fails if any of them fails. request builds the read from the
+// number of partitions.
 func readAll[T proto.Message](ctx context.Context, k *Kind, request func(partitions int) proto.Message) ([]T, error) {
 	return reach.Retry(ctx, &k.reach, func() ([]T, error) {
 		m := request(len(k.reach.All()))
@@ -83,7 +84,7 @@ func readAll[T proto.Message](ctx context.Context, k *Kind, request func(partiti
 	})
 }
 
-// merge makes one page in the order of the keys out of a page of each partition.
+// merge combines one page from each partition into a page of at most limit entries, sorted by key.
 func merge[L interface{ GetMore() bool }, E interface{ GetKey() string }](lists []L, entriesOf func(L) []E, limit uint32) (all []E, more bool) {
 	known := "" // beyond this key, some partition's entries may be missing
 	for _, list := range lists {
@@ -157,7 +158,7 @@ func askEach[T any](partitions []uint32, ask func(index uint32) (T, error)) ([]T
 	})
 }
 
-// listOf converts what the partitions have sent. The result is never nil, so its JSON is an array.
+// listOf applies convert to each element of views. The result is never nil, so its JSON is an array.
 func listOf[V, T any](views []V, convert func(V) T) []T {
 	list := make([]T, len(views))
 	for i, view := range views {
@@ -175,7 +176,7 @@ func checkText(name, text string) error {
 	return nil
 }
 
-// timeOf converts Unix milliseconds. It keeps them within the years that RFC 3339 has.
+// timeOf converts Unix milliseconds to a time, clamped to the years 0 to 9999, which RFC 3339 can express.
 func timeOf(ms int64) time.Time {
 	const first, last = -62167219200000, 253402300799999
 	return time.UnixMilli(min(max(ms, first), last)).UTC()

@@ -22,7 +22,7 @@ import (
 // usagePatience is how long a list of limits waits for their actors to report their usage.
 const usagePatience = 3 * time.Second
 
-// Limits are the limits of the cluster as one node reaches them.
+// Limits lets operators inspect and override the cluster-wide limits on activities, through one node.
 type Limits struct{ System *actor.ActorSystem }
 
 // KeyPrefix returns the prefix of the limits' configuration keys. A limit's name follows it.
@@ -40,18 +40,19 @@ func (l Limits) Describe(ctx context.Context, keys []*metadata.ConfigEntry) insp
 	return inspection.Limits{Limits: out}
 }
 
-// describe asks a limit's actor. If that doesn't answer, it shows the values from the limit's configuration key.
+// describe asks a limit's actor for the values and the usage. If the actor doesn't answer, it returns the values that
+// are stored in the limit's configuration key.
 func (l Limits) describe(ctx context.Context, name string, stored []byte) inspection.Limit {
 	out, err := l.ask(ctx, name, &limits.Describe{})
 	if err != nil {
-		note, _ := limits.ParseNote(stored) // the actor would fail on a malformed note too, which is reported below
+		note, _ := limits.ParseNote(stored) // a malformed value makes the actor fail too, which is reported below
 		out = limitOf(name, note.GetDeclared().Rule(), note.GetOverride().Rule())
 		out.Problem = fmt.Sprintf("its actor does not answer: %v", err)
 	}
 	return out
 }
 
-// Override sets the values that aren't zero in place of the program's, until they are reset.
+// Override replaces the values that the program declares for a limit with the non-zero fields of v, until [Limits.Reset].
 func (l Limits) Override(ctx context.Context, name string, v inspection.LimitValues) (inspection.Limit, error) {
 	rule := limits.Rule{Running: v.Running, PerTenant: v.PerTenant, Starts: v.Rate, Per: time.Duration(max(min(v.PerMillis, 1<<40), -1)) * time.Millisecond}
 	err := rule.Validate()

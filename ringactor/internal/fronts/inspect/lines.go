@@ -33,8 +33,8 @@ func lineOf(record *protocol.KeyRecord) Line {
 	return line
 }
 
-// parseLine is the inverse of lineOf. It refuses what package json would drop or replace silently.
-// The record refers to text.
+// parseLine parses one line of an import, and is the inverse of lineOf. It refuses what package json would drop or
+// replace silently. The record shares memory with text.
 func parseLine(text []byte) (*protocol.KeyRecord, error) {
 	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
 		return nil, errors.New("it is not UTF-8: save the file in that encoding")
@@ -104,8 +104,8 @@ func plain[T any](to *T, want string) field {
 	}
 }
 
-// str returns a parser for a string. It refuses half of a surrogate pair, for which package json would
-// make up another key.
+// str returns a parser for a JSON string. It refuses half of a surrogate pair, which package json would replace with
+// U+FFFD, and so change a key.
 func str(to *string) field {
 	return func(value []byte) error {
 		if content, ok := jsonsplit.Plain(value); ok {
@@ -138,7 +138,8 @@ func payload(to **protocol.Payload) field {
 	}
 }
 
-// encoding reads an object that has either value or base64, and may have other fields.
+// encoding parses a JSON object whose field "value" or "base64" contains a state, item or message, and stores that in
+// p. others has the parsers of the object's other fields.
 func encoding(text []byte, p *protocol.Payload, others fields) error {
 	others["value"] = func(value []byte) error { p.Json = value; return nil }
 	others["base64"] = func(value []byte) (err error) {
@@ -155,10 +156,10 @@ func encoding(text []byte, p *protocol.Payload, others fields) error {
 	return err
 }
 
-// array reads each element of an array.
+// array returns a parser for a JSON array, which calls element for each element.
 func array(element func(json.RawMessage) error) field {
 	return func(text []byte) error {
-		// One by one, so that the first wrong element ends it: a list of all would be much larger than its text.
+		// Parse the elements one by one, and stop at the first error: a slice of all could be much larger than the text.
 		if text[0] != '[' {
 			return fmt.Errorf("it is %.50s, want an array", text)
 		}
@@ -192,7 +193,7 @@ func reminders(to *[]*protocol.ReminderRecord) field {
 		if due == nil || r.Message == nil {
 			return errors.New("it needs due and message")
 		}
-		r.DueMs = due.Add(time.Millisecond - 1).UnixMilli() // no reminder is early
+		r.DueMs = due.Add(time.Millisecond - 1).UnixMilli() // rounded up, so that the reminder never fires early
 		*to = append(*to, r)
 		return nil
 	})

@@ -34,7 +34,7 @@ func (k Kind) Locks(ctx context.Context, inDoubt bool, after string, limit uint3
 	}
 	limit = pageLimit(limit)
 	lists, unanswered, err := gather[*protocol.LockList](ctx, &k, &protocol.ListLocks{After: after, Limit: limit, InDoubt: inDoubt})
-	if reach.IsUnknownRequest(err) { // while such a leader exists, no transaction begins
+	if reach.IsUnknownRequest(err) { // no transaction begins while a leader is too old to know locks
 		return &inspection.KeyLocks{Locks: []inspection.KeyLock{}, Unanswered: []uint32{}}, nil
 	} else if err != nil {
 		return nil, err
@@ -52,8 +52,8 @@ func (k Kind) LockOf(ctx context.Context, key string) (*inspection.KeyLock, erro
 	return new(lockOf(list.GetLocks()[0])), nil
 }
 
-// Decide commits or aborts a transaction that is in doubt at a key. The decision then travels to the earlier keys of
-// the transaction.
+// Decide commits or aborts the transaction that has locked a key, after a repair has lost its decision. The decision
+// then travels to the keys that the transaction locked earlier.
 func (k Kind) Decide(ctx context.Context, key, transaction string, commit bool) error {
 	if err := cmp.Or(checkText("key", key), checkText("transaction", transaction)); err != nil {
 		return err
@@ -64,16 +64,18 @@ func (k Kind) Decide(ctx context.Context, key, transaction string, commit bool) 
 	return k.change(ctx, func() uint32 { return k.reach.Of(key) }, &protocol.Decide{Key: key, Transaction: transaction, Commit: commit})
 }
 
-// needsKey reports whether a partition has refused a change that only a request to the key itself can make.
+// needsKey reports whether a partition has refused an operator's change because the key is locked or a unique value is
+// affected. The change must then be sent to the key itself, as a protocol.ForKey.
 func needsKey(err error) bool {
 	reason := reach.ReasonOf(err)
 	return reason == protocol.ReasonLocked || reason == protocol.ReasonClaims
 }
 
-// importedByKey is how many lines are imported at once if each is a transaction.
+// importedByKey is how many lines importByKey sends at the same time.
 const importedByKey = 64
 
-// importByKey stores the next records of a share with a request for each.
+// importByKey stores the next records of s by sending each to its own key, where it can wait for a lock or claim a
+// unique value.
 func (k Kind) importByKey(ctx context.Context, s *share, rule protocol.ImportKeys_Existing) {
 	rest := s.records[s.done:]
 	answers := make([]*protocol.ImportedKeys, min(len(rest), importedByKey))

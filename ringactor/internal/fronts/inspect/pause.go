@@ -12,14 +12,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// SetPause pauses or resumes a key, or with "" the whole kind. After an error some of the kind's
-// partitions may have changed, and it can be repeated.
+// SetPause pauses or resumes a key, or the whole kind if key is "". After an error, only some of the partitions may
+// have changed. It is safe to repeat the call.
 func (k Kind) SetPause(ctx context.Context, key string, paused bool) (*inspection.PauseSet, error) {
 	return k.setPause(ctx, &protocol.SetPause{Key: key, Paused: paused})
 }
 
-// setPause sends the change to the partitions concerned. After a split it simply begins again, because a child inherits
-// its parent's pauses.
+// setPause sends m to the key's partition, or to all partitions. After a split it simply begins again, because the new
+// partition inherits its parent's pauses.
 func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*inspection.PauseSet, error) {
 	if err := checkText("key", m.GetKey()); err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func pauseOf(v *protocol.PauseView) inspection.Pause {
 	return inspection.Pause{Key: v.GetKey(), Since: timeOf(v.GetSinceMs()), ForPurge: v.GetForPurge()}
 }
 
-// Pauses returns in order the next keys that are paused one by one.
+// Pauses returns the next page of keys that were paused individually, and not with their whole kind, in order.
 func (k Kind) Pauses(ctx context.Context, after string, limit uint32) (*inspection.Pauses, error) {
 	if err := checkText("after", after); err != nil {
 		return nil, err

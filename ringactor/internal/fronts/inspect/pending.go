@@ -41,13 +41,13 @@ func pendingOf(index uint32, v *protocol.PendingView) inspection.Pending {
 	return it
 }
 
-// Selection is some of the pending work of a kind.
+// Selection is a filter on a kind's pending work, with which operators list, retry or drop that work.
 type Selection struct {
 	kind                    Kind
 	key, place, messageType string
 }
 
-// Select selects what is pending for a key, in a place, and with a type of message. "" selects all.
+// Select filters the pending work by key, by place (such as the outbox) and by type of message. "" matches everything.
 func (k Kind) Select(key, place, messageType string) Selection {
 	return Selection{k, key, place, messageType}
 }
@@ -115,8 +115,8 @@ func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit
 	return out, nil
 }
 
-// Resolve retries or drops the next batch of selected work that is stuck. It changes one partition once, so an error
-// other than an unknown outcome means that it had no effect.
+// Resolve retries or drops the next batch of selected work that is stuck. Each call makes at most one change, in one
+// partition, so an error other than an unknown outcome means that the call had no effect.
 func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Resolved, error) {
 	at, err := s.begin(cursor)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 
 // Published returns the last events of a key whose sequence numbers are below before, or the last of all if that is 0.
 //
-// A partition reads events only forwards, so this goes through all that it stores of the key. It sends them encoded, as it
-// does to watchers, so a message has JSON only if the program of this node knows its type.
+// A partition reads events only forwards, so Published begins at the key's oldest stored event. The events arrive
+// encoded, so a message is shown as JSON only if the program of this node knows its type.
 func (k Kind) Published(ctx context.Context, key string, before uint64, limit uint32) (*Published, error) {
 	if err := checkText("key", key); err != nil {
 		return nil, err

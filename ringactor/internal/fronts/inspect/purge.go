@@ -24,13 +24,13 @@ import (
 
 const (
 	purgePoll = 20 * time.Millisecond
-	// purgePatience is for how long a purge waits for a lock, or for an outbox that doesn't move.
+	// purgePatience is how long a purge waits for a key to be unlocked, or for an outbox that delivers nothing.
 	purgePatience = 3 * time.Second
-	// purgePageWait is after how much waiting a page ends.
+	// purgePageWait is the total waiting time after which [Purge.Continue] returns a page to its caller.
 	purgePageWait = time.Second
 	// purgeStageLeaving is the Step.Stage in which a partition has removed all work, and only waits for its outbox.
 	purgeStageLeaving = 5
-	// purgeLockedKeys is how many of a partition's locked keys a purge names.
+	// purgeLockedKeys is how many locked keys of each partition the result of a purge lists at most.
 	purgeLockedKeys = 10
 )
 
@@ -51,14 +51,14 @@ func (k Kind) Purge(key string, keepReminders bool, listSenders func() ([]string
 // purge holds the state of one call of [Purge.Continue].
 type purge struct {
 	Purge
-	senders []string // nil until they are needed
+	senders []string // the names of all durable kinds; nil until they are needed
 	sender  Kind     // the sending kind that the cursor names, once it is looked up
 	cursor  *protocol.PurgeCursor
 	out     *Purged
 	waited  time.Duration
 }
 
-// Continue takes the next steps of the purge. The first page has no cursor.
+// Continue takes the next steps of the purge. cursor is "" at first, and then the Next of the previous result.
 func (x Purge) Continue(ctx context.Context, cursor string) (*Purged, error) {
 	p := &purge{Purge: x, cursor: &protocol.PurgeCursor{}, out: &Purged{}}
 	p.out.Purged = inspection.Purged{Removed: map[inspection.Place]uint64{}, Unreached: []string{}, Paused: true}
@@ -93,7 +93,7 @@ func (p *purge) hasValidCursor() bool {
 	switch c := p.cursor; c.GetPhase() {
 	case protocol.PurgeCursor_PHASE_PAUSING, protocol.PurgeCursor_PHASE_RESUMING:
 		return true
-	case protocol.PurgeCursor_PHASE_AWAITING_SENDERS: // the bookmark is checked with its kind
+	case protocol.PurgeCursor_PHASE_AWAITING_SENDERS: // walkSender checks the bookmark against the sending kind
 		return c.GetAt() != nil
 	case protocol.PurgeCursor_PHASE_REMOVING, protocol.PurgeCursor_PHASE_REMOVING_ARRIVALS:
 		return c.GetAt() != nil && p.kind.isValid(c.GetAt())
@@ -129,9 +129,9 @@ func (p *purge) step(ctx context.Context) (err error) {
 	return nil
 }
 
-// remove takes the next step of removing work in the cursor's partition. It moves on if a receiver
-// doesn't confirm what was sent to it, or if a partition that can only hold copies from a split doesn't
-// answer. Their outboxes are reported later.
+// remove takes the next step of removing work in the cursor's partition. It moves on to the next partition if this one
+// waits too long for receivers to confirm its messages. It also moves on if the partition doesn't answer and doesn't
+// own the purged key, so that it can only have copies left by a split. awaitSender reports such outboxes later.
 func (p *purge) remove(ctx context.Context) error {
 	at := p.cursor.At
 	hasKeys := func() bool { return p.key == "" || p.kind.reach.Of(p.key) == at.GetPartition() }
@@ -141,7 +141,7 @@ func (p *purge) remove(ctx context.Context) error {
 			k.Patience = purgePatience
 		}
 		answer, err := reach.Change[*protocol.Stepped](ctx, k, from.Partition, &protocol.Purge{Key: p.key, KeepReminders: p.keepReminders, From: from.GetStep()})
-		if next := answer.GetNext(); next != nil { // an older leader drops the field
+		if next := answer.GetNext(); next != nil { // an older leader doesn't send LeavesLocked back
 			next.LeavesLocked = from.GetStep().GetLeavesLocked()
 		}
 		return answer, err
@@ -159,8 +159,8 @@ func (p *purge) remove(ctx context.Context) error {
 	return nil
 }
 
-// leaveLocked lets a partition go on without the keys whose transactions don't end. They are only reported in the
-// second pass, which removes the work of the keys that have been unlocked since the first.
+// leaveLocked makes the purge of a partition skip the keys that transactions keep locked. They are reported only in the
+// purge's second pass, which removes the work of the keys that have been unlocked since the first.
 func (p *purge) leaveLocked(ctx context.Context, at *protocol.Bookmark) error {
 	list, err := reach.Read[*protocol.LockList](ctx, p.kind.reach, at.GetPartition(), &protocol.ListLocks{Key: p.key, Limit: purgeLockedKeys})
 	if err != nil {
@@ -177,7 +177,7 @@ func (p *purge) leaveLocked(ctx context.Context, at *protocol.Bookmark) error {
 	return nil
 }
 
-// beginNext moves the cursor to the next sender, or to the next phase.
+// beginNext moves the cursor to the next kind whose outboxes the purge waits for, or to the purge's next phase.
 func (p *purge) beginNext() {
 	c := p.cursor
 	c.At = &protocol.Bookmark{}
@@ -223,7 +223,8 @@ func (p *purge) walkSender(ctx context.Context) (stalled bool, _ error) {
 	})
 }
 
-// walk asks the partition of the cursor until that has moved on, or has stalled for too long.
+// walk polls the cursor's partition with ask until it makes progress, and then updates the cursor. It adds the removed
+// work to the result, and returns stalled after purgePatience without progress.
 func (p *purge) walk(ctx context.Context, k *Kind, ask func(from *protocol.Bookmark) (*protocol.Stepped, error)) (stalled bool, _ error) {
 	at := p.cursor.At
 	for waited := time.Duration(0); waited < purgePatience; waited += purgePoll {

@@ -26,16 +26,17 @@ type Saved struct {
 // NewSaved returns an empty partition. Without the settings of its kind, states are exported as base64.
 func NewSaved(s settings.Settings) *Saved { return &Saved{settings: s} }
 
-// Machine returns the machine that gives the partition its state.
+// Machine returns the state machine into which the caller loads the partition's backup.
 func (s *Saved) Machine() consensus.Machine { return s.replica.NewMachine(nil) }
 
 // Modulus returns the modulus by which the partition selects its keys, or 0 if it has never split.
 func (s *Saved) Modulus() uint32 { return s.replica.State().Share.GetModulus() }
 
-// AddCommits adds the ids of the transactions whose commits are on their way from this partition to another.
+// AddCommits adds to committed the ids of the transactions that have a commit message in this partition's outbox.
 //
-// A backup is a consistent cut, so each hop has either arrived or is still in its sender's outbox. A locked
-// key's transaction has therefore committed exactly if some partition later in its chain has such a hop.
+// A backup is a consistent cut, so each message between a transaction's keys (a hop) has either arrived or is still in
+// its sender's outbox. A locked key's transaction has therefore committed exactly if the partition of one of its later
+// keys has the commit in its outbox.
 func (s *Saved) AddCommits(committed map[string]bool) error {
 	return stored.Catch(func() {
 		for it := range messages.Outgoing(s.replica.State().Tx(), 0) {
@@ -49,12 +50,13 @@ func (s *Saved) AddCommits(committed map[string]bool) error {
 	})
 }
 
-// Deciders returns the kinds that may have a commit for the locked keys with a prefix. It is empty if there are no such keys.
+// Deciders returns the kinds whose outboxes may contain the commit for a locked key with the prefix. The result is
+// empty if no such key is locked.
 func (s *Saved) Deciders(prefix string) (map[string]bool, error) {
 	kinds := map[string]bool{}
 	return kinds, stored.Catch(func() {
 		for lock := range transactions.Locks.Range(s.replica.State().Tx(), prefix, "") {
-			kinds[unique.Kind] = true // a lock doesn't know the unique values of later steps
+			kinds[unique.Kind] = true // later steps may claim unique values, which the lock doesn't record
 			for _, step := range lock.GetHop().GetSteps()[lock.GetHop().GetAt()+1:] {
 				kinds[step.GetKind()] = true
 			}
@@ -75,7 +77,8 @@ func (s *Saved) InDoubt(prefix string) (keys []string, err error) {
 }
 
 // Lines yields the export of the keys that have a prefix, and whose hash % modulus equals partition. During a split,
-// the state has records of other keys too. Locked keys have the changes of the committed transactions.
+// the state has records of other keys too. A locked key is exported with its transaction's changes if committed lists
+// that transaction.
 func (s *Saved) Lines(partition, modulus uint32, prefix string, committed map[string]bool) iter.Seq2[Line, error] {
 	state := *s.replica.State()
 	state.Share = &keymap.Share{Modulus: modulus, Partition: partition}

@@ -21,7 +21,8 @@ const (
 	hottest       = 10
 )
 
-// gather asks all partitions. It fails only if none answers.
+// gather sends a read to all partitions, and returns their answers and the numbers of the partitions that gave none. It
+// fails only if none answers.
 func gather[T proto.Message](ctx context.Context, k *Kind, request proto.Message) (all []T, unanswered []uint32, _ error) {
 	faults, _ := reach.Retry(ctx, &k.reach, func() (faults []error, _ error) { // each fault is reported below
 		all, faults = askEach(k.reach.All(), func(index uint32) (T, error) {
@@ -94,7 +95,7 @@ func percentile(histogram []float64, share float64) int64 {
 	return 0
 }
 
-// HotKeys returns the hottest keys of the partitions that answer.
+// HotKeys returns the keys with the most turns per second, among the partitions that answer.
 func (k Kind) HotKeys(ctx context.Context) (*inspection.HotKeys, error) {
 	all, unanswered, err := gather[*protocol.Stats](ctx, &k, &protocol.GetStats{})
 	if err != nil {

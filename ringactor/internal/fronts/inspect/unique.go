@@ -128,10 +128,11 @@ func (k Kind) RetireUnique(ctx context.Context, index string) error {
 	return err
 }
 
-// releasePatience is for how long checkReleases waits for the hidden kind.
+// releasePatience is how long checkReleases waits for unique.Kind, the internal kind that stores unique values.
 const releasePatience = 3 * time.Second
 
-// checkReleases fails if the hidden kind exists but doesn't answer. Each key that released its value would stay locked.
+// checkReleases fails if unique.Kind, which stores who owns each unique value, exists but doesn't answer. Removing an
+// index would then leave each key locked in the transaction that releases its value.
 func (k Kind) checkReleases(ctx context.Context) error {
 	values, err := k.reach.Other(ctx, unique.Kind)
 	if err == nil {
@@ -147,17 +148,18 @@ func (k Kind) checkReleases(ctx context.Context) error {
 	return nil
 }
 
-// checkedAtOnce is the number of values or keys in one step of a check.
+// checkedAtOnce is how many values or keys one call of CheckUnique checks.
 const checkedAtOnce = 512
 
-// The cursor of a check is one of these letters, followed by the last key in base64.
+// The cursor of CheckUnique is one of these letters for its stage, followed by the last checked key in base64.
 const (
 	checksValues = "v"
 	checksKeys   = "k"
 )
 
-// CheckUnique does the next step of a check, which begins with an empty cursor. It first asks the owner of each value
-// whether its state has that value, and then each key whether it owns its value. With repair it corrects what differs.
+// CheckUnique takes the next step of comparing a unique index with the keys' states. The first cursor is "". It first
+// asks the owner of each value whether its state has that value, and then each key whether it owns its value. With
+// repair it corrects what differs.
 func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor string) (*inspection.UniqueCheck, error) {
 	cursor = cmp.Or(cursor, checksValues)
 	stage := cursor[:1]

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// shownTurns is how many turns are shown with a key.
+// shownTurns is how many of a key's latest turns [Kind.Key] returns.
 const shownTurns = 5
 
 // hasNoWork reports whether a key has no pause, calls, deferred requests, history or lock. A pause of the whole kind
@@ -20,10 +20,10 @@ func hasNoWork(w *inspection.Key) bool {
 	return (w.Paused == nil || w.Paused.Key == "") && w.Calls == nil && w.Deferred == nil && len(w.History) == 0 && w.Lock == nil
 }
 
-// addWork adds what a key waits for, who waits for it, and what it has done lately.
+// addWork adds to a key's description its pause, open calls, deferred requests, latest turns, lock and time of expiry.
 func (k Kind) addWork(ctx context.Context, out *inspection.Key) error {
 	pause, err := readAt[*protocol.PauseList](ctx, &k, out.Key, &protocol.ListPauses{Key: out.Key})
-	if errors.Is(err, partition.ErrInvalid) { // an older leader doesn't know the request, and has none of this
+	if errors.Is(err, partition.ErrInvalid) { // an older leader has neither this request nor the features below
 		return nil
 	} else if err != nil {
 		return err

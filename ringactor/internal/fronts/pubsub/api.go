@@ -19,9 +19,9 @@ const (
 	maxMessageBytes = 1 << 20
 	// maxSubscriptions bounds the pairs of actor and subject on one node.
 	maxSubscriptions = 100_000
-	// maxQueuedBytes bounds what was published and waits for the broker, and what waits for one node.
+	// maxQueuedBytes bounds each queue of published messages: the one to this node's broker, and the one to each peer.
 	maxQueuedBytes = 16 << 20
-	// publicationOverhead is what a waiting message costs beside its subject and its encoding.
+	// publicationOverhead is the bytes that a queued message counts in addition to its subject and its encoding.
 	publicationOverhead = 128
 
 	// subjectHeader is the header in which a subscriber finds the subject.
@@ -31,12 +31,13 @@ const (
 // Bus holds a node's publish/subscribe state, so that subscriptions survive a restart of the broker actor.
 type Bus struct {
 	queued atomic.Int64 // the bytes that were published, and wait for the broker
-	broker *broker      // nil until the first Props
+	broker *broker      // nil until Props is first called
 }
 
 var extensionID = extensions.NextExtensionID()
 
-// busSlot is the extension of an actor system. A restarted node replaces the bus in it while the app publishes.
+// busSlot is the actor system extension that holds the [Bus]. It is atomic, because a node that restarts replaces the
+// bus while the app may be publishing.
 type busSlot struct{ atomic.Pointer[Bus] }
 
 func (*busSlot) ExtensionID() extensions.ExtensionID { return extensionID }
@@ -48,7 +49,7 @@ func busOf(as *actor.ActorSystem) (*Bus, bool) {
 	return nil, false
 }
 
-// Register gives an actor system a new bus, and reports whether it is the first. Call it before its router starts.
+// Register gives an actor system a new bus, and reports whether it had none before. Call it before the router starts.
 func Register(as *actor.ActorSystem) (first bool) {
 	if slot, ok := as.Extensions.Get(extensionID).(*busSlot); ok {
 		slot.Store(&Bus{})
@@ -60,8 +61,7 @@ func Register(as *actor.ActorSystem) (first bool) {
 	return true
 }
 
-// Props returns the props of the broker of a process, or nil if the system has no bus. Only the
-// router may call it.
+// Props returns the props of the node's broker actor, or nil if [Register] wasn't called. Only the router may call it.
 func Props(as *actor.ActorSystem, node, generation uint64) *actor.Props {
 	bus, ok := busOf(as)
 	if !ok {
@@ -76,9 +76,9 @@ func Props(as *actor.ActorSystem, node, generation uint64) *actor.Props {
 // WireTypes returns the messages for the broker that a router accepts from other nodes.
 func WireTypes() []proto.Message { return []proto.Message{&Interest{}, &Known{}, &Publications{}} }
 
-// Command is a message that the router passes on to the broker. Local message.
+// Command asks the broker to publish, subscribe or unsubscribe. The router passes it on. Local message.
 type Command struct {
-	publication *Publication // nil for the commands of a subscriber
+	publication *Publication // nil to subscribe or unsubscribe
 
 	subject      string
 	subscriber   *actor.PID
@@ -93,7 +93,8 @@ func (*Command) IgnoreDeadLetterLogging() {}
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
 func (*Publications) IgnoreDeadLetterLogging() {}
 
-// Subscribe subscribes the actor of a context, and sends it the confirmation once the other nodes know.
+// Subscribe subscribes the calling actor to a subject. The actor receives confirmation once the other nodes know of the
+// subscription, or after confirmWithin.
 func Subscribe(ctx actor.Context, subject string, confirmation any) error {
 	process, _ := ctx.ActorSystem().ProcessRegistry.GetLocal(ctx.Self().GetId())
 	if _, runs := process.(*actor.ActorProcess); !runs {
@@ -102,7 +103,7 @@ func Subscribe(ctx actor.Context, subject string, confirmation any) error {
 	return send(ctx.ActorSystem(), &Command{subject: subject, subscriber: ctx.Self(), process: process, confirmation: confirmation, mailbox: actors.MailboxOf(ctx)})
 }
 
-// Unsubscribe ends a subscription of the actor of a context.
+// Unsubscribe ends the calling actor's subscription to a subject.
 func Unsubscribe(ctx actor.Context, subject string) {
 	_ = send(ctx.ActorSystem(), &Command{subject: subject, subscriber: ctx.Self()}) // if this fails, there is no subscription
 }

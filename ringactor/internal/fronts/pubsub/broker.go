@@ -20,7 +20,7 @@ const (
 	maxMailbox      = 10_000
 	maxMailboxBytes = 64 << 20
 
-	// confirmWithin is how long a subscription waits for members that don't answer.
+	// confirmWithin is the time after which a subscription is confirmed even if some members haven't acknowledged it.
 	confirmWithin = 2 * time.Second
 	retryDelay    = 250 * time.Millisecond
 	// renewInterval is the time between two subscriptions to the membership, which forgets its
@@ -38,7 +38,7 @@ type broker struct {
 	metrics          instruments
 	renewal          *renew
 
-	subscribers   map[string]*subscriber  // by id
+	subscribers   map[string]*subscriber  // by actor id
 	subjects      map[string]*subscribers // by name
 	subscriptions int
 	interest      ownInterest
@@ -56,7 +56,7 @@ type subscriber struct {
 	pid     *actor.PID
 	process actor.Process
 	mailbox actor.Mailbox
-	places  map[string]int // by subject, its index among the subscribers
+	places  map[string]int // for each subject, this subscriber's index in subscribers.all
 	// These estimate the mailbox's size: the total and the largest of the messages that were sent since
 	// it was last seen empty.
 	bytes, largest int
@@ -65,8 +65,8 @@ type subscriber struct {
 // subscribers lists the local subscribers of one subject.
 type subscribers struct{ all []*subscriber }
 
-// unconfirmed is a subscription whose confirmation waits until all members know the version of this node's interest
-// that includes it.
+// unconfirmed is a subscription whose confirmation waits until all members have learned of it. version is the version
+// of this node's set of subjects (see ownInterest) that they must reach.
 type unconfirmed struct {
 	pid      *actor.PID
 	message  any
@@ -143,7 +143,7 @@ func (b *broker) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
 	b.env, b.metrics = sys.Env(), newInstruments(sys.Metrics())
 	b.followMembership(ctx)
-	// Watches, timers and asks of an earlier broker have ended with it.
+	// If the actor has restarted, its watches, timers and open requests are gone, so set them up again.
 	for _, id := range slices.Sorted(maps.Keys(b.subscribers)) {
 		ctx.Watch(b.subscribers[id].pid)
 	}
@@ -204,7 +204,7 @@ func (b *broker) onInbound(ctx actor.Context, in *actors.Inbound) {
 
 func (b *broker) subscribe(ctx actor.Context, c *Command) {
 	s := b.subscribers[c.subscriber.GetId()]
-	if s != nil && s.process != c.process { // an earlier actor had the id, and its end is not known yet
+	if s != nil && s.process != c.process { // s is a stopped actor with the same id, whose Terminated hasn't come yet
 		b.unsubscribeAll(ctx, s)
 		s = nil
 	}
@@ -266,7 +266,7 @@ func (b *broker) unsubscribeAll(ctx actor.Context, s *subscriber) {
 	}
 }
 
-// runs reports whether the actor that has subscribed still has its id.
+// runs reports whether the subscriber's actor id is still registered to the same actor that subscribed.
 func (s *subscriber) runs(ctx actor.Context) bool {
 	process, _ := ctx.ActorSystem().ProcessRegistry.GetLocal(s.pid.GetId())
 	return process == s.process
@@ -291,7 +291,7 @@ func (b *broker) onInterestChanged(ctx actor.Context) {
 	b.confirm(ctx)
 }
 
-// confirm tells subscribers of the subscriptions that all members know, or that have waited enough.
+// confirm sends the confirmations of the subscriptions that all reachable members know, or whose deadline has passed.
 func (b *broker) confirm(ctx actor.Context) {
 	if len(b.unconfirmed) == 0 {
 		return
@@ -334,7 +334,7 @@ func (b *broker) deliver(ctx actor.Context, p *Publication) {
 	b.metrics.delivered.Add(delivered)
 }
 
-// admit reports whether the mailbox has room for a message.
+// admit reports whether the subscriber's mailbox has room for a message of size bytes, and if so counts those bytes.
 func (s *subscriber) admit(size int) bool {
 	waiting := s.mailbox.UserMessageCount()
 	if waiting == 0 {

@@ -19,7 +19,7 @@ const (
 	// levelTag is the tag with which a member announces its feature level.
 	levelTag = "feature-level"
 
-	// maxChanges is how many changes of the interest are kept. A node that lacks more gets the whole interest.
+	// maxChanges is how many changes to this node's set of subjects are kept. A peer that lacks more gets the whole set.
 	maxChanges = 16_384
 	// batchBytes limits the size of the publications that are sent in one message. A larger publication is still sent.
 	batchBytes = 1 << 20
@@ -29,9 +29,9 @@ const (
 // ownInterest is this node's interest: the set of subjects that have subscribers here. It is versioned, so that peers
 // need to get only its changes.
 type ownInterest struct {
-	counts  map[uint64]int // subjects by their hash
+	counts  map[uint64]int // how many subscribed subjects have each hash
 	version uint64
-	changed []uint64 // the hash that each of the last versions has changed
+	changed []uint64 // for each recent version, the hash of the subject that it added or removed
 }
 
 func (o *ownInterest) change(hash uint64, by int) {
@@ -45,7 +45,8 @@ func (o *ownInterest) change(hash uint64, by int) {
 	o.changed = append(o.changed, hash)
 }
 
-// since returns the changes of the interest after a version, or the whole interest if those changes are no longer kept.
+// since returns the subjects that were added and removed after a version, or all subjects if those changes are no
+// longer kept.
 func (o *ownInterest) since(version uint64) *Interest {
 	if version == 0 || o.version-version > uint64(len(o.changed)) {
 		return &Interest{Version: o.version, Added: slices.Sorted(maps.Keys(o.counts))}
@@ -61,7 +62,8 @@ func (o *ownInterest) since(version uint64) *Interest {
 	return m
 }
 
-// peer is one process of another node.
+// peer is what the broker keeps about another node: the subjects that it wants, and the messages queued for it. A node
+// that restarts gets a new peer.
 type peer struct {
 	node, generation uint64
 	router           *actor.PID
@@ -69,22 +71,22 @@ type peer struct {
 	// publish/subscribe.
 	reachable bool
 
-	knows   uint64 // the version of this node's interest that it has
-	syncing bool   // an update of the interest is under way, or waits for a retry
+	knows   uint64 // the version of this node's set of subjects that the peer has confirmed
+	syncing bool   // an update of that set is on its way to the peer, or waits for a retry
 
-	version uint64 // the version of the peer's interest in wants
+	version uint64 // the version of wants, the hashes of the subjects that have subscribers on the peer
 	wants   map[uint64]bool
 
 	queue   []*Publication
 	bytes   int
-	sending bool // a message has no answer yet
+	sending bool // the peer hasn't answered the last batch of publications yet
 }
 
-// retryDue is the timer after which a peer is told the interest again.
+// retryDue is the timer message for sending this node's subjects to a peer again, after an attempt has failed.
 type retryDue struct{ peer *peer }
 
-// peerOf returns the peer of a process, which replaces an earlier process of the same node. It returns nil if a later
-// process of the node is known.
+// peerOf finds or creates the peer for one generation of a node, and forgets the peer of an earlier generation. It
+// returns nil if a later generation is known.
 func (b *broker) peerOf(node, generation uint64, address string) *peer {
 	p := b.peers[node]
 	switch {
@@ -150,14 +152,14 @@ func (b *broker) onMember(ctx actor.Context, m *membership.Member) {
 		return
 	}
 	if isNew && b.hasForgotten {
-		// The process may have counted as dead for so long that we forgot its interest. Make it send that again.
+		// The peer may have counted as dead for so long that we forgot its subjects. Make it send them again.
 		actors.Send(actors.Default, ctx, p.router, &Known{Generation: p.generation})
 	}
 	p.reachable = true
 	b.sync(ctx, p)
 }
 
-// sync tells a peer what it lacks of this node's interest.
+// sync sends a peer the changes to this node's set of subjects that it hasn't confirmed yet.
 func (b *broker) sync(ctx actor.Context, p *peer) {
 	if !p.reachable || p.syncing || p.knows == b.interest.version {
 		return
@@ -184,7 +186,7 @@ func (b *broker) onKnown(ctx actor.Context, p *peer, m *Known) {
 	b.confirm(ctx)
 }
 
-// knownByAll returns the version of the interest that all members have.
+// knownByAll returns the latest version of this node's set of subjects that all reachable peers have confirmed.
 func (b *broker) knownByAll() uint64 {
 	if b.members == nil {
 		return 0
@@ -198,7 +200,8 @@ func (b *broker) knownByAll() uint64 {
 	return known
 }
 
-// onInterest applies the changes of a peer's interest if they continue what is known.
+// onInterest applies changes to a peer's set of subjects, unless they are outdated or earlier changes are missing. It
+// returns the version of that set which this node has now.
 func (b *broker) onInterest(from *actors.PeerInfo, m *Interest) *Known {
 	p := b.peerOf(from.NodeID, from.Generation, from.Address)
 	if p == nil || p.generation != m.GetGeneration() {
@@ -237,8 +240,8 @@ func (b *broker) forward(ctx actor.Context, m *Publication) {
 	}
 }
 
-// sendQueued sends the next messages once the peer has answered the last ones. So they neither fill
-// the queue of the remote, which requests need, nor the mailbox of the peer's broker.
+// sendQueued sends a peer the next batch of publications, unless the last batch still waits for its answer. So
+// publications fill neither the transport's send queue, which requests also need, nor the mailbox of the peer's broker.
 func (b *broker) sendQueued(ctx actor.Context, p *peer) {
 	if p.sending || len(p.queue) == 0 {
 		return

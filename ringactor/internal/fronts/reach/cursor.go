@@ -10,8 +10,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// A cursor is its format, the hash of its query, and a position. It names no partition, so it holds across
-// splits, restores and rebuilds. Apps store cursors, so this is a stored format.
+// A query's cursor consists of a format byte, the hash of the query, and a position in the index. It names no
+// partition, so it stays valid across splits, restores and rebuilds. Apps store cursors, so this is a stored format.
 const (
 	cursorFormat = 1
 	cursorHead   = 9
@@ -23,7 +23,7 @@ func (q Query) head() []byte {
 		direction = 1
 	}
 	described := table.Prefix(q.Kind).Text(q.Index).Uint(uint64(q.Version)).Text(q.Span.From).Text(q.Span.To).Byte(direction)
-	if q.StateVersion > 1 { // a migration may have moved all entries
+	if q.StateVersion > 1 { // migrating the states may move all entries, so older cursors must not match
 		described = described.Uint(uint64(q.StateVersion))
 	}
 	return table.Key{cursorFormat}.Uint(keymap.Hash(described.String()))

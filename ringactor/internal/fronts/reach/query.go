@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	// MaxPageEntries is the most entries of a page of a query.
+	// MaxPageEntries is the maximum number of index entries in one page of a query.
 	MaxPageEntries = 1000
-	// MaxPageBytes is the size after which an app's page ends early.
+	// MaxPageBytes is the size after which a page of an app's query ends, even if it has fewer entries than requested.
 	MaxPageBytes = 16 << 20
 	// firstRound is how many entries Find asks for at first. It is small because many callers only want a few entries.
 	// Each further round of Find is four times as large.
@@ -38,12 +38,13 @@ type Query struct {
 	Version     uint32
 	Span        indexes.Span
 	Descending  bool
-	// These are as in protocol.QueryIndex.
+	// StateVersion is the version of the state's type that Span is meant for, or 0 for the leader's version. SkipFailed
+	// asks for an answer even if the index lacks keys on which its function has failed.
 	StateVersion uint32
 	SkipFailed   bool
 }
 
-// Hit is an entry with the state of its key.
+// Hit is an index entry that a query has found, with the state of its key.
 type Hit = protocol.IndexHit
 
 // Source gives a query access to the partitions that a kind has at one moment.
@@ -56,8 +57,8 @@ type Source struct {
 // A Querier calls read with the partitions of a kind, and again if that has failed because of a split.
 type Querier func(read func(Source) error) error
 
-// Querier returns a querier for one query of the kind. It is for one goroutine. Only its first round has
-// to be admitted, because a later refusal would waste the pages that it has read.
+// Querier returns a querier for one query of the kind, for use by one goroutine. Only the first round of requests
+// passes the node's check for overload, because a later refusal would waste the pages that were read already.
 func (k Kind) Querier(ctx context.Context) Querier {
 	isAdmitted := false
 	return func(read func(Source) error) error {
@@ -67,7 +68,7 @@ func (k Kind) Querier(ctx context.Context) Querier {
 				round := func() ([]*protocol.IndexPage, error) {
 					return gather(k, len(all), func(i int) (*protocol.IndexPage, error) { return k.readPage(ctx, all[i], requests[i]) })
 				}
-				if isAdmitted || len(all) == 1 { // a single leader decides for itself
+				if isAdmitted || len(all) == 1 { // with one partition, its leader checks for overload
 					return round()
 				}
 				isAdmitted = true
@@ -78,7 +79,8 @@ func (k Kind) Querier(ctx context.Context) Querier {
 	}
 }
 
-// whenAdmitted waits for a query's turn on this node, and runs its round unless the kind is overloaded.
+// whenAdmitted waits until this node's router lets a query go to all partitions, and then calls round, which asks them.
+// It fails if the kind is overloaded.
 func (k Kind) whenAdmitted(ctx context.Context, index string, round func() ([]*protocol.IndexPage, error)) ([]*protocol.IndexPage, error) {
 	begin := &protocol.BeginQuery{Kind: k.Name, Index: index, Timeout: max(min(live.Remaining(ctx, timeout), timeout), time.Millisecond)}
 	end := &protocol.EndQuery{Query: begin}
@@ -165,8 +167,8 @@ func askAll[T any](ctx context.Context, k Kind, request proto.Message, ask func(
 	return answers, WithoutIndexes(err)
 }
 
-// Progress returns about how many percent of all keys the walks of an index have passed. It is 100 only
-// once they have ended in all partitions.
+// Progress estimates the percentage of the kind's keys that the fill or rebuild of an index has processed. It is 100
+// only once all partitions have finished.
 func Progress(lists []*protocol.IndexList, name string, version uint32) int {
 	var keys, left uint64
 	ended := true
@@ -187,7 +189,7 @@ func Progress(lists []*protocol.IndexList, name string, version uint32) int {
 	return int(min(100*(keys-left)/max(keys, 1), 99))
 }
 
-// WithProgress adds the progress to the error of a query on an index that is being filled.
+// WithProgress adds the percentage done to err if q has failed because existing keys are still being added to its index.
 func (k Kind) WithProgress(ctx context.Context, q Query, err error) error {
 	if ReasonOf(err) != protocol.ReasonIndexFilling {
 		return err
@@ -220,8 +222,8 @@ func (q Query) compare(a, b []byte) int {
 	return bytes.Compare(a, b)
 }
 
-// round asks each partition once, and returns up to limit of the first entries. last is the position after which the
-// next round begins, nil at the end. A round remembers nothing, so a split between two rounds doesn't matter.
+// round asks each partition once, and returns the query's first entries, at most limit. last is the position after
+// which the next round begins, nil at the end. A round keeps no state, so a split between two rounds doesn't matter.
 func (querier Querier) round(q Query, want protocol.QueryIndex_Want, limit int) (hits []*Hit, last []byte, _ error) {
 	var pages []*protocol.IndexPage
 	err := querier(func(s Source) (err error) {
@@ -291,7 +293,7 @@ func (querier Querier) Page(q Query, want protocol.QueryIndex_Want, limit, maxBy
 func (querier Querier) Count(q Query) (count uint64, err error) {
 	q.Descending = false
 	err = querier(func(s Source) error {
-		count = 0 // the halves of a split would count their keys again
+		count = 0 // a retry after a split counts all partitions again
 		requests := slices.Repeat([]*protocol.QueryIndex{q.request(protocol.QueryIndex_WANT_COUNT)}, len(s.Partitions))
 		for open := len(requests); open > 0; {
 			pages, err := s.Ask(requests)
@@ -324,7 +326,7 @@ func (querier Querier) AsOnePartition(q Query, m *protocol.QueryIndex) (page *pr
 	return page, err
 }
 
-// QueryOf returns the query that a request to a partition is part of.
+// QueryOf converts a request for one page of an index back to a [Query].
 func QueryOf(kind string, m *protocol.QueryIndex) Query {
 	return Query{
 		Kind: kind, Index: m.GetName(), Version: m.GetVersion(), Span: indexes.Span{From: string(m.GetFrom()), To: string(m.GetTo())},
@@ -332,7 +334,7 @@ func QueryOf(kind string, m *protocol.QueryIndex) Query {
 	}
 }
 
-// OnePartition returns the querier of a kind that has, or seems to have, a single partition.
+// OnePartition returns a querier that gets all pages from read, as if the kind had a single partition.
 func OnePartition(read func(*protocol.QueryIndex) (*protocol.IndexPage, error)) Querier {
 	source := Source{Partitions: []uint32{0}, Ask: func(requests []*protocol.QueryIndex) ([]*protocol.IndexPage, error) {
 		page, err := read(requests[0])

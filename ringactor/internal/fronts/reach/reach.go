@@ -24,7 +24,7 @@ import (
 const (
 	// timeout limits each request.
 	timeout = 10 * time.Second
-	// splitPause gives the node time to learn of a split.
+	// splitPause is the wait before a retry, in which the node can learn of a split or an index can catch up.
 	splitPause = 20 * time.Millisecond
 )
 
@@ -34,12 +34,12 @@ const (
 type Kind struct {
 	keymap.Kind
 	Name string
-	// Patience limits each request, if it is above 0 and below the usual limit.
+	// Patience shortens the timeout of each request to a partition. 0 means the default, which is also the maximum.
 	Patience time.Duration
 	system   *actor.ActorSystem
 }
 
-// Open looks a kind up.
+// Open asks this node's router for the partitions of a durable kind, and returns a handle for the kind.
 func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error) {
 	k := Kind{Name: name, system: as}
 	info, err := ask[*keymap.Kind](ctx, k, "", &protocol.ToPartition{Timeout: timeout})
@@ -85,7 +85,7 @@ func Change[T proto.Message](ctx context.Context, k Kind, index uint32, request 
 	return ask[T](ctx, k, "", &protocol.ToPartition{Kind: k.Kind, Partition: index, Request: request, Timeout: max(limit, time.Millisecond)})
 }
 
-// Read is Change for a request without an effect, whose outcome is never unknown.
+// Read sends a request that changes nothing to a partition. It reports an unknown outcome as partition.ErrUnavailable.
 func Read[T proto.Message](ctx context.Context, k Kind, index uint32, request proto.Message) (T, error) {
 	answer, err := Change[T](ctx, k, index, request)
 	return answer, withoutEffect(err)

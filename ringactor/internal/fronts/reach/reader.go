@@ -13,7 +13,7 @@ import (
 
 // Reader reads the states and events of durable kinds: through a node, in a harness, or from another process.
 type Reader interface {
-	// Scan iterates in order over the keys with a prefix that come after a key. An error ends it.
+	// Scan yields in order the keys that have the prefix and are greater than after. It stops at the first error.
 	Scan(ctx context.Context, kind, prefix, after string) iter.Seq2[*protocol.KeyState, error]
 	// Querier returns the [Querier] through which a query reaches its kind's partitions.
 	Querier(ctx context.Context, q Query) (Querier, error)
@@ -25,14 +25,14 @@ type Reader interface {
 	CurrentCursor(ctx context.Context, kind string) (watch.Cursor, error)
 }
 
-// Watch says which events somebody follows.
+// Watch selects the events that [Reader.NextEvents] waits for: of one key or all keys, after a cursor.
 type Watch struct {
 	Kind, Key string
 	AllKeys   bool
 	After     watch.Cursor
-	// Progress also asks for pages in which only the cursor has moved.
+	// Progress also asks for empty pages, which move the cursor past the events of other keys.
 	Progress bool
-	// Type is the name of the events that the watcher waits for, if it skips the others.
+	// Type is the full name of the only type of events that the watcher wants, or "" if it wants all.
 	Type string
 }
 

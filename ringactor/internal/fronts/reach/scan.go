@@ -20,7 +20,7 @@ const (
 // A PageReader asks a partition for a page, and returns a function that waits for the answer.
 type PageReader func(partition uint32, m *protocol.ReadKeys) (wait func() (*protocol.KeyPage, error))
 
-// Scan iterates in order over the keys with a prefix that come after a key. An error ends it.
+// Scan yields in order the keys that have the prefix and are greater than after. It stops at the first error.
 func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*protocol.KeyState, error] {
 	return func(yield func(*protocol.KeyState, error) bool) {
 		k, after := k, after
@@ -39,21 +39,21 @@ func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*protoco
 	}
 }
 
-// pageReader reads in the background. An abandoned request ends at its timeout.
+// pageReader returns a [PageReader] that reads in the background. A request that nobody waits for ends at its timeout.
 func (k Kind) pageReader(ctx context.Context) PageReader {
 	return func(index uint32, m *protocol.ReadKeys) func() (*protocol.KeyPage, error) {
 		return live.Ahead(k.system, func() (*protocol.KeyPage, error) { return Read[*protocol.KeyPage](ctx, k, index, m) })
 	}
 }
 
-// ScanOnePartition is Scan for a kind that has, or seems to have, a single partition.
+// ScanOnePartition is like [Kind.Scan], but gets all pages from read, as if the kind had a single partition.
 func ScanOnePartition(prefix, after string, read func(*protocol.ReadKeys) (*protocol.KeyPage, error)) iter.Seq2[*protocol.KeyState, error] {
 	return Merge([]uint32{0}, prefix, after, func(_ uint32, m *protocol.ReadKeys) func() (*protocol.KeyPage, error) {
 		return func() (*protocol.KeyPage, error) { return read(m) }
 	})
 }
 
-// FirstPage returns about so many bytes from the beginning of a scan.
+// FirstPage collects the first keys of a scan into a page of about the given size, which is capped at scanBytes.
 func FirstPage(scan iter.Seq2[*protocol.KeyState, error], bytes uint32) (*protocol.KeyPage, error) {
 	page, room := &protocol.KeyPage{}, int(min(bytes, scanBytes))
 	for next, err := range scan {
@@ -69,7 +69,7 @@ func FirstPage(scan iter.Seq2[*protocol.KeyState, error], bytes uint32) (*protoc
 	return page, nil
 }
 
-// Merge is Scan over the pages that read returns.
+// Merge gets the pages of each partition from read, and yields the keys of all partitions in one sorted sequence.
 func Merge(partitions []uint32, prefix, after string, read PageReader) iter.Seq2[*protocol.KeyState, error] {
 	return func(yield func(*protocol.KeyState, error) bool) {
 		readers := make([]*reader, len(partitions))
@@ -77,7 +77,7 @@ func Merge(partitions []uint32, prefix, after string, read PageReader) iter.Seq2
 			readers[i] = &reader{read: read, index: index, prefix: []byte(prefix), maxBytes: scanBytes / 2 / len(partitions), last: after}
 			readers[i].ask()
 		}
-		var open priority.Queue[*reader] // each has a key left
+		var open priority.Queue[*reader] // the readers that have keys left, ordered by their next key
 		for _, r := range readers {
 			if err := r.nextPage(); err != nil {
 				yield(nil, err)
@@ -114,13 +114,13 @@ type reader struct {
 	read     PageReader
 	index    uint32
 	prefix   []byte
-	maxBytes int // of a page
+	maxBytes int // the largest page to ask for
 
-	keys  []*protocol.KeyState              // that are left of the present page
-	last  string                            // the last key of that page
-	more  bool                              // that page is not the last; false before the first page
-	bytes int                               // that the last request has asked for
-	ahead func() (*protocol.KeyPage, error) // nil unless a page is on its way
+	keys  []*protocol.KeyState              // the keys of the present page that haven't been yielded yet
+	last  string                            // the last key of the present page
+	more  bool                              // another page follows; false before the first page
+	bytes int                               // the page size that the last request asked for
+	ahead func() (*protocol.KeyPage, error) // waits for the next page; nil unless one was requested
 }
 
 func (r *reader) nextPage() error {

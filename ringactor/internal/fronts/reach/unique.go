@@ -40,8 +40,9 @@ func (k Kind) Uniques(ctx context.Context) ([]*protocol.UniqueList, error) {
 	})
 }
 
-// Owner returns the key that has a value in a unique index, or "" if there is none and the index is complete.
-// caller is the edition in the caller's program, or zero if the value is meant as it is stored.
+// Owner returns the key that has a value in a unique index, or "" if there is none and the index is complete. caller
+// has the versions of the index and the state in the caller's program. If they don't fit the stored index, a value
+// without an owner is an error. A zero caller skips that check.
 func (k Kind) Owner(ctx context.Context, index, value string, caller unique.Edition) (string, error) {
 	address := unique.Address{Kind: k.Name, KindID: k.ID, Index: index, Value: value}
 	if owner, err := k.ownerAt(ctx, address); owner != "" || err != nil {
@@ -54,7 +55,7 @@ func (k Kind) Owner(ctx context.Context, index, value string, caller unique.Edit
 	if err != nil {
 		return "", err
 	}
-	return k.ownerAt(ctx, address) // a fill may have ended in between
+	return k.ownerAt(ctx, address) // ask again: the index may have become complete since the first lookup
 }
 
 func (k Kind) ownerAt(ctx context.Context, address unique.Address) (string, error) {
@@ -69,7 +70,8 @@ func (k Kind) ownerAt(ctx context.Context, address unique.Address) (string, erro
 type UniqueState struct {
 	Index                 string
 	Version, StateVersion uint32 // the highest in any partition
-	// Declared, Known, Filled and Retired count the partitions in which the index is in that condition.
+	// Of all Partitions, Declared counts those that list the index, Known those whose leader's program has it, Filled
+	// those that have added all existing keys to it, and Retired those that are removing it.
 	Partitions, Declared, Known, Filled, Retired int
 	Keys, Examined, Conflicts                    uint64
 }
@@ -102,7 +104,8 @@ func StateOf(index string, lists []*protocol.UniqueList) UniqueState {
 	return s
 }
 
-// notReady returns why a value that has no owner may still be in use, or nil.
+// notReady returns an error if the unique index is incomplete or doesn't fit the caller's version. A key may then have
+// a value for which the index shows no owner.
 func (s UniqueState) notReady(caller unique.Edition) error {
 	notReady := func(reason, format string, args ...any) error {
 		return &partition.Error{Code: partition.CodeUnavailable, Reason: reason, Message: fmt.Sprintf("the unique index %q ", s.Index) + fmt.Sprintf(format, args...)}

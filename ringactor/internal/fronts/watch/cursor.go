@@ -16,7 +16,7 @@ import (
 // Cursor is the text of a position among the events of a key or of a kind.
 type Cursor string
 
-// Apps store cursors, so this is a format. A cursor is, in base64 for URLs without padding:
+// Apps store cursors, so their format must stay readable. A cursor is, in base64 for URLs without padding:
 //
 //	the version, 1 byte
 //	the scope, 4 bytes in little endian
@@ -32,13 +32,13 @@ var (
 	errScope     = errors.New("the cursor is of another key or kind")
 )
 
-// beforeOldest, is a special epoch that marks a place as before the oldest event. It can't collide, because the ids of
-// real epochs are odd.
+// beforeOldest is a special epoch, which means that a partition is read from its oldest event. It can't collide with a
+// real epoch, whose id is always odd.
 const beforeOldest = 2
 
-// position is a decoded cursor: how far a watcher has read in each partition. It is immutable. An initial partition
-// without a place is read from its oldest event. Any other partition without a place was split off later, and continues
-// from its parent's place.
+// position is a decoded cursor, and is immutable. Each of its places says how far a watcher has read in one partition.
+// An initial partition without a place is read from its oldest event. Any other partition without a place was split off
+// later, and continues from its parent's place.
 type position struct {
 	scope  uint32
 	places []place
@@ -54,10 +54,11 @@ func placeOf(partition uint32, p *events.Position) place {
 	return place{partition, p.GetEpoch(), p.GetNumber()}
 }
 
-// scopeOf is a hash of what a cursor is for. An empty key means the whole kind.
+// scopeOf hashes the kind and key that a cursor belongs to, so that parse can refuse the cursor for others. An empty
+// key means the whole kind.
 func scopeOf(kind, key string) uint32 { return uint32(xxhash.Sum64String(kind+"/"+key) >> 32) }
 
-// CursorAt returns the cursor of a kind with a position for each of these ascending partitions.
+// CursorAt returns a cursor for a whole kind that is at ends[i] in partitions[i]. partitions must be in ascending order.
 func CursorAt(kind string, partitions []uint32, ends []*events.Position) Cursor {
 	p := position{scope: scopeOf(kind, "")}
 	for i, end := range ends {
@@ -66,7 +67,8 @@ func CursorAt(kind string, partitions []uint32, ends []*events.Position) Cursor 
 	return p.cursor()
 }
 
-// inheriting returns p with an explicit place for a partition that was split off, copied from its nearest ancestor.
+// inheriting returns p with a place for a partition that a split has created. Unless p has one already, the partition
+// continues from where the watcher was in its nearest ancestor.
 func (p position) inheriting(kind keymap.Kind, partition uint32) position {
 	for from := partition; ; {
 		i, found := p.find(from)

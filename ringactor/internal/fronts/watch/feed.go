@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	// pollInterval bounds the delay of an event whose notice is lost, as at a change of leader.
+	// pollInterval is how often a feed polls its partition unprompted. It bounds an event's delay if the leader's
+	// notification is lost, as when the leader changes.
 	pollInterval = time.Second
-	// maxSilence is after how many poll intervals without an answer a feed ends its watchers. That
-	// outlasts a failover. It counts timers, not time, so a pause of the process counts only once.
+	// maxSilence is the number of poll intervals without an answer after which a feed fails its watchers. That outlasts
+	// a failover. It counts timers, not time, so a pause of the process counts only once.
 	maxSilence = 12
 	// feedIdleTime is for how long a feed outlives its last watcher.
 	feedIdleTime = 5 * time.Second
@@ -44,7 +45,7 @@ type feed struct {
 	polling   bool
 	again     bool // there may be events that the poll in flight misses
 	failing   bool // the last poll has failed
-	silence   int  // poll intervals since the last answer, or since the watchers were ended
+	silence   int  // poll intervals since the partition's last answer, or since endWatchers
 	idleSince time.Duration
 }
 
@@ -98,8 +99,9 @@ func (h *hub) onFeedTimer(ctx actor.Context, f *feed) {
 	h.poll(ctx, f)
 }
 
-// endWatchers fails the watchers of a feed whose partition has stopped answering. Watchers that come later wait for the
-// next round. So a client that resumes at once doesn't spin, and still gets the events of other partitions.
+// endWatchers fails the watchers of a feed whose partition has stopped answering. Later watchers fail only after
+// another maxSilence intervals. So a client that resumes at once doesn't spin, and still gets the events of other
+// partitions.
 func (h *hub) endWatchers(ctx actor.Context, f *feed) {
 	f.silence = 0
 	waiting := slices.Clone(f.parked)
@@ -113,7 +115,7 @@ func (h *hub) endWatchers(ctx actor.Context, f *feed) {
 	}
 }
 
-// poll reads the new events of a partition, and asks it for a notice of the next event.
+// poll reads a partition's new events into its feed, and asks the leader to notify this node of the next event.
 func (h *hub) poll(ctx actor.Context, f *feed) {
 	if f.again = f.polling; f.polling {
 		return
@@ -146,7 +148,8 @@ func (h *hub) poll(ctx actor.Context, f *feed) {
 	})
 }
 
-// extend adds a page. It returns the watchers that may have something to do.
+// extend appends a page of events to the feed's buffer. It returns the watchers to serve again: those that waited for
+// these events, or for any answer from the partition.
 func (f *feed) extend(page *events.EventPage) []*watcher {
 	woken := f.parked
 	f.parked = nil
@@ -173,7 +176,8 @@ func (f *feed) wake(woken []*watcher, key string) []*watcher {
 	return append(woken, seated...)
 }
 
-// restart empties a feed that can't continue. Its watchers find out from the partition whether they can.
+// restart empties a feed whose position the partition no longer has. It returns the watchers that waited for events,
+// each of which then asks the partition whether its own cursor is still valid.
 func (f *feed) restart() (woken []*watcher) {
 	for _, key := range slices.Sorted(maps.Keys(f.seated)) {
 		woken = f.wake(woken, key)

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// maxWait is after how long a watcher gets a page without events. A watcher that has gone away is forgotten then.
+	// maxWait is how long a watcher waits for events before it gets an empty page. The hub then forgets the request, so
+	// a watcher that has gone away leaves nothing behind.
 	maxWait = 30 * time.Second
 	// progressInterval is how often a watcher that asks for it learns that its cursor has moved
 	// past the events of other keys. It divides maxWait.
@@ -52,7 +53,7 @@ type kind struct {
 	name    string
 	pid     *actor.PID
 	info    keymap.Kind // zero while the router is being asked
-	pending []*watcher  // wait for info
+	pending []*watcher  // the watchers that wait until info is known
 	feeds   map[uint32]*feed
 }
 
@@ -68,10 +69,10 @@ type watcher struct {
 	waited  time.Duration
 	after   Cursor // the cursor in the request
 	at      position
-	heard   bool    // a partition has confirmed its position
-	reading bool    // from a partition
-	seats   []*feed // the feeds at which it waits for new events
-	parked  []*feed // the feeds that must get an answer before it reads again
+	heard   bool    // a partition has confirmed that the watcher's position is valid
+	reading bool    // a read from a partition is in flight for this watcher
+	seats   []*feed // the feeds at which the watcher waits for new events
+	parked  []*feed // the feeds whose next poll must be answered before the watcher reads from their partitions again
 	done    bool
 }
 
@@ -147,14 +148,14 @@ func (h *hub) onWatcherTimer(ctx actor.Context, w *watcher) {
 	switch cursor, last := w.at.cursor(), w.waited >= maxWait; {
 	case w.heard && (last || cursor != w.after):
 		h.answer(ctx, w, &Page{Cursor: cursor})
-	case last: // it has had no feed that could end it, as on a node that doesn't know the kind's partitions
+	case last: // no partition has answered within maxWait, as on a node that doesn't know the kind's partitions
 		h.endStale(ctx, w)
 	default:
 		w.timer = h.env.After(w.period, ctx.Self(), w)
 	}
 }
 
-// endStale ends a watcher that may be missing events, so that its client resumes on another node.
+// endStale fails a watcher that may be missing events as unavailable, so that its client resumes on another node.
 func (h *hub) endStale(ctx actor.Context, w *watcher) {
 	h.stale.Add(1)
 	h.answer(ctx, w, &partition.Failed{Code: partition.CodeUnavailable,
@@ -269,7 +270,7 @@ func (h *hub) serve(ctx actor.Context, w *watcher) {
 	w.seats = caughtUp
 }
 
-// read asks a partition for the events of a watcher that is not where the feed is.
+// read asks a partition directly for a watcher's events, because the feed's buffer doesn't cover the watcher's position.
 func (h *hub) read(ctx actor.Context, w *watcher, f *feed, after *events.Position) {
 	w.reading = true
 	h.ask(ctx, f, &events.ReadEvents{Key: w.key, After: after}, func(page *events.EventPage, failed *partition.Failed) {
@@ -295,7 +296,7 @@ func (h *hub) read(ctx actor.Context, w *watcher, f *feed, after *events.Positio
 	})
 }
 
-// ask reads from the partition of a feed. It doesn't call then if the kind is gone or has split.
+// ask sends a read to a feed's partition, and passes the answer to the callback, unless the kind is gone or has split.
 func (h *hub) ask(ctx actor.Context, f *feed, read *events.ReadEvents, then func(*events.EventPage, *partition.Failed)) {
 	request := &protocol.ToPartition{Kind: f.kind.info, Partition: f.index, Request: read, Timeout: readTimeout}
 	actors.Ask(ctx, f.kind.pid, request, 2*readTimeout, func(res any, _ error) {
@@ -343,7 +344,7 @@ func (w *watcher) leave() {
 	w.parked = nil
 }
 
-// without removes an element, which is usually the first.
+// without removes x from list in place. It copies nothing in the usual case that x is the first element.
 func without[T comparable](list []T, x T) []T {
 	switch i := slices.Index(list, x); {
 	case i < 0:

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Event is documented as ringactor.Event.
+// Event is a published message as a watcher receives it. See ringactor.Event for its fields.
 type Event struct {
 	Key      string
 	Sequence uint64
@@ -44,7 +44,7 @@ type Next struct {
 	Convert func(*Page) any
 }
 
-// Request is a *ringactor.NextEvents, whose package the router can't import.
+// Request is implemented by *ringactor.NextEvents, so that the router can recognize it without importing ringactor.
 type Request interface{ ForRouter() Next }
 
 // NextOrProgress is a Next that is also answered when only the cursor has moved. Local message.
@@ -56,7 +56,8 @@ type Page struct {
 	Cursor Cursor
 }
 
-// Pull is a Next on its way to the hub. An empty key means the whole kind. Local message.
+// Pull asks the hub for the next [Page]. It is a [Next] with the kind and the key to which that was sent. An empty key
+// means the whole kind. Local message.
 type Pull struct {
 	Kind  string
 	Key   string
@@ -78,7 +79,8 @@ func (*Page) IgnoreDeadLetterLogging() {}
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
 func (*Pull) IgnoreDeadLetterLogging() {}
 
-// newPage returns events of one partition for a watcher that is at a position.
+// newPage decodes the events of one partition into a [Page]. Its cursor is the watcher's position before, moved to end
+// in that partition.
 func newPage(before position, partition uint32, events []*events.Event, end *events.Position) *Page {
 	page := &Page{Events: make([]Event, len(events)), Cursor: before.with(placeOf(partition, end)).cursor()}
 	for i, e := range events {
@@ -94,7 +96,7 @@ func newPage(before position, partition uint32, events []*events.Event, end *eve
 	return page
 }
 
-// Read answers a Pull for a kind with one partition, without waiting.
+// Read answers a [Pull] for the test harness, whose kinds have one partition. It needs no hub, and doesn't wait for events.
 func Read(m *Pull, read func(*events.ReadEvents) (*events.EventPage, error)) (*Page, error) {
 	at, err := parse(m.After, m.Kind, m.Key)
 	if err != nil {

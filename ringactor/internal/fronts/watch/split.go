@@ -14,7 +14,7 @@ import (
 // splitPause gives the router time to learn of a split.
 const splitPause = 20 * time.Millisecond
 
-// followSplit replaces a kind whose partitions have changed. Its watchers wait for the new partitions.
+// followSplit drops a kind's feeds after a split, and looks up its partitions again. Its watchers wait until they are known.
 func (h *hub) followSplit(ctx actor.Context, old *kind) {
 	if h.kinds[old.name] != old {
 		return
@@ -32,8 +32,9 @@ func (h *hub) followSplit(ctx actor.Context, old *kind) {
 	h.env.After(splitPause, ctx.Self(), k)
 }
 
-// checkAhead handles a watcher whose cursor has a partition that this node doesn't know. Either
-// the feed's partition has split, and says so, or it never has in this history.
+// checkAhead handles a watcher whose cursor names a partition that this node doesn't know. It asks f's partition, from
+// which that one would have been split off. If the answer reports a split, the hub follows it. A normal answer means
+// that there was no such split, as after a restore, and the watcher fails with a lost cursor.
 func (h *hub) checkAhead(ctx actor.Context, w *watcher, f *feed) {
 	if slices.Contains(w.parked, f) {
 		return

@@ -20,7 +20,7 @@ type Directory interface {
 	Partition(kind string, index uint32) Partition
 	// Index returns the log index that the metadata have reached.
 	Index() uint64
-	// Config returns a key of the configuration. The revision is 0 if there is no such key.
+	// Config returns the value and the revision of a configuration key. The revision is 0 if there is no such key.
 	Config(key string) (value []byte, revision uint64)
 }
 
@@ -33,7 +33,7 @@ type Partition struct {
 	Filling, Stopped bool
 }
 
-// FillingID returns the group id while the partition is filling, and otherwise 0.
+// FillingID returns the id of the partition's Raft group while a split copies keys into it, and otherwise 0.
 func (p Partition) FillingID() uint64 {
 	if p.Filling {
 		return p.GroupID

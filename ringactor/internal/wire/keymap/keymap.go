@@ -25,7 +25,7 @@ type Kind struct {
 	// Partitions is the number of partitions that the kind was created with.
 	Partitions uint32
 
-	added string // has a bit for each partition that was split off
+	added string // a bitmap of the partitions that splits have created; a string keeps Kind comparable
 }
 
 // PartitionOf returns the partition of a key in a kind with so many partitions, before any split.
@@ -33,7 +33,8 @@ func PartitionOf(key string, partitions uint32) uint32 {
 	return uint32(xxhash.Sum64String(key) % uint64(max(partitions, 1)))
 }
 
-// NewKind returns a kind. modulusOf returns the modulus of a partition, or 0 if it was never split.
+// NewKind builds the mapping of a kind from its initial number of partitions and its splits. modulusOf returns the
+// present modulus of a partition, or 0 if it was never split.
 func NewKind(id uint64, partitions uint32, modulusOf func(index uint32) uint32) Kind {
 	var added []byte
 	var visit func(index, modulus uint32)
@@ -53,7 +54,7 @@ func NewKind(id uint64, partitions uint32, modulusOf func(index uint32) uint32) 
 	return Kind{ID: id, Partitions: partitions, added: string(added)}
 }
 
-// Has reports whether a partition exists and has keys.
+// Has reports whether a partition exists and owns a part of the key space.
 func (k Kind) Has(index uint32) bool {
 	return index < k.Partitions || int(index/8) < len(k.added) && k.added[index/8]&(1<<(index%8)) != 0
 }
@@ -68,7 +69,7 @@ func (k Kind) All() (all []uint32) {
 	return all
 }
 
-// Hash returns the hash of a key.
+// Hash returns the hash that decides to which partition a key belongs.
 func Hash(key string) uint64 { return xxhash.Sum64String(key) }
 
 // Of returns the partition of a key.
@@ -88,7 +89,7 @@ func (k Kind) OfHash(hash uint64) uint32 {
 	return index
 }
 
-// FirstModulus returns the modulus with which a partition begins.
+// FirstModulus returns the modulus (see [Kind]) that a partition has when it is created, before it splits itself.
 func (k Kind) FirstModulus(index uint32) uint32 {
 	initial := max(k.Partitions, 1)
 	return initial << bits.Len32(index/initial)
@@ -119,7 +120,7 @@ func (k Kind) Modulus(index uint32) uint32 {
 // Divisor is like Modulus, but returns the initial number of partitions instead of 0.
 func (k Kind) Divisor(index uint32) uint32 { return cmp.Or(k.Modulus(index), k.Partitions) }
 
-// NextChild returns the number that the next child of a partition gets.
+// NextChild returns the number of the partition that the next split of the given partition creates.
 func (k Kind) NextChild(index uint32) uint32 { return index + k.Divisor(index) }
 
 // Owns reports whether a key belongs to the partition. The empty key stands for the partition itself. x may be nil.
@@ -127,6 +128,6 @@ func (x *Share) Owns(key string) bool {
 	return x == nil || x.FilledBy == 0 && (x.Modulus == 0 || key == "" || PartitionOf(key, x.Modulus) == x.Partition)
 }
 
-// Rests reports whether a split keeps the partition from running turns, because it is a child that is being filled or a
-// parent that is sealed. x may be nil.
+// Rests reports whether a split keeps the partition from running turns: it is a child that doesn't own its keys yet, or
+// a parent that has copied them all and waits for the metadata to decide the split. x may be nil.
 func (x *Share) Rests() bool { return x.GetFilledBy() != 0 || x.GetSealedFor() != 0 }

@@ -26,7 +26,7 @@ func Invalid(format string, args ...any) error {
 	return &partition.Error{Code: partition.CodeInvalid, Message: fmt.Sprintf(format, args...)}
 }
 
-// Prefixed puts what in front of an error's message, and keeps the error's code.
+// Prefixed returns err with the message what + ": " + its own, and keeps the error's code.
 func Prefixed(what string, err error) error {
 	if err == nil {
 		return nil
@@ -36,7 +36,7 @@ func Prefixed(what string, err error) error {
 	return failed.AsError()
 }
 
-// FailedFrom describes an error of a key's handler to the caller.
+// FailedFrom converts the error of a key's handler to the failure that the caller gets. The default code is a refusal.
 func FailedFrom(key string, err error) *partition.Failed {
 	var known *partition.Error
 	var refusal *consensus.Refusal
@@ -66,18 +66,18 @@ func RefusalReason(err error) string {
 	return ""
 }
 
-// Failedf is NewFailed without a reason.
+// Failedf returns a failure with a formatted message and an empty Reason. See [NewFailed].
 func Failedf(code partition.Code, format string, args ...any) *partition.Failed {
 	return NewFailed(code, "", fmt.Sprintf(format, args...))
 }
 
-// NewFailed returns a failure that can be sent and stored, whatever its texts contain.
+// NewFailed returns a failure whose texts are truncated and made valid UTF-8, so that it can always be sent and stored.
 func NewFailed(code partition.Code, reason, message string) *partition.Failed {
 	return &partition.Failed{Code: code, Reason: Encodable(reason, maxFailureReason), Message: Encodable(message, maxFailureText)}
 }
 
-// Encodable returns the start of a text as valid UTF-8, without which protobuf refuses the whole
-// message that contains it.
+// Encodable truncates text after limit bytes, and replaces invalid UTF-8, for which protobuf would refuse to encode the
+// whole message.
 func Encodable(text string, limit int) string {
 	if len(text) > limit {
 		text = text[:limit] + "…"

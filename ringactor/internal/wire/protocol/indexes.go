@@ -1,12 +1,13 @@
 package protocol
 
-// The reasons why an index doesn't answer. Programs compare them.
+// These reasons say why an index can't answer a query. Programs compare the strings, so they must not change.
 const (
 	// ReasonIndexUnknown means that the leader's program lacks the index.
 	ReasonIndexUnknown = "index_unknown"
-	// ReasonIndexFilling means that the index has not been through all keys yet.
+	// ReasonIndexFilling means that the existing keys are still being added to a new index.
 	ReasonIndexFilling = "index_filling"
-	// ReasonIndexBehind means that the leader is catching up with changes, which is worth waiting for.
+	// ReasonIndexBehind means that the leader is still updating the index for keys that have changed, so a retry should
+	// soon succeed.
 	ReasonIndexBehind = "index_behind"
 	// ReasonIndexFailing means that the function of the index fails on a state.
 	ReasonIndexFailing = "index_failing"

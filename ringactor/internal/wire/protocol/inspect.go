@@ -29,7 +29,7 @@ func LatencyBucket(d time.Duration) int {
 	return min(4*shift+int(us>>shift), LatencyBuckets-1)
 }
 
-// LatencyBound returns the time at which a bucket ends.
+// LatencyBound returns the upper bound of the latencies in a bucket of Stats.Latencies.
 func LatencyBound(bucket int) time.Duration {
 	shift := max(bucket/4-1, 0)
 	return time.Duration(bucket-4*shift+1) << shift * time.Microsecond

@@ -6,7 +6,8 @@ import "google.golang.org/protobuf/types/known/anypb"
 const (
 	// ReasonLocked says that a transaction has locked the key.
 	ReasonLocked = "locked"
-	// ReasonClaims says that an operator's change concerns a unique value, and so must come as a ForKey.
+	// ReasonClaims says that an operator's change affects a unique value. It must be sent to the key as a [ForKey],
+	// which can become a transaction.
 	ReasonClaims = "unique_value"
 )
 
@@ -15,10 +16,10 @@ const (
 	abortedURL = "type.googleapis.com/rivven.effects.v1.Aborted"
 )
 
-// IsForKey reports whether a message is a ForKey.
+// IsForKey reports whether a message is a [ForKey]: an operator's change that is sent to a key like a request.
 func IsForKey(m *anypb.Any) bool { return m.GetTypeUrl() == forKeyURL }
 
-// IsAborted reports whether an answer is an Aborted.
+// IsAborted reports whether an answer is an [Aborted], which says that the request's transaction had no effect.
 func IsAborted(m *anypb.Any) bool { return m.GetTypeUrl() == abortedURL }
 
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.

@@ -13,7 +13,7 @@ const (
 	ReasonMisfit = "program_misfit"
 )
 
-// Misfit returns an error with [ReasonMisfit].
+// Misfit converts cause to an error with [ReasonMisfit], which says that this version of the app can't handle the work.
 func Misfit(cause error) error {
 	return &partition.Error{Code: partition.CodeInvalid, Reason: ReasonMisfit, Message: FailedFrom("", cause).GetMessage()}
 }

@@ -2,8 +2,8 @@ package protocol
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// The states in a page are decoded and then dropped, so consensus.Unpack doesn't copy them. An entry is
-// different: a replica keeps its states, and each would keep the whole entry in memory.
+// The states in a page of a scan or query are decoded and then dropped, so consensus.Unpack doesn't copy them. It does
+// copy the states in a log entry: a replica keeps those, and each would keep the whole entry in memory.
 
 // The protobuf field numbers of a row and of its state, which are the same in KeyPage and IndexPage.
 const (
@@ -29,7 +29,8 @@ func (x *IndexPage) UnmarshalShared(encoded []byte) error {
 	})
 }
 
-// splitFields passes the content of the fields with one number to take, and all other fields whole to merge.
+// splitFields goes through an encoded protobuf message. It calls take with the content of each field whose number is
+// wanted, and merge with each other field, including its tag.
 func splitFields(encoded []byte, wanted protowire.Number, merge, take func([]byte) error) (err error) {
 	for len(encoded) > 0 && err == nil {
 		number, wire, size := protowire.ConsumeField(encoded)

@@ -9,7 +9,7 @@ type BeginQuery struct {
 	Timeout     time.Duration
 }
 
-// EndQuery tells the router that a query has its pages, or has given up.
+// EndQuery tells the router that the query of a [BeginQuery] has got the partitions' first answers, or has given up.
 type EndQuery struct {
 	Query     *BeginQuery
 	Succeeded bool

@@ -24,7 +24,7 @@ const (
 	MaxRuntimeMessage = 2 * MaxMessage
 )
 
-// IsOfRuntime reports whether a request is for the partition itself.
+// IsOfRuntime reports whether a request is one that the runtime sends to a partition itself, and not to a key.
 func IsOfRuntime(key string, message *anypb.Any) bool {
 	return key == "" && strings.HasPrefix(string(message.MessageName()), "rivven.effects.")
 }
@@ -35,7 +35,7 @@ func IsQuery(message *anypb.Any) bool {
 	return name == "rivven.effects.v1.QueryIndex" || name == "rivven.effects.v1.ReadKeys"
 }
 
-// MaxSizeOf returns the limit for the message of a request.
+// MaxSizeOf returns how many bytes a request's message may have. The runtime's own messages may be larger than an app's.
 func MaxSizeOf(key string, message *anypb.Any) int {
 	if IsOfRuntime(key, message) || IsReport(message) || IsForKey(message) {
 		return MaxRuntimeMessage
@@ -56,7 +56,7 @@ type ToPartition struct {
 	// keymap.ReasonSplit if the partition owns other keys than the sender assumes.
 	Kind      keymap.Kind
 	Partition uint32
-	// Request is nil to ask the router for the kind. The answer then is a *keymap.Kind.
+	// Request is nil to ask the router only which partitions the kind has. The answer then is a *keymap.Kind.
 	Request proto.Message
 	// Timeout is the time within which the answer comes, 0 for the default.
 	Timeout time.Duration

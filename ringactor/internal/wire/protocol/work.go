@@ -6,8 +6,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 )
 
-// ReasonSuperseded is the reason why a Report has failed for good: its activity has ended, or has
-// another attempt.
+// ReasonSuperseded says that a [Report] from an attempt of an activity has failed for good: the activity has ended, or
+// a later attempt has replaced that one.
 const ReasonSuperseded = "superseded"
 
 // Superseded is the answer to a Report from an attempt that is no longer current.
@@ -21,19 +21,19 @@ const (
 	deferredURL   = "type.googleapis.com/rivven.effects.v1.Deferred"
 )
 
-// IsAwaitReply reports whether a message is an AwaitReply.
+// IsAwaitReply reports whether a message is an [AwaitReply], which asks a key for a deferred reply.
 func IsAwaitReply(m *anypb.Any) bool { return m.GetTypeUrl() == awaitReplyURL }
 
-// IsReport reports whether a message is a Report.
+// IsReport reports whether a message is a [Report], which an attempt of an activity sends to the activity's key.
 func IsReport(m *anypb.Any) bool { return m.GetTypeUrl() == reportURL }
 
-// TokenIn returns the token of an answer that is a Deferred, and otherwise "".
+// TokenIn returns the token that identifies a deferred reply if answer is a [Deferred], and otherwise "".
 func TokenIn(answer *anypb.Any) string {
 	if answer.GetTypeUrl() != deferredURL {
 		return ""
 	}
 	var d Deferred
-	_ = d.UnmarshalVT(answer.GetValue()) // a leader has encoded it
+	_ = d.UnmarshalVT(answer.GetValue()) // can't fail, because a leader has encoded the answer
 	return d.GetToken()
 }
 

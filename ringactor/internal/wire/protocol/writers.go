@@ -11,15 +11,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
-// The plain.Writer of a message takes the place of the host in its type URL, as in "~1F6HjoG6/go.cart.Add". So it
-// follows the message through every queue and record, and programs that don't know of it read only the name. This
-// encoding is stored, and must not change.
+// A message's writer (plain.Writer) describes the Go type with which the message was encoded. It takes the place of the
+// host in the type URL, as in "~1F6HjoG6/go.cart.Add". So it follows the message through every queue and record, and
+// programs that don't know of it read only the name. This encoding is stored, and must not change.
 const (
 	writerMark = "~"
 	usualHost  = "type.googleapis.com/"
 )
 
-// Pack is consensus.TryPack for the messages of apps. It adds the writer of a plain value.
+// Pack encodes an app's message as an Any. For a plain Go value, the type URL also describes the type (see plain.Writer).
 func Pack(m proto.Message) (*anypb.Any, error) {
 	w := plain.WriterOf(m)
 	if w == "" {
@@ -38,7 +38,7 @@ func Unpack(packed *anypb.Any) (proto.Message, error) {
 	return plain.WrittenBy(WriterOf(packed), m), err
 }
 
-// Written returns an encoded message with its writer, which may be empty.
+// Written wraps an encoded message in an Any, whose type URL contains the message's name and, unless it is empty, w.
 func Written(w plain.Writer, name protoreflect.FullName, value []byte) *anypb.Any {
 	if w == "" {
 		return &anypb.Any{TypeUrl: usualHost + string(name), Value: value}
@@ -56,7 +56,7 @@ func WriterOf(packed *anypb.Any) plain.Writer {
 	return plain.Writer(w)
 }
 
-// Bare returns a message, which may be nil, without its writer.
+// Bare returns packed with an ordinary type URL, without the plain.Writer that describes its Go type. packed may be nil.
 func Bare(packed *anypb.Any) *anypb.Any {
 	if WriterOf(packed) == "" {
 		return packed
@@ -64,7 +64,7 @@ func Bare(packed *anypb.Any) *anypb.Any {
 	return Written("", packed.MessageName(), packed.GetValue())
 }
 
-// BareSize returns the bytes that a message counts towards a limit. Its writer doesn't count.
+// BareSize returns the bytes that a message counts towards a size limit. A plain.Writer in its type URL doesn't count.
 func BareSize(packed *anypb.Any) int {
 	return len(usualHost) + len(packed.MessageName()) + len(packed.GetValue())
 }
