@@ -10,9 +10,9 @@ type Node struct {
 	Processors uint32 // above 0
 	Kinds      []string
 
-	// ProcessorUse is the thousandths of a processor that its process has really had, 0 if unknown.
+	// ProcessorUse is the CPU time that the node's process has used, in thousandths of a processor, or 0 if unknown.
 	ProcessorUse uint32
-	// FreeBytes is the room on its disk.
+	// FreeBytes is the free space on the node's disk.
 	FreeBytes uint64
 }
 
@@ -26,20 +26,22 @@ type Partition struct {
 	Preferred uint64
 	// Home is the node that should lead all partitions of its kind, or 0.
 	Home uint64
-	// LeaderZone is the zone that its leader must stay in, or "".
+	// LeaderZone is the zone that the partition's leader must stay in, or "".
 	LeaderZone string
 
 	Bytes uint64
-	// Busy and Sustained are thousandths of a processor: on average, and at least, for half a minute.
+	// Busy is the partition's average load over half a minute, and Sustained its lowest load in that time. Both are in
+	// thousandths of a processor.
 	Busy      uint32
 	Sustained uint32
 	HotKey    bool
-	// Hops counts what its transactions send to other partitions of its kind in a second, and Turns all its turns.
+	// Hops counts the messages per second that the partition's transactions send to other partitions of its kind. Turns
+	// counts the partition's turns per second.
 	Hops, Turns uint32
 
-	// MaySplit says that its kind allows a split, and that it is ready for one.
+	// MaySplit says that the kind allows automatic splits, and that this partition is ready to split.
 	MaySplit bool
-	// Quiet says that no replica of its kind moves, and that none of its partitions splits.
+	// Quiet says that no partition of the same kind is moving a replica or splitting.
 	Quiet bool
 }
 

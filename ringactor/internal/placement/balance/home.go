@@ -7,32 +7,36 @@ import (
 )
 
 const (
-	// A kind is worth a home if its partitions send each other leastHops a second, and at least one hop for every
-	// turnsPerHop turns.
+	// A kind gets a home, one node that leads all its partitions, only if its transactions send at least leastHops
+	// messages a second between partitions, and at least one such message for every turnsPerHop turns.
 	leastHops   = 10
 	turnsPerHop = 4
 
-	// A node becomes a home if its load with all of the kind, and the use of its processors so far, are below homeLoad.
-	// It stays the home below idleLoad and homeUse. The use also counts replication, the network and the app.
+	// A node can become a kind's home if its CPU use, and its load after taking all the kind's leaderships, are both
+	// below homeLoad. It stays the home while its load is below idleLoad and its CPU use below homeUse. These are
+	// thousandths of the node's processors. Unlike the load, CPU use includes replication, the network and the rest of
+	// the app.
 	homeLoad = 400
 	homeUse  = 800
 
-	// homeAfter is how long the transactions must have lasted, and homeLinger how long they may pause.
+	// homeAfter is how long transactions must have spanned a kind's partitions before its leaders gather on one node.
+	// homeLinger is how long such transactions may pause before the leaders spread again.
 	homeAfter  = 5 * time.Second
 	homeLinger = 10 * time.Minute
-	// homeAgainAfter keeps a kind that is just too busy for one node from moving back and forth.
+	// homeAgainAfter is how long a kind's leaders stay spread after their home became too busy. It keeps a kind that is
+	// just too busy for one node from moving back and forth.
 	homeAgainAfter = 30 * time.Minute
 )
 
-// HomeChange lets one node lead all partitions of a kind. With the node 0 it spreads the leaders again.
+// HomeChange lets one node lead all partitions of a kind. If Node is 0, the leaders are spread over the nodes again.
 type HomeChange struct {
 	Kind   string
 	Node   uint64
 	Reason string
 }
 
-// Homes decides which kinds have a home: a node that leads all their partitions, so that the hops of their
-// transactions don't cross the network, and their entries share packets and syncs. The zero value is ready.
+// Homes decides which kinds have a home: a node that leads all their partitions, so that the messages of their
+// transactions don't cross the network, and their log entries share packets and disk syncs. The zero value is ready.
 type Homes struct{ kinds map[string]homeHistory }
 
 type homeHistory struct {
@@ -41,7 +45,7 @@ type homeHistory struct {
 	notBefore time.Duration
 }
 
-// Plan returns the changes that are due. The partitions of a kind must follow each other.
+// Plan returns the kinds that should get or lose a home now. The partitions of each kind must be adjacent in the slice.
 func (h *Homes) Plan(now time.Duration, nodes []Node, partitions []Partition) (changes []HomeChange) {
 	hosts, byID := hostsOf(nodes, partitions)
 	before := h.kinds
@@ -59,7 +63,7 @@ func (h *Homes) Plan(now time.Duration, nodes []Node, partitions []Partition) (c
 		}
 		switch at := byID[home]; {
 		case home == 0:
-			// The loads of the hosts are outdated after the first change.
+			// A kind only gets a home as the first change of a plan, because each change outdates the measured loads.
 			if past.isWorthIt && now >= max(past.since+homeAfter, past.notBefore) && len(changes) == 0 {
 				changes = k.moveIn(hosts)
 			}

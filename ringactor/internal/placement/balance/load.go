@@ -6,16 +6,16 @@ import (
 	"slices"
 )
 
-// Loads in thousandths: of all processors of a node, or for a partition of one processor.
+// A node's load is in thousandths of all its processors, and a partition's load in thousandths of one processor.
 const (
-	// A node above busyLoad gives leaderships to nodes below idleLoad. Loads between the two stay.
+	// A node above busyLoad gives leaderships to nodes below idleLoad. A node between the two neither gives nor takes any.
 	idleLoad = 600
 	busyLoad = 850
-	// moveGain is by how much the new leader must stay below the old leader's load.
+	// moveGain is the margin by which the new leader's load after a move must stay below the old leader's load before it.
 	moveGain = 100
-	// leastMove is the load from which a partition is worth a move.
+	// leastMove is the lowest load at which a partition's leadership is worth moving.
 	leastMove = 50
-	// A partition splits at busyPartition. On a busy node it does so at leastSplit already.
+	// A partition splits when its load reaches busyPartition. On a busy node, a load of leastSplit is enough.
 	busyPartition = 700
 	leastSplit    = 150
 
@@ -36,7 +36,7 @@ type LeaderMove struct {
 type Split struct {
 	Partition *Partition
 	Reason    string
-	ForLoad   bool // and not for its size
+	ForLoad   bool // false if it splits because of its size
 }
 
 // host is a node with the partitions that it leads, or is about to.
@@ -105,15 +105,15 @@ func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits 
 	return moves, splits
 }
 
-// bestMove returns the move after which the higher of the two loads is lowest, among those that are possible. If there
-// is no such move, Partition is nil.
+// bestMove picks a leadership for h to give away, and the node that takes it, so that the busier of the two nodes ends
+// up with the lowest load. The result's Partition is nil if no possible move helps.
 func (h *host) bestMove(hosts []*host, possible func(*Partition, *host) (exchange *Partition, ok bool)) (best LeaderMove) {
 	lowest := h.load(0)
 	for _, p := range h.led {
 		if !p.Quiet || p.Leader != h.ID || 2*p.Sustained < p.Busy || p.Busy < leastMove {
 			continue
 		}
-		for _, to := range slices.Backward(hosts) { // the idle ones first
+		for _, to := range slices.Backward(hosts) { // the least loaded nodes first
 			higher := max(h.load(-int(p.Busy)), to.load(int(p.Busy)))
 			if higher >= lowest || to.load(0) >= idleLoad || to.load(int(p.Busy))+moveGain > h.load(0) || !to.mayLead(p) {
 				continue
@@ -132,7 +132,7 @@ func (h *host) exchange(p *Partition, to *host, up map[uint64]*host) (best *Part
 	lacksNode := func(p *Partition) bool {
 		return slices.ContainsFunc(p.Replicas, func(id uint64) bool { return up[id] == nil })
 	}
-	// The report by which the host leads p may be older than a move.
+	// h may no longer have a replica of p: the load report that names h as the leader may be older than a move.
 	if to.Zone != h.Zone || !slices.Contains(p.Replicas, h.ID) || slices.Contains(p.Replicas, to.ID) || lacksNode(p) {
 		return nil, false
 	}
@@ -145,9 +145,9 @@ func (h *host) exchange(p *Partition, to *host, up map[uint64]*host) (best *Part
 	return best, best != nil
 }
 
-// used returns how much of a load is processor time. Loads are measured on the clock, so they include
-// the time in which the process waits for a processor or for the disk. Another leader may cure that,
-// but a split only adds work. All turns together can't have had more time than the process.
+// used returns how much of a load is CPU time, by scaling it to what the process has really used. Loads are measured in
+// elapsed time, so they include waits for a processor or for the disk. Another leader may cure such waits, but a split
+// only adds work.
 func (h *host) used(load int) int {
 	if use := int(h.ProcessorUse); use > 0 && use < h.busy {
 		return load * use / h.busy
@@ -155,7 +155,8 @@ func (h *host) used(load int) int {
 	return load
 }
 
-// splits returns the partitions that fill a processor, or else the busiest one of a busy node.
+// splits returns the partitions led by h that should split for their load: those that use most of a processor, or else
+// the busiest partition if the node is busy.
 func (h *host) splits(hosts []*host, forSize []Split) (splits []Split) {
 	if h.changes {
 		return nil

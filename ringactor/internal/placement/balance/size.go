@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// Two nodes trade replicas only if one stores a quarter more than its share of both, and if at
-	// least leastTradeBytes change sides by that.
+	// Two nodes swap replicas only if one of them stores a quarter more than its share, by weight, of the bytes on both
+	// nodes, and if the swap relieves it of at least leastTradeBytes.
 	toleranceDivisor = 4
 	leastTradeBytes  = 64 << 20
 )
@@ -61,8 +61,8 @@ func PlanSize(nodes []Node, partitions []Partition) (Trade, bool) {
 	return Trade{}, false
 }
 
-// bestTrade returns the trade whose difference is closest to a surplus. It leaves at most three
-// quarters of the surplus, on either side.
+// bestTrade picks a large replica on s and a small replica on to whose sizes differ by about surplus, the bytes that s
+// stores beyond its share. Swapping them must reduce the imbalance by more than a quarter.
 func (s *store) bestTrade(to *store, surplus uint64) (best Trade, ok bool) {
 	smalls, left := to.movableTo(s), surplus-surplus/4
 	slices.SortStableFunc(smalls, func(a, b *Partition) int { return cmp.Compare(a.Bytes, b.Bytes) })
@@ -81,8 +81,8 @@ func (s *store) bestTrade(to *store, surplus uint64) (best Trade, ok bool) {
 	return best, ok
 }
 
-// movableTo returns the replicas that could move to another node. It leaves out the busy partitions that the node
-// leads, whose load could move them back.
+// movableTo returns the replicas on s that could move to another node. It leaves out the busy partitions that s leads,
+// because balancing the load could move them back.
 func (s *store) movableTo(to *store) []*Partition {
 	return slices.DeleteFunc(slices.Clone(s.replicas), func(p *Partition) bool {
 		return !p.Quiet || p.Leader == s.ID && p.Busy >= leastMove || !to.runs(p) || slices.Contains(p.Replicas, to.ID)

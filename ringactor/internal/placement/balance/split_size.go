@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Each further partition makes the entries of a kind smaller, and so its requests more expensive. A
-// partition therefore splits for its size only if that gains something, or if it can't wait.
+// With more partitions, fewer requests share a log entry, so each request costs more. A partition therefore splits for
+// its size only if that spreads its kind over more nodes, or if it would otherwise grow too large to split or to copy.
 const (
 	// LeastSplitBytes is the size below which no partition splits for its size.
 	LeastSplitBytes = 512 << 20
@@ -22,7 +22,7 @@ const (
 
 // splitsForSize returns the partitions that should split because they are large.
 func splitsForSize(nodes []Node, partitions []Partition) (splits []Split) {
-	stored := map[string]uint64{} // by kind, on all nodes
+	stored := map[string]uint64{} // bytes of all replicas, by kind
 	for i := range partitions {
 		stored[partitions[i].Kind] += partitions[i].Bytes * uint64(len(partitions[i].Replicas))
 	}
@@ -38,7 +38,7 @@ func splitsForSize(nodes []Node, partitions []Partition) (splits []Split) {
 	return splits
 }
 
-// mustSplit decides about a large partition. kindBytes is what all replicas of its kind store.
+// mustSplit reports whether a large partition should split now, and why. kindBytes is what all replicas of its kind store.
 func (p *Partition) mustSplit(nodes []Node, kindBytes uint64) (why string, ok bool) {
 	runners := 0
 	for i := range nodes {

@@ -46,9 +46,9 @@ func (c *controller) assign(t *metadata.Topic, first, end uint32) ([]*metadata.A
 	return assignments, nil
 }
 
-// takers returns all nodes, weighted so that only suitable nodes get new replicas of a topic, and the ids
-// of the nodes that can lead at once. If too few are up but they make the minimum, nodes that may only be
-// restarting get the other replicas.
+// takers returns all nodes, weighted so that only suitable nodes get new replicas of a topic, and the ids of the nodes
+// that can lead at once. If the live nodes are fewer than the replication factor but reach the topic's MinIsr, nodes
+// that are down get the other replicas, because they may only be restarting.
 func (c *controller) takers(cluster *tracking.Cluster, t *metadata.Topic) (nodes []placement.Node, up []uint64) {
 	nodes = c.nodes(cluster.State)
 	var away, withoutActors []int
@@ -77,7 +77,7 @@ func (c *controller) takers(cluster *tracking.Cluster, t *metadata.Topic) (nodes
 	return nodes, up
 }
 
-// trackedTable returns the load that tracked topics put on the nodes once their moves have ended.
+// trackedTable returns the partitions of tracked topics, with the replicas that they will have after their current moves.
 func trackedTable(s metadata.State) (table []placement.Partition) {
 	for t := range s.Topics() {
 		if !t.Tracked {

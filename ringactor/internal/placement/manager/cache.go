@@ -34,15 +34,16 @@ type metadataCache struct {
 
 	loading      bool
 	attempt      *loadAttempt // the load in progress
-	minIndex     uint64       // what is loaded must contain this index
-	loadFailures int          // in a row
+	minIndex     uint64       // the loaded state must include this log index
+	loadFailures int          // consecutive failures
 	buffered     []*consensus.Applied
 
 	// The replica's digest at a log index that the cache has not reached yet. An index of 0 means that there is nothing to compare.
 	digestIndex, digest uint64
 }
 
-// loadAttempt identifies a load, and is the timer of its retry. It isn't empty, so that each has an address of its own.
+// loadAttempt identifies one load of the metadata, and is the timer message for its retry. The struct isn't empty, so
+// that each attempt has a distinct address.
 type loadAttempt struct{ _ byte }
 
 func (c *metadataCache) onSubscribed(ctx actor.Context, e *consensus.Subscribed) {
@@ -135,7 +136,7 @@ func (c *metadataCache) checkDigest(ctx actor.Context) bool {
 	return false
 }
 
-// load reads the state from the local replica, again until it contains minIndex.
+// load reads the metadata from the local replica, and retries until the result includes the log index minIndex.
 func (c *metadataCache) load(ctx actor.Context, minIndex uint64) {
 	c.minIndex = max(c.minIndex, minIndex)
 	if c.loading {

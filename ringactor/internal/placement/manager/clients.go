@@ -34,8 +34,8 @@ type topicClients struct {
 	sessions clientsession.Sessions
 	calls    int
 
-	// All watchers have seen the topics of the state watched. Each watcher gets one answer and then asks again, so
-	// nothing queues up for a slow watcher.
+	// watchers wait for the topics to differ from those in watched, which they have all seen. Each watcher gets one
+	// answer and then asks again, so nothing queues up for a slow watcher.
 	watchers []*actor.PID
 	watched  *metadata.State
 }
@@ -157,8 +157,8 @@ func (c *topicClients) call(ctx actor.Context, call *clientsession.Call, deadlin
 	}
 	call.Retry = func(again func()) bool {
 		pause := clientRetries.At(call.Retries)
-		// The caller can repeat a call that had no effect, also on another node. Only this session can settle a call
-		// whose outcome is unknown.
+		// A call that had no effect soon fails back to its caller, who can repeat it on any node. A call with an
+		// unknown outcome is retried here, because only this client session keeps it from being applied twice.
 		handBack := !call.Unsure && call.Retries >= clientQuickRetries
 		if handBack || call.Elsewhere || env.Boot()+pause >= deadline {
 			return false
@@ -183,7 +183,7 @@ func (c *topicClients) outcome(call *clientsession.Call) (proto.Message, error) 
 		return &metadata.Noop{}, nil
 	case call.Unsure && call.Command != nil:
 		return nil, c.refuse(partition.CodeUnknownOutcome, "the change may or may not take effect, describe the topic before you repeat it: %v", call.Err)
-	case !isFailure, failure.Code == consensus.CodeUnknownOutcome: // only a read or the opening of a session is in doubt
+	case !isFailure, failure.Code == consensus.CodeUnknownOutcome: // only a read, or opening the session, has an unknown outcome
 		failure = &consensus.Error{Code: consensus.CodeTimeout, Message: "no quorum of the metadata group answered in time, nothing was changed: try again"}
 	}
 	code := cmp.Or(clientCodes[failure.Code], partition.CodeUnavailable)
@@ -194,7 +194,7 @@ func (c *topicClients) outcome(call *clientsession.Call) (proto.Message, error) 
 	return nil, &groupError{failure, &partition.Error{Code: code, Message: failure.Message, Reason: failure.Reason}}
 }
 
-// clientCodes translates the failures of calls that had no effect.
+// clientCodes maps the metadata group's error codes to the codes of package partition, for calls that had no effect.
 var clientCodes = map[consensus.Code]partition.Code{
 	consensus.CodeRefused:   partition.CodeInvalid,
 	consensus.CodeInvalid:   partition.CodeInvalid,

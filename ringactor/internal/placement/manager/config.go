@@ -71,7 +71,7 @@ func (c *Config) EnsureDefaults() {
 	}
 }
 
-// Validate checks the configuration, and returns all its faults as one error.
+// Validate checks the configuration, and joins all the problems that it finds into one error.
 func (c *Config) Validate() error {
 	var faults []error
 	fault := func(bad bool, format string, args ...any) {
@@ -111,7 +111,7 @@ func Props(cfg Config) (*actor.Props, error) {
 	opened.cluster.ID = cfg.ClusterID
 	return actor.PropsFromProducer(func() actor.Actor {
 		m := newManager(cfg, opened)
-		m.keepConfig = func(changed Config) { cfg = changed } // for the manager after a restart
+		m.keepConfig = func(changed Config) { cfg = changed } // a restarted manager keeps the new settings
 		return m
 	},
 		actors.Named(actors.NameRing), actor.WithSupervisor(actors.Supervise(actors.Supervision{GiveUp: stopChild}))), nil

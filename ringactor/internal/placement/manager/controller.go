@@ -29,7 +29,7 @@ type controller struct {
 	proposing bool
 	// proposedIndex is the log index of the last proposal. The cache must contain it before the next proposal.
 	proposedIndex uint64
-	retry         *planRetry    // the timer until which nothing is planned, nil where there is none
+	retry         *planRetry    // suspends planning until it fires; nil if no retry is pending
 	retryDelay    time.Duration // the pause before the next retry
 
 	// activation counts how often this node became the controller.
@@ -42,13 +42,13 @@ type controller struct {
 
 	kinds   kindPlanner
 	tracked tracking.Planner
-	// resignations times the handovers of partition actors.
+	// resignations measures how long the leaders of untracked topics have had to stop their partition actors.
 	resignations tracking.Waits
-	// alarm starts a plan when a wait in tracked or resignations ends.
+	// alarm starts a plan when a timeout in the fields tracked or resignations expires.
 	alarm actors.Alarm
 }
 
-// queuedRequest is a topic request that waits for its turn. done is called once.
+// queuedRequest is a topic request that waits for the controller to execute it. done is called once.
 type queuedRequest struct {
 	request proto.Message
 	done    respond
@@ -57,7 +57,7 @@ type queuedRequest struct {
 // planRetry is the timer after a failed proposal. It isn't empty, so that each has an address of its own.
 type planRetry struct{ _ byte }
 
-// start makes this node the controller. What happened to nodes while the group had no leader is known from nodeMonitor.
+// start makes this node the controller. nodeMonitor already knows which nodes went down while the metadata had no leader.
 func (c *controller) start() {
 	c.planNeeded, c.retry, c.retryDelay, c.proposedIndex, c.caughtUp = true, nil, planRetries.Min, 0, false
 	c.unchangedInput = topicInput{}
@@ -80,13 +80,14 @@ func (c *controller) schedulePlan(ctx actor.Context) {
 	c.advance(ctx)
 }
 
-// enqueue runs a request when its turn comes.
+// enqueue queues a topic request, which the controller executes after the earlier requests.
 func (c *controller) enqueue(ctx actor.Context, request proto.Message, done respond) {
 	c.queue = append(c.queue, queuedRequest{request, done})
 	c.advance(ctx)
 }
 
-// advance starts the next proposal where there is something to do and none is in flight. Unfinished topics come first, then plans and requests in turns.
+// advance starts the next proposal if there is work and no proposal is in flight. It first removes topics that are half
+// created or half deleted, and then alternates between plans and requests.
 func (c *controller) advance(ctx actor.Context) {
 	cache := &c.m.cache
 	if !c.m.isController() || !cache.loaded || cache.loading || cache.index < c.proposedIndex {
@@ -161,7 +162,7 @@ func (c *controller) propose(ctx actor.Context, command proto.Message, done func
 	})
 }
 
-// retryLater postpones plans, by twice as long each time.
+// retryLater suspends planning after a failed proposal, with exponential backoff.
 func (c *controller) retryLater(ctx actor.Context) {
 	c.retry = &planRetry{}
 	c.m.env.After(c.retryDelay, ctx.Self(), c.retry)

@@ -18,7 +18,8 @@ type directory struct {
 
 	// expected contains the names of the durable kinds, and of the kinds that are about to be created.
 	expected map[string]bool
-	// vanished says when names ceased to be expected. All others have been absent at least since began.
+	// vanished records when each kind was removed from expected. Any other missing kind has been absent at least since
+	// began, the time of the first directory.
 	vanished  map[string]time.Duration
 	began     time.Duration
 	deletions uint64
@@ -29,7 +30,7 @@ type directory struct {
 // wait for a missing kind.
 const vanishedMemory = time.Minute
 
-// next returns the directory of a newer state. d is nil before the first.
+// next returns the directory for a newer state of the metadata. d is nil in the first call.
 func (d *directory) next(state metadata.State, index uint64, kindsChanged bool, now time.Duration) *directory {
 	if d == nil {
 		d = &directory{began: now}

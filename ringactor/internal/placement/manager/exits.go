@@ -14,7 +14,8 @@ import (
 
 const (
 	pingInterval = 400 * time.Millisecond
-	// exitTrust is how long an exit counts. By then the membership has confirmed it, unless a firewall has feigned it.
+	// exitTrust is how long a node counts as down after the transport has reported that its process exited. By then the
+	// membership has confirmed the exit, unless a firewall only made it look like one.
 	exitTrust = 20 * time.Second
 )
 
@@ -42,7 +43,7 @@ func (*pingDue) IgnoreDeadLetterLogging() {}
 // IgnoreDeadLetterLogging keeps a ping out of protoactor's log if the receiver is starting or stopping.
 func (*Ping) IgnoreDeadLetterLogging() {}
 
-// ping sends a round of pings if due is the present timer. With nil it starts the rounds.
+// ping sends a round of pings and schedules the next round, unless due is an outdated timer. A nil due starts the rounds.
 func (w *exitWatch) ping(ctx actor.Context, due *pingDue) {
 	if due != w.timer {
 		return

@@ -18,8 +18,9 @@ type freshness struct {
 	digest    uint64 // the digest of the state at that index
 }
 
-// confirmFreshness reads the metadata's digest once, and starts the groups when the cache has
-// reached it. The index alone is not enough, because entries without a command raise it, too.
+// confirmFreshness makes one linearizable read of the metadata's digest, and starts this node's replicas once the cache
+// has caught up with that read. Comparing log indexes isn't enough, because the cache doesn't see entries without a
+// command.
 func (m *manager) confirmFreshness(ctx actor.Context) {
 	f := &m.freshness
 	switch {

@@ -41,7 +41,7 @@ type kindGroups struct {
 	retryNeeded bool
 	// openedCount is the number of opened replicas when syncServers last ran.
 	openedCount int
-	// unreported collects the groups that are not reported yet. While it isn't nil, a reportDue is in the mailbox.
+	// unreported collects the groups for the next report to the controller. While it isn't nil, a reportDue is in the mailbox.
 	unreported *partition.ReportSettled
 	// comparedKinds holds the ids of the kinds whose settings were already compared with this node's settings.
 	comparedKinds map[string]uint64
@@ -130,11 +130,12 @@ func (w wantedGroups) locate(group string) (consensus.HostedGroup, bool) {
 		case p == nil, id.KindID < p.LowestGroupId: // also the child of a split that was cancelled
 		case k.Group(p) == id:
 			return w.hostedGroup(k, p), true
-		default: // a repair has replaced it, or has written it and is not complete
+		default: // a repair has replaced this group, or is still creating it
 			return consensus.HostedGroup{Group: group, Fenced: id.KindID < p.GroupId}, true
 		}
 	}
-	// The id of a kind is the log index of its creation: if the state contains that, the group was deleted.
+	// A kind's id is the log index of its creation. If the state includes that index and lacks the group, the group was
+	// deleted.
 	return consensus.HostedGroup{Group: group}, !ok || id.KindID > w.index
 }
 
@@ -166,15 +167,15 @@ func (g *kindGroups) compareSettings() {
 		switch {
 		case own.Type != created.Type:
 			g.m.log.Error("kind has another type in the cluster, this node doesn't run it: give one of the two another name", fields...)
-		case len(g.m.cfg.Kinds[i].NeededBy) > 0: // see raiseReplicas
+		case len(g.m.cfg.Kinds[i].NeededBy) > 0: // raiseReplicas changes this kind's replication factor
 		case own.Partitions != created.Partitions && !own.AutoSplit || own.ReplicationFactor != created.ReplicationFactor:
 			g.m.log.Warn(`kind was created with other settings, which stay: "kinds update" changes the replicas`, fields...)
 		}
 	}
 }
 
-// raiseReplicas gives a kind of the runtime as many replicas as the best replicated kind that depends on it. The
-// controller can't do that, because only the nodes that run a kind know what it depends on.
+// raiseReplicas raises the replication factor of each built-in kind to the highest factor among the kinds that depend
+// on it. The controller can't do that, because only the nodes that run a kind know what it depends on.
 func (g *kindGroups) raiseReplicas(ctx actor.Context) {
 	state := g.m.cache.state
 	for i := range g.m.cfg.Kinds {
@@ -209,7 +210,8 @@ func (g *kindGroups) retryServers(ctx actor.Context) {
 }
 
 // syncServers starts and stops servers until there is one for each partition that this node runs and has a replica of.
-// A durable partition that no node with a replica runs gets a stand-in.
+// If no node with a replica runs a durable kind, the partition gets a stand-in: a server that can finish transactions
+// without the app's code.
 func (g *kindGroups) syncServers(ctx actor.Context) {
 	if g.sentState == nil {
 		return
@@ -237,7 +239,7 @@ func (g *kindGroups) syncServers(ctx actor.Context) {
 			continue
 		}
 		id, _ := partition.ParseGroup(group)
-		if id.KindID > g.sentIndex { // the metadata of this node are behind, after a restart
+		if id.KindID > g.sentIndex { // this node's metadata still lags after a restart
 			continue
 		}
 		k, p := state.Kind(id.Kind), state.KindPartition(id.Kind, id.Partition)
@@ -246,7 +248,7 @@ func (g *kindGroups) syncServers(ctx actor.Context) {
 			g.opened.forget(group)
 			g.openedCount--
 			g.stopServer(ctx, group)
-		case g.opened.standsIn(k) && hasRunner(state, p): // the leadership goes there, and requests wait for that
+		case g.opened.standsIn(k) && hasRunner(state, p): // a node with the kind's code will take over
 			g.stopServer(ctx, group)
 		case isWantedOn(self, p), p.GetSettledVersion() < p.GetVersion(): // the replica may lead until others have replaced it
 			g.startServer(ctx, k, id)
@@ -321,7 +323,7 @@ func (g *kindGroups) onUnsettled(ctx actor.Context, e *consensus.GroupUnsettled)
 	report.Unsettled = append(report.Unsettled, &partition.UnsettledGroup{Group: e.Group, Version: e.Version, Voters: e.Voters})
 }
 
-// nextReport returns a report that has room for another group.
+// nextReport returns the report to add a group to. If the current report is full, it is first sent to the controller.
 func (g *kindGroups) nextReport(ctx actor.Context) *partition.ReportSettled {
 	if len(g.unreported.GetGroups())+len(g.unreported.GetUnsettled()) == maxReported {
 		g.report(ctx)

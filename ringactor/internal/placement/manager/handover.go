@@ -9,8 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// handOver transfers the leadership of the metadata group to a node that doesn't drain if this node leads it and drains or is slow. The groups of kinds do the same themselves: see
-// [consensus.HostedReplica].
+// handOver gives the leadership of the metadata group to another node if this node leads it, and is draining or slow.
+// The groups of kinds do the same themselves: see [consensus.HostedReplica].
 func (m *manager) handOver(ctx actor.Context) {
 	drains := m.cache.state.Node(m.cfg.NodeID).GetDrain()
 	if m.handingOver || !m.isController() || !drains && !m.monitor.slow.has(m.cfg.NodeID) {
@@ -58,7 +58,7 @@ func (m *manager) mayTakeOver(n *metadata.Node) bool {
 	return n.GetState() == metadata.NodeAlive && !n.Drain && m.monitor.isUp(n)
 }
 
-// publishDraining tells the autopilot of the metadata group which nodes are about to go.
+// publishDraining tells the autopilot, which chooses the metadata group's voters, which nodes are draining.
 func (m *manager) publishDraining() {
 	if m.cfg.Draining == nil {
 		return

@@ -30,7 +30,7 @@ type Kind struct {
 	IDRetention       time.Duration // see ringactor.RequestIDRetention
 	Settings          settings.Settings
 	Ordinary          ordinary.Settings
-	// NeededBy lists, for a kind of the runtime, the kinds that depend on it.
+	// NeededBy is set for a built-in kind, and lists the kinds that depend on it.
 	NeededBy []string
 }
 
@@ -93,7 +93,7 @@ func (k *Kind) toMetadata() *metadata.Kind {
 	return &metadata.Kind{Name: k.Name, Type: k.Type, Partitions: k.Partitions, ReplicationFactor: k.ReplicationFactor, AutoSplit: k.AutoSplit}
 }
 
-// validateKinds returns all faults of the kinds that a node runs.
+// validateKinds returns an error for each invalid setting in the kinds that a node runs.
 func validateKinds(kinds []Kind) []error {
 	var faults []error
 	ofApp := len(slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return metadata.IsRuntimeKind(k.Name) }))

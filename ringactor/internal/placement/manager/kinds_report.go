@@ -70,8 +70,9 @@ func (r *kindReporter) isKnown(self *membership.Member, state metadata.State) bo
 		!slices.ContainsFunc(r.kinds, func(k *metadata.Kind) bool { return state.Kind(k.Name) == nil })
 }
 
-// tags returns the tags that the node should have. An older controller reads nothing else, so during an upgrade the
-// tags list the kinds that exist, the oldest first. These kinds keep being served, and new kinds wait.
+// tags returns the membership tags that this node should have. An older controller learns of kinds only from tags, so
+// during an upgrade the tags list as many existing kinds as fit, the oldest first. These kinds keep being served, and
+// new kinds wait.
 func (r *kindReporter) tags(self *membership.Member, state metadata.State) map[string]string {
 	tags := map[string]string{}
 	maps.Copy(tags, self.GetTags())
@@ -95,7 +96,7 @@ func (r *kindReporter) tags(self *membership.Member, state metadata.State) map[s
 	return tags
 }
 
-// routerTable returns what the router reads.
+// routerTable returns the router's view of the metadata, which also expects the kinds that this node has yet to announce.
 func (r *kindReporter) routerTable(state metadata.State) router.Metadata {
 	if r.kinds == nil {
 		return state
@@ -111,7 +112,7 @@ type tableWithOwnKinds struct {
 
 func (t tableWithOwnKinds) Expects(kind string) bool { return t.opened.kinds[kind] != nil }
 
-// onKinds takes a report on the controller. Kinds that only a newer version knows are ignored, as in tags.
+// onKinds records on the controller which kinds a node runs. It ignores kinds that only a newer version understands.
 func (m *manager) onKinds(ctx actor.Context, from uint64, report *ReportKinds) {
 	n := &m.monitor
 	if !m.isController() || len(report.GetKinds()) > metadata.MaxAllKinds || n.view[from] == nil || n.view[from].GetGeneration() != report.GetGeneration() {
@@ -140,7 +141,7 @@ func (n *nodeMonitor) kindsOf(member *membership.Member) ([]*metadata.Kind, bool
 	return nil, false
 }
 
-// runnable returns the names of those kinds that don't exist with another type.
+// runnable returns the names of kinds, except for any that the cluster has already created with a different type.
 func runnable(state metadata.State, kinds []*metadata.Kind) (names []string) {
 	for _, k := range kinds {
 		if created := state.Kind(k.Name); created == nil || created.Type == k.Type {

@@ -36,12 +36,13 @@ func bindingZone(state metadata.State, preferred string, p *metadata.KindPartiti
 	return preferred
 }
 
-// mayLeadFrom is canLead for a partition with a binding zone, which may be empty.
+// mayLeadFrom reports whether a node can lead a kind's partitions and is in zone. An empty zone allows any zone.
 func mayLeadFrom(zone string, n *metadata.Node, kind string) bool {
 	return canLead(n, kind) && (zone == "" || n.GetZone() == zone)
 }
 
-// zoneCandidates leaves out the partitions that are being split, because another leader would begin the copy again.
+// zoneCandidates returns, by group, the live nodes that could lead it from its kind's preferred zone. It leaves out
+// partitions that are being split, because a new leader would start copying their keys all over again.
 func zoneCandidates(state metadata.State) leaderzone.Candidates {
 	candidates := leaderzone.Candidates{}
 	isDead := func(id uint64) bool { return state.Node(id).GetState() != metadata.NodeAlive }
@@ -76,7 +77,7 @@ type zoneTransfer struct {
 	delay time.Duration
 	last  time.Duration // when the last transfer began
 
-	to    uint64        // the replica that is being watched, or 0
+	to    uint64        // the replica that would take over, or 0
 	since time.Duration // when that replica was first seen healthy
 }
 

@@ -16,7 +16,7 @@ import (
 // maxLimits is the maximum number of activity limits that a node may declare.
 const maxLimits = 64
 
-// limitsOf returns the different limits that the activities of kinds are under.
+// limitsOf returns the distinct limits that apply to the activities of kinds.
 func limitsOf(kinds ...Kind) (all []limits.Limit) {
 	for _, k := range kinds {
 		for _, l := range k.Settings.Limits() {
@@ -28,8 +28,8 @@ func limitsOf(kinds ...Kind) (all []limits.Limit) {
 	return all
 }
 
-// withLimiters adds the one kind that serves all limits, if there are any. It has as many replicas as
-// the best replicated kind that depends on it.
+// withLimiters appends the built-in kind that enforces activity limits, if any kind uses a limit. It gets the highest
+// replication factor among the kinds that do.
 func withLimiters(kinds []Kind, meta *actor.PID) []Kind {
 	k := Kind{Name: limiter.Kind, Type: metadata.KindActors, Partitions: 1, Ordinary: ordinary.Settings{Props: limiter.Props(meta), IdleTimeout: -1, OfRuntime: true}}
 	for _, user := range kinds {
@@ -44,7 +44,7 @@ func withLimiters(kinds []Kind, meta *actor.PID) []Kind {
 	return append(slices.Clip(kinds), k)
 }
 
-// validateLimits returns all faults of a node's limits.
+// validateLimits returns an error for each problem with the activity limits that kinds declare.
 func validateLimits(kinds []Kind) (faults []error) {
 	all := limitsOf(kinds...)
 	if len(all) > maxLimits {

@@ -48,7 +48,7 @@ type manager struct {
 	// handingOver is true while the leadership of the metadata group is being transferred.
 	handingOver  bool
 	zoneTransfer zoneTransfer
-	// hasReportedLoad is true if the last report of this node's load had any partition, or a lack of room.
+	// hasReportedLoad is true if this node's last load report listed a partition or said that disk space is low.
 	hasReportedLoad bool
 	usage           usage
 
@@ -183,7 +183,7 @@ func (m *manager) start(ctx actor.Context) {
 func (m *manager) reconfigure(ctx actor.Context, changed Reconfigure) {
 	m.cfg.ReplicationFactor, m.cfg.FailoverGrace, m.cfg.ReplacementDelay = changed.Settings()
 	m.keepConfig(m.cfg)
-	// The timers of nodes that are already down have the old times.
+	// The running timers of nodes that are already down use the old delays, so plan again after the new delays too.
 	m.env.After(m.cfg.FailoverGrace, ctx.Self(), &planDue{})
 	m.env.After(m.cfg.ReplacementDelay, ctx.Self(), &planDue{})
 }

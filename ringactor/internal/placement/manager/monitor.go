@@ -31,7 +31,8 @@ type nodeMonitor struct {
 // planDue is the timer that starts a plan when a grace period or another delay ends.
 type planDue struct{}
 
-// apply updates the view. It returns false for an event before the first snapshot, which will contain its effect.
+// apply updates the view with a membership event. It ignores an event before the first snapshot, and returns false for
+// it: the snapshot will include the event's effect.
 func (n *nodeMonitor) apply(event any) bool {
 	if _, ok := event.(*membership.Snapshot); ok && n.view == nil {
 		n.view = membership.View{}
@@ -120,7 +121,8 @@ func setState(n *metadata.Node, state metadata.NodeState) *metadata.UpdateNode {
 	return &metadata.UpdateNode{NodeId: n.NodeId, Generation: n.Generation, State: state.Enum()}
 }
 
-// nodeOf returns the record to register for a member, or nil if the member's directory id is invalid, or the report of its kinds has to come first.
+// nodeOf returns the record to register for a member. It returns nil if the member's directory id is invalid, or if the
+// member has yet to report its kinds.
 func (n *nodeMonitor) nodeOf(member *membership.Member) *metadata.Node {
 	directory, ok := actors.IDFromBytes(member.GetDirectoryId())
 	if !ok || directory.IsZero() {
@@ -144,7 +146,7 @@ func (n *nodeMonitor) nodeOf(member *membership.Member) *metadata.Node {
 		registered.Kinds = runnable(state, kinds)
 	case before.GetGeneration() == member.GetGeneration():
 		registered.Kinds = before.GetKinds()
-	default: // without its kinds it would lose its replicas
+	default: // registering the node without its kinds would move its replicas away
 		return nil
 	}
 	return registered

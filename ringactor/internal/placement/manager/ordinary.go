@@ -14,14 +14,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
-// openOrdinary returns Open for a kind of ordinary actors on this node.
+// openOrdinary returns the [Kind.Open] function for a kind of ordinary actors, whose state is only in memory.
 func openOrdinary(k Kind, cfg Config) func(partition.Group) Replica {
 	host := ordinary.NewHost(k.Ordinary, k.Type == metadata.KindSingleton, cfg.ClusterID, cfg.Meta)
 	return func(g partition.Group) Replica { return Replica{Machine: ordinary.NewMachine, Server: host.Server(g)} }
 }
 
-// retire stops the ordinary actors of this node and hands their partitions over. Then it answers
-// the [router.Drain]. The limiters stay, because the attempts that the node waits for need them.
+// retire stops the ordinary actors of this node and hands their partitions over. Then it answers the [router.Drain].
+// The actors that enforce limits keep running, because the activities that the draining node waits for need them.
 func (g *kindGroups) retire(ctx actor.Context) {
 	sender, waiting := ctx.Sender(), 1
 	done := func(any, error) {

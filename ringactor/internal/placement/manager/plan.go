@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
 
-// maxBatch bounds the commands of one proposal. The rest is planned again after it.
+// maxBatch bounds the commands in one proposal. Changes that don't fit are left to the next plan.
 const maxBatch = 256
 
 // plan proposes the changes that nodes and partitions need now, as one batch, and reports whether there are any. Each command was tried on a copy of the state,
@@ -116,8 +116,8 @@ type commandBatch struct {
 
 func (t *commandBatch) isFull() bool { return len(t.commands) >= maxBatch }
 
-// nameChild ties a command for a child that is filling to that child's group. The plan may be older
-// than the log, in which the split may have been cancelled and begun again.
+// nameChild adds the group id to a command for a partition that a split is still filling with keys. The split may be
+// cancelled and begun again before the command is applied, and the command must not affect the new group.
 func (t *commandBatch) nameChild(command proto.Message) {
 	groupOf := func(kind string, index uint32) uint64 {
 		if p := t.state.KindPartition(kind, index); p.GetFilling() && t.state.MinFeatureLevel() >= metadata.LevelCancelSplits {
@@ -185,7 +185,7 @@ func partitionTable(s metadata.State) []placement.Partition {
 		table = append(table, placement.Partition{
 			Topic: p.Topic, Index: p.Partition, ReplicationFactor: int(t.ReplicationFactor), MinISR: int(t.MinIsr),
 			Leader: p.Leader, Replicas: p.Replicas, ISR: p.Isr, UncleanElection: t.UncleanElection,
-			// Nobody reports on the data, so a live replica counts as in sync.
+			// An untracked topic's replicas don't report their progress, so any live replica counts as in sync.
 			ImmediateSync:   true,
 			LeaderRestarted: generations[p.Leader] != p.LeaderGeneration,
 		})

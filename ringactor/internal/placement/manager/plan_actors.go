@@ -60,9 +60,9 @@ func (c *controller) awaitResignation(t *commandBatch, cluster *tracking.Cluster
 	return !c.resignations.HandedOver(p)
 }
 
-// reinstate elects the leaders again that have resigned for a change that is no longer planned.
+// reinstate re-elects the leaders of untracked topics that resigned for a change which is no longer planned.
 func (c *controller) reinstate(t *commandBatch) {
-	isIdle := len(t.commands) == 0 // otherwise the change may not have had its turn
+	isIdle := len(t.commands) == 0 // otherwise a later plan may still make the change
 	for _, p := range untracked(t.state) {
 		if c.resignations.HandedOver(p) && isIdle && t.state.Node(p.Leader).GetState() == metadata.NodeAlive {
 			c.try(t, &metadata.UpdatePartitionLeader{

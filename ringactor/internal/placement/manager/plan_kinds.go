@@ -18,7 +18,7 @@ const (
 	// kindCreationDelay is how long a new kind waits for as many nodes as it has replicas. Then it is created on the nodes that exist, and gets the other replicas when nodes join.
 	// It is shorter than the default timeout of the requests that wait for the kind.
 	kindCreationDelay = 7 * time.Second
-	// movesPerNode bounds the partitions whose replicas are moved at the same time.
+	// movesPerNode, times the number of nodes, bounds the partitions whose replicas move at the same time.
 	movesPerNode = 4
 )
 
@@ -28,13 +28,13 @@ type kindPlanner struct {
 	// reported holds, by group, the version of the wanted replicas that the group has reached and that the metadata
 	// doesn't record as settled yet.
 	reported map[string]uint64
-	// stranded holds, by group, the voters of groups whose wanted replicas have no majority.
+	// stranded holds the reports of groups that have a leader although no majority of their wanted replicas is up.
 	stranded map[string]*partition.UnsettledGroup
 	// waiting holds the kinds that wait for more nodes, and since when on the boot clock.
 	waiting map[string]time.Duration
 	// unserved contains the kinds that no node runs.
 	unserved map[string]bool
-	// balancedState and balancedNodes are the last input for which there was nothing to move.
+	// balancedState and balancedNodes are the input of the last plan that found no replica to move.
 	balancedState *metadata.State
 	balancedNodes []placement.Node
 
@@ -82,14 +82,14 @@ func partitionAt(state metadata.State, group string, version uint64) *metadata.K
 	return p
 }
 
-// plan adds the commands that kinds need now.
+// plan adds the commands that create kinds, split their partitions, and move their replicas and leaders.
 func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 	if t.state.MinFeatureLevel() < metadata.LevelKinds {
 		return
 	}
 	k.settle(t)
 	k.adoptStranded(t)
-	if t.isFull() { // with more urgent commands
+	if t.isFull() { // more urgent commands have filled the batch
 		return
 	}
 	nodes := k.nodes(t.state)
@@ -100,7 +100,7 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 		return
 	}
 	if k.shrink(t) {
-		return // the other moves are planned after it
+		return // the next plan makes the other moves
 	}
 	runners := countRunners(nodes)
 	sets := replicaSets(t.state, nodes, runners)
@@ -114,7 +114,7 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 		k.m.log.Error("planning the replicas of kinds failed", zap.Error(err))
 		return
 	}
-	moves = slices.DeleteFunc(moves, func(m placement.ReplicaMove) bool { // such a move could cost the split its leader
+	moves = slices.DeleteFunc(moves, func(m placement.ReplicaMove) bool { // a move could depose a leader mid-split
 		return m.Reason == placement.ReplicaBalance && isSplitting(t.state, t.state.KindPartition(m.Name, m.Index))
 	})
 	k.create(t, created, moves)
@@ -254,7 +254,8 @@ func nodeIDs(replicas []*metadata.KindReplica) []uint64 {
 	return ids
 }
 
-// nextKind returns a kind that nodes announce and that can be created now. It returns one at a time, because the command may be large.
+// nextKind returns a kind that nodes announce and that can be created now, or nil. A plan creates only one kind,
+// because the command may be large.
 func (k *kindPlanner) nextKind(ctx actor.Context, state metadata.State, nodes []placement.Node) *metadata.Kind {
 	missing := map[string]*metadata.Kind{}
 	for _, member := range k.m.monitor.view.Sorted() {

@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	// loadTicks is the time between two reports of a node's load, and between two plans for it.
+	// loadTicks is the number of ticks between two reports of a node's load, and between two plans that balance loads.
 	loadTicks = 10
 	// loadLifetime is how long the controller uses a node's report of its load.
 	loadLifetime = 25 * time.Second
-	// A partition below both of these is not reported, unless it sends hops.
+	// A load report omits a partition whose size and load are below these, unless its transactions span other partitions.
 	reportedBytes = 1 << 20
 	reportedBusy  = 10
 	// tradePlans is how many plans in a row must suggest the same trade of replicas before it is made. A few plans may
@@ -34,7 +34,7 @@ const (
 	reasonLoad = "balance of loads"
 )
 
-// reportLoad tells the controller what the partitions cost that this node leads.
+// reportLoad sends the controller the sizes and loads of the partitions that this node leads.
 func (m *manager) reportLoad(ctx actor.Context) {
 	report := &partition.ReportLoad{Processors: 1}
 	if env, ok := m.env.(processorCounter); ok {
@@ -62,7 +62,7 @@ func (m *manager) reportLoad(ctx actor.Context) {
 	}
 }
 
-// loads is what the controller knows of sizes and loads.
+// loads holds the nodes' load reports on the controller, and what the balancing remembers between plans.
 type loads struct {
 	reports map[uint64]loadReport // by node
 	due     bool
@@ -98,7 +98,8 @@ func (k *kindPlanner) onLoadTick() {
 	}
 }
 
-// planByLoad adds the commands that sizes and loads ask for, once the numbers of replicas are even.
+// planByLoad adds the moves and splits that even out the nodes' loads and stored bytes. It waits until the replicas are
+// evenly spread by number.
 func (k *kindPlanner) planByLoad(t *commandBatch, all []placement.Node) {
 	if !k.loads.due || !k.isBalanced(t.state, all) {
 		return
@@ -147,8 +148,8 @@ func (k *kindPlanner) changeHomes(t *commandBatch, changes []balance.HomeChange)
 	}
 }
 
-// keepLeaders makes the busy partitions of the kinds that are about to change prefer their present
-// leaders. Otherwise each split and each move would deal all leaderships out again, whatever their load.
+// keepLeaders pins the busy partitions of a kind to their present leaders before a split or a move for load changes
+// that kind. Otherwise the change would redistribute all the kind's leaderships, whatever their load.
 func (k *kindPlanner) keepLeaders(t *commandBatch, partitions []balance.Partition, moves []balance.LeaderMove, splits []balance.Split) {
 	changes := map[string]bool{}
 	for _, move := range moves {
@@ -222,8 +223,8 @@ func (k *kindPlanner) balanceNodes(state metadata.State, all []placement.Node) (
 	return nodes
 }
 
-// freeBytesIn returns the room on a node's disk by its report, which may be nil. While nodes can't say
-// that they are short of room, they are all taken to be.
+// freeBytesIn returns the free disk space in a node's report, which may be nil. Nodes report it only when it is low, so
+// no value means plenty. Below the feature level for such reports, no value means 0.
 func freeBytesIn(report *partition.ReportLoad, state metadata.State) uint64 {
 	if state.MinFeatureLevel() >= metadata.LevelUsage && (report == nil || report.DiskFreeBytes == nil) {
 		return math.MaxUint64
@@ -231,7 +232,7 @@ func freeBytesIn(report *partition.ReportLoad, state metadata.State) uint64 {
 	return report.GetDiskFreeBytes()
 }
 
-// balancePartitions returns the durable partitions with their newest reports.
+// balancePartitions returns the durable partitions, each with its most recently reported size and load.
 func (k *kindPlanner) balancePartitions(state metadata.State) (partitions []balance.Partition) {
 	type measured struct {
 		*partition.GroupLoad

@@ -8,8 +8,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
 
-// shrink removes the replicas that partitions have beyond a replication factor that was lowered,
-// and reports whether there were any. It copies no state, so it needs no slot for a move.
+// shrink removes the surplus replicas of kinds whose replication factor was lowered, and reports whether it removed
+// any. That copies no data, so the limit on concurrent moves doesn't apply.
 func (k *kindPlanner) shrink(t *commandBatch) bool {
 	state, before := t.state, len(t.commands)
 	var loads map[uint64]int

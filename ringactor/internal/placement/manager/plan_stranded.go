@@ -9,9 +9,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
 
-// A group is stranded if it has a leader although most of its wanted replicas are down or have lost
-// their data. That is so after a restore, and if the nodes to which it moves fail. Routers look for
-// it in the wrong places, so its voters become the wanted replicas, and it moves on from there.
+// A group is stranded if it has a leader although most of its wanted replicas are down or have lost their data. That
+// happens after a restore, or when the nodes that it is moving to fail. Routers then look for the group on the wrong
+// nodes, so the controller records its actual voters as the wanted replicas, and plans further moves from there.
 
 // noteStranded remembers the groups in a leader's report that are stranded: they have a leader, but no majority of
 // their wanted replicas is up.
@@ -63,7 +63,7 @@ func (k *kindPlanner) adoptStranded(t *commandBatch) {
 		if k.hasMajority(t.state, p) || !k.hasMajority(t.state, adopted) {
 			continue
 		}
-		if p.SettledVersion == 0 { // the group exists, so nobody may create it
+		if p.SettledVersion == 0 { // record that the group exists, so that no replica creates it again
 			k.m.controller.try(t, &metadata.SettleKindPartition{Kind: p.Kind, Id: kind.Id, Partition: p.Partition, Version: p.Version})
 		}
 		ids := nodeIDs(adopted.Replicas)

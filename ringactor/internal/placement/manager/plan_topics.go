@@ -10,13 +10,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
 
-// commandsPerMove is the highest number of commands that move the replicas of a partition of a topic.
+// commandsPerMove is the most commands that it takes to move the replicas of one topic partition.
 const commandsPerMove = 3
 
 // moveTopicReplicas adds the commands that spread the replicas of untracked topics over the nodes. Each move is complete within the batch, so the metadata has no moves in flight.
 func (c *controller) moveTopicReplicas(t *commandBatch) {
 	room := (maxBatch - len(t.commands)) / commandsPerMove
-	if room == 0 { // after more urgent commands
+	if room == 0 { // more urgent commands have filled the batch
 		return
 	}
 	cluster := c.cluster(t.state)
@@ -50,7 +50,8 @@ func topicReplicaSets(c *tracking.Cluster) (sets []placement.ReplicaSet) {
 			sets, kind = slices.Grow(sets, int(t.Partitions)), ""
 		}
 		if p.Partition == 0 && c.State.HasActors(t.Name) {
-			// A node that is down may have stopped before the cluster recorded declarations.
+			// A node that is down keeps its replicas: it may have stopped before the metadata recorded which partition
+			// actors it runs.
 			kind = c.Restrict(func(n placement.Node) bool {
 				return n.Status != placement.Alive || c.State.Node(n.ID).RunsActorsOf(t.Name)
 			})
@@ -151,5 +152,5 @@ func leaderAfter(s metadata.State, move *placement.ReplicaMove) uint64 {
 			return id
 		}
 	}
-	return p.Leader // the metadata refuses the move
+	return p.Leader // no replica can take over, so the metadata will refuse the move
 }

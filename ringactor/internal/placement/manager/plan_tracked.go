@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// cluster returns the nodes of a state, with what this node knows about them.
+// cluster returns the input for planning topics: the metadata s, and which of its nodes are up or slow.
 func (c *controller) cluster(s metadata.State) *tracking.Cluster {
 	cluster := &tracking.Cluster{State: s, Nodes: c.kinds.nodes(s), Presence: make(map[uint64]tracking.Presence, s.NodeCount()), Slow: c.m.monitor.slow.ids}
 	for n := range s.Nodes() {
@@ -19,8 +19,8 @@ func (c *controller) cluster(s metadata.State) *tracking.Cluster {
 	return cluster
 }
 
-// planTracked adds the commands that tracked topics need now. Such a topic proves that the cluster has reached
-// their feature level, so an older node that tries to join doesn't hold them up.
+// planTracked adds the commands that tracked topics need now. It doesn't check the feature level: a tracked topic
+// proves that the cluster has reached that level, and an older node that tries to join must not hold up elections.
 func (c *controller) planTracked(t *commandBatch) {
 	if recovery := c.recovery(t.state); recovery != nil {
 		c.m.log.Info("searching for the data of tracked topics", zap.Int("topics", len(recovery.Topics)))
@@ -57,7 +57,8 @@ func (c *controller) planTracked(t *commandBatch) {
 	}
 }
 
-// recovery returns the command for the next topics that come from a backup or are adopted, or nil if there are none.
+// recovery returns the command that starts the search for the data of restored or adopted topics, as many as fit in one
+// command. It returns nil if there are no such topics.
 func (c *controller) recovery(s metadata.State) *metadata.RecoverTopics {
 	epoch := metadata.NewEpoch(c.m.cfg.topicCluster(), c.m.env.Now())
 	command, partitions := &metadata.RecoverTopics{Cluster: epoch.Cluster, Floor: epoch.Floor}, uint32(0)

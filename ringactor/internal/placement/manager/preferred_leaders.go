@@ -16,11 +16,11 @@ func canLead(n *metadata.Node, kind string) bool {
 	return serves && !n.GetDrain()
 }
 
-// preferredLeaders returns the node that should lead each partition of a kind. The kind's home comes
-// first, if it has one. While replicas of the kind move the result contains only the leaders that were
-// chosen for their load, because each move may change the turns of the others. Whether a node is up
-// doesn't matter, so its failure moves only the partitions that it leads. A partition that is being split
-// has no preferred leader: another leader would begin the copy again.
+// preferredLeaders returns the node that should lead each partition of a kind. That is the kind's home if it has one,
+// then a leader that was chosen for load, and otherwise the nodes take turns. No turns are assigned while replicas of
+// the kind move, because each move may change them all. Whether a node is up doesn't matter, so its failure moves only
+// the partitions that it leads. A partition that is being split has no preferred leader: a new leader would start
+// copying its keys all over again.
 //
 // If a partition can be led from the kind's preferred zone, only the nodes there are candidates.
 func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 {
@@ -49,7 +49,7 @@ func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 
 		case slices.Contains(candidates, k.Home):
 			leaders[p.Partition] = k.Home
 		case moves || leaders[p.Partition] != 0 || len(candidates) == 0:
-		case byLoad: // the turns are no guide where others have been chosen
+		case byLoad: // a rotation would ignore the leaders that were chosen for load
 			leader := slices.MinFunc(candidates, func(a, b uint64) int { return cmp.Compare(keys[a], keys[b]) })
 			leaders[p.Partition] = leader
 			keys[leader] += share(p)

@@ -44,7 +44,7 @@ func (o *openedReplicas) runs(k *metadata.Kind) bool {
 	return own != nil && own.Type == k.GetType()
 }
 
-// standsIn reports whether this node can end the transactions of a kind that it doesn't run.
+// standsIn reports whether this node can serve a durable kind without the kind's code, in order to finish its transactions.
 func (o *openedReplicas) standsIn(k *metadata.Kind) bool {
 	return o.openStandIn != nil && k.GetType() == metadata.KindDurable && !o.runs(k)
 }
@@ -128,7 +128,7 @@ func (o *openedReplicas) setFeatureLevel(level uint32) {
 	}
 }
 
-// release keeps a manager that stops from waiting for handlers that block.
+// release tells the servers of durable kinds not to wait for blocked handlers, so that the manager can stop.
 func (o *openedReplicas) release() { o.eachDurable((*durable.Replica).Release) }
 
 func (o *openedReplicas) eachDurable(f func(*durable.Replica)) {

@@ -63,7 +63,7 @@ func (r *topicRequests) accept(ctx actor.Context, change topicChange, done respo
 		r.route(ctx, change, true, r.m.cfg.RequestTimeout, done)
 		return
 	}
-	if failure := r.checkLevel(change); failure != nil { // an older controller wouldn't notice
+	if failure := r.checkLevel(change); failure != nil { // an older controller wouldn't check this
 		done(ctx, failure)
 		return
 	}
@@ -88,7 +88,7 @@ func (r *topicRequests) accept(ctx actor.Context, change topicChange, done respo
 	}
 }
 
-// checkLevel refuses a request that needs the feature level of tracking while some node lacks it.
+// checkLevel refuses a request that needs featurelevel.Tracking while some node is below that level.
 func (r *topicRequests) checkLevel(change topicChange) *partition.Failed {
 	level, what := r.m.cache.state.MinFeatureLevel(), ""
 	if level >= featurelevel.Tracking {
@@ -155,9 +155,9 @@ func (r *topicRequests) send(ctx actor.Context, request *topicRequest) {
 	r.route(ctx, message, false, request.deadline-r.m.env.Boot(), func(ctx actor.Context, answer proto.Message) { r.onAnswer(ctx, request, answer) })
 }
 
-// onAnswer passes an answer on if it settles the request. After an attempt with an unknown outcome, the failure of a
-// later attempt doesn't: the first may have taken effect. The exception is CodeAlreadyExists, which says that the topic
-// belongs to another request.
+// onAnswer passes the controller's answer to the client, or schedules a retry. Once an attempt has had an unknown
+// outcome, a later failure isn't final, because that attempt may have taken effect. The exception is CodeAlreadyExists,
+// which says that another request created the topic.
 func (r *topicRequests) onAnswer(ctx actor.Context, request *topicRequest, answer proto.Message) {
 	failure, isFailure := answer.(*partition.Failed)
 	if isFailure && failure.GetCode() == partition.CodeUnknownOutcome {

@@ -13,7 +13,7 @@ import (
 // and zero while there are none.
 type slowNodes struct {
 	ids []uint64
-	// fit lists the other live members.
+	// fit lists the live members that aren't slow.
 	fit []uint64
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// isSplitting reports whether a partition has a child that is filling. p may be nil.
+// isSplitting reports whether a split is copying keys from p to a new partition. p may be nil.
 func isSplitting(state metadata.State, p *metadata.KindPartition) bool {
 	return p != nil && state.KindPartition(p.Kind, state.Kind(p.Kind).Child(p)) != nil
 }
@@ -39,7 +39,8 @@ func (g *kindGroups) setDirectory(ctx actor.Context, kindsChanged bool) {
 	}
 }
 
-// onSealed ends a split for the server of its parent, or finds out whether that would work.
+// onSealed proposes to finish or cancel a split, as the server of the parent partition asks. If the message names no
+// child, it only checks that the metadata group is available. The server gets a split.Finished in both cases.
 func (m *manager) onSealed(ctx actor.Context, sealed *split.Sealed) {
 	server := ctx.Sender()
 	if sealed.ChildGroupID == 0 {
@@ -95,8 +96,7 @@ func (k *kindPlanner) splitToMinimum(t *commandBatch, limit int) {
 	}
 }
 
-// split adds the command that begins a split, unless the partition isn't ready for it or as many as
-// limit are under way.
+// split adds the command that begins a split, unless the partition isn't ready or limit splits are already under way.
 func (k *kindPlanner) split(t *commandBatch, p *metadata.KindPartition, reason string, limit int) {
 	if t.state.CanSplit(p) != nil || slices.ContainsFunc(p.Replicas, func(r *metadata.KindReplica) bool { return !k.isUp(t.state, r) }) {
 		return

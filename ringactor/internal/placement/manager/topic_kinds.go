@@ -47,8 +47,9 @@ func declaredIn(member *membership.Member, tag string) (names []string) {
 	return names
 }
 
-// isDeclared reports whether a running member has a pattern for a topic, and none has partition actors for it.
-// The membership knows that before the metadata does, and below the feature level of tracking.
+// isDeclared reports whether the members' tags ask for a topic to be tracked: a running member has a pattern that
+// matches it, and none has partition actors for it. The tags show that sooner than the metadata, and at any feature
+// level.
 func (n *nodeMonitor) isDeclared(topic string) (declared bool) {
 	for _, member := range n.view.Sorted() {
 		if !member.Up() {
@@ -95,11 +96,11 @@ func validateTopicKinds(kinds []topichost.ActorKind) []error {
 	return faults
 }
 
-// topicCluster returns the name under which this cluster's decisions about tracked topics are valid.
+// topicCluster returns the cluster id that tracked topics record, to tell them from topics restored from another cluster.
 func (c *Config) topicCluster() string { return cmp.Or(c.ClusterID, "unnamed") }
 
-// topicActors keeps the host of the app's actors for topics running and informed, and asks for the topics of
-// partition actors.
+// topicActors runs the actor of package topichost and sends it the metadata. It also creates the topics that this
+// node's partition actors need.
 type topicActors struct {
 	m        *manager
 	host     *actor.PID      // nil while none runs
@@ -113,7 +114,7 @@ func (a *topicActors) onTick(ctx actor.Context) {
 	}
 }
 
-// createTopics asks for the topics that are missing. Every node does, and one of them creates it.
+// createTopics requests the missing topics of this node's partition actors. Every node does so, and one request succeeds.
 func (a *topicActors) createTopics(ctx actor.Context) {
 	for _, k := range a.m.cfg.TopicKinds {
 		if a.m.leader == nil || a.m.cache.state.Topic(k.Name) != nil || a.creating[k.Name] {
@@ -133,7 +134,7 @@ func (a *topicActors) createTopics(ctx actor.Context) {
 // ticksPerLog is the number of ticks between two log messages about a missing topic.
 const ticksPerLog = 10
 
-// sync sends the metadata to the host.
+// sync sends the metadata to the actor of package topichost, and first starts that actor if necessary.
 func (a *topicActors) sync(ctx actor.Context) {
 	m := a.m
 	self := m.monitor.view[m.cfg.NodeID]

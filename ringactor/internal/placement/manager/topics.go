@@ -33,7 +33,7 @@ func (r *topicRequests) deleteTopic(ctx actor.Context, request *partition.Delete
 	isRetry := len(request.GetId()) > 0
 	switch {
 	case t == nil && isRetry:
-		done(ctx, deleted) // by an earlier attempt
+		done(ctx, deleted) // an earlier attempt deleted the topic
 		return
 	case t == nil:
 		r.confirm(ctx, request.GetName(), failed(partition.CodeNotFound, "topic %q does not exist", request.GetName()), done)
@@ -43,7 +43,7 @@ func (r *topicRequests) deleteTopic(ctx actor.Context, request *partition.Delete
 		return
 	}
 	refuse := func(ctx actor.Context, answer proto.Message) {
-		if f, ok := answer.(*partition.Failed); ok && f.GetCode() == partition.CodeNotFound { // this topic is deleted, and there may be a later one
+		if f, ok := answer.(*partition.Failed); ok && f.GetCode() == partition.CodeNotFound { // the name may be in use again
 			r.confirm(ctx, request.GetName(), f, done)
 			return
 		}
@@ -52,8 +52,8 @@ func (r *topicRequests) deleteTopic(ctx actor.Context, request *partition.Delete
 	r.propose(ctx, &metadata.DeleteTopic{Name: request.GetName(), Id: t.GetId()}, refuse, func(ctx actor.Context, _ *metadata.TopicChanged) { done(ctx, deleted) })
 }
 
-// confirm asks the metadata group whether a topic exists before it sends an answer that says so, or that it does not. The cache of a controller that was deposed without knowing it may be
-// out of date.
+// confirm checks a "not found" or "already exists" answer with the metadata group before sending it. The cache of a
+// controller that was deposed without knowing it may be out of date.
 func (r *topicRequests) confirm(ctx actor.Context, topic string, answer *partition.Failed, done respond) {
 	actors.Ask(ctx, r.m.cfg.Meta, consensus.NewQuery(&metadata.GetTopic{Name: topic}), r.m.cfg.RequestTimeout, func(res any, err error) {
 		_, err = consensus.Reply[*metadata.TopicView](res, err)

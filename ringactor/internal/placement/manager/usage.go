@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/balance"
 )
 
-// An actors.Env may know these things about its machine.
+// Optional interfaces of an actors.Env that describe the machine's processors.
 type (
 	// processorCounter knows how many handlers can run at the same time.
 	processorCounter interface{ Processors() int }
@@ -19,11 +19,11 @@ type (
 	processorClock interface{ ProcessorTime() (time.Duration, bool) }
 )
 
-// usage measures what the node as a whole gets of its machine, for the reports of its load.
+// usage measures the node's CPU use and free disk space for its load reports.
 type usage struct {
 	measuredAt    time.Duration
-	processorTime time.Duration // at that time; 0 before the first measurement
-	freeBytes     *uint64       // nil if they are unknown
+	processorTime time.Duration // as of measuredAt; 0 before the first measurement
+	freeBytes     *uint64       // free disk space, nil if unknown
 }
 
 // processorUse returns the thousandths of a processor that the process has used since the last call,
@@ -41,8 +41,8 @@ func (u *usage) processorUse(env actors.Env) uint32 {
 	return uint32(max(1000*(u.processorTime-before.processorTime)/(u.measuredAt-before.measuredAt), 1)) //nolint:gosec // bounded by the processors
 }
 
-// addUsage adds the usage to a report. It includes the free bytes only if they are few enough to make a partition
-// split, so that most nodes which lead nothing need not report at all.
+// addUsage adds the node's CPU use to a load report. It adds the free disk space only if that is low enough to make a
+// partition split, so that most nodes which lead nothing need not report at all.
 func (m *manager) addUsage(ctx actor.Context, report *partition.ReportLoad) {
 	report.ProcessorUse = m.usage.processorUse(m.env)
 	if hosted := m.groups.sentGroups; hosted == nil || len(hosted.Groups) == 0 {

@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	// failuresToYield is how many failures in a row make an actor count as failing.
+	// failuresToYield is the number of consecutive failures after which an actor is reported as failing, so that other
+	// replicas are preferred as leaders.
 	failuresToYield = 3
-	// forgetAfter is the time without a failure, and without counting as failing, that ends a streak.
+	// forgetAfter is how long an actor must run without a failure, after any probation, until its failure count is reset.
 	forgetAfter = 5 * time.Minute
 )
 
@@ -49,7 +50,7 @@ func (f *streak) add(now time.Duration, why string) {
 	f.why, f.until = why, now+f.probation
 }
 
-// isFailing reports whether the probation lasts, and if so adds the partition to the pass's finding.
+// isFailing reports whether the actor still counts as failing. If so, it notes the partition in s for the node's status.
 func (f *streak) isFailing(s *pass, key topic.Key) bool {
 	failing := s.waitsUntil(f.until)
 	if failing {
@@ -58,7 +59,7 @@ func (f *streak) isFailing(s *pass, key topic.Key) bool {
 	return failing
 }
 
-// reportFailing brings a partition's list of failing nodes up to date.
+// reportFailing adds a report that puts this node on a partition's list of failing nodes, or takes it off, if necessary.
 func (s *pass) reportFailing(t *metadata.Topic, p *metadata.Partition, failing bool) {
 	switch listed := slices.Contains(p.Failing, s.self); {
 	case failing && !listed && slices.Contains(p.Replicas, s.self):
@@ -92,7 +93,8 @@ func (f *findings) publish(ctx actor.Context, s *pass) {
 	f.failing, f.unknown, f.nextStep = failing.Message, unknown.Message, unknown.NextStep
 }
 
-// wayBack says how to make the metadata know stored data again. t is the topic that has its name now, or nil.
+// wayBack returns advice for the operator about stored data that the metadata doesn't assign to this node. t is the
+// current topic with the same name, or nil.
 func wayBack(t *metadata.Topic, stored topic.Key) string {
 	const forgotten = `if a restore has forgotten it, bring it back with "rivven-node topics %s", and otherwise delete it yourself`
 	switch {

@@ -28,13 +28,13 @@ type Declaration struct {
 type Config struct {
 	Host    topic.Host
 	Cluster string
-	// Meta takes the proposals for the metadata.
+	// Meta is the local actor of the metadata group, to which the host proposes its reports.
 	Meta         *actor.PID
 	Declarations []Declaration
 	ActorKinds   []ActorKind
 	// Paused means that the node runs no code of the app.
 	Paused bool
-	// Sequence numbers the reports about copies. It lasts as long as the node's process.
+	// Sequence is the counter that orders the reports about this node's replicas. It lasts as long as the node's process.
 	Sequence *atomic.Uint64
 }
 
@@ -52,8 +52,8 @@ func Props(cfg Config) *actor.Props {
 	return actor.PropsFromProducer(func() actor.Actor { return &host{cfg: cfg} })
 }
 
-// pausePerPartition spaces out the passes, which look at every partition, so that they take a fixed share of
-// the processor however many partitions there are.
+// pausePerPartition, times the number of partitions, is the least time between two passes over the metadata. A pass
+// looks at every partition, so this keeps its share of the processor constant.
 const pausePerPartition = 5 * time.Microsecond
 
 // host is the actor that supervises the app's actors for topics on one node. Its messages only update what it knows,

@@ -13,17 +13,17 @@ import (
 
 const (
 	listTimeout = time.Minute
-	// relistPause is the time after which the app is asked again if it has failed, or stores data that an
-	// operator may have deleted since.
+	// relistPause is the wait before the app is asked again for its stored partitions. That happens after a failed
+	// listing, and while the app stores unassigned data, which an operator may delete.
 	relistPause = 10 * time.Second
 )
 
-// inventory asks the app which partitions it stores. Only the app knows, because its disk may outlast ours.
+// inventory asks the app which partitions it stores. Only the app knows, because its data may outlast the node's own data.
 type inventory struct {
-	complete bool // a list has arrived
+	complete bool // a listing has succeeded
 	err      error
 	nextAt   time.Duration
-	// awaited is the answer that is being filled, and cancel ends that work. Both are nil in between.
+	// awaited receives the result of the listing in progress, and cancel aborts that listing. Both are nil while none runs.
 	awaited *listed
 	cancel  func()
 }
@@ -34,7 +34,7 @@ type listed struct {
 	err  error
 }
 
-// refresh asks the app, unless that is under way or was done a moment ago.
+// refresh asks the app in the background for its stored partitions, unless a listing is running or has just finished.
 func (i *inventory) refresh(ctx actor.Context, s *pass, cfg *Config) {
 	if i.err != nil {
 		s.noteFailing("listing the stored partitions", describe(i.err))

@@ -18,7 +18,8 @@ type view struct {
 	topic     *metadata.Topic
 	partition *metadata.Partition
 	nodes     *nodeList
-	// counts means that the metadata has recorded the id as this very actor showed it. Without that the actor has no role.
+	// counts means that the metadata has recorded this actor's call of Opened, and not just a predecessor's. Until then
+	// the actor neither leads nor follows.
 	counts bool
 	drop   bool
 }
@@ -40,17 +41,17 @@ func peerOf(c *metadata.Copy) topic.Peer {
 	return topic.Peer{Node: c.GetNodeId(), ID: topic.ID(c.GetId())}
 }
 
-// statement is all that an actor has to say to the cluster. Each statement replaces the previous statement.
+// statement sums up what a replica's actor has reported through its topic.Replica. Each statement replaces the previous one.
 type statement struct {
 	id      topic.ID
 	end     topic.Position
 	err     error
 	dropped bool
 
-	// The rest is what a leader says, and is void in any other leader epoch.
+	// Only a leader sets the remaining fields. They are ignored unless leaderEpoch is the partition's current leader epoch.
 	leaderEpoch uint64
 	resigned    bool
-	// inSync is the set that it proposes at partitionEpoch, or nil.
+	// inSync is the in-sync set that the leader proposes at partitionEpoch, or nil.
 	inSync         []topic.Peer
 	partitionEpoch uint64
 	progress       []progress
@@ -63,7 +64,8 @@ type news struct {
 	statement
 }
 
-// report adds what a leader has said, as far as the metadata lacks it.
+// report adds reports for the leader's in-sync set, its resignation and its followers' progress, where the metadata
+// lacks them.
 func (st *statement) report(s *pass, t *metadata.Topic, p *metadata.Partition) {
 	if st.leaderEpoch != p.LeaderEpoch {
 		return
@@ -107,14 +109,14 @@ type link struct {
 	said statement
 }
 
-// offer gives the actor a new view. An actor that is busy skips all but the last.
+// offer gives the actor a new view of the metadata. A busy actor skips all views but the latest.
 func (l *link) offer(ctx actor.Context, to *actor.PID, v view) {
 	if l.next.Swap(&v) == nil {
 		ctx.Send(to, &actors.Deferred{Take: l.take})
 	}
 }
 
-// take adopts the latest view, and returns the message that tells the actor what it means, or nil.
+// take adopts the latest view of the metadata. It returns the resulting message for the actor, such as topic.Lead, or nil.
 func (l *link) take() any {
 	v := *l.next.Swap(nil)
 	p, before := v.partition, l.epoch
@@ -151,7 +153,7 @@ func (l *link) lead() any {
 	l.said = statement{id: l.said.id, end: l.said.end, leaderEpoch: l.epoch}
 	l.term = &term{}
 	l.term.update(l.view)
-	if l.view.partition.Handover != nil { // before the actor has heard of its election
+	if l.view.partition.Handover != nil { // asked to resign before the actor has heard of its election
 		l.Resigned()
 		return &topic.Wait{}
 	}

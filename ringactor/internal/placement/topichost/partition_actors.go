@@ -37,7 +37,7 @@ type partitionActors struct {
 	cfg         *Config
 	sys         *actors.System
 	supervision actor.SupervisorStrategy
-	// byID contains every partition with a replica on this node, so that failures outlast a leadership.
+	// byID contains every partition with a replica on this node, so that failure counts survive a change of leader.
 	byID map[string]*partitionActor
 }
 
@@ -59,7 +59,7 @@ func (a *partitionActors) tend(ctx actor.Context, s *pass) {
 	reports := s.State.MinFeatureLevel() >= featurelevel.Tracking
 	for _, k := range a.cfg.ActorKinds {
 		t := s.State.Topic(k.Name)
-		if t.GetTracked() { // its leader may only be a replica actor, also after a rollback of the app
+		if t.GetTracked() { // tracked topics get no partition actors, even after a rollback of the app
 			continue
 		}
 		for p := range s.State.PartitionsOf(k.Name) {
@@ -76,7 +76,7 @@ func (a *partitionActors) tend(ctx actor.Context, s *pass) {
 			leads := p.Leader == s.self && p.LeaderGeneration == s.Generation
 			switch {
 			case !leads || p.Handover != nil || own.pid != nil && own.leaderEpoch != p.LeaderEpoch:
-				own.stop(ctx) // before its successor starts, because both have one id
+				own.stop(ctx) // its successor needs the same actor id, so it starts in a later pass
 			case own.pid == nil && !a.cfg.Paused && !s.waitsUntil(own.startAt):
 				a.start(ctx, s, k, p, own)
 			}

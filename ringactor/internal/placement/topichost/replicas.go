@@ -23,8 +23,8 @@ const maxBusy = 256
 // reopenPauses is the backoff between the failure of a replica's actor and the start of the next actor.
 var reopenPauses = backoff.Policy{Min: 100 * time.Millisecond, Max: 10 * time.Second}
 
-// replicas runs the actors of the tracked topics' replicas. An actor that fails is stopped and never restarted:
-// its successor has to show the data's id again, and can lead only in a new epoch.
+// replicas runs the actors of the tracked topics' replicas. An actor that fails is replaced and never restarted: its
+// successor has to open the data and report the data's id again, and can lead only in a new epoch.
 type replicas struct {
 	cfg         *Config
 	sys         *actors.System
@@ -56,17 +56,17 @@ const (
 // replica is the host's side of one replica. It outlasts the replica's actors.
 type replica struct {
 	key topic.Key
-	// stored means that the app may have data for it.
+	// stored means that the app may have data for this replica.
 	stored bool
-	// knownIn is the number of the last pass in which the metadata said what to do with it.
+	// knownIn is the number of the last pass in which the metadata told this node to keep, drop or look for the replica.
 	knownIn uint64
 	phase   phase
-	// sequence is new whenever the phase changes, so it orders the reports about this copy.
+	// sequence rises whenever the phase changes, so it orders the reports about this replica.
 	sequence uint64
 	failures streak
 	startAt  time.Duration
 
-	// These belong to the present actor.
+	// These fields belong to the running actor, and are reset when it terminates.
 	pid  *actor.PID
 	link *link
 	said statement
@@ -117,7 +117,7 @@ func (r *replicas) onListed(m *listed) {
 			r.storedPartitions[key.TopicID] = max(r.storedPartitions[key.TopicID], key.Partition+1)
 		}
 	}
-	// A later list races with the actors, so it only tells which unknown data is gone.
+	// Any listing after the first races with the actors, so it is only used to forget unassigned data that has been deleted.
 	maps.DeleteFunc(r.byKey, func(key topic.Key, own *replica) bool {
 		return !found[key] && own.phase == idle && own.knownIn != r.passes
 	})
@@ -200,7 +200,7 @@ func (r *replicas) tendPartition(ctx actor.Context, s *pass, t *metadata.Topic, 
 	}
 }
 
-// tendRest handles the data of deleted topics, and data that the metadata doesn't know.
+// tendRest drops the data of deleted topics, and notes other stored data that the metadata doesn't assign to this node.
 func (r *replicas) tendRest(ctx actor.Context, s *pass, known int) {
 	var rest []*replica
 	if len(r.byKey) > known {
@@ -249,7 +249,8 @@ func (r *replicas) enter(own *replica, next phase) {
 	own.phase, own.sequence = next, r.cfg.Sequence.Add(1)
 }
 
-// start spawns an actor for a replica that has none, if its turn has come. The caller gives it something to do.
+// start spawns an actor for a replica that has none, unless it is backing off or maxBusy actors are busy. The caller
+// then tells the actor to open or drop its data.
 func (r *replicas) start(ctx actor.Context, s *pass, own *replica) {
 	if own.phase != idle || r.busy >= maxBusy || s.waitsUntil(own.startAt) {
 		return
@@ -272,7 +273,7 @@ func (r *replicas) drop(ctx actor.Context, s *pass, own *replica) {
 	if r.busy < maxBusy {
 		r.enter(own, dropping)
 	}
-	own.tell(ctx, view{drop: own.phase == dropping}) // its role ends at once, even if it has to wait
+	own.tell(ctx, view{drop: own.phase == dropping}) // the actor stops leading or following now, even if the drop must wait
 }
 
 func (r *replicas) stop(ctx actor.Context, own *replica) {
@@ -286,7 +287,7 @@ func (r *replicas) fail(own *replica, why string) {
 	now := r.sys.Env().Boot()
 	own.failures.add(now, why)
 	own.startAt = now + reopenPauses.At(own.failures.count-1)
-	if count := own.failures.count; count&(count-1) == 0 { // ever more rarely
+	if count := own.failures.count; count&(count-1) == 0 { // log only at powers of two
 		r.sys.Log().Named("topics").Warn("a replica has failed", zap.Stringer("partition", own.key), zap.Int("failures", count), zap.String("reason", why))
 	}
 }

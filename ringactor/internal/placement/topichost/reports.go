@@ -29,7 +29,7 @@ type pass struct {
 	reports       []*metadata.ReplicaReport
 	bytes         int
 	droppedTopics [][]byte
-	// failing names what keeps failing, and firstError says why the first of them does.
+	// failing names the actors or listings that keep failing, and firstError is the error of the first of them.
 	failing    []string
 	firstError string
 	unknown    []topic.Key
@@ -37,7 +37,7 @@ type pass struct {
 	wakeAt time.Duration
 }
 
-// report adds a report about a partition at its present epochs. What doesn't fit waits for a later pass.
+// report adds a report about a partition at its present epochs. If the command is full, a later pass makes the report again.
 func (s *pass) report(t *metadata.Topic, p *metadata.Partition, r *metadata.ReplicaReport) {
 	if len(s.reports) == metadata.PartitionsPerCommand || s.bytes > maxReportBytes {
 		return
@@ -46,7 +46,7 @@ func (s *pass) report(t *metadata.Topic, p *metadata.Partition, r *metadata.Repl
 	s.reports, s.bytes = append(s.reports, r), s.bytes+r.SizeVT()
 }
 
-// waitsUntil reports whether a time is still to come, and if so asks for a pass then.
+// waitsUntil reports whether at is in the future, and if so schedules another pass for that time.
 func (s *pass) waitsUntil(at time.Duration) bool {
 	if at > s.now && (s.wakeAt == 0 || at < s.wakeAt) {
 		s.wakeAt = at
@@ -67,7 +67,8 @@ type reporter struct {
 	sent, refused actors.Counter
 
 	inFlight bool
-	// The next command waits until the table contains the previous command, which has this index, or until resumeAt.
+	// The next proposal waits until the host's metadata includes index, the log index of the previous proposal, or
+	// until resumeAt.
 	index    uint64
 	resumeAt time.Duration
 }

@@ -21,9 +21,10 @@ const progressInterval = 5 * time.Second
 type term struct {
 	view     view
 	required []topic.Peer
-	// proposed lists the followers that are required but not in the committed set, as they were when they caught up.
+	// proposed lists the followers that the leader has proposed for the in-sync set and that aren't in it yet. It holds
+	// their records from the time when they caught up.
 	proposed []*metadata.Copy
-	// lagging lists the required followers that the leader wants to go on without.
+	// lagging lists the required followers that the leader wants to remove from the in-sync set.
 	lagging   []topic.Peer
 	progress  []progress
 	resigning bool
@@ -44,7 +45,8 @@ func (t *term) update(v view) {
 	p, raised := v.partition, v.partition.PartitionEpoch > t.view.partition.GetPartitionEpoch()
 	t.view = v
 	if raised {
-		// A follower whose report was merely overtaken has been required all along, so it is proposed again.
+		// If an unrelated change raised the epoch, a follower stays proposed: writes have waited for it all along, so
+		// it is still caught up.
 		t.proposed = slices.DeleteFunc(t.proposed, func(then *metadata.Copy) bool {
 			now := p.CopyOn(then.NodeId)
 			same := now.GetGeneration() == then.Generation && now.GetSequence() == then.Sequence && now.GetLeftAt() == then.LeftAt
@@ -83,8 +85,8 @@ func (t *term) lags(follower topic.Peer) error {
 	return nil
 }
 
-// proposal returns the in-sync set to report, or nil if there is nothing to report. While a follower is
-// proposed there always is, even if the set stays the same: only a higher partition epoch releases that follower.
+// proposal returns the in-sync set to report, or nil if no report is needed. While a follower is proposed, even an
+// unchanged set is reported: writes must wait for that follower until the partition epoch rises.
 func (t *term) proposal() []topic.Peer {
 	if len(t.proposed)+len(t.lagging) == 0 {
 		return nil
@@ -92,7 +94,7 @@ func (t *term) proposal() []topic.Peer {
 	committed := t.view.partition.Isr
 	floor := min(len(committed), int(t.view.topic.MinIsr))
 	wanted := slices.Clone(t.required)
-	for i := len(wanted) - 1; i >= 0 && len(wanted) > floor; i-- { // the proposed followers first
+	for i := len(wanted) - 1; i >= 0 && len(wanted) > floor; i-- { // remove proposed followers before committed ones
 		if slices.Contains(t.lagging, wanted[i]) {
 			wanted = slices.Delete(wanted, i, i+1)
 		}
@@ -103,7 +105,7 @@ func (t *term) proposal() []topic.Peer {
 	return wanted
 }
 
-// advance notes a follower's progress, and reports whether the cluster should hear of it.
+// advance notes how far a follower has caught up, and reports whether that should now be recorded in the metadata.
 func (t *term) advance(env actors.Env, follower topic.Peer, offset, goal uint64) bool {
 	now := env.Boot()
 	i := slices.IndexFunc(t.progress, func(f progress) bool { return f.Peer == follower })

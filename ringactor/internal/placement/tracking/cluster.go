@@ -49,8 +49,9 @@ func (c *Cluster) LeaderRuns(p *metadata.Partition) bool {
 	return c.Presence[p.Leader] != Down && c.State.Node(p.Leader).GetGeneration() == p.LeaderGeneration
 }
 
-// Restrict returns the placement.ReplicaSet.Kind that keeps replicas on some of the nodes, and adds it to their kinds.
-// Topics with the same nodes share a kind, which keeps the placement fast.
+// Restrict makes up a kind name and adds it to the allowed nodes. As a placement.ReplicaSet.Kind, the name confines
+// replicas to those nodes. It is "" if all nodes are allowed. Topics with the same nodes share a name, which keeps the
+// placement fast.
 func (c *Cluster) Restrict(allowed func(placement.Node) bool) string {
 	marks := make([]byte, len(c.Nodes))
 	for i, n := range c.Nodes {
@@ -70,7 +71,7 @@ func (c *Cluster) Restrict(allowed func(placement.Node) bool) string {
 	return kind
 }
 
-// mustLeave reports whether replicas with a restriction have to move away from a node.
+// mustLeave reports whether replicas have to move away from a node. restriction is their result of [Cluster.Restrict].
 func (c *Cluster) mustLeave(id uint64, restriction string) bool {
 	n := c.node(id)
 	return n.Drain || n.Status == placement.Lost || n.Status == placement.Left || restriction != "" && !slices.Contains(n.Kinds, restriction)
@@ -97,7 +98,8 @@ func (c *Cluster) Shrink(p *metadata.Partition, set placement.ReplicaSet) (kept 
 	return kept
 }
 
-// Favourites returns the candidates that should lead a partition.
+// Favourites narrows down the candidates for leading a partition. Where it can, it avoids failing and slow nodes, and
+// then picks the preferred leader.
 func (c *Cluster) Favourites(p *metadata.Partition, candidates []uint64) []uint64 {
 	if len(p.Failing) == 0 && p.PreferredLeader == 0 && len(c.Slow) == 0 {
 		return candidates
@@ -144,10 +146,10 @@ func (w *Waits) Begin(now time.Duration) {
 	w.now, w.next, w.before, w.since = now, 0, w.since, map[wait]time.Duration{}
 }
 
-// Next returns when the first of the last plan's waits ends, or 0.
+// Next returns the earliest deadline that the last plan was waiting for, or 0.
 func (w *Waits) Next() time.Duration { return w.next }
 
-// IsDue reports whether one of the last plan's waits has ended since.
+// IsDue reports whether a deadline that the last plan was waiting for has passed.
 func (w *Waits) IsDue(now time.Duration) bool { return w.next != 0 && now >= w.next }
 
 func (w *Waits) reached(at time.Duration) bool {

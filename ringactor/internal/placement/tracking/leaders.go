@@ -49,7 +49,7 @@ func (r *round) chooseLeaders() (map[*part]placement.Move, error) {
 func (r *round) favourites(p *part) []uint64 {
 	candidates := p.electable
 	switch {
-	case p.Unused && p.leaderZone == "": // as they were spread when the topic was created
+	case p.Unused && p.leaderZone == "": // keep the spread of leaders from the topic's creation
 		candidates = prefer(candidates, func(node uint64) bool { return node == p.Replicas[0] })
 	case p.Move != nil:
 		candidates = prefer(candidates, func(node uint64) bool {
@@ -72,7 +72,7 @@ func (r *round) fill(p *part, choice uint64) {
 		}
 		return
 	case p.Recovery != nil:
-		patience = r.ReplacementDelay // all nodes have just been restarted by hand
+		patience = r.ReplacementDelay // after a restore, operators start the nodes by hand
 	case p.Unused && !r.canBegin(p):
 		return
 	case choice != 0:
@@ -85,7 +85,7 @@ func (r *round) fill(p *part, choice uint64) {
 	if !p.topic.UncleanElection || !r.waits.lasted(p.Partition, patience) {
 		return
 	}
-	// A replica that is in sync, or was chosen before, may just be slow to open.
+	// Don't accept a loss of data if the best replica is in sync or was already chosen: it may just be slow to open.
 	best := r.State.BestLeft(p.Partition, r.IsUp)
 	if chosen := p.Source.GetNodeId() == best && p.Source.GetId() == 0; best != 0 && !chosen && !slices.Contains(p.Isr, best) {
 		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_ACCEPT_LOSS, NodeId: best})
@@ -98,7 +98,7 @@ func (r *round) canBegin(p *part) bool {
 	return len(p.electable) >= int(p.topic.MinIsr) && (!opening || r.waits.lasted(p.Partition, firstElectionDelay))
 }
 
-// absentees returns the members of the in-sync set that can't take writes, as far as the minimum lets them go.
+// absentees returns the members to remove from the in-sync set because they can't take writes. At least MinIsr members stay.
 func (r *round) absentees(p *part, leader uint64) []uint64 {
 	spare := len(p.Isr) - int(p.topic.MinIsr)
 	if spare <= 0 || len(p.electable) == len(p.Isr) {
@@ -107,12 +107,13 @@ func (r *round) absentees(p *part, leader uint64) []uint64 {
 	absent := filter(p.Isr, func(node uint64) bool {
 		return node != leader && !slices.Contains(p.electable, node) && r.Presence[node] != Unheard
 	})
-	// Replicas whose nodes are up are likely to return first, so they go last.
+	// Replicas whose nodes are up are likely to return first, so they are removed last.
 	slices.SortStableFunc(absent, func(a, b uint64) int { return int(r.Presence[a]) - int(r.Presence[b]) })
 	return absent[:min(spare, len(absent))]
 }
 
-// maintain takes the next step of a partition that has a leader.
+// maintain plans the next step of a partition that has a leader: it shrinks the in-sync set, asks a stopping leader to
+// resign, or finishes a move.
 func (r *round) maintain(p *part) {
 	switch absent := r.absentees(p, p.Leader); {
 	case len(absent) > 0:

@@ -18,7 +18,8 @@ const (
 	firstElectionDelay = 2 * time.Second
 	// calmTime is how long no node must have come or gone before leaders are balanced.
 	calmTime = 10 * time.Second
-	// joinTime is how long a recovery waits after a node has come, for nodes that the restored metadata doesn't know.
+	// joinTime is how long the recovery of a restored topic waits after any node came or went. More nodes with data may
+	// be about to join, which the restored metadata doesn't know.
 	joinTime = 5 * time.Second
 	// maxStepBytes keeps a command well below the largest that the metadata takes.
 	maxStepBytes = 256 << 10
@@ -85,7 +86,7 @@ type part struct {
 	topic *metadata.Topic
 	// leaderZone is the zone that is preferred for the leader, or "".
 	leaderZone string
-	// electable lists the members of the in-sync set that run and have shown their ids.
+	// electable lists the members of the in-sync set whose nodes are up and whose replicas have opened their data.
 	electable []uint64
 	// vacant means that the partition needs an election.
 	vacant bool
@@ -103,7 +104,7 @@ func (r *round) add(p *part, step *metadata.PartitionStep) {
 	p.planned, r.steps, r.bytes = true, append(r.steps, step), r.bytes+step.SizeVT()
 }
 
-// plan adds the steps in the order of their urgency.
+// plan adds this round's steps, the most urgent first: elections, upkeep of led partitions, handovers, and then new moves.
 func (r *round) plan() error {
 	for t := range r.State.Topics() {
 		if !t.Tracked || t.Cluster != r.ClusterID {

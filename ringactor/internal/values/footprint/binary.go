@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// OfBinary returns the footprint of a message in the wire format. It includes what an Any contains,
+// OfBinary estimates the bytes that decoding a message in the wire format allocates. It includes what an Any contains,
 // because that is decoded when the message is shown as JSON.
 func OfBinary(d protoreflect.MessageDescriptor, encoded []byte) int {
 	m := meter{depth: protowire.DefaultRecursionLimit + 1}
@@ -14,7 +14,8 @@ func OfBinary(d protoreflect.MessageDescriptor, encoded []byte) int {
 	return m.total
 }
 
-// message counts fields up to the end of b, or to the end of the open group. It returns the rest.
+// message adds the memory of the fields in b, up to the end of b or of the current protobuf group. It returns the
+// unread bytes.
 func (m *meter) message(of *shape, b []byte) []byte {
 	m.enter(of)
 	defer m.leave(of)

@@ -12,7 +12,7 @@ import (
 // dynamicCost is the memory of a google.protobuf.Value in bytes. Its Struct or ListValue takes as much again.
 const dynamicCost = 80
 
-// OfJSON returns the footprint of protobuf JSON, which is decoded with that recursion limit.
+// OfJSON estimates the bytes that protojson allocates to decode text with the given recursion limit.
 func OfJSON(d protoreflect.MessageDescriptor, text []byte, recursionLimit int) int {
 	// Each level of nested messages takes up to two levels of JSON. The margin leaves the exact limit to the decoder.
 	s := scanner{text: text, meter: meter{depth: 2*recursionLimit + 8}}
@@ -84,18 +84,18 @@ func (s *scanner) more() bool {
 	return c != 0 && !s.exceeded()
 }
 
-// unquote returns the text of a string.
+// unquote returns the content of a JSON string, without quotes and escapes.
 func unquote(token []byte) []byte {
 	if bytes.IndexByte(token, '\\') < 0 {
 		return bytes.Trim(token, `"`)
 	}
 	var text string
-	_ = json.Unmarshal(token, &text) // the decoder reports it
+	_ = json.Unmarshal(token, &text) // protojson reports an invalid string later
 	return []byte(text)
 }
 
-// value counts the next value, which is a message of that shape or an array of them. Without a
-// shape it is a scalar, an array of them, or something that the decoder refuses.
+// value adds the memory of the next JSON value, which is a message of the given shape or an array of such messages. If
+// the shape is nil, the value is a scalar, an array of scalars, or something that the decoder refuses.
 func (s *scanner) value(of *shape) {
 	if s.depth < 0 {
 		s.text = nil // the decoder ends at its recursion limit
@@ -186,7 +186,7 @@ func (s *scanner) packed() {
 		s.fields(inner)
 		return
 	}
-	for s.more() { // a type with a form of its own is in the member "value"
+	for s.more() { // a well-known type with special JSON is in the member "value"
 		if string(unquote(s.token())) == "value" {
 			s.value(inner)
 		} else {
@@ -195,8 +195,8 @@ func (s *scanner) packed() {
 	}
 }
 
-// findType looks ahead for the "@type" of an open Any. The decoder does the same, to the end of the
-// object, and later encodes the content again. Both are counted here, which also bounds this search.
+// findType looks ahead for the "@type" of the current Any. The decoder also scans to the end of the object, and later
+// encodes the content again. Both costs are added to the total, which also bounds this search.
 func (s *scanner) findType() (inner *shape) {
 	ahead := scanner{text: s.text}
 	for depth, isName := 1, true; depth > 0 && !s.exceeded(); {
@@ -211,7 +211,7 @@ func (s *scanner) findType() (inner *shape) {
 		case c == '}' || c == ']':
 			depth--
 		case depth == 1 && isName && string(unquote(token)) == "@type" && ahead.peek() == '"':
-			url := ahead // the next round takes it as the value
+			url := ahead // a copy, so that the next iteration still reads this token
 			inner = packedShape(string(unquote(url.token())))
 		}
 		if depth == 1 {

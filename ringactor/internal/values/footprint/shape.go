@@ -8,8 +8,7 @@ import (
 )
 
 const (
-	// Max is the footprint that one request may have, in bytes. A larger estimate says only that it
-	// is exceeded.
+	// Max is the most bytes that decoding one request may allocate. Counting stops above Max, so larger estimates are inexact.
 	Max = 64 << 20
 	// MaxTotal is the footprint that the concurrent requests of one sort may have at a node.
 	MaxTotal = 2 * Max
@@ -21,10 +20,10 @@ const (
 	maxAnys = 100
 )
 
-// What the parts of a message cost beside their text, in bytes.
+// The memory that the parts of a decoded message take in addition to their content, in bytes.
 const (
 	valueCost   = 32 // a place in a slice that grows, or the box of an optional field
-	entryCost   = 48 // more for a place in a map
+	entryCost   = 48 // added for each entry of a map
 	messageCost = 48 // a generated struct without fields
 )
 
@@ -102,13 +101,13 @@ func packedShape(url string) *shape {
 // meter sums the footprint of one message.
 type meter struct {
 	total int
-	depth int // levels that may still open
+	depth int // how many more levels of nesting are allowed
 	anys  int // levels of Any that are open
 }
 
 func (m *meter) exceeded() bool { return m.total > Max }
 
-// enter opens a level, which the caller closes with leave. Too many levels of Any exceed the limit.
+// enter descends one level of nesting, and leave undoes that. More than maxAnys nested Anys raise the total above Max.
 func (m *meter) enter(s *shape) {
 	if m.depth--; s != nil && s.form == asAny {
 		m.anys++

@@ -57,7 +57,7 @@ func (c *Codec[T]) IsMessage() bool { return c.err == nil && c.shape == nil }
 // Encode returns the stable encoding of a value. It refuses a value that couldn't be decoded again.
 func (c *Codec[T]) Encode(value *T) ([]byte, error) { return c.encode(value, encoder{verifies: true}) }
 
-// spareBytes lets a text grow a little without being copied.
+// spareBytes is extra capacity in the encoder's buffer, so that a value can grow a little without a reallocation.
 const spareBytes = 64
 
 func (c *Codec[T]) encode(value *T, e encoder) ([]byte, error) {
@@ -67,7 +67,7 @@ func (c *Codec[T]) encode(value *T, e encoder) ([]byte, error) {
 	v := reflect.ValueOf(value).Elem()
 	if c.shape == nil {
 		text, err := protojson.MarshalOptions{EmitDefaultValues: e.complete}.Marshal(v.Interface().(proto.Message))
-		var compact bytes.Buffer // the library varies its spaces by binary
+		var compact bytes.Buffer // protojson's whitespace differs between builds
 		if err == nil {
 			err = json.Compact(&compact, text)
 		}
@@ -83,7 +83,7 @@ func (c *Codec[T]) encode(value *T, e encoder) ([]byte, error) {
 	return e.out, nil
 }
 
-// Decode returns the value in a text, without the fields that the type doesn't have. No text gives the zero value.
+// Decode decodes JSON, and ignores the fields that the type doesn't have. An empty text gives the zero value.
 func (c *Codec[T]) Decode(text []byte) (value T, err error) {
 	isRead := c.decodeOwn(text, &value, false)
 	if isRead {
@@ -116,7 +116,7 @@ func (c *Codec[T]) decode(text []byte, strict bool) (value T, err error) {
 	return value, err
 }
 
-// maxDecoded bounds the memory that a text from outside may decode to.
+// maxDecoded bounds the memory that decoding JSON from a client or an operator may allocate.
 const maxDecoded = footprint.Max
 
 // Parse implements [Form].
@@ -149,7 +149,7 @@ func (c *Codec[T]) Footprint(text []byte) int {
 		var none T
 		return footprint.OfJSON(any(none).(proto.Message).ProtoReflect().Descriptor(), text, maxTextDepth)
 	}
-	if c.shape == nil || !jsonsplit.Valid(text) { // package json decodes nothing of it
+	if c.shape == nil || !jsonsplit.Valid(text) { // package json rejects invalid JSON before it decodes anything
 		return 0
 	}
 	return surveyOf(c.shape, text).bytes

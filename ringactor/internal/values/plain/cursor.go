@@ -37,7 +37,7 @@ func (c *cursor) more() bool {
 	return false
 }
 
-// token returns the next name, or the next value if that is no container.
+// token consumes and returns the next member name or scalar value.
 func (c *cursor) token() []byte {
 	isString, start := c.peek() == '"', c.at
 	for c.at++; c.at < len(c.text); c.at++ {
@@ -54,7 +54,7 @@ func (c *cursor) token() []byte {
 	return c.text[start:]
 }
 
-// skip passes the next value, and returns how deeply that is nested.
+// skip consumes the next value, and returns its depth of nesting.
 func (c *cursor) skip() (depth int) {
 	if !c.isAtContainer() {
 		c.token()

@@ -19,14 +19,14 @@ import (
 // Its methods fill a value that is zero, and do nothing useful once it has given up.
 type decoder struct {
 	tokens
-	// exact also gives up unless the encoder would write the very same text for the result. That saves a
-	// turn from encoding its state before the handler runs.
+	// exact makes the decoder give up unless the encoder would write the very same text for the result. A turn can then
+	// detect changes by comparing with the stored text, and needn't encode its state before the handler runs.
 	exact   bool
 	depth   int
 	scratch []byte
 }
 
-// decodeOwn reports whether a decoder has read a text into v. If not, v is zero again.
+// decodeOwn tries to read text into v with the fast decoder, and reports whether that worked. If not, v is reset to zero.
 func decodeOwn(s *shape, text []byte, v reflect.Value, exact bool) bool {
 	d := decoder{tokens: tokens{text: text}, exact: exact}
 	d.value(s, v)
@@ -116,7 +116,7 @@ func (d *decoder) binary(v reflect.Value) {
 
 func (d *decoder) opaque(s *shape, v reflect.Value) {
 	text := d.anyValue()
-	d.require(s.t.Name() != "") // whether package json sees the methods of other types depends on their place
+	d.require(s.t.Name() != "") // package json doesn't always call the methods of an unnamed type
 	switch {
 	case d.gaveUp:
 	case s.t == timeType:
@@ -131,7 +131,7 @@ func (d *decoder) opaque(s *shape, v reflect.Value) {
 	}
 	if d.exact && !d.gaveUp && s.t != encodedType {
 		e := encoder{out: d.scratch[:0]}
-		f := e.zero(s, v) // the value may be a zero field, whose methods needn't work
+		f := e.zero(s, v) // the type's methods may panic on a zero value
 		d.require(f == nil && bytes.Equal(e.out, text))
 		d.scratch = e.out
 	}
@@ -191,7 +191,7 @@ func (d *decoder) dictionary(s *shape, v reflect.Value) {
 	d.expect('}')
 }
 
-// key reads the key of a map, and returns its name.
+// key decodes a map's key into key, and returns the JSON member name that it was read from.
 func (d *decoder) key(s *shape, key reflect.Value) []byte {
 	start := d.at
 	name := d.unquoted()

@@ -11,7 +11,7 @@ type Edit[T any] struct {
 	Value T
 
 	codec *Codec[T]
-	// before is stored as this program would encode it, and so lacks the unknown fields.
+	// stored is the text that was read. before is the same value as this program encodes it, without the unknown fields.
 	stored, before []byte
 	memory         *Memory
 }
@@ -19,7 +19,7 @@ type Edit[T any] struct {
 // Open decodes a stored value.
 func (c *Codec[T]) Open(stored []byte) (*Edit[T], error) { return c.OpenIn(&Memory{}, stored) }
 
-// OpenIn decodes the state of a turn.
+// OpenIn decodes a turn's stored state, and remembers in m the fields that the type doesn't have.
 func (c *Codec[T]) OpenIn(m *Memory, stored []byte) (*Edit[T], error) {
 	e := &Edit[T]{codec: c, stored: stored, memory: m}
 	isExact := c.decodeOwn(stored, &e.Value, true)
@@ -43,8 +43,8 @@ func (c *Codec[T]) treeOf(k *keeper, value *T, text, stored []byte) *tree {
 	return t
 }
 
-// Encode ends the turn. It returns the new text with the fields that the type doesn't have, except for those
-// with the removed paths. It returns the stored text itself if Value has not changed.
+// Encode returns the text to store at the end of a turn. It keeps the stored fields that the type doesn't have, unless
+// their paths are in removed. It returns the stored text itself if Value has not changed.
 func (e *Edit[T]) Encode(removed []string) (text []byte, changed bool, err error) {
 	c, k := e.codec, e.memory.k
 	if text, err = c.encode(&e.Value, encoder{verifies: true, expected: len(e.before)}); err != nil { // a value that an earlier version has let through can still be read
@@ -113,7 +113,8 @@ func (c *Codec[T]) NoteItem(m *Memory, at func() Place, value T, stored []byte) 
 	}
 }
 
-// Replace returns the new text of an item. stored is nil if the item is new. The turn may still be refused when it ends.
+// Replace encodes an item's new value together with its unknown fields. stored is nil if the item is new. [Edit.Encode]
+// may still fail the turn if it finds that an unknown field could be lost.
 func (c *Codec[T]) Replace(m *Memory, at Place, stored []byte, value *T, removed []string) ([]byte, error) {
 	text, err := c.Encode(value)
 	if err != nil || c.shape == nil || m.k == nil && c.isKnown(m, stored) {
@@ -131,7 +132,7 @@ func (c *Codec[T]) Replace(m *Memory, at Place, stored []byte, value *T, removed
 	return whole, k.err
 }
 
-// isKnown reports whether this program loses nothing by replacing a stored text.
+// isKnown reports whether a stored text can be overwritten without carrying over any unknown fields.
 func (c *Codec[T]) isKnown(m *Memory, stored []byte) bool {
 	if stored == nil || c.decodeOwn(stored, new(T), true) {
 		return true

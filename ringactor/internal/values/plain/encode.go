@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// maxDepth is below the depth that package json can decode. It also ends a value that contains itself.
+// maxDepth limits a value's nesting to less than package json can decode. It also stops the encoding of a cyclic value.
 const maxDepth = 1000
 
 // encoder writes JSON that package json reads. That package's own encoder keeps zero values, and
@@ -18,14 +18,14 @@ type encoder struct {
 	out []byte
 	// complete keeps zero values, for readers who don't have the type.
 	complete bool
-	// verifies makes sure that the types which write themselves can read the result.
+	// verifies makes the encoder check that types with their own marshal methods can unmarshal what they have written.
 	verifies bool
 	// expected is the likely length of the text, if it is known.
 	expected int
 	depth    int
 }
 
-// fault is why a value can't be encoded. Its path grows on the way out.
+// fault says why a value can't be encoded. Each enclosing value prepends its field or index to path as the recursion unwinds.
 type fault struct{ path, why string }
 
 func (f *fault) Error() string { return f.path + " " + f.why }
@@ -117,7 +117,7 @@ func (e *encoder) text(s string) *fault {
 	return nil
 }
 
-// quoted writes a scalar within a string, for the tag option of that name.
+// quoted writes a scalar within a JSON string, for a field with the tag option "string".
 func (e *encoder) quoted(v reflect.Value) *fault {
 	var inner encoder
 	if f := inner.scalar(v); f != nil {
@@ -175,7 +175,8 @@ func (e *encoder) object(s *shape, v reflect.Value) *fault {
 	return nil
 }
 
-// zeroField writes a zero that has no JSON, such as an enum that isn't set, as null, unless the field is left out.
+// zeroField writes a field that has its zero value, unless omitsZero leaves it out. A zero that can't be encoded, such
+// as an unset enum, is written as null.
 func (e *encoder) zeroField(f *field, v reflect.Value) {
 	if f.omitsZero() {
 		return

@@ -14,13 +14,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 )
 
-// Field is a place within a type, and what is stored there.
+// Field is the path of a field within a type, and the form in which that field is stored.
 type Field = schema.Field
 
 // Fields implements [Form]. It returns at most schema.MaxFields, which the caller must not change.
 func (c *Codec[T]) Fields() []Field { return outlineOf(c).fields }
 
-// outline is what comparisons of versions need to know of a type.
+// outline describes a type's fields, so that two versions of the type can be compared.
 type outline struct {
 	shape  *shape // nil if the type can't be stored
 	fields []Field
@@ -106,7 +106,7 @@ func (seen messageShapes) of(m protoreflect.MessageDescriptor) *shape {
 	}
 	s := &shape{t: reflect.TypeFor[json.RawMessage](), form: opaque}
 	seen[m.FullName()] = s
-	if m.FullName().Parent() == "google.protobuf" { // these have a JSON of their own
+	if m.FullName().Parent() == "google.protobuf" { // well-known types have special JSON forms
 		return s
 	}
 	s.form = object

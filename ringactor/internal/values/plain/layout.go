@@ -16,7 +16,7 @@ import (
 // field Amount may find {"Cents":500} after a rename, or after the rollback of a program that added Cents and
 // had an Amount of 0. The two cases differ in whether the writer's type had both fields.
 
-// Layout says which fields a type has. It is stored, as the sorted tokens of their paths.
+// Layout says which fields a type has. It consists of a short hash of each field's path, in sorted order, and is stored.
 type Layout string
 
 const (
@@ -59,14 +59,14 @@ func (l Layout) has(path string) bool {
 	return false
 }
 
-// Misreading is a stored field that its reader may know under another name.
+// Misreading describes a stored field that the reading program seems to have renamed, and would therefore read as zero.
 type Misreading struct {
 	Stored, Instead string
 	// IsCertain says that no type which had Stored also had Instead. Otherwise the writer's type is unknown.
 	IsCertain bool
 }
 
-// String continues a sentence that begins with the name of the value.
+// String describes the problem as a sentence without a subject. Callers put the value's name before it.
 func (m *Misreading) String() string {
 	if m.IsCertain {
 		return fmt.Sprintf("has the field %.100s, and this program has %s instead: keep the stored name with a json tag, or keep both fields", m.Stored, m.Instead)
@@ -86,7 +86,7 @@ func (r *reading) read(text []byte) *Misreading {
 		return nil
 	}
 	var value any
-	_ = json.Unmarshal(text, &value) // its decoder reports that
+	_ = json.Unmarshal(text, &value) // invalid JSON is reported when the value is decoded
 	r.paths, r.harmless = map[*shape]string{}, map[string]bool{}
 	r.visit(r.shape, "", value)
 	return r.found
@@ -97,9 +97,9 @@ type reading struct {
 	*outline
 	writers  []Layout
 	paths    map[*shape]string // the path of each shape that is being visited
-	harmless map[string]bool   // by path
+	harmless map[string]bool   // the paths of unknown fields that proved not to be renamed
 	found    *Misreading
-	// tellsScalarsApart says that a text, a number and a boolean are never the same field under two names.
+	// tellsScalarsApart rules out a rename between different JSON scalars, such as a stored string and a numeric field.
 	tellsScalarsApart bool
 }
 
@@ -171,7 +171,7 @@ func isOtherScalar(f Field, value any) bool {
 	isNumber := slices.Contains([]string{"int", "uint", "float"}, strings.TrimRight(f.Form, "0123456789"))
 	switch v := value.(type) {
 	case string:
-		_, err := strconv.ParseFloat(v, 64) // protobuf writes large numbers as texts
+		_, err := strconv.ParseFloat(v, 64) // protobuf JSON writes 64-bit integers as strings
 		return isBoolean || isNumber && err != nil
 	case float64:
 		return isText || isBoolean

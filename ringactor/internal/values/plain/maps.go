@@ -53,7 +53,7 @@ func (s *shape) keyText(key reflect.Value) (string, error) {
 	return key.String(), nil
 }
 
-// readKey returns how a map writes the key that it reads from a name.
+// readKey decodes a member name as a map key and encodes it again, which gives the key's canonical spelling.
 func (s *shape) readKey(name string) (string, *fault) {
 	if !s.hasTextKeys {
 		if number, err := strconv.ParseInt(name, 10, 64); err == nil {

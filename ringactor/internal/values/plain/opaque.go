@@ -11,8 +11,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
 )
 
-// Package json reads 10,000 levels. A value leaves room for the journal of a workflow, and the journal
-// leaves room for an export.
+// Package json decodes at most 10,000 levels of nesting. These limits leave room to embed a value in a workflow's
+// journal, and the journal in an export.
 const (
 	maxTextDepth  = 9900
 	wrappingDepth = 50
@@ -43,18 +43,18 @@ func (e *encoder) opaque(s *shape, v reflect.Value) *fault {
 	}
 	if s.t == timeType {
 		t, _ := reflect.TypeAssert[time.Time](v)
-		if _, offset := t.Zone(); offset%60 != 0 { // the format would cut the seconds, and so move the instant
+		if _, offset := t.Zone(); offset%60 != 0 { // RFC 3339 would drop the offset's seconds, and so change the instant
 			t = t.UTC()
 			v = reflect.ValueOf(t)
 		}
-		if out, err := t.AppendText(append(e.out, '"')); err == nil { // as below, but much faster
+		if out, err := t.AppendText(append(e.out, '"')); err == nil { // much faster than package json
 			e.out = append(out, '"')
 			return nil
 		}
 	}
 	var encoded bytes.Buffer
 	to := json.NewEncoder(&encoded)
-	to.SetEscapeHTML(false) // which would make a text up to six times as long
+	to.SetEscapeHTML(false) // escaping would make a text up to six times as long
 	if err := to.Encode(pointerTo(v).Interface()); err != nil {
 		return &fault{why: fmt.Sprintf("can't be encoded: %v", err)}
 	}
@@ -80,7 +80,7 @@ func pointerTo(v reflect.Value) reflect.Value {
 	return p
 }
 
-// readBack decodes what a type has written. It may refuse that, or panic.
+// readBack decodes the JSON that a type's own marshal method has written. It returns an error or a panic as a fault.
 func readBack(t reflect.Type, text []byte) (_ reflect.Value, f *fault) {
 	unreadable := func(why string) *fault {
 		return &fault{why: fmt.Sprintf("is written as %.50s, which a %v can't read back: %s", text, t, why)}
@@ -112,8 +112,8 @@ func (e *encoder) zero(s *shape, v reflect.Value) (f *fault) {
 	return e.value(s, v)
 }
 
-// borrowsFromPointer reports whether a struct has its methods from a pointer that it embeds. That pointer is nil
-// when a value is read.
+// borrowsFromPointer reports whether a struct inherits its marshal methods from an embedded pointer. That pointer is
+// nil in a new value, so decoding would panic.
 func borrowsFromPointer(t reflect.Type) bool {
 	if t.Kind() != reflect.Struct {
 		return false

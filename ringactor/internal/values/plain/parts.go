@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// findParts notes what can be known of the inside of a struct, or of a type that encodes itself.
+// findParts walks a struct, or a type with its own marshal methods, to set s.structs and s.largestPart.
 func (s *shape) findParts(t reflect.Type, seen map[reflect.Type]bool) {
 	if seen[t] {
 		return

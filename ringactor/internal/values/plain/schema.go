@@ -57,7 +57,7 @@ func (s *shape) schema(complete bool, within []*shape) Schema {
 	}
 }
 
-// leaf names a shape that contains no other.
+// leaf returns the type name that schemas use for a shape without fields or elements, such as "string" or "bytes".
 func (s *shape) leaf() string {
 	switch kind := s.t.Kind(); {
 	case s.form == binary:

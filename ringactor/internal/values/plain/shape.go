@@ -20,8 +20,8 @@ type shape struct {
 	form form
 	// elem is set for a pointer, a list and a map, and fields for a struct.
 	elem   *shape
-	fields []field // by name
-	// hasTextKeys says that the keys of a map write themselves.
+	fields []field // sorted by name
+	// hasTextKeys says that a map's keys are converted by their MarshalText and UnmarshalText methods.
 	hasTextKeys bool
 
 	// structs lists the type of a struct and the types that it embeds. For a type that encodes itself it lists all
@@ -35,13 +35,13 @@ type form uint8
 const (
 	scalar form = iota
 	binary      // a []byte, in base64
-	opaque      // a type that encodes itself
+	opaque      // a type with its own methods to marshal JSON or text
 	pointer
 	list
 	dictionary
 	object
 	quoted  // a scalar with the tag option "string"
-	dynamic // an interface with one of JSON's own values
+	dynamic // an any that holds one of the types in dynamicShapes
 )
 
 type field struct {
@@ -63,8 +63,8 @@ var (
 // shapes holds the shapes that are being built, by type, so that a type may contain itself.
 type shapes map[reflect.Type]*shape
 
-// of returns the shape of a type, or why its values would not come back as they were. path names the
-// place of the type, for that error.
+// of returns the shape of a type, or an error if its values wouldn't survive encoding and decoding. path names the
+// field that has the type, for that error.
 func (seen shapes) of(t reflect.Type, path string) (*shape, error) {
 	if s := seen[t]; s != nil {
 		return s, nil
@@ -129,7 +129,7 @@ func formOf(t reflect.Type) (form, error) {
 
 func isInteger(kind reflect.Kind) bool { return kind >= reflect.Int && kind <= reflect.Uint64 }
 
-// hidesFields reports whether a struct with several fields has its methods from an embedded field.
+// hidesFields reports whether a struct embeds a type with marshal methods, which would leave out the struct's other fields.
 func hidesFields(t reflect.Type) bool {
 	for i := 0; t.Kind() == reflect.Struct && t.NumField() > 1 && i < t.NumField(); i++ {
 		if f, p := t.Field(i), reflect.PointerTo(t.Field(i).Type); f.Anonymous && (p.Implements(jsonMarshaler) || p.Implements(textMarshaler)) {
@@ -221,7 +221,7 @@ func Conflict(a, b Form) bool {
 	return x != nil && y != nil && x.exceeds(y) && y.exceeds(x)
 }
 
-// innermost returns what a pointer, a list or a map ultimately contains, which may be itself.
+// innermost follows pointers, lists and maps to the shape of their elements. For any other shape it returns s.
 func (s *shape) innermost() *shape {
 	for seen := map[*shape]bool{}; s != nil && s.elem != nil && !seen[s]; s = s.elem {
 		seen[s] = true

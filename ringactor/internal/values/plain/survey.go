@@ -19,21 +19,23 @@ type survey struct {
 	isStrict bool
 
 	bytes int
-	// mayHaveUnknown says that the text has a field which the type lacks, or may have one within a type that reads itself.
+	// mayHaveUnknown says that the text has a field which the type lacks, or may have one within a type with its own
+	// unmarshaler.
 	mayHaveUnknown bool
 }
 
-// What a value costs beside the size of its type, in bytes.
+// The memory that a decoded value takes in addition to the size of its type, in bytes.
 const (
-	entryCost   = 48 // in a map
-	mapCost     = 8  // times an entry, because that is the smallest table
-	dynamicCost = 48 // in an interface, or in a type that reads itself
+	entryCost   = 48 // for each entry of a map
+	mapCost     = 8  // not bytes, but the entries that even the smallest map allocates
+	dynamicCost = 48 // for a value in an interface, or in a type with its own unmarshaler
 )
 
 // untyped stands for the shape of an unknown field.
 var untyped = &shape{t: reflect.TypeFor[struct{}](), form: opaque}
 
-// checkText returns why a text from outside can't be taken for a value of a shape, which may be nil.
+// checkText returns an error if untrusted JSON is invalid, too deep or too large, or if decoding would silently change
+// it. With a nil shape it checks only the syntax and the depth.
 func checkText(s *shape, text []byte) error {
 	switch {
 	case !utf8.Valid(text):
@@ -104,7 +106,7 @@ func isRounded(token string) bool {
 	return err == nil && !strings.ContainsAny(token, ".eE") && strconv.FormatFloat(number, 'f', -1, 64) != token
 }
 
-// inner returns the shape and the cost of the values in a container that is no struct.
+// inner returns the shape of the elements of a container other than a struct, and the bytes that each decoded element takes.
 func (s *shape) inner() (_ *shape, bytes int) {
 	switch {
 	case s.form == dictionary:
@@ -154,7 +156,7 @@ func (v *survey) members(s *shape) *fault {
 	return nil
 }
 
-// member counts a member of an object, and returns the name by which its type knows it.
+// member adds the memory of an object's member, and returns the member's canonical name and the shape of its value.
 func (v *survey) member(s *shape, quoted []byte, number int) (string, *shape) {
 	if s.form == object {
 		if f := s.fieldNamed(quoted); f != nil {

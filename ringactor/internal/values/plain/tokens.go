@@ -49,7 +49,7 @@ func (t *tokens) expectWord(word string) {
 	}
 }
 
-// separator passes the comma before all but the first element.
+// separator consumes the comma before each element but the first.
 func (t *tokens) separator(index int) {
 	if index > 0 {
 		t.expect(',')
@@ -87,7 +87,7 @@ var needsEscape = func() (table [256]bool) {
 	return table
 }()
 
-// unquoted returns the content of a string, which may be a part of the text.
+// unquoted consumes a JSON string and returns its content, which may share memory with the input.
 func (t *tokens) unquoted() (content []byte) {
 	t.expect('"')
 	content = t.unescaped()
@@ -133,7 +133,7 @@ func (t *tokens) hexDigit() byte {
 	return byte(n)
 }
 
-// anyValue returns the text of the next value if that is valid, which the caller has to check.
+// anyValue consumes the next JSON value and returns its text. The caller has to check that the text is valid.
 func (t *tokens) anyValue() []byte {
 	rest, n, depth, inString := t.text[t.at:], 0, 0, false
 	for ; n < len(rest); n++ {

@@ -10,28 +10,29 @@ import (
 	"unsafe"
 )
 
-// node is a part of a value that a turn has read or is writing.
+// node is one JSON value in the tree of a state, message or item that a turn has read or is writing.
 type node struct {
-	name     string // within an object
+	name     string // the member name, if the parent is an object
 	text     []byte // as this program encodes it
 	children []*node
 	// shape is never a pointer. The parts of a value that encodes itself have the shape of that value.
 	shape *shape
-	// isOmitted says that it is a zero field, which its struct leaves out.
+	// isOmitted says that the node is a zero field, which the encoding of its struct leaves out.
 	isOmitted bool
-	// identity is a hash of the numbers of its strings, and 0 without any. An assignment keeps it, and decoding
-	// gives each string its own. So it tells apart values that look the same.
+	// identity is a hash of which strings in memory the node contains (see numberOf), or 0 if it has none. An
+	// assignment keeps the identity, while decoding allocates new strings. So it tells apart values that look the same.
 	identity uint64
 
-	unknown []*node // the members that this program lacks
-	// spelling is the stored text of a leaf that encodes itself, if that differs, as for a new value of an enum.
+	unknown []*node // the stored members for which this program has no field
+	// spelling is the stored text of a value whose own marshal method would write something else, such as an enum value
+	// that only a newer program knows.
 	spelling []byte
-	// carried is the path of an unknown field in it, at any depth, and empty if there is none.
+	// carried is the path of an unknown field at any depth within the node, or empty if there is none.
 	carried string
 
 	fate    fate // set in nodes that were read
-	isTaken bool // the node is written to another place
-	// mayBeChance says that it was taken for lack of anything that tells it from an equal new value.
+	isTaken bool // the turn has moved or copied the node to another place
+	// mayBeChance says that the node counts as moved only because a written struct equals it. That struct may really be new.
 	mayBeChance bool
 	// In a node that is written, source is the read node that it is the same as, and replaced is the read node whose
 	// place it takes.
@@ -60,7 +61,7 @@ func parseAt(c *cursor) *node {
 func (n *node) isList() bool   { return n.text[0] == '[' }
 func (n *node) isObject() bool { return n.text[0] == '{' }
 
-// isStruct reports whether a newer program may know further members of the node.
+// isStruct reports whether the node is an object to which a newer program may have added fields.
 func (n *node) isStruct() bool {
 	return n.isObject() && (n.shape.form == object || n.shape.form == opaque && !n.shape.isVerbatim())
 }
@@ -93,7 +94,7 @@ func (n *node) pathOf(child *node, path string) string {
 // tree is the root node of a state, a message or an item, with the text from which it was read.
 type tree struct {
 	*node
-	stored []byte // nil if it is being written
+	stored []byte // nil for a value that is being written
 }
 
 // newTree builds the tree of a value from the value and its encoding.
@@ -142,7 +143,8 @@ func (k *keeper) numberOf(text string) uint64 {
 	return k.strings[data]
 }
 
-// describeFields adds the zero fields in which a newer program may have stored something.
+// describeFields describes the fields of a struct. It also adds nodes for the zero fields that the encoding leaves out,
+// if a newer program may have stored unknown fields within them.
 func (k *keeper) describeFields(n *node, v reflect.Value) {
 	written := n.children
 	n.children = nil
@@ -196,7 +198,7 @@ func (n *node) attachParts(stored *node, path string, removed []string) {
 	})
 }
 
-// eachStored visits the parts of a node's stored form, each with its child or nil.
+// eachStored calls visit for each member or element of stored, with the matching child of n or nil.
 func (n *node) eachStored(stored *node, visit func(child, part *node)) {
 	if n.isList() && stored.isList() {
 		for i, part := range stored.children[:min(len(stored.children), len(n.children))] {
@@ -211,8 +213,8 @@ func (n *node) eachStored(stored *node, visit func(child, part *node)) {
 	}
 }
 
-// ignoresRestOf reports whether a type that reads itself gets the same value without the stored members that it
-// doesn't write. Otherwise it knows them, for example as its former names.
+// ignoresRestOf reports whether a type with its own unmarshaler ignores the stored members that it doesn't write, which
+// makes them unknown fields. The type may instead read them, for example as the former names of its fields.
 func (n *node) ignoresRestOf(stored *node) bool {
 	written := n.without(stored)
 	if bytes.Equal(written, stored.text) {
@@ -222,7 +224,7 @@ func (n *node) ignoresRestOf(stored *node) bool {
 	return json.Unmarshal(written, value.Interface()) == nil && e.zero(n.shape, value.Elem()) == nil && bytes.Equal(e.out, n.text)
 }
 
-// without returns a stored form without the members that the node lacks.
+// without returns the JSON of stored without the members that n lacks.
 func (n *node) without(stored *node) []byte {
 	if n.text[0] != stored.text[0] || len(stored.children) == 0 || n.isList() && len(n.children) != len(stored.children) {
 		return stored.text
@@ -236,7 +238,7 @@ func (n *node) without(stored *node) []byte {
 	return n.join(parts)
 }
 
-// render returns the text of a node with its unknown fields, for a place with a path.
+// render returns the JSON of a node with its unknown fields, except for the removed paths. path is where the node is written.
 func (n *node) render(path string, removed []string) []byte {
 	switch {
 	case n.source != nil:
@@ -267,7 +269,7 @@ func (n *node) render(path string, removed []string) []byte {
 	return n.join(parts)
 }
 
-// join returns a container like the node, with other parts.
+// join encodes parts as a JSON object if n is an object, and otherwise as an array.
 func (n *node) join(parts []*node) []byte {
 	e := encoder{out: []byte{n.text[0]}}
 	for _, part := range parts {

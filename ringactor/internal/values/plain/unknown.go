@@ -24,7 +24,7 @@ const maxRemembered = 2 << 20
 // value is empty, and costs nothing.
 type Memory struct{ k *keeper }
 
-// Place names an item. The zero value is the state.
+// Place names an item of a collection. The zero value stands for the key's state.
 type Place struct{ Collection, Name string }
 
 // fate is what a turn has done with a part of a value that it has read.
@@ -32,7 +32,7 @@ type fate uint8
 
 const (
 	stays  fate = iota
-	edited      // or replaced, which looks the same
+	edited      // changed in place or replaced, which look the same
 	emptied
 	gone
 	given // a part of the turn's message
@@ -47,13 +47,13 @@ type keeper struct {
 	size    int
 	places  map[string]map[string]*tree
 	twins   map[likeness]*twins
-	// aliases leads from the identities of a value that was read again to the identities from its first read.
+	// aliases maps the node identities of an item that the turn has read again to the identities from its first read.
 	aliases map[uint64]uint64
 	strings map[*byte]uint64 // see numberOf
 
 	fresh []*shape // the shapes of the written structs that seem to be new
-	// doubts lists the twins that an edited struct now equals. The struct may really be one of these
-	// twins that was moved.
+	// doubts lists the groups of read structs that a seemingly edited struct now equals. The handler may instead have
+	// moved one of them into that place.
 	doubts []*twins
 	err    error
 }
@@ -73,8 +73,8 @@ type twins struct {
 	whole   []byte // the first twin's text, with its unknown fields
 	differ  bool   // the twins differ in their unknown fields
 	given   *node  // a twin from the turn's message, if there is any
-	passed  int    // see next
-	doubted string // the field that is at stake, if they are among the doubts
+	passed  int    // how far the method next has searched in nodes
+	doubted string // the unknown field at risk, if this group is in keeper.doubts
 }
 
 func (t *twins) add(n *node) {
@@ -124,7 +124,7 @@ func (m *Memory) Clear(collection string) {
 
 func (n *node) setFate(f fate) { n.walk(func(part *node) { part.fate = f }) }
 
-// remember adds a value that was read.
+// remember records the value that was read from a place, so that later writes can keep its unknown fields.
 func (k *keeper) remember(at Place, t *tree) {
 	if first := k.places[at.Collection][at.Name]; first != nil {
 		k.alias(t.node, first.node)
@@ -163,7 +163,7 @@ func (k *keeper) index(removed []string) {
 	k.indexed = len(k.read)
 }
 
-// write returns the text of a value for a place, with the unknown fields that belong to it.
+// write returns the JSON to store for a state or an item, including its unknown fields, and whether that is a change.
 func (k *keeper) write(at Place, t *tree, removed []string) (text []byte, changed bool) {
 	k.index(removed)
 	k.resolveAliases(t)
@@ -183,7 +183,7 @@ func (n *node) keep(old *node) {
 	old.setFate(stays)
 }
 
-// pair matches a written node and its parts with what was in their place.
+// pair matches a written node and its children with the nodes that were read from the same positions.
 func (k *keeper) pair(n, old *node) {
 	switch {
 	case n.identity == old.identity && bytes.Equal(n.text, old.text):
@@ -206,7 +206,8 @@ func (k *keeper) pair(n, old *node) {
 	}
 }
 
-// pairElements first pairs the elements that are certainly the same, and then those that were made again from equal strings.
+// pairElements matches the elements of a written list with those of the list that was read. It first pairs elements
+// that share their strings in memory, and then elements that only have equal JSON.
 func (k *keeper) pairElements(n, old *node) {
 	k.pairEqual(n, old, (*node).likeness, func(*node) bool { return true })
 	k.pairEqual(n, old, func(e *node) likeness { return likeness{text: string(e.text)} }, func(e *node) bool { return k.twins[e.likeness()] == nil })
@@ -250,7 +251,7 @@ func (k *keeper) pairEqual(n, old *node, likenessOf func(*node) likeness, mayPai
 	}
 }
 
-// trace finds out where the structs in a written node have come from.
+// trace decides for each unpaired struct in a written node whether it was moved or copied there, edited in place, or is new.
 func (k *keeper) trace(n *node) {
 	if n.source != nil {
 		return
@@ -295,7 +296,7 @@ func (t *twins) next() *node {
 	return cmp.Or(t.given, t.nodes[0])
 }
 
-// take explains a written struct as one that was moved or copied.
+// take treats a written struct as a move or a copy of an equal struct that was read, whose unknown fields it gets.
 func (k *keeper) take(n *node, same *twins) {
 	if same.differ {
 		k.refuse(same.carried)
@@ -313,10 +314,12 @@ func (k *keeper) take(n *node, same *twins) {
 	n.source.walk(func(part *node) { part.isTaken = true })
 }
 
-// edit explains a written struct as a change of the one that was in its place. same may be nil.
+// edit treats a written struct as an edit of the struct that was in its place, whose unknown fields it keeps. same
+// holds the read structs that equal the written struct, and may be nil.
 func (k *keeper) edit(n *node, same *twins) {
 	for _, member := range n.replaced.unknown {
-		// A type that writes itself may have left a member out because it was zero.
+		// A member isn't unknown if the type's own marshal method writes it now, and only left it out before because it
+		// was zero.
 		isWritten := n.shape.form == opaque && slices.ContainsFunc(n.children, func(child *node) bool { return child.name == member.name })
 		if !isWritten {
 			n.unknown = append(n.unknown, member)
@@ -361,7 +364,7 @@ func (k *keeper) check() error {
 
 func (k *keeper) checkFate(n *node) {
 	switch {
-	case n.mayBeChance && n.fate != gone: // copied, or made again
+	case n.mayBeChance && n.fate != gone: // a copy can't be told from an equal new value
 		k.refuse(n.carried)
 	case len(n.unknown) == 0:
 	case n.isTaken && (n.fate == edited || n.fate == emptied): // copied and then edited, or moved and then replaced

@@ -15,12 +15,12 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// Form is a [Codec] without the type of its values.
+// Form is a [Codec] without its type parameter.
 type Form interface {
 	Check() error
-	// Parse returns the stable encoding of a text from outside. It refuses unknown fields.
+	// Parse validates a client's JSON, and returns the stable encoding of its value. It refuses unknown fields.
 	Parse(text []byte) ([]byte, error)
-	// CheckStored is Parse for a text that is to be stored as it is, and may have unknown fields.
+	// CheckStored validates JSON that will be stored unchanged. Unlike Parse, it allows unknown fields.
 	CheckStored(text []byte) error
 	// Footprint returns about how many bytes a text takes once it is decoded.
 	Footprint(text []byte) int
@@ -32,33 +32,34 @@ type Form interface {
 	layout() *shape
 }
 
-// Type is a named sort of [Value]. It is its own protobuf descriptor and message type, and looks like a
-// BytesValue with another name.
+// Type is the named type of a [Value]. It is its own protobuf descriptor and message type, and looks like a BytesValue
+// with another name.
 type Type struct {
 	protoreflect.MessageDescriptor
 	name protoreflect.FullName
-	// Form is nil for the type under which a name is registered, because several Go types may share a name.
+	// Form is nil in the Type that protobuf's global registry holds, because several Go types may share a name.
 	Form Form
 	// Versions reads the texts that earlier versions of the type have stored. It is set only for the state of a kind.
 	Versions Versions
-	// writer is computed late, because protobuf types can't be inspected while the program initializes.
+	// writer is computed on first use, because protobuf types can't be inspected while the program initializes.
 	writer func() Writer
 }
 
 // Versions reads the stored texts of a type whose form has changed.
 type Versions interface {
-	// Import is [Type.Import].
+	// Import checks an operator's JSON and returns the text to store, for [Type.Import].
 	Import(text []byte) ([]byte, error)
 	// Footprint estimates the decoded size of a text, using the type of the version in which it was written.
 	Footprint(text []byte) int
-	// Unwrap returns the value in a text with its form, which is nil if the program lacks that version.
+	// Unwrap returns the codec of the version that wrote a stored text, and the value's JSON within that text. The
+	// codec is nil if the program lacks that version.
 	Unwrap(text []byte) (Form, []byte)
 }
 
 var registering sync.Mutex
 
-// Name returns the name of a type. Names are stored: "go", and then the parts with dots between them.
-// A dash becomes an underscore, and a part that begins with a digit gets one before it.
+// Name builds a type's protobuf name, which is stored: "go" and the parts, joined with dots. A dash becomes an
+// underscore, and a part that is empty or begins with a digit gets a leading underscore.
 func Name(parts ...string) protoreflect.FullName {
 	name := "go"
 	for _, part := range parts {
@@ -70,13 +71,13 @@ func Name(parts ...string) protoreflect.FullName {
 	return protoreflect.FullName(name)
 }
 
-// NewType returns a type, and lets the program unpack values of its name.
+// NewType returns a type, and registers its name with protobuf so that its values can be unpacked from an Any.
 func NewType(name protoreflect.FullName, form Form) *Type {
 	registered := &Type{MessageDescriptor: (*wrapperspb.BytesValue)(nil).ProtoReflect().Descriptor(), name: name, writer: func() Writer { return "" }}
 	registering.Lock()
 	defer registering.Unlock()
 	if _, err := protoregistry.GlobalTypes.FindMessageByName(name); err != nil {
-		_ = protoregistry.GlobalTypes.RegisterMessage(registered) // the name is free
+		_ = protoregistry.GlobalTypes.RegisterMessage(registered) // can't fail, because the name isn't registered yet
 	}
 	return &Type{MessageDescriptor: registered.MessageDescriptor, name: name, Form: form, writer: sync.OnceValue(func() Writer { return writerFor(form) })}
 }
@@ -87,7 +88,7 @@ var Item = NewType(Name("Value"), nil)
 // FullName returns the type's name, which is stored with each message.
 func (t *Type) FullName() protoreflect.FullName { return t.name }
 
-// Name is the last part of the full name.
+// Name returns the part of the type's full name after the last dot.
 func (t *Type) Name() protoreflect.Name { return t.name.Name() }
 
 // Descriptor implements protoreflect.MessageType.
@@ -99,7 +100,7 @@ func (t *Type) New() protoreflect.Message { return (&Value{t: t}).ProtoReflect()
 // Zero implements protoreflect.MessageType.
 func (t *Type) Zero() protoreflect.Message { return t.New() }
 
-// Of returns a value with a text. If err isn't nil, encoding the value fails with it.
+// Of wraps JSON in a message of this type. If err isn't nil, marshaling the message fails with err.
 func (t *Type) Of(text []byte, err error) *Value {
 	return &Value{t: t, json: wrapperspb.BytesValue{Value: text}, err: err, writer: t.writer()}
 }
@@ -112,13 +113,13 @@ func (t *Type) TextOf(m proto.Message) ([]byte, bool) {
 
 // The gateway finds the next four methods through an interface of its own.
 
-// ParseJSON returns the value in a text from outside.
+// ParseJSON validates a client's JSON, and returns it as a message of this type.
 func (t *Type) ParseJSON(text []byte) (proto.Message, error) {
 	stored, err := t.Form.Parse(text)
 	return t.Of(stored, nil), err
 }
 
-// CompleteJSON returns the text of a value for readers outside.
+// CompleteJSON returns a message's JSON with all zero values written out, for clients that don't have the Go type.
 func (t *Type) CompleteJSON(m proto.Message) ([]byte, error) {
 	if err := t.CheckWriter(m); err != nil {
 		return nil, err
@@ -141,7 +142,7 @@ func (t *Type) Footprint(text []byte) int {
 	return 0
 }
 
-// Import returns what is stored for a text that an operator imports, or why it is refused. It may have unknown fields.
+// Import checks JSON that an operator imports, and returns the text to store. The JSON may have unknown fields.
 func (t *Type) Import(text []byte) ([]byte, error) {
 	if err := checkText(nil, text); err != nil {
 		return nil, err
@@ -162,7 +163,7 @@ type Declared struct {
 	Collections map[string]Collection
 }
 
-// Collection describes the items of one name.
+// Collection describes the items of one of a kind's collections.
 type Collection struct {
 	Values     *Type
 	IsNumbered bool
@@ -184,7 +185,7 @@ func (v *Value) JSON() []byte {
 	return v.json.GetValue()
 }
 
-// FormOf returns the form with which this program has made a message, or nil if it is unknown.
+// FormOf returns the codec with which this program has made a message, or nil if the codec is unknown.
 func FormOf(m proto.Message) Form {
 	v, _ := m.(*Value)
 	return v.typ().Form

@@ -14,15 +14,15 @@ type Writer string
 // maxWriterParts is the most parts that a Carrier has.
 const maxWriterParts = 2
 
-// Carrier is the form of a runtime's message that contains encoded values of the app.
+// Carrier is implemented by the [Form] of an internal message that wraps encoded values of the app.
 type Carrier interface {
 	// PartForms returns the types of the app's values in the message.
 	PartForms() []Form
-	// PartsIn returns the values in a text, one for each form.
+	// PartsIn returns the JSON of the app's values in a message's text, in the order of PartForms.
 	PartsIn(text []byte) [][]byte
 }
 
-// WriterWith returns the writer that consists of some layouts.
+// WriterWith joins the layouts of a message's parts into a Writer.
 func WriterWith(layouts ...Layout) Writer {
 	var joined strings.Builder
 	for _, l := range layouts {
@@ -54,7 +54,7 @@ func (w Writer) Layouts() (all []Layout) {
 	return all
 }
 
-// IsValid reports whether a program could have sent the writer with a request.
+// IsValid reports whether a Writer that arrived with a request is well-formed and within the size limits.
 func (w Writer) IsValid() bool {
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	for l := range strings.SplitSeq(string(w), ".") {
@@ -73,7 +73,7 @@ func WriterOf(m proto.Message) Writer {
 	return ""
 }
 
-// WrittenBy replaces the writer of a new message if that is a [Value], and returns the message.
+// WrittenBy records in m that its sender's type was w, if m is a [Value]. It changes m in place, and returns it.
 func WrittenBy(w Writer, m proto.Message) proto.Message {
 	if v, _ := m.(*Value); v != nil {
 		v.writer = w
@@ -81,7 +81,8 @@ func WrittenBy(w Writer, m proto.Message) proto.Message {
 	return m
 }
 
-// CheckWriter returns an error if the type, which may be nil, would take a renamed field of a message for zero.
+// CheckWriter returns an error if a field of m was renamed between the sender's type and t, so that t would read it as
+// zero. t may be nil.
 func (t *Type) CheckWriter(m proto.Message) error {
 	w := WriterOf(m)
 	if w == "" || t == nil || w == t.writer() {
@@ -101,8 +102,8 @@ func (t *Type) CheckWriter(m proto.Message) error {
 	return nil
 }
 
-// Check returns an error if a form would take a renamed field for zero, in a text that was written with the layout.
-// It doesn't read the text if the type has only gained or only lost fields.
+// Check returns an error if text, which was written with the layout l, has a field that form has renamed and would read
+// as zero. It doesn't read the text if the type has only gained or only lost fields.
 func (l Layout) Check(what string, form Form, text []byte) error {
 	if own := LayoutOf(form); own.includes(l) || l.includes(own) {
 		return nil
