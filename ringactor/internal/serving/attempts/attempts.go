@@ -27,12 +27,12 @@ type Node struct {
 	// Permits holds this node's permits for the cluster-wide limits.
 	Permits limits.Pools
 
-	keeper   atomic.Pointer[actor.PID] // nil while there is none
+	keeper   atomic.Pointer[actor.PID] // nil while the keeper actor isn't running
 	open     atomic.Int64
 	draining atomic.Bool
 }
 
-// Keeper returns the actor that takes an [Adopt], nil if there is none.
+// Keeper returns the actor that takes over running attempts when their partition moves, or nil if it isn't running.
 func (n *Node) Keeper() *actor.PID { return n.keeper.Load() }
 
 // Draining reports whether the node is about to stop, and is to start no further attempt.
@@ -50,7 +50,7 @@ type Running struct {
 	run      *crashes.Run
 	cancel   func()
 	pulse    pulse
-	owner    atomic.Pointer[actor.PID] // is told when the function returns
+	owner    atomic.Pointer[actor.PID] // the actor that is told when the function returns
 	outcome  atomic.Pointer[turn.Outcome]
 	finished atomic.Bool
 	revoked  atomic.Bool // the permit was revoked while the function ran, or a test has lost the outcome
@@ -62,13 +62,13 @@ type Returned struct{ *Running }
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
 func (*Returned) IgnoreDeadLetterLogging() {}
 
-// Overrun is the outcome of an attempt that is overdue.
+// Overrun is the failure recorded for an attempt whose function still hasn't returned well after its timeout.
 var Overrun = turn.Outcome{Failed: protocol.Failedf(partition.CodeUnavailable, "the activity has not returned after its timeout: it must end with its context")}
 
 // overdueAfter is for how long a function may ignore the end of its context.
 const overdueAfter = 5 * time.Second
 
-// Longest returns the time after which an attempt with a timeout is overdue.
+// Longest returns how long an attempt may run before it counts as failed: its timeout, plus a grace period to return.
 func Longest(timeout time.Duration) time.Duration { return min(timeout, 1<<60) + overdueAfter }
 
 // traceCarrier is an actors.Tracer that can put a trace into a context.
@@ -146,8 +146,8 @@ func (a *Running) Finish() {
 	}
 }
 
-// ReportLate tells the key that the function has returned, if the attempt was given up before and the key waits for it
-// to stop. Should the report get lost, the key waits until the attempt is overdue.
+// ReportLate tells the activity's key that the function of an abandoned attempt has returned, if the key is waiting
+// for it to stop. Should the report get lost, the key waits until the attempt's timeout and grace period have passed.
 func (a *Running) ReportLate(ctx actor.Context) {
 	if o := a.Outcome(); o != nil && a.Lingers && a.finished.Load() {
 		ctx.Send(a.key(), a.LateReport(*o))

@@ -21,14 +21,14 @@ const (
 	// without that list.
 	HandoverPatience = 3 * time.Second
 
-	// leavePatience is for how long a node whose attempts have ended waits until the limiters know that. If it
-	// stops earlier, its permits are lost until their lease lapses.
+	// leavePatience is how long a draining node, once its attempts have ended, waits for the limiters to take its
+	// permits back. If the node stops before that, nobody can use those permits until their lease lapses.
 	leavePatience = 3 * time.Second
 
 	checkEvery = 100 * time.Millisecond
 )
 
-// Adopt gives attempts to the keeper. Local message.
+// Adopt asks the node's keeper to take over running attempts whose keys have moved to another server. Local message.
 type Adopt struct {
 	Kind     string
 	Attempts []*Running
@@ -37,7 +37,7 @@ type Adopt struct {
 	Handover *protocol.ToPartition
 }
 
-// Drain keeps further attempts from starting on the node. The answer is a Drain with Open. Local message.
+// Drain keeps further attempts from starting on the node. The keeper answers with a Drain in which Open is set. Local message.
 type Drain struct {
 	// Abandon cancels the keeper's attempts, so that their leaders can start new attempts at once.
 	Abandon bool
@@ -63,7 +63,7 @@ type keeper struct {
 	guests    []*guest
 	byAttempt map[*Running]*guest
 	alarm     actors.Alarm
-	leaveBy   time.Duration // see leavePatience
+	leaveBy   time.Duration // when a drain stops waiting for the return of its permits
 
 	kept   actors.Gauge
 	cutOff actors.Counter
@@ -168,7 +168,7 @@ func (k *keeper) forget(g *guest) {
 	delete(k.byAttempt, g.Running)
 }
 
-// report renews the lease of an attempt, or delivers its outcome.
+// report asks the key's current leader to renew an attempt's lease, or sends that leader the attempt's outcome.
 func (k *keeper) report(ctx actor.Context, g *guest) {
 	if g.asking {
 		return

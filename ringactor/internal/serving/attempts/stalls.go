@@ -10,10 +10,10 @@ import (
 // pulse tracks when an attempt has last reported progress. The node's keeper checks it, so it makes no difference
 // whether the attempt's partition has moved. All times are on Env.Boot.
 type pulse struct {
-	timeout   time.Duration // 0 if the activity has none
+	timeout   time.Duration // longest time allowed between two reports, 0 for no limit
 	last      atomic.Int64
 	reporting atomic.Int32 // reports under way; waiting for their commit doesn't count as a stall
-	stalledAt atomic.Int64 // 0 unless the timeout has passed
+	stalledAt atomic.Int64 // when the progress timeout passed, or 0
 }
 
 // report suspends the progress timeout while the function sends a report. done restarts the timeout.

@@ -19,8 +19,8 @@ import (
 // Condition is a reason why a key can't be used right now. [Open] means that there is none.
 type Condition uint8
 
-// [Gate.Judge] finds the conditions up to Locked. The others depend on the input too, so they are found
-// by the steps that follow it.
+// [Gate.Judge] finds the conditions from Moved to Locked. The remaining conditions also depend on the input, so later
+// steps of a turn find them.
 const (
 	Open      Condition = iota
 	Moved               // a split has given the key to another partition
@@ -29,7 +29,7 @@ const (
 	AppPaused           // the leader's node runs none of the app's code
 	Locked              // the key waits for the decision of a transaction
 
-	CatchingUp // the key's time is up, but work that came earlier has yet to run and may renew it
+	CatchingUp // the key is due to expire, but earlier work has yet to run and may renew it
 	PutOff     // the input can't run at the moment, and fails
 	Suspected  // the input waits for an operator, because processes kept dying while it ran
 	SetAside   // the input must never run, because it ends processes or blocks the handler
@@ -49,7 +49,8 @@ var (
 	// Step is a turn within a transaction. It waits for a lock before anything else may abort it, because a
 	// repair can repeat the prepare of the very transaction that holds the lock.
 	Step = Entrance{Moved, Locked, Unserved, Paused, AppPaused}
-	// Expiry deletes a key only while a turn could have kept it alive.
+	// Expiry is the entrance for deleting an expired key. It is closed whenever Turn is, because a turn that is held
+	// up might have renewed the key.
 	Expiry = Turn
 	// Attempt is the start of an activity's function, which doesn't touch the key's state.
 	Attempt = Entrance{Moved, Unserved, Paused, AppPaused}
@@ -68,8 +69,8 @@ type Gate struct {
 	StandIn, AppPaused bool
 }
 
-// Judge returns the condition that keeps an entrance from a key, or [Open]. For the key "" it returns what
-// keeps the entrance from all keys.
+// Judge returns the first of the entrance's conditions that holds for a key, or [Open] if none does. For the key "" it
+// checks the conditions that hold for the whole partition.
 func (g Gate) Judge(key string, e Entrance) Condition {
 	for _, c := range e {
 		if g.holds(c, key) {
@@ -79,7 +80,7 @@ func (g Gate) Judge(key string, e Entrance) Condition {
 	return Open
 }
 
-// Admits reports whether nothing keeps an entrance from a key.
+// Admits reports whether a key may be used through an entrance, because none of the entrance's conditions holds.
 func (g Gate) Admits(key string, e Entrance) bool { return g.Judge(key, e) == Open }
 
 // IsLocked reports whether a transaction has locked a key of this partition, whatever else holds for the key.
@@ -102,7 +103,8 @@ func (g Gate) holds(c Condition, key string) bool {
 	}
 }
 
-// Refusal explains a condition up to [CatchingUp] to a caller. It is nil for [Open].
+// Refusal returns the error for a caller whose request a condition has stopped. It covers the conditions from [Moved]
+// to [CatchingUp], and returns nil for all others.
 func (g Gate) Refusal(c Condition, of partition.Group, key string) *partition.Failed {
 	var reason, text string
 	switch c {

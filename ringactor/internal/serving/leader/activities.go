@@ -41,11 +41,11 @@ type activities struct {
 	own      map[*attempts.Running]*attempt
 	takeover takeover
 	strays   *strays // nil until the server serves in a term
-	// lingering contains the attempts on other nodes whose activity has ended. They keep their places until those nodes
-	// have had time to learn that.
+	// lingering contains the attempts on other nodes whose activity has ended. They still count against the activity's
+	// concurrency until those nodes have had time to learn of the end.
 	lingering delayed[*attempt]
-	// held contains the numbers of the activities that must wait while the node finds out what has crashed it: for
-	// their own trial, or for the end of another trial.
+	// held contains the numbers of the activities that must wait while the node finds the cause of a crash by running
+	// suspect work in isolation.
 	held delayed[uint64]
 	// onPermits sends the server a permitsReady, from any goroutine.
 	onPermits func()
@@ -57,9 +57,9 @@ type attempt struct {
 	activity *messages.Pending
 	lane     *lane
 
-	running *attempts.Running // nil under a lease
+	running *attempts.Running // nil if a keeper runs the attempt under a lease
 	began   time.Time
-	ended   bool // its outcome is queued
+	ended   bool // the outcome is queued for a log entry
 
 	leaseEnd time.Duration // on Env.Boot
 	node     uint64        // the node that has renewed the lease, 0 before the first report
@@ -118,7 +118,7 @@ func (x *activities) scan(ctx actor.Context, applied *store.Tx) {
 	x.scanned = last
 }
 
-// schedule adds a record to its lane, if it is an activity that may start.
+// schedule queues a pending record with the other activities of its type, if it is an activity that may start.
 func (x *activities) schedule(it *messages.Pending) {
 	if it.GetPlace() == messages.Activities && !it.IsSetAside() && x.mayStart(it.GetKey()) {
 		x.laneOf(it).later.Push(&scheduled{tenant: it.GetTenant(), key: it.GetKey(), number: it.GetNumber(), dueMs: it.GetDueMs()})
@@ -156,9 +156,10 @@ func (x *activities) forgetInFlight() {
 	}
 }
 
-// startAttempt calls the function, unless the activity is about to end for its deadline. waited may be nil.
+// startAttempt calls an activity's function, unless its deadline has passed, an entry in flight ends it, or the crash
+// guard holds it back. waited stores the activity's deadline and progress, and may be nil.
 func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pending, waited *awaited.Awaited, nowMs int64) {
-	// An entry in flight that ends the activity has counted on there being no further attempt.
+	// If an uncommitted entry removes a workflow's activity, that entry assumes that no further attempt starts.
 	lingers := x.p.Settings.Workflow.Is() && x.replica.Level.Load() >= featurelevel.Runs
 	if waited.IsOverdue(nowMs) || lingers && len(x.inFlight) > 0 && messages.Get(x.head.Tx(), it.GetNumber()) == nil {
 		return
@@ -190,7 +191,7 @@ func (x *activities) onReturned(ctx actor.Context, m *attempts.Returned) {
 	x.advance(ctx)
 }
 
-// disown stops tracking an attempt that this server has started, and frees its place in the lane.
+// disown stops tracking an attempt that this server has started, and stops counting it against the activity's concurrency.
 func (x *activities) disown(a *attempt) {
 	if x.own[a.running] != nil {
 		delete(x.own, a.running)
@@ -198,7 +199,7 @@ func (x *activities) disown(a *attempt) {
 	}
 }
 
-// endAttempt queues the outcome of an attempt, unless its term has ended.
+// endAttempt cancels an attempt and queues its outcome for a log entry, unless it is no longer the activity's current attempt.
 func (x *activities) endAttempt(ctx actor.Context, a *attempt, o turn.Outcome) {
 	a.running.Cancel()
 	number := a.activity.GetNumber()
@@ -234,7 +235,8 @@ func (x *activities) release(number uint64) {
 	x.reschedule(number)
 }
 
-// close ends an attempt. A function that ignores its context keeps its place until it returns.
+// close cancels an attempt and removes it from the open attempts. A function that ignores its context counts against
+// the activity's concurrency until it returns.
 func (x *activities) close(a *attempt) {
 	delete(x.open, a.activity.GetNumber())
 	if a.running != nil {

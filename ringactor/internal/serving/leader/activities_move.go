@@ -14,14 +14,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// A planned move doesn't end attempts. The server that gives up keys hands its own attempts to the node's
-// keeper, and tells its successor of these and of all that it has leased out. The successor starts
-// nothing before it has that list, so no activity runs twice and Concurrency holds throughout. If the
-// list doesn't come, the reports of the attempts themselves arrive within attempts.HandoverPatience.
+// A planned move of keys doesn't cancel their attempts. The old server hands its own attempts to the node's keeper,
+// and sends its successor a list of these and of all attempts that already run under a lease. The successor starts
+// nothing before it has that list, so no activity runs twice and Concurrency holds throughout. If the list doesn't
+// come, the reports of the attempts themselves arrive within attempts.HandoverPatience.
 
 // takeover is a new leader's wait for its predecessor's list of running attempts. The zero value doesn't wait.
 type takeover struct {
-	term  uint64        // see protocol.Handover
+	term  uint64        // the predecessor's Raft term, or 0 after a split
 	until time.Duration // on Env.Boot
 }
 
@@ -51,7 +51,7 @@ func (x *activities) awaitsHandover(ctx actor.Context, applied *store.Tx) bool {
 	return true
 }
 
-// HandedOver implements turn.Attempts.
+// HandedOver ends the wait for the previous leader's list of running attempts. It implements turn.Attempts.
 func (x *activities) HandedOver(m *protocol.Handover) {
 	if m.GetTerm() == x.takeover.term && x.takeover.until != 0 {
 		x.takeStrays(m.GetStrays())
@@ -59,7 +59,8 @@ func (x *activities) HandedOver(m *protocol.Handover) {
 	}
 }
 
-// Claim implements turn.Attempts.
+// Claim reports whether id names the activity's current attempt, and renews its lease if so. If the activity has no
+// attempt, the named one becomes current. It implements turn.Attempts.
 func (x *activities) Claim(it *messages.Pending, id uint64) bool {
 	a := x.open[it.GetNumber()]
 	if a == nil {
@@ -77,7 +78,7 @@ func (x *activities) Claim(it *messages.Pending, id uint64) bool {
 // handOver hands over the attempts of the keys for which moves is true: the node's keeper adopts them, and the leader
 // of partition to gets their list. term is sent as protocol.Handover.Term.
 func (x *activities) handOver(ctx actor.Context, to uint32, term uint64, moves func(key string) bool) {
-	if x.p.Settings.StandIn { // a stand-in knows of no attempts, although some may be running
+	if x.p.Settings.StandIn { // this program lacks the kind, so it can't know which attempts are running
 		return
 	}
 	keeper, canMove := x.cluster.Attempts.Keeper(), x.canMove()

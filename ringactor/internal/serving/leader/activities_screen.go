@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
-// maxHeld bounds the activities that a server takes out of their lanes while it looks for suspects.
+// maxHeld limits how many due activities a server holds back while the node looks for the cause of a crash.
 const maxHeld = 4096
 
 // admit asks the node's crash guard whether an activity may get an attempt now. If not, it delays the
@@ -32,7 +32,8 @@ func (x *activities) admit(ctx actor.Context, l *lane, it *messages.Pending) (ru
 	return run, verdict == crashes.Proceed
 }
 
-// setAside leaves an activity to an operator. Until that is committed, it looks like an attempt under a lease that has returned.
+// setAside stops running an activity that is suspected of crashing processes, until an operator decides. A placeholder
+// attempt keeps it from starting before that is committed.
 func (x *activities) setAside(l *lane, it *messages.Pending) {
 	a := &attempt{activity: it, lane: l, ended: true, returned: true, leaseEnd: x.env.Boot() + attempts.Lease}
 	x.open[it.GetNumber()] = a

@@ -13,8 +13,8 @@ import (
 // strays bounds the attempts that may be running although the server doesn't know them: attempts that an earlier leader
 // started before it was cut off, and attempts whose lease has lapsed. A workflow's compensation has to wait for them.
 type strays struct {
-	last  uint64        // strays belong to activities up to this number
-	since time.Duration // strays began before this time, on Env.Boot
+	last  uint64        // unknown attempts belong to activities up to this number
+	since time.Duration // unknown attempts began before this time, on Env.Boot
 }
 
 // suspectAll assumes that any existing activity may still be running elsewhere. It is called when the server takes over
@@ -43,7 +43,8 @@ func (x *activities) takeStrays(m *protocol.Strays) {
 	}
 }
 
-// Running implements turn.Attempts.
+// Running returns an activity's current attempt, and how much longer that attempt or any unknown one may still run. It
+// implements turn.Attempts.
 func (x *activities) Running(it *messages.Pending) (r turn.Running) {
 	now, longest := x.env.Boot(), attempts.Longest(x.p.Settings.ActivityFor(it).Timeout)
 	if it.GetNumber() <= x.strays.last {

@@ -10,8 +10,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 )
 
-// maxLeftBehind bounds the calls of handlers that a node has left behind, and that have not returned. Each has
-// a goroutine, and keeps the state that it began with in memory.
+// maxLeftBehind limits the blocked handler calls that a node has stopped waiting for. Each occupies a goroutine, and
+// keeps the state that it began with in memory.
 const maxLeftBehind = 256
 
 // blockedCalls tracks the handler calls on a node that blocked and were left behind, and decides what becomes of their
@@ -19,17 +19,17 @@ const maxLeftBehind = 256
 // with this input gets twice as long as it took. Otherwise the input is tried again, and is set aside for as long as
 // three calls are blocked on it. Safe for concurrent use.
 type blockedCalls struct {
-	any atomic.Bool // there are calls or slow inputs
+	any atomic.Bool // set once any call has been left behind on this node
 
 	mu    sync.Mutex
 	calls []*leftCall
 	slow  map[uint64]time.Duration // how long the next call may take, by the id of its input
 }
 
-// leftCall is a call of a handler that a watchdog has left behind.
+// leftCall is a blocked handler call that its partition no longer waits for. Its goroutine is still running.
 type leftCall struct {
 	dog    *watchdog
-	number uint64 // among the watchdog's calls
+	number uint64 // the call's sequence number at its watchdog
 	piece  uint64
 	kind   string
 	key    string
@@ -82,7 +82,8 @@ func (b *blockedCalls) lastOf(dog *watchdog) (last *leftCall, count int) {
 	return last, count
 }
 
-// judge says whether the handler may get an input. patience is 0 unless the input is known to be slow.
+// judge decides from a key's blocked calls whether an input may run, must wait or is set aside. patience is the time
+// that the handler gets for an input that is known to be slow, and 0 for other inputs.
 func (b *blockedCalls) judge(p crashes.Piece, now time.Duration) (verdict crashes.Verdict, patience time.Duration) {
 	if !b.any.Load() {
 		return crashes.Proceed, 0

@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
 )
 
-// sessionsClosed is how many sessions one entry closes.
+// sessionsClosed limits how many unused router sessions one log entry closes.
 const sessionsClosed = 100
 
 // cleanup is the part of the server that removes expired sessions, request ids, holds and events, and the items of
@@ -29,7 +29,8 @@ type cleanup struct {
 	holds  map[uint64]seenHold
 }
 
-// seenHold records when the leader first saw a hold's latest renewal. The hold's lifetime counts from then.
+// seenHold records when the leader first saw the latest renewal of a backup's hold on the partition. The hold's
+// lifetime counts from then.
 type seenHold struct {
 	renewals uint64
 	at       time.Duration
@@ -63,7 +64,7 @@ func (c *cleanup) checkEvents(nowMs int64) {
 	}
 }
 
-// expiredHolds returns the holds that were not renewed in time, or belong to a backup that has been restored.
+// expiredHolds returns the ids of the backup holds that were not renewed in time, or came with a restored backup.
 func (c *cleanup) expiredHolds() (ids []uint64) {
 	if !holds.Any(c.head.Tx()) {
 		c.holds = nil

@@ -39,12 +39,12 @@ type clock struct {
 	*shared
 
 	started bool  // false below feature level 3, where all goes by this node's wall clock
-	polling bool  // the other replicas are being asked
-	elapsed int64 // the offset of Clock.ElapsedMs
-	missed  int64 // Clock.MissedMs
+	polling bool  // the other replicas are being asked for their time
+	elapsed int64 // Clock.ElapsedMs minus Env.Boot
+	missed  int64 // the value for Clock.MissedMs in the next entry
 	own     int64 // the offset of this node's wall clock when it was checked last
 	trusted int64 // the offset of the wall clock that the partition follows
-	latest  int64 // the highest time of a turn
+	latest  int64 // the latest time given to a turn; later turns never see an earlier one
 }
 
 // instant is one moment on all clocks of a partition.
@@ -146,7 +146,7 @@ func (c *clock) set(own, trusted int64) {
 		if !c.started { // this process has not seen all the time since the last entry
 			c.missed += max(trusted-c.trusted, 0)
 		}
-		c.entryNeeded = true // or the next leader would take a step of the clocks for missed time
+		c.entryNeeded = true // or the next leader would mistake a jump of the wall clocks for downtime
 	}
 	if own != trusted && (!c.started || c.own == c.trusted) {
 		c.log.Warn("the clock differs from those of the other replicas, using theirs", zap.Int64("ahead_ms", own-trusted))
@@ -161,7 +161,7 @@ type clockPoll struct {
 	resets   uint64
 	offsets  []int64 // this node's offset comes first
 	majority int
-	open     int // questions without an answer
+	open     int // replicas that haven't answered yet
 	done     bool
 }
 

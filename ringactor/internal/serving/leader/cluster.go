@@ -32,13 +32,13 @@ type Cluster struct {
 
 type total struct {
 	kind  string
-	place int // in instruments.pending
+	place int // an index into instruments.pending
 }
 
-// SetDirectory replaces the directory.
+// SetDirectory replaces the node's view of which kinds and partitions exist.
 func (c *Cluster) SetDirectory(d keymap.Directory) { c.directory.Store(&d) }
 
-// Directory returns the newest directory.
+// Directory returns the node's newest view of which kinds and partitions exist.
 func (c *Cluster) Directory() keymap.Directory {
 	if d := c.directory.Load(); d != nil {
 		return *d
@@ -46,8 +46,8 @@ func (c *Cluster) Directory() keymap.Directory {
 	return keymap.NoDirectory
 }
 
-// count changes the number of pending records that the partitions of a kind have in a place, and
-// reports the sum.
+// count adds change to this node's total of a kind's pending records in one place, such as the outbox, and passes the
+// new total to report.
 func (c *Cluster) count(kind string, place, change int, report func(sum float64)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -23,11 +23,12 @@ import (
 )
 
 const (
-	// A delivery ends at these limits.
+	// These limit one delivery, which is a batch of outbox messages sent to one partition.
 	deliveryMessages = 512
 	deliveryBytes    = 256 << 10
 	deliveryTimeout  = 3 * time.Second
-	// minHops lets an overloaded receiver find prepares that it can run after those that it refuses.
+	// minHops is the smallest batch limit for transaction messages while their receiver makes progress. An overloaded
+	// receiver refuses the oldest prepares, and needs enough newer ones to find some that it can run.
 	minHops = 128
 
 	// A distant receiver works on a delivery for the time of deliveryCommits commits before it answers, but at most for
@@ -46,7 +47,7 @@ const (
 	confirmedPerEntry = 4096
 )
 
-// deliveryPause follows a delivery that has achieved nothing.
+// deliveryPause is the backoff after a delivery of which the receiver has confirmed no message.
 var deliveryPause = backoff.Policy{Min: 20 * time.Millisecond, Max: time.Second}
 
 // courier sends the committed messages of the outbox, and removes those that are confirmed.
@@ -55,26 +56,26 @@ type courier struct {
 	room     *room
 	clock    *clock
 	distance *distance
-	*routing // nil until the head has effects
+	*routing // nil until the partition has pending work
 }
 
-// routing has nothing that the state doesn't imply, so it is simply replaced whenever the server is
-// unsure of its entries.
+// routing is the courier's in-memory index of the outbox, by destination. It can be derived from the replicated state,
+// so it is simply rebuilt whenever the server doesn't know whether its entries were committed.
 type routing struct {
-	scanned uint64 // the last number that it has seen in the outbox
+	scanned uint64 // the number of the last outbox message that was indexed
 	kinds   map[string]*destination
-	checked keymap.Directory // with which the kinds were compared last
-	// unknown has the kinds to which messages can't be sent yet, with the time at which the oldest of
-	// those was sent, on Env.Boot.
+	checked keymap.Directory // the metadata against which kinds was last checked
+	// unknown maps each destination kind whose id isn't known yet to when its oldest waiting message was sent, on Env.Boot.
 	unknown map[string]time.Duration
-	// deleted has the kinds that exist again while messages to their predecessor are in the outbox,
-	// with the earliest time at which those are given up.
+	// deleted lists the kinds that were deleted and created again while messages to the old kind are in the outbox.
+	// Each value is the earliest time at which those messages become failures or dead letters.
 	deleted map[string]time.Duration
-	// strict is set from featurelevel.Streams on.
+	// strict is set from featurelevel.Streams on. Deliveries then name the sender's kind id and modulus, and messages
+	// to a deleted kind never go to a new kind of the same name.
 	strict  bool
 	orphans orphanSearch
 
-	confirmed   []*route // those with messages to remove
+	confirmed   []*route // routes whose confirmed messages are still in the outbox
 	confirmedAt time.Duration
 }
 
@@ -86,22 +87,22 @@ type destination struct {
 	routes map[uint32]*route
 }
 
-// hopRoutes is added to the number of a partition for the route of the hops of transactions. A decision must never wait
-// behind a message that waits for its lock. The routes' positions are stored, so it is a format.
+// hopRoutes is added to a partition's number to name a separate route for the messages of transactions (hops), because
+// a decision must never queue after a message that waits for its lock. The value is stored, and must not change.
 const hopRoutes = 1 << 31
 
-// route carries the messages to one partition. Each delivery begins
-// with the oldest message that is not confirmed. So the receiver needs only the highest number.
+// route queues the outbox messages for one partition. Each delivery begins with the oldest unconfirmed message, so the
+// receiver can drop duplicates by remembering only the highest message number.
 type route struct {
 	owner     *routing
 	to        *destination
-	partition uint32 // may have hopRoutes
+	partition uint32 // the receiver's number, plus hopRoutes for transaction messages
 	queue     []outgoing
-	resting   bool          // until its timer fires
-	inFlight  int           // deliveries
-	sending   int           // how many of the queue are in flight
+	resting   bool          // nothing is sent until the route's timer fires
+	inFlight  int           // deliveries that have no answer yet
+	sending   int           // how many messages at the front of queue are in flight
 	sentAt    time.Duration // when the last delivery left
-	sentBytes int           // of that delivery
+	sentBytes int           // the size of the last delivery
 	window    int           // the most messages in the next delivery
 	pause     time.Duration
 	position  *messages.Stream // what the receiver has confirmed last
@@ -120,7 +121,8 @@ func newRouting(strict bool) *routing {
 
 func (c *courier) forgetInFlight() { c.routing = nil }
 
-// tend asks for an entry once confirmed messages are to be removed, or others bound or given up.
+// tend requests a log entry when the outbox needs a change: to remove confirmed messages, to address messages to a
+// kind that now exists, or to fail messages and calls to a kind that doesn't.
 func (c *courier) tend(ctx actor.Context) {
 	if wait, ok := c.untilRemoval(); ok && wait > 0 {
 		c.wakeIn(ctx, wait)
@@ -134,7 +136,7 @@ func (c *courier) tend(ctx actor.Context) {
 	}
 }
 
-// tidy begins an entry with those changes.
+// tidy starts a batch with the outbox changes that [courier.tend] has found to be due.
 func (c *courier) tidy(b *turn.Batch) {
 	if wait, ok := c.untilRemoval(); ok && wait <= 0 {
 		c.removeConfirmed(b)
@@ -240,7 +242,7 @@ func (c *courier) sendDelivery(ctx actor.Context, r *route) {
 		c.rest(ctx, r, wait)
 		return
 	}
-	// An answer removes its call, and another leader what it has delivered.
+	// Skip messages that have left the outbox: calls that were answered, and messages that another leader has delivered.
 	applied := c.replica.State().Tx()
 	for r.sending == 0 && len(r.queue) > 0 && messages.Get(applied, r.queue[0].number) == nil {
 		r.queue = r.queue[1:]
@@ -268,10 +270,10 @@ func (c *courier) sendDelivery(ctx actor.Context, r *route) {
 	})
 }
 
-// newDelivery returns a delivery without messages. It has what the receiver needs to find gaps.
+// newDelivery returns a delivery without messages. Its header lets the receiver detect that a repair has lost messages.
 func (c *courier) newDelivery(r *route, epoch uint64, applied *store.Tx) *messages.Deliver {
 	g := c.p.Group
-	if r.partition >= hopRoutes { // the receiver keeps their position under another id, and keys ask for what is lost
+	if r.partition >= hopRoutes { // tracked under a separate id; the keys themselves ask again for lost transaction messages
 		hops := &messages.Deliver{Kind: g.Kind, Partition: g.Partition, Epoch: &epochs.Epoch{Id: ^epoch}}
 		if c.replica.Level.Load() >= featurelevel.LatePrepares {
 			hops.TimeMs = c.head.TimeMs
@@ -288,7 +290,8 @@ func (c *courier) newDelivery(r *route, epoch uint64, applied *store.Tx) *messag
 	return m
 }
 
-// onDelivered handles the end of a delivery with its last message. position is 0 after a failure.
+// onDelivered handles the answer to a delivery, and sends the next one. last is the delivery's last message. position
+// is the highest message number that the receiver has confirmed, or 0 after a failure.
 func (c *courier) onDelivered(ctx actor.Context, r *route, last outgoing, position uint64) {
 	n := 0
 	for n < len(r.queue) && r.queue[n].epoch == last.epoch && r.queue[n].number <= position {
@@ -298,7 +301,7 @@ func (c *courier) onDelivered(ctx actor.Context, r *route, last outgoing, positi
 	if r.inFlight == 0 {
 		r.sending = 0
 	}
-	r.window = min(2*max(n, 1), deliveryMessages) // what the receiver leaves is sent again
+	r.window = min(2*max(n, 1), deliveryMessages) // unconfirmed messages are sent again, so adapt to the receiver
 	if n > 0 && r.partition >= hopRoutes {
 		r.window = max(r.window, minHops)
 	}
@@ -331,12 +334,12 @@ func (c *courier) confirm(ctx actor.Context, r *route, n int) {
 	c.metrics.sent.Add(uint64(n))
 }
 
-// onPauseEnded is called when the timer of a route delivers it.
+// onPauseEnded resumes sending on a route whose timer has fired.
 func (c *courier) onPauseEnded(ctx actor.Context, r *route) {
 	if r.owner == c.routing {
 		r.resting = false
 		c.sendDelivery(ctx, r)
-		c.advance(ctx) // the kind may be gone
+		c.advance(ctx) // the destination kind may have been deleted
 	}
 }
 
@@ -348,7 +351,7 @@ func (r *route) streamAt(it outgoing) *messages.Stream {
 	return x
 }
 
-// confirmDelay is 0 while the outbox needs room.
+// confirmDelay returns how long confirmed messages may stay in the outbox. It is 0 once the outbox is half full.
 func (c *courier) confirmDelay() time.Duration {
 	if u := messages.UsageOf(c.head.Tx(), messages.Outbox); u.Count >= c.p.Settings.OutboxLimit/2 || u.Bytes >= messages.OutboxBytes/2 {
 		return 0
@@ -356,8 +359,8 @@ func (c *courier) confirmDelay() time.Duration {
 	return confirmDelay
 }
 
-// untilRemoval returns the time until confirmed messages are to be removed, and false if there are
-// none or a hold keeps them.
+// untilRemoval returns the time until confirmed messages are to be removed from the outbox. It returns false if there
+// are none, or if a backup's hold forbids removing them.
 func (c *courier) untilRemoval() (time.Duration, bool) {
 	if c.routing == nil || len(c.confirmed) == 0 || holds.Any(c.head.Tx()) {
 		return 0, false

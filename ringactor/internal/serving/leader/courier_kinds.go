@@ -13,12 +13,13 @@ const (
 	// absentGrace is for how long messages wait for a kind that doesn't exist, and that no running node has.
 	absentGrace      = 30 * time.Second
 	unknownKindCheck = 250 * time.Millisecond
-	// giveUpRetry is the pause before more of them are ended, if the inbox or the dead letters were full.
+	// giveUpRetry is the pause before the next try to turn undeliverable messages into failures or dead letters, if
+	// the inbox or the dead letters were full.
 	giveUpRetry = 2 * time.Second
 )
 
-// noteUnknown notes a message that can't be sent. Its wait began with its turn, so it doesn't begin
-// again under another leader or after a split.
+// noteUnknown notes that a message waits for a kind whose id isn't known yet. The wait counts from the turn that sent
+// the message, so it doesn't start over under another leader or after a split.
 func (c *courier) noteUnknown(it *messages.Pending) {
 	if _, noted := c.unknown[it.GetOtherKind()]; !noted {
 		waitedMs := min(max(c.clock.now().wallMs-it.GetSinceMs(), 0), absentGrace.Milliseconds())
@@ -26,7 +27,7 @@ func (c *courier) noteUnknown(it *messages.Pending) {
 	}
 }
 
-// dueKinds returns the unknown kinds whose messages can now be sent, or are to be given up.
+// dueKinds returns the unknown destination kinds that now exist, or have been absent for so long that their messages fail.
 func (c *courier) dueKinds() (due []string) {
 	directory, now := c.p.Directory(), c.env.Boot()
 	for _, name := range slices.Sorted(maps.Keys(c.unknown)) {
@@ -38,16 +39,17 @@ func (c *courier) dueKinds() (due []string) {
 	return due
 }
 
-// waitsForKinds reports whether there are messages that can't be sent.
+// waitsForKinds reports whether the outbox contains messages to unknown or deleted kinds.
 func (c *courier) waitsForKinds() bool { return len(c.unknown)+len(c.deleted) > 0 }
 
-// dueDeleted returns the deleted kinds whose messages are to be given up now.
+// dueDeleted returns the kinds that were deleted and created again, and whose old outbox messages are to be failed now.
 func (c *courier) dueDeleted() []string {
 	deleted, now := c.deleted, c.env.Boot()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(deleted)), func(name string) bool { return now < deleted[name] })
 }
 
-// settleKinds binds or gives up the messages to kinds that were unknown, or were deleted.
+// settleKinds resolves the outbox messages to unknown or deleted kinds. Messages to a kind that has appeared get its
+// id, so that they can be sent. Messages to a kind that is gone become failures or dead letters.
 func (c *courier) settleKinds(b *turn.Batch) {
 	directory := c.p.Directory()
 	for _, name := range c.dueDeleted() {
@@ -55,7 +57,7 @@ func (c *courier) settleKinds(b *turn.Batch) {
 		case b.UnknownKinds.GiveUpDeleted(name, c.kinds[name].kind.ID):
 			delete(c.deleted, name)
 		case !b.Full():
-			c.deleted[name] = c.env.Boot() + giveUpRetry // there is no room
+			c.deleted[name] = c.env.Boot() + giveUpRetry // the inbox or the dead letters are full
 		}
 	}
 	for _, name := range c.dueKinds() {

@@ -10,32 +10,33 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
 )
 
-// A step of the search for orphans looks at so many records, and is followed by a pause.
+// The search for calls whose receiver is gone reads orphanStep records at a time, and then rests for orphanPause.
 const (
 	orphanStep  = 512
 	orphanPause = 10 * time.Millisecond
 )
 
-// orphanSearch looks for calls that a kind had accepted when it was deleted, and for those that need an
-// inquiry after a repair. Both are rare, so calls pay for no index. The search goes through all records instead:
-// once for each routing, because an earlier leader may not have finished, and again after each deletion or repair.
+// orphanSearch looks for calls that may never be answered: orphans, whose receiving kind was deleted after accepting
+// them, and calls whose receiver must be asked again after a repair. Both are rare, so they have no index. The search
+// reads all records of open calls instead: whenever the routing is rebuilt, because an earlier leader may not have
+// finished, and again after each deletion or repair.
 //
-// It skips the calls in the outbox, which [courier.settleKinds] ends. It uses the directory with which
-// the routing was checked, so none of those can leave the outbox as confirmed afterwards.
+// It skips the calls that are still in the outbox, which [courier.settleKinds] fails. It uses the same metadata as the
+// routing, so no skipped call can be confirmed and leave the outbox afterwards.
 type orphanSearch struct {
-	deletions uint64 // of the directory when the search began
-	regrouped uint64 // the same
-	inquires  bool   // all nodes know inquiries
-	from      string // the position of the next step
+	deletions uint64 // Directory.Deletions when the search began
+	regrouped uint64 // Directory.Regrouped when the search began
+	inquires  bool   // the feature level allows asking receivers about open calls
+	from      string // the table position at which the search continues
 	stepAt    time.Duration
 	// behind says that a call names a kind that this node's metadata haven't reached.
 	behind   bool
 	done     bool
-	found    []string // positions that wait for an entry
-	doubtful []string // the same, for those that need an inquiry
+	found    []string // positions of the calls to deleted kinds that are yet to be failed
+	doubtful []string // positions of the calls whose receivers are yet to be asked
 }
 
-// findOrphans does the next step of the search, if one is due.
+// findOrphans continues the search for calls that may never be answered, and requests a log entry if it finds any.
 func (c *courier) findOrphans(ctx actor.Context) {
 	o, directory, now := &c.orphans, c.checked, c.env.Boot()
 	inquires := c.replica.Level.Load() >= featurelevel.Runs
@@ -69,7 +70,8 @@ func (c *courier) findOrphans(ctx actor.Context) {
 	}
 }
 
-// failOrphans gives as many of those that were found their Failure or their inquiry as fit into an entry.
+// failOrphans handles as many of the calls found by findOrphans as fit into a batch. If the receiving kind was
+// deleted, the caller gets a Failure. After a repair, the receiver is asked whether an answer is still to come.
 func (c *courier) failOrphans(b *turn.Batch) {
 	for o := &c.orphans; len(o.found) > 0 && !b.Full(); o.found = o.found[1:] {
 		b.UnknownKinds.FailOrphan(o.found[0])

@@ -12,7 +12,7 @@ import (
 // expiredAtOnce limits how many timed-out calls and activities are queued at once for the turn that tells their key.
 const expiredAtOnce = 256
 
-// deadlines ends the calls and activities whose time has run out, or that are cancelled.
+// deadlines is the part of the server that queues a job to expire each call or activity that has timed out or is cancelled.
 type deadlines struct {
 	*shared
 	waiting *waiting

@@ -129,7 +129,7 @@ func (f *findings) withUnanswered(p actors.Problem, runs int) actors.Problem {
 	return p
 }
 
-// lasting counts the records of a place that keep failing.
+// lasting counts the inbox messages, or the activities, that keep failing, and remembers the oldest.
 type lasting struct {
 	count int
 	first *messages.Pending
@@ -138,7 +138,7 @@ type lasting struct {
 type lastingWork struct {
 	messages   lasting
 	activities lasting
-	gaps       int // dead letters that report a gap in a stream of messages
+	gaps       int // dead letters which say that a repair has lost or repeated messages
 	// uncompensated counts the messages with which runs of a workflow report a failed compensation.
 	uncompensated int
 	unanswered    int // messages that report a call which keeps a run from ending
@@ -193,7 +193,7 @@ func (l lasting) problem(cause, kind string, place messages.Place, what, remedy 
 type queuedWork struct {
 	message     protoreflect.FullName
 	concurrency int
-	limit       string // empty if it waits for its Concurrency
+	limit       string // the cluster-wide limit, or "" if the activity waits for its Concurrency
 }
 
 func (q queuedWork) problem(kind string) actors.Problem {

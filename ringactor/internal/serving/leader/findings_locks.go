@@ -16,7 +16,7 @@ import (
 // longLock is for how long a transaction may keep a key locked before that is reported.
 const longLock = time.Minute
 
-// longClosed is for how long a unique index may wait for a deployment before that is reported.
+// longClosed is how long a unique index may refuse new values, because the nodes' programs differ, before that is reported.
 const longClosed = 5 * time.Minute
 
 // lockedKeys sums up the locks of a partition.

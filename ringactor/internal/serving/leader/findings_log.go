@@ -29,7 +29,7 @@ func errorKeyOf(r *reminders.Reminder) errorKey {
 	return errorKey{r.GetKey(), r.GetName(), r.GetMessage().GetTypeUrl()}
 }
 
-// faultLogInterval is the least time between two log lines of a partition about one sort of fault.
+// faultLogInterval is the least time between two of a partition's log lines about the same sort of failure, such as panics.
 const faultLogInterval = 30 * time.Second
 
 // logLimit limits the rate of a log message.

@@ -25,7 +25,7 @@ func (f *findings) tornProblem(tx *store.Tx) actors.Problem {
 		return p
 	}
 	notes := repairnotes.Notes(directory.Config)
-	seen := map[string]bool{unique.Kind: true} // a rebuild mends what that kind has lost
+	seen := map[string]bool{unique.Kind: true} // rebuilding an index restores lost unique values
 	for stream := range messages.Streams.From(tx, "") {
 		other := stream.GetKind()
 		if seen[other] {
@@ -42,7 +42,8 @@ func (f *findings) tornProblem(tx *store.Tx) actors.Problem {
 	return p
 }
 
-// staleUniqueProblem reports a unique index whose keys or values have gone back in time.
+// staleUniqueProblem reports a unique index that needs a rebuild, because a repair may have rolled back the kind's
+// keys or the records of who owns which value.
 func (f *findings) staleUniqueProblem(tx *store.Tx) actors.Problem {
 	p, directory, kind := actors.Problem{Cause: finding.UniqueStale.Cause}, f.p.Directory(), f.p.Group.Kind
 	notes := repairnotes.Notes(directory.Config)

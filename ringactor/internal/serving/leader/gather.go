@@ -6,14 +6,15 @@ import (
 )
 
 const (
-	// gatherMax requests don't wait for others while an entry is in flight.
+	// gatherMax is the number of waiting requests that is enough for a new entry while another entry is in flight.
 	gatherMax = 64
-	// gatherCrowd is the number of open requests from which on they wait twice as long for others:
-	// so many callers need longer to ask again than an entry takes.
+	// gatherCrowd is the number of open requests at which the wait to fill an entry doubles, because so many callers
+	// need longer to send their next requests than a commit takes.
 	gatherCrowd = 16
-	// gatherTimeMax limits the time of an entry that counts. Requests wait for at most twice that.
+	// gatherTimeMax caps the commit time from which the wait to fill an entry is derived. Requests wait at most twice as long.
 	gatherTimeMax = 10 * time.Millisecond
-	// gatherTimeFar replaces that limit while entries are spaced. It lets callers in other zones ask again.
+	// gatherTimeFar is the wait to fill an entry while the replicas are far away. It gives callers in other zones time
+	// to send their next requests.
 	gatherTimeFar = 2 * time.Millisecond
 	// untilApplied means that requests wait until an entry in flight is applied.
 	untilApplied = time.Duration(math.MaxInt64)
@@ -27,12 +28,12 @@ const (
 // If the replicas are far away, an entry in flight leaves the processors idle. Requests then don't wait
 // for it, and their entries are spaced evenly over the time of a commit.
 type gathering struct {
-	distance distance      // of commits
+	distance distance      // the latency of commits
 	last     time.Duration // when the last entry was proposed
-	bytes    int           // of the entries in flight
+	bytes    int           // the size of the entries in flight
 
-	open  int           // how many requests had no answer when it was applied
-	until time.Duration // when the wait ends
+	open  int           // unanswered requests when the last entry was applied
+	until time.Duration // when requests stop waiting to share an entry
 	// perSlice is how many requests have filled the time slice of the last batch, or 0 if it had time left.
 	// No more than that could share an entry.
 	perSlice int
@@ -47,7 +48,8 @@ func (g *gathering) filled(requests int, took time.Duration) {
 
 func (g *gathering) proposed(now time.Duration) { g.last, g.until = now, now+2*gatherTimeMax }
 
-// spaces reports whether the entries for so many open requests are spaced. Between zones a crowd is faster together.
+// spaces reports whether entries are proposed at even intervals, instead of waiting for earlier entries to commit.
+// That always pays between regions, but between zones only with few open requests.
 func (g *gathering) spaces(open int) bool {
 	return g.distance.spansRegions() || g.distance.spansZones() && open < gatherCrowd
 }
@@ -69,7 +71,8 @@ func (g *gathering) applied(now, took time.Duration, open int) {
 	g.open, g.until = open, now+wait
 }
 
-// left returns how much longer a number of requests waits while entries with others are in flight.
+// left returns how much longer the waiting requests are held back to share an entry. entries is the number of entries
+// in flight, and inFlight the number of requests in them.
 func (g *gathering) left(now time.Duration, waiting, entries, inFlight int) time.Duration {
 	switch {
 	case entries >= g.depth():

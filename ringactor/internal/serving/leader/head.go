@@ -8,8 +8,9 @@ import (
 
 var errHoldsChanged = errors.New("a hold has begun or ended")
 
-// followCheckpoint rebuilds the head on top of the replica's state when a checkpoint has begun or ended. The replica
-// would reject offers that derive from the old head, and the old checkpoint soon becomes unreadable.
+// followCheckpoint rebuilds the head, the state after all entries in flight, when a checkpoint has begun or ended. The
+// replica would reject precomputed states that derive from the old head, and the old checkpoint soon becomes
+// unreadable.
 func (p *pipeline) followCheckpoint() {
 	applied := p.replica.State()
 	if !p.serving || applied.SameFooting(&p.head) {
@@ -27,8 +28,8 @@ func (p *pipeline) followCheckpoint() {
 	}
 }
 
-// missesHold reports whether a Hold has changed the replica's state, which the head then no longer
-// continues. While entries are in flight, the group's refusal of them tells the same.
+// missesHold reports whether a backup's hold has changed the replica's state without passing through this server,
+// which leaves the head out of date. While entries are in flight, the server learns that from their refusal instead.
 func (p *pipeline) missesHold() bool {
 	applied, head := p.replica.State().Tx(), p.head.Tx()
 	return p.serving && len(p.inFlight)+p.holdsInFlight == 0 && (holds.Any(applied) || holds.Any(head)) && !holds.Same(applied, head)

@@ -11,10 +11,10 @@ import (
 
 // proposeHold proposes the hold of a backup between two entries, and passes the group's answer on.
 //
-// A hold that reaches the group in any other way voids the entries in flight, and with them the copy of
-// a split, which has passed them to the child already. Here the head gets the hold at the same place as
-// the log, so the following entries build on it and nothing is lost. If the hold doesn't get there, they
-// are refused like all entries with a wrong base.
+// A hold that reaches the group in any other way invalidates the entries in flight. That also restarts a running
+// split, whose new partition has already received them. Here the hold is applied to the leader's working state at the
+// same place as in the log, so later entries build on it. If the hold isn't committed, they are refused like all
+// entries with a wrong base.
 func (p *pipeline) proposeHold(ctx actor.Context, m *holds.Hold) {
 	sender, resets, inHead := ctx.Sender(), p.resets, p.serving && replica.Check(m) == nil
 	if inHead {

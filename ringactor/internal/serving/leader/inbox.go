@@ -17,9 +17,9 @@ const (
 	// admittedAtOnce limits how many messages that have waited for room are queued at once. It is small, because a few
 	// of them may fill the queues again.
 	admittedAtOnce = 16
-	// roomCheckEvery is how often a leader looks for room that other partitions may have freed.
+	// roomCheckEvery is how often a leader checks whether other partitions have freed space in the node's budget for queues.
 	roomCheckEvery = 250 * time.Millisecond
-	// roomPatience is after how long without any room the messages that wait for it are given up.
+	// roomPatience is how long the node's queues may stay full before the inbox messages that wait for space are given up.
 	roomPatience = 10 * time.Minute
 )
 
@@ -49,7 +49,8 @@ func (x *inbox) queueDue(ctx actor.Context, nowMs int64) {
 	}
 }
 
-// queueForRoom queues the messages that have waited longest, if there is room or they are to be given up.
+// queueForRoom queues the oldest inbox messages that wait for space in the node's queues: for another turn if there is
+// space now, or to be given up after roomPatience.
 func (x *inbox) queueForRoom(ctx actor.Context, nowMs int64) {
 	fullSince, left := x.fullSince, admittedAtOnce
 	x.fullSince = 0
@@ -88,7 +89,7 @@ func (x *inbox) queue(number uint64, job func(*turn.Batch, *turn.Request, uint64
 		func() { delete(x.queued, number) })
 }
 
-// fullFor returns for how long messages have waited in vain for room.
+// fullFor returns how long inbox messages have been waiting because the node's queues are full.
 func (x *inbox) fullFor() time.Duration {
 	if x.fullSince == 0 {
 		return 0

@@ -17,7 +17,7 @@ type jobs struct {
 	stepped bool // a step has ended since the last call of tend
 }
 
-// tend queues the steps that are due, and wakes the server for the next step.
+// tend queues the due steps of background jobs, and sets the server's timer for the next step.
 func (j *jobs) tend(ctx actor.Context) {
 	j.stepped = false
 	if !j.serving {
@@ -35,7 +35,7 @@ func (j *jobs) tend(ctx actor.Context) {
 		switch {
 		case wait <= 0:
 			j.queue(task)
-		case wait <= renewInterval: // otherwise the next renewal is early enough
+		case wait <= renewInterval: // otherwise the server's periodic timer comes first
 			j.wakeIn(ctx, wait)
 		}
 	}
@@ -51,7 +51,7 @@ func (j *jobs) queue(task *turn.Task) {
 	})
 }
 
-// forgetInFlight assumes that one of the discarded entries has paused or resumed something.
+// forgetInFlight makes the jobs check the operators' pauses again, because a discarded entry may have changed them.
 func (j *jobs) forgetInFlight() { j.p.Jobs.NotePauses() }
 
 func (j *jobs) endTerm(actor.Context) { j.p.Jobs.Reset() }

@@ -61,7 +61,7 @@ type laneTenant struct {
 	keys  map[string]*laneKey
 	ready priority.Queue[*laneKey] // the keys with activities that are due
 
-	permits   []*limits.Permit // only between collect and settle
+	permits   []*limits.Permit // held only between lane.collect and lane.settle
 	isChanged bool
 }
 
@@ -124,10 +124,10 @@ func (l *lane) place(t *laneTenant) {
 	}
 }
 
-// isCrowded reports whether all places are taken, apart from reserved ones.
+// isCrowded reports whether the running attempts use all of the lane's concurrency, apart from the reserved part.
 func (l *lane) isCrowded() bool { return l.running >= l.limit-l.reserved }
 
-// nextTenant returns the tenant that gets the next place, or nil.
+// nextTenant returns the tenant whose activity starts next, or nil if none may start.
 func (l *lane) nextTenant() (next *laneTenant) {
 	if l.running >= l.limit || l.ready.Len() == 0 {
 		return nil

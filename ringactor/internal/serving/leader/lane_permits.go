@@ -6,8 +6,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
 )
 
-// A lane under a limit has permits only within one call of activities.start: it collects them, starts
-// what it can, and settles. So a server that stops, blocks or loses its partition keeps none.
+// A lane under a cluster-wide limit holds unused permits only within one call of activities.start: it collects them,
+// starts what it can, and returns the rest. So a server that stops, blocks or loses its partition keeps no unused
+// permit.
 
 // permitsReady tells a server that one of its lanes can collect permits.
 type permitsReady struct{}
@@ -47,8 +48,8 @@ func (l *lane) takePermit(it activity) *limits.Permit {
 	return permit
 }
 
-// settle gives back the permits that are left, and tells the pool what waits. A server that couldn't use
-// permits asks for none, or they would go back and forth without a pause.
+// settle returns unused permits to the node's pool, and tells the pool how many activities wait. Unless canStart is
+// set it asks for no permits, which would only go back and forth in a busy loop.
 func (l *lane) settle(canStart bool) {
 	if l.queue == nil {
 		return

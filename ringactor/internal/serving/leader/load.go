@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// loadPeriod is after how long the counts begin again. Operators see the last two periods.
+	// loadPeriod is the length of one period of a leader's load statistics. Operators see the last two periods.
 	loadPeriod = 30 * time.Second
 	// exactTurns is the number of turns in a period up to which every turn is sampled. After n turns, each sample
 	// stands for about n/exactTurns turns.
@@ -62,7 +62,7 @@ type hotKey struct {
 	key   string
 	rank  uint64 // turns, including the turns of the keys that had the slot before
 	turns uint64
-	hits  uint64 // samples
+	hits  uint64 // how often the key was sampled
 }
 
 // sampler picks turns at random distances, so that it doesn't fall in step with the callers.

@@ -39,7 +39,7 @@ func (m *busyness) countTurn(key string, took time.Duration) {
 	}
 }
 
-// forgetBusy begins to measure again, because the past says nothing about a new term or share.
+// forgetBusy restarts the measurement of processor time, because old figures say nothing about a new term or set of keys.
 func (l *load) forgetBusy() { l.busy = busyness{since: l.env.Boot()} }
 
 // endWindow ends the current measuring window, and publishes the partition's load for the controller.
@@ -63,7 +63,8 @@ func (l *load) endWindow() {
 	if len(m.windows) == busyWindows {
 		load.Sustained = slices.Min(m.windows)
 	}
-	// Activities run on the leaders, and each node has its own slots for them. A home would leave most unused.
+	// These rates may make the controller move all leaders of the kind to one node. Kinds with activities don't report
+	// them, because activities run on the leaders, and the other nodes' capacity would go unused.
 	if len(l.p.Settings.Activities) == 0 && l.replica.Level.Load() >= metadata.LevelHomes {
 		load.Hops, load.Turns = perSecond(m.hopCount, now-m.since), perSecond(m.turnCount, now-m.since)
 	}

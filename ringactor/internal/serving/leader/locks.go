@@ -23,12 +23,13 @@ type locks struct {
 	*shared
 	waiting *waiting
 
-	waking  map[string]bool // the keys whose job has not run yet
-	scanned bool            // each key with waiters in the head has a job
+	waking  map[string]bool // keys with a queued job that will run their stored waiting work
+	scanned bool            // such a job was queued for every key that has stored waiting work
 	until   time.Duration   // when the first waiting request must be refused, 0 if none waits
 }
 
-// setsAside takes the next request out of the queue if it has to wait for its key.
+// setsAside takes the next request out of the queue if its key is locked or must handle overdue work first, and
+// reports whether it did.
 func (l *locks) setsAside(ctx actor.Context, b *batch, r *request, now time.Duration) bool {
 	isLocked := b.Gate().IsLocked(r.Key)
 	isRequest := func(other *request) bool { return !other.wakes }
@@ -62,7 +63,7 @@ func (r *request) patienceEnd() time.Duration {
 	return r.arrived + min(lockPatience, r.timeout/2)
 }
 
-// notice follows up on the keys that a batch has unlocked, or for which something has begun to wait.
+// notice requeues the requests for keys that a batch has unlocked, and queues a job for keys whose stored work waits.
 func (l *locks) notice(b *batch) {
 	for _, key := range b.Waiters.TakeTouched() {
 		if !b.Gate().IsLocked(key) {
@@ -133,7 +134,7 @@ func (l *locks) review() {
 	l.scanned = false
 }
 
-// forgetInFlight is called when the head is discarded, which may have had other locks than the next one.
+// forgetInFlight requeues the requests that wait for locks, because the discarded entries may have taken or freed locks.
 func (l *locks) forgetInFlight() {
 	l.waiting.putBack(nil)
 	l.scanned, l.until = false, 0

@@ -49,29 +49,30 @@ type pipeline struct {
 	gathering   gathering
 	gatherAlarm actors.Alarm
 
-	filling   *batch // that is being evaluated
+	filling   *batch // the batch that is being evaluated
 	fillBegan time.Duration
-	worked    time.Duration // in the handler since the server last yielded
-	yielded   bool          // it evaluates nothing until it receives resume
-	workedAll time.Duration // in the handler since the server started
+	worked    time.Duration // time in the handler since the server last yielded
+	yielded   bool          // the server evaluates nothing until it receives resume
+	workedAll time.Duration // time in the handler since the server started
 	// cutShort says that the last request has left work undone, because the time slice was over.
 	cutShort bool
-	// refused is set from a refusal until an entry takes effect. The next refusal is followed by a pause.
+	// refused is set from when the group refuses an entry until an entry takes effect. The first refusal is retried at
+	// once, and further ones after a pause.
 	refused bool
 
-	holdsInFlight int // that the head has, and the group has not answered
+	holdsInFlight int // backup holds that are applied to the head, but not yet committed
 }
 
 // batch is a turn.Batch from its evaluation until its answers.
 type batch struct {
 	*turn.Batch
 	requests  []*request        // in order
-	replies   []*protocol.Reply // nil where no answer is expected
-	refusals  int               // no entry waits for the callers of these requests to ask again
-	tidied    bool              // the entry began with changes of the server
-	since     time.Duration     // when it was proposed
-	worked    time.Duration     // pipeline.workedAll at that time
-	bytes     int               // of the proposal
+	replies   []*protocol.Reply // one for each request, nil where no answer is expected
+	refusals  int               // refused requests; the next entry doesn't wait for their callers
+	tidied    bool              // the entry begins with the server's own cleanup
+	since     time.Duration     // when the entry was proposed
+	worked    time.Duration     // pipeline.workedAll when the entry was proposed
+	bytes     int               // the size of the proposal
 	continued *request          // a delivery that has had turns in this batch, and is answered by a later one
 	applied   bool              // this node has applied the entry
 }
@@ -79,7 +80,7 @@ type batch struct {
 type (
 	// resume is the server's message to itself after a time slice.
 	resume struct{}
-	// gathered ends the time for which requests wait for others.
+	// gathered is the timer after which requests stop waiting for others to share their entry.
 	gathered struct{ _ byte }
 )
 
@@ -135,7 +136,8 @@ func (p *pipeline) prepare(ctx actor.Context) bool {
 	return p.screen.allowsBatch(ctx) && p.gather(ctx) && p.clock.settle(ctx)
 }
 
-// gather reports whether another entry may be put in flight. If requests wait for others, a timer ends that.
+// gather reports whether another entry may be proposed now. If requests should wait for others to share the entry, it
+// sets a timer for the end of that wait.
 func (p *pipeline) gather(ctx actor.Context) bool {
 	inFlight := 0
 	for _, b := range p.inFlight {
@@ -156,7 +158,7 @@ func (p *pipeline) newBatch() *batch {
 		State: p.head, Level: p.replica.Level.Load(), Filling: p.course().Phase == split.Filling,
 		Budget: p.replica.Budget(), Growth: p.head.Bytes() - p.replica.State().Bytes(),
 	}
-	if start.Filling { // it has the time of its parent
+	if start.Filling { // while a split fills this partition, it keeps its parent's time
 		start.Clock = cmp.Or(p.head.Clock, &entry.Clock{})
 	} else {
 		start.TimeMs, start.Clock = p.clock.ofNextEntry()
@@ -225,8 +227,9 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 	p.gathering.filled(turns, now-p.fillBegan)
 }
 
-// continueDelivery queues the last request of a batch again if it is a delivery that the time slice has cut short. Its
-// sender would need two round trips to send the rest. The stream's position tells the next batch where to go on.
+// continueDelivery requeues the last request of a batch if it is a delivery of messages that was only partly handled
+// when the time slice ended. A distant sender would need two round trips to resend the rest. The next batch continues
+// after the last message number that is stored for the sender.
 func (p *pipeline) continueDelivery(b *batch, now time.Duration) {
 	last, d := len(b.requests)-1, &p.gathering.distance
 	if last < 0 || !p.cutShort || !d.spansZones() {
@@ -239,7 +242,7 @@ func (p *pipeline) continueDelivery(b *batch, now time.Duration) {
 	}
 }
 
-// discardFilling gives up the batch that is being evaluated.
+// discardFilling drops the batch that is being evaluated, and has all unanswered requests evaluated again after delay.
 func (p *pipeline) discardFilling(ctx actor.Context, err error, delay time.Duration) {
 	p.waiting.putBack(p.filling.requests)
 	p.restart(ctx, err, delay)
@@ -326,7 +329,7 @@ func (p *pipeline) committed(ctx actor.Context, b *batch) {
 	p.advance(ctx)
 }
 
-// answer tells all who wait for a batch: the server's own parts, the routers, and the operators.
+// answer publishes the results of a finished batch: to the server's own parts, to the routers, and to metrics and logs.
 func (p *pipeline) answer(ctx actor.Context, b *batch) {
 	p.pulse.Progress()
 	p.screen.answered(b)
@@ -357,8 +360,8 @@ func (p *pipeline) answer(ctx actor.Context, b *batch) {
 	}
 }
 
-// onTooLarge evaluates requests again after the group has refused their entry for its size. The
-// last one has filled it: it gets an entry of its own, and fails if it had one.
+// onTooLarge evaluates requests again after the group has refused their entry as too large. The batch's last request
+// gets an entry of its own, or fails if it was already alone.
 func (p *pipeline) onTooLarge(ctx actor.Context, b *batch, err error) {
 	delay := time.Duration(0)
 	switch n := len(b.requests); {

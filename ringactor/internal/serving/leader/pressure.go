@@ -31,7 +31,8 @@ type pressure struct {
 	report   overload.Report
 }
 
-// waitsForOthers reports whether a request's wait says anything about the load.
+// waitsForOthers reports whether a long wait of this request is a sign of overload. That excludes work that the
+// cluster has already accepted, and requests that waited for a blocked handler call.
 func (r *request) waitsForOthers() bool { return r.class != acceptedWork && !r.wasPutOff }
 
 // expire refuses a request whose time has run out, for whatever cause.
@@ -55,7 +56,7 @@ func (p *pressure) judge(r *request, now time.Duration) {
 	case !p.lines[r.class].Admit(now, r.Waited, r.timeout):
 		r.Refusal = overload.Refusal()
 		p.refused(r.Key, now)
-	case r.patienceEnded && r.timeout < 2*lockPatience: // one lock has followed the other, and its router will give up
+	case r.patienceEnded && r.timeout < 2*lockPatience: // the key stayed locked, and the router will give up
 		p.report.Note(r.Key, now)
 	}
 }
@@ -79,9 +80,9 @@ func (p *pressure) refuseLate(keys *rotation, now time.Duration) {
 	})
 }
 
-// keepsTurn reports whether a key stays in front after its first request. A refusal doesn't use up its turn, unless the
-// key itself has waited for too long. Many flooded keys would otherwise make each round longer than the request of a
-// quiet key may wait.
+// keepsTurn reports whether a key stays at the front of the queue after its first request. It does if that request is
+// refused as overload, unless the key itself has waited too long. With many flooded keys, a round over all keys would
+// otherwise take longer than a quiet key's request may wait.
 func (p *pressure) keepsTurn(k *keyQueue, now time.Duration) bool {
 	return overload.Is(k.first.Refusal) && now-k.since <= p.lines[k.first.class].Patience()
 }
@@ -91,7 +92,7 @@ func (p *pressure) refused(key string, now time.Duration) {
 	p.report.Note(key, now)
 }
 
-// committed notes how long an entry has taken.
+// committed records how long an entry took to commit, so that admission leaves that much time for an answer.
 func (p *pressure) committed(took time.Duration) {
 	p.commit = took
 	for i := range p.lines {
@@ -99,7 +100,7 @@ func (p *pressure) committed(took time.Duration) {
 	}
 }
 
-// AdmitsPrepare implements turn.Runner.
+// AdmitsPrepare reports whether a transaction's prepare may run, or is refused as overload. It implements turn.Runner.
 func (p *pipeline) AdmitsPrepare(in turn.PrepareLine, key string, waited, timeout time.Duration) bool {
 	line, now := p.pressure.prepares[in], p.env.Boot()
 	if line == nil {

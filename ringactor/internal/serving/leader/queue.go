@@ -12,7 +12,7 @@ import (
 type queue struct {
 	shares
 	byKey map[string]*keyQueue
-	count int // without the requests of parked keys, and those that are set aside
+	count int // waiting requests, except those of parked keys and those in aside
 	// aside holds the requests that wait for a locked key. Other requests for the same key may overtake them.
 	aside      map[string][]*request
 	asideCount int
@@ -109,7 +109,7 @@ func (q *queue) setAside() {
 	q.asideCount++
 }
 
-// restore puts the requests that were set aside back, before the others of their key.
+// restore requeues the requests that waited for a key's lock, ahead of the key's other requests.
 func (q *queue) restore(key string) {
 	aside := q.aside[key]
 	delete(q.aside, key)

@@ -9,20 +9,21 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
-// maxConfirmations may be under way between regions, which is as many as a group asks for. Otherwise there is one.
+// maxConfirmations limits the concurrent read index requests if the replicas span regions, and matches the group's own
+// limit. With closer replicas there is one request at a time.
 const maxConfirmations = 8
 
 // reads holds the batches that have changed nothing, until they can be answered. They need no entry, but their answers
 // wait for two things: the entries in flight that they read, and a confirmation, begun after their evaluation, that no
 // other leader has committed anything in between.
 type reads struct {
-	next      []*read // wait for the next confirmation
-	asked     []*read // wait for confirmations that are under way
+	next      []*read // reads for which no read index was requested yet
+	asked     []*read // reads that wait for their read index
 	confirmed []*read
 
-	asking   int           // confirmations under way
-	askedAt  time.Duration // when the last one began
-	distance distance      // of confirmations, which need no disk
+	asking   int           // read index requests under way
+	askedAt  time.Duration // when the last read index was requested
+	distance distance      // the latency of a read index, which needs no disk
 }
 
 func (q *reads) mayAsk(now time.Duration) bool {
@@ -80,8 +81,8 @@ func (p *pipeline) confirmReads(ctx actor.Context) {
 // messages in the mailbox. This message doesn't, so the server first sees any announcement of another leader.
 type readsConfirmed struct {
 	resets        uint64
-	last          *read         // it confirms this read and all earlier ones
-	since, worked time.Duration // Env.Boot and pipeline.workedAll when it began
+	last          *read         // this read and all earlier ones are confirmed
+	since, worked time.Duration // Env.Boot and pipeline.workedAll at the time of the request
 }
 
 // IgnoreDeadLetterLogging keeps protoactor quiet about a server that has just stopped.

@@ -13,8 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 )
 
-// remindersAtOnce is how many reminders are delivered before the next ones are looked for. The handler is idle
-// while the last of them are committed, so the number grows with the distance.
+// remindersAtOnce is how many due reminders are queued in one round. The handler is idle while the last of them are
+// committed, so rounds are made larger if commits are slow.
 const remindersAtOnce = 256
 
 // reminderTimer queues the reminders that are due, as requests of the server itself.
@@ -31,7 +31,7 @@ type reminderTimer struct {
 // remindersDue is the timer for the next reminder.
 type remindersDue struct{ _ byte }
 
-// setAlarm starts the timer for the reminder that is due first, if that is before the next renewal.
+// setAlarm starts the timer for the reminder that is due first, if it is due within renewInterval.
 func (t *reminderTimer) setAlarm(ctx actor.Context) {
 	if reminders.Table.Len(t.head.Tx()) == 0 || t.queued > 0 || !t.isOpen() || !t.runsApp() || !t.clock.settle(ctx) {
 		return

@@ -14,7 +14,7 @@ import (
 const (
 	// drainPatience is for how long the oldest message may stay in an outbox that still counts as draining.
 	drainPatience = 2 * time.Second
-	// backlogAge is after how long the leader looks again at who has caused a backlog.
+	// backlogAge is how long the leader caches its analysis of which keys have caused a queue's backlog.
 	backlogAge = time.Second
 	// crowdedFor is how long a receiver's report of a backlog stays valid. maxCrowded limits the pairs of keys for
 	// which such reports are kept.
@@ -22,7 +22,8 @@ const (
 	maxCrowded = 1024
 )
 
-// room implements turn.Queues: it observes the queues over time, so that turns can judge them.
+// room tracks how full the queues of pending work are and whether they drain, so that turns can decide whether to add
+// more work. It implements turn.Queues.
 type room struct {
 	*shared
 	counted int64 // this replica's part of Cluster.queued
@@ -47,10 +48,10 @@ func (r *room) judge() turn.Room {
 	return turn.Room{Partition: &r.p, Tx: r.head.Tx(), Budget: r.replica.Budget()}
 }
 
-// count tells the other servers of the node how much a state has queued. Followers do that, too.
+// count updates this replica's part of the node's total of queued bytes. Followers count, too.
 func (r *room) count(state *replica.State) {
 	bytes := messages.QueuedBytes(state.Tx())
-	if state.Share.GetFilledBy() != 0 { // its parent still has the same records
+	if state.Share.GetFilledBy() != 0 { // a split is filling this partition, and the parent counts the same records
 		bytes = 0
 	}
 	if bytes != r.counted {
@@ -84,7 +85,8 @@ func (r *room) IsCrowded(it *messages.Pending) bool {
 	return len(r.crowded) > 0 && r.env.Boot() < r.crowded[it.Pair()]
 }
 
-// noteCrowded remembers that a receiver has reported a backlog for the pairs of keys of these messages.
+// noteCrowded takes the numbers of outbox messages for which the receiver has reported a backlog, and remembers their
+// pairs of sending and receiving key for crowdedFor.
 func (r *room) noteCrowded(numbers []uint64) {
 	for _, number := range numbers {
 		if it := messages.Get(r.replica.State().Tx(), number); it != nil {

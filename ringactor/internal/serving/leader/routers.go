@@ -132,8 +132,8 @@ func (rs *routers) accept(r *router, q *protocol.Request, now time.Duration) *pa
 	return nil
 }
 
-// isFull reports whether a request finds no room. Accepted work may exceed the limits by an eighth, so that
-// new requests can't keep it out.
+// isFull reports whether too many requests are open to queue another. Work that the cluster has already accepted may
+// exceed the limits by an eighth, so that new requests can't keep it out.
 func (rs *routers) isFull(c class, key string) bool {
 	maxOpen, maxBytes := rs.maxOpen, rs.maxBytes
 	if c == acceptedWork {
@@ -235,7 +235,7 @@ func (rs *routers) tellWatchers(ctx actor.Context) {
 	}
 }
 
-// voidUnsent discards the answers that may depend on entries without an effect.
+// voidUnsent discards the cached answers that weren't sent yet, because they may depend on entries that never commit.
 func (rs *routers) voidUnsent() {
 	for _, r := range inOrder(rs.byNode) {
 		r.Passives.VoidUnsent()

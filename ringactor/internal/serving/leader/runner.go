@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// runner is the turn.Runner of all batches.
+// runner combines the parts of the server that a batch calls while it runs turns. It implements turn.Runner.
 type runner struct {
 	*pipeline
 	turn.Attempts
@@ -29,15 +29,15 @@ func (p *pipeline) ErrorOf(r *reminders.Reminder) string {
 	return p.findings.reminderErrors[errorKeyOf(r)]
 }
 
-// ClaimsExamined implements views.Leader.
+// ClaimsExamined returns how many existing keys were examined to build the unique indexes. It implements views.Leader.
 func (p *pipeline) ClaimsExamined() uint64 {
 	return turn.ProgressOf[turn.FillClaims](&p.p.Jobs).Examined
 }
 
-// AllHaveReached implements turn.Runner.
+// AllHaveReached reports whether all partitions have reached a unique index's stage. It implements turn.Runner.
 func (p *pipeline) AllHaveReached(d *unique.Declaration) bool { return p.stages.allHaveReached(d) }
 
-// RunsOn implements views.Leader.
+// RunsOn reports whether an activity has an attempt, and on which node. It implements views.Leader.
 func (p *pipeline) RunsOn(activity uint64) (node uint64, running bool) {
 	switch a := p.activities.open[activity]; {
 	case a == nil:
@@ -49,14 +49,14 @@ func (p *pipeline) RunsOn(activity uint64) (node uint64, running bool) {
 	}
 }
 
-// Reported implements turn.Runner.
+// Reported records on which node an activity's attempt runs, and whether it has returned. It implements turn.Runner.
 func (p *pipeline) Reported(activity, node uint64, returned bool) {
 	if a := p.activities.open[activity]; a != nil {
 		a.node, a.returned = node, returned
 	}
 }
 
-// SendsRemoved implements turn.Runner.
+// SendsRemoved reports whether a message that has left the outbox is still being delivered. It implements turn.Runner.
 func (p *pipeline) SendsRemoved() bool {
 	if p.courier.routing == nil {
 		return false

@@ -13,7 +13,7 @@ import (
 // runBounds are the histogram buckets for the duration of runs, in seconds, up to 30 days.
 var runBounds = []float64{0.05, 0.25, 1, 5, 30, 120, 600, 3600, 6 * 3600, 86400, 7 * 86400, 30 * 86400}
 
-// otherReason is the label of the skips whose start has failed.
+// otherReason is the metric label for a schedule's due times that got no run because starting the run failed.
 const otherReason = "other"
 
 // runReporter turns the observations of a workflow's committed turns into metrics, spans and log lines.

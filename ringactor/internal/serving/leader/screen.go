@@ -44,12 +44,13 @@ type screen struct {
 
 	trial      *crashes.Run // the suspect turn on trial; no other turn runs until it is closed
 	trialUntil time.Duration
-	// mustWait says that the batch has met a suspect that can't be tried yet, and must be discarded.
+	// mustWait says that the batch must be discarded, because it has met an input that is suspected of a crash and
+	// can't be tried yet.
 	mustWait bool
 }
 
 type openTurns struct {
-	batch *batch // nil while it is being filled
+	batch *batch // nil while the batch is still being evaluated
 	runs  []*crashes.Run
 }
 
@@ -57,7 +58,8 @@ func turnPiece(kind, key string, message *anypb.Any) crashes.Piece {
 	return crashes.Piece{Sort: crashes.Turn, Kind: kind, Key: key, Type: string(message.MessageName()), Content: message.GetValue()}
 }
 
-// admit implements turn.Partition.Screen.
+// admit decides whether the handler may get an input, given earlier crashes and blocked calls. It implements
+// turn.Partition.Screen.
 func (s *screen) admit(r *turn.Request) turn.Verdict {
 	s.excuse()
 	if !r.IsStep {
@@ -88,7 +90,7 @@ func (s *screen) admit(r *turn.Request) turn.Verdict {
 	return turn.Verdict{}
 }
 
-// beginRun tells the node's guard of a turn, unless the guard stops it.
+// beginRun registers a turn with the node's crash guard, and returns the guard's verdict on whether it may run.
 func (s *screen) beginRun(r *turn.Request, piece crashes.Piece) turn.Verdict {
 	piece.Failures = r.Pending.GetFailures() + r.Delivered.GetFailures()
 	var verdict crashes.Verdict
@@ -131,7 +133,7 @@ func (s *screen) returned() {
 	s.excuse()
 }
 
-// excuse notes that the app's code has returned in time from its last input.
+// excuse stops holding earlier blocked calls against the last input, because the app's code has now returned from it in time.
 func (s *screen) excuse() {
 	if s.blocking != 0 {
 		s.cluster.blocked.excuse(s.blocking)
@@ -140,7 +142,7 @@ func (s *screen) excuse() {
 	}
 }
 
-// endsBatch reports whether the batch is to get no further turn.
+// endsBatch reports whether the batch must take no further turn, because it has met an input that is suspected of a crash.
 func (s *screen) endsBatch() bool { return s.trial != nil || s.mustWait }
 
 // filled assigns the turns that were just run to their batch, once it is complete.
@@ -150,7 +152,8 @@ func (s *screen) filled(b *batch) {
 	}
 }
 
-// allowsBatch reports whether a batch may begin. If not, it makes sure that the server goes on later.
+// allowsBatch reports whether a batch may begin, which it can't while work that is suspected of a crash is tried
+// alone. In that case it sets a timer to ask again.
 func (s *screen) allowsBatch(ctx actor.Context) bool {
 	if s.trial != nil && s.env.Boot() >= s.trialUntil {
 		s.trial.Close()

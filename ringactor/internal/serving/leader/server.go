@@ -295,7 +295,7 @@ func (s *server) onReadsConfirmed(ctx actor.Context, m *readsConfirmed) {
 		return
 	}
 	s.pipeline.readsConfirmed(ctx, m)
-	s.reminders.setAlarm(ctx) // reminders that were cancelled while they waited are among the reads
+	s.reminders.setAlarm(ctx) // a reminder that was cancelled while queued changes nothing, so it ends as a read
 	s.pipeline.confirmReads(ctx)
 	// Reads also include jobs whose record is gone, and background steps that found nothing to do.
 	if s.head.HasEffects() || s.jobs.stepped {
@@ -330,7 +330,7 @@ func (s *server) advance(ctx actor.Context) {
 	s.pipeline.flush(ctx)
 }
 
-// obstacle says why requests wait or are sent elsewhere, "" if they are handled.
+// obstacle tells operators why this server doesn't handle requests, or returns "" if it does.
 func (s *server) obstacle() string {
 	switch {
 	case s.p.Settings.StandIn:

@@ -48,7 +48,7 @@ type shared struct {
 	// head is the state after all entries in flight. Turns run on it, but whatever can't be taken back,
 	// such as sending a message or starting an activity, goes by the state that the replica has applied.
 	head     replica.State
-	inFlight []*batch // in order
+	inFlight []*batch // batches that are proposed and not yet applied, oldest first
 	// entryNeeded makes the next batch an entry, even if it is empty or changes nothing.
 	entryNeeded bool
 
@@ -99,7 +99,7 @@ func (s *shared) wakeIn(ctx actor.Context, d time.Duration) {
 	s.wakeAlarm.Set(ctx, s.env.Boot()+d, &wakeUp{})
 }
 
-// ask is like actors.Ask, but runs then inside the server's guard, like the handling of any message.
+// ask is like actors.Ask, but runs the callback inside [server.guard], like the handling of any message.
 func (s *shared) ask(ctx actor.Context, to *actor.PID, request any, timeout time.Duration, then func(any, error)) {
 	actors.Ask(ctx, to, request, timeout, func(res any, err error) { s.guard(ctx, func() { then(res, err) }) })
 }

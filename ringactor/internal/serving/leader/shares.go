@@ -81,7 +81,7 @@ func (c *rotation) precedes(other *rotation) bool {
 	return c.first.ticket < other.first.ticket
 }
 
-// promote moves some keys to the front.
+// promote moves the keys for which chosen returns true to the front of the rotation.
 func (c *rotation) promote(chosen func(*keyQueue) bool) {
 	for before := c.first; before != nil && before.next != nil; {
 		k := before.next

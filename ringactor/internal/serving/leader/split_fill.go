@@ -19,24 +19,26 @@ import (
 
 const (
 	fillTimeout = 10 * time.Second
-	// backlogPatience is how long the parent holds back requests for a child that has fallen behind, counted from the
-	// child's last answer.
+	// backlogPatience is how long a splitting partition holds back requests when the new partition lags behind,
+	// counted from the new partition's last answer.
 	backlogPatience = 100 * time.Millisecond
-	// reachedFor is for how long an answer of the metadata allows the parent to seal itself.
+	// reachedFor is how long an answer from the metadata counts as proof that they are reachable. The parent of a
+	// split needs that proof before it seals itself, that is, stops serving until the metadata record the split.
 	reachedFor = time.Second
 	// roomCheck is the pause before the next attempt to copy, if the child had no room even for the first records.
 	roomCheck = 15 * time.Second
 )
 
 var (
-	// closePatience is for how long requests wait for the child to take the last changes. It grows each
-	// time that the child doesn't.
+	// closePatience is how long requests are paused at the end of a split, while the new partition takes the last
+	// changes. It grows after each timeout.
 	closePatience = backoff.Policy{Min: 200 * time.Millisecond, Max: 8 * time.Second}
-	// attemptPause is the backoff after a failed attempt to fill the child.
+	// attemptPause is the backoff after a failed attempt to copy keys to the new partition of a split.
 	attemptPause = backoff.Policy{Min: time.Second, Max: 5 * time.Minute}
 )
 
-// filler is the parent's current attempt to fill its child: a split.Copy, with the timers and retries that it needs.
+// filler is a splitting partition's current attempt to copy half of its keys to the new partition, its child. It adds
+// timers and retries to a split.Copy.
 type filler struct {
 	*split.Copy
 	began *batch // records the attempt's number; nothing is sent before it is applied
@@ -47,9 +49,9 @@ type filler struct {
 	confirmedAt time.Duration
 
 	asking       bool          // a request to the metadata is under way
-	reachedUntil time.Duration // see reachedFor
-	mayClose     bool          // the child has answered since the last try to close timed out
-	closesUntil  time.Duration // the end of split.Closing
+	reachedUntil time.Duration // until when the metadata count as reachable
+	mayClose     bool          // the child has answered since the last pause of requests timed out
+	closesUntil  time.Duration // when paused requests stop waiting for the child
 	patience     time.Duration
 }
 
@@ -60,7 +62,8 @@ func (s *splits) beginFilling(began *batch, child uint64) {
 	s.stall.follow()
 }
 
-// passOn forwards a proposed entry to the child that is being filled. The head must already include the entry.
+// passOn forwards a proposed entry to the new partition while a split copies keys there. The head must already include
+// the entry.
 func (s *splits) passOn(e *entry.Entry) {
 	if s.filler != nil && !s.filler.PassOn(e, s.head.Tx()) {
 		s.abandonFilling("the new partition doesn't keep up")
@@ -73,7 +76,7 @@ func (s *splits) abandonFilling(why string) {
 	s.log.Warn("a split has to begin again", zap.String("reason", why), zap.Duration("in", s.pause))
 }
 
-// forgetInFlight ends an attempt whose child may have got changes that never take effect.
+// forgetInFlight abandons a split's copy, because the new partition may have received changes that never commit.
 func (s *splits) forgetInFlight() {
 	if s.filler != nil {
 		s.log.Info("a split has to begin again", zap.String("reason", "the leader has changed, or is unsure of its entries"))
@@ -81,8 +84,8 @@ func (s *splits) forgetInFlight() {
 	s.filler = nil
 }
 
-// holdsBack reports whether requests must wait for the child. They never wait for long: a child that
-// doesn't take the last changes in time makes the parent go on serving.
+// holdsBack reports whether requests must wait for the new partition of a split to catch up. They never wait for long:
+// if it doesn't take the last changes in time, this partition goes on serving.
 func (s *splits) holdsBack(ctx actor.Context) bool {
 	f := s.filler
 	if f == nil || f.Step() != split.Closing && f.KeepsUp() {
@@ -105,8 +108,8 @@ func (s *splits) holdsBack(ctx actor.Context) bool {
 	return false
 }
 
-// yieldToHold lets requests continue if a backup's hold arrives while they wait for the copy to close. The copy goes on
-// under a hold, but the parent can't be sealed.
+// yieldToHold resumes the requests that are paused for the end of a split, if a backup's hold arrives. Copying goes on
+// under a hold, but the split can't finish.
 func (s *splits) yieldToHold() {
 	if f := s.filler; f != nil && f.Step() == split.Closing && holds.Any(s.head.Tx()) {
 		f.Reopen()
@@ -114,7 +117,7 @@ func (s *splits) yieldToHold() {
 	}
 }
 
-// sendFill sends the next Fill unless one is in flight.
+// sendFill sends the next batch of records and changes to the new partition of a split, unless one is in flight.
 func (s *splits) sendFill(ctx actor.Context, f *filler) {
 	if f.busy || !f.began.applied {
 		return
@@ -145,7 +148,7 @@ func (s *splits) sendFill(ctx actor.Context, f *filler) {
 	})
 }
 
-// makeFill moves the copy on, and makes a Fill unless there is no need for one.
+// makeFill advances a split's copy, and builds the next message for the new partition if there is anything to send.
 func (s *splits) makeFill(ctx actor.Context, f *filler) {
 	if f.Step() == split.Walking && f.KeepsUp() {
 		f.Walk(s.head.Tx())
@@ -162,8 +165,8 @@ func (s *splits) makeFill(ctx actor.Context, f *filler) {
 	s.metrics.splitBytes.Add(uint64(size))
 }
 
-// close pauses requests, and sends the child the last changes. A sealed partition needs the metadata to serve again, so
-// close first checks that they can be reached.
+// close begins the end of a split: it pauses requests, and sends the child the last changes. The parent then can't
+// serve again without the metadata, so close first checks that they can be reached.
 func (s *splits) close(ctx actor.Context, f *filler) {
 	switch now := s.env.Boot(); {
 	case f.asking || !f.mayClose:
@@ -210,8 +213,9 @@ func (s *splits) onFilled(f *filler, res any, sentAt time.Duration) {
 	}
 }
 
-// awaitRoom ends an attempt that the child has refused for lack of room. The next attempt begins at once, because that
-// empties the child, but it copies only after a pause. The pause is long if the copy itself may have filled the disk.
+// awaitRoom abandons a split's copy that the new partition has refused as over budget. The next attempt begins at
+// once, because that empties the new partition, but copies only after a pause. The pause is long if the copy itself
+// may have filled the disk.
 func (s *splits) awaitRoom(f *filler, refusal string) {
 	now, pause := s.env.Boot(), roomCheck
 	if f.Position() > 1 {

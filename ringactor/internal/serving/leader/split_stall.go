@@ -25,9 +25,9 @@ const (
 type stall struct {
 	*shared
 
-	child        uint64        // the group id, 0 while there is no split
+	child        uint64        // the new partition's group id, 0 while there is no split
 	firstAttempt uint64        // the share's attempt number when this server first saw the child
-	progressAt   time.Duration // the last step of a copy or a sweep
+	progressAt   time.Duration // when records were last copied or swept out
 	failure      string        // what has gone wrong last
 	noRoom       string        // the child's refusal, until it takes records again
 	reported     bool          // the status has a finding

@@ -18,9 +18,9 @@ const (
 	finishTimeout = 2 * time.Second
 	finishPause   = 100 * time.Millisecond
 
-	// While a partition has requests, a copy or a sweep rests after each step, a multiple of the time that the step
-	// took, and at most maxRest. Requests wait for the step of a sweep, which is in the same log, but not for the step
-	// of a copy. A sweep hurries if a split or the disk needs it.
+	// While a partition has requests, a split's copy and its sweep, which removes the moved records, rest after each
+	// step. The rest is this multiple of the step's duration, and at most maxRest. A sweep rests longer, because its
+	// steps share the log with the requests. It hurries if another split or a full disk waits for it.
 	copyRest         = 1
 	sweepRest        = 8
 	hurriedSweepRest = 2
@@ -28,13 +28,14 @@ const (
 	// servingFor is how long after a request a copy or a sweep still rests between its steps.
 	servingFor = time.Second
 
-	// A copy waits for the sweep if the state is more than maxUnswept times the partition's own records.
-	// That is so after four splits without a sweep.
+	// maxUnswept makes a new split wait until the records that earlier splits have moved away are removed, if the
+	// state is more than this many times the size of the partition's own records. That is so after four splits.
 	maxUnswept = 12
 )
 
-// splits is the part of the server that carries out a split: it writes shares, fills the child, tells the metadata, and
-// sweeps. Package split defines the phases and the rules.
+// splits is the part of the server that carries out a split: it records which keys the partition owns, copies half of
+// them to the new partition, tells the metadata, and removes the moved records. Package split defines the phases and
+// the rules.
 type splits struct {
 	*shared
 	waiting    *waiting
@@ -82,7 +83,7 @@ func (s *splits) prepare(ctx actor.Context) bool {
 	return s.isOpen() && !s.holdsBack(ctx)
 }
 
-// dropUnwantedFiller ends the attempt to fill a child that was cancelled or replaced.
+// dropUnwantedFiller stops copying keys if the split was cancelled, or its new partition was replaced.
 func (s *splits) dropUnwantedFiller() {
 	if c := s.course(); s.filler != nil && (s.filler.Group != c.Child || c.Phase == split.Cancelling) {
 		s.filler = nil
@@ -90,7 +91,8 @@ func (s *splits) dropUnwantedFiller() {
 	}
 }
 
-// nextShare returns the share that is to be written now, or nil.
+// nextShare returns the new value for the partition's share, the record of which keys it owns and how far its split
+// is. It returns nil if no change is due.
 func (s *splits) nextShare() *keymap.Share {
 	c, share := s.course(), s.head.Share
 	switch {
@@ -102,7 +104,7 @@ func (s *splits) nextShare() *keymap.Share {
 		return sealed
 	case s.filler != nil || c.Phase != split.Copying || share.GetSweeps() && !s.mayCopyFirst():
 		return nil
-	// A long hold doesn't come through this server, and each of its renewals would end the attempt.
+	// A backup's long hold bypasses this server, so each of its renewals would restart the copy.
 	case holds.Any(s.head.Tx()) || s.env.Boot() < s.beginAt:
 		return nil
 	}
@@ -120,13 +122,14 @@ func (s *splits) mayCopyFirst() bool {
 		bytes <= maxUnswept*(bytes-s.replica.GivenAway())
 }
 
-// copyAdvances reports whether a child is taking its records. If it isn't, it may need the room that a
-// sweep frees.
+// copyAdvances reports whether the new partition of a split is accepting records. If it isn't, it may need the disk
+// space that is freed by removing the records of earlier splits.
 func (s *splits) copyAdvances() bool {
 	return s.filler != nil && s.filler.pause == 0 && s.env.Boot() >= s.copyAt
 }
 
-// proposeShare proposes an entry that changes only the share, and what follows from that.
+// proposeShare proposes an entry that changes which keys the partition owns or how far its split is. It then starts
+// the copy, or hands over running attempts, if the change calls for that.
 func (s *splits) proposeShare(ctx actor.Context, next *keymap.Share) {
 	old, child := s.head.Share, s.course().Child
 	b := s.pipeline.newBatch()
@@ -151,7 +154,7 @@ func (s *splits) proposeShare(ctx actor.Context, next *keymap.Share) {
 	}
 }
 
-// endPause returns for how long requests have waited for a split, 0 if they haven't.
+// endPause records that requests no longer wait for a split. It returns how long they waited, or 0 if they didn't.
 func (s *splits) endPause() (pause time.Duration) {
 	if s.pausedAt != 0 {
 		pause, s.pausedAt = s.env.Boot()-s.pausedAt, 0
@@ -193,7 +196,7 @@ func (s *splits) afterRest(began time.Duration, factor int) time.Duration {
 	return now + min(time.Duration(factor)*(now-began), maxRest)
 }
 
-// reportEnding lets the metadata end the split. The server learns the outcome from the directory.
+// reportEnding asks the metadata to complete or cancel the split. The server learns the outcome from the directory.
 func (s *splits) reportEnding(ctx actor.Context, c split.Course) {
 	s.reporting = true
 	s.ask(ctx, ctx.Parent(), &split.Sealed{Group: s.name, ChildGroupID: c.Child, Phase: c.Phase}, finishTimeout, func(res any, _ error) {

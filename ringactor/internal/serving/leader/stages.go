@@ -17,7 +17,8 @@ import (
 // stagePause is the backoff after a poll that has found another partition's unique index at an earlier stage.
 var stagePause = backoff.Policy{Min: 20 * time.Millisecond, Max: time.Second}
 
-// stages finds out whether the unique indexes that wait for other partitions may go on.
+// stages is the part of the server that polls the kind's partitions when a unique index can't enter its next stage
+// until all of them have reached the current one.
 type stages struct {
 	*shared
 
@@ -45,7 +46,7 @@ func (s *stages) tend(ctx actor.Context) {
 	}
 	waiting := unique.Waiting(s.replica.State().Tx())
 	if slices.ContainsFunc(waiting, s.allHaveReached) {
-		return // the job has yet to advance it
+		return // the background job has yet to move this index to its next stage
 	}
 	s.reached = nil
 	if len(waiting) == 0 {
@@ -60,8 +61,8 @@ func (s *stages) tend(ctx actor.Context) {
 	s.continuePoll(ctx, s.poll)
 }
 
-// continuePoll asks the next partition, or ends the poll. It misses no child of a split, because the parent refuses a
-// request with an outdated modulus.
+// continuePoll asks the next partition for the stages of its unique indexes, or ends the poll. It misses no child of a
+// split, because the parent refuses a request that was routed by the old number of partitions.
 func (s *stages) continuePoll(ctx actor.Context, p *stagePoll) {
 	switch {
 	case s.poll != p: // the term has ended

@@ -10,9 +10,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 )
 
-// A server goes back in two ways. When its term ends it forgets all requests, and their routers send
-// them to the next leader. When it is only unsure of its entries it keeps the requests, and evaluates
-// them again. Either way the state tells which of them have taken effect.
+// A server resets itself in two ways. When its term ends, it forgets all requests, and their routers send them to the
+// next leader. When it only doesn't know whether its entries were committed, it keeps the requests and evaluates them
+// again. Either way, the replicated state tells which requests have taken effect.
 
 // part is the lifecycle that all parts of a server share. A part that has nothing to discard inherits an empty method
 // from [shared].
@@ -42,7 +42,7 @@ func (s *server) onLeaderChanged(ctx actor.Context, e *consensus.LeaderChanged) 
 		s.routers.answerSearches(ctx)
 		s.begin(ctx)
 	case s.leader != nil:
-		clear(s.routers.searches) // the routers have asked that one, too
+		clear(s.routers.searches) // the routers have asked the new leader, too
 	}
 }
 
@@ -60,8 +60,8 @@ func (s *server) begin(ctx actor.Context) {
 			return
 		}
 		s.serving, s.head = true, *s.replica.State()
-		// An earlier entry of this term may still apply, and contradict what is answered now. It
-		// can't once another entry has taken its base, and all answers wait for that one.
+		// An earlier entry of this term may still be applied, and contradict what is answered now. A new entry on the
+		// same base state rules that out, so force one. All answers wait for it.
 		if s.replica.Unsettled.Load() == s.term {
 			s.entryNeeded = true
 		}
@@ -103,7 +103,7 @@ func (s *server) forgetInFlight() {
 	}
 }
 
-// stepDown ends a term.
+// stepDown discards all that the server knew as a leader, and records the given term and leader.
 func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer) {
 	s.forgetInFlight()
 	s.term, s.leader, s.entryNeeded = term, leader, false

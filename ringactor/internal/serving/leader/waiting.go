@@ -12,7 +12,7 @@ import (
 // fetchersMax is how many keys of a partition are read from the disk at the same time.
 const fetchersMax = 64
 
-// putOffRecheck is how often a request that is put off looks whether it may run, or has expired.
+// putOffRecheck is how often a request that waits for a blocked handler call is checked for whether it may run or has expired.
 const putOffRecheck = 100 * time.Millisecond
 
 // request is a turn.Request from its arrival until its answer.
@@ -25,7 +25,7 @@ type request struct {
 	order   uint64 // numbers the requests as they arrive
 	size    int
 	arrived time.Duration // on Env.Boot
-	timeout time.Duration // for how long the caller waits from then on, 0 if that is unknown
+	timeout time.Duration // how long the caller waits after the arrival, 0 if unknown
 	next    *request      // the next request for the same key
 
 	class         class
@@ -41,7 +41,7 @@ type waiting struct {
 	queue
 	order uint64 // the number given to the last request
 
-	cold []*keyQueue // parked keys that the pool doesn't have yet
+	cold []*keyQueue // keys whose read from the disk hasn't been started yet
 	pool fetch.Pool
 
 	later delayed[*keyQueue] // keys that are parked because their next request is put off
@@ -96,7 +96,7 @@ func (w *waiting) fetch(ctx actor.Context) {
 	w.cold = nil
 }
 
-// putOff parks the key whose turn it is for a short time.
+// putOff takes the next key out of the queue for putOffRecheck, because an earlier handler call for that key is blocked.
 func (w *waiting) putOff(ctx actor.Context) {
 	w.front().first.wasPutOff = true
 	w.later.add(w.shared, w.parkFirst(), putOffRecheck)

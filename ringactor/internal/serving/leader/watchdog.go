@@ -43,11 +43,11 @@ type watchdog struct {
 	blocked    actors.Counter
 	leftBehind actors.Gauge
 	left       *blockedCalls
-	mailbox    actors.Continuer // the server's, nil if it can't go on without its goroutine
+	mailbox    actors.Continuer // the server's mailbox, nil if no other goroutine can take it over
 	owner      *actor.PID       // the server's parent, nil if it has none
 
 	// The server's goroutine also uses these fields.
-	mark        atomic.Uint32                // random; see runMarked
+	mark        atomic.Uint32                // identifies the handler's goroutine in a stack dump
 	running     atomic.Pointer[turn.Request] // the request that is being evaluated
 	calls       atomic.Uint64
 	inHandler   atomic.Uint64 // equals calls while the handler runs, and is 0 otherwise
@@ -55,7 +55,7 @@ type watchdog struct {
 	interrupted atomic.Bool   // a call was left behind, and the server has not noticed yet
 	armed       atomic.Bool   // a watchCheck is on its way
 
-	seen   uint64 // calls at the last check
+	seen   uint64 // the value of calls at the last check
 	checks int    // checks since calls last changed
 	frames string // the stack of the call that was reported last
 }
@@ -167,7 +167,8 @@ func (w *watchdog) report(ctx actor.Context, key string) {
 	})
 }
 
-// reportLeft keeps the finding for as long as calls that were left behind have not returned.
+// reportLeft shows the handler as blocked in the node's status while any abandoned call has not returned, and
+// withdraws that finding otherwise.
 func (w *watchdog) reportLeft(ctx actor.Context) {
 	p := actors.Problem{Cause: finding.HandlerBlocked.Cause, Group: w.group}
 	if last, count := w.left.lastOf(w); last != nil {

@@ -24,8 +24,8 @@ import (
 // batch, which nothing else uses, and the server's random numbers, which have a lock.
 
 const (
-	// leaveChecks is after how many intervals a call is left behind. They are counted, not measured, so a
-	// process that is paused doesn't use them up.
+	// leaveChecks is the number of watchdog intervals after which the server stops waiting for a handler call.
+	// Intervals are counted, not measured, so a process that is paused doesn't use them up.
 	leaveChecks = 10
 	// putOffChecks is for how many intervals the input of a call that was left behind is put off, in case the call
 	// still returns.
@@ -40,7 +40,7 @@ type handlerReturned struct{}
 // IgnoreDeadLetterLogging keeps protoactor quiet about a watchdog that has stopped meanwhile.
 func (*handlerReturned) IgnoreDeadLetterLogging() {}
 
-// wrapHandler returns a handler whose calls can be left behind.
+// wrapHandler returns a handler whose calls the watchdog can abandon if they block.
 func (w *watcher) wrapHandler(handler turn.Handler) turn.Handler {
 	return func(t *turn.Turn, state []byte, message proto.Message) (next []byte, answer proto.Message, err error) {
 		w.enterApp(func() { next, answer, err = handler(t, state, message) })
@@ -48,7 +48,7 @@ func (w *watcher) wrapHandler(handler turn.Handler) turn.Handler {
 	}
 }
 
-// enterApp makes a call of the app's code that can be left behind. It implements turn.Partition.Watch.
+// enterApp calls the app's code so that the watchdog can abandon the call if it blocks. It implements turn.Partition.Watch.
 func (w *watcher) enterApp(call func()) {
 	defer w.enter().exit()
 	call()
@@ -57,7 +57,7 @@ func (w *watcher) enterApp(call func()) {
 // enterAppFrame is how a stack trace shows enterApp. All frames inside it belong to the app.
 const enterAppFrame = ".(*watcher).enterApp("
 
-// appCall is a call of the app's code that can be left behind.
+// appCall identifies a running call of the app's code, which the watchdog abandons if it blocks.
 type appCall struct {
 	dog    *watchdog
 	pid    *actor.PID
@@ -70,7 +70,8 @@ func (w *watcher) enter() appCall {
 	return c
 }
 
-// exit must be deferred. It ends the goroutine of a call that was left behind.
+// exit must be deferred. If the watchdog has abandoned the call, exit ends its goroutine, because another one runs the
+// server now.
 func (c appCall) exit() {
 	if c.dog.inHandler.CompareAndSwap(c.number, 0) {
 		return

@@ -13,8 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
-// linger is for how long a node keeps a lease that it doesn't need. Getting one and giving it up each
-// cost a write to the metadata.
+// linger is how long a node keeps its lease on a limit after it last needed a permit. Getting a lease and giving it up
+// each cost a write to the metadata.
 const linger = 30 * time.Second
 
 // AgentProps returns the props of the actor that gets the permits of a pool.
@@ -137,7 +137,7 @@ func (a *agent) exchange(ctx actor.Context, report *limits.Exchange, sentAt time
 	})
 }
 
-// await lets the limiter say when it has permits for this node.
+// await long-polls the limiter, which answers early once it has permits for this node.
 func (a *agent) await(ctx actor.Context) {
 	if a.awaiting {
 		return

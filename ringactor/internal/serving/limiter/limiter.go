@@ -47,9 +47,9 @@ type limiter struct {
 	log   *zap.Logger
 	alarm actors.Alarm
 
-	ledger          *limits.Ledger // nil unless it has claimed the note
+	ledger          *limits.Ledger // nil unless this limiter owns the limit's record in the metadata
 	epoch, revision uint64
-	// confirmedAt is when the limiter sent the last read or write that found the note to be its own.
+	// confirmedAt is when the limiter sent the last read or write that showed it still owns the limit's record in the metadata.
 	confirmedAt time.Duration
 	busy        bool // a request to the metadata is under way
 	mustRead    bool // a write has failed, so revision may be out of date
@@ -67,7 +67,7 @@ type request struct {
 	since   time.Duration
 }
 
-// answer is a reply that is held back until the changes that it reports are saved in the note.
+// answer is a reply that is held back until the changes that it reports are saved in the metadata.
 type answer struct {
 	request
 	changes uint64
@@ -163,8 +163,8 @@ func (l *limiter) serve(ctx actor.Context, now time.Duration) {
 		mustSave := false
 		switch m := r.message.(type) {
 		case *limits.Exchange:
-			// A node counts as heard only once it knows this epoch, because until then it would
-			// still take permits from the predecessor.
+			// A node's report counts only once the node knows this limiter's epoch. Until then it would still accept
+			// permits from the previous limiter.
 			grant := &limits.Grant{}
 			if m.GetEpoch() == l.epoch {
 				grant, mustSave = l.ledger.Exchange(m, now), m.GetLeaving()
@@ -189,7 +189,7 @@ func (l *limiter) serve(ctx actor.Context, now time.Duration) {
 	}
 }
 
-// sync saves or rereads the limit's note when that is due. At most one request to the metadata is under way.
+// sync saves or rereads the limit's record in the metadata when that is due, with at most one request under way.
 func (l *limiter) sync(ctx actor.Context, now time.Duration) {
 	switch {
 	case l.busy:
@@ -218,7 +218,8 @@ func (l *limiter) ask(ctx actor.Context, message proto.Message, then func(res an
 
 var errReplaced = errors.New("a later actor has claimed the limit")
 
-// read confirms that the note is this limiter's, or claims it.
+// read fetches the limit's record from the metadata to confirm that this limiter owns it. If it doesn't, read takes
+// the record over, unless the owner has a higher fencing token.
 func (l *limiter) read(ctx actor.Context) {
 	sentAt := l.env.Boot()
 	l.ask(ctx, consensus.NewQuery(&metadata.GetConfig{Key: limits.NotePrefix + l.id.Key}), func(res any, err error) error {
@@ -265,7 +266,7 @@ func (l *limiter) write(ctx actor.Context, note *limits.Note, saved func()) {
 	})
 }
 
-// complain logs a fault that needs an operator.
+// complain logs, at most once a minute, that the limit's record in the metadata can't be parsed or stored.
 func (l *limiter) complain(err error) {
 	if now := l.env.Boot(); now >= l.quietUntil {
 		l.quietUntil = now + time.Minute

@@ -31,10 +31,10 @@ const (
 // closer together than the rate allows.
 type Ledger struct {
 	declared, override Rule
-	holders            []*holder // by node
+	holders            []*holder // sorted by node id
 	tenants            map[uint64]*tenant
 	window             Window
-	// unsure says that the window may lack starts, because a node has failed together with a limiter.
+	// unsure says that the rate's window may lack some starts of attempts, because a node has failed together with a limiter.
 	unsure bool
 	turns  uint64
 	saving saving
@@ -53,7 +53,7 @@ type holder struct {
 	listed bool
 
 	shares    []*share
-	held      int // including offers
+	held      int // the node's permits, including those offered but not collected
 	offered   int
 	unsettled int // permits that may have been used since its last report
 	started   uint64
@@ -72,7 +72,7 @@ type share struct {
 type tenant struct {
 	priority.Slot
 	id     uint64
-	held   int // including offers
+	held   int // the tenant's permits, including those offered but not collected
 	shares []*share
 	rank   int
 	turn   uint64
@@ -82,7 +82,7 @@ func (t *tenant) Before(o *tenant) bool {
 	return cmp.Or(cmp.Compare(t.rank, o.rank), cmp.Compare(t.turn, o.turn)) < 0
 }
 
-// Rule returns the values that are in force.
+// Rule returns the limit's values that are in force: the declared ones, with an operator's overrides.
 func (l *Ledger) Rule() Rule { return l.declared.With(l.override) }
 
 // Override changes the values that an operator has set. Attempts that are running go on.
@@ -159,7 +159,8 @@ func (l *Ledger) remove(h *holder, now time.Duration) {
 	l.saving.changes++
 }
 
-// setShares replaces what a node holds and wants. A tenant that stays keeps its turn.
+// setShares replaces the numbers of permits that a node holds and wants for each tenant. A tenant that is still listed
+// keeps its place in line.
 func (l *Ledger) setShares(h *holder, reported []*Share) {
 	for _, s := range h.shares {
 		s.stale = true
@@ -259,9 +260,9 @@ func (l *Ledger) Advance(now time.Duration) {
 	}
 }
 
-// offer shares permits among the tenants that wait. If slots are what is scarce, each permit goes to the tenant that
-// has the fewest. If starts are, tenants simply take turns: a tenant with slow attempts would otherwise leave the whole
-// rate to a tenant with quick attempts.
+// offer distributes free permits among the waiting tenants. If concurrency is the tighter bound, each permit goes to
+// the tenant that holds the fewest. If the rate is, tenants simply take turns: a tenant with slow attempts would
+// otherwise leave the whole rate to a tenant with quick attempts.
 func (l *Ledger) offer(room int, bySlots bool) {
 	var waiting priority.Queue[*tenant]
 	perTenant := l.perTenant()

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Permits are never stored, so none can leak. The note only says which nodes may have some. A new ledger
-// grants nothing until each of these has reported or its lease must have lapsed, which after a planned
-// move takes one round of exchanges.
+// Permits are never stored, so none can leak. A limit's note, its record in the metadata, only says which nodes may
+// hold some. A new ledger grants nothing until each of these nodes has reported or its lease must have lapsed. After a
+// planned move of the limiter, that takes one round of exchanges.
 
 // Stored formats: the configuration key of a limit's note is NotePrefix and its name.
 const (
@@ -18,16 +18,16 @@ const (
 )
 
 const (
-	// A window that changes is saved after a sixteenth of its length, but not more often than this. A
-	// successor counts the starts since then as if they were new.
+	// saveInterval is the least time between two saves of a rate's recent starts, which are otherwise saved every
+	// sixteenth of the rate's period. The next limiter counts unsaved starts as if they had just happened.
 	saveInterval = 2 * time.Second
-	// clockSlack is by how much the wall clock of a successor may be ahead.
+	// clockSlack is how far a new limiter's wall clock may be ahead of the clock of the limiter that saved the starts.
 	clockSlack = time.Second
 )
 
 // saving tracks which changes of the ledger haven't been saved in the metadata yet.
 type saving struct {
-	changes, saved uint64 // the changes that must be stored at once, and how many of them are
+	changes, saved uint64 // counts of the changes that must be stored at once, and of those stored so far
 	starts         bool
 	at             time.Duration
 }
@@ -61,14 +61,14 @@ func NewLedger(n *Note, now time.Duration, wall time.Time) *Ledger {
 	return l
 }
 
-// NeedsSaving reports whether the stored note is to be replaced.
+// NeedsSaving reports whether the ledger has changes that are due to be written to the metadata.
 func (l *Ledger) NeedsSaving(now time.Duration) bool {
 	per, s := l.Rule().Per, l.saving
 	return s.saved < s.changes || s.starts && per > saveInterval && now >= s.at+max(per/16, saveInterval)
 }
 
-// Note returns the note to store, without token and epoch. Call saved once it is stored, and before the
-// next call of Note.
+// Note returns the limit's record for the metadata, without token and epoch. Call saved once it is stored, and before
+// the next call of Note.
 func (l *Ledger) Note(now time.Duration, wall time.Time) (n *Note, saved func()) {
 	n = &Note{Version: noteVersion, Declared: l.declared.Values(), Override: l.override.Values(), WallMs: wall.UnixMilli(), Unsure: l.unsure}
 	holders, changes := slices.Clone(l.holders), l.saving.changes

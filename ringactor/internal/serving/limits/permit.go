@@ -10,7 +10,7 @@ type Permit struct {
 	pool    *Pool
 	account *account
 	claim   *claim
-	place   *list.Element // nil once it is released
+	place   *list.Element // in Pool.permits, nil once the permit is released
 	used    bool
 	revoked bool
 	cancel  func()

@@ -12,7 +12,8 @@ import (
 const (
 	// maxWanting bounds the tenants for which one Exchange asks. The others wait for their turn in the pool.
 	maxWanting = 512
-	// collectWithin is for how long permits wait for a queue's server, which may be busy or blocked.
+	// collectWithin is how long a partition's server, which may be busy or blocked, has to collect its permits before
+	// the pool takes them back.
 	collectWithin = time.Second
 )
 
@@ -52,7 +53,7 @@ type Pool struct {
 
 	mu       sync.Mutex
 	notify   func() // nil without an agent
-	changed  bool   // since the last report
+	changed  bool   // there is news for the limiter since the last report
 	draining bool
 
 	incarnation uint64
@@ -61,7 +62,7 @@ type Pool struct {
 	started     uint64
 
 	tenants map[uint64]*account
-	wanting list.List // the accounts that have claims, in the order of their turns
+	wanting list.List // the accounts of tenants that wait for permits, next in line first
 	holding list.List // the accounts that have permits
 	permits list.List // all permits that the node holds
 	unused  int
@@ -73,7 +74,7 @@ type Pool struct {
 type account struct {
 	id                   uint64
 	held                 int
-	claims               []*claim // in the order of their turns
+	claims               []*claim // the tenant's demand in each queue, next in line first
 	inWanting, inHolding *list.Element
 }
 
@@ -82,8 +83,8 @@ func tenantID(name string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// Attach gives the pool its agent. notify is called when there is something to report, and must neither
-// block nor call the pool. Only the first incarnation counts.
+// Attach connects the pool to the actor that talks to the limiter. notify is called when there is something to report,
+// and must neither block nor call the pool. incarnation identifies this process, and only the first call sets it.
 func (p *Pool) Attach(incarnation uint64, notify func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -115,11 +116,12 @@ type PoolState struct {
 	Held, Waiting             int
 	Changed, Leased, Draining bool
 	LeaseEnd                  time.Duration
-	// CutOff is the number of attempts that this call has ended.
+	// CutOff is the number of attempts that this call of Check has cancelled, because the lease had lapsed.
 	CutOff int
 }
 
-// Check ends the attempts if the lease has lapsed, and takes back permits that nobody collects.
+// Check cancels the running attempts if the node's lease has lapsed, takes back uncollected permits, and returns the
+// pool's state.
 func (p *Pool) Check(now time.Duration) PoolState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -177,8 +179,8 @@ func (p *Pool) Report(mayLeave bool) *Exchange {
 	return m
 }
 
-// Accept takes the answer to the last report, which was sent at a time. Call Check first, so that the
-// answer doesn't renew a lease that has lapsed.
+// Accept renews the lease from sentAt, when the report was sent, and hands the granted permits to the queues. Call
+// Check first, so that the answer doesn't renew a lease that has lapsed.
 func (p *Pool) Accept(report *Exchange, g *Grant, sentAt, now time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -188,7 +190,7 @@ func (p *Pool) Accept(report *Exchange, g *Grant, sentAt, now time.Duration) {
 		for a != nil && left > 0 && p.assign(a, now) {
 			left--
 		}
-		if left > 0 { // the next report gives them back
+		if left > 0 { // the next report returns the surplus permits
 			p.touch()
 		}
 		p.endTurn(a)

@@ -25,11 +25,12 @@ type claim struct {
 	account *account
 	tenant  string
 	due     int
-	granted int // permits that the queue has not settled
+	granted int // permits assigned to these activities and not yet accounted for by Settle
 }
 
-// wanted returns how many more permits the claim can use. Every tenant may ask for all the room of its queue. If the
-// room were dealt out in advance, a tenant that is at its own limit would keep it from the others.
+// wanted returns how many more permits the tenant can use in this queue. Every tenant may ask for all the free
+// capacity of the partition. If that were divided in advance, a tenant at its own limit would keep its part from the
+// others.
 func (c *claim) wanted() int { return max(min(c.due, c.queue.room)-c.granted, 0) }
 
 // Demand is the number of a tenant's activities that are due.
@@ -53,7 +54,7 @@ func (q *Queue) Waits() bool {
 	return len(q.claims) > 0
 }
 
-// Collect returns the permits that the queue has got. They are valid until Settle, unless they are used.
+// Collect returns the permits that were assigned to the queue. The next Settle takes back those that weren't used.
 func (q *Queue) Collect(now time.Duration) []*Permit {
 	p := q.pool
 	p.mu.Lock()

@@ -40,7 +40,7 @@ func (w *Window) Count(now, per time.Duration) int {
 	return w.count
 }
 
-// ShrinksAt returns when the count falls next. The window must not be empty.
+// ShrinksAt returns when the oldest start leaves a window of length per. The window must not be empty.
 func (w *Window) ShrinksAt(per time.Duration) time.Duration { return w.stamps[0].at + per }
 
 // maxPause is the longest Per for which all starts are held back for a whole period after the record of
@@ -64,7 +64,7 @@ func (w *Window) fill(now time.Duration, r Rule) {
 		w.Add(freeAt-r.Per, used-left)
 		used = left
 	}
-	for _, s := range known.stamps { // they were rounded up beyond now
+	for _, s := range known.stamps { // starts whose time was rounded up into the future
 		w.Add(s.at, s.count)
 	}
 }

@@ -51,14 +51,15 @@ type activation struct {
 	metrics     *instruments
 	crashes     *crashes.Guard
 	run         *crashes.Run    // the crash guard's record of the start or the current message
-	next        actors.Deferred // the server sends it once for each message in the mailbox
+	next        actors.Deferred // sent to the actor once for each message in the mailbox
 	tookMessage atomic.Bool
 	isFunction  bool
 	ready       atomic.Bool  // the actor has handled Started, and has not begun to restart since
 	anyStarted  *atomic.Bool // points to server.anyStarted
 	cantStart   *atomic.Bool // points to key.cantStart
 
-	// fault says why the actor has ended, and is empty after a regular end. A function sets it before it stops.
+	// fault says why the actor has ended, and is empty after a regular end. The actor of a singleton function sets it
+	// itself before it stops.
 	fault string
 
 	// Only the server uses these fields.

@@ -122,8 +122,7 @@ func (a *returnAddress) collect() []*message {
 	return answered
 }
 
-// expire forgets and returns the requests whose deadline is not after a time. It reports whether
-// others remain.
+// expire forgets and returns the requests whose deadline is at or before the given time. It reports whether others remain.
 func (a *returnAddress) expire(at time.Duration) (expired []*message, more bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

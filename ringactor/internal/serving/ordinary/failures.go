@@ -21,9 +21,9 @@ const (
 	lastingTime     = 2 * time.Second
 	// streakMemory is after how long without a failure a streak is forgotten.
 	streakMemory = 5 * time.Minute
-	// findingTime is for how long after the last failure the status shows a streak.
+	// findingTime is how long the node's status still reports failing actors after their last failure.
 	findingTime = time.Minute
-	// reportInterval is the least time between two reports.
+	// reportInterval is the least time between two reports of failing actors to the node's status.
 	reportInterval = time.Second
 	// answerMargin is the time that starting an actor and answering a caller are assumed to take.
 	answerMargin = 50 * time.Millisecond
@@ -65,7 +65,7 @@ func (s *server) noteFailure(system *actor.ActorSystem, key, why string) {
 	}
 }
 
-// hasWorkingActors reports whether a move would cost any actor its state.
+// hasWorkingActors reports whether any actor is running, and would lose its state if the partition moved to another node.
 func (s *server) hasWorkingActors() bool {
 	for e := s.byUse.Front(); e != nil; e = e.Next() {
 		if a := keyAt(e).activation; a != nil && a.ready.Load() && !a.stopping {
@@ -75,8 +75,8 @@ func (s *server) hasWorkingActors() bool {
 	return false
 }
 
-// reviewStreak ends the streak if it is old, or if the actor of a key has started since the last call.
-// The start of a singleton proves nothing, because it may fail right after it.
+// reviewStreak resets the count of consecutive failures if the last one is old, or if a key's actor has started since
+// the last call. The start of a singleton proves nothing, because it may fail right afterwards.
 func (s *server) reviewStreak(system *actor.ActorSystem) {
 	started := s.anyStarted.Swap(false) && !s.host.singleton
 	switch quiet := s.env.Boot() - s.streak.last; {
@@ -94,7 +94,8 @@ func (s *server) withdrawFinding(system *actor.ActorSystem) {
 	}
 }
 
-// endStreak starts the count over. works says that the application's code has run well here.
+// endStreak resets the count of consecutive failures, and withdraws their finding. works says that the app's code has
+// run well on this node.
 func (s *server) endStreak(system *actor.ActorSystem, works bool) {
 	s.withdrawFinding(system)
 	if works && s.streak.reportAt != 0 {

@@ -40,7 +40,7 @@ type Settings struct {
 	Props *actor.Props
 	Run   func(ctx context.Context, system *actor.ActorSystem, token uint64) error
 
-	IdleTimeout  time.Duration // below 0: never
+	IdleTimeout  time.Duration // if negative, idle actors are never stopped
 	MaxActors    int
 	MailboxLimit int
 

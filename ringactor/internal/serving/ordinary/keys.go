@@ -54,7 +54,7 @@ type restartDue struct {
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
 func (*restartDue) IgnoreDeadLetterLogging() {}
 
-// keyOf returns a key, and adds it if necessary. It returns nil at the limit of actors.
+// keyOf returns the record of a key, and adds it if necessary. It returns nil if the node runs too many actors of the kind.
 func (s *server) keyOf(name string) *key {
 	k := s.keys[name]
 	if k == nil && s.host.countKeys(1, s.metrics.running) {
@@ -145,7 +145,7 @@ func (s *server) settle(ctx actor.Context, k *key) {
 		waiting, _ := k.mailbox.size()
 		switch {
 		case s.serving && s.attempt != nil:
-			return // a singleton waits for its next token
+			return // a singleton waits for its next fencing token
 		case waiting == 0 && (!s.serving || !s.host.singleton):
 			s.forget(k)
 			return
@@ -227,7 +227,7 @@ func (s *server) onEnded(ctx actor.Context, k *key) {
 	s.settle(ctx, k)
 }
 
-// collectAnswers passes the answers of the actors on.
+// collectAnswers queues the answers that the actors have given, to be sent to the routers.
 func (s *server) collectAnswers(ctx actor.Context) {
 	now := s.env.Boot()
 	for _, m := range s.answers.collect() {

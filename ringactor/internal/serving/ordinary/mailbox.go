@@ -24,7 +24,7 @@ type message struct {
 	arrived  time.Duration
 	deadline time.Duration  // 0 if it wants no answer
 	sender   *actor.PID     // nil if it wants no answer
-	reply    *durable.Reply // set by the return address
+	reply    *durable.Reply // set by returnAddress when the request is answered
 }
 
 func (m *message) bytes() int { return len(m.content.GetValue()) + messageOverhead }

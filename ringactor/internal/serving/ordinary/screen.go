@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 )
 
-// setAsidePause is how often a singleton that was set aside looks whether that still holds.
+// setAsidePause is how often a singleton that was stopped for crashing processes checks whether it may run again.
 const setAsidePause = time.Minute
 
 // admitSingleton asks the node's crash guard whether the singleton may start now. If not, it schedules another try.

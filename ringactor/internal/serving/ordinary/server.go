@@ -47,14 +47,14 @@ type server struct {
 
 	term    uint64
 	leader  *consensus.Peer
-	attempt *tokenAttempt // nil unless it is getting a token
+	attempt *tokenAttempt // nil unless the server is getting a fencing token
 	token   uint64        // the fencing token for actors that start now
 	serving bool          // the server leads, has a token and takes requests
 	grace   *graceEnded   // nil unless actors of an earlier leadership may finish
 
 	retirement *retirement // nil unless a [Retire] has no answer yet
 
-	sessions map[uint64]*session   // by node id; they outlive the actor
+	sessions map[uint64]*session   // by node id; they survive a restart of the server
 	searches map[uint64]*actor.PID // routers that look for the leader, by node id
 	replying []*session            // the sessions with replies to send
 	ackAlarm actors.Alarm

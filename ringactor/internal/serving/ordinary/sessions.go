@@ -18,7 +18,7 @@ import (
 const (
 	// ackDelay is how long the server delays acknowledging a request, in case the answer makes that unnecessary.
 	ackDelay = 20 * time.Millisecond
-	// ackAfter is the number of requests in one message from which they are acknowledged without delay.
+	// ackAfter is the number of requests in one message at which the server acknowledges them without delay.
 	ackAfter = 256
 	// repliesBytes limits the size of the replies that are sent in one message. A larger reply is still sent.
 	repliesBytes = 512 << 10
@@ -30,7 +30,7 @@ type session struct {
 	pid              *actor.PID
 	stream, position uint64
 	open             bool   // the stream takes further messages
-	taken            uint64 // the highest number that was delivered or refused
+	taken            uint64 // the highest request number that was delivered or refused
 	confirmed        uint64 // the highest number of a reply in this stream
 	replies          []*durable.Reply
 }
@@ -38,7 +38,8 @@ type session struct {
 // endOfStream tells a router to send requests to another leader.
 var endOfStream = &partition.Failed{Code: partition.CodeNoLeader}
 
-// receive takes the requests of a router that continue its stream.
+// receive delivers a router's requests if they are the next in its stream and this server is serving. Otherwise it
+// closes the stream, or ignores outdated requests.
 func (s *server) receive(ctx actor.Context, node uint64, m *durable.Requests) {
 	if ctx.Sender() == nil {
 		return // another server has probed this process
@@ -60,7 +61,7 @@ func (s *server) receive(ctx actor.Context, node uint64, m *durable.Requests) {
 	}
 	r.pid = ctx.Sender()
 	if !s.serving || m.GetTerm() != s.term || !r.open || m.GetPosition() != r.position+1 {
-		// After a gap this process can't know whether an earlier process got the missing messages.
+		// If messages of the stream are missing, this process can't know whether an earlier process got them.
 		s.closeStream(r, m.GetRequests()[0].GetNumber())
 		return
 	}
@@ -93,7 +94,8 @@ func (s *server) take(ctx actor.Context, r *session, requests []*durable.Request
 	}
 }
 
-// answerProbe says who leads. A leader that has no token yet names nobody, and reports itself later.
+// answerProbe tells a router which node leads. A leader that has no fencing token yet names nobody, and tells the
+// router once it has one.
 func (s *server) answerProbe(ctx actor.Context, node uint64, m *durable.Requests) {
 	s.redirect(ctx, ctx.Sender())
 	if s.serving || m.GetTerm() != 0 {
@@ -129,7 +131,7 @@ func (s *server) closeStreams() {
 	}
 }
 
-// closeStream tells a router that its stream delivers no request from a number on.
+// closeStream tells a router that no request of its stream with the number from or higher will be delivered.
 func (s *server) closeStream(r *session, from uint64) {
 	r.open = false
 	s.acknowledge(r)

@@ -13,8 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// A leader gets a token from the metadata, and then confirms with a quorum that it still leads. Its
-// successor is elected after that and asks later, so it gets a higher token.
+// A leader gets a fencing token from the metadata, and then confirms with a quorum that it still leads. Its successor
+// is elected after that and asks later, so it gets a higher token.
 
 const (
 	tokenPause = 20 * time.Millisecond
@@ -36,7 +36,7 @@ type tokenConfirmed struct {
 	token   uint64
 }
 
-// getToken begins to get a token after a pause.
+// getToken schedules a request to the metadata for a new fencing token, after a pause.
 func (s *server) getToken(ctx actor.Context, pause time.Duration) {
 	if s.host.retired.Load() {
 		return
@@ -62,8 +62,8 @@ func (s *server) askForToken(ctx actor.Context, a *tokenAttempt) {
 	})
 }
 
-// confirm uses a token if this replica still leads. A follower would get a read index, too, so the
-// status must show that it has led all the time.
+// confirm accepts a new fencing token if this replica still leads. A follower would get a read index, too, so the
+// group's status must also show this replica as the leader of the same term.
 func (s *server) confirm(ctx actor.Context, a *tokenAttempt, token uint64, timeout time.Duration) {
 	actors.Ask(ctx, s.group, &consensus.ReadIndex{}, timeout, func(res any, err error) {
 		if _, err := consensus.Reply[*consensus.ReadIndexed](res, err); err != nil {

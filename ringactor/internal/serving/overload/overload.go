@@ -17,7 +17,8 @@ import (
 const (
 	// lasting is for how long refusals must go on before they are reported.
 	lasting = 2 * time.Second
-	// maxKeys bounds the keys that are counted. A hot key is among the first that are refused.
+	// maxKeys limits the keys for which refusals are counted. A hot key isn't missed, because it is among the first to
+	// be refused.
 	maxKeys = 256
 )
 

@@ -11,7 +11,7 @@ const MaxHistoryTurns = 500
 
 // History says how many turns of each key are kept for operators, and for how long.
 type History struct {
-	Turns int // 0: none
+	Turns int // 0 turns the history off
 	Time  time.Duration
 	// Chosen says that the app has set the option. It distinguishes "no history" from the default.
 	Chosen bool

@@ -59,18 +59,20 @@ type Settings struct {
 	Indexes *indexes.Declared
 	// ExpireAfter is how long after its last change a key is deleted, 0 for never.
 	ExpireAfter time.Duration
-	// Removed lists the paths of the fields that plain values no longer have.
+	// Removed lists the paths of the fields that the app has deliberately removed from its stored Go types.
 	Removed []string
 	// Plain is zero unless the kind keeps plain Go values.
 	Plain plain.Declared
-	// Checks return further faults of the kind. They run late, because package variables add to a kind after it is made.
+	// Checks are further validations of the kind. They run only in Validate, because the initializers of package
+	// variables may add to a kind after it is created.
 	Checks   []func() error
 	Workflow Workflow
 	// ActivityHooks wrap the function of each activity. The last hook is the outermost.
 	ActivityHooks []func(Run) Run
 	// StrictIDs refuses a request whose id the key has already seen with another input.
 	StrictIDs bool
-	// StandIn says that the program doesn't have the kind. There is no handler, and the server only ends transactions.
+	// StandIn says that this node's program lacks the kind. There is no handler, and the server only finishes
+	// transactions that have already begun.
 	StandIn bool
 }
 
@@ -80,7 +82,7 @@ type Workflow struct {
 	Resume protoreflect.FullName
 	// Await is the request that all callers who wait for a run send under one id.
 	Await protoreflect.FullName
-	// Private keeps the exposed messages from all but operators.
+	// Private lets only operators send the workflow's exposed messages.
 	Private bool
 	// Offer says who may send an exposed message.
 	Offer func(message protoreflect.FullName) Offer
@@ -103,11 +105,11 @@ type Offer struct {
 	Name string
 	// IsRead says that the message can be repeated without a request id.
 	IsRead bool
-	// Sort is empty for the built-in messages.
+	// Sort says whether the message is a signal, a query or an update. It is empty for the built-in messages.
 	Sort MessageSort
 }
 
-// MessageSort says what a message is to a run. The values are part of the HTTP API.
+// MessageSort says whether a message to a workflow's run is a signal, a query or an update. The values are part of the HTTP API.
 type MessageSort string
 
 // The sorts of messages.
@@ -123,7 +125,8 @@ const Uncompensated = "a compensation of the run has failed"
 // Unanswered begins the error of Workflow.Resume for a run that can't end because a call gets no answer.
 const Unanswered = "the run is stuck, because a call gets no answer"
 
-// ForRun begins the name of a signal, a query or an update that is meant for one particular run. It is stored.
+// ForRun is the prefix of the name of a signal, a query or an update that is meant for one particular run. It is
+// stored, and must not change.
 const ForRun = "_Run_"
 
 // TwinOf adds ForRun to the name of a message, or removes it. A request id is valid for both forms.
@@ -141,7 +144,7 @@ func (w Workflow) Is() bool { return w.Resume != "" }
 // Run makes one attempt of an activity.
 type Run = func(ctx context.Context, id string, message proto.Message) (proto.Message, error)
 
-// Activity runs the messages of one type that turns start.
+// Activity holds the function and the options for one type of activity, which is identified by the type of its input.
 type Activity struct {
 	Message     protoreflect.MessageType
 	Run         Run
@@ -163,7 +166,7 @@ func (a Activity) hasNameOf(other Activity) bool {
 	return a.Message != nil && other.Message != nil && a.Message.Descriptor().FullName() == other.Message.Descriptor().FullName()
 }
 
-// clashesWith reports whether two activities share a name, although neither can stand in for the other.
+// clashesWith reports whether two activities have the same name, but incompatible types of input or output.
 func (a Activity) clashesWith(other Activity) bool {
 	return a.In != nil && other.In != nil && a.hasNameOf(other) && (!isStoredAlike(a.In, other.In) || !isStoredAlike(a.Out, other.Out))
 }
@@ -209,7 +212,8 @@ func (s *Settings) CheckStart(input proto.Message, packed *anypb.Any) error {
 	return nil
 }
 
-// CheckInput returns an error if the function would misread an input that was written with a layout.
+// CheckInput returns an error if the activity's function would misread a stored input. written is the layout of the Go
+// type that encoded the input.
 func (a Activity) CheckInput(input *anypb.Any, written plain.Layout) error {
 	if a.In == nil || written == "" || written == plain.LayoutOf(a.In) {
 		return nil
@@ -281,7 +285,8 @@ func (s *Settings) Retention() events.Retention {
 	return events.Retention{Time: s.EventTime, Bytes: int64(s.EventBytes)}
 }
 
-// EditionOf returns the edition of an index in this program. valuesID is the id of the hidden kind.
+// EditionOf returns the versions that a unique index has in this program. valuesID is the id of the built-in kind that
+// records which key owns each unique value.
 func (s *Settings) EditionOf(u *unique.Unique, valuesID uint64) unique.Edition {
 	return unique.Edition{Version: u.Version, StateVersion: s.Indexes.StateVersion(), ValuesID: valuesID}
 }

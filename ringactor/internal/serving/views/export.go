@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// maxExportRecord is the size beyond which a key's reminders and items continue in another
-	// record. So each record fits a request and a turn.
+	// maxExportRecord is the size beyond which a key's reminders and items continue in another export record, so that
+	// each record can be imported with one request and one turn.
 	maxExportRecord = 512 << 10
-	// reminderRecordBytes is about what a reminder adds to a line beside the application's data.
+	// reminderRecordBytes estimates what a reminder adds to a line of an export, beside the app's data.
 	reminderRecordBytes = 128
 )
 
@@ -72,11 +72,11 @@ func (v *Partition) recordOf(from *protocol.Bookmark, state []byte) (record *pro
 	return record, v.exportItems(record, size, nil)
 }
 
-// itemRecordBytes is about what an item adds to a line beside its name and its value.
+// itemRecordBytes estimates what an item adds to a line of an export, beside its name and its value.
 const itemRecordBytes = 2 * items.ItemBytes
 
-// exportItems adds the items after a bookmark to a record that has a size so far. It returns where
-// they continue, and nil if none is left.
+// exportItems adds a key's items after the bookmark from to an export record that already has size bytes. It returns
+// the bookmark for the next record, or nil if no item is left.
 func (v *Partition) exportItems(record *protocol.KeyRecord, size int, from *protocol.Bookmark) (rest *protocol.Bookmark) {
 	for _, c := range items.Of(v.tx(), record.GetKey()) {
 		if c.GetName() < from.GetCollection() {

@@ -17,8 +17,7 @@ import (
 const (
 	// maxCounted limits how many index entries one request of a count looks at.
 	maxCounted = 16 << 10
-	// maxCountedKeys limits how many marks or conflicts of an index are counted when indexes are listed, so that a
-	// status stays cheap.
+	// maxCountedKeys caps the counts of stale, failed or conflicting keys in a listing of indexes, so that a status stays cheap.
 	maxCountedKeys = 10_000
 )
 

@@ -27,7 +27,7 @@ func showItem(c *protocol.CollectionView, name string, value []byte) *protocol.N
 	return &protocol.NamedValue{Name: items.Text(name, c.GetNumbered()), Value: shown}
 }
 
-// rangeAfter returns the range after a stored name, or of all items if that is empty.
+// rangeAfter returns the range of the items that sort after a name, or of all items if the name is empty.
 func rangeAfter(name string) items.Range {
 	if name == "" {
 		return items.Range{}

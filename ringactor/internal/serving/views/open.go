@@ -11,8 +11,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Unanswered calls and deferred requests are listed only if their place is asked for, because a call is
-// also in an outbox, an inbox or among the deferred requests of its receiver. They are never stuck.
+// Unanswered calls and deferred requests are listed only if an operator selects them explicitly, because a call also
+// appears in an outbox, an inbox or among its receiver's deferred requests. They never count as stuck.
 
 // listOpen returns a page of a table whose positions begin with the key. describe returns the view of a
 // record without its message, or nil to leave the record out.
@@ -75,7 +75,7 @@ func (v *Partition) describeDeferred(open *replies.OpenRequest) (*protocol.Pendi
 	return view, it.GetMessage()
 }
 
-// deadlineOf returns the deadline in Unix milliseconds. a may be nil.
+// deadlineOf returns the deadline of a call or an activity in Unix milliseconds, or nil if it has none. a may be nil.
 func (v *Partition) deadlineOf(a *awaited.Awaited) *int64 {
 	if a.GetDeadlineMs() == 0 {
 		return nil

@@ -63,8 +63,8 @@ func (v *Partition) awaitOutbox(m *protocol.AwaitOutbox) *protocol.Stepped {
 // outboxPerStep bounds the records that HaveLeft looks at.
 const outboxPerStep = 8192
 
-// HaveLeft reports whether all matching messages have left the outbox, between the step's position and its last number.
-// If not, or if it hasn't looked at all of them yet, it moves the position to where the next call continues.
+// HaveLeft reports whether the outbox contains no matching message from at.Position up to the number at.Last. If it
+// finds one, or reaches its limit of records, it returns false and sets at.Position to where the next call continues.
 func HaveLeft(tx *store.Tx, at *protocol.Step, matches func(*messages.Pending) bool) bool {
 	examined := 0
 	for position, encoded := range messages.OutboxTable.Rows(tx).Range("", string(at.GetPosition())) {

@@ -21,11 +21,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// maxPayloadJSON is the longest JSON of a state or message. It fits a request of the runtime.
+// maxPayloadJSON limits the JSON of a state or a message, so that it fits into one of the runtime's own messages.
 const maxPayloadJSON = protocol.MaxRuntimeMessage - 256<<10
 
-// errorHeading begins the errors of the protobuf library. Its space varies by binary, and its line number doesn't refer
-// to the operator's file.
+// errorHeading matches the prefix of the protobuf library's errors, which is cut off: its space character varies
+// between builds, and its line number doesn't refer to the operator's file.
 var errorHeading = regexp.MustCompile(`^proto:[ \x{a0}]((syntax error )?\(line \d+:\d+\): )?`)
 
 func (v *Partition) showState(state []byte) *protocol.Payload {
@@ -108,7 +108,8 @@ func exactly(p *protocol.Payload) *protocol.Payload {
 	return p
 }
 
-// withMessage calls use with a new message of a type, whose methods may be the application's.
+// withMessage calls use with a new message of type t. It turns a panic into an error, because the type's methods may
+// be the app's code.
 func withMessage(t protoreflect.MessageType, use func(proto.Message) ([]byte, error)) (out []byte, err error) {
 	if t == nil {
 		return nil, protocol.Invalid("the leader's program doesn't have this type")
@@ -133,7 +134,7 @@ func toJSON(t protoreflect.MessageType, encoded []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		var compact bytes.Buffer // the library varies its spaces by binary
+		var compact bytes.Buffer // protojson's whitespace varies between builds
 		err = json.Compact(&compact, text)
 		return compact.Bytes(), err
 	})
@@ -148,7 +149,7 @@ func fromJSON(t protoreflect.MessageType, text []byte) ([]byte, error) {
 	})
 }
 
-// EncodingOf is the inverse of show. Without a type, it takes an encoding as it is.
+// EncodingOf converts a payload back to its stored encoding. If t is nil, a binary payload is returned unchecked.
 func EncodingOf(p *protocol.Payload, t protoreflect.MessageType) ([]byte, error) {
 	switch typed, isPlain := t.(*plain.Type); {
 	case isPlain && len(TextOf(p)) > 0:
@@ -206,7 +207,7 @@ func ParseState(s *settings.Settings, p *protocol.Payload) ([]byte, error) {
 	return state, protocol.Prefixed(what, err)
 }
 
-// ParseMessage returns the message in a payload, under its present name.
+// ParseMessage converts a payload to an encoded message. If its type was renamed, the result has the new name.
 func ParseMessage(s *settings.Settings, p *protocol.Payload) (*anypb.Any, error) {
 	if !protoreflect.FullName(p.GetType()).IsValid() {
 		return nil, protocol.Invalid("the type of the message is %.200q, want a full name such as shop.Expire", p.GetType())

@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// MaxExamined is how many records one page or one review looks at, whether it selects them or not.
+// MaxExamined limits how many pending records are read for one page or one search for failing work, whether or not they match.
 const MaxExamined = 100_000
 
 // Waiting is a pending record or a reminder. Operators see both in one list.
@@ -147,7 +147,7 @@ func (v *Partition) listPending(m *protocol.ListPending) *protocol.PendingList {
 func (v *Partition) viewOf(p Waiting) *protocol.PendingView {
 	key, place, message := p.parts()
 	out := &protocol.PendingView{Ref: p.Ref(), Place: place, Key: key, Message: v.showMessage(message), Stuck: v.isStuck(p)}
-	if transactions.IsHop(message) { // a hop contains messages and answers of other kinds, which the reader may not be allowed to see
+	if transactions.IsHop(message) { // it has other kinds' messages and answers, which the reader may not be allowed to see
 		out.Message = v.showType(message)
 	}
 	if r := p.Reminder; r != nil {

@@ -37,7 +37,7 @@ type Partition struct {
 	Low       *lowered.Limits
 	// TimeMs is the present Unix time, and ElapsedMs the same moment on the partition's own clock.
 	TimeMs, ElapsedMs int64
-	// ClockMs is the present time on the clock of relative reminders and stamps.
+	// ClockMs is the present time on the clock by which relative reminders fire and keys expire.
 	ClockMs int64
 	// Level is the feature level that all nodes have, 0 if that is unknown.
 	Level  uint32
@@ -46,13 +46,13 @@ type Partition struct {
 
 // Leader provides what only the partition's leader knows, because it isn't in the replicated state.
 type Leader interface {
-	// DescribeLoad adds what the leader has done lately.
+	// DescribeLoad adds the leader's recent throughput, latencies and hot keys to stats.
 	DescribeLoad(stats *protocol.Stats)
 	// ErrorOf returns why the handler has last failed on a reminder, "" if that is unknown.
 	ErrorOf(r *reminders.Reminder) string
 	// RunsOn reports whether an activity has an attempt, and on which node. That is 0 if it is unknown.
 	RunsOn(activity uint64) (node uint64, running bool)
-	// ClaimsExamined returns how many keys the fill of unique indexes has looked at.
+	// ClaimsExamined returns how many existing keys were examined so far to build the unique indexes.
 	ClaimsExamined() uint64
 }
 

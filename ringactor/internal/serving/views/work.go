@@ -18,8 +18,8 @@ const (
 	stateUnanswered = "unanswered"
 )
 
-// ID returns the id by which operators know the work. That is "" for the report of a gap, which belongs
-// to its partition.
+// ID returns the id by which operators know the work. It is "" for a dead letter which says that a repair has lost or
+// repeated messages, because that belongs to no key.
 func (p Waiting) ID() string {
 	switch it := p.Pending; {
 	case it == nil:
