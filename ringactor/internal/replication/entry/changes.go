@@ -11,13 +11,13 @@ import (
 // Begin returns the change that begins an epoch.
 func Begin(e *epochs.Epoch) *Change { return &Change{Change: &Change_Begin{Begin: e}} }
 
-// Put returns the change that adds a pending record, or replaces the one with its number.
+// Put returns the change that stores a pending message or activity, replacing any record with the same number.
 func Put(it *messages.Pending) *Change { return &Change{Change: &Change_Put{Put: it}} }
 
-// Remove returns the change that removes a pending record.
+// Remove returns the change that removes the pending message or activity with the given number.
 func Remove(number uint64) *Change { return &Change{Change: &Change_Remove{Remove: number}} }
 
-// Advance returns the change that sets the position of a stream.
+// Advance returns the change that records how far messages have been delivered between this partition and another.
 func Advance(x *messages.Stream) *Change { return &Change{Change: &Change_Stream{Stream: x}} }
 
 // Publish returns the change that adds an event.
@@ -26,20 +26,21 @@ func Publish(e *events.Event) *Change { return &Change{Change: &Change_Publish{P
 // DropEvents returns the change that removes the events up to a number.
 func DropEvents(upTo uint64) *Change { return &Change{Change: &Change_DropEvents{DropEvents: upTo}} }
 
-// RemoveEvent returns the change that removes an event of the other half of a split.
+// RemoveEvent returns the change that removes an event whose key belongs to another partition after a split.
 func RemoveEvent(number uint64) *Change {
 	return &Change{Change: &Change_RemoveEvent{RemoveEvent: number}}
 }
 
-// EndHold returns the change that removes a hold.
+// EndHold returns the change that removes a backup's hold on the partition's messages.
 func EndHold(id uint64) *Change { return &Change{Change: &Change_EndHold{EndHold: id}} }
 
-// Inherit returns the change that gives a child the counters of its parent.
+// Inherit returns the change that copies a splitting partition's message and event counters to the new partition.
 func Inherit(parent *store.Tx) *Change {
 	return &Change{Change: &Change_Inherit{Inherit: CountersOf(parent)}}
 }
 
-// History returns the changes that give a child the epochs, the positions and the counters of its parent.
+// History returns the changes that copy a splitting partition's epochs, streams (its progress in delivering and
+// receiving messages) and counters to the new partition.
 func History(parent *store.Tx) (all []*Change) {
 	for e := range epochs.All(parent) {
 		all = append(all, Begin(e))
@@ -50,15 +51,16 @@ func History(parent *store.Tx) (all []*Change) {
 	return append(all, Inherit(parent))
 }
 
-// Forget returns the change that removes all epochs and streams, and sets the counters to 0.
+// Forget returns the change that undoes [History]: it removes all epochs and streams, and sets the message and event
+// counters to 0.
 func Forget() *Change { return &Change{Change: &Change_Forget{Forget: true}} }
 
-// CountersOf returns the counters of a state, without a digest.
+// CountersOf returns the counters with which a state numbers its messages, activities and events. It leaves Digest unset.
 func CountersOf(tx *store.Tx) *Counters {
 	return &Counters{Last: epochs.Last.Get(tx), LastEvent: events.Last.Get(tx), Dropped: events.Dropped.Get(tx)}
 }
 
-// ApplyTo replaces the counters of a state.
+// ApplyTo sets the message and event counters of a state to the values in x.
 func (x *Counters) ApplyTo(tx *store.Tx) {
 	epochs.Last.Set(tx, x.GetLast())
 	events.Last.Set(tx, x.GetLastEvent())
@@ -108,7 +110,7 @@ func (x *Change) Prefetch(p *store.Prefetch) {
 	}
 }
 
-// Valid reports whether a leader could have made the change.
+// Valid reports whether the change is well-formed: it isn't empty, and the record that it stores has its required fields.
 func (x *Change) Valid() bool {
 	switch c := x.GetChange().(type) {
 	case *Change_Begin:

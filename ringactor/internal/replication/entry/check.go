@@ -11,7 +11,7 @@ import (
 // RecordBytes is about what a record adds to an entry beside the application's data.
 const RecordBytes = 32
 
-// Changes reports whether an entry does more than to move the clock.
+// Changes reports whether an entry changes records or the partition's share of the keys, and doesn't just advance the clock.
 func Changes(e *Entry) bool {
 	return e.Share != nil || len(e.Keys)+len(e.Answered)+len(e.Ids)+len(e.Added)+len(e.Removed)+len(e.Closed)+
 		len(e.Cancelled)+len(e.Effects)+len(e.Items)+len(e.Parts)+len(e.Records) > 0
@@ -75,7 +75,7 @@ func checkRecords(e *Entry) error {
 	return nil
 }
 
-// Invalid returns the refusal of a command or a query that makes no sense.
+// Invalid returns the error with which a replica refuses a malformed command or query.
 func Invalid(format string, args ...any) error {
 	return &consensus.Refusal{Reason: "invalid", Message: fmt.Sprintf(format, args...)}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
 )
 
-// ReasonStale is the reason of a refusal: the entry was evaluated on another state, or in another term.
-// It had no effect.
+// ReasonStale is the reason for refusing a log entry whose turns ran on another state, or in another Raft term. The
+// entry had no effect.
 const ReasonStale = "stale"
 
 // Apply returns the state after an entry that was appended to the log in the given term. It is a pure function, so all
@@ -88,8 +88,9 @@ func (s *State) applyRecords(e *entry.Entry) {
 	}
 }
 
-// ApplyHold returns the state after a Hold. The command doesn't come from the leader's server, so it
-// changes the id of the last entry: the entries that were evaluated without it have no effect.
+// ApplyHold returns the state after a command with which a backup begins, renews or ends a hold on messages. The
+// command bypasses the leader's server, so ApplyHold changes State.Last: entries that the server has computed without
+// knowing of the command are then refused as stale.
 func (s State) ApplyHold(m *holds.Hold) (State, *holds.Held) {
 	held := &holds.Held{Lasted: true}
 	if m.GetStep() == holds.Hold_STEP_END {

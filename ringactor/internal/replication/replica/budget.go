@@ -7,8 +7,8 @@ import (
 
 // StateBytes returns how much of the node's budget the partition's records take.
 //
-// A split stores half of the partition twice for a while. The budget counts it once, so that a split
-// needs room only on the disk, and takes none from requests.
+// A split stores half of the partition twice for a while. The budget counts that half once, so a split needs extra room
+// only on the disk, and doesn't use up budget that requests need.
 func (m *machine) StateBytes() uint64 {
 	if m.state.Share.GetFilledBy() != 0 {
 		return 0
@@ -16,8 +16,8 @@ func (m *machine) StateBytes() uint64 {
 	return uint64(max(m.state.Bytes()-m.givenAway, 0))
 }
 
-// givenAwayIn estimates the bytes of the next state that belong to the other half of a split: half of the partition's
-// size when the sweep begins, less what has been freed since.
+// givenAwayIn estimates how many bytes of the next state a split has moved to another partition, but not yet deleted
+// here: half of the partition's size when that cleanup (the sweep) begins, less what has been freed since.
 func (m *machine) givenAwayIn(next *State) int64 {
 	before := m.state.Share
 	switch sweeps := next.Share.GetSweeps() && next.Share.GetFilledBy() == 0; {
@@ -31,5 +31,6 @@ func (m *machine) givenAwayIn(next *State) int64 {
 	return 0
 }
 
-// UseBudget passes the budget on to the server, which refuses turns before it proposes them.
+// UseBudget passes the node's storage budget on to the partition's server, which refuses turns that exceed it before
+// proposing them.
 func (m *machine) UseBudget(b consensus.Budget) { m.replica.budget.Store(&b) }

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-// importBytes is the size of the parts in which a snapshot goes to the disk.
+// importBytes is how many bytes of records Import loads from a snapshot before it writes them to the disk.
 const importBytes = 1 << 20
 
 var (

@@ -14,13 +14,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// Effects is what durable.State.Effects returns: the messages, activities, events and holds of a state
-// for programs that can't import their packages. The methods have their released names.
+// Effects gives programs outside this module a view of a state's messages, activities, events and holds.
+// durable.State.Effects returns it, so its methods are released API and must keep their names.
 type Effects store.Tx
 
 func (e *Effects) tx() *store.Tx { return (*store.Tx)(e) }
 
-// Item returns the pending record with a number, or nil.
+// Item returns the pending message or activity with the given number, or nil.
 func (e *Effects) Item(number uint64) *messages.Pending { return messages.Get(e.tx(), number) }
 
 // Items iterates over the inbox, the activities and the dead letters, starting above the number after.
@@ -33,12 +33,12 @@ func (e *Effects) ItemsOf(key string) iter.Seq[*messages.Pending] {
 	return messages.KeptFor(e.tx(), key)
 }
 
-// Outgoing iterates over the outbox.
+// Outgoing iterates over the messages in the outbox with numbers above after.
 func (e *Effects) Outgoing(after uint64) iter.Seq[*messages.Pending] {
 	return messages.Outgoing(e.tx(), after)
 }
 
-// Usage counts the records of a place.
+// Usage counts the pending records in one place, such as the outbox.
 func (e *Effects) Usage(p messages.Place) messages.Usage { return messages.UsageOf(e.tx(), p) }
 
 // Received returns how far the messages from one epoch of a sender have been received.
@@ -52,25 +52,25 @@ func (e *Effects) Events(key string, after uint64) iter.Seq[*events.Event] {
 	return events.After(e.tx(), key, after)
 }
 
-// HoldCount returns the number of holds.
+// HoldCount returns the number of holds that backups have put on the partition's messages.
 func (e *Effects) HoldCount() int { return holds.Table.Len(e.tx()) }
 
-// Holds iterates over the holds.
+// Holds iterates over the holds that backups have put on the partition's messages.
 func (e *Effects) Holds() iter.Seq[*holds.Active] { return holds.All(e.tx()) }
 
-// Hold returns the hold with an id, or nil.
+// Hold returns the backup's hold with the given id, or nil.
 func (e *Effects) Hold(id uint64) *holds.Active { return holds.Get(e.tx(), id) }
 
-// SameHolds reports whether another state has the same holds.
+// SameHolds reports whether another state is under the same holds of backups, renewed equally often.
 func (e *Effects) SameHolds(other *Effects) bool { return holds.Same(e.tx(), other.tx()) }
 
 // Last returns the highest number that was given to a message, an activity or an event.
 func (e *Effects) Last() uint64 { return epochs.Last.Get(e.tx()) }
 
-// Epoch returns the present epoch.
+// Epoch returns the epoch in which the partition now numbers its messages, activities and events, or nil before the first.
 func (e *Effects) Epoch() *epochs.Epoch { return epochs.Present(e.tx()) }
 
-// EpochByID returns an epoch.
+// EpochByID returns the epoch with the given id. If the partition has forgotten it, only the id of the result is set.
 func (e *Effects) EpochByID(id uint64) *epochs.Epoch { return epochs.ByID(e.tx(), id) }
 
 // Memory estimates the memory of all messages, activities, events and holds, in bytes.
@@ -79,26 +79,27 @@ func (e *Effects) Memory() int64 { return e.tx().Sum(store.Effects).Bytes }
 // EventBytes estimates the memory of the events alone, in bytes.
 func (e *Effects) EventBytes() int64 { return int64(events.Bytes.Get(e.tx())) }
 
-// HasUnbound reports whether the outbox has messages to a kind that lack its id.
+// HasUnbound reports whether the outbox has messages to a kind that are addressed only by its name, and not yet by its id.
 func (e *Effects) HasUnbound(kind string) bool { return messages.HasUnbound(e.tx(), kind) }
 
-// FirstInInbox returns the oldest message between the same keys.
+// FirstInInbox returns the oldest message in the inbox with the same sender and receiver as the given message, or nil.
 func (e *Effects) FirstInInbox(it *messages.Pending) *messages.Pending {
 	return messages.FirstInInbox(e.tx(), it)
 }
 
-// Scheduled iterates over the numbers and due times of the records in a lane, the earliest first.
+// Scheduled iterates over the numbers and due times of the records in a lane, the earliest first. A lane is one queue
+// of the schedule, such as the activities of one type.
 func (e *Effects) Scheduled(lane string) iter.Seq2[uint64, int64] {
 	return messages.Scheduled(e.tx(), lane)
 }
 
-// ActivityLanes iterates over the lanes that have activities.
+// ActivityLanes iterates over the type URLs of the pending activities. Each names a lane for [Effects.Scheduled].
 func (e *Effects) ActivityLanes() iter.Seq[string] { return messages.ActivityLanes(e.tx()) }
 
-// Counters returns the counters and the digest of the effects, nil if there never were any.
+// Counters returns the counters and the digest of the messages, activities, events and holds, nil if there never were any.
 func (e *Effects) Counters() *entry.Counters { return (&State{tables: store.Tx(*e)}).counters() }
 
-// Digest is a hash of the effects, 0 if there never were any.
+// Digest returns a hash of the messages, activities, events and holds, 0 if there never were any.
 func (e *Effects) Digest() uint64 {
 	if c := e.Counters(); c != nil {
 		return records.Hash(kindCounters, c)
@@ -106,7 +107,7 @@ func (e *Effects) Digest() uint64 {
 	return 0
 }
 
-// Confirmed returns the last position that a partition of a kind has confirmed, or nil.
+// Confirmed returns how far a receiving partition has confirmed this partition's messages, or nil if it has confirmed none.
 func (e *Effects) Confirmed(kind string, kindID uint64, partition uint32) (last *messages.Stream) {
 	for x := range messages.Streams.From(e.tx(), "") {
 		if x.GetKind() == kind && x.GetKindId() == kindID && x.GetPartition() == partition && x.GetNumber() > last.GetNumber() {

@@ -24,10 +24,10 @@ const (
 	snapshotClock   = 2 // has a Clock
 	snapshotEffects = 3 // has messages, activities, events, holds, or reminders with names
 	snapshotItems   = 4 // has items
-	snapshotShare   = 5 // has a share
-	snapshotModuli  = 6 // has streams with a modulus
-	// snapshotPlain is the format for states with records of plain tables. Their kind is the id of their table, so a
-	// further table needs no further format.
+	snapshotShare   = 5 // has a keymap.Share, because of a split
+	snapshotModuli  = 6 // has message streams that name a partition's modulus
+	// snapshotPlain is the format for states with records of plain tables. Such records are tagged with the id of their
+	// table, so a further table needs no further format.
 	snapshotPlain  = 7
 	snapshotNewest = snapshotPlain
 )
@@ -75,8 +75,8 @@ type sums struct {
 	optional bool
 }
 
-// kindOfSums lists the records with sums in the order in which a head stores them. The last record ends with the number
-// of records in each table.
+// kindOfSums lists the records with digests and sizes, in the order in which a checkpoint's head stores them. The last
+// record ends with the number of records in each table.
 var kindOfSums = []sums{
 	{kind: 23, family: store.Effects, counters: append([]store.Counter{events.Bytes}, messages.UsageCounters[:]...)},
 	{kind: 35, family: store.Items, optional: true},

@@ -11,7 +11,8 @@ import (
 // A leader's server knows the state after an entry before it proposes the entry. It offers that state
 // to its own replica, which then needn't apply the entry, and shares the records with the server.
 
-// maxOffers is more than a server usually has in flight. The replica applies further entries itself.
+// maxOffers limits the precomputed states that a replica keeps. A server usually has fewer entries in flight. Beyond
+// the limit, the replica applies the entries itself.
 const maxOffers = 16
 
 // offers holds the state that the server has computed for each of its entries in flight. The server adds offers and the
@@ -28,7 +29,8 @@ type offer struct {
 	after      *State
 }
 
-// Offer gives the replica the state after an entry, in place of any earlier offer for that entry.
+// Offer gives the replica the precomputed state after a proposed entry, so that it needn't apply the entry. It replaces
+// any earlier offer for that entry.
 func (r *Replica) Offer(e *entry.Entry, after State) {
 	o := &r.offers
 	o.mu.Lock()
@@ -49,8 +51,8 @@ func (r *Replica) Withdraw() {
 	r.offers.all, r.offers.count = [maxOffers]offer{}, 0
 }
 
-// VerifyOffers makes the replica apply each entry after all, and panic if the offer differs. It is
-// for simulations.
+// VerifyOffers makes the replica apply each entry itself, and panic if the state given to [Replica.Offer] differs from
+// the result. It is for simulations.
 func (r *Replica) VerifyOffers() {
 	r.offers.mu.Lock()
 	defer r.offers.mu.Unlock()
@@ -69,7 +71,7 @@ func (o *offers) has(e *entry.Entry) bool {
 	return o.index(e) >= 0
 }
 
-// take returns the offer for an entry, or nil. It forgets this offer and all earlier offers.
+// take returns the precomputed state after an entry, or nil. If it finds that offer, it removes it and all earlier offers.
 func (o *offers) take(e *entry.Entry) (after *State, verify bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -80,15 +82,15 @@ func (o *offers) take(e *entry.Entry) (after *State, verify bool) {
 	return after, o.verify
 }
 
-// after returns the state after an entry. It uses the server's offer if that is still valid, and otherwise calls
-// [State.Apply].
+// after returns the state after an entry. It uses the state that the server has precomputed if that is still valid, and
+// otherwise calls [State.Apply].
 func (m *machine) after(term uint64, e *entry.Entry) (State, error) {
 	offered, verify := m.replica.offers.take(e)
 	if offered == nil || !offered.SameFooting(&m.state) || !m.state.fits(term, e) {
 		return m.state.Apply(term, e)
 	}
 	if verify {
-		applied, _ := m.state.Apply(term, e) // can't fail, because the entry fits
+		applied, _ := m.state.Apply(term, e) // can't fail, because the entry's term and base match
 		if offered.Digest() != applied.Digest() || offered.TimeMs != applied.TimeMs || offered.tables.Summary() != applied.tables.Summary() {
 			panic(fmt.Sprintf("the leader's server has another state after entry %x than its replica: %+v, not %+v", e.GetId(), offered.tables.Summary(), applied.tables.Summary()))
 		}

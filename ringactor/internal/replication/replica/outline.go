@@ -13,7 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-// ShareView describes a keymap.Share to packages that can't import keymap.
+// ShareView describes a keymap.Share (which keys a partition owns, and how far its split has got) to packages that
+// can't import keymap.
 type ShareView = interface {
 	GetModulus() uint32
 	GetPartition() uint32
@@ -22,16 +23,16 @@ type ShareView = interface {
 	GetAttempt() uint64
 }
 
-// Outline returns a machine that follows only the share of a partition, so it needs little memory
-// for a state of any size. It restores a snapshot or the head of a checkpoint. After that, with the
-// index 0, and after each entry that applies, it calls note with the share and the time of the last
-// entry. used says whether the real state has had states, items, reminders or plain records.
+// Outline returns a state machine that tracks only which keys the partition owns (its share), so it needs little memory
+// for a state of any size. It can restore a snapshot or the head of a checkpoint. It calls note with the share and the
+// time of the last entry: with index 0 after a restore, and then after each entry that applies. used says whether the
+// full state has had key states, items, reminders or records of plain tables.
 func (*machine) Outline(note func(index uint64, share ShareView, timeMs int64, used bool)) consensus.Machine {
 	return &outline{machine: machine{replica: &Replica{}}, note: note}
 }
 
-// outline keeps the share, and what decides whether an entry applies: the id of the last entry, and the holds, which
-// change that id.
+// outline is the state machine that Outline returns. Beside the partition's share of the keys, it keeps only what
+// decides whether an entry applies: the id of the last entry, and the holds of backups, which change that id.
 type outline struct {
 	machine machine
 	used    bool
@@ -59,7 +60,7 @@ func (o *outline) Apply(e consensus.Entry) (proto.Message, error) {
 
 func (o *outline) Restore(r io.Reader) error {
 	buffered, magic, format := bufio.NewReader(r), snapshotMagic, uint32(snapshotNewest)
-	if start, _ := buffered.Peek(len(headMagic)); string(start) == headMagic { // the next read repeats an error
+	if start, _ := buffered.Peek(len(headMagic)); string(start) == headMagic { // if Peek fails, the next read fails too
 		magic, format = headMagic, headNewest
 	}
 	in, err := records.NewReader(buffered, magic, format, store.MaxRecord)
@@ -84,7 +85,7 @@ func (o *outline) Restore(r io.Reader) error {
 }
 
 func (o *outline) report(index uint64) {
-	var share ShareView // nil, and not a nil pointer, if the partition has none
+	var share ShareView // a nil interface, not a nil pointer, if the partition has no share
 	if s := o.machine.state.Share; s != nil {
 		share = s
 	}

@@ -16,10 +16,10 @@ import (
 type Replica struct {
 	// Level is the feature level that all nodes have.
 	Level atomic.Uint32
-	// Unsettled is the term in which this node has proposed entries that may still apply, or 0. It is
-	// kept here because they outlive a server that restarts.
+	// Unsettled is the term in which this node has proposed entries that may still apply, or 0. It is kept here because
+	// those entries outlive a server that restarts.
 	Unsettled atomic.Uint64
-	// Released tells the server that its parent stops, and must not wait for a handler that blocks.
+	// Released tells the server that its parent actor is stopping, so the server must not wait for a handler that blocks.
 	Released atomic.Bool
 
 	state     atomic.Pointer[State]
@@ -44,13 +44,14 @@ func (r *Replica) Budget() consensus.Budget {
 	return nil
 }
 
-// HasRoomToSpare reports whether the node could store its states several times over.
+// HasRoomToSpare reports whether the node's states take so little of its budget and disk that deletes can be postponed.
 func (r *Replica) HasRoomToSpare() bool {
 	b, ok := r.Budget().(interface{ HasRoomToSpare() bool })
 	return ok && b.HasRoomToSpare()
 }
 
-// AppliedAt returns when the last entry was applied, on Env.Boot. The result may be too late, but never too early.
+// AppliedAt returns when the last entry was applied, as a reading of the clock Env.Boot. The result may be too late,
+// but never too early.
 func (r *Replica) AppliedAt() time.Duration { return time.Duration(r.appliedAt.Load()) }
 
 // GivenAway estimates the bytes of the state that a split has moved to another partition. The items among them are
@@ -65,8 +66,8 @@ func (r *Replica) Attach(env actors.Env) {
 	}
 }
 
-// NewMachine returns a state machine for the partition's group. Its snapshots are what public makes of a
-// state, or that state if public is nil.
+// NewMachine returns a state machine for the partition's group. Its Snapshot method returns the current State, wrapped
+// by public unless that is nil.
 func (r *Replica) NewMachine(public func(State) io.WriterTo) consensus.Machine {
 	return &machine{replica: r, public: public}
 }

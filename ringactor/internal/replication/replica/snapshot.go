@@ -28,7 +28,8 @@ func (s State) WriteTo(w io.Writer) (int64, error) {
 	return out.Close(s.end())
 }
 
-// end returns the last record of a snapshot or a head.
+// end returns the last record of a snapshot or of a checkpoint's head. It contains the state's own fields, and the
+// counts and digests that a reader checks.
 func (s *State) end() *SnapshotEnd {
 	tx := &s.tables
 	return &SnapshotEnd{
@@ -60,8 +61,8 @@ func readSnapshot(r io.Reader, added func(*State) error) (State, error) {
 	})
 }
 
-// read passes the records of a snapshot or a head to load, and checks the resulting state against the counts and
-// digests in the final record.
+// read passes the records of a snapshot or of a checkpoint's head to load, and checks the resulting state against the
+// counts and digests in the final record.
 func read(in *records.Reader, load func(s *State, kind byte, payload []byte) error) (State, error) {
 	var s State
 	end := &SnapshotEnd{}

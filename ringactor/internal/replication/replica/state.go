@@ -16,8 +16,8 @@ import (
 type State struct {
 	Last   uint64        // id of the last entry
 	TimeMs int64         // Unix time of the last entry
-	Clock  *entry.Clock  // of the last entry; nil below featurelevel.Clock
-	Share  *keymap.Share // nil until the partition takes part in a split
+	Clock  *entry.Clock  // the partition's clock at the last entry; nil below featurelevel.Clock
+	Share  *keymap.Share // the keys that the partition owns; nil until it takes part in a split
 
 	tables store.Tx
 	// footing identifies the checkpoint and the frozen changes below the tables. It changes with every freeze, rebase
@@ -25,17 +25,17 @@ type State struct {
 	footing uint64
 }
 
-// Tx returns the records. Change only a fork of them, unless the state is your own copy.
+// Tx returns the state's tables. Unless the State is your own copy, call Fork on the result before you change anything.
 func (s *State) Tx() *store.Tx { return &s.tables }
 
-// SameFooting reports whether two states of one replica continue from the same checkpoint, and with
-// the same changes frozen.
+// SameFooting reports whether two states of one replica read from the same checkpoint, and from the same changes that
+// are frozen for the next checkpoint.
 func (s *State) SameFooting(other *State) bool { return s.footing == other.footing }
 
 // Bytes estimates the memory of all records.
 func (s *State) Bytes() int64 { return s.tables.Bytes() }
 
-// ElapsedMs returns the time of the last entry on the clock by which ids and sessions age.
+// ElapsedMs returns the time of the last entry on the clock by which request ids and sessions age.
 func (s *State) ElapsedMs() int64 {
 	if s.Clock == nil {
 		return s.TimeMs

@@ -16,8 +16,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// This file says how a split copies and removes the types of records from the first releases. That is a format, and the
-// file doesn't grow: new types use plain tables, which walk.go and [changesOf] handle generically.
+// This file says how a split copies and removes the types of records from the first releases. Older nodes depend on
+// this encoding, and the file doesn't grow: new types use plain tables, which walk.go and [changesOf] handle
+// generically.
 
 func pendingStage(t *store.Table[*messages.Pending]) stage {
 	return stage{
@@ -54,7 +55,7 @@ var (
 			p.clearItems(c.GetKey(), c.GetName())
 		},
 	}
-	// The child gets all sessions, because an answer has no key.
+	// The child gets all sessions, because a stored answer doesn't say which key gave it.
 	sessionStage = stage{table: sessions.Table.Declaration, copyAll: copySessions, dropAll: closeSessions}
 	eventStage   = stage{
 		table: events.Table.Declaration,
@@ -107,8 +108,8 @@ func closeSessions(_ *walk, p *parts, tx *store.Tx, _ *keymap.Share) {
 	}
 }
 
-// historyOf returns the parts that give a child the epochs, the positions and the counters of its parent. So the child
-// accepts no message twice, and can continue the parent's cursors.
+// historyOf returns the parts that give a child its parent's epochs, counters and progress in exchanging messages. So
+// the child accepts no message twice, and watchers can go on with the event cursors that they got from the parent.
 func historyOf(parent *store.Tx) []*entry.Entry {
 	var p parts
 	for _, c := range entry.History(parent) {
@@ -117,8 +118,8 @@ func historyOf(parent *store.Tx) []*entry.Entry {
 	return p.all
 }
 
-// EndsCopy reports whether a part has the end of the parent's history, which a parent sends only
-// after all of the child's records.
+// EndsCopy reports whether a part carries the parent's counters, which the parent sends only after all of the child's
+// records.
 func EndsCopy(part *entry.Entry) bool {
 	return slices.ContainsFunc(part.GetEffects(), func(c *entry.Change) bool { return c.GetInherit() != nil })
 }

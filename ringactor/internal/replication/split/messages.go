@@ -1,23 +1,24 @@
 package split
 
-// KindChanged tells the servers of a kind that one of its splits has made a step in the directory.
-// Local message.
+// KindChanged tells the partition servers of a kind that the metadata of one of its splits have changed. It never
+// leaves the node.
 type KindChanged struct{}
 
-// Sealed is the message of a server to its partition manager: the metadata may now end its split. The
-// answer is Finished. Local message.
+// Sealed is the message with which a partition's server asks its partition manager to finish or cancel a split in the
+// metadata. The answer is [Finished]. It never leaves the node.
 type Sealed struct {
 	Group string
-	// ChildGroupID is 0 to ask only whether the metadata could be changed now.
+	// ChildGroupID identifies the Raft group of the new partition. With 0, the message only asks whether the metadata
+	// could be changed now.
 	ChildGroupID uint64
-	// Phase says how the split ends.
+	// Phase says whether to finish or to cancel the split.
 	Phase Phase
 }
 
-// Finished answers Sealed. Local message.
+// Finished answers [Sealed]. Err says why the metadata couldn't be changed. The message never leaves the node.
 type Finished struct{ Err error }
 
-// IgnoreDeadLetterLogging keeps protoactor quiet about a server that has just stopped.
+// IgnoreDeadLetterLogging keeps the message out of protoactor's log if its receiver has just stopped.
 func (*KindChanged) IgnoreDeadLetterLogging() {}
 
 // IgnoreDeadLetterLogging keeps a late answer out of protoactor's log.

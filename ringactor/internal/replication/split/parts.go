@@ -48,7 +48,8 @@ func (p *parts) closeSession(node uint64) {
 	e.Closed = append(e.Closed, node)
 }
 
-// addAnswer adds a session if reply is nil, and otherwise an answer to the last session.
+// addAnswer begins the record of a node's session if reply is nil. Otherwise it appends the reply to the session that
+// was added last.
 func (p *parts) addAnswer(node, incarnation, upTo uint64, reply *protocol.Reply) {
 	e := p.with(reply.SizeVT())
 	if n := len(e.Answered); n == 0 || reply == nil {
@@ -89,7 +90,8 @@ func (p *parts) clearItems(key, collection string) {
 	e.Items = append(e.Items, &items.Change{Key: key, Collection: collection, Clear: true})
 }
 
-// addWrite adds a write with the type of its collection, which the child may lack so far.
+// addWrite adds the write of an item. It includes the type of the item's collection, because the child may have to
+// create that collection.
 func (p *parts) addWrite(c *items.Collection, w *items.Write) {
 	e := p.with(w.SizeVT())
 	if p.written != c || len(e.Items) == 0 {
@@ -100,8 +102,8 @@ func (p *parts) addWrite(c *items.Collection, w *items.Write) {
 	last.Writes = append(last.Writes, w)
 }
 
-// changesOf returns what an entry has done to the records that a child gets. after is the state
-// after it. Events must stay in order, so they are left out until all are copied.
+// changesOf returns those changes of a parent's log entry that concern the child. after is the parent's state after the
+// entry. Events must arrive in order, so withEvents is false until all older events are copied.
 func changesOf(e *entry.Entry, after *store.Tx, child *keymap.Share, withEvents bool) []*entry.Entry {
 	var p parts
 	for _, k := range e.GetKeys() {

@@ -19,22 +19,23 @@ type Phase uint8
 const (
 	// Serving means that no split needs anything from the leader.
 	Serving Phase = iota
-	// Rewriting writes Course.Next before anything else, because the share contradicts the metadata.
+	// Rewriting means that the partition's stored share of the keys contradicts the metadata. The leader must replace
+	// it with Course.Next before anything else.
 	Rewriting
 	// Filling is the phase of a child that owns no keys yet. It only accepts records from its parent.
 	Filling
 	// Copying is the phase of a parent that copies records to its child, while it serves requests.
 	Copying
-	// Finishing asks the metadata to give the child its keys.
+	// Finishing is the phase in which the parent asks the metadata to assign the copied keys to the child.
 	Finishing
 	// FinishingAnyway is like Finishing for a split that was stopped too late: the parent has already
 	// given up the keys.
 	FinishingAnyway
-	// Cancelling asks the metadata to remove the child.
+	// Cancelling is the phase in which the parent of a stopped split asks the metadata to remove the child.
 	Cancelling
 )
 
-// Ends reports whether the phase waits for the metadata to end the split.
+// Ends reports whether the leader waits in this phase for the metadata to finish or cancel the split.
 func (p Phase) Ends() bool { return p >= Finishing }
 
 // Course is what a leader has to do next for a split: the phase, and the share or the child that it concerns.
@@ -44,9 +45,10 @@ type Course struct {
 	Child uint64        // from Copying on: the id of the child's group
 }
 
-// CourseOf derives the phase of a split by comparing the partition's share with the metadata, which may be older than
-// the share. If the share has another origin, the metadata are known to be newer: a restore or a repair has come in
-// between, and a node runs the group only once it knows of that.
+// CourseOf derives the phase of a split by comparing the partition's stored share of the keys with the node's metadata,
+// which may be older than the share. If the share was written under another cluster id or group name (its origin), the
+// metadata are known to be newer: a restore or a repair has come in between, and a node runs the group only once it
+// knows of that.
 func CourseOf(share *keymap.Share, g partition.Group, origin uint64, directory keymap.Directory) Course {
 	kind, self, own := directory.Kind(g.Kind), directory.Partition(g.Kind, g.Partition), share.GetOrigin() == origin
 	switch {
@@ -73,7 +75,7 @@ func CourseOf(share *keymap.Share, g partition.Group, origin uint64, directory k
 		return Course{}
 	case share.GetModulus() > modulus && next.Stopped:
 		return Course{Phase: FinishingAnyway, Child: child}
-	case share.GetModulus() > modulus && child != 0: // a backup has the metadata from before step 4
+	case share.GetModulus() > modulus && child != 0: // a backup has the metadata from before the split finished
 		return Course{Phase: Finishing, Child: child}
 	case share.GetModulus() > modulus: // a recovery has lost the child
 		return adopt

@@ -24,7 +24,8 @@ type stage struct {
 	table *store.Declaration
 	put   func(p *parts, encoded []byte)
 	drop  func(p *parts, at string, encoded []byte)
-	// copyAll and dropAll replace the loop over the table where records belong to other records.
+	// copyAll and dropAll replace the generic loop for a table whose records have dependent records, such as a
+	// collection's items.
 	copyAll, dropAll func(w *walk, p *parts, tx *store.Tx, share *keymap.Share)
 }
 
@@ -35,7 +36,7 @@ const urgentStages = 3
 // older nodes expect their records in fields of their own.
 var stages = sync.OnceValue(func() []stage {
 	all := []stage{
-		pendingStage(messages.KeptTable), // first, so that a sweep stops foreign activities soon
+		pendingStage(messages.KeptTable), // first, so that a sweep soon stops the activities of keys that have moved
 		pendingStage(messages.OutboxTable),
 		reminderStage, keyStage, idStage, collectionStage, sessionStage,
 	}
@@ -46,8 +47,8 @@ var stages = sync.OnceValue(func() []stage {
 			drop:  func(p *parts, at string, _ []byte) { p.addRecord(d.DeleteOf(at)) },
 		})
 	}
-	// Events must reach the child in order, so new events are passed on only once the walk has ended.
-	// Nothing may come after them.
+	// Events must reach the child in order, so new events are passed on only once the walk has ended. That is why their
+	// table must be the last stage.
 	return append(all, eventStage)
 })
 
@@ -90,14 +91,14 @@ func (w *walk) isUsedUp() bool {
 	return w.left <= 0 || w.bytesLeft <= 0 || w.parts.bytes >= stepPartsBytes
 }
 
-// count notes a record that was looked at, and reports whether the step goes on.
+// count charges a visited record to the limits of the current step, and reports whether the step may visit more.
 func (w *walk) count(size int) bool {
 	w.left--
 	w.bytesLeft -= size
 	return !w.isUsedUp()
 }
 
-// rows visits the next records of a table.
+// rows visits a table's records from where the walk has stopped, until the current step reaches a limit.
 func (w *walk) rows(rows *table.Table, visit func(at string, encoded []byte)) {
 	for at, encoded := range rows.Range("", w.from) {
 		visit(at, encoded)
@@ -108,7 +109,7 @@ func (w *walk) rows(rows *table.Table, visit func(at string, encoded []byte)) {
 	}
 }
 
-// copyStep returns the next records that a child gets.
+// copyStep takes one step of the walk, and returns the visited records that belong to the child, packed into entry parts.
 func (w *walk) copyStep(tx *store.Tx, child *keymap.Share) []*entry.Entry {
 	return w.step(func(p *parts, s stage) {
 		if s.copyAll != nil {
@@ -123,7 +124,8 @@ func (w *walk) copyStep(tx *store.Tx, child *keymap.Share) []*entry.Entry {
 	})
 }
 
-// sweepStep returns the next removals of records that a partition with a share doesn't keep.
+// sweepStep takes one step of the walk, and returns entry parts that delete the visited records which the partition
+// doesn't keep.
 func (w *walk) sweepStep(tx *store.Tx, share *keymap.Share) []*entry.Entry {
 	return w.step(func(p *parts, s stage) {
 		switch {

@@ -1,11 +1,11 @@
 // Package awaited stores what the keys of a durable partition are waiting for: every call until its answer arrives, and
 // those activities that have a name, a deadline or progress.
 //
-// Whatever removes a record gives its key the outcome. An answer that finds no record comes too late,
-// and is dropped. That is why a key gets exactly one of an answer and a timeout.
+// The code that removes a record also delivers the outcome to the waiting key. An answer that finds no record comes too
+// late, and is dropped. That is why a key gets exactly one of an answer and a timeout.
 //
-// A workflow must also know when work that it has given up can no longer take effect. Its records therefore stay
-// ("linger") after their Failure until then.
+// A workflow must also know when work that it has given up can no longer take effect. The records of such work
+// therefore stay ("linger") until then, although the key has already received a Failure.
 package awaited
 
 import (
@@ -64,8 +64,8 @@ func (x *Awaited) IsOverdue(nowMs int64) bool {
 	return x.GetDeadlineMs() != 0 && x.GetDeadlineMs() <= nowMs
 }
 
-// IsOrphan reports whether a call has left the outbox for a kind that has been deleted since. Nothing
-// but the record is left of it.
+// IsOrphan reports whether a call has left the outbox for a kind that has been deleted since. No answer will come, and
+// only this record is left of the call.
 func (x *Awaited) IsOrphan(tx *store.Tx, directory keymap.Directory) bool {
 	current := directory.Kind(x.GetOtherKind()).ID
 	deleted := x.GetKindId() != 0 && (current > x.GetKindId() || current == 0 && directory.Index() >= x.GetKindId())
@@ -102,5 +102,5 @@ func Named(tx *store.Tx, key, name string) iter.Seq[*Awaited] {
 // Deadlines iterates over the deadlines and the positions of their records, the earliest first.
 func Deadlines(tx *store.Tx) iter.Seq2[int64, string] { return byDeadline.Rows(tx).Times("") }
 
-// KeyAt returns the key whose record is at a position.
+// KeyAt returns the actor's key with which a position in Table begins.
 func KeyAt(position string) string { return table.Text(position) }

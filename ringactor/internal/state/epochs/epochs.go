@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// remembered is how many epochs a partition keeps. Cursors of earlier epochs can't be continued.
+// remembered is how many epochs a partition keeps. A watcher can't resume from an event cursor of an earlier epoch.
 const remembered = 64
 
 var (
@@ -33,11 +33,11 @@ func keyOf(e *Epoch) string { return KeyOfNumber(e.GetFloor()) }
 // activities or events.
 func KeyOfNumber(n uint64) string { return make(table.Key, 0, 8).Uint(n).String() }
 
-// NumberAtEnd returns the number with which a position in an index ends.
+// NumberAtEnd returns the number of a message, an activity or an event with which a position in an index ends.
 func NumberAtEnd(position string) uint64 { return table.Uint(position[len(position)-8:]) }
 
-// Origin returns Epoch.Origin for a group of a cluster. A restore changes the cluster's id, and a
-// repair the group's name.
+// Origin hashes a cluster's id and a group's name, for Epoch.Origin. The result reveals a restore, which changes the
+// id, and a repair, which changes the name.
 func Origin(cluster, group string) uint64 { return xxhash.Sum64String(cluster + "/" + group) }
 
 // Begin adds an epoch, and forgets the oldest one if there are too many.
@@ -54,7 +54,7 @@ func Begin(tx *store.Tx, e *Epoch) {
 // All iterates over the epochs that the partition remembers, the oldest first.
 func All(tx *store.Tx) iter.Seq[*Epoch] { return Table.From(tx, "") }
 
-// Present returns the present epoch, nil before the first.
+// Present returns the newest epoch, in which the partition now gives out numbers, or nil if none has begun.
 func Present(tx *store.Tx) (last *Epoch) {
 	for e := range All(tx) {
 		last = e

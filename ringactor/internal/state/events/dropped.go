@@ -23,7 +23,7 @@ var droppedKeys = store.Declare(store.Spec[*DroppedKeys]{ID: 138, Key: func(*Dro
 // watcher lose its cursor.
 func hashOf(key string) uint32 { return uint32(xxhash.Sum64String(key) >> 32) }
 
-// mark is the last dropped event of a key.
+// mark pairs the hash of a key with the number of that key's last dropped event.
 type mark struct {
 	hash   uint32
 	number uint64

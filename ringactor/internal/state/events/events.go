@@ -46,14 +46,15 @@ func tally(tx *store.Tx, e *Event, sign int64) {
 // Memory estimates the bytes that the event takes in a state.
 func (x *Event) Memory() int64 { return overhead + records.HeapBytes(x.SizeVT()) }
 
-// Publish adds an event. It ignores one that is not after the last, which no leader proposes.
+// Publish stores an event. It ignores an event whose number isn't above [Last], which a correct leader never proposes.
 func Publish(tx *store.Tx, e *Event) {
 	if e.GetNumber() > Last.Get(tx) {
 		Table.Put(tx, e)
 	}
 }
 
-// Remove removes an event that belongs to the other half of a split, so no cursor here misses it.
+// Remove deletes an event without counting it as dropped, so watchers' cursors stay valid. That suits an event whose
+// key a split has moved to another partition.
 func Remove(tx *store.Tx, number uint64) { Table.Delete(tx, epochs.KeyOfNumber(number)) }
 
 // After iterates over the events of a key with numbers above after. An empty key means all keys.

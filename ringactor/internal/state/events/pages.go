@@ -8,7 +8,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// ReasonCursorLost is the reason of a failed ReadEvents whose position can't be continued.
+// ReasonCursorLost is the reason with which ReadEvents fails if it can't resume from the reader's cursor, for example
+// because later events were dropped.
 const ReasonCursorLost = "cursor_lost"
 
 // A page of events ends at these limits.

@@ -15,7 +15,8 @@ type Retention struct {
 	Bytes int64
 }
 
-// Exceeded reports whether events are to be dropped. nowMs is the partition's elapsed time.
+// Exceeded reports whether the stored events are too old or too large, so that some must be dropped. nowMs is the
+// partition's elapsed time.
 func (r Retention) Exceeded(tx *store.Tx, nowMs int64) bool {
 	for oldest := range After(tx, "", 0) {
 		age := time.Duration(nowMs-oldest.GetElapsedMs()) * time.Millisecond

@@ -52,7 +52,7 @@ type Walk struct {
 	count   int64  // how many keys were put off
 }
 
-// AgainMs returns when the keys that were put off are to be looked at again, or Never.
+// AgainMs returns when to retry the keys that were due but couldn't expire, or Never.
 func (at Walk) AgainMs() int64 {
 	if at.after == nil {
 		return Never
@@ -60,7 +60,8 @@ func (at Walk) AgainMs() int64 {
 	return at.sinceMs + min(max(at.count/4, putOffMs), maxPutOffMs)
 }
 
-// NextMs returns when the next key expires, or Never. It ignores the keys that were put off.
+// NextMs returns when the next key expires, or Never. It ignores the keys that the walk has skipped because they
+// couldn't expire.
 func (d Deadlines) NextMs(at Walk) int64 {
 	for stamp := range Oldest(d.Tx, at.after) {
 		return d.endMs(stamp)
@@ -68,8 +69,8 @@ func (d Deadlines) NextMs(at Walk) int64 {
 	return Never
 }
 
-// Expire calls expire for the next keys whose time is up, and returns where to go on. A key that keeps its
-// stamp is put off. It asks goesOn before each key.
+// Expire calls expire for the next keys whose time is up, and returns where to go on. A key that still has its stamp
+// afterwards is skipped, and retried later. Expire calls goesOn before each key, and stops if that returns false.
 func (d Deadlines) Expire(at Walk, goesOn func() bool, expire func(key string)) Walk {
 	for stamp := range Oldest(d.Tx, at.after) {
 		if d.ClockMs < d.endMs(stamp) {

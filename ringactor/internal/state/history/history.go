@@ -20,7 +20,7 @@ const (
 	MaxEffects = 16
 )
 
-// numberBytes is the length of the number with which a position ends.
+// numberBytes is the length of the turn's number, with which a position in Table ends.
 const numberBytes = 8
 
 var (
@@ -74,7 +74,7 @@ func Has(tx *store.Tx, key string) bool {
 	return false
 }
 
-// Before iterates over the records of a key with numbers below end, the newest first.
+// Before iterates over the past turns of a key with numbers below end, the newest first.
 func Before(tx *store.Tx, key string, end uint64) iter.Seq[*PastTurn] {
 	all := Table.Rows(tx).Backward(table.Prefix(key).String(), positionOf(key, end))
 	return func(yield func(*PastTurn) bool) {
@@ -82,7 +82,8 @@ func Before(tx *store.Tx, key string, end uint64) iter.Seq[*PastTurn] {
 	}
 }
 
-// Until iterates over the positions of the records up to an elapsed time, the oldest first.
+// Until iterates over the positions in Table of the turns that ran at or before elapsedMs on the partition's clock, the
+// oldest first.
 func Until(tx *store.Tx, elapsedMs int64) iter.Seq[string] {
 	all := byTime.Rows(tx).Times("")
 	return func(yield func(string) bool) {
@@ -90,7 +91,7 @@ func Until(tx *store.Tx, elapsedMs int64) iter.Seq[string] {
 	}
 }
 
-// OldestMs returns the elapsed time of the oldest record.
+// OldestMs returns when the oldest stored turn ran, in the partition's elapsed time.
 func OldestMs(tx *store.Tx) (elapsedMs int64, exists bool) {
 	if Table.Len(tx) > 0 {
 		for timeMs := range byTime.Rows(tx).Times("") {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// Lifetime is after how long a leader ends a hold that is not renewed.
+	// Lifetime is how long a hold lasts if its backup doesn't renew it. The leader then removes it.
 	Lifetime = 15 * time.Second
 	// Max is the maximum number of holds on a partition. All replicas must use the same value.
 	Max = 64
@@ -21,20 +21,20 @@ const (
 var Table = store.DeclareResident(func(h *Active) string { return epochs.KeyOfNumber(h.GetId()) },
 	store.Format[*Active]{Kind: 20, Rank: 11, Family: store.Effects, Overhead: 192})
 
-// Any reports whether the partition is under a hold.
+// Any reports whether a backup is holding back the partition's messages.
 func Any(tx *store.Tx) bool { return Table.Len(tx) > 0 }
 
-// All iterates over the holds.
+// All iterates over the holds that backups have put on the partition.
 func All(tx *store.Tx) iter.Seq[*Active] { return Table.From(tx, "") }
 
-// Get returns a hold, nil if there is none.
+// Get returns the hold with the given id, nil if there is none.
 func Get(tx *store.Tx, id uint64) *Active { return Table.Get(tx, epochs.KeyOfNumber(id)) }
 
 // End removes a hold, if it is there.
 func End(tx *store.Tx, id uint64) { Table.Delete(tx, epochs.KeyOfNumber(id)) }
 
-// Apply begins, renews or ends a hold. It reports false, and changes nothing, if the hold has already
-// ended or there is no room for it.
+// Apply begins, renews or ends a hold. It reports false, and changes nothing, if the hold has already ended or would
+// exceed [Max].
 func Apply(tx *store.Tx, m *Hold) bool {
 	switch old := Get(tx, m.GetId()); {
 	case old == nil && (m.GetStep() != Hold_STEP_BEGIN || Table.Len(tx) >= Max):

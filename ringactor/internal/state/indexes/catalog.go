@@ -58,7 +58,8 @@ func (x *Index) isFor(stateVersion uint32) bool {
 }
 
 // NameSources records the program's state version in each declared index that has none yet, and reports whether it
-// changed any. The entries of such an index may be older than a migration, so a walk over the keys checks them.
+// changed any. The entries of such an index may be older than a migration, so it schedules a pass over all keys that
+// checks them.
 func (x *Catalog) NameSources(declared *Declared) (changed bool) {
 	for _, index := range x.GetIndexes() {
 		if index.GetStateVersion() != 0 || declared.Of(index) == nil {
@@ -85,8 +86,8 @@ func (x *Catalog) Adopt(declared *Declared, expires bool, nowMs int64) (changed 
 	for _, index := range x.Indexes {
 		changed = index.follow(declared.Of(index) != nil, crowded, nowMs) || changed
 	}
-	// Stamps that an unfinished removal has left are still correct, because during a removal every change
-	// deletes its key's stamp.
+	// Expiry may be turned on again while its stamps are being removed. The remaining stamps are still correct, because
+	// during the removal every change of a key deletes its stamp.
 	if expires && (x.Stamps == nil || x.Stamps.Removing) {
 		x.Stamps, changed = &Index{Walk: &Walk{}}, true
 	}
@@ -126,12 +127,13 @@ func (x *Index) RemovalMs() int64 {
 	return x.GetUnknownSinceMs() + Grace.Milliseconds()
 }
 
-// Drop takes an index out whose removal is complete.
+// Drop removes an index from the catalog. All its entries must have been deleted.
 func (x *Catalog) Drop(index *Index) {
 	x.Indexes = slices.DeleteFunc(slices.Clone(x.Indexes), func(other *Index) bool { return other == index })
 }
 
-// DoneIn estimates how many keys of a share a walk has passed. Each split takes half of them away.
+// DoneIn estimates how many of the keys that the partition now owns this pass over the keys has visited. It halves the
+// stored count for each split since the count was written.
 func (x *Walk) DoneIn(share *keymap.Share) uint64 {
 	now := uint64(share.GetModulus())
 	if now == 0 {

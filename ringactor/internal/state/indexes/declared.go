@@ -24,7 +24,7 @@ type Declared struct {
 	// Decode decodes a stored state for the index functions, and returns a pointer to it.
 	Decode func(state []byte) (any, error)
 	All    []*Definition
-	// Migrated is the highest version of the state that the program converts, 0 if there is none.
+	// Migrated is the highest version of the state that the program has a migration from, 0 if there is none.
 	Migrated uint32
 }
 
@@ -40,7 +40,7 @@ func (d *Declared) StateVersion() uint32 {
 type Definition struct {
 	Name    string
 	Version uint32
-	// Tuples calls add for each entry of a value that Declared.Decode has returned.
+	// Tuples calls add with the tuple of each index entry that a state has. value is the state as Declared.Decode returns it.
 	Tuples func(value any, add func(tuple []any))
 	// Fault says why the declaration is wrong. It may be nil.
 	Fault error

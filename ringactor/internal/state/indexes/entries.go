@@ -72,7 +72,7 @@ func (x *Indexed) In(id uint32) *Entries {
 	return nil
 }
 
-// Positions iterates over the positions of an index within a span.
+// Positions iterates over an index's entries within a span, as positions: an encoded tuple and the actor's key.
 func Positions(tx *store.Tx, id uint32, within Span, descending bool) iter.Seq[string] {
 	prefix := prefixOf(id)
 	all := byValue.Rows(tx).Range(prefix, prefix+within.From)
@@ -84,7 +84,8 @@ func Positions(tx *store.Tx, id uint32, within Span, descending bool) iter.Seq[s
 	}
 }
 
-// Marked iterates in order over the keys that have the given mark in an index, starting after the key after.
+// Marked iterates in order over the keys that have the given mark ([Stale] or [Failed]) in an index, starting after the
+// key after.
 func Marked(tx *store.Tx, id uint32, mark Mark, after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if rows := marks.Rows(tx); rows.Len() > 0 {
@@ -94,8 +95,8 @@ func Marked(tx *store.Tx, id uint32, mark Mark, after string) iter.Seq[string] {
 	}
 }
 
-// FirstMarked returns the first key that the partition owns and that has the given mark in the index, or "" if there is
-// none. x may be nil.
+// FirstMarked returns the first key that the partition owns and that has the given mark ([Stale] or [Failed]) in the
+// index, or "" if there is none. x may be nil.
 func (x *Index) FirstMarked(tx *store.Tx, share *keymap.Share, mark Mark) string {
 	for key := range Marked(tx, x.GetId(), mark, "") {
 		if share.Owns(key) {
@@ -122,7 +123,8 @@ func AnyKey(tx *store.Tx, id uint32) string {
 func Count(tx *store.Tx) (entries, marked int) { return byValue.Rows(tx).Len(), marks.Rows(tx).Len() }
 
 // Compare describes how a key's stored entries in an index differ from want, the entries computed from its state. It
-// returns "" if they agree. A key that waits for an update is no fault, because no query is answered meanwhile.
+// returns "" if they agree. A key that is marked Stale counts as agreeing, because the index answers no query until
+// that key is updated.
 func Compare(tx *store.Tx, key string, id uint32, want *Entries) string {
 	got := Table.Get(tx, key).In(id)
 	switch {

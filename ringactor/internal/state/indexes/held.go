@@ -31,7 +31,7 @@ func HeldAt(position string, number int) Held {
 // says that value directly follows them.
 func SpansToSample(equal []any, value any, isNext bool) (spans []Span) {
 	within := func(prefix string) Span { return Span{prefix, prefix + aboveTags} }
-	prefix, _ := Encode(equal) // Parse returns no other types
+	prefix, _ := Encode(equal) // can't fail for the types that Parse returns
 	encoded, _ := Encode([]any{value})
 	if value == nil || len(prefix)+len(encoded) > MaxTuple {
 		return nil
@@ -94,7 +94,7 @@ func (h Held) CheckPrefix(text string) error {
 	return errors.New("is no string: give a lower and an upper bound instead")
 }
 
-// ShownAt is [TextsAt] with UUIDs in their usual form, which [Held.Convert] reads.
+// ShownAt is like [TextsAt], but formats UUIDs in their usual form with dashes, which [Held.Convert] accepts.
 func ShownAt(position string) []string {
 	texts := TextsAt(position)
 	for i := range texts {

@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// maxErrorText bounds the text of a function's failure in a record, in bytes.
+// maxErrorText limits the stored error message of a failed index function, in bytes.
 const maxErrorText = 512
 
 // App runs the functions of indexes, which are the app's code.
@@ -29,7 +29,7 @@ type App interface {
 // Host is the interface through which a [Keeper] uses the current batch of turns.
 type Host interface {
 	App
-	// Grow calls write if the node's budget has room, and counts what that adds.
+	// Grow calls write if the node's budget has room, and counts the bytes that write adds against the budget.
 	Grow(write func())
 }
 
@@ -56,7 +56,8 @@ type Keeper struct {
 	decoded *Catalog
 }
 
-// catalog returns the catalog after the changes so far. Whoever changes it stores it in Tx.
+// catalog returns the decoded catalog of indexes, with this batch's changes. A caller that changes it must also store
+// it in Tx.
 func (k *Keeper) catalog() *Catalog {
 	if k.decoded == nil {
 		k.decoded = CatalogOf(k.Tx)
@@ -64,18 +65,20 @@ func (k *Keeper) catalog() *Catalog {
 	return k.decoded
 }
 
-// Change is what a turn does to a key, as far as indexes and stamps follow from that.
+// Change describes how a turn has changed a key, so that [Keeper.Follow] can update the key's index entries and expiry stamp.
 type Change struct {
 	Key          string
 	State        []byte // the state after the turn
 	StateChanged bool   // otherwise only its items have changed
-	// Decided says that the change can no longer be refused. If a function fails on it, the key gets a mark.
+	// Decided says that the change can no longer be refused. If an index function fails on the new state, the key is
+	// marked Failed.
 	Decided bool
-	// MarksOnly leaves the entries to the background. Unless the change is decided, the functions still check it.
+	// MarksOnly marks the key as Stale, so that its entries are written later, in the background. Unless Decided is
+	// set, the index functions still run, and their failure refuses the change.
 	MarksOnly bool
 }
 
-// Follow writes the entries and the stamp of a changed key to the fork that has the change.
+// Follow updates the index entries and the expiry stamp of a changed key. fork is the transaction that contains the change.
 func (k *Keeper) Follow(fork *store.Tx, c Change) error {
 	catalog := k.catalog()
 	if c.StateChanged && len(catalog.GetIndexes()) > 0 {
@@ -158,8 +161,9 @@ func (k *Keeper) entriesOf(state []byte) (all []*Entries, first error) {
 	return all, first
 }
 
-// screenedEntriesOf is entriesOf outside of a turn. A state on which the app's code keeps crashing or
-// blocking counts as failed. It returns marks and false if that code must not run at the moment.
+// screenedEntriesOf computes a key's index entries outside of a turn, if [App.Screen] allows it. A state on which the
+// app's code keeps crashing or blocking gets Failed marks. If that code only can't run at the moment, it returns Stale
+// marks and false.
 func (k *Keeper) screenedEntriesOf(key string, state []byte) (_ []*Entries, ran bool) {
 	if len(state) > 0 {
 		forGood, why := k.Host.Screen(key, state)
@@ -207,7 +211,7 @@ type FunctionError struct {
 
 func (e *FunctionError) Error() string { return e.named().Error() }
 
-// Unwrap returns the error with the name of the index first, so that it is the one that callers get.
+// Unwrap returns the cause twice: first prefixed with the index's name, so that errors.As finds that form, and then as it is.
 func (e *FunctionError) Unwrap() []error { return []error{e.named(), e.Cause} }
 
 func (e *FunctionError) named() error {

@@ -7,10 +7,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// maxFaultsPerStep bounds the answer to a step of a verification.
+// maxFaultsPerStep limits how many keys with wrong entries one call of [Keeper.Verify] reports.
 const maxFaultsPerStep = 100
 
-// declaredIndex returns the version of an index that the program has.
+// declaredIndex returns the catalog's record of the named index, in the version that this program declares.
 func (k *Keeper) declaredIndex(name string) (*Index, *partition.Failed) {
 	for _, def := range k.Declared.List() {
 		if def.Name != name {
@@ -25,7 +25,8 @@ func (k *Keeper) declaredIndex(name string) (*Index, *partition.Failed) {
 		fmt.Sprintf("the program that leads a partition of kind %s has no index %.100q", k.Kind, name))
 }
 
-// Rebuild begins to compute all entries of an index again. The index answers meanwhile if it was filled, because no key is worse off than before.
+// Rebuild begins to compute all entries of an index again. An index that was complete keeps answering queries
+// meanwhile, because each key keeps its entries until they are replaced.
 func (k *Keeper) Rebuild(m *protocol.RebuildIndex) error {
 	index, failed := k.declaredIndex(m.GetName())
 	if failed != nil {
@@ -36,7 +37,8 @@ func (k *Keeper) Rebuild(m *protocol.RebuildIndex) error {
 	return nil
 }
 
-// Verify compares the entries of the next keys with their states, and changes nothing. It asks goesOn before each key.
+// Verify compares the stored index entries of the keys after m.After with the entries that their states give. It
+// changes nothing. It calls goesOn before each key, and stops if that returns false.
 func (k *Keeper) Verify(m *protocol.VerifyIndex, goesOn func() bool) (*protocol.IndexVerified, *partition.Failed) {
 	index, failed := k.declaredIndex(m.GetName())
 	switch {

@@ -15,7 +15,7 @@ var Whole = Span{To: aboveTags}
 // Contains reports whether a position is in the span.
 func (s Span) Contains(position string) bool { return s.From <= position && position < s.To }
 
-// After returns what a query has left to read after a position.
+// After returns the part of the span that a query has yet to read once it has read position.
 func (s Span) After(position string, descending bool) Span {
 	if descending {
 		return Span{s.From, position}
@@ -43,7 +43,7 @@ type Condition struct {
 	Values   []any
 }
 
-// SpanOf returns the positions that meet all conditions.
+// SpanOf returns the range of an index whose entries meet all conditions of a query.
 func SpanOf(conditions []Condition) (Span, error) {
 	prefix, within := "", Whole
 	var tag byte
@@ -86,7 +86,8 @@ func (o Operator) span(bound string) Span {
 	return Span{open, successor(open)}
 }
 
-// successor returns the lowest string above all that begin with a prefix, which begins with a tag.
+// successor returns the lowest string that sorts after all strings with the prefix. The prefix must begin with a type
+// tag, so that it isn't all 0xff.
 func successor(prefix string) string {
 	next := []byte(prefix)
 	for next[len(next)-1] == 0xff {

@@ -52,7 +52,7 @@ func parseNumber(text string) (any, error) {
 	return f, nil
 }
 
-// TextsAt returns the values at a position of an index, as Parse takes them.
+// TextsAt formats each value of the tuple at an index position as a text that [Parse] reads back.
 func TextsAt(position string) (texts []string) {
 	for value, rest := cut(position); value != ""; value, rest = cut(rest) {
 		texts = append(texts, format(value[0], value[1:]))

@@ -11,13 +11,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// An encoded tuple is its values one after the other. Each begins with a tag, and none is the beginning
-// of another, so the encodings have the order of the tuples. All of this is a stored format.
+// An encoded tuple is its values one after the other. Each begins with a tag for its type, and none is a prefix of
+// another, so the encodings sort as the tuples do. All of this is a stored format.
 const (
 	endOfTuple = "\x00"
 	tagNil     = 1
 	tagBool    = 2 // followed by 0 or 1
-	// tagNumber is followed by the nearest float64, and by what an integer has beyond that. So all types of
+	// tagNumber is followed by the nearest float64, and by an integer's difference from that float. So all types of
 	// numbers have one order, and the untyped constant in a query finds a field of any of them.
 	tagNumber = 3
 	tagText   = 4 // followed by the string, as table.Key.Text encodes it
@@ -64,7 +64,7 @@ func appendValue(k table.Key, value any) (_ table.Key, ok bool) {
 		return appendInteger(k, 1, uint64(v.Int())), true //nolint:gosec // not negative
 	case v.CanUint():
 		return appendInteger(k, 1, v.Uint()), true
-	case kind == reflect.Float32: // as the decimal that it was written as, so that 0.1 finds it
+	case kind == reflect.Float32: // via its shortest decimal, so that a query for 0.1 finds float32(0.1)
 		f, _ := strconv.ParseFloat(strconv.FormatFloat(v.Float(), 'g', -1, 32), 64)
 		return appendNumber(k, f, 0), true
 	case kind == reflect.Float64:
@@ -103,7 +103,7 @@ func appendInteger(k table.Key, sign int64, magnitude uint64) table.Key {
 func appendNumber(k table.Key, f float64, rest int64) table.Key {
 	bits := math.Float64bits(f) | 1<<63
 	switch {
-	case math.IsNaN(f): // below all others, as in package cmp
+	case math.IsNaN(f): // NaN sorts before all other numbers, as in package cmp
 		bits = 0
 	case f < 0:
 		bits = ^bits

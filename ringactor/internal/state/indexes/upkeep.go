@@ -17,8 +17,8 @@ import (
 // Upkeep is the part of a leader's progress in maintaining indexes that it keeps only in memory. The rest is stored in
 // the catalog. Each term begins with the zero value.
 type Upkeep struct {
-	// Each leader tries the keys with the mark Failed once, because its program may be a corrected one.
-	// These are the last index and key that it has tried.
+	// Each leader retries once the keys on which an index function has failed, because its program may be a corrected
+	// one. These are the last index and key that it has tried.
 	index uint32
 	key   string
 
@@ -29,7 +29,7 @@ type Upkeep struct {
 
 // UpkeepMs returns when [Keeper.Tend] next has work: at ClockMs or later, or Never.
 func (k *Keeper) UpkeepMs(at Upkeep) int64 {
-	catalog := CatalogOf(k.Tx) // a copy
+	catalog := CatalogOf(k.Tx) // a copy, so adopt changes nothing that is stored
 	isOutdated := k.adopt(catalog)
 	if isOutdated || catalog.GetStamps().GetWalk() != nil || catalog.GetStamps().GetRemoving() {
 		return k.ClockMs
@@ -49,7 +49,8 @@ func (k *Keeper) adopt(catalog *Catalog) (changed bool) {
 	return k.Level >= featurelevel.IndexSources && catalog.NameSources(k.Declared) || changed
 }
 
-// nextMarked returns a key that is to be brought up to date in an index, "" if there is none.
+// nextMarked returns the next key whose entries in an index must be recomputed: a Stale key, or else a Failed key that
+// this leader hasn't retried. It returns "" if there is none.
 func (u *Upkeep) nextMarked(tx *store.Tx, index *Index) string {
 	for key := range Marked(tx, index.GetId(), Stale, "") {
 		return key
@@ -74,8 +75,9 @@ type upkeep struct {
 	goesOn func() bool
 }
 
-// Tend does the next step of making the indexes and the stamps follow the leader's program, and
-// returns where to go on. It asks goesOn before each key.
+// Tend does one step of the background work that fills, updates and removes indexes and expiry stamps to match the
+// leader's program. It returns the progress for the next call. It calls goesOn before each key, and stops if that
+// returns false.
 func (k *Keeper) Tend(at Upkeep, goesOn func() bool) Upkeep {
 	u, catalog := &upkeep{Keeper: k, Upkeep: at, goesOn: goesOn}, k.catalog()
 	u.Blocked = false
@@ -104,8 +106,8 @@ func (u *upkeep) grows(write func() bool) bool {
 	return written
 }
 
-// refresh recomputes a key's entries in all indexes that the program declares. It reports false if the
-// step has ended instead.
+// refresh recomputes a key's entries in all indexes that the program declares. It reports false if the key has to wait
+// for a later call of Tend.
 func (u *upkeep) refresh(key string, state []byte) bool {
 	return u.grows(func() bool {
 		if !u.Share.Owns(key) {
@@ -130,7 +132,8 @@ func (u *upkeep) refresh(key string, state []byte) bool {
 	})
 }
 
-// check stops an index that is being checked from answering, once it turns out to have wrong entries.
+// check compares a key's old entries with the recomputed ones, in each index that is being checked after a migration.
+// If they differ, the index counts as incomplete, and answers no queries until it is filled again.
 func (u *upkeep) check(old, right *Indexed) {
 	for _, index := range u.catalog().GetIndexes() {
 		if got := old.In(index.GetId()); index.GetChecking() && got.GetMark() == Mark_MARK_NONE &&
@@ -195,7 +198,8 @@ func (u *upkeep) stampAll() {
 	})
 }
 
-// walk visits the next keys until visit returns false, and returns where to go on. That is nil at the end.
+// walk continues a pass over the keys until visit returns false. It returns the progress of the pass, or nil once all
+// keys are visited.
 func (u *upkeep) walk(from *Walk, others nextKey, visit func(key string, state []byte) bool) *Walk {
 	share := u.Share
 	at := &Walk{After: from.GetAfter(), Done: from.DoneIn(share), Modulus: share.GetModulus()}
@@ -217,7 +221,7 @@ func nextIndexed(tx *store.Tx, from string) string {
 	return key
 }
 
-// keysAfter iterates in order over the keys that have a state or are among others, with their states.
+// keysAfter iterates in order over the keys that have a state or that the function others returns, with their states.
 func keysAfter(tx *store.Tx, after string, others nextKey) iter.Seq2[string, []byte] {
 	return keystates.With(tx, after+"\x00", func(from string) string { return others(tx, from) })
 }
@@ -237,7 +241,7 @@ func (u *upkeep) removeEntries() {
 			Set(u.Tx, key, slices.DeleteFunc(Table.Get(u.Tx, key).GetIndexes(), isGone))
 		}
 		u.catalog().Drop(index)
-		u.index, u.key = 0, "" // its id may be used again
+		u.index, u.key = 0, "" // a new index may reuse the dropped index's id
 	}
 }
 

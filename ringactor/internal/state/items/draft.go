@@ -20,13 +20,13 @@ const (
 	ItemBytes  = 32
 )
 
-// ErrEnded is the panic of a draft that is used after its turn.
+// ErrEnded is the value with which a [Draft] panics if it is used after its turn.
 var ErrEnded = errors.New("the items of a turn were used after its handler had returned")
 
 // A Spec describes a collection of items as the program declares it.
 type Spec struct {
 	Name     string
-	Type     string // the full name of the values' message
+	Type     string // the full protobuf name of the values' type
 	Numbered bool
 }
 
@@ -34,8 +34,8 @@ type Spec struct {
 // the log entry needs to repeat the changes on every replica. The ids of new collections may differ from those that the
 // entry will give them.
 //
-// A method that fails panics, because no result would be true: with a *partition.Error, or with a
-// *stored.Fault. The draft then stays failed, so it does no harm to recover.
+// A method that fails has no correct result to return, so it panics with a *partition.Error or a *stored.Fault. The
+// draft then stays failed, so a handler that recovers from the panic can't hide the failure.
 type Draft struct {
 	tx      *store.Tx
 	key     string
@@ -49,13 +49,14 @@ type Draft struct {
 	ended bool
 }
 
-// NewDraft begins a turn of a key. current returns the present name of a type, and may be nil.
+// NewDraft returns the draft of a key's items for one turn. current maps the name of a renamed type to its present
+// name, and may be nil.
 func NewDraft(tx *store.Tx, key string, current func(typeName string) string) *Draft {
 	return &Draft{tx: tx, key: key, current: current}
 }
 
-// End forbids further use, and returns why the draft has failed. It panics if that is a
-// *stored.Fault. It may be called again. d may be nil, also for Changes and Written.
+// End closes the draft, and returns the error with which it has failed, or nil. It panics if that error is a
+// *stored.Fault. It may be called more than once. Like Changes and Written, it accepts a nil d.
 func (d *Draft) End() error {
 	if d == nil {
 		return nil
@@ -95,7 +96,7 @@ func (d *Draft) Try(use func()) (err error) {
 	return nil
 }
 
-// Fail ends the turn with an error about a collection.
+// Fail marks the draft as failed with an error about a collection, and panics with that error, which fails the turn.
 func (d *Draft) Fail(code partition.Code, collection, format string, args ...any) {
 	d.check()
 	d.err = &partition.Error{Code: code, Message: fmt.Sprintf("the items %.100q: ", collection) + fmt.Sprintf(format, args...)}
@@ -167,7 +168,7 @@ func (d *Draft) get(c *Collection, collection, name string) (value []byte, ok bo
 	return value, ok
 }
 
-// Range iterates over items as they are when a loop begins.
+// Range iterates over a range of a collection's items. Each loop sees the items as they were when it began.
 func (d *Draft) Range(spec Spec, r Range) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		all := In(d.tx, d.open(spec), r)

@@ -23,7 +23,7 @@ const (
 	clearedBytes = 1 << 20
 )
 
-// overhead is what a record takes beside its data and its position.
+// overhead is the memory that a record takes, in bytes, beside its data and its position.
 const overhead = 80
 
 var (
@@ -43,8 +43,8 @@ var (
 		Split:  store.Stays,
 		Format: &store.Format[*Collection]{Kind: 33, Rank: 14, Family: store.Items, Overhead: overhead, CountsKey: true},
 	})
-	// Table has the items by the id of their collection, and name. A split doesn't copy these records:
-	// it writes the items of each collection again, because the child gives out ids of its own.
+	// Table stores the items, ordered by collection id and name. A split doesn't copy these records: it writes the
+	// items of each collection again, because the child gives out ids of its own.
 	Table = store.Declare(store.Spec[*Item]{
 		ID:     stored.StemTable, // 66; the stem of an item is the id of its collection
 		Key:    func(it *Item) string { return prefixOfID(it.GetCollectionId()).With(string(it.GetName())) },
@@ -55,7 +55,7 @@ var (
 
 func prefixOfID(id uint64) table.Key { return make(table.Key, 0, 8).Uint(id) }
 
-// Clearing reports whether further entries would remove items of cleared collections.
+// Clearing reports whether cleared collections still have items, which later log entries will remove.
 func Clearing(tx *store.Tx) bool { return cleared.Len(tx) > 0 }
 
 // TotalsOf returns the counts and the digest of the items for the last record of a snapshot, or nil if
@@ -187,7 +187,7 @@ func Prefetch(p *store.Prefetch, change *Change) {
 	collections, at := Collections.Rows(p.Tx), table.Prefix(change.GetKey()).With(change.GetCollection())
 	prefetchItems := func(p *store.Prefetch, writes []*Write) {
 		c := Collections.Get(p.Tx, at)
-		if c == nil || change.GetClear() { // the items get a new id
+		if c == nil || change.GetClear() { // the collection gets a new id, so it has no items to read
 			return
 		}
 		for _, w := range writes {
@@ -215,7 +215,8 @@ func freeID(tx *store.Tx) uint64 {
 	return 1
 }
 
-// Valid reports whether a change is within the limits. Its key is the caller's to check.
+// Valid reports whether the names and values in a change of items are within the limits. The caller must check the
+// actor's key.
 func (x *Change) Valid() bool {
 	return validCollection(x.GetCollection()) && len(x.GetType()) <= MaxName && !slices.ContainsFunc(x.GetWrites(), func(w *Write) bool {
 		return !validName(string(w.GetName()), x.GetNumbered()) || len(w.GetValue()) > MaxValue

@@ -27,13 +27,13 @@ func validName(name string, numbered bool) bool {
 	return name != "" && len(name) <= MaxName && utf8.ValidString(name)
 }
 
-// NameOf returns the stored name of a number. Such names have the order of their numbers.
+// NameOf encodes a number as the name of an item in a numbered collection. Such names sort in numeric order.
 func NameOf(number uint64) string { return make(table.Key, 0, numberBytes).Uint(number).String() }
 
 // NumberOf is the inverse of NameOf.
 func NumberOf(name string) uint64 { return table.Uint(name) }
 
-// Text returns a stored name as people write it: a number is decimal.
+// Text formats the stored name of an item for people. The name of a numbered item becomes a decimal number.
 func Text(name string, numbered bool) string {
 	if numbered {
 		return strconv.FormatUint(NumberOf(name), 10)

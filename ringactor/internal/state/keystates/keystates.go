@@ -75,7 +75,7 @@ func Set(tx *store.Tx, k *Key) {
 	}
 }
 
-// Memory estimates what a key takes with a state.
+// Memory estimates the bytes of memory that the record of a key with this state takes. An empty state takes none.
 func Memory(key string, state []byte) int64 {
 	if len(state) == 0 {
 		return 0

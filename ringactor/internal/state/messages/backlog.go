@@ -5,13 +5,13 @@ import (
 )
 
 const (
-	// A source is heavy if it accounts for at least 1/heavyShare of a backlog.
+	// A key, or a pair of keys, is heavy if it accounts for at least 1/heavyShare of a queue's records or bytes.
 	heavyShare = 8
 	// backlogExamined bounds the records that BacklogOf reads.
 	backlogExamined = 100_000
 )
 
-// Source is what a backlog is blamed on: a key, and in the inbox a pair of keys.
+// Source identifies who has caused records in a queue: a key, or for the inbox the receiving and the sending key.
 type Source struct{ Key, OtherKind, OtherKey string }
 
 // Pair returns the two keys between which a message travels.
@@ -25,7 +25,7 @@ type Backlog struct {
 	Usage Usage
 }
 
-// BacklogOf finds the sources that have filled a place. It examines only the oldest records.
+// BacklogOf finds the keys that account for much of a queue, such as the outbox. It examines only the oldest records.
 func BacklogOf(tx *store.Tx, place Place) Backlog {
 	records := Kept(tx, 0)
 	if place == Outbox {
@@ -63,8 +63,8 @@ func BacklogOf(tx *store.Tx, place Place) Backlog {
 
 func (u Usage) plus(o Usage) Usage { return Usage{Count: u.Count + o.Count, Bytes: u.Bytes + o.Bytes} }
 
-// Facing returns how much of a place's usage counts against a key: all of it if the key is heavy, and
-// otherwise what the heavy keys have not caused.
+// Facing returns how much of a queue's usage counts towards the limit for a key: all of it if the key is in Heavy, and
+// otherwise only what the keys in Heavy have not caused.
 func (b Backlog) Facing(key string, all Usage) Usage {
 	if b.Heavy[Source{Key: key}] {
 		return all

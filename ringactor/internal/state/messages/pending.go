@@ -2,8 +2,8 @@
 // messages between keys, and activities. Each is a [Pending] record in one of four places: the outbox,
 // the inbox, the activities or the dead letters.
 //
-// The functions here do what an entry says and decide nothing. The leader decides, so its rules can
-// change without a feature level.
+// The functions here only store what a log entry says, and decide nothing. The leader decides, so its rules can change
+// without a feature level.
 package messages
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// The places of pending records.
+// The places, or queues, in which a pending message or activity can be.
 const (
 	Outbox      = Place_PLACE_OUTBOX
 	Inbox       = Place_PLACE_INBOX
@@ -28,13 +28,13 @@ const (
 // Places lists all places in which a pending record can be, in order.
 var Places = [...]Place{Outbox, Inbox, Activities, DeadLetters}
 
-// PlaceReminders is the place of reminders for operators, who see them among the pending records.
+// PlaceReminders is the name under which operators see reminders, beside the outbox and the other places of pending work.
 const PlaceReminders = "reminders"
 
 // PlaceNames lists the names that operators see for the places, in order, followed by PlaceReminders.
 var PlaceNames = [...]string{"outbox", "inbox", "activities", "dead_letters", PlaceReminders}
 
-// The places of a key's unanswered calls and of the requests that it has deferred.
+// The names under which operators see a key's unanswered calls, and the requests whose replies it has deferred.
 const (
 	PlaceCalls    = "calls"
 	PlaceDeferred = "deferred"
@@ -46,7 +46,7 @@ var AllPlaceNames = slices.Concat(PlaceNames[:], []string{PlaceCalls, PlaceDefer
 // IndexOfPlace returns where a name is in AllPlaceNames, or -1.
 func IndexOfPlace(name string) int { return slices.Index(AllPlaceNames, name) }
 
-// Name returns what operators call a valid place.
+// Name returns the name that operators see for the place, such as "outbox". x must be one of [Places].
 func (x Place) Name() string { return PlaceNames[x-Outbox] }
 
 func (x Place) valid() bool { return x >= Outbox && x <= DeadLetters }
@@ -56,7 +56,7 @@ const (
 	overhead = 320
 )
 
-// Both tables are ordered by number.
+// Both tables of pending records are ordered by the records' numbers.
 var (
 	// OutboxTable stores the outgoing messages. It is copied whole to both halves of a split, because a receiver takes
 	// the messages of an epoch only in the order of their numbers. The receiver drops the duplicates.
@@ -97,7 +97,7 @@ func TableOf(it *Pending) *store.Table[*Pending] {
 	return KeptTable
 }
 
-// Put adds a record, or replaces the one with its number.
+// Put stores a pending message or activity. It replaces any record with the same number, in whichever place that is.
 func Put(tx *store.Tx, it *Pending) {
 	if it.GetNumber() <= epochs.Last.Get(tx) {
 		Remove(tx, it.GetNumber())
@@ -105,7 +105,7 @@ func Put(tx *store.Tx, it *Pending) {
 	TableOf(it).Put(tx, it)
 }
 
-// Remove removes the record with a number, if there is one.
+// Remove removes the pending message or activity with the given number, if there is one.
 func Remove(tx *store.Tx, number uint64) {
 	at := epochs.KeyOfNumber(number)
 	if _, had := OutboxTable.Delete(tx, at); !had {
@@ -113,7 +113,7 @@ func Remove(tx *store.Tx, number uint64) {
 	}
 }
 
-// Get returns the record with a number, nil if there is none.
+// Get returns the pending message or activity with the given number, nil if there is none.
 func Get(tx *store.Tx, number uint64) *Pending {
 	at := epochs.KeyOfNumber(number)
 	if it := OutboxTable.Get(tx, at); it != nil {
@@ -127,12 +127,12 @@ func Outgoing(tx *store.Tx, after uint64) iter.Seq[*Pending] {
 	return OutboxTable.Range(tx, "", epochs.KeyOfNumber(after+1))
 }
 
-// Kept iterates over the records outside of the outbox with numbers above after.
+// Kept iterates over the inbox's messages, the activities and the dead letters with numbers above after.
 func Kept(tx *store.Tx, after uint64) iter.Seq[*Pending] {
 	return KeptTable.Range(tx, "", epochs.KeyOfNumber(after+1))
 }
 
-// KeptFor iterates over the records of a key outside of the outbox.
+// KeptFor iterates over a key's messages in the inbox, its activities and its dead letters.
 func KeptFor(tx *store.Tx, key string) iter.Seq[*Pending] { return keptWith(tx, table.Prefix(key)) }
 
 func keptWith(tx *store.Tx, prefix table.Key) iter.Seq[*Pending] {
@@ -160,7 +160,7 @@ func FirstInInbox(tx *store.Tx, it *Pending) *Pending {
 	return nil
 }
 
-// Valid reports whether a leader could have made the record.
+// Valid reports whether the record is well-formed: it has a number, a known place and a message with a type.
 func (x *Pending) Valid() bool {
 	return x.GetNumber() != 0 && x.GetPlace().valid() && x.GetMessage().GetTypeUrl() != ""
 }
@@ -183,8 +183,8 @@ func (x *Pending) IsForDeleted(kindID uint64) bool {
 // Memory estimates the bytes that the record takes in a state.
 func (x *Pending) Memory() int64 { return overhead + records.HeapBytes(x.SizeVT()) }
 
-// Moved returns a copy of a record for another place, without a number and what belongs to the old
-// place.
+// Moved returns a copy of the record for another place, such as the dead letters. It leaves out the number, and the
+// fields that apply only to the old place, such as the due time and the count of failures.
 func (x *Pending) Moved(to Place) *Pending {
 	return &Pending{
 		Place: to, Key: x.GetKey(), OtherKind: x.GetOtherKind(), OtherKey: x.GetOtherKey(), Message: x.GetMessage(),
@@ -193,11 +193,11 @@ func (x *Pending) Moved(to Place) *Pending {
 	}
 }
 
-// FailedAttempts returns the number of failures that count towards the limit of an activity.
+// FailedAttempts returns the number of failures that count towards an activity's maximum of attempts.
 func (x *Pending) FailedAttempts() int { return max(int(x.GetFailures())-int(x.GetMisfits()), 0) }
 
-// SetAsideMs is the due time of work that waits for an operator. It is stored. No clock reaches it, so every release
-// leaves such work alone, and it fits a time.Duration.
+// SetAsideMs is the due time of work that waits for an operator. It is a stored format. It lies 150 years ahead, so no
+// release ever runs such work, and it still fits a time.Duration.
 const SetAsideMs = 150 * 365 * 24 * 3_600_000
 
 // IsSetAside reports whether a message or an activity waits for an operator to retry or drop it.

@@ -14,7 +14,8 @@ import (
 // type at its limit delays no other type.
 const InboxLane = ""
 
-// RoomLane is the lane of the messages in the inbox that wait for room instead of a time. It sorts before every URL.
+// RoomLane is the lane (section of the schedule) of the inbox's messages that wait for room to become free, and not for
+// a due time. It sorts before the lanes of activities, which are type URLs.
 const RoomLane = " "
 
 // heldLane is the lane of the messages that wait for their paused key to be resumed. It sorts before RoomLane. All its
@@ -42,8 +43,8 @@ var schedule = &store.Index[*Pending]{ID: 35, Key: func(it *Pending) (string, bo
 	return table.Prefix(lane).Int(it.GetDueMs()).Uint(it.GetNumber()).String(), true
 }}
 
-// Scheduled iterates over the numbers of a lane's records and the times at which they are due, the
-// earliest first.
+// Scheduled iterates over the numbers of the records in one lane (section) of the schedule and the times at which they
+// are due, the earliest first.
 func Scheduled(tx *store.Tx, lane string) iter.Seq2[uint64, int64] {
 	return func(yield func(number uint64, dueMs int64) bool) {
 		if schedule.Rows(tx).Len() == 0 {
@@ -58,7 +59,7 @@ func Scheduled(tx *store.Tx, lane string) iter.Seq2[uint64, int64] {
 	}
 }
 
-// FirstScheduled returns the record of a lane that is due first, or nil.
+// FirstScheduled returns the message or activity that is due first in one lane (section) of the schedule, or nil.
 func FirstScheduled(tx *store.Tx, lane string) *Pending {
 	for number := range Scheduled(tx, lane) {
 		return Get(tx, number)
@@ -93,10 +94,11 @@ func LockedOutKeys(tx *store.Tx) iter.Seq[string] {
 	}
 }
 
-// ActivityLanes iterates over the lanes that have activities.
+// ActivityLanes iterates over the type URLs of the pending activities. Each names a lane for [Scheduled].
 func ActivityLanes(tx *store.Tx) iter.Seq[string] { return lanesAfter(tx, Activities, RoomLane) }
 
-// lanesAfter iterates over the lanes whose names sort after the given name. It yields nothing if the place is empty.
+// lanesAfter iterates over the lanes (sections) of the schedule whose names sort after the given name. It yields
+// nothing if the place is empty.
 func lanesAfter(tx *store.Tx, place Place, after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for lane := after; UsageOf(tx, place).Count > 0; {

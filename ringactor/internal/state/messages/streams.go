@@ -11,9 +11,9 @@ import (
 
 // Streams stores how far the delivery of messages has got between this partition and each other partition.
 //
-// A receiver keeps only the highest number that it has taken of each epoch. That is enough, because
-// every delivery begins with the oldest message that is not confirmed. A sender keeps what each
-// receiver has confirmed, so that it can tell the receiver if a repair has undone that.
+// A receiver keeps only the highest message number that it has accepted from each epoch of a sender. That is enough,
+// because every delivery begins with the oldest message that is not confirmed. A sender keeps what each receiver has
+// confirmed, so that it can tell the receiver if a repair has undone that.
 var Streams = store.DeclareResident(keyOfStream, store.Format[*Stream]{Kind: 18, Rank: 9, Family: store.Effects, Overhead: 192})
 
 func keyOfStream(x *Stream) string {
@@ -23,14 +23,15 @@ func keyOfStream(x *Stream) string {
 	return keyOfReceiver(x.GetKind(), x.GetPartition(), x.GetModulus())
 }
 
-// keyOfReceiver returns where Streams stores what a receiver has confirmed. The key includes the modulus, so that the
-// record from before a split of the receiver isn't overwritten: it still applies to the other half.
+// keyOfReceiver returns where Streams stores what a receiver has confirmed. The key includes the receiver's modulus,
+// which each split doubles, so that the record from before a split of the receiver isn't overwritten: it still applies
+// to the other half.
 func keyOfReceiver(kind string, partition, modulus uint32) string {
 	return make(table.Key, 0, 64).Uint(0).Text(kind).Uint(uint64(partition)).Uint(uint64(modulus)).String()
 }
 
-// HaveFlowed reports whether the partition has ever sent or received a message that could have taken
-// effect. It never becomes false again, unless all those in the outbox are given up.
+// HaveFlowed reports whether the partition has ever sent or received a message that could have taken effect. It becomes
+// false again only if the outbox held the only such messages, and they are all given up.
 func HaveFlowed(tx *store.Tx) bool { return Streams.Len(tx)+OutboxTable.Len(tx) > 0 }
 
 // Received returns how far this partition has received the messages from one epoch of a sender, or nil if it has
@@ -39,8 +40,8 @@ func Received(tx *store.Tx, epoch uint64) *Stream {
 	return Streams.Get(tx, keyOfStream(&Stream{Epoch: epoch}))
 }
 
-// Confirmed returns the last position that a partition of a kind has confirmed, or nil. A partition
-// inherits the positions of its parent, so what that confirmed before their split counts, too.
+// Confirmed returns how far a receiving partition has confirmed this partition's messages, or nil. If a split has
+// created the receiver, what its parent confirmed before that split counts too.
 func Confirmed(tx *store.Tx, name string, kind keymap.Kind, partition uint32) (last *Stream) {
 	consider := func(partition, modulus uint32) {
 		x := Streams.Get(tx, keyOfReceiver(name, partition, modulus))
@@ -55,14 +56,14 @@ func Confirmed(tx *store.Tx, name string, kind keymap.Kind, partition uint32) (l
 	return last
 }
 
-// HasUndone reports whether this partition has taken messages that the sender of a delivery no longer
-// knows of, because it has gone back in time. It only looks at the first delivery of an epoch, and
-// back to the last epoch that it has had from this sender, so it finds each loss once.
+// HasUndone reports whether this partition has accepted messages that the sender of m no longer knows of, because a
+// restore or a repair has rolled the sender back. It checks only the first delivery of each epoch, and looks back only
+// to the last epoch that it has received from this sender, so it reports each loss once.
 func HasUndone(tx *store.Tx, m *Deliver) bool {
 	if Received(tx, m.GetEpoch().GetId()) != nil {
 		return false
 	}
-	// Splits begin epochs, too, so there may be some that have never sent a message here.
+	// Splits begin epochs, too, so skip the sender's epochs from which no message has arrived here.
 	e := m.GetEpoch()
 	for _, earlier := range slices.Backward(m.GetHistory()) {
 		if earlier.GetId() == e.GetPrevious() && Received(tx, earlier.GetId()) == nil {
@@ -107,7 +108,8 @@ func Taken(tx *store.Tx, m *Deliver, epoch, number uint64) *Stream {
 	return x
 }
 
-// HasModuli reports whether a stream has a modulus, which needs feature level 4.
+// HasModuli reports whether any record in [Streams] has Stream.Modulus set, which tells a partition before a split from
+// the same partition after it. That field needs feature level 4.
 func HasModuli(tx *store.Tx) bool {
 	for x := range Streams.From(tx, "") {
 		if x.GetModulus() != 0 {

@@ -7,9 +7,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-// unbound counts the messages in the outbox that name a kind but not its id. They can't be sent until
-// an entry has bound them. Stored format, in the heads of checkpoints: the count as a varint, and then
-// the name.
+// unbound counts the messages in the outbox that name a kind but not its id. They can't be sent until a log entry has
+// added the id. Stored format, in the heads of checkpoints: the count as a varint, and then the name.
 type unbound struct {
 	count uint64
 	kind  string
@@ -18,7 +17,7 @@ type unbound struct {
 var unboundTable = store.DeclareResident(func(u *unbound) string { return u.kind },
 	store.Format[*unbound]{Kind: 22, Rank: 12, Family: store.Derived})
 
-// HasUnbound reports whether the outbox has messages to a kind that lack its id.
+// HasUnbound reports whether the outbox has messages to a kind that are addressed only by its name, and not yet by its id.
 func HasUnbound(tx *store.Tx, kind string) bool { return unboundTable.Get(tx, kind) != nil }
 
 func countUnbound(tx *store.Tx, kind string, change int64) {

@@ -60,7 +60,7 @@ func countersOf(p Place) (count, bytes, failing store.Counter) {
 	return UsageCounters[at], UsageCounters[at+1], UsageCounters[at+2]
 }
 
-// UsageOf counts the records of a place.
+// UsageOf returns the number and size of the pending records in one place, such as the outbox.
 func UsageOf(tx *store.Tx, p Place) Usage {
 	count, bytes, failing := countersOf(p)
 	return Usage{Count: int(count.Get(tx)), Bytes: int(bytes.Get(tx)), Failing: int(failing.Get(tx))}
@@ -69,7 +69,7 @@ func UsageOf(tx *store.Tx, p Place) Usage {
 // Reaches reports whether the place holds at least count records, or at least OutboxBytes bytes.
 func (u Usage) Reaches(count int) bool { return u.Count >= count || u.Bytes >= OutboxBytes }
 
-// QueuedBytes estimates what the outbox, the inbox and the activities take of the budget.
+// QueuedBytes estimates how many bytes of the node's budget the outbox, the inbox and the activities take.
 func QueuedBytes(tx *store.Tx) (bytes int64) {
 	for _, p := range [...]Place{Outbox, Inbox, Activities} {
 		u := UsageOf(tx, p)

@@ -1,7 +1,7 @@
 // Package pauses stores the keys of a durable partition that an operator has paused.
 //
-// The pause of a whole kind is a record without a key in each of its partitions. It is in their logs and
-// not in the metadata, so that no turn follows it in the log, whatever a new leader's node knows.
+// The pause of a whole kind is a record without a key in each of its partitions. It is in their logs and not in the
+// metadata, so that no turn runs after the pause, even under a new leader whose metadata are out of date.
 package pauses
 
 import (
@@ -12,7 +12,7 @@ import (
 // Max is the number of keys that can be paused one by one in a partition.
 const Max = 10_000
 
-// Reason is why a request to a paused key fails. Programs compare it.
+// Reason is the reason in the error for a request to a paused key. Apps compare it, so it must not change.
 const Reason = "paused"
 
 // Table stores the pauses by key. The pause of the whole kind has the empty key, and comes first.

@@ -12,14 +12,14 @@ import (
 const (
 	maxCronBytes  = 256
 	secondsPerDay = 24 * 60 * 60
-	// cronHorizon is how far ahead the library looks, in seconds.
+	// cronHorizon is how far ahead the cron library searches for a matching time, in seconds.
 	cronHorizon = 6 * 366 * secondsPerDay
 )
 
-// NextCron returns the first time of a cron expression after a time.
+// NextCron returns the first time that matches a cron expression and is later than after.
 //
-// Only a leader calls it, and the entry contains the result. So replicas agree even if their
-// versions or their zone data differ.
+// Only a leader calls it, and the log entry contains the result. So replicas agree even if their versions or their zone
+// data differ.
 func NextCron(expression string, after time.Time) (time.Time, error) {
 	c, err := parseCron(expression)
 	if err != nil {
@@ -67,11 +67,12 @@ func CountCron(expression string, first, last time.Time, limit int) int {
 // calendar is a cron expression. Its methods take Unix seconds. A reading is what the zone's clocks
 // show at such a time: the time plus the zone's offset.
 type calendar struct {
-	// readings is in UTC, because the library miscounts days and hours where clocks change.
+	// readings matches what the zone's clocks show. It works in UTC, because the cron library miscounts days and hours
+	// where clocks change.
 	readings *cron.SpecSchedule
 	zone     *time.Location
-	// fixed is set if neither the minute nor the hour has a wildcard. Each matching reading then
-	// counts once, even if the clocks skip or repeat it. Other expressions follow the clocks.
+	// fixed is set if neither the minute nor the hour has a wildcard. Each matching local time then fires once, even if
+	// a clock change skips or repeats it. Other expressions fire whenever the clocks show a match.
 	fixed bool
 }
 
@@ -79,7 +80,8 @@ func parseCron(expression string) (calendar, error) {
 	if len(expression) > maxCronBytes {
 		return calendar{}, fmt.Errorf("the cron expression has %d bytes, allowed are %d", len(expression), maxCronBytes)
 	}
-	// The library would use the node's own zone, and panics on a zone without fields.
+	// The cron library defaults to the node's own zone, so name UTC. It also panics if no space follows the zone, so
+	// append one.
 	full := strings.Join(withSundayAsZero(strings.Fields(expression)), " ") + " "
 	if !strings.HasPrefix(full, "TZ=") && !strings.HasPrefix(full, "CRON_TZ=") {
 		full = "CRON_TZ=UTC " + full
@@ -134,8 +136,8 @@ func (c calendar) offset(at int64) int64 {
 	return int64(offset)
 }
 
-// firstChange returns the first time in [from, to] with another offset. No zone changes twice in a day.
-// Time.ZoneBounds is no help: it is inexact in years for which a zone has only a rule.
+// firstChange returns the first time in [from, to] at which the zone's UTC offset differs from offset. No zone changes
+// twice in a day. Time.ZoneBounds is no help: it is inexact in years for which a zone has only a rule.
 func (c calendar) firstChange(from, to, offset int64) (int64, bool) {
 	for same := from - 1; same < to; same += secondsPerDay {
 		other := min(same+secondsPerDay, to)
@@ -154,7 +156,7 @@ func (c calendar) firstChange(from, to, offset int64) (int64, bool) {
 	return 0, false
 }
 
-// repeats reports whether the clocks have gone back and show the reading of a time for the second time.
+// repeats reports whether the local time at a Unix time occurs for the second time, because the clocks were set back.
 func (c calendar) repeats(at int64) bool {
 	earlier := c.offset(at - secondsPerDay)
 	back := earlier - c.offset(at)

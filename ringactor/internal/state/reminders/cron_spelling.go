@@ -15,7 +15,7 @@ var cronFields = [...]struct {
 
 var weekdays = []string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}
 
-// HasSundayAsSeven reports whether an expression has a spelling that nodes below feature level 6 can't read.
+// HasSundayAsSeven reports whether a cron expression writes Sunday as 7, which nodes below feature level 6 can't read.
 func HasSundayAsSeven(expression string) bool {
 	fields := strings.Fields(expression)
 	return !slices.Equal(fields, withSundayAsZero(fields))
@@ -42,7 +42,8 @@ func withSundayAsZero(fields []string) []string {
 	return append(slices.Clip(fields[:last]), strings.Join(days, ","))
 }
 
-// rangeToSeven reads "7", "5-7" or "MON-7/2". For other texts, first is negative or step is 0.
+// rangeToSeven parses a range of weekdays that ends with 7, such as "7", "5-7" or "MON-7/2". For other texts, first is
+// negative or step is 0.
 func rangeToSeven(part string) (first, step int) {
 	span, stepText, hasStep := strings.Cut(part, "/")
 	from, isRange := strings.CutSuffix(span, "-7")
@@ -60,8 +61,8 @@ func rangeToSeven(part string) (first, step int) {
 	return first, step
 }
 
-// CronWarning explains a step of a valid expression that is larger than its field, or returns "". A step starts again
-// with each hour, day or month, so "*/90" in the minutes means every hour.
+// CronWarning returns a warning if a valid cron expression has a step that exceeds its field's range, and "" otherwise.
+// A step starts again with each hour, day or month, so "*/90" in the minutes means every hour.
 func CronWarning(expression string) string {
 	fields := strings.Fields(expression)
 	if len(fields) < len(cronFields) {

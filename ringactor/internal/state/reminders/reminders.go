@@ -18,8 +18,8 @@ const (
 	Max = 1_000_000
 	// MaxName is the longest name of a reminder, in bytes.
 	MaxName = 256
-	// HeldMs is the time in the id of a reminder that is due while its key is paused or locked. It is later than any
-	// that a turn can set, and is a stored format.
+	// HeldMs replaces the due time in the id of a reminder that comes due while its key is paused or locked. It is
+	// later than any time that a turn can set, and is a stored format.
 	HeldMs = 1 << 62
 )
 
@@ -57,7 +57,7 @@ func tally(tx *store.Tx, r *Reminder, sign int64) {
 	}
 }
 
-// keyOf returns a reminder's position in Table, and "" for nil, which is before all.
+// keyOf returns a reminder's position in Table, and "" for nil, which sorts before all positions.
 func keyOf(id *ReminderID) string {
 	if id == nil {
 		return ""
@@ -76,7 +76,7 @@ func idAt(key string) *ReminderID {
 // Get returns a reminder, nil if there is none.
 func Get(tx *store.Tx, id *ReminderID) *Reminder { return Table.Get(tx, keyOf(id)) }
 
-// Named returns the reminder of a key that has a name, nil if there is none.
+// Named returns the key's reminder with the given name, or nil.
 func Named(tx *store.Tx, key, name string) *Reminder {
 	at, ok := ByName.Rows(tx).Get(table.Prefix(key).With(name))
 	if !ok {
@@ -85,7 +85,7 @@ func Named(tx *store.Tx, key, name string) *Reminder {
 	return Table.Get(tx, string(at))
 }
 
-// From iterates over the reminders from an id on, or over all if that is nil.
+// From iterates over the reminders in the order of Table, starting at the id from, or at the beginning if from is nil.
 func From(tx *store.Tx, from *ReminderID) iter.Seq[*Reminder] {
 	return Table.Range(tx, "", keyOf(from))
 }
@@ -102,7 +102,7 @@ func Held(tx *store.Tx, relative bool, after uint64) iter.Seq[*Reminder] {
 	return Table.Range(tx, from[:1], from)
 }
 
-// FirstHeld returns the reminder of a key that has been held for longest, or nil.
+// FirstHeld returns the oldest of the reminders that came due while the key was paused or locked, or nil.
 func FirstHeld(tx *store.Tx, key string) (first *Reminder) {
 	if Table.Len(tx) == 0 {
 		return nil
@@ -178,8 +178,8 @@ func WallMs(r *Reminder) int64 {
 	return r.GetId().GetDueMs()
 }
 
-// Memory estimates what a reminder takes. It leaves out number and time, so that setting a reminder
-// again is never growth.
+// Memory estimates the bytes of memory that a reminder takes. It ignores the number and the due time, so that setting
+// the same reminder again never counts as growth of the state.
 func Memory(r *Reminder) int64 {
 	return Table.MemoryOf(len(r.GetKey()) + len(r.GetName()) + len(r.GetMessage().GetTypeUrl()) + len(r.GetMessage().GetValue()))
 }

@@ -15,10 +15,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// MaxPerKey is the number of requests that one key may have open. Deleting the key rejects all in one turn.
+// MaxPerKey limits the requests whose replies one key has deferred. Deleting the key rejects them all in one turn.
 const MaxPerKey = 1024
 
-// ReasonDeleted is why a request is rejected whose key is deleted. It is stored, and programs compare it.
+// ReasonDeleted is the reason with which a deferred request is rejected when its key is deleted. It is stored, and apps
+// compare it.
 const ReasonDeleted = "deleted"
 
 // Table stores the requests whose answers are deferred, by key and id.
@@ -32,8 +33,8 @@ func (x *OpenRequest) Position() string { return positionOf(x.GetKey(), x.GetId(
 // nonceBytes is the length of the nonce in a token.
 const nonceBytes = 8
 
-// Token returns what a handler keeps in order to answer. Apps store it, so it is a format: the nonce
-// in big endian and the id, in base64 for URLs without padding.
+// Token returns the string that a handler keeps in order to answer the request in a later turn. Apps store it, so its
+// format must not change: the nonce in big endian and the request id, in base64 for URLs without padding.
 func (x *OpenRequest) Token() string {
 	return base64.RawURLEncoding.EncodeToString(append(binary.BigEndian.AppendUint64(nil, x.GetNonce()), x.GetId()...))
 }
@@ -47,7 +48,7 @@ func IDOf(token string) []byte {
 	return decoded[nonceBytes:]
 }
 
-// ByID returns the open request of a key that has an id, or nil.
+// ByID returns the key's deferred request with the given request id, or nil.
 func ByID(tx *store.Tx, key string, id []byte) *OpenRequest {
 	if Table.Len(tx) == 0 {
 		return nil
@@ -55,7 +56,7 @@ func ByID(tx *store.Tx, key string, id []byte) *OpenRequest {
 	return Table.Get(tx, positionOf(key, id))
 }
 
-// ByToken returns the open request of a key that has a token, or nil.
+// ByToken returns the key's deferred request whose [OpenRequest.Token] is token, or nil.
 func ByToken(tx *store.Tx, key, token string) *OpenRequest {
 	if open := ByID(tx, key, IDOf(token)); open != nil && open.Token() == token {
 		return open
@@ -63,12 +64,12 @@ func ByToken(tx *store.Tx, key, token string) *OpenRequest {
 	return nil
 }
 
-// Of iterates over the open requests of a key.
+// Of iterates over the requests that a key has accepted and not yet answered.
 func Of(tx *store.Tx, key string) iter.Seq[*OpenRequest] {
 	return Table.Range(tx, table.Prefix(key).String(), "")
 }
 
-// Count returns the number of open requests of a key.
+// Count returns the number of requests that a key has accepted and not yet answered.
 func Count(tx *store.Tx, key string) (count int) {
 	if Table.Len(tx) > 0 {
 		for range Table.Rows(tx).Range(table.Prefix(key).String(), "") {
@@ -78,7 +79,7 @@ func Count(tx *store.Tx, key string) (count int) {
 	return count
 }
 
-// IsPostponed reports whether the key has put off the whole message, and not only its answer.
+// IsPostponed reports whether the key has put off handling the message, and not only answering it.
 func (x *OpenRequest) IsPostponed() bool { return x.GetOrder() != 0 }
 
 // Postponed returns the postponed messages of a key, the oldest first. They don't count towards MaxPerKey.
@@ -92,7 +93,7 @@ func Postponed(tx *store.Tx, key string) (all []*OpenRequest) {
 	return all
 }
 
-// HasTooMany reports whether a key is beyond MaxPerKey.
+// HasTooMany reports whether a key has deferred more than MaxPerKey replies, not counting its postponed messages.
 func HasTooMany(tx *store.Tx, key string) bool {
 	excess := Count(tx, key) - MaxPerKey
 	return excess > 0 && excess > len(Postponed(tx, key))

@@ -19,11 +19,11 @@ import (
 const (
 	// Retention is for how long after RequestID.TimeMs an id is remembered.
 	Retention = 10 * time.Minute
-	// MaxWithoutClock is the maximum number of request ids of a partition below feature level 3. Entries forget the
-	// oldest ones above it, so a leader refuses further ids.
+	// MaxWithoutClock is the maximum number of request ids of a partition below feature level 3. Applying a log entry
+	// would delete the oldest ids above this limit, so a leader refuses further ids.
 	MaxWithoutClock = 100_000
 	// ForgottenPerEntry limits how many expired request ids one log entry removes. It is more than an entry adds on
-	// average, so the ids that are too old become fewer.
+	// average, so expired ids don't pile up.
 	ForgottenPerEntry = 1024
 )
 
@@ -49,17 +49,17 @@ var (
 
 func keyOf(key string, id []byte) string { return table.Prefix(key).With(string(id)) }
 
-// Get returns what is remembered of a request with an id, nil if nothing is.
+// Get returns the stored record, with the answer, of the key's request with the given id, or nil.
 func Get(tx *store.Tx, key string, id []byte) *RequestID { return Table.Get(tx, keyOf(key, id)) }
 
-// Forget removes an id, whatever its age.
+// Forget removes a request id and its answer, whatever its age.
 func Forget(tx *store.Tx, key string, id []byte) { Table.Delete(tx, keyOf(key, id)) }
 
-// ByTime iterates over the times of the ids and their positions in Table, the oldest first.
+// ByTime iterates over the times of the request ids and their positions in Table, the oldest first.
 func ByTime(tx *store.Tx) iter.Seq2[int64, string] { return byTime.Rows(tx).Times("") }
 
-// Expire forgets a bounded number of the ids that are too old, or too many for a partition without a
-// clock. Every entry ends with it.
+// Expire deletes up to ForgottenPerEntry request ids that are older than Retention. Without hasClock, the oldest ids
+// above MaxWithoutClock count as expired too. It is the last step of applying every log entry.
 func Expire(tx *store.Tx, nowMs int64, hasClock bool) {
 	var expired []string
 	for timeMs, at := range ByTime(tx) {
@@ -74,8 +74,8 @@ func Expire(tx *store.Tx, nowMs int64, hasClock bool) {
 	}
 }
 
-// WithAnswer returns a request id with its answer filled in. In a log entry, an id may only refer to the answer in the
-// router's session.
+// WithAnswer returns a request id with its answer filled in. In a log entry, the record may carry just a reference to
+// the answer that the router's session stores.
 func WithAnswer(tx *store.Tx, r *RequestID) *RequestID {
 	if r.GetAnsweredTo() == 0 {
 		return r
@@ -84,7 +84,7 @@ func WithAnswer(tx *store.Tx, r *RequestID) *RequestID {
 	return &RequestID{Key: r.Key, Id: r.Id, TimeMs: r.TimeMs, MessageType: r.MessageType, Input: r.Input, Reply: reply}
 }
 
-// TypeOf returns RequestID.MessageType for a request's message.
+// TypeOf hashes the name of a message's type, for RequestID.MessageType.
 func TypeOf(message *anypb.Any) uint64 {
 	url := message.GetTypeUrl()
 	return xxhash.Sum64String(url[strings.LastIndexByte(url, '/')+1:])

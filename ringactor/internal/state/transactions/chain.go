@@ -19,10 +19,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Limits of one transaction. With them, all that it does in one partition fits into an entry.
+// Limits of one transaction. They ensure that its changes in one partition fit into one log entry.
 const (
 	MaxKeys = 16
-	// MaxMessages and MaxAnswers are for all steps together, in bytes.
+	// MaxMessages and MaxAnswers limit the total bytes of the messages and of the answers of a transaction's steps.
 	MaxMessages = 512 << 10
 	MaxAnswers  = 512 << 10
 	// MaxIntent limits the bytes that one step of a transaction changes, and MaxIntents the bytes that
@@ -52,14 +52,14 @@ func Is(m *anypb.Any) bool { return m.GetTypeUrl() == transactionURL }
 func IsHop(m *anypb.Any) bool { return m.GetTypeUrl() == hopURL }
 
 // compare defines the order in which a transaction locks its keys. All versions must agree on it. A split goes by the
-// low bits of a key's hash. Comparing those first keeps the keys of a partition together, so that they share an entry,
-// however often the kind has split.
+// low bits of a key's hash. Comparing those first keeps the keys of a partition together, so that they share a log
+// entry, however often the kind has split.
 func compare(a, b *Step) int {
 	reversed := func(s *Step) uint64 { return bits.Reverse64(keymap.Hash(s.GetKey())) }
 	return cmp.Or(strings.Compare(a.GetKind(), b.GetKind()), cmp.Compare(reversed(a), reversed(b)), strings.Compare(a.GetKey(), b.GetKey()))
 }
 
-// Check returns why a transaction can't run.
+// Check returns an error if the transaction is malformed or exceeds a limit.
 func (x *Transaction) Check() error {
 	steps, size := x.GetSteps(), 0
 	if len(steps) == 0 {
@@ -89,7 +89,7 @@ func (x *Transaction) Check() error {
 
 const maxKindName = 64
 
-// shapeOf hashes the keys that the caller has named, and the order in which it named them.
+// shapeOf hashes the keys that the caller has named in a transaction, and the order in which it named them.
 func shapeOf(steps []*Step) uint64 {
 	var all table.Key
 	for _, s := range named(steps) {
@@ -126,22 +126,23 @@ func (x *Step) IsClaim() bool { return x.GetKind() == unique.Kind }
 // NewID returns the id of a transaction that begins at a Unix time.
 func NewID(timeMs int64, random uint64) []byte { return table.Key(nil).Int(timeMs).Uint(random) }
 
-// Name returns the id as operators see it.
+// Name returns the transaction's id in hexadecimal, as operators see it.
 func (x *Hop) Name() string { return hex.EncodeToString(x.GetId()) }
 
-// Valid reports whether a leader could have sent the hop to a key of a kind.
+// Valid reports whether the hop is well-formed, and its current step is for the given kind and key.
 func (x *Hop) Valid(kind, key string) bool {
 	return x.IsUnderWay() && len(x.GetId()) > 0 && x.Step().GetKind() == kind && x.Step().GetKey() == key && x.GetPhase() >= Prepare && x.GetPhase() <= Unknown
 }
 
-// IsUnderWay reports whether the hop is for a step, and so has not left the chain at either end.
+// IsUnderWay reports whether the hop points at one of the transaction's steps, and hasn't moved past the first or the last.
 func (x *Hop) IsUnderWay() bool { return x.GetAt() >= 0 && int(x.GetAt()) < len(x.GetSteps()) }
 
-// Step returns the step that the hop is for.
+// Step returns the step of the transaction whose key handles the hop next. [Hop.IsUnderWay] must be true.
 func (x *Hop) Step() *Step { return x.Steps[x.GetAt()] }
 
-// Prepared moves a prepare past a step that has had its turn. After the last key that the caller has named,
-// the unique values that have been collected so far become further steps. So they are locked last.
+// Prepared advances a hop in the phase Prepare to the next step, once the current step's key has run its turn. After
+// the last key that the caller has named, the unique values that have been collected so far become further steps. So
+// they are locked last.
 func (x *Hop) Prepared() {
 	x.Step().Message = nil
 	x.At++
@@ -155,7 +156,8 @@ func (x *Hop) Prepared() {
 	x.Claims = nil
 }
 
-// Abort turns a hop into an abort. final says that another try would end in the same way.
+// Abort makes the hop carry the decision to abort the transaction, and drops the steps' messages. final says that a
+// retry would fail in the same way.
 func (x *Hop) Abort(why *partition.Failed, final bool) {
 	x.Phase, x.Failed, x.Final, x.Claims = Abort, why, final, nil
 	for _, s := range x.GetSteps() {
@@ -173,7 +175,8 @@ func (x *Hop) ForLock(at int32) *Hop {
 	return kept
 }
 
-// Answer returns what the origin of a committed transaction gets.
+// Answer returns the reply for whoever began a committed transaction. sort selects the first step's answer, the last
+// step's, or the [Results] of all steps that the caller has named.
 func (x *Hop) Answer(sort Origin_Answer) *anypb.Any {
 	switch sort {
 	case Origin_ANSWER_FIRST, Origin_ANSWER_NONE:

@@ -11,7 +11,7 @@ import (
 const (
 	// MaxLocks is the number of keys that may be locked in one partition.
 	MaxLocks = 10_000
-	// MaxOutcomes is the number of decisions that a partition remembers.
+	// MaxOutcomes is the number of commit and abort decisions that a partition remembers.
 	MaxOutcomes = 50_000
 )
 
@@ -24,7 +24,7 @@ var (
 	Outcomes = store.Declare(store.Spec[*Outcome]{ID: 151, Key: func(x *Outcome) string { return string(x.GetId()) }, Split: store.Both})
 )
 
-// IsLocked reports whether a key has a lock.
+// IsLocked reports whether a key is locked, waiting for a transaction's decision.
 func IsLocked(tx *store.Tx, key string) bool {
 	if Locks.Len(tx) == 0 {
 		return false
@@ -41,7 +41,7 @@ func LockOf(tx *store.Tx, key string) *Lock {
 	return Locks.Get(tx, key)
 }
 
-// LocksAfter iterates over the locks of the keys after a key.
+// LocksAfter iterates over the locks in the order of their keys, starting after the given key.
 func LocksAfter(tx *store.Tx, key string) iter.Seq[*Lock] { return Locks.Range(tx, "", key+"\x00") }
 
 // DecodeIntent returns what the key's turn changes if the transaction commits.
@@ -50,7 +50,7 @@ func (x *Lock) DecodeIntent() *Intent { return records.Decode(x.GetIntent(), &In
 // OutcomeOf returns the decision of a transaction, nil if the partition doesn't remember one.
 func OutcomeOf(tx *store.Tx, id []byte) *Outcome { return Outcomes.Get(tx, string(id)) }
 
-// Remember stores a decision, and forgets the oldest one if there are more than limit.
+// Remember stores whether a transaction has committed, and deletes the oldest such decision if there are more than limit.
 func Remember(tx *store.Tx, x *Outcome, limit int) {
 	Outcomes.Put(tx, x)
 	if Outcomes.Len(tx) > limit {
@@ -59,9 +59,9 @@ func Remember(tx *store.Tx, x *Outcome, limit int) {
 	}
 }
 
-// RememberFirst handles a commit that has travelled back to the transaction's first key. Nobody asks that key for it,
-// so the partition only stores it if it has no other, for [MayPredate]. A turn that merely changes unique values
-// doesn't count.
+// RememberFirst handles a commit that has travelled back to the transaction's first key. No other key asks the first
+// for the decision, so it is stored only if [Outcomes] is empty, to show [MayPredate] that the partition has had a
+// transaction. A turn that merely changes unique values doesn't count.
 func RememberFirst(tx *store.Tx, h *Hop) {
 	if Outcomes.Len(tx) == 0 && h.GetPhase() == Commit && len(h.GetSteps()) > 1 && h.Steps[1].GetKind() != unique.Kind {
 		Outcomes.Put(tx, &Outcome{Id: h.GetId(), Committed: true})

@@ -16,7 +16,7 @@ const ReasonResultsLost = "results_lost"
 // Part is one step of a transaction on the caller's side. Apps know it as ringactor.Step.
 type Part interface{ part() *Caller }
 
-// Caller implements [Part], also for the types that embed it.
+// Caller holds the receiver and the message of one step, and the callback for its answer. Types embed it to implement [Part].
 type Caller struct {
 	kind, key string
 	message   proto.Message
@@ -26,7 +26,8 @@ type Caller struct {
 
 func (c *Caller) part() *Caller { return c }
 
-// NewCaller returns a part. take gets its answer after the commit, and reports whether that has the right type.
+// NewCaller returns a transaction's step that sends a message to a key. take is called with the step's answer after the
+// commit, and reports whether the answer has the expected type.
 func NewCaller(kind, key string, message proto.Message, take func(answer proto.Message) bool) Caller {
 	return Caller{kind: kind, key: key, message: message, take: take}
 }
@@ -56,7 +57,8 @@ func Build(parts []Part) (*Transaction, error) {
 	return x, x.Check()
 }
 
-// Bare returns the transaction without the writers of its messages, so that it is the same in all versions of an app.
+// Bare returns a copy of the transaction whose messages lack the note of which version of the app wrote them, so that
+// it is the same in all versions.
 func (x *Transaction) Bare() *Transaction {
 	bare := &Transaction{Steps: make([]*Step, len(x.GetSteps()))}
 	for i, s := range x.GetSteps() {
@@ -65,7 +67,7 @@ func (x *Transaction) Bare() *Transaction {
 	return bare
 }
 
-// Distribute gives the parts from which a transaction was built their answers.
+// Distribute passes each answer in results to the [Part] that it belongs to. parts must be the list that [Build] was given.
 func (x *Transaction) Distribute(results *Results, parts []Part) error {
 	if results.GetShape() != shapeOf(x.GetSteps()) || len(results.GetAnswers()) != len(parts) {
 		return protocol.Invalid("the request id was used for a transaction with other keys: give each transaction an id of its own")

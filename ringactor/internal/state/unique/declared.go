@@ -33,7 +33,7 @@ func (us *Uniques) List() []*Unique {
 	return us.All
 }
 
-// Named returns the index with a name, or nil.
+// Named returns the unique index with the given name, or nil.
 func (us *Uniques) Named(name string) *Unique {
 	if i := slices.IndexFunc(us.List(), func(u *Unique) bool { return u.Name == name }); i >= 0 {
 		return us.All[i]

@@ -9,9 +9,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// That a value is unclaimed proves it unique only if all keys have claimed their values with the same function. So a
-// partition whose leader brings another edition of an index closes it: no key there gets another value. It then takes
-// three steps, and after each it waits until all partitions of the kind have the same edition and have got as far.
+// These are the stages in which a unique index changes to another [Edition]. That no key has claimed a value proves it
+// unused only if all keys have computed their values with the same function. So a partition whose leader brings another
+// edition closes the index: no key there may get another value. The partition then takes three steps, and after each it
+// waits until all partitions of the kind have the same edition and have got as far.
 //
 //	Closing    The transactions that were prepared under the old edition end.
 //	Closed     All old claims are kept, because other partitions may still rely on them.
@@ -20,8 +21,9 @@ import (
 //	Claiming   Keys claim their new values.
 //	Claimed    A newcomer could still take the value of a key elsewhere.
 //
-// A rollback is one more change of the edition, and begins at Closing again. A partition asks the others only after its
-// own stage is committed. Of two partitions with different editions, the one that closed later therefore can't get past Closed.
+// A rollback of the app is one more change of the edition, and begins at Closing again. A partition asks the others
+// only after its own stage is committed. Of two partitions with different editions, the one that closed later therefore
+// can't get past Closed.
 const (
 	Open      = Stage_STAGE_NONE
 	Closing   = Stage_STAGE_CLOSING
@@ -42,32 +44,35 @@ type Edition struct {
 	ValuesID uint64
 }
 
-// Fits reports whether the stored claims are valid for edition e. Fields that the declaration hasn't
-// recorded match any edition.
+// Fits reports whether the unique values that keys have claimed under this declaration are valid for edition e. Fields
+// that the declaration hasn't recorded match any edition.
 func (x *Declaration) Fits(e Edition) bool {
 	return x.GetVersion() == e.Version && (x.GetStateVersion() == 0 || x.GetStateVersion() == e.StateVersion) && !x.hasLostValues(e)
 }
 
-// hasLostValues reports whether the hidden kind was created again since the values were claimed. A lower id doesn't
-// count, because it comes from a node whose metadata are behind.
+// hasLostValues reports whether the hidden kind that stores the owners of unique values was deleted and created again
+// since the values were claimed. A lower id doesn't count, because it comes from a node whose metadata are behind.
 func (x *Declaration) hasLostValues(e Edition) bool {
 	return x.GetValuesId() != 0 && x.GetValuesId() < e.ValuesID
 }
 
-// IsClosed reports whether the partition is changing the index to another edition.
+// IsClosed reports whether the partition is changing the unique index to another [Edition], during which no key may get
+// another value.
 func (x *Declaration) IsClosed() bool { return x.GetStage() != Open && x.GetStage() != Checking }
 
-// isRefilling reports whether all partitions have closed the index, and this partition has yet to finish its claims.
+// isRefilling reports whether a change of the [Edition] is in the stages in which this partition's keys release their
+// old unique values and claim their new ones.
 func (x *Declaration) isRefilling() bool {
 	return Releasing <= x.GetStage() && x.GetStage() <= Claiming
 }
 
-// Waits reports whether the next stage depends on the other partitions.
+// Waits reports whether the change to another [Edition] can't go on until the kind's other partitions have reached this
+// stage.
 func (x *Declaration) Waits() bool {
 	return x.GetStage() == Closed || x.GetStage() == Released || x.GetStage() == Claimed
 }
 
-// Waiting returns the declarations whose next stage depends on the other partitions.
+// Waiting returns the unique indexes whose change to another [Edition] waits for the kind's other partitions.
 func Waiting(tx *store.Tx) []*Declaration {
 	if Declarations.Len(tx) == 0 {
 		return nil
@@ -93,7 +98,8 @@ func (x *Declaration) For(index string, e Edition) *Declaration {
 	return next
 }
 
-// Advanced returns the declaration after its present stage, or after its first fill.
+// Advanced returns a copy of the declaration in the next stage of a change of the [Edition]. After the last stage, or
+// if no such change is under way, the copy is open and filled: the index covers all keys.
 func (x *Declaration) Advanced() *Declaration {
 	next := proto.CloneOf(x)
 	if x.IsClosed() && x.GetStage() != Claimed {
@@ -105,7 +111,8 @@ func (x *Declaration) Advanced() *Declaration {
 	return next
 }
 
-// IsReachedBy reports whether another partition has the same edition, and has got at least as far.
+// IsReachedBy reports whether another partition has the same [Edition] of the unique index, and has reached at least
+// the stage of x.
 func (x *Declaration) IsReachedBy(other *protocol.UniqueList) bool {
 	return slices.ContainsFunc(other.GetUniques(), func(u *protocol.UniqueView) bool {
 		stage := Stage(u.GetStage())

@@ -25,17 +25,17 @@ const atOnce = 256
 // stored: a new leader begins again, and quickly gets past the keys that are done.
 type Fill struct {
 	of    []*Declaration // the unique indexes that are being filled
-	after string         // the last key of this pass
-	// again says that another pass is needed, after the key inOrder.
+	after string         // the last key that this pass has visited
+	// again says that another pass is needed. It starts after inOrder, the key up to which all claims were correct.
 	again   bool
 	inOrder string
 
 	// Examined counts the keys of the first pass.
 	Examined uint64
 	repeats  bool
-	// Waits says that the next step should follow after a pause.
+	// Waits says that the leader should pause before it calls [Keeper.Fill] again.
 	Waits bool
-	// Blocked says that the next key has a state that only another program can read.
+	// Blocked says that the next key has a state that only another version of the app can read.
 	Blocked bool
 }
 
@@ -64,7 +64,7 @@ func (k *Keeper) unfilled() (all []*Declaration) {
 }
 
 // Advance moves each of the given unique indexes to its next stage, unless its stored declaration has changed in the
-// meantime. A retired index is deleted.
+// meantime. An index that is being removed loses its declaration instead.
 func (k *Keeper) Advance(all []*Declaration) {
 	for _, d := range all {
 		switch {
@@ -77,7 +77,8 @@ func (k *Keeper) Advance(all []*Declaration) {
 	}
 }
 
-// Fill does the next step of a fill, and returns where to go on. It asks goesOn before each key.
+// Fill continues the pass in which existing keys claim or release their unique values, and returns the progress for the
+// next call. It calls goesOn before each key, and stops if that returns false.
 func (k *Keeper) Fill(at Fill, goesOn func() bool) Fill {
 	of := k.unfilled()
 	if !slices.EqualFunc(of, at.of, func(x, y *Declaration) bool { return proto.Equal(x, y) }) {
@@ -123,9 +124,9 @@ func (k *Keeper) hasLockBefore(all []*Declaration) bool {
 	return k.Host.HasLockFrom(newest.GetSinceMs())
 }
 
-// fillKey reports whether all claims of a key are correct. If not, it begins a transaction for the first wrong claim. A
-// state that only another version of the app can read blocks the fill, because its value is unknown and could collide
-// with any other.
+// fillKey reports whether a key's claims, the unique values that are recorded for it, match its state. If not, it
+// begins a transaction for the first wrong claim. A state that only another version of the app can read blocks the
+// fill, because its value is unknown and could collide with any other.
 func (k *Keeper) fillKey(key string, all []*Declaration) (inOrder, blocked bool) {
 	if !k.Share.Owns(key) {
 		return true, false
@@ -158,19 +159,20 @@ func (k *Keeper) fillKey(key string, all []*Declaration) (inOrder, blocked bool)
 	return true, false
 }
 
-// fillClaim reports whether a key's claim is as the stage of its index needs it. Otherwise it begins to correct it.
+// fillClaim reports whether have, the unique value that is recorded for a key, is right for the index's stage. want is
+// the value that the key's state gives. If have is wrong, fillClaim begins to correct it.
 func (k *Keeper) fillClaim(d *Declaration, have, want *Claim) (inOrder bool) {
 	none := &Claim{Key: want.GetKey(), Index: want.GetIndex()}
 	switch {
 	case d.GetLost() && have.Owned() != "":
-		k.reclaim(nil, none) // there is nothing to release
+		k.reclaim(nil, none) // the stored owners were lost, so there is nothing to release
 	case want.GetValue() == have.GetValue() && (want.GetValue() != "" || want.GetConflict() == have.GetConflict()):
 		return true
 	case d.GetStage() == Checking:
 		closing := proto.CloneOf(d)
 		closing.Stage, closing.Filled, closing.SinceMs = Closing, false, k.TimeMs
 		Declarations.Put(k.Tx, closing)
-	case have.Owned() != "": // the old value goes first and alone, because a violation would undo its release
+	case have.Owned() != "": // release the old value separately: if the new value is taken, the abort would undo the release
 		k.reclaim(have, none)
 	case d.GetStage() == Releasing:
 		return true
@@ -180,7 +182,8 @@ func (k *Keeper) fillClaim(d *Declaration, have, want *Claim) (inOrder bool) {
 	return false
 }
 
-// reclaim changes the claim of a key whose state stays as it is. If that can't be done now, a later pass does it.
+// reclaim changes which unique value a key claims, without changing its state. If that can't be done now, a later pass
+// does it.
 func (k *Keeper) reclaim(have, want *Claim) {
 	var e Edit
 	if want.Owned() != "" {
@@ -191,8 +194,8 @@ func (k *Keeper) reclaim(have, want *Claim) {
 	}
 }
 
-// RetryConflicts lets the next keys with a conflict claim their values again, because the owners may have given them up.
-// It goes on after the claim that it has returned last time, which is nil at the end.
+// RetryConflicts lets keys whose unique value was taken by another key claim it again, because that owner may have
+// given it up. It starts after last, and returns the claim to pass to the next call, or nil once it has tried all.
 func (k *Keeper) RetryConflicts(last *Claim, goesOn func() bool) *Claim {
 	for d := range Declarations.Range(k.Tx, "", last.GetIndex()) {
 		after := ""
@@ -232,7 +235,8 @@ func FirstOrphanedValues(tx *store.Tx, directory keymap.Directory) string {
 	}
 }
 
-// DropOrphans removes the next values that [FirstOrphanedValues] finds. It asks goesOn before each of them.
+// DropOrphans deletes the unique values of a deleted kind that [FirstOrphanedValues] finds. It calls goesOn before each
+// value, and stops if that returns false.
 func (k *Keeper) DropOrphans(goesOn func() bool) {
 	prefix := FirstOrphanedValues(k.Tx, k.Directory)
 	if prefix == "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// maxErrorText bounds the text of a conflict, in bytes.
+// maxErrorText limits the stored explanation of why a key couldn't claim a unique value, in bytes.
 const maxErrorText = 2 << 10
 
 // Host is the interface through which a [Keeper] uses the current batch of turns.
@@ -23,9 +23,11 @@ type Host interface {
 	LockedKeys() int
 	// HasLockFrom reports whether any key holds a lock that was taken at or before a Unix time.
 	HasLockFrom(timeMs int64) bool
-	// Reclaim changes the claims of a key whose state stays as it is, unless that can't be done now.
+	// Reclaim applies an edit of the unique values that a key claims, without changing its state. It does nothing if
+	// that isn't possible now.
 	Reclaim(key string, e Edit)
-	// DropValue deletes a key of the hidden kind, unless that can't be done now.
+	// DropValue deletes the key that stands for a unique value in the hidden [Kind]. It does nothing if that isn't
+	// possible now.
 	DropValue(key string)
 }
 
@@ -49,16 +51,17 @@ type Keeper struct {
 
 // Edit is what a turn has to add to its changes for the sake of unique values.
 type Edit struct {
-	// Claims are the key's new claims, which the turn must store with [Set].
+	// Claims record the key's new unique values. The turn must store them with [Set].
 	Claims []*Claim
 	// Steps claim and release values in the hidden kind. If there are any, the turn becomes a transaction.
 	Steps []*Change
-	// Filled is set if the key claims a value that its state already has. A violation then becomes a conflict.
+	// Filled is set if the key claims a value that its state already has. If another key owns that value, this is
+	// stored as a conflict (see [NoteConflict]).
 	Filled *Claim
 }
 
-// Declare brings the partition's declarations in line with the program, before the first turn of a batch.
-// A declaration that the program doesn't mention stays, so that nobody changes its values unnoticed.
+// Declare updates the partition's stored list of unique indexes to match the program, before the first turn of a batch.
+// An index that the program doesn't mention stays, so that nobody changes its values unnoticed.
 func (k *Keeper) Declare() {
 	for _, u := range k.Uniques.List() {
 		if next := k.nextDeclaration(u); next != nil {
@@ -68,8 +71,9 @@ func (k *Keeper) Declare() {
 	}
 }
 
-// nextDeclaration returns nil if the partition's declaration is to stay. Below featurelevel.UniqueEditions it stays although
-// the program has another edition, which keeps the index closed.
+// nextDeclaration returns the record to store for a unique index of the program, or nil if the stored record is to
+// stay. Below featurelevel.UniqueEditions it stays even if the program has another [Edition], and no key can get
+// another value meanwhile.
 func (k *Keeper) nextDeclaration(u *Unique) *Declaration {
 	switch d := Declarations.Get(k.Tx, u.Name); {
 	case u.IsActive() && k.Level >= featurelevel.UniqueEditions:
@@ -86,13 +90,14 @@ func (k *Keeper) editionOf(u *Unique) Edition {
 	return Edition{Version: u.Version, StateVersion: k.StateVersion, ValuesID: k.Directory.Kind(Kind).ID}
 }
 
-// isClosed reports whether no key may get another value in an index, because that could not be checked.
+// isClosed reports whether no key may get another value in a unique index. Uniqueness can't be checked while the index
+// changes its [Edition], or while the program has another edition than the partition.
 func (k *Keeper) isClosed(d *Declaration) bool {
 	u := k.Uniques.Named(d.GetIndex())
 	return d.IsClosed() || u.IsActive() && !d.Fits(k.editionOf(u))
 }
 
-// refuseClosed returns the error for what has to wait until an index is open again.
+// refuseClosed returns the error for a request that needs a unique index which can't check values now (see isClosed).
 func (k *Keeper) refuseClosed(d *Declaration) error {
 	if k.Level < featurelevel.UniqueEditions {
 		return protocol.Failedf(partition.CodeUnavailable, "another version of the unique index %q needs feature level %d: upgrade or remove all older nodes",
@@ -104,7 +109,7 @@ func (k *Keeper) refuseClosed(d *Declaration) error {
 		d.GetIndex(), k.Kind)}
 }
 
-// Follow adds to an edit the values that a key claims and releases when its state changes.
+// Follow adds to an edit the unique values that a key claims and releases when its state changes.
 func (k *Keeper) Follow(e *Edit, key string, before, after []byte) error {
 	if k.Level < featurelevel.UniqueValues {
 		return k.keepsUniques(before, after)
@@ -120,8 +125,8 @@ func (k *Keeper) Follow(e *Edit, key string, before, after []byte) error {
 			if err != nil {
 				old = have.GetValue()
 			}
-			// A state of another program blocks the fill, so an import must be able to replace it. The key claims
-			// its new value when the fill gets to it.
+			// A state that only another version of the app can read blocks the filling of the index, so an import must
+			// be able to replace it. The key claims its new value when the fill gets to it.
 			unblocksFill := errors.Is(err, partition.ErrUnavailable) && d.isRefilling()
 			if want != old && !unblocksFill {
 				return k.refuseClosed(d)
@@ -131,7 +136,8 @@ func (k *Keeper) Follow(e *Edit, key string, before, after []byte) error {
 		if want == have.GetValue() && (want != "" || have == nil) {
 			continue
 		}
-		// A key that is older than the index may be a duplicate. That is for the fill to report, and keeps no turn from taking effect.
+		// A key that is older than the index may share its value with another key. [Keeper.Fill] reports that, so a
+		// turn that leaves the value unchanged isn't refused.
 		if old, err := k.valueIn(d, before); (!d.GetFilled() || d.GetStage() == Checking) && want != "" && err == nil && old == want {
 			continue
 		}
@@ -155,7 +161,7 @@ func (k *Keeper) keepsUniques(before, after []byte) error {
 	return nil
 }
 
-// valueIn returns the value that a state has in an index.
+// valueIn computes a state's value in a unique index. It is "" if the state is empty or the index is being removed.
 func (k *Keeper) valueIn(d *Declaration, state []byte) (string, error) {
 	u := k.Uniques.Named(d.GetIndex())
 	switch {
@@ -178,8 +184,8 @@ func (k *Keeper) valueOf(u *Unique, state []byte) (value string, _ error) {
 	return value, nil
 }
 
-// change adds to an edit what replaces the claim have with want: the new record, and the steps that release the old
-// value and take the new value. have may be nil.
+// change extends an edit so that a key's unique value goes from have to want: it adds the new record, and the
+// transaction's steps that release the old value and take the new value. have may be nil.
 func (k *Keeper) change(e *Edit, have, want *Claim) error {
 	e.Claims = append(e.Claims, want)
 	if old := have.Owned(); old != "" && old != want.GetValue() && !k.valuesAreGone(want.GetIndex()) {
@@ -193,8 +199,8 @@ func (k *Keeper) change(e *Edit, have, want *Claim) error {
 	return k.addStep(e, want.GetIndex(), want.GetValue(), &Change{To: want.GetKey()})
 }
 
-// valuesAreGone reports whether an index is being removed and has nothing to release, because an operator has deleted the
-// hidden kind.
+// valuesAreGone reports whether an index is being removed and has nothing to release, because an operator has deleted
+// the hidden [Kind] that stored its values.
 func (k *Keeper) valuesAreGone(index string) bool {
 	return Declarations.Get(k.Tx, index).GetRetired() && k.Directory.Absent(Kind, 0)
 }
@@ -210,15 +216,15 @@ func (k *Keeper) addStep(e *Edit, index, value string, c *Change) error {
 	return nil
 }
 
-// NoteConflict stores why a key doesn't own the value that it has.
+// NoteConflict stores why a key couldn't claim the unique value in its state, for example because another key owns it.
 func NoteConflict(tx *store.Tx, x *Claim, why string) {
 	if old := Get(tx, x.GetKey(), x.GetIndex()); old.GetValue() != x.GetValue() || old.GetConflict() != why {
 		Set(tx, &Claim{Key: x.GetKey(), Index: x.GetIndex(), Value: x.GetValue(), Conflict: why})
 	}
 }
 
-// Check adds the step for a protocol.CheckClaim to an edit. That is a transaction even if it only looks, so it
-// reports no difference that another transaction is about to remove.
+// Check adds to an edit the step that verifies or repairs who owns a key's unique value. Even a read-only check runs as
+// a transaction, so it reports no difference that another transaction is about to remove.
 func (k *Keeper) Check(e *Edit, key string, m *protocol.CheckClaim) error {
 	index := m.GetIndex()
 	d := Declarations.Get(k.Tx, index)
@@ -246,7 +252,7 @@ func (k *Keeper) Check(e *Edit, key string, m *protocol.CheckClaim) error {
 	return k.addStep(e, index, value, &Change{To: key})
 }
 
-// Retire removes an index that no program has any longer.
+// Retire begins to remove a unique index. It refuses if the leader's program still declares the index.
 func (k *Keeper) Retire(index string) error {
 	if k.Uniques.Named(index).IsActive() {
 		return protocol.Invalid("the leader's program has the unique index %q, and would add it again: replace it with RemovedUnique", index)

@@ -18,7 +18,7 @@ const (
 	MaxIndexes = 4
 	// MaxValue is the maximum length of a unique value, in bytes.
 	MaxValue = 256
-	// MaxChanges is how many values one transaction may claim or release.
+	// MaxChanges is how many unique values one transaction may claim or release.
 	MaxChanges = 32
 )
 
@@ -44,10 +44,10 @@ func (x *Claim) Position() string { return positionOf(x.GetKey(), x.GetIndex()) 
 
 func positionOf(key, index string) string { return table.Prefix(key).With(index) }
 
-// Get returns the claim of a key in an index, nil if it has none.
+// Get returns the record of the value that a key has claimed in a unique index, or nil.
 func Get(tx *store.Tx, key, index string) *Claim { return Table.Get(tx, positionOf(key, index)) }
 
-// Set stores a claim, or removes it if it has neither a value nor a conflict.
+// Set stores the record of a key's unique value, or deletes it if it has neither a value nor a conflict.
 func Set(tx *store.Tx, x *Claim) {
 	if x.GetValue() == "" && x.GetConflict() == "" {
 		Table.Delete(tx, x.Position())
@@ -56,7 +56,7 @@ func Set(tx *store.Tx, x *Claim) {
 	Table.Put(tx, x)
 }
 
-// Owned returns the value that the key owns, or "". x may be nil.
+// Owned returns the unique value that the key owns, or "" if it has none or couldn't claim it. x may be nil.
 func (x *Claim) Owned() string {
 	if x.GetConflict() != "" {
 		return ""
@@ -67,7 +67,7 @@ func (x *Claim) Owned() string {
 // Declared iterates over the unique indexes that the partition has stored.
 func Declared(tx *store.Tx) iter.Seq[*Declaration] { return Declarations.Range(tx, "", "") }
 
-// Conflicts iterates over the keys after a key that have a conflict in an index.
+// Conflicts iterates in order over the keys that couldn't claim their value in a unique index, starting after the given key.
 func Conflicts(tx *store.Tx, index, after string) iter.Seq[string] {
 	prefix := table.Prefix(index).String()
 	all := conflicts.Rows(tx).Range(prefix, prefix+after+"\x00")
@@ -76,5 +76,5 @@ func Conflicts(tx *store.Tx, index, after string) iter.Seq[string] {
 	}
 }
 
-// HasConflicts reports whether any key has a conflict.
+// HasConflicts reports whether any key couldn't claim its unique value, because the value is taken or can't be computed.
 func HasConflicts(tx *store.Tx) bool { return conflicts.Rows(tx).Len() > 0 }

@@ -29,7 +29,7 @@ type Address struct {
 // of all keys of the index.
 func (a Address) String() string { return a.OfKind() + a.Index + "/" + a.Value }
 
-// OfKind returns the prefix of all values of the owner's kind.
+// OfKind returns the prefix that [Address.String] gives all unique values of the kind a.Kind.
 func (a Address) OfKind() string { return a.Kind + "/" + strconv.FormatUint(a.KindID, 10) + "/" }
 
 // ParseAddress is the inverse of [Address.String].
@@ -53,8 +53,8 @@ func violation(address string) error {
 	return &consensus.Refusal{Reason: Reason(a.Index), Message: fmt.Sprintf("another key of kind %q has the same value in the unique index %q", a.Kind, a.Index)}
 }
 
-// Merge adds more to a transaction's changes of unique values, and combines changes of the same value into one. That
-// lets two keys swap their values.
+// Merge adds the changes in more to all, a transaction's changes of unique values, and combines changes of the same
+// value into one. That lets two keys swap their values.
 func Merge(all, more []*Change) ([]*Change, error) {
 	for _, c := range more {
 		i := slices.IndexFunc(all, func(other *Change) bool { return other.GetAddress() == c.GetAddress() })

@@ -1,7 +1,7 @@
 package records
 
-// HeapBytes estimates the memory of so many bytes of data. Go rounds a small allocation up by as
-// much as an eighth, and a large one to whole pages.
+// HeapBytes estimates how much heap an allocation of the given number of bytes takes. Go rounds a small allocation up
+// by as much as an eighth, and a large one to whole pages.
 func HeapBytes(data int) int64 {
 	const largest, page, word = 32 << 10, 8 << 10, 16
 	if data > largest {

@@ -24,7 +24,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// KindEnd is the kind of the last record.
+// KindEnd is the kind byte that marks the last record of a snapshot.
 const KindEnd = 0
 
 // ErrInvalid is wrapped by the errors of a snapshot that is damaged or of another version.
@@ -44,7 +44,7 @@ type Writer struct {
 	err error
 }
 
-// NewWriter writes the head of a snapshot. magic has 4 bytes.
+// NewWriter begins a snapshot by writing its magic, which must have 4 bytes, and its format version.
 func NewWriter(w io.Writer, magic string, version uint32) *Writer {
 	out := &Writer{w: bufio.NewWriterSize(w, 64<<10)}
 	out.write([]byte(magic))

@@ -4,7 +4,7 @@ import "fmt"
 
 // Limits of a record, in bytes. All replicas must use the same values.
 const (
-	// MaxRecord allows for a state or a message of 1 MiB and what a record adds to it.
+	// MaxRecord limits an encoded record. It allows for a state or a message of 1 MiB, plus the record's other fields.
 	MaxRecord = 1<<20 + 64<<10
 	// MaxPosition limits the length of a record's position (its sort key) in a plain table and in the table's indexes.
 	MaxPosition = 8 << 10
@@ -29,7 +29,7 @@ func (x *Change) table() *Declaration {
 	return nil
 }
 
-// IsNewer reports whether only a newer version can apply the change.
+// IsNewer reports whether the change has a table or a field that this version doesn't know, and so can't apply.
 func (x *Change) IsNewer() bool { return x.table() == nil || len(x.unknownFields) > 0 }
 
 // Level returns the feature level that a valid change needs.
@@ -73,7 +73,7 @@ func (t *Table[R]) checkEncoded(encoded []byte) error {
 	return nil
 }
 
-// Apply makes a change that has passed Check.
+// Apply puts or deletes the record that a change names. The change must have passed [Change.Check].
 func (tx *Tx) Apply(c *Change) {
 	switch change := c.GetChange().(type) {
 	case *Change_Put:

@@ -59,8 +59,8 @@ func (tx *Tx) Counts() []byte {
 	return slices.DeleteFunc(set(tx.rows), func(m table.Member) bool { return m.ID >= FirstPlainID && m.Table.Len() == 0 }).Counts()
 }
 
-// Open makes empty tables show the records of a checkpoint. It reads none of them. Errors wrap
-// records.ErrInvalid.
+// Open attaches the tables, which must be empty, to a checkpoint without reading any record. counts comes from
+// [Tx.Counts]. Errors wrap records.ErrInvalid.
 func (tx *Tx) Open(base *stored.Version, counts []byte) error {
 	tx.base = base
 	return set(tx.edit).Open(base, counts)

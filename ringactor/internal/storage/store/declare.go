@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
-// FirstPlainID is the lowest id of a plain table and of its indexes. The highest is 254.
+// FirstPlainID is the lowest id of a plain table (a table without a [Format]) and of its indexes. The highest is 254.
 const FirstPlainID = 128
 
 // Spec describes a table: how its records are ordered and indexed, and where they go in a split. The ids, and the
@@ -27,11 +27,10 @@ type Spec[R Record] struct {
 
 	// Split says which half of a split gets a record.
 	Split SplitRule
-	// Owner returns the actor's key that a record follows, or "" if it belongs to the partition. A
-	// record that follows another record returns the same key as that one. Records with the same
-	// position must have the same owner.
+	// Owner returns the key of the actor with which a record moves in a split, or "" if the record belongs to the
+	// partition. Records that must stay together, and records with the same position, must have the same owner.
 	Owner func(R) string
-	// OwnerAt can stand in for Owner where the position tells the owner. It saves decoding.
+	// OwnerAt can replace Owner if the actor's key can be read from a record's position. That saves decoding the record.
 	OwnerAt func(position string) string
 
 	// Reads returns the position that a turn will probably read, so that it is fetched from the disk
@@ -54,8 +53,8 @@ type SplitRule uint8
 // The rules for splits.
 const (
 	Follows SplitRule = iota // each record goes to the half that gets its owner
-	Both                     // the child gets a copy of every record
-	Stays                    // the parent keeps every record
+	Both                     // the new partition gets a copy of every record
+	Stays                    // the partition that splits keeps every record
 	// FollowsOrBoth is Follows for the records that have an owner, and Both for the others.
 	FollowsOrBoth
 )
@@ -65,14 +64,14 @@ func (r SplitRule) hasOwners() bool { return r == Follows || r == FollowsOrBoth 
 // Format describes the stored layout of a table that is older than plain tables, so that its snapshots and digests stay
 // compatible. New tables have no Format.
 type Format[R Record] struct {
-	// Kind marks the records in snapshots and in the digest, and Rank orders the tables in a snapshot.
+	// Kind is the byte that tags the table's records in snapshots and in the digest. Rank orders the tables in a snapshot.
 	Kind, Rank byte
 	// Takes reports whether a loaded record belongs to this table. It is needed where two tables share a Kind.
 	Takes func(R) bool
 	// Family selects the digest and size to which the records are added.
 	Family Family
-	// Overhead is what a record takes in memory beside its data, with its share of the indexes. CountsKey adds the
-	// memory of its position. Checkpoints store the sums, so neither field may change.
+	// Overhead is what a record takes in memory beside its data, including its index entries. CountsKey adds the memory
+	// of its position. Checkpoints store the sums, so neither field may change.
 	Overhead  int64
 	CountsKey bool
 	// Tally keeps counters up to date. It is called with +1 after a record is added, and with -1 after
@@ -107,7 +106,7 @@ type Declaration struct {
 	overhead       int64
 	countsKey      bool
 	resident       bool
-	slot           int // in Tx.tables, or in Tx.resident
+	slot           int // index into Tx.tables, or into Tx.resident
 	level          uint32
 	split          SplitRule
 
@@ -177,7 +176,7 @@ func reserve(id byte, plain bool) int {
 // PlainTables returns the plain tables, in the order of their ids.
 func PlainTables() []*Declaration { return schema.plain }
 
-// MemoryOf estimates what a record of a size takes in a state, without its position.
+// MemoryOf estimates the memory of a record whose encoding has size bytes, not counting its position.
 func (d *Declaration) MemoryOf(size int) int64 { return d.overhead + records.HeapBytes(size) }
 
 // Counter is a number that a table with a [Format] keeps beside its records. Each counter has a fixed place in the

@@ -52,10 +52,10 @@ func (tx *Tx) reads(key string, requestID []byte) iter.Seq2[*Declaration, string
 	}
 }
 
-// Prefetch collects the reads of an entry that would wait for the disk, so that a follower can make
-// them in parallel before it applies the entry. It never waits for the disk itself.
+// Prefetch collects the disk reads that applying a log entry will need, so that a follower can make them in parallel
+// before it applies the entry. It never waits for the disk itself.
 type Prefetch struct {
-	// Tx is the state. It must not change while the reads run.
+	// Tx is the state to read from. It must not change while the reads run.
 	Tx    *Tx
 	Reads []fetch.Read
 }

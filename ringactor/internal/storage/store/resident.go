@@ -8,9 +8,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/tree"
 )
 
-// Resident is a table whose records stay decoded in memory, and in the head of a checkpoint. It suits
-// few records that almost every entry reads or replaces. Only the first releases have such tables,
-// and their own code carries them through a split.
+// Resident is a table whose records stay decoded in memory, and are stored in the head (header) of each checkpoint. It
+// suits a few records that almost every log entry reads or replaces. All resident tables date from the first releases.
+// A split doesn't copy them generically: each needs code of its own for that.
 type Resident[R Record] struct {
 	*Declaration
 	key   func(R) string
@@ -60,8 +60,8 @@ func (t *Resident[R]) Put(tx *Tx, r R) {
 	t.count(tx, r, 1)
 }
 
-// PutAll is Put for each record. A run that is sorted and falls between two positions goes into the tree
-// at once, which copies a few paths instead of one for each record.
+// PutAll has the same effect as a Put for each record. Consecutive records that are sorted, and have no stored record
+// between them, are inserted together, which copies a few paths of the tree instead of one for each record.
 func (t *Resident[R]) PutAll(tx *Tx, all []R) {
 	const shortestRun = 4
 	at, values := make([]position, len(all)), make([]Record, len(all))

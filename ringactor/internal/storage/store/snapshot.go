@@ -53,10 +53,11 @@ func (tx *Tx) load(kind byte, encoded []byte, may func(*Declaration) bool) error
 	return fmt.Errorf("%w: a record has the unknown kind %d", records.ErrInvalid, kind)
 }
 
-// Kind marks the records of the table in snapshots.
+// Kind returns the byte that tags the table's records in snapshots.
 func (d *Declaration) Kind() byte { return d.kind }
 
-// Totals describes the plain tables for the last record of a snapshot. It is nil if they are empty.
+// Totals returns the record count and the digest of the plain tables, for the last record of a snapshot. It returns nil
+// if they are empty.
 func (tx *Tx) Totals() *Totals {
 	count := 0
 	for _, d := range schema.plain {

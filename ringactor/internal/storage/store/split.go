@@ -14,8 +14,8 @@ func (d *Declaration) GoesTo(child *keymap.Share, at string, encoded []byte) boo
 	return child.Owns(owner)
 }
 
-// Keeps reports whether a partition with a share keeps a record. A child that is about to be filled
-// keeps none.
+// Keeps reports whether the cleanup of a split leaves a record in a partition that owns the keys in share. A new
+// partition that the split is about to fill keeps no record.
 func (d *Declaration) Keeps(share *keymap.Share, at string, encoded []byte) bool {
 	return d.KeepsAll(share) || d.split.hasOwners() && share.Owns(d.owner(at, encoded))
 }
@@ -26,8 +26,9 @@ func (d *Declaration) KeepsAll(share *keymap.Share) bool {
 	return !d.split.hasOwners() && share.GetFilledBy() == 0
 }
 
-// GoesTo reports whether a valid change is passed on to a child that is being filled. A delete doesn't
-// name an owner, and does no harm where its record is missing.
+// GoesTo reports whether a splitting partition forwards a valid change to the new partition, which gets the keys in
+// child. Deletes aren't filtered by key: they don't name the record's owner, and do no harm where the record is
+// missing.
 func (x *Change) GoesTo(child *keymap.Share) bool {
 	d := x.table()
 	if put, ok := x.GetChange().(*Change_Put); ok {

@@ -54,8 +54,7 @@ type Index[R Record] struct {
 // Rows returns the index for reading.
 func (x *Index[R]) Rows(tx *Tx) *table.Table { return tx.rows(x.slot) }
 
-// Declare adds a table to every partition of the program. Call it only to initialize a variable of a
-// package.
+// Declare adds a table to every partition of the program. Call it only to initialize a package-level variable.
 func Declare[T any, R pointer[T]](spec Spec[R]) *Table[R] {
 	if spec.Split.hasOwners() && spec.Owner == nil && spec.OwnerAt == nil {
 		panic(fmt.Sprintf("store: table %d needs an owner for its records, or another rule for splits", spec.ID))
@@ -167,7 +166,7 @@ func (t *Table[R]) Delete(tx *Tx, at string) (old []byte, had bool) {
 	return old, true
 }
 
-// forget undoes what a record has added to the sums, the indexes and the counters.
+// forget takes a removed or replaced record out of the digest, the size, the indexes and the counters.
 func (t *Table[R]) forget(tx *Tx, at string, encoded []byte) {
 	tx.count(t.Declaration, -1, at, records.HashEncoded(t.kind, encoded), len(encoded))
 	if len(t.indexes) > 0 || t.tally != nil {

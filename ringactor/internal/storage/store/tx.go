@@ -34,14 +34,14 @@ type Sum struct {
 
 // journal records the changes that a fork has made to plain tables, so that the leader can put them into a log entry.
 type journal struct {
-	began    int64 // Bytes at the time of the fork
-	freed    int64 // see WillFree
+	began    int64 // the result of Tx.Bytes when the fork was made
+	freed    int64 // bytes that later log entries will free; see WillFree
 	changes  []*Change
 	written  int
 	observer Observer // may be nil
 }
 
-// An Observer is told whenever the Changes of a fork have grown, and by how many bytes.
+// An Observer is told whenever a fork records changes to plain tables, and how many bytes they add to the log entry.
 type Observer interface{ Wrote(bytes int) }
 
 // Fork returns a transaction whose changes reach tx only through [Tx.Join]. It collects its changes to plain tables,
@@ -55,8 +55,8 @@ func (tx *Tx) Fork() *Tx {
 // Observe sets the observer of a fork. Nested forks don't inherit it: their changes are reported when they are joined.
 func (tx *Tx) Observe(o Observer) { tx.journal.observer = o }
 
-// Join takes over the changes of a fork. tx must be a fork itself, and must not have changed since fork was made. fork
-// may be nil, also for Changes, Written and Growth.
+// Join takes over the changes of a fork. tx must be a fork itself, and must not have changed since fork was made. A nil
+// fork counts as empty, as it does for Changes, Written and Growth.
 func (tx *Tx) Join(fork *Tx) {
 	if fork == nil {
 		return
@@ -68,14 +68,14 @@ func (tx *Tx) Join(fork *Tx) {
 	tx.journal = own
 }
 
-// Result returns the records of a fork, as a Tx that is no fork.
+// Result returns the state that a fork has reached, as an ordinary Tx that no longer collects its changes.
 func (tx *Tx) Result() Tx {
 	result := *tx
 	result.journal = nil
 	return result
 }
 
-// Changes returns what an entry needs to repeat a fork's changes of plain tables.
+// Changes returns the puts and deletes that a fork has made in plain tables, for the log entry.
 func (tx *Tx) Changes() []*Change {
 	if tx == nil {
 		return nil
@@ -83,7 +83,7 @@ func (tx *Tx) Changes() []*Change {
 	return tx.journal.changes
 }
 
-// Written returns the bytes that Changes add to an entry.
+// Written returns how many bytes the fork's [Tx.Changes] add to a log entry.
 func (tx *Tx) Written() int {
 	if tx == nil {
 		return 0
@@ -99,13 +99,15 @@ func (tx *Tx) Growth() int64 {
 	return tx.Bytes() - tx.journal.began - tx.journal.freed
 }
 
-// WillFree tells a fork that later entries remove records of this size because of its changes.
+// WillFree notes that the fork's changes, such as clearing a collection, make later log entries free this many bytes.
+// [Tx.Growth] subtracts them.
 func (tx *Tx) WillFree(bytes int64) { tx.journal.freed += bytes }
 
 // Sum returns the digest and size of a family of tables.
 func (tx *Tx) Sum(f Family) Sum { return tx.sums[f] }
 
-// A Summary is equal for two Tx that have the same records and counters, and hardly ever otherwise.
+// A Summary is a comparable fingerprint of a Tx. Equal records and counters give equal summaries, and different ones
+// hardly ever do.
 type Summary struct {
 	rows     [maxTables]int
 	resident [maxResident]int
@@ -133,7 +135,7 @@ func (tx *Tx) Bytes() (bytes int64) {
 	return bytes
 }
 
-// count adds a record to the sums of its family, or with the sign -1 takes it out.
+// count adds a record to the digest and size of its family of tables, or with the sign -1 takes it out.
 func (tx *Tx) count(d *Declaration, sign int64, at string, hash uint64, size int) {
 	memory := d.MemoryOf(size)
 	if d.countsKey {
@@ -155,10 +157,10 @@ func (tx *Tx) edit(slot int) *table.Table {
 	return tx.tables[slot]
 }
 
-// journals reports whether the changes of a table are collected for an entry.
+// journals reports whether the changes of a table are collected for a log entry.
 func (tx *Tx) journals(d *Declaration) bool { return tx.journal != nil && d.family == Plain }
 
-// changeBytes is what a change adds to an entry beside its own encoding.
+// changeBytes is the overhead of a change in a log entry, in addition to its own encoding.
 const changeBytes = 8
 
 func (j *journal) add(c *Change) { j.extend(c.SizeVT()+changeBytes, c) }

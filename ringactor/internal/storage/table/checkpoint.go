@@ -66,7 +66,7 @@ func (t *Table) merged() *Table {
 	return &m
 }
 
-// changes visits the changes in order, and reports whether yield wants more.
+// changes yields the table's puts and deletes in key order, with prefix before each key. It returns false if yield stops it.
 func (t *Table) changes(prefix string, yield func(stored.Change) bool) bool {
 	hidden := make([]key, 0, t.hidden.Len())
 	for k := range t.hidden.All() {
@@ -94,7 +94,7 @@ func (t *Table) changes(prefix string, yield func(stored.Change) bool) bool {
 // Rebase drops the frozen changes from memory once they are written, and reads from the new checkpoint instead.
 func (s Set) Rebase(base *stored.Version) {
 	for _, m := range s {
-		if t := m.Table; t.below != nil { // otherwise it was made after the Freeze
+		if t := m.Table; t.below != nil { // otherwise the table was made after the Freeze
 			t.below = m.onto(base, t.below.frozen.count)
 		}
 	}
@@ -133,7 +133,8 @@ func (s Set) Counts() (encoded []byte) {
 	return encoded
 }
 
-// Open makes empty tables show the records of a checkpoint. Errors wrap records.ErrInvalid.
+// Open attaches the tables, which must be empty, to a checkpoint. counts comes from [Set.Counts]. Errors wrap
+// records.ErrInvalid.
 func (s Set) Open(base *stored.Version, counts []byte) error {
 	for len(counts) > 0 {
 		var id, count uint64

@@ -70,7 +70,7 @@ func (c *cursor) begin(start string) record {
 	return c.next()
 }
 
-// pass returns the first record beyond a key.
+// pass advances the cursor past the key k, and returns the next record in the cursor's direction.
 func (c *cursor) pass(k string) record {
 	if c.put.ok && !c.precedes(k, c.put.key) {
 		c.put.key, c.put.value, c.put.ok = firstIn(c.table.puts, c.course, c.beyond(k))

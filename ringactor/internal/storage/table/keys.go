@@ -20,7 +20,7 @@ func (k Key) Text(s string) Key {
 	return append(k, 0, 1)
 }
 
-// Byte adds a byte.
+// Byte appends a part that is a single byte.
 func (k Key) Byte(b byte) Key { return append(k, b) }
 
 // Uint appends an unsigned number as 8 bytes that sort in numeric order.
@@ -32,7 +32,7 @@ func (k Key) Int(n int64) Key { return k.Uint(uint64(n) ^ 1<<63) }
 // With appends a last part without escaping it, and returns the finished key.
 func (k Key) With(last string) string { return string(k) + last }
 
-// String returns the key.
+// String returns the finished key, in the form that a Table takes.
 func (k Key) String() string { return string(k) }
 
 // Uint decodes the number at the start of s.
@@ -52,7 +52,7 @@ func Text(s string) string {
 	return string(text)
 }
 
-// Prefix begins a key with a text, such as the key of an actor.
+// Prefix returns a new Key whose first part is a string, such as the key of an actor.
 func Prefix(text string) Key { return make(Key, 0, 64).Text(text) }
 
 // timeBytes is the length of the time with which a key of AtTime begins.
@@ -72,8 +72,8 @@ func (t *Table) Times(from string) iter.Seq2[int64, string] {
 	}
 }
 
-// NextText returns the first text that is not below from, in a table whose keys begin with a [Prefix].
-// It returns "" if there is none.
+// NextText is for tables whose keys begin with a string part (see [Prefix]). It returns the lowest such string at or
+// after from, or "" if there is none.
 func (t *Table) NextText(from string) string {
 	if k, _, ok := t.From(Prefix(from).String()); ok {
 		return Text(k)

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	markEvery = 8    // records
+	markEvery = 8    // records from one mark to the next
 	maxMarks  = 8192 // for each table and checkpoint
 )
 
@@ -24,7 +24,7 @@ type marks struct {
 	count int
 }
 
-// An origin is the record from which marks are counted, with the direction of the search.
+// An origin is the deleted record at which a search began to skip, with the search's direction. [marks] count from there.
 type origin struct {
 	key      string
 	backward bool

@@ -13,8 +13,9 @@ const cachedBytes = 64 << 10
 // A chunkSize limits how much is read from a checkpoint at once. A chunk ends at whichever limit it reaches first.
 type chunkSize struct{ records, bytes int }
 
-// Most callers want only the first record, and most others one page. A search costs as much as some
-// dozens of records, so the chunks grow quickly. Backward, most want the last few.
+// These are the sizes of a reader's chunks. Most callers want only the first record, and most others one page. A search
+// in the checkpoint costs as much as reading dozens of records, so the chunks grow quickly. Callers that read backward
+// mostly want only the last few records.
 var (
 	firstChunk  = chunkSize{1, 0}
 	markChunk   = chunkSize{markEvery, 16 << 10}
@@ -43,7 +44,7 @@ func (r *reader) begin(start string) record {
 	return r.record()
 }
 
-// pass returns the first record beyond a key. It must not be called after the end.
+// pass advances the reader past the key k, and returns the next record. It must not be called once the records have run out.
 func (r *reader) pass(k string) record {
 	for r.next < len(r.chunk) && !r.isBeyond(r.chunk[r.next].key, k) {
 		r.next++

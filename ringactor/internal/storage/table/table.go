@@ -23,11 +23,11 @@ type Table struct {
 	// hidden contains exactly the keys that exist in the lower layer and were deleted. If a key is also
 	// in puts, the put wins.
 	hidden tree.Tree[key, struct{}]
-	below  *lower // nil if there are no records but puts
+	below  *lower // nil if all records are in puts
 
 	count  int
 	bytes  int64 // memory of puts and hidden
-	growth int64 // see stored.Changes
+	growth int64 // by how many bytes the changes grow the stored records; see stored.Changes
 }
 
 // lower is the layer below a table's recent changes: either the frozen changes that a checkpoint is writing, or the
@@ -103,7 +103,7 @@ func (t *Table) WarmRange(prefix string) bool {
 	return t.below.base.WarmSpan(stored.Prefixed(t.below.prefix + prefix))
 }
 
-// Put sets a record. It returns the value before, and false if there was none.
+// Put sets a record. It returns the previous value, and false if there was none.
 func (t *Table) Put(k string, v []byte) (old []byte, had bool) {
 	t.puts, old, had = t.puts.Swap(key(k), v)
 	if had {
@@ -140,7 +140,7 @@ func (t *Table) Add(k string) {
 	t.countPut(k, nil)
 }
 
-// Drop removes a key that the table must have.
+// Drop removes a key, which the table must contain, without reading the checkpoint. See [Table.Add].
 func (t *Table) Drop(k string) {
 	if _, added := t.puts.Get(key(k)); added { // then the lower layer lacks the key, or it is already hidden
 		t.unput(k, nil)

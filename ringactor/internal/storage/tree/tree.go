@@ -81,19 +81,19 @@ func (t Tree[K, V]) Before(k K) (key K, value V, ok bool) {
 	return key, value, ok
 }
 
-// With returns a tree in which a key has a value.
+// With returns a tree in which the key k is set to v.
 func (t Tree[K, V]) With(k K, v V) Tree[K, V] {
 	with, _, _ := t.Swap(k, v)
 	return with
 }
 
-// Swap is With that also returns the value before, and false if there was none.
+// Swap is like With, but also returns the key's previous value, and false if there was none.
 func (t Tree[K, V]) Swap(k K, v V) (with Tree[K, V], old V, had bool) {
 	root := t.root.insert(k, v, &old)
 	return Tree[K, V]{root}, old, root.size == t.root.count()
 }
 
-// Without returns a tree without a key.
+// Without returns a tree from which the key k is removed.
 func (t Tree[K, V]) Without(k K) Tree[K, V] { return Tree[K, V]{t.root.remove(k)} }
 
 // Replace returns a tree in which sorted entries replace those from first up to, but not including, end. Its cost depends on the number of new entries and the height of the tree.
