@@ -1,7 +1,8 @@
 // Package openwork says what becomes of each sort of a run's open work when something ends or interrupts the run.
 // Package workflow decides by this table, the manual prints it, and TestOpenWork tries every cell.
 //
-// The cells decide which steps a replay takes, so changing a cell needs new rules for the journal.
+// The table decides which steps a run takes when it is replayed. So a changed cell needs a new version of the journal's
+// rules, or older runs would no longer match their journals.
 package openwork
 
 // Work is something that a run has begun or accepted, and has not finished.
@@ -25,7 +26,7 @@ const (
 	Works // the number of sorts of work
 )
 
-// Event ends or interrupts a run.
+// Event is something that ends or interrupts a workflow's run, such as a failure or a cancellation.
 type Event uint8
 
 // The events. Retry follows a failure, and Replacement follows any end.
@@ -71,5 +72,5 @@ var table = [Works][Events]Fate{
 	Compensation:   {None, Waits, Keeps, Drops, Waits, Waits, Drops, None, None},
 }
 
-// At returns the fate of the work at an event.
+// At returns what a run does with this sort of open work when the event happens.
 func (w Work) At(e Event) Fate { return table[w][e] }

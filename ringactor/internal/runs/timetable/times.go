@@ -9,8 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 )
 
-// Times are the times of a cron expression, or the multiples of an interval since the Unix epoch. So they
-// don't depend on when the schedule was set.
+// Times are the due times of a schedule: those of a cron expression, or the multiples of an interval since the Unix
+// epoch. So they don't depend on when the schedule was set.
 type Times struct {
 	expression string
 	IsInterval bool
@@ -74,7 +74,7 @@ func (c Times) count(first, last time.Time) int {
 	return int(min((last.Unix()-first.Unix())/c.seconds+1, maxCounted))
 }
 
-// Label returns the label of a due time.
+// Label formats a due time for the id of its run. It includes seconds only if the interval isn't a whole number of minutes.
 func (c Times) Label(at time.Time) Label {
 	if c.seconds%60 != 0 {
 		return Label(at.Format(secondLayout))
@@ -85,8 +85,8 @@ func (c Times) Label(at time.Time) Label {
 // Label is a due time in the form in which it appears at the end of a run's id. It also names the call to that run.
 type Label string
 
-// The layouts of labels, which are stored. Triggers have their own layout, so that a triggered run never gets the id of
-// a scheduled run.
+// The time formats of labels, which are stored and so must not change. A run that is triggered by hand has its own
+// format, so that it never gets the id of a scheduled run.
 const (
 	minuteLayout  = "2006-01-02T15:04Z"
 	secondLayout  = "2006-01-02T15:04:05Z"

@@ -1,5 +1,5 @@
-// Package timetable accounts for the due times of a schedule. It applies the schedule's policy, and knows neither
-// turns nor runs: package workflow starts the times that wait here.
+// Package timetable decides, by a schedule's policy, which of its due times get a run and which are skipped. It only
+// queues those times: package workflow starts their runs.
 package timetable
 
 import (
@@ -11,10 +11,10 @@ import (
 const (
 	maxSkips   = 100
 	maxCounted = 10_000
-	MaxWaiting = 1000 // due times, and separately triggered or backfilled times
+	MaxWaiting = 1000 // the most due times that wait for a run; triggered and backfilled times count separately
 )
 
-// The reasons of skips, which are stored. See [Skip].
+// The reasons why a due time gets no run. They are stored in [Skip], and so must not change.
 const (
 	ReasonMissed     = "missed"
 	ReasonOverlap    = "overlap"
@@ -48,15 +48,15 @@ type Skip struct {
 	Reason      string
 }
 
-// Table is the stored progress of a schedule. Each due time before Next is waiting, is open, has had its run, or is
-// counted in Skips. The command "schedules" and the console read it.
+// Table is the stored progress of a schedule. Each due time before Next waits for its run (Waiting), has a run under way
+// (Open), has had its run, or is counted in Skips. The command "schedules" and the console read the table.
 type Table struct {
 	Policy Policy
 	Paused bool
 	Note   string
 
-	// Next is the first time that is not accounted for. The reminder can't be relied on for that: it
-	// forgets its time when its turn fails, and an operator can drop it.
+	// Next is the first due time that has been neither queued nor skipped. The schedule's reminder can't be relied on
+	// for that: it forgets its time when its turn fails, and an operator can drop it.
 	Next    time.Time
 	Waiting []Slot
 	Open    []Launched
@@ -78,7 +78,7 @@ type Planner struct {
 	CancelOpen func()
 }
 
-// Slot is a time that is to get a run.
+// Slot is a due time of a schedule that is waiting for its run to start.
 type Slot struct {
 	At Label
 	// Requested is set by a trigger or a backfill. No policy skips or cancels such a time.
@@ -88,10 +88,10 @@ type Slot struct {
 // IsRegular reports whether the time comes from the schedule, as opposed to a trigger or a backfill.
 func (s Slot) IsRegular() bool { return !s.Requested }
 
-// IsRequested is the opposite of IsRegular.
+// IsRequested reports whether the time comes from a trigger or a backfill.
 func (s Slot) IsRequested() bool { return s.Requested }
 
-// Count returns how many waiting times match.
+// Count returns the number of slots in Waiting for which matches is true.
 func (times *Table) Count(matches func(Slot) bool) (n int) {
 	for _, w := range times.Waiting {
 		if matches(w) {
@@ -115,7 +115,7 @@ func (s Planner) CatchUp(now time.Time, isSet bool) error {
 	s.Next = next
 	s.SkipLate()
 	switch {
-	case first.IsZero(): // its reminder was dropped before it had a timetable
+	case first.IsZero(): // the schedule lost its reminder before Next was first stored
 	case s.Paused:
 		s.skipTimes(first, now, ReasonPaused)
 	case !isSet:
@@ -177,7 +177,7 @@ func (s Planner) SkipLate() {
 	s.SkipWaiting(ReasonLate, func(w Slot) bool { return w.IsRegular() && s.isLate(w.At.Time()) })
 }
 
-// SkipWaiting skips the waiting times that match.
+// SkipWaiting removes the slots for which matches is true from Waiting, and records them as skipped.
 func (s Planner) SkipWaiting(reason string, matches func(Slot) bool) {
 	var kept []Slot
 	for _, w := range s.Waiting {
@@ -219,7 +219,7 @@ func (s Planner) record(skip Skip) {
 	s.Skips = slices.Replace(s.Skips, 0, 2, Skip{First: ends[0], Last: ends[3], Count: a.Count + b.Count, Reason: ReasonEarlier})
 }
 
-// Launched is a time whose run has not answered yet, or still has work.
+// Launched is a due time whose run the schedule has started. It is kept until the run has answered and its work has stopped.
 type Launched struct {
 	At               Label
 	Requested, Brief bool

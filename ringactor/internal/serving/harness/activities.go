@@ -23,8 +23,8 @@ func WithLock(ctx context.Context, held sync.Locker) context.Context {
 	return context.WithValue(ctx, lockKey{}, held)
 }
 
-// IsFromActivity reports whether a call comes from an activity that was run with the lock: it has the
-// activity's context, or is on the goroutine of an activity.
+// IsFromActivity reports whether a call to the harness comes from one of its own activities. That is so if ctx carries
+// the lock from [WithLock], or if the caller is on the goroutine of an activity.
 func IsFromActivity(ctx context.Context, lock sync.Locker) bool {
 	return ctx.Value(lockKey{}) == lock || turn.IsOnActivityGoroutine()
 }
@@ -49,7 +49,7 @@ func (l *Local) runActivity(ctx context.Context, k *Kind, it *messages.Pending) 
 	l.proceed(a)
 }
 
-// attemptOf returns the attempt of an activity that has not returned, or nil.
+// attemptOf returns an activity's attempt that is running or sleeping, or nil.
 func (l *Local) attemptOf(it *messages.Pending) *localAttempt {
 	for _, a := range l.attempts {
 		if a.activity.GetId() == it.GetId() && a.activity.GetNumber() == it.GetNumber() {

@@ -19,7 +19,7 @@ type Kind struct {
 	Caller turn.Caller
 
 	local  *Local
-	waking []string // keys that have waiters
+	waking []string // unlocked keys whose waiting messages and reminders still need their turns
 }
 
 // KindOf returns the kind with a name, or nil. It lets the runtime's tests make batches of their own.
@@ -37,7 +37,7 @@ func (k *Kind) run(r *turn.Request) {
 	k.apply(b)
 }
 
-// beginTerm starts the jobs of a kind, and takes one step of each that is due.
+// beginTerm restarts the background jobs of a kind, as a new leader would, and takes one step of each job that is due.
 func (k *Kind) beginTerm() {
 	k.Jobs.Reset()
 	for task, wait := range k.Planned() {
@@ -52,7 +52,7 @@ func (k *Kind) Planned() iter.Seq2[*turn.Task, time.Duration] {
 	return k.Jobs.Planned(&turn.Survey{Partition: &k.Partition, Tx: k.State.Tx(), Share: k.State.Share, Last: k.State.Last, Level: k.local.level, ElapsedMs: k.local.nowMs}, k.local.uptime())
 }
 
-// Step takes the next step of a job. As on a leader, one that changes nothing has no entry.
+// Step takes the next step of a background job. As on a leader, a step that changes nothing writes no entry.
 func (k *Kind) Step(task *turn.Task) {
 	b := k.newBatch()
 	b.Run(&turn.Request{Job: func(b *turn.Batch, r *turn.Request) {
@@ -77,7 +77,7 @@ func (k *Kind) apply(b *turn.Batch) {
 			k.waking = append(k.waking, key)
 		}
 	}
-	k.State, _ = b.After() // it was made for this state
+	k.State, _ = b.After() // can't fail, because the entry was built on this state
 	k.local.printLogged(k.Group.Kind, b)
 	if b.Operator.PausesChanged {
 		k.Jobs.NotePauses()

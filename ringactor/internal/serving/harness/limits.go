@@ -7,7 +7,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
-// nextToStart returns the first activity of a lane that the sleeping attempts don't hold back, or nil.
+// nextToStart returns the first activity in a lane (the queue for one type of activity) that has no attempt under way,
+// and whose limits of concurrency allow one. It returns nil if there is none.
 func (l *Local) nextToStart(k *Kind, lane string) *messages.Pending {
 	tx := k.State.Tx()
 	for number := range messages.Scheduled(tx, lane) {
@@ -38,7 +39,8 @@ func (l *Local) hasSlot(k *Kind, it *messages.Pending) bool {
 		(activity.Limit == nil || isBelow(underLimit, activity.Limit.Rule.Running) && isBelow(ofTenant, activity.Limit.Rule.PerTenant))
 }
 
-// rateOf returns the rate that an activity is under, and its window. That is nil if there is no rate.
+// rateOf returns an activity's rate limit, and the window that counts recent starts. The window is nil if there is no
+// rate limit.
 func (l *Local) rateOf(k *Kind, it *messages.Pending) (limits.Rule, *limits.Window) {
 	limit := k.Settings.Activity(it.GetMessage()).Limit
 	if limit == nil || limit.Rule.Starts <= 0 {

@@ -34,7 +34,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// maxSteps ends a [Local] whose keys never come to rest.
+// maxSteps is the number of steps after which [Local.Advance] gives up, because the keys keep making new work.
 const maxSteps = 1_000_000
 
 // KindID is the id of every kind in a [Local].
@@ -49,16 +49,16 @@ type Local struct {
 	number    uint64 // of the last request
 	level     uint32 // the feature level
 	from      localCaller
-	// running is the activity that is being run. One that calls back must not start further ones.
+	// running is the attempt whose function is executing. If that calls the harness, no further attempt may start.
 	running  *localAttempt
-	attempts []*localAttempt           // the one that runs, and those that sleep
-	windows  map[string]*limits.Window // by the name of the limit
+	attempts []*localAttempt           // the running attempt, and those that sleep in virtual time
+	windows  map[string]*limits.Window // the recent starts under each rate limit, by its name
 	test     boundary.Test
 	remarks  []string
 	print    func(line string)
 }
 
-// NewLocal returns kinds without keys, whose clock is at a time. It reads Group.Kind, Handler,
+// NewLocal returns a Local whose kinds have no keys yet, and whose clock starts at now. It reads Group.Kind, Handler,
 // IDRetention and Settings of each partition.
 func NewLocal(now time.Time, kinds []turn.Partition) *Local {
 	l := &Local{kinds: map[string]*Kind{}, nowMs: now.UnixMilli(), startedMs: now.UnixMilli(), level: math.MaxUint32, windows: map[string]*limits.Window{}}
@@ -75,7 +75,7 @@ func NewLocal(now time.Time, kinds []turn.Partition) *Local {
 	return l
 }
 
-// ReportTo names the test in which a Local runs. [Local.Stuck] has the remarks, too.
+// ReportTo connects a Local to the test in which it runs. What is passed to test.Remark is also kept for [Local.Stuck].
 func ReportTo(l *Local, test boundary.Test) {
 	l.test, l.print = test, test.Remark
 	l.test.Remark = func(text string) {
@@ -86,7 +86,7 @@ func ReportTo(l *Local, test boundary.Test) {
 
 func (l *Local) uptime() time.Duration { return time.Duration(l.nowMs-l.startedMs) * time.Millisecond }
 
-// Now returns the time of the clock.
+// Now returns the virtual time.
 func (l *Local) Now() time.Time { return time.UnixMilli(l.nowMs) }
 
 // Stall moves the clock by d and does nothing that is due, as if the cluster were down.
@@ -95,14 +95,16 @@ func Stall(l *Local, d time.Duration) { l.nowMs += d.Milliseconds() }
 // SetLevel sets the feature level of the following turns, as if the cluster had older nodes.
 func SetLevel(l *Local, level uint32) { l.level = level }
 
-// Deploy gives a kind another program, as if its leader had changed, and takes the first step of its jobs.
+// Deploy replaces the handler and the settings of a kind, as if a new version of the app had become its leader. It
+// restarts the kind's background jobs.
 func Deploy(l *Local, kind string, handler turn.Handler, s settings.Settings) {
 	k := l.kinds[kind]
 	k.Handler, k.Settings = handler, s.WithDefaults()
 	k.beginTerm()
 }
 
-// Request evaluates a request, but nothing that follows from it. An empty key means the runtime's.
+// Request evaluates a request, but leaves the messages, reminders and activities that it causes to [Local.Advance]. An
+// empty key addresses the partition itself.
 func (l *Local) Request(kind, key string, message *anypb.Any, id []byte) *protocol.Reply {
 	k := l.kinds[kind]
 	q := &protocol.Request{Key: key, Message: message, Id: id}
@@ -113,7 +115,7 @@ func (l *Local) Request(kind, key string, message *anypb.Any, id []byte) *protoc
 		return &protocol.Reply{Failed: protocol.TooLong(q)}
 	}
 	if len(id) > 0 {
-		k.Commit(func(*turn.Batch) {}) // it forgets the ids that are too old
+		k.Commit(func(*turn.Batch) {}) // applying an empty entry removes the request ids that have expired
 	}
 	for k.Settings.ExpireAfter > 0 && k.newBatch().Waiters.IsCatchingUp(key) {
 		k.Commit(func(b *turn.Batch) { b.Waiters.Wake(&turn.Request{Key: key}) })
@@ -201,7 +203,7 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 	return atMs, step
 }
 
-// canSend reports whether a message will leave the outbox.
+// canSend reports whether a message can leave the outbox. It can't if it would become a dead letter, and those have no room.
 func (l *Local) canSend(from *Kind, it *messages.Pending) bool {
 	return l.kinds[it.GetOtherKind()] != nil || it.GetCall() || messages.HasRoom(from.State.Tx(), messages.DeadLetters)
 }
@@ -237,7 +239,7 @@ func (l *Local) Stuck() (lines []string) {
 	return append(lines, l.remarks...)
 }
 
-// Serve answers a request of the runtime.
+// Serve answers a request that is addressed to a kind's partition and not to a key, such as an operator's command or a query.
 func (l *Local) Serve(kind string, request proto.Message) (proto.Message, error) {
 	reply := l.Request(kind, "", consensus.Pack(request), nil)
 	if reply.GetFailed() != nil {
@@ -252,7 +254,7 @@ type localCaller struct {
 	principal string
 }
 
-// AsCaller gives the requests that send makes to a Local the baggage and the principal of a context.
+// AsCaller calls send. The requests that it makes to the Local carry the baggage and the principal of ctx.
 func AsCaller(ctx context.Context, l *Local, send func() (proto.Message, error)) (proto.Message, error) {
 	principal, err := callctx.PrincipalOf(ctx)
 	if err != nil {

@@ -38,7 +38,7 @@ func (directory) Config(string) ([]byte, uint64) { return nil, 0 }
 
 func (directory) Index() uint64 { return 0 }
 
-// runner implements turn.Runner for a partition without load, siblings or former leaders.
+// runner implements turn.Runner for a harness, where a kind has only one partition, no load and no former leaders.
 type runner struct {
 	l      *Local
 	random *rand.Rand
@@ -70,7 +70,7 @@ func (runner) ClaimsExamined() uint64       { return 0 }
 // AllHaveReached is true because there is no other partition.
 func (runner) AllHaveReached(*unique.Declaration) bool { return true }
 
-// BacklogOf leaves out the inbox, because a Local doesn't tell senders of it.
+// BacklogOf reports no backlog for the inbox, because a Local doesn't slow senders down when an inbox is long.
 func (runner) BacklogOf(tx *store.Tx, place messages.Place) messages.Backlog {
 	if place == messages.Inbox {
 		return messages.Backlog{}

@@ -24,7 +24,7 @@ type localAttempt struct {
 	activity *messages.Pending
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
-	// conclude is called after the function has returned.
+	// conclude records the outcome, after the activity's function has returned.
 	conclude func()
 
 	// resume runs the function until it sleeps or returns, and reports whether it sleeps.
@@ -97,7 +97,8 @@ func (l *Local) addAttempt(ctx context.Context, k *Kind, it *messages.Pending, t
 	return a
 }
 
-// goBeside runs the attempt of a former leader. It belongs to no activity here, so only its timeout ends it.
+// goBeside starts an extra attempt, with which a test simulates one that is still running on a former leader. It is tied
+// to no stored activity, so only its timeout cancels it.
 func (l *Local) goBeside(timeout time.Duration, work func(context.Context)) {
 	l.addAttempt(context.WithoutCancel(l.running.ctx), l.running.kind, nil, timeout, work)
 }

@@ -27,7 +27,7 @@ type Outcome struct {
 	Result   *anypb.Any
 	Failed   *partition.Failed
 	Final    bool   // another attempt would end in the same way
-	Stack    string // if it has panicked
+	Stack    string // set if the activity's function has panicked
 	SetAside bool   // there was no attempt, and the next one is up to an operator
 	Lost     bool   // a test has discarded the outcome, so the attempt is repeated without counting
 }
@@ -40,8 +40,8 @@ func (o Outcome) Stalled(timeout time.Duration) Outcome {
 	return o
 }
 
-// RunActivity makes one attempt, and blocks for it. It runs all code of the application, and turns
-// a panic into a failure.
+// RunActivity makes one attempt of an activity, and blocks until its function returns. A panic anywhere in the app's
+// code, including its hooks, becomes a failed outcome.
 func RunActivity(ctx context.Context, a *Attempt) Outcome {
 	if a.Test != nil {
 		return runTested(ctx, a)
@@ -67,7 +67,7 @@ func callActivity(ctx context.Context, a *Attempt) (o Outcome) {
 	if err != nil {
 		return misfit("the leader's program can't read the input of the activity: %v", err)
 	}
-	if a.Test != nil { // on a node, the tracer adds it
+	if a.Test != nil { // on a real node, the tracer adds the baggage
 		ctx = callctx.WithBaggage(ctx, actors.TraceContext(it.GetTrace()).Baggage())
 	}
 	for _, hook := range s.ActivityHooks {
@@ -142,7 +142,7 @@ func (ow *openWork) Conclude(r *Request, attempted *messages.Pending, o Outcome)
 func (ow *openWork) afterMisfit(it *messages.Pending, why string) *messages.Pending {
 	next := it.Rescheduled(ow.nowMs() + settings.RetryPause.At(int(it.GetMisfits())).Milliseconds())
 	next.Error = protocol.Encodable(why, maxErrorText)
-	if ow.level < featurelevel.Programs { // nothing can be counted, so the pause can't grow
+	if ow.level < featurelevel.Programs { // this level can't store the count of misfits, so the pause can't grow
 		next.DueMs = ow.nowMs() + misfitPause.Milliseconds()
 		return next
 	}
@@ -153,14 +153,14 @@ func (ow *openWork) afterMisfit(it *messages.Pending, why string) *messages.Pend
 
 const misfitPause = 10 * time.Second
 
-// endActivity removes an activity, and gives its key a message in its place.
+// endActivity removes an activity, and delivers message, which is its result or its Failure, to the key that started it.
 func (ow *openWork) endActivity(r *Request, it *messages.Pending, message *anypb.Any, running Running) {
 	ow.removeActivity(it, running)
 	ow.allowance.growth -= it.Memory()
 	ow.inbox.receiveOwn(r, ow.resultOf(it, message))
 }
 
-// removeActivity removes an activity. running says which of its attempts may go on.
+// removeActivity removes an activity without telling its key. running describes the attempts that may still be running.
 func (ow *openWork) removeActivity(it *messages.Pending, running Running) {
 	ow.Change(entry.Remove(it.GetNumber()))
 	if awaited.Table.Len(ow.tx) > 0 {
@@ -170,7 +170,7 @@ func (ow *openWork) removeActivity(it *messages.Pending, running Running) {
 	ow.Released = append(ow.Released, it.GetNumber())
 }
 
-// resultOf returns the message with which an activity ends.
+// resultOf wraps the result or the Failure of an activity in an inbox record for the key that started the activity.
 func (ow *openWork) resultOf(activity *messages.Pending, message *anypb.Any) *messages.Pending {
 	it := activity.Moved(messages.Inbox)
 	it.OtherKey, it.Message = activity.GetId(), message

@@ -46,17 +46,19 @@ func AttemptOf(ctx context.Context) *Attempt {
 	return a
 }
 
-// Name returns the id by which reports and handovers refer to the attempt.
+// Name returns the id by which the attempt is known in its own reports, and in a former leader's list of running attempts.
 func (a *Attempt) Name() *protocol.AttemptID {
 	return &protocol.AttemptID{Activity: a.Activity.GetNumber(), Failures: a.Activity.GetFailures(), Attempt: a.ID}
 }
 
-// NewReport returns a report that only renews the lease.
+// NewReport returns a report without content. It only tells the leader that the attempt is still running, which renews
+// the attempt's lease.
 func (a *Attempt) NewReport() *protocol.Report {
 	return &protocol.Report{Of: a.Name(), ActivityId: a.Activity.GetId()}
 }
 
-// LateReport returns the report of an outcome that has come too late to count.
+// LateReport returns the report that tells the leader the outcome of an attempt which has returned too late to count,
+// for example after its activity was cancelled.
 func (a *Attempt) LateReport(o Outcome) *protocol.Report {
 	report, late := a.NewReport(), &protocol.LateReturn{Name: a.Activity.GetName()}
 	if o.Failed == nil {
@@ -100,12 +102,12 @@ func (a *Attempt) LastProgress() proto.Message {
 	return progress
 }
 
-// Attempts is what a Runner knows of the attempts that are running. None of that is in the state.
+// Attempts is what a Runner knows of the running attempts of activities. None of that is in the replicated state.
 type Attempts interface {
-	// Claim reports whether an attempt is the present attempt of an activity. If the activity has none, this
-	// attempt becomes the present one, under a lease.
+	// Claim reports whether an attempt is the one that currently counts for its activity. If the activity has no such
+	// attempt, this attempt becomes it, under a lease that its reports renew.
 	Claim(activity *messages.Pending, attempt uint64) bool
-	// HandedOver says that the leader of a term has named all attempts that it has left running.
+	// HandedOver tells the runner that a former leader has listed all attempts that are still running on its node.
 	HandedOver(m *protocol.Handover)
 	// Running returns which attempts of an activity may be running.
 	Running(activity *messages.Pending) Running
@@ -113,7 +115,7 @@ type Attempts interface {
 
 // Running says for how long attempts of an activity may still be running. The zero value means that none is.
 type Running struct {
-	// Attempt is the id of the present attempt, and Left is the time until its timeout.
+	// Attempt is the id of the attempt that currently counts, and Left is the time until its timeout.
 	Attempt uint64
 	Left    time.Duration
 	// StraysLeft is the time until the timeout of the attempts that the leader has lost track of, or never knew.
@@ -128,8 +130,8 @@ func (ow *openWork) activityOf(id *protocol.AttemptID) *messages.Pending {
 	return nil
 }
 
-// claim reports whether an attempt is, or now becomes, the present attempt of its activity. It is too late for that
-// once the failure of this attempt or of a later one has been counted.
+// claim reports whether an attempt is, or now becomes, the one that counts for its activity. It is too late for that
+// once the failure of this attempt or of a later one has been recorded.
 func (ow *openWork) claim(it *messages.Pending, id *protocol.AttemptID) bool {
 	return it.GetFailures() == id.GetFailures() && ow.p.Runner.Claim(it, id.GetAttempt())
 }
@@ -143,7 +145,7 @@ func (ow *openWork) takeHandover(m *protocol.Handover) {
 	ow.p.Runner.HandedOver(m)
 }
 
-// takeReport evaluates a protocol.Report.
+// takeReport evaluates what a running attempt reports to its key: an event, its progress, its outcome, or only that it is alive.
 func (ow *openWork) takeReport(r *Request) *partition.Failed {
 	if failed := ow.refusal(r.Key, gate.Report); failed != nil {
 		return failed
@@ -161,7 +163,7 @@ func (ow *openWork) takeReport(r *Request) *partition.Failed {
 		return protocol.Superseded
 	}
 	ending := m.GetEnding()
-	// A result is good whichever attempt has got it.
+	// A successful result is accepted from any attempt. All other reports must come from the attempt that currently counts.
 	if succeeded := ending != nil && ending.GetFailed() == nil; !succeeded && !ow.claim(it, m.GetOf()) {
 		return protocol.Superseded
 	}
@@ -178,13 +180,13 @@ func (ow *openWork) takeReport(r *Request) *partition.Failed {
 	return nil
 }
 
-// addOutput stores the event or the progress in a report.
+// addOutput publishes the event, or saves the progress, that an attempt has sent in a report.
 func (ow *openWork) addOutput(it *messages.Pending, m *protocol.Report) *partition.Failed {
 	a := awaited.For(ow.tx, it)
 	switch {
 	case !ow.hasWork():
 		return needsLevelWork("the events and the progress of activities")
-	case a.IsOverdue(ow.nowMs()): // nothing follows a cancellation
+	case a.IsOverdue(ow.nowMs()): // an activity that is cancelled or has timed out may report nothing more
 		return protocol.Superseded
 	}
 	e := changes{byRuntime: true}

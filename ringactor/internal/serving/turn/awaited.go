@@ -23,12 +23,12 @@ type openWork struct {
 	Released []uint64
 }
 
-// deadlineIn returns the deadline after a time, rounded up.
+// deadlineIn returns the deadline that is d from now, in milliseconds of the partition's elapsed time, rounded up.
 func (ow *openWork) deadlineIn(d time.Duration) int64 {
 	return max(ow.nowMs()+max(d-1, 0).Milliseconds()+1, 1)
 }
 
-// deadlineNow returns a deadline that has come. 0 would mean none.
+// deadlineNow returns a deadline that is already reached. It avoids 0, which means "no deadline".
 func (ow *openWork) deadlineNow() int64 { return cmp.Or(ow.nowMs(), -1) }
 
 // await stores the record that tracks a call or an activity. The work must be added next, because the record takes the
@@ -43,13 +43,14 @@ func (ow *openWork) await(it newWork) {
 	awaited.Table.Put(ow.tx, it.awaited)
 }
 
-// stopAwaiting removes the record for a call, its answer or an activity, if there is one.
+// stopAwaiting removes the record that tracks a call or an activity, given its position in awaited.Table. The record
+// need not exist.
 func (ow *openWork) stopAwaiting(position string) {
 	awaited.Table.Delete(ow.tx, position)
 }
 
-// cancelRuns moves the deadlines of the activities that a turn cancels. Their Failures repeat their
-// messages, which may not all fit into this entry, so [openWork.Expire] ends them one by one.
+// cancelRuns sets the deadlines of the activities that a turn cancels to now. [openWork.Expire] then fails them one by
+// one, because each Failure contains its activity's input, and they may not all fit into this entry.
 func (ow *openWork) cancelRuns(turn *Turn, e *changes) {
 	for _, name := range turn.cancelledRuns {
 		tx := ow.fork(e)
@@ -62,7 +63,8 @@ func (ow *openWork) cancelRuns(turn *Turn, e *changes) {
 	}
 }
 
-// Expire ends the call or the activity at a position with a Failure, if its deadline has come.
+// Expire gives a key a Failure for a call or an activity whose deadline has passed. position names the work's record in
+// awaited.Table. If a workflow has already had that Failure, it gets a messages.Late instead.
 func (ow *openWork) Expire(r *Request, position string) {
 	a := awaited.Table.Get(ow.tx, position)
 	if !a.IsOverdue(ow.nowMs()) {
@@ -70,7 +72,7 @@ func (ow *openWork) Expire(r *Request, position string) {
 	}
 	ow.stopAwaiting(position)
 	if !ow.base.Share.Owns(a.GetKey()) {
-		return // the other half of a split has it
+		return // a split has moved the key, and its new partition delivers the Failure
 	}
 	if a.IsCall() {
 		text := "no answer has come in time, but the call may still take effect"
@@ -106,7 +108,7 @@ func withLastError(text string, it *messages.Pending) string {
 	return fmt.Sprintf("%s; the last of %d attempts failed: %s", text, it.GetFailures(), it.GetError())
 }
 
-// inPlaceOfAnswer returns the message with the Failure of a call.
+// inPlaceOfAnswer returns the inbox record that gives a calling key a Failure instead of the answer to its call.
 func (ow *openWork) inPlaceOfAnswer(a *awaited.Awaited, reason, text string) *messages.Pending {
 	return ow.messageFor(a, outcomeFor(a, failureOf(a.GetMessage(), reason, text)))
 }

@@ -34,7 +34,7 @@ type Partition struct {
 	Origin      uint64 // see epochs.Origin
 	// Directory returns the newest metadata.
 	Directory func() keymap.Directory
-	// Decoding is the footprint of the imported records that the node is decoding, in bytes.
+	// Decoding estimates the memory, in bytes, that all partitions of the node are using to decode large imported records.
 	Decoding *atomic.Int64
 	// AbsentGrace is for how long work waits for a kind that doesn't exist, because a deployment may be about to add it.
 	AbsentGrace time.Duration
@@ -42,9 +42,10 @@ type Partition struct {
 	AppPaused bool
 	// Jobs keeps the progress of the background work.
 	Jobs Schedule
-	// Screen, if set, is asked right before the app's code gets an input.
+	// Screen, if set, is called right before the app's code gets an input. It stops inputs that have crashed or blocked
+	// a process before.
 	Screen func(*Request) Verdict
-	// Watch, if set, runs code of the app other than the handler, so that it can be left behind if it blocks.
+	// Watch, if set, runs code of the app other than the handler, in such a way that the leader can abandon a call that blocks.
 	Watch  func(call func())
 	Runner Runner
 	Low    *lowered.Limits // the limits that a test has lowered
@@ -64,33 +65,35 @@ type Runner interface {
 	Queues
 	RandomNumber() uint64
 	NewActivityID() string
-	// BeginTurn names the input that the app's code gets next.
+	// BeginTurn tells the runner which input the app's code is about to get.
 	BeginTurn(r *Request)
 	// TimeIsUp reports whether a request with several turns should leave its other turns for a later batch.
 	TimeIsUp() bool
-	// AdmitsPrepare reports whether a prepare for a key may still have its turn after a wait. A timeout of 0 always admits it.
+	// AdmitsPrepare reports whether a step of a transaction may still run at a key, given how long it has waited and how
+	// much time its caller had left. A timeout of 0 always admits it.
 	AdmitsPrepare(in PrepareLine, key string, waited, timeout time.Duration) bool
-	// Reported tells on which node the present attempt of an activity runs, and whether it has returned.
+	// Reported tells the runner on which node the current attempt of an activity runs, and whether its function has returned.
 	Reported(activity, node uint64, returned bool)
-	// SendsRemoved reports whether a delivery is in flight with a message that has left the outbox.
+	// SendsRemoved reports whether a delivery in flight contains a message that has since been removed from the outbox.
 	SendsRemoved() bool
-	// AllHaveReached reports whether all partitions of the kind are known to have reached the stage of a unique index.
+	// AllHaveReached reports whether all partitions of the kind are known to have brought a unique index to the stage
+	// that d names.
 	AllHaveReached(d *unique.Declaration) bool
 }
 
-// Start is what a batch begins with.
+// Start is the state, the time and the limits with which a batch begins.
 type Start struct {
 	// State includes the effects of all earlier batches, whether or not they are committed yet.
 	State replica.State
-	// TimeMs is the Unix time of the turns, unless the state is ahead of it.
+	// TimeMs is the Unix time that the turns see. If State has a later time, they see that instead.
 	TimeMs int64
-	// Clock is nil below featurelevel.Clock.
+	// Clock is the reading of the partition's clock for the entry. It is nil below featurelevel.Clock.
 	Clock *entry.Clock
 	// Level is the feature level that all nodes have.
 	Level uint32
-	// Filling says that the partition is a child that has no keys yet.
+	// Filling says that a split has created this partition, and is still copying its keys to it.
 	Filling bool
-	// Budget is nil if the node has none. Growth is what the entries in flight will take of it.
+	// Budget is the node's limit for state, or nil. Growth is how many bytes the uncommitted entries will add to the state.
 	Budget consensus.Budget
 	Growth int64
 }

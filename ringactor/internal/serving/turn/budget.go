@@ -13,17 +13,17 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// deleteAllowance is what the messages and events of a turn that deletes its key or items may add
-// at the budget, in bytes. They end by themselves.
+// deleteAllowance is how many bytes of messages and events a turn that deletes its key or items may add, although the
+// node's budget is used up. That memory is freed again when they are delivered or expire.
 const deleteAllowance = 4 << 10
 
 // allowance decides whether the node's budget has room for what a batch adds to the state. The zero value has no limit.
 type allowance struct {
 	budget consensus.Budget
-	growth int64 // by the entries in flight and by the batch so far
+	growth int64 // the bytes that the entries in flight and the batch so far add to the state
 }
 
-// onlyDeletes reports whether a turn changes stored data while the disk has no room for any change.
+// onlyDeletes reports whether the disk is so full that a turn's changes to stored data are only allowed if they are deletions.
 func (a allowance) onlyDeletes(e changes) bool {
 	disk, ok := a.budget.(interface{ NoRoom() bool })
 	return ok && disk.NoRoom() && e.changesData()
@@ -38,10 +38,10 @@ func (e *changes) changesData() bool {
 func (w *writer) admit(r *Request, e changes) error {
 	effects := e.effectGrowth()
 	growth := e.tx.Growth() + keystates.Memory(r.Key, e.after) - keystates.Memory(r.Key, e.before) + w.reminderGrowth(r, e) + effects
-	if r.Pending.GetNumber() != 0 { // it leaves the inbox
+	if r.Pending.GetNumber() != 0 { // the handled message leaves the inbox
 		growth -= r.Pending.Memory()
 	}
-	// A delete works with an id, too, and if it tells others.
+	// A turn that deletes is always admitted, even if it stores a request id or sends a few messages.
 	frees := len(e.after) == 0 && len(e.before) > 0 || e.tx.Growth() < 0
 	deletes := len(e.after) == 0 && growth < 0 || frees && growth < effects && growth < deleteAllowance
 	if w.ids.storesID(r, growth != 0 || len(e.added) > 0 || e.changesData()) {
@@ -92,7 +92,7 @@ func (e *changes) effectGrowth() (growth int64) {
 	return growth
 }
 
-// spend calls write unless the node is at its budget, and counts what that adds to tx.
+// spend calls write, and counts the bytes that it adds to tx. If the node's budget is used up, it skips the write.
 func (a *allowance) spend(tx *store.Tx, write func()) {
 	if a.budget != nil && a.budget.Admit(uint64(max(a.growth, 0))) != nil {
 		return

@@ -18,9 +18,9 @@ import (
 // builder builds the entry of a batch, and shows the state as it will be after that entry. It is all that the parts
 // of a batch share, and it knows none of them.
 //
-// Whatever changes Entry changes tx in the same way and raises edits, so that later turns see the change. The
-// exceptions are client sessions and the shares and records of a split, which no turn of the same batch reads. Plain
-// tables are only written to tx, which passes their changes on to Entry.
+// Whatever changes Entry changes tx in the same way and raises edits, so that later turns see the change. The exceptions
+// are client sessions and what a split writes, which no turn of the same batch reads. Plain tables, which have no field
+// of their own in an entry, are only written to tx. That passes their changes on to Entry.
 type builder struct {
 	// Entry is the entry so far. The runner sets its id and its term.
 	Entry *entry.Entry
@@ -43,7 +43,7 @@ type builder struct {
 // Tx returns the state after the changes so far. What a job writes to its plain tables becomes part of the entry.
 func (b *builder) Tx() *store.Tx { return b.tx }
 
-// Full reports whether the batch is to get no further request.
+// Full reports whether the batch has reached its limit of bytes or of requests.
 func (b *builder) Full() bool {
 	return b.size >= b.p.Low.Int(lowered.EntryBytes, batchBytes) || b.requests >= b.p.Low.Int(lowered.EntryRequests, batchRequests)
 }
@@ -51,17 +51,18 @@ func (b *builder) Full() bool {
 // Changes reports whether the entry has an effect. Otherwise all requests were reads.
 func (b *builder) Changes() bool { return entry.Changes(b.Entry) }
 
-// After returns the state after the entry, once that has its id and its term.
+// After returns the partition's state with the entry applied. The runner must have set the entry's id and term.
 //
-// It continues from the batch's own changes, because making them again would cost a leader a quarter
-// more time. Only items and parts are applied differently from how a batch writes them.
+// It reuses the batch's own changes, because making them again would cost a leader a quarter more time. An entry with
+// items or with the records of a split is applied in full, because replicas apply those differently from how a batch
+// writes them.
 func (b *builder) After() (replica.State, error) {
 	e, state := b.Entry, b.base
 	if len(e.Items)+len(e.Parts) > 0 {
 		return state.Apply(e.Term, e)
 	}
 	*state.Tx() = b.tx.Result()
-	last := reminders.Last.Get(b.base.Tx()) // without those that were added and taken out again
+	last := reminders.Last.Get(b.base.Tx()) // not counting reminders that this batch has added and removed again
 	if n := len(e.Added); n > 0 {
 		last = e.Added[n-1].GetId().GetNumber()
 	}
@@ -69,7 +70,7 @@ func (b *builder) After() (replica.State, error) {
 	return state.Apply(e.Term, &entry.Entry{Id: e.Id, Base: e.Base, Term: e.Term, TimeMs: e.TimeMs, Clock: e.Clock, Share: e.Share, Closed: e.Closed, Answered: e.Answered})
 }
 
-// nowMs returns the partition's elapsed time, by which messages and activities are due.
+// nowMs returns the partition's elapsed time, the clock on which the due times of messages and activities are measured.
 func (b *builder) nowMs() int64 { return b.Entry.Clock.GetElapsedMs() }
 
 // edited must be called for each change of the entry. size is the number of bytes that the change adds.
@@ -78,7 +79,7 @@ func (b *builder) edited(size int) {
 	b.size += size
 }
 
-// Change changes the messages, activities, events or holds.
+// Change adds a change of a message, an activity, an event or a backup's hold to the entry, and applies it to the batch's state.
 func (b *builder) Change(c *entry.Change) {
 	b.edited(c.SizeVT())
 	b.Entry.Effects = append(b.Entry.Effects, c)
@@ -96,7 +97,7 @@ func (b *builder) setState(key string, state []byte) {
 	keystates.Set(b.tx, k)
 }
 
-// join takes over what a turn has written to its own fork: items, and the records of plain tables.
+// join merges into the batch what a turn has written to its own fork of the state: items, and the records of plain tables.
 func (b *builder) join(fork *store.Tx, draft *items.Draft) {
 	if len(draft.Changes())+len(fork.Changes()) == 0 {
 		return
@@ -106,7 +107,7 @@ func (b *builder) join(fork *store.Tx, draft *items.Draft) {
 	b.Entry.Items = append(b.Entry.Items, draft.Changes()...)
 }
 
-// fork returns the transaction of a turn's changes, and begins it if the turn has not.
+// fork returns the private copy of the state to which a turn's changes are written. It creates that copy on first use.
 func (b *builder) fork(e *changes) *store.Tx {
 	if e.tx == nil {
 		e.tx = b.tx.Fork()
@@ -138,7 +139,7 @@ func (b *builder) beginEpoch() {
 		Id: b.p.Runner.RandomNumber() | 1, Origin: b.p.Origin, Floor: max(epochs.Last.Get(b.tx), microseconds),
 		Previous: epochs.Present(b.tx).GetId(), PreviousLast: epochs.Last.Get(b.tx),
 	}
-	if old := epochs.Present(b.tx); old != nil && old.GetFloor() == b.epoch.Floor { // epochs are stored by it
+	if old := epochs.Present(b.tx); old != nil && old.GetFloor() == b.epoch.Floor { // the floor is an epoch's key in the store
 		b.epoch.Floor++
 	}
 	b.Change(entry.Begin(b.epoch))
@@ -148,7 +149,7 @@ func (b *builder) beginEpoch() {
 // cluster is down.
 func (b *builder) clockMs() int64 { return b.nowMs() + b.Entry.Clock.GetMissedMs() }
 
-// add gives a pending record a number, and adds it.
+// add gives a message, an activity or a dead letter the next number, and adds it to the entry.
 func (b *builder) add(it *messages.Pending) {
 	it.Number = b.nextNumber()
 	b.Change(entry.Put(it))
@@ -168,7 +169,7 @@ func (b *builder) hasLevelRuns() bool { return b.level >= featurelevel.Runs }
 
 func (b *builder) hasLevelLifecycle() bool { return b.level >= featurelevel.Lifecycle }
 
-// hasRuns reports whether the keys are the runs of a workflow, and all nodes know the rules for those.
+// hasRuns reports whether the kind is a workflow, so that its keys are runs, and all nodes have featurelevel.Runs.
 func (b *builder) hasRuns() bool { return b.hasLevelRuns() && b.p.Settings.Workflow.Is() }
 
 // hasWork reports whether the entry may use the features of featurelevel.Work.

@@ -20,13 +20,13 @@ import (
 // result is how a turn has ended. After a failure it has changed nothing, except with RefuseAndCommit.
 type result struct {
 	answer    *anypb.Any
-	deferred  bool // it has taken effect, and a later turn answers
-	undecided bool // it has begun a transaction, whose decision is its outcome
+	deferred  bool // the turn has taken effect, and a later turn answers
+	undecided bool // the turn has begun a transaction, whose decision is its outcome
 
 	failed    *partition.Failed
-	final     bool   // its input is not to be tried again
-	needsRoom bool   // it has failed because the queues are full
-	isExcess  bool   // it has failed because its key has deferred too many requests
+	final     bool   // the input is not to be tried again
+	needsRoom bool   // the turn has failed because the queues are full
+	isExcess  bool   // the turn has failed because its key has deferred too many requests
 	stack     string // of the app's code, if that has panicked
 }
 
@@ -37,7 +37,7 @@ func failure(key string, err error) result {
 	return res
 }
 
-// stackOf is empty unless an error stands for a panic of the app's code.
+// stackOf returns the stack trace if an error stands for a panic of the app's code, and otherwise "".
 func stackOf(err error) string {
 	if panicked, ok := errors.AsType[*panicError](err); ok {
 		return panicked.stack
@@ -45,7 +45,7 @@ func stackOf(err error) string {
 	return ""
 }
 
-// Handled is a turn that the leader reports once it is committed.
+// Handled is the input and the outcome of a turn, for the leader's logs, metrics and traces after the commit.
 type Handled struct {
 	*Request
 	Failed *partition.Failed
@@ -76,8 +76,8 @@ type invoker struct {
 	told told
 }
 
-// callHandler runs all code of the application, which includes the methods of its messages and errors,
-// and turns a panic into a failure.
+// callHandler decodes the input, calls the handler and encodes its effects. A panic in any of the app's code, including
+// the methods of its messages and errors, becomes a failed result.
 func (iv *invoker) callHandler(r *Request) (e changes, res result) {
 	var message proto.Message
 	turn := New(r.Key, time.UnixMilli(iv.Entry.TimeMs))
@@ -86,7 +86,7 @@ func (iv *invoker) callHandler(r *Request) (e changes, res result) {
 		iv.keepLogged(turn)
 		if fault := recover(); fault != nil {
 			if unread, ok := fault.(*stored.Fault); ok {
-				panic(unread) // it is no failure of the handler
+				panic(unread) // the stored state can't be read, which is not the handler's fault
 			}
 			if err := turn.end(); err != nil {
 				res.failed = protocol.FailedFrom(r.Key, err)
@@ -115,7 +115,7 @@ func (iv *invoker) takeTurn(r *Request, turn *Turn, message proto.Message) (chan
 	if r.Pending.IsFromKey() {
 		turn.senderKind, turn.senderKey = r.Pending.GetOtherKind(), r.Pending.GetOtherKey()
 	}
-	if !r.Pending.GetCall() { // the name of a call is its sender's
+	if !r.Pending.GetCall() { // the name of an incoming call only means something to its sender
 		turn.cause = r.Pending.GetName()
 	}
 	e := changes{before: keystates.Get(iv.tx, r.Key)}
@@ -170,7 +170,7 @@ func encodeAnswer(r *Request, answer proto.Message) (*anypb.Any, error) {
 	switch {
 	case err == nil:
 		return encoded, nil
-	case r.Pending != nil: // the call would be tried again for ever
+	case r.Pending != nil: // after a plain error, the call would be retried for ever
 		return nil, &consensus.Refusal{Reason: messages.ReasonBadResult, Message: fmt.Sprintf("the answer can't be encoded: %v", err)}
 	}
 	return nil, fmt.Errorf("the answer can't be encoded: %w", err)

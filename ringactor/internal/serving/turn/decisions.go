@@ -18,10 +18,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Hops go from key to key along the chain, also where a key has nothing to do. So they keep their order, and the
-// answer to a question never overtakes a decision. Only a prepare can be refused.
+// A hop is the message that carries a transaction from one key to the next: a prepare, a decision, or a question for the
+// decision. Hops visit every key of the transaction in turn, even a key that has nothing to do. So they keep their
+// order, and the answer to a question never overtakes a decision. Only a prepare can be refused.
 
-// Decided counts the transactions that have ended at their first key.
+// Decided counts committed and aborted transactions. Each is counted once, in the partition of its first key.
 type Decided struct{ Committed, Aborted uint64 }
 
 func (d *Decided) count(h *transactions.Hop) {
@@ -34,11 +35,11 @@ func (d *Decided) count(h *transactions.Hop) {
 
 var abortedEarlier = protocol.Failedf(partition.CodeUnavailable, "the transaction was aborted and had no effect, but a repair has lost the reason: try again")
 
-// receiveHop takes a hop from another partition.
+// receiveHop handles a transaction's prepare, decision or question that has arrived from another partition.
 func (ch *chain) receiveHop(r *Request, m *messages.Deliver, sent *messages.Pending) {
 	h := &transactions.Hop{}
 	if h.UnmarshalVT(sent.GetMessage().GetValue()) != nil || !h.Valid(ch.p.Group.Kind, sent.GetOtherKey()) {
-		return // no leader has sent it
+		return // no leader sends a malformed hop, so it is dropped
 	}
 	if h.GetPhase() == transactions.Prepare {
 		ch.receivePrepare(&Request{Trace: actors.ParseTraceContext(sent.GetTrace()), Refusal: r.Refusal}, h, waitInOutbox(r, m, sent))
@@ -47,7 +48,7 @@ func (ch *chain) receiveHop(r *Request, m *messages.Deliver, sent *messages.Pend
 	ch.visitAndSend(h)
 }
 
-// turnBack sends a decision to the keys before a step of this partition.
+// turnBack sends a transaction's decision back to the keys of the steps before step at, which is in this partition.
 func (ch *chain) turnBack(h *transactions.Hop, at int32) {
 	h.At = at - 1
 	ch.send(h.Steps[at].GetKey(), h)
@@ -59,7 +60,8 @@ func (ch *chain) visitAndSend(h *transactions.Hop) {
 	}
 }
 
-// send takes a hop other than a prepare through the steps of this partition, and posts it to the next one.
+// send takes a transaction's decision or question through the keys that are in this partition, and then adds it to the
+// outbox for the next partition. It returns the number in the outbox, or 0 if the hop has ended here.
 func (ch *chain) send(from string, h *transactions.Hop) (number uint64) {
 	for h.IsUnderWay() && ch.isHere(h.Step()) {
 		from = h.Step().GetKey()
@@ -76,7 +78,7 @@ func (ch *chain) send(from string, h *transactions.Hop) (number uint64) {
 	return ch.postHop(from, h, &Request{})
 }
 
-// postHop adds a hop to the outbox, whatever room that has, and returns its number.
+// postHop adds a transaction's message for its next key to the outbox, even if that is full, and returns the message's number.
 func (ch *chain) postHop(from string, h *transactions.Hop, r *Request) uint64 {
 	to := h.Step()
 	if to.GetKind() == ch.p.Group.Kind {
@@ -98,7 +100,8 @@ func (ch *chain) lockFor(h *transactions.Hop, key string) *transactions.Lock {
 	return nil
 }
 
-// visit does what a hop asks of its step, and moves it on. It returns false if the hop ends here.
+// visit handles a transaction's decision or question at the key of its current step, and points it at the key to visit
+// next. It returns false if the hop travels no further.
 func (ch *chain) visit(h *transactions.Hop) bool {
 	lock := ch.lockFor(h, h.Step().GetKey())
 	switch phase := h.GetPhase(); {
@@ -119,7 +122,9 @@ func (ch *chain) visit(h *transactions.Hop) bool {
 	return true
 }
 
-// askFurther moves a question past a step that doesn't have the transaction, or answers it.
+// askFurther handles a question for a transaction's decision at a key that the transaction hasn't locked. It sends the
+// decision back if the partition remembers it, and otherwise asks the next key. After the last key, the answer is
+// "unknown".
 func (ch *chain) askFurther(h *transactions.Hop) {
 	switch {
 	case ch.recall(h):
@@ -144,7 +149,7 @@ func (ch *chain) recall(h *transactions.Hop) bool {
 	return true
 }
 
-// settle carries a decision out at a locked key.
+// settle unlocks a key when its transaction is decided. After a commit it also applies the changes that the lock has stored.
 func (ch *chain) settle(lock *transactions.Lock, h *transactions.Hop) {
 	key := lock.GetKey()
 	transactions.Locks.Delete(ch.tx, key)
@@ -195,8 +200,9 @@ func (ch *chain) abortWaiting(it *messages.Pending, reason, text string) {
 	ch.turnBack(h, h.GetAt())
 }
 
-// skipDeleted sends a hop past a key whose kind is deleted. A prepare may have arrived there and gone on, so it
-// becomes a question, unless nothing outside of that kind can have committed.
+// skipDeleted sends a transaction's message past a key whose kind has been deleted. A prepare may have reached that key
+// and travelled on, so the later keys are asked for the decision. If they are all of the deleted kind, the transaction
+// is aborted.
 func (ch *chain) skipDeleted(it *messages.Pending, text string) {
 	h := records.Decode(it.GetMessage().GetValue(), &transactions.Hop{})
 	isElsewhere := func(s *transactions.Step) bool { return s.GetKind() != it.GetOtherKind() }
@@ -204,7 +210,7 @@ func (ch *chain) skipDeleted(it *messages.Pending, text string) {
 	case phase != transactions.Prepare && phase != transactions.Ask:
 		h.At--
 	case phase == transactions.Prepare && ch.lockFor(h, it.GetKey()) == nil:
-		return // it has arrived, and is decided
+		return // the prepare did arrive, and the transaction is already decided
 	case phase == transactions.Prepare && len(h.GetClaims()) == 0 && !slices.ContainsFunc(h.Steps[h.GetAt():], isElsewhere):
 		h.Abort(protocol.NewFailed(partition.CodeNotFound, messages.ReasonNoSuchKind, text), true)
 		h.At--
@@ -220,8 +226,8 @@ func (ch *chain) skipDeleted(it *messages.Pending, text string) {
 const askAfter = 5 * time.Second
 
 // askAboutLocks makes each key that has been locked for long ask the next key of its transaction for the decision. This
-// is only needed after a repair has lost a hop, and never decides anything by itself. The walk begins after a key, and
-// returns where to go on, or "" at the end.
+// is only needed after a repair has lost a message, and never decides anything by itself. It looks at the keys that sort
+// after the given key, and returns the key after which to continue, or "" at the end.
 func (ch *chain) askAboutLocks(r *Request, after string) string {
 	step := ch.newStep(r)
 	for listed := range transactions.LocksAfter(ch.tx, after) {
@@ -244,7 +250,8 @@ func (ch *chain) askAboutLocks(r *Request, after string) string {
 	return ""
 }
 
-// decide ends a transaction that is in doubt. The decision travels to the earlier keys like any other.
+// decide applies an operator's commit or abort to a transaction whose decision a repair has lost. That decision travels
+// to the earlier keys like any other.
 func (ch *chain) decide(m *protocol.Decide) error {
 	lock := transactions.LockOf(ch.tx, m.GetKey())
 	switch h := lock.GetHop(); {

@@ -23,17 +23,17 @@
 // lock the key, and overdue work has to run first, so this stage can stop the input too. [path.enter] is
 // these two stages.
 //
-// The screen ([Partition.Screen]) keeps the handler from an input that has ended processes or has blocked. It
-// comes last, because from then on a crash counts against that input.
+// The screen ([Partition.Screen]) keeps the handler from an input that has crashed or blocked a process before. It comes
+// last, because from then on a crash counts against that input.
 //
 // The handler (call.go) writes to a fork of its own, and all that it asks for is encoded into a value of type
 // changes. If it fails or panics, that value is dropped. Imports, deletions and expiry make the same value
 // without a handler.
 //
-// The write (write.go) adds what follows from the changes, which is unique values, index entries and the stamp.
-// It checks the limits, the queues and the budget, and only then adds anything to the entry. A turn that changes a
-// unique value becomes a transaction here. A step of a transaction takes the same two halves at different times:
-// it is vetted when it is prepared, and applied when it is committed.
+// The write (write.go) adds what follows from the changes: unique values, index entries, and the stamp, which is the
+// time from which the key's expiry counts. It checks the limits, the queues and the budget, and only then adds anything
+// to the entry. A turn that changes a unique value becomes a transaction here. A step of a transaction is checked when
+// it is prepared, and added to an entry only when it is committed.
 //
 // # The parts of a batch
 //

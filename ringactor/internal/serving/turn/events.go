@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// eventsDroppedPerEntry bounds the work of one entry.
+// eventsDroppedPerEntry is the most old events that one log entry removes, so that applying the entry stays quick.
 const eventsDroppedPerEntry = 32 << 10
 
 // eventLog stores the events that keys publish, reads them for watchers, and drops them when their retention ends.
@@ -39,8 +39,9 @@ func (ev *eventLog) publish(all []*events.Event) {
 	}
 }
 
-// DropOldEvents keeps the events within their time and size. It is called before any turn, so an
-// event outlasts at least its own entry. A child that is being filled leaves that to its parent.
+// DropOldEvents removes the events that exceed the kind's limits of age and size. It is called before any turn, so an
+// event outlasts at least its own entry. It does nothing while a split fills this partition, because the parent drops
+// the events then.
 func (ev *eventLog) DropOldEvents() {
 	if keep := ev.p.Settings.Retention(); !ev.filling && keep.Exceeded(ev.tx, ev.nowMs()) {
 		upTo := keep.LastToDrop(ev.tx, ev.nowMs(), ev.p.Low.Int(lowered.EventsDroppedPerEntry, eventsDroppedPerEntry))

@@ -16,9 +16,9 @@ import (
 // expirer deletes the keys whose time is up. Package expiry knows when that is, and the expirer knows which of a
 // key's work has to finish first.
 //
-// A delay must not change what happens to a key. So after an outage, a pause or a lock, the reminders and messages
-// that came in time have their turns before anything else does, and may renew the key. And a key that is still
-// owed something doesn't expire at all, because the outcome would bring it back with an empty state.
+// A delay must not change what happens to a key. So after an outage, a pause or a lock, the reminders and messages that
+// came in time have their turns before anything else does, and may renew the key. And a key that still waits for a call
+// or an activity doesn't expire at all, because the outcome would bring it back with an empty state.
 type expirer struct {
 	*builder
 	writer  *writer
@@ -30,7 +30,7 @@ type expirer struct {
 
 // unfinished is the work that stands between a key whose time is up and its deletion. At most one field is set.
 type unfinished struct {
-	waiter // is ready for its turn
+	waiter // a message or a reminder that can have its turn now
 	// lasts says that an activity or a call is open, or that the handler keeps failing on something. The key
 	// lives on as usual until that has ended.
 	lasts bool
@@ -60,7 +60,8 @@ func (ex *expirer) overdueMs(key string) int64 {
 	return ex.deadlines.OverdueMs(key)
 }
 
-// firstOverdue returns what must have its turn before anything else may see a key.
+// firstOverdue returns the next message or reminder that came before a key's expiry, if the key's time is now up. It
+// must have its turn before anything else may see the key.
 func (ex *expirer) firstOverdue(key string) waiter {
 	if overdueMs := ex.overdueMs(key); overdueMs >= 0 {
 		return ex.unfinishedOf(key, overdueMs).waiter
@@ -114,7 +115,8 @@ func (ex *expirer) lateMs(id *reminders.ReminderID) int64 {
 	return nowMs - max(id.GetDueMs(), math.MinInt64/2)
 }
 
-// expire deletes a key. One with unique values is locked until the transaction that releases them has committed.
+// expire deletes a key whose time is up. A key with unique values is locked until the transaction that releases them has
+// committed.
 func (ex *expirer) expire(key string) Verdict {
 	if ex.isUsed(key) {
 		res := ex.writer.deleteKey(&Request{Key: key})
@@ -134,11 +136,11 @@ func (s *Survey) deadlines() expiry.Deadlines {
 	return expiry.Deadlines{Tx: s.Tx, ExpireAfter: s.Partition.Settings.ExpireAfter, ClockMs: s.clockMs()}
 }
 
-// expireKeys deletes the keys whose time is up, and that no input has reached since.
+// expireKeys is the job that deletes the keys whose time is up, and that no input has reached since.
 type expireKeys struct {
 	expiry.Walk
-	// last is the id of the entry after which the walk began. The keys that it has put off need no further
-	// look until there is another entry, unless a deletion has failed.
+	// last is the id of the last log entry when this pass over the expired keys began. The keys that the pass couldn't
+	// delete need no further look until there is another entry, unless a deletion has failed.
 	last   uint64
 	failed bool
 }

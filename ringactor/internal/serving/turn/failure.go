@@ -19,12 +19,12 @@ type Failure struct {
 	Text    string
 }
 
-// ProtoReflect makes a Failure a proto.Message. Changes of the result have no effect on it.
+// ProtoReflect makes a Failure a proto.Message. It returns a copy, so changing the result doesn't change the Failure.
 func (f *Failure) ProtoReflect() protoreflect.Message {
 	if f == nil {
 		return (*messages.Failure)(nil).ProtoReflect()
 	}
-	message, _ := protocol.Pack(f.Message) // without it the failure can still be described
+	message, _ := protocol.Pack(f.Message) // a message that can't be encoded is left out
 	return (&messages.Failure{Message: message, Reason: f.Reason, Text: f.Text}).ProtoReflect()
 }
 
@@ -38,7 +38,7 @@ func (b *builder) refusalOf(call *messages.Pending, reason, text string) *anypb.
 	return consensus.Pack(&messages.Failure{Message: call.GetMessage(), Reason: reason, Text: text, Refused: b.hasLevelRuns()})
 }
 
-// orEmpty returns what a key receives for an answer or a result that may be nil.
+// orEmpty replaces a nil answer or result with an emptypb.Empty, so that the waiting key still receives a message.
 func orEmpty(answer *anypb.Any) *anypb.Any {
 	if answer == nil {
 		return consensus.Pack(&emptypb.Empty{})
@@ -46,7 +46,7 @@ func orEmpty(answer *anypb.Any) *anypb.Any {
 	return answer
 }
 
-// decode returns a message as the application's code gets it.
+// decode unpacks a message for the app's code. It follows renamed types, and converts a stored failure to a [Failure].
 func decode(renames settings.Renames, packed *anypb.Any) (proto.Message, error) {
 	message, err := protocol.Unpack(renames.Current(packed))
 	stored, failed := message.(*messages.Failure)

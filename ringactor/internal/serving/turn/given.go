@@ -8,13 +8,13 @@ import (
 
 // given remembers the messages that a handler has given to its turn, with their values at that time.
 //
-// A message is encoded when the handler returns, and programs may rely on that. But a handler that
-// publishes its state, changes it and publishes it again means two values. So a message that is given
-// more than once has the value of each call.
+// A message is encoded when the handler returns, and programs may rely on that. But a handler that publishes its state,
+// changes it and publishes it again means two values. So if the same pointer is given more than once, each use keeps the
+// value that the message had at that moment.
 type given struct {
 	first   map[proto.Message]firstValue
 	repeats bool
-	copied  int // bytes
+	copied  int // the total size of the copies, in bytes
 }
 
 type firstValue struct {
@@ -22,9 +22,9 @@ type firstValue struct {
 	repeated bool
 }
 
-// add returns what the turn is to keep for a message.
+// add returns the message itself when the handler first passes it to the turn, and a copy each further time.
 func (g *given) add(m proto.Message) proto.Message {
-	// The first check keeps a loop from using up the memory. The turn is too large in any case.
+	// The size check keeps a handler's loop from using up the memory with copies. Such a turn fails as too large in any case.
 	if g.copied > maxTurnBytes || !hasIdentity(m) {
 		return m
 	}
@@ -41,7 +41,7 @@ func (g *given) add(m proto.Message) proto.Message {
 	return m
 }
 
-// now returns a message with the value that it has at this moment.
+// now returns a copy of a message, so that the handler's later changes don't affect it.
 func (g *given) now(m proto.Message) proto.Message {
 	if g.copied > maxTurnBytes || m == nil {
 		return m
@@ -54,7 +54,8 @@ func (g *given) now(m proto.Message) proto.Message {
 // as the key of a map.
 func hasIdentity(m proto.Message) bool { return reflect.ValueOf(m).Kind() == reflect.Pointer }
 
-// settle gives the first use of each repeated message the value that it had then.
+// settle finds the messages that the handler has passed more than once, and replaces the first use of each with the copy
+// made then.
 func (t *Turn) settle() {
 	if !t.given.repeats {
 		return

@@ -19,7 +19,8 @@ type guard struct {
 	input *Request // the last input that was screened, to which a panic is attributed
 }
 
-// screen comes right before the app's code gets an input.
+// screen is called right before the app's code gets an input. Its verdict stops an input that has crashed or blocked a
+// process before.
 func (g *guard) screen(r *Request) Verdict {
 	g.p.Runner.BeginTurn(r)
 	g.input = r
@@ -29,8 +30,9 @@ func (g *guard) screen(r *Request) Verdict {
 	return g.p.Screen(r)
 }
 
-// screenEdit comes before the functions of indexes get a state from an operator or from a stored intent. They run
-// although the app is paused, because an import is one way to replace a state that crashes the handler.
+// screenEdit is [guard.screen] for a state that the app's index functions get without a handler: from an operator, or
+// from a committed transaction. These functions run even while the app is paused, because an import is one way to
+// replace a state that crashes the handler.
 func (g *guard) screenEdit(key string, state []byte) error {
 	if s := &g.p.Settings; g.p.AppPaused || len(s.Indexes.List())+len(s.Uniques.List()) == 0 {
 		return nil
@@ -46,10 +48,10 @@ func (g *guard) Screen(key string, state []byte) (forGood bool, why error) {
 	return v.Condition == gate.SetAside || v.Condition == gate.Suspected, g.stopped(key, v).err()
 }
 
-// indexingURL stands for the type of a message where the app's code runs without one.
+// indexingURL is the placeholder message type by which [guard.screen] knows a call of index functions, which has no message.
 const indexingURL = "type.googleapis.com/rivven.effects.v1.Indexed"
 
-// indexing returns the input that the screen sees where the functions of indexes run without a handler.
+// indexing wraps a key's state as an input for [guard.screen], for when index functions run without a handler.
 func indexing(key string, state []byte) *Request {
 	return &Request{Key: key, Message: &anypb.Any{TypeUrl: indexingURL, Value: state}}
 }

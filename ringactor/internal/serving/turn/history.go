@@ -13,7 +13,7 @@ import (
 // historian records the last turns of each key for operators, if the kind keeps a history.
 type historian struct{ *builder }
 
-// noteTurn keeps the history of a key after a turn that has been added to the entry.
+// noteTurn adds a turn that has changed something to its key's history, or clears the history if the turn has deleted the key.
 func (hs *historian) noteTurn(key string, deleted, wrote bool, describe func() *history.PastTurn) {
 	keep := hs.p.Settings.History.Turns
 	if deleted {
@@ -23,7 +23,7 @@ func (hs *historian) noteTurn(key string, deleted, wrote bool, describe func() *
 	if keep == 0 || !wrote || !hs.hasWork() {
 		return
 	}
-	// A history never keeps a turn from taking effect. At the budget it has a gap instead.
+	// A history never keeps a turn from taking effect. If the node's budget is used up, the turn just isn't recorded.
 	hs.allowance.spend(hs.tx, func() { history.Add(hs.tx, describe(), keep) })
 }
 

@@ -26,8 +26,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// maxImportedAtOnce leaves room for the other requests of an entry. A record can be several times as
-// large as its JSON.
+// maxImportedAtOnce is how many bytes an import may check and store in one request. It leaves room for the other
+// requests of the entry. A record can be several times as large as its JSON.
 const maxImportedAtOnce = maxTurnBytes / 2
 
 // importer turns the records of an import into changes of their keys. No handler runs, but the changes pass the same
@@ -53,7 +53,7 @@ func (im *importer) importKeys(m *protocol.ImportKeys) *protocol.ImportedKeys {
 	return im.withUnknownFields(m, im.checkAndStore(m))
 }
 
-// importKey imports the one record of a request to its key.
+// importKey imports a single record, from a request that is addressed to that record's key and not to the whole partition.
 func (im *importer) importKey(r *Request, m *protocol.ImportKeys) result {
 	v := im.path.enter(r, gate.Edit)
 	if !v.IsOpen() {
@@ -71,7 +71,7 @@ func (im *importer) importKey(r *Request, m *protocol.ImportKeys) result {
 	return im.writeImported(r, imported)
 }
 
-// store writes one of the records of a request to the whole partition.
+// store writes one record of an import request that is addressed to the whole partition.
 func (im *importer) store(key string, e changes) error {
 	return im.writeImported(&Request{Key: key, OfRuntime: true}, &e).err()
 }
@@ -81,7 +81,7 @@ func (im *importer) writeImported(r *Request, e *changes) result {
 		return failure(r.Key, err)
 	}
 	e.byRuntime = true
-	if e.cancelled && im.hasRuns() { // the imported run knows nothing of what waited for the one that it replaces
+	if e.cancelled && im.hasRuns() { // the imported run can't answer requests that the replaced run has deferred
 		im.deferrals.rejectAll(e, r.Key, nil)
 	}
 	return im.writer.write(r, e)
@@ -100,7 +100,7 @@ func (im *importer) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys
 			size += r.SizeVT()
 		}
 		if len(e.added)+len(e.draft.Changes())+len(e.tx.Changes()) == 0 && im.expirer.deadlines.OverdueMs(m.Records[i].GetKey()) < 0 && im.Gate().Admits(m.Records[i].GetKey(), gate.Edit) && size <= maxImportedAtOnce {
-			kept[i] = &changes{before: e.before, after: e.after, cancelled: e.cancelled} // its fork will be outdated
+			kept[i] = &changes{before: e.before, after: e.after, cancelled: e.cancelled} // without e.tx, which gets stale
 		}
 		return e, err
 	}, im.checkImported)
@@ -118,7 +118,7 @@ func (im *importer) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys
 	return stored
 }
 
-// decoder returns a function that returns the changes of one of the records.
+// decoder returns a function that decodes record i of an import into the changes for its key.
 func (im *importer) decoder(m *protocol.ImportKeys, check bool) func(i int) (changes, error) {
 	return func(i int) (changes, error) {
 		record := m.Records[i]
@@ -142,7 +142,8 @@ func (im *importer) checkImported(key string, e changes) error {
 	return im.writer.checkLimits(&Request{Key: key}, e)
 }
 
-// importEach gives take the changes of each record that is not skipped, up to the first failure.
+// importEach decodes the records of an import and calls take for each, up to the first failure. A key that already
+// exists is skipped, overwritten or reported as an error, as the request says.
 func importEach(m *protocol.ImportKeys, decode func(i int) (changes, error), take func(key string, e changes) error) *protocol.ImportedKeys {
 	out := &protocol.ImportedKeys{}
 	for i, record := range m.GetRecords() {
@@ -167,7 +168,7 @@ func importEach(m *protocol.ImportKeys, decode func(i int) (changes, error), tak
 	return out
 }
 
-// changesOf returns the turn that gives a key what a record has.
+// changesOf returns the changes that give a key the state and the reminders of an imported record.
 func (im *importer) changesOf(record *protocol.KeyRecord) (e changes, err error) {
 	key := record.GetKey()
 	if key == "" || len(key) > protocol.MaxKey || !utf8.ValidString(key) {
@@ -230,7 +231,8 @@ func (im *importer) reminderOf(key string, r *protocol.ReminderRecord) (*reminde
 	return added, nil
 }
 
-// messageOf keeps the type with which a reminder was set, so that it goes on waiting if a field has been renamed since.
+// messageOf parses the message of an imported reminder. It keeps the description of the Go type that wrote the message,
+// so that the reminder keeps waiting for a matching program if a field has been renamed since.
 func (im *importer) messageOf(r *protocol.ReminderRecord) (*anypb.Any, error) {
 	message, err := views.ParseMessage(&im.p.Settings, r.GetMessage())
 	writer := plain.Writer(r.GetWriter())
@@ -243,10 +245,11 @@ func (im *importer) messageOf(r *protocol.ReminderRecord) (*anypb.Any, error) {
 	return im.storable(protocol.Written(writer, message.MessageName(), message.GetValue())), nil
 }
 
-// importItems returns the draft that gives a key the items of a record.
+// importItems writes the items of an imported record to a fork of the state, and returns these changes.
 func (im *importer) importItems(fork *store.Tx, record *protocol.KeyRecord, check bool) (*items.Draft, error) {
 	draft := im.newDraft(fork, record.GetKey())
-	// A check has not stored the record that this one continues, which replaces all items.
+	// A large key spans several records, and the first replaces all its items. A mere check hasn't stored that first
+	// record, so it clears the items for each record.
 	if !record.GetContinues() || check {
 		if err := draft.Try(draft.ClearAll); err != nil {
 			return nil, err

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// withUnknownFields adds to an answer the fields that the kind's types lack, in the records that have passed their check.
+// withUnknownFields lists, in the answer to an import, the fields of the valid records that the kind's Go types don't have.
 func (im *importer) withUnknownFields(m *protocol.ImportKeys, out *protocol.ImportedKeys) *protocol.ImportedKeys {
 	s, checked := &im.p.Settings, m.GetRecords()
 	if !out.GetStored() {

@@ -11,8 +11,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// decodeRecord returns the turn that imports a record, unless decoding it would take too much
-// memory, by itself or together with what the node's other partitions are importing.
+// decodeRecord returns the changes that import a record. It fails if decoding would take too much memory, by itself or
+// together with what the node's other partitions are importing.
 func (im *importer) decodeRecord(record *protocol.KeyRecord, check bool) (e changes, err error) {
 	switch size, decoding := int64(im.footprintOf(record)), im.p.Decoding; {
 	case size > footprint.Max:
@@ -31,7 +31,8 @@ func (im *importer) decodeRecord(record *protocol.KeyRecord, check bool) (e chan
 	return e, err
 }
 
-// footprintOf sums the payloads of a record. Those of unknown types aren't decoded.
+// footprintOf estimates the memory needed to decode the state, reminders and items of an imported record. Values of
+// unknown types aren't decoded, and don't count.
 func (im *importer) footprintOf(record *protocol.KeyRecord) (total int) {
 	add := func(p *protocol.Payload, t protoreflect.MessageType) {
 		switch typed, isPlain := t.(*plain.Type); {

@@ -38,8 +38,8 @@ type inbox struct {
 	report  *report
 }
 
-// Deliver takes as many messages of another partition as it can. The position of their stream is
-// committed with their effects, so each takes effect once.
+// Deliver accepts as many of the messages from another partition as it can. The number of the last accepted message is
+// committed with their effects, so a repeated delivery has no second effect.
 func (in *inbox) Deliver(r *Request, m *messages.Deliver) *messages.Delivered {
 	epoch := m.GetEpoch().GetId()
 	if holds.Any(in.tx) || in.Entry.Clock == nil {
@@ -77,7 +77,8 @@ func (in *inbox) Deliver(r *Request, m *messages.Deliver) *messages.Delivered {
 	return &messages.Delivered{Number: position, Crowded: in.crowded(m)}
 }
 
-// reportGaps adds a dead letter if this partition or the sender has gone back in time alone.
+// reportGaps adds a dead letter for operators if a repair or a recovery has rolled back this partition or the sender, so
+// that the two disagree about which messages were delivered.
 func (in *inbox) reportGaps(m *messages.Deliver) {
 	report := func(format string) {
 		in.add(&messages.Pending{
@@ -107,7 +108,7 @@ func (in *inbox) receive(r *Request, it *messages.Pending) bool {
 	if it == nil {
 		return true
 	}
-	began := !wasLocked && in.Gate().IsLocked(it.GetKey()) // a transaction, which can't be taken back
+	began := !wasLocked && in.Gate().IsLocked(it.GetKey()) // the turn has begun a transaction, so the message must stay
 	if !began && !in.room().inboxTakes() {
 		return false
 	}
@@ -135,7 +136,7 @@ func (in *inbox) tryFirst(r *Request, it *messages.Pending) *messages.Pending {
 // enqueue adds a message to the inbox, after those between the same keys.
 func (in *inbox) enqueue(it *messages.Pending) {
 	it.Waits = messages.FirstInInbox(in.tx, it) != nil
-	if in.p.Settings.ExpireAfter > 0 { // a sender whose time is ahead must not make it look late
+	if in.p.Settings.ExpireAfter > 0 { // a sender's fast clock must not date the message after the key's expiry
 		it.SinceMs = min(it.GetSinceMs(), in.Entry.Clock.GetWallMs())
 	}
 	in.add(it)
@@ -170,12 +171,12 @@ func (in *inbox) attempt(r *Request, it *messages.Pending) *messages.Pending {
 		return held(it)
 	case gate.Locked, gate.CatchingUp:
 		return in.waiters.lockedOut(it)
-	case gate.Moved, gate.Unserved, gate.AppPaused: // it is due for whichever leader can run it
+	case gate.Moved, gate.Unserved, gate.AppPaused: // the message stays due for whichever leader can run it
 		return it.Rescheduled(in.nowMs())
 	}
 	res := in.path.call(turn, v)
 	if res.undecided {
-		return in.waiters.lockedOut(it) // it keeps its place, in case the transaction aborts
+		return in.waiters.lockedOut(it) // the message stays in the inbox, in case the transaction aborts
 	}
 	return in.afterAttempt(turn, res)
 }
@@ -215,12 +216,12 @@ func (in *inbox) afterAttempt(turn *Request, res result) *messages.Pending {
 	return in.afterFailure(it, res.failed.GetMessage(), settings.RetryPause, 0)
 }
 
-// patientAttempts is how often an excess call is tried while only calls of its own type wait for it. Those are
-// usually the rest of a burst, and would not make room.
+// patientAttempts is how often a call is tried at a key that has deferred too many requests, if only calls of the same
+// type are queued after it. Those are usually the rest of a burst, and letting them through would not make room.
 const patientAttempts = 10
 
-// holdsUpOthers reports whether a later message of its sender waits for a call. That message may be the one that
-// makes the key answer its deferred requests.
+// holdsUpOthers reports whether a call in the inbox blocks a later message from the same sender. That message may be the
+// one that makes the key answer its deferred requests.
 func (in *inbox) holdsUpOthers(call *messages.Pending) bool {
 	for it := range messages.InInbox(in.tx, call) {
 		isAlike := it.GetCall() && it.GetMessage().MessageName() == call.GetMessage().MessageName()
@@ -231,8 +232,8 @@ func (in *inbox) holdsUpOthers(call *messages.Pending) bool {
 	return false
 }
 
-// waitsForKind reports whether a message is a transaction with a kind that doesn't exist, and its pauses haven't yet
-// added up to the time for which a message to that kind would wait.
+// waitsForKind reports whether to retry a transaction that has failed because one of its kinds doesn't exist. A
+// deployment may be about to add the kind, so it is retried until its backoffs add up to Partition.AbsentGrace.
 func (in *inbox) waitsForKind(it *messages.Pending, why *partition.Failed) bool {
 	if why.GetCode() != partition.CodeNotFound || why.GetReason() != messages.ReasonNoSuchKind || !transactions.Is(it.GetMessage()) {
 		return false
@@ -244,8 +245,8 @@ func (in *inbox) waitsForKind(it *messages.Pending, why *partition.Failed) bool 
 	return waited < in.p.AbsentGrace
 }
 
-// refuse ends a call with a Failure, and another message as a dead letter. It returns false if the
-// dead letters have no room.
+// refuse answers a call with a Failure, and stores any other message as a dead letter. It returns false if the dead
+// letters have no room.
 func (in *inbox) refuse(it *messages.Pending, why *partition.Failed) bool {
 	if it.GetCall() {
 		in.outbox.answerCall(it, in.refusalOf(it, why.GetReason(), why.GetMessage()))
@@ -258,8 +259,8 @@ func (in *inbox) refuse(it *messages.Pending, why *partition.Failed) bool {
 	return true
 }
 
-// afterFailure returns a pending record with the time of its next attempt. A random number above 0 shortens
-// the wait by up to a half.
+// afterFailure returns a copy of a message or an activity with one more failure, and with the time of its next attempt.
+// random is for jitter: unless it is 0, it shortens the wait by up to a half.
 func (in *inbox) afterFailure(it *messages.Pending, why string, pause backoff.Policy, random uint64) *messages.Pending {
 	wait := pause.At(it.FailedAttempts()).Milliseconds()
 	next := it.Rescheduled(in.nowMs() + wait - int64(random>>32)%max(wait/2, 1))
@@ -282,11 +283,11 @@ func (in *inbox) headOfPair(r *Request, number uint64) *messages.Pending {
 	return it
 }
 
-// RetryInbox gives a message in the inbox another turn, and then those that wait for it.
+// RetryInbox gives a message in the inbox another turn. Once that message is done, the later ones from the same sender follow.
 func (in *inbox) RetryInbox(r *Request, number uint64) {
 	it := in.headOfPair(r, number)
 	if it.GetNeedsRoom() && !in.room().AdmitsAll() {
-		return // it keeps its place
+		return // the queues are still full, so the message goes on waiting
 	}
 	for it != nil {
 		if again := in.attempt(r, it); again != nil {
@@ -323,7 +324,7 @@ func (in *inbox) receiveAwaited(r *Request, it *messages.Pending) bool {
 		in.receiveOwn(r, in.work.messageFor(a, late(it.GetMessage())))
 		return true
 	}
-	it.CallNumber, it.Awaited = it.GetAwaited(), 0 // it stays an answer, but no longer has a record
+	it.CallNumber, it.Awaited = it.GetAwaited(), 0 // still marked as an answer, but no longer tracked in awaited.Table
 	if !in.receive(r, it) {
 		return false
 	}
@@ -331,7 +332,8 @@ func (in *inbox) receiveAwaited(r *Request, it *messages.Pending) bool {
 	return true
 }
 
-// crowded returns the number of one message for each pair of keys in a delivery that fills the inbox.
+// crowded tells a sending partition which of its keys are flooding a long inbox. For each such pair of sender and
+// receiver, it returns the number of one message in the delivery.
 func (in *inbox) crowded(m *messages.Deliver) (numbers []uint64) {
 	if !messages.UsageOf(in.tx, messages.Inbox).Reaches(in.p.Settings.OutboxLimit) {
 		return nil
@@ -346,7 +348,8 @@ func (in *inbox) crowded(m *messages.Deliver) (numbers []uint64) {
 	return numbers
 }
 
-// GiveUpWaiting ends a message that has waited for room for too long, as if its receiver had refused it.
+// GiveUpWaiting refuses a message whose turn has waited too long for room in the queues. A caller gets a Failure, and
+// any other message becomes a dead letter.
 func (in *inbox) GiveUpWaiting(r *Request, number uint64) {
 	it := in.headOfPair(r, number)
 	if !it.GetNeedsRoom() {

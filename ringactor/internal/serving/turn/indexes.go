@@ -7,13 +7,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-// Derived returns what the batch has done with indexes and expiry so far.
+// Derived counts what a batch has done with indexes and expiry, for metrics.
 type Derived struct {
 	// Refreshed is the number of keys that were indexed in the background.
 	Refreshed, Expired, Queries uint64
 }
 
-// Derived returns those counts.
+// Derived returns how many keys the batch has indexed in the background or expired, and how many index queries it has answered.
 func (b *Batch) Derived() Derived {
 	return Derived{Refreshed: b.indexes.Refreshed, Expired: b.expirer.expired, Queries: b.queries}
 }
@@ -25,12 +25,13 @@ func (s *Survey) indexes() indexes.Keeper {
 	}
 }
 
-// Derives reports whether the program or a state has indexes or expiry, whose jobs go by the partition's clock.
+// Derives reports whether the kind uses indexes or expiry, according to this program or to the stored state. Their
+// background jobs need the partition's clock.
 func (p *Partition) Derives(tx *store.Tx) bool {
 	return indexes.HasCatalog(tx) || len(p.Settings.Indexes.List()) > 0 || p.Settings.ExpireAfter > 0
 }
 
-// tendIndexes fills, updates and removes indexes and stamps.
+// tendIndexes is the job that builds, updates and removes index entries, and the timestamps from which keys expire.
 type tendIndexes struct{ indexes.Upkeep }
 
 func (at tendIndexes) Due(s *Survey) time.Duration {

@@ -23,11 +23,12 @@ func isInquiryReply(it *messages.Pending) bool {
 	return it.GetMessage().MessageIs((*messages.InquiryReply)(nil))
 }
 
-// routeOf returns a hash that changes when either key of a call gets another group: by a repair, a recovery or a split.
+// routeOf returns a hash that changes when the caller or the receiver of a call moves to another Raft group: by a
+// repair, a recovery or a split.
 func (p *Partition) routeOf(a *awaited.Awaited, directory keymap.Directory) uint64 {
 	kind := directory.Kind(a.GetOtherKind())
 	if kind.ID == 0 || kind.ID != a.GetKindId() {
-		return a.GetRoute() // the call isn't bound yet, or its kind is gone
+		return a.GetRoute() // the receiving kind isn't known yet, or has been deleted
 	}
 	var both [16]byte
 	binary.BigEndian.PutUint64(both[:], p.Origin)
@@ -35,12 +36,13 @@ func (p *Partition) routeOf(a *awaited.Awaited, directory keymap.Directory) uint
 	return keymap.Hash(string(both[:]))
 }
 
-// NeedsInquiry reports whether a record belongs to a call whose route has changed since it was sent.
+// NeedsInquiry reports whether the receiver of a call must be asked if an answer is still to come, because a repair, a
+// recovery or a split has moved either key since the call was sent.
 func (p *Partition) NeedsInquiry(a *awaited.Awaited, directory keymap.Directory) bool {
 	return a.IsCall() && a.GetRoute() != p.routeOf(a, directory)
 }
 
-// putCall stores the record of a call that is about to be sent or inquired after.
+// putCall stores the record that tracks a call, with a hash of the Raft groups that its two keys are in now.
 func (ow *openWork) putCall(a *awaited.Awaited) {
 	if ow.hasLevelRuns() {
 		a.Route = ow.p.routeOf(a, ow.p.Directory())
@@ -48,7 +50,8 @@ func (ow *openWork) putCall(a *awaited.Awaited) {
 	awaited.Table.Put(ow.tx, a)
 }
 
-// Inquire sends an inquiry after the call with a record at a position, unless it has ended.
+// Inquire asks the receiver of a call whether an answer is still to come. position names the call's record in
+// awaited.Table. It does nothing if the call has ended.
 func (ow *openWork) Inquire(position string) {
 	if a := awaited.Table.Get(ow.tx, position); a != nil && ow.base.Share.Owns(a.GetKey()) {
 		ow.inquire(a)
@@ -91,7 +94,7 @@ func (ow *openWork) tellFailure(call *messages.Pending, why *partition.Failed) {
 		text = "the handler panicked"
 	}
 	notice := ow.outbox.answerTo(call, consensus.Pack(&messages.InquiryReply{Open: true, Error: text}))
-	notice.CallNumber = 0 // it doesn't end the call
+	notice.CallNumber = 0 // the notice must not count as the call's answer
 	ow.outbox.post(notice)
 }
 

@@ -28,7 +28,7 @@ func (ch *chain) intentOf(r *Request, e *changes) *transactions.Intent {
 	return x
 }
 
-// commitStep applies the intent of a step. That can't fail: the turn was admitted when it was prepared.
+// commitStep applies the changes that a step of a transaction has prepared. That can't fail, because they were checked then.
 func (ch *chain) commitStep(s *transactions.Step, x *transactions.Intent) {
 	key := s.GetKey()
 	e := changes{
@@ -51,10 +51,10 @@ func (ch *chain) commitStep(s *transactions.Step, x *transactions.Intent) {
 	for _, w := range x.GetWork() {
 		e.pending = append(e.pending, newWork{w.GetPending(), w.GetAwaited()})
 	}
-	for _, event := range e.events { // they expire in their order
+	for _, event := range e.events { // events expire in order, so they get the time of the commit
 		event.TimeMs, event.ElapsedMs = ch.Entry.TimeMs, ch.nowMs()
 	}
-	_ = ch.writer.derive(key, &e, true) // again, because the program may have changed since the prepare
+	_ = ch.writer.derive(key, &e, true) // index entries are computed again: the program may have changed since the prepare
 	ch.writer.apply(key, &e, func() *history.PastTurn {
 		x.Past.TimeMs, x.Past.ElapsedMs = ch.Entry.TimeMs, ch.nowMs()
 		return x.GetPast()

@@ -7,7 +7,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 )
 
-// jobs is the background work of every partition. A leader adds the sweep after a split.
+// jobs is the background work of every partition. A leader adds one more job, which removes the keys that a split has
+// moved away.
 var jobs = []Job{
 	{NeedsApp, release{}},
 	{NeedsKeys, questionLocks{}},
@@ -23,11 +24,11 @@ var jobs = []Job{
 const (
 	// roundPause is the time between two rounds of a job that is in no hurry.
 	roundPause = 5 * time.Second
-	// blockedPause follows a step that had to leave work undone.
+	// blockedPause is how long a job waits after a step that had to leave work undone.
 	blockedPause = time.Second
-	// expiryGather lets keys that expire one after the other share their entries.
+	// expiryGather is how long the expiry job waits between steps, so that keys which expire close together share one log entry.
 	expiryGather = 100 * time.Millisecond
-	// claimPause is the time that a fill leaves the transactions which it has begun.
+	// claimPause is how long [FillClaims] waits for the transactions that it has begun, before its next step.
 	claimPause = 20 * time.Millisecond
 )
 
@@ -44,7 +45,7 @@ func (at questionLocks) Step(b *Batch, r *Request) (Progress, Rest) {
 	return at, Rest{}
 }
 
-// expireHistory removes the turns from the history that have had their time.
+// expireHistory is the job that removes turns from the keys' histories when their retention has ended.
 type expireHistory struct{}
 
 func (expireHistory) Due(s *Survey) time.Duration {

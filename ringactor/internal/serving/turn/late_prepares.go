@@ -9,13 +9,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 )
 
-// A prepare carries the time that its caller has left. Each wait is measured on the clock of one partition and
-// subtracted from that, so the clocks of the nodes needn't agree.
+// A prepare, the message that takes a transaction to its next key, carries the time that the caller has left. Each wait
+// is measured on the clock of one partition and subtracted from that, so the clocks of the nodes needn't agree.
 
-// PrepareLine names a place where prepares wait in order: a locked key, or the outbox of another partition.
+// PrepareLine names a queue in which transactions wait to run their next step: a locked key, or the outbox of another partition.
 type PrepareLine string
 
-// prepareWait is a wait that a prepare has just ended.
+// prepareWait says in which queue a transaction has just waited to run its next step, and for how long.
 type prepareWait struct {
 	line PrepareLine
 	took time.Duration
@@ -33,7 +33,7 @@ func ageOf(it *messages.Pending, timeMs int64) time.Duration {
 	return time.Duration(max(timeMs-it.GetSinceMs(), 0)) * time.Millisecond
 }
 
-// timeLeftMs returns the value for Hop.TimeoutMs after a wait.
+// timeLeftMs returns what remains of a transaction's timeout after a wait. That is at least 1 ms, because 0 means "no timeout".
 func timeLeftMs(timeout, waited time.Duration) int64 {
 	if timeout == 0 {
 		return 0

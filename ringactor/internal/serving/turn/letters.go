@@ -14,7 +14,8 @@ type letter struct {
 	reason, text string
 }
 
-// CanLeaveDeadLetter is false in a step of a transaction, because an intent can't store a dead letter.
+// CanLeaveDeadLetter reports whether a turn may call [LeaveDeadLetter]. A step of a transaction may not, because its
+// prepared changes can't store a dead letter.
 func CanLeaveDeadLetter(t *Turn) bool { return !t.request.IsStep }
 
 // LeaveDeadLetter adds a dead letter, as if the key had sent itself a message and had refused it. The turn fails if

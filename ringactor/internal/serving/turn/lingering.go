@@ -19,7 +19,8 @@ func late(outcome *anypb.Any) *anypb.Any { return consensus.Pack(&messages.Late{
 
 func isLate(it *messages.Pending) bool { return it.GetMessage().MessageIs((*messages.Late)(nil)) }
 
-// giveUpCall stops waiting for the answer to a call. A call that already lingers is forgotten.
+// giveUpCall stops waiting for the answer to a call. For a workflow, the call's record stays ("lingers"), and the
+// receiver is asked what has become of the call. If the record already lingers, it is removed.
 func (ow *openWork) giveUpCall(a *awaited.Awaited) {
 	if !ow.hasRuns() || a.Lingers() {
 		ow.stopAwaiting(a.Position())
@@ -29,7 +30,8 @@ func (ow *openWork) giveUpCall(a *awaited.Awaited) {
 	ow.inquire(a)
 }
 
-// linger leaves a record of an activity that has been removed, if attempts may go on.
+// linger keeps a record of a workflow's activity that has been removed while attempts may still be running, so that the
+// run can be told when they have stopped.
 func (ow *openWork) linger(it *messages.Pending, running Running) {
 	left := max(running.Left, running.StraysLeft)
 	if left <= 0 || !ow.hasRuns() {
@@ -42,7 +44,8 @@ func (ow *openWork) linger(it *messages.Pending, running Running) {
 	awaited.Table.Put(ow.tx, &awaited.Awaited{Key: it.GetKey(), Name: it.GetName(), Id: it.GetNumber(), SinceMs: it.GetSinceMs(), DeadlineMs: ow.deadlineIn(left), Lingering: l})
 }
 
-// NoteLateReturn takes the result of [Attempt.LateReport]. It does nothing unless the activity lingers.
+// NoteLateReturn records that an attempt has returned after a workflow gave its activity up. m comes from
+// [Attempt.LateReport]. It does nothing unless [openWork.linger] has kept a record of the activity.
 func (ow *openWork) NoteLateReturn(key string, m *protocol.Report) {
 	a := awaited.For(ow.tx, &messages.Pending{Place: messages.Activities, Key: key, Name: m.GetLate().GetName(), Number: m.GetOf().GetActivity()})
 	if !a.Lingers() || a.IsCall() {
@@ -57,7 +60,7 @@ func (ow *openWork) NoteLateReturn(key string, m *protocol.Report) {
 	awaited.Table.Put(ow.tx, a)
 }
 
-// wakeRun gives a run a turn after an operator has removed some of its work, so that it can report that.
+// wakeRun gives a workflow's run a turn after an operator has removed some of its work, so that the run notices the loss.
 func (ow *openWork) wakeRun(key string) {
 	if !ow.hasRuns() || key == "" {
 		return
@@ -75,7 +78,7 @@ func (ow *openWork) isResume(it *messages.Pending) bool {
 	return ow.hasRuns() && it.GetMessage().MessageName() == ow.p.Settings.Workflow.Resume
 }
 
-// isOutcome reports whether a message to a key is the outcome of named work.
+// isOutcome reports whether a message brings a key the answer, the result or the Failure of a call or an activity with a name.
 func isOutcome(it *messages.Pending) bool {
 	return it.GetName() != "" && !it.GetCall() && !it.GetOutgoing() && (it.GetPlace() == messages.Inbox || it.GetPlace() == messages.DeadLetters)
 }

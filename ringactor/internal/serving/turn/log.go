@@ -22,7 +22,7 @@ type Lines struct {
 	bytes   int
 }
 
-// Add keeps or counts a line.
+// Add keeps a log line, or counts it as dropped if the turn has reached its limit of lines or bytes.
 func (l *Lines) Add(line slog.Record) {
 	l.bytes += len(line.Message)
 	for a := range line.Attrs {
@@ -35,7 +35,7 @@ func (l *Lines) Add(line slog.Record) {
 	l.Kept = append(l.Kept, line)
 }
 
-// LogSink takes the lines of a logger while it is open. It sets their time.
+// LogSink receives the lines of a logger for as long as IsOpen is true. The lines have no time, so Add must set it.
 type LogSink interface {
 	IsOpen() bool
 	Add(line slog.Record)
@@ -59,11 +59,12 @@ func (s turnSink) Add(line slog.Record) {
 	s.t.logged.Add(line)
 }
 
-// keepLogged lets the lines of a turn travel with its batch, and not with its changes, so that a refusal is logged too.
+// keepLogged stores a turn's log lines in the batch and not in the turn's changes, so that they are written even if the
+// turn fails.
 func (iv *invoker) keepLogged(t *Turn) {
 	if l := t.logged; l != nil {
 		iv.report.Observed = append(iv.report.Observed, TurnLogged{Key: t.key, Lines: l.Kept, Dropped: l.Dropped})
-		iv.size += min(l.bytes, maxLogBytes) // or a batch could hold the limit for each of its turns
+		iv.size += min(l.bytes, maxLogBytes) // so that a batch can't collect maxLogBytes for each of its turns
 	}
 }
 
@@ -102,8 +103,8 @@ func (h logHandler) WithGroup(name string) slog.Handler {
 	return h
 }
 
-// appendFrozen formats a value now. By the time of the commit the function may have changed it, and its methods
-// must not run outside of the turn.
+// appendFrozen appends a log attribute, and formats its value now. By the time of the commit the app may have changed
+// the value, and its methods must not run outside of the turn.
 func appendFrozen(all []slog.Attr, prefix string, a slog.Attr) []slog.Attr {
 	switch v := a.Value.Resolve(); {
 	case v.Kind() == slog.KindGroup:

@@ -21,7 +21,7 @@ var kindName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
 // newWork is a message or an activity that a turn adds.
 type newWork struct {
 	*messages.Pending
-	awaited *awaited.Awaited // nil if it needs none
+	awaited *awaited.Awaited // the record that tracks a call or an activity; nil if none is needed
 }
 
 // encodePending encodes the messages and activities of a turn.
@@ -45,7 +45,7 @@ func (ow *openWork) encodePending(turn *Turn) (all []newWork, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		it.Message = protocol.Bare(it.GetMessage()) // its type URL names its queue
+		it.Message = protocol.Bare(it.GetMessage()) // without a plain.Writer, because the type URL names the activity's queue
 		it.Id, it.DueMs = ow.p.Runner.NewActivityID(), ow.nowMs()
 		if ow.level >= featurelevel.Programs {
 			it.Layout = string(plain.LayoutOf(plain.FormOf(m)))
@@ -56,7 +56,7 @@ func (ow *openWork) encodePending(turn *Turn) (all []newWork, _ error) {
 	return all, nil
 }
 
-// CheckStart returns the error with which the type of an activity's input would fail a turn.
+// CheckStart returns the error that a turn would fail with if it started an activity with this type of input, or nil.
 func CheckStart(t *Turn, input proto.Message) error {
 	return t.invoker.p.Settings.CheckStart(input, settings.Named(proto.MessageName(input), nil))
 }
@@ -66,7 +66,8 @@ func (ow *openWork) newPending(turn *Turn, place messages.Place, what string, m 
 	return &messages.Pending{Place: place, Key: turn.key, Message: message, SinceMs: ow.Entry.TimeMs, Trace: string(turn.trace)}, err
 }
 
-// withOptions gives a message or an activity its options, which may be nil.
+// withOptions applies options, which may be nil, to a message or an activity. It adds the record that tracks the work,
+// if that needs one.
 func (ow *openWork) withOptions(it *messages.Pending, w *work) newWork {
 	if w == nil && (!it.GetCall() || !ow.hasWork()) {
 		return newWork{Pending: it}

@@ -17,36 +17,37 @@ type Observation interface{ observation() }
 
 // The observations.
 type (
-	// RunStarted is not repeated when a run continues or is retried.
+	// RunStarted reports that a workflow's run has begun. It is not repeated when the run continues or is retried.
 	RunStarted struct{}
-	// RunParked is not repeated while a run stays parked.
+	// RunParked reports that a run can take no more steps until it is fixed. It is not repeated while the run stays parked.
 	RunParked struct{}
-	// RunEnded has a final phase as its outcome.
+	// RunEnded reports that a workflow's run has ended. Outcome names its final phase.
 	RunEnded struct {
 		Outcome string
 		Took    time.Duration
 	}
-	// RunSpan ends the trace of a run.
+	// RunSpan describes the tracing span that covers a whole run, once the run has ended.
 	RunSpan struct {
 		Parent  actors.TraceContext
 		Outcome string
 		Started time.Time
 	}
-	// TimesSkipped counts due times of a schedule.
+	// TimesSkipped counts the due times for which a schedule has started no run.
 	TimesSkipped struct {
 		Count  int
 		Reason string
 	}
-	// RunRefused counts the branches and messages that a run could not take.
+	// RunRefused counts the new branches and the messages that a workflow's run has refused, for example at a limit.
 	RunRefused struct {
 		Count int
 		Cause RefusalCause
 	}
-	// OddCron is a cron expression that hardly means what its author wanted. A turn of any kind may observe it.
+	// OddCron warns of a cron expression that is valid, but probably a mistake. Any kind may report it, not only a workflow.
 	OddCron struct{ Expression, Warning string }
-	// ReusedID is a request, to any kind, whose id its key has had with another input.
+	// ReusedID warns that a key, of any kind, has received the same request id with two different inputs.
 	ReusedID struct{ Key, Message string }
-	// Logged contains the lines of a run, whose values run no code of the app. Dropped counts those beyond the limit.
+	// Logged contains the log lines of a workflow's run. Their values are already formatted, so writing them runs no
+	// code of the app. Dropped counts the lines beyond the limit.
 	Logged struct {
 		Run     string
 		Lines   []slog.Record
@@ -71,10 +72,10 @@ func (ReusedID) observation()     {}
 func (TurnLogged) observation()   {}
 func (Logged) observation()       {}
 
-// Observe adds an observation to a turn.
+// Observe gives a turn something to count, trace or log. The leader reports it only if the turn is committed.
 func Observe(t *Turn, o Observation) { t.observed = append(t.observed, o) }
 
-// RefusalCause says why a run could not take a branch or a message. It is the label of a metric.
+// RefusalCause says why a workflow's run has refused a new branch or a message. It is the label of a metric.
 type RefusalCause string
 
 // The causes.
@@ -90,7 +91,8 @@ const (
 // RefusalCauses lists all values of [RefusalCause].
 var RefusalCauses = []RefusalCause{OpenBranches, OpenUpdates, Continuing, TooLarge, NoReplay, WouldPark}
 
-// ObserveRefusal counts a turn that is about to fail. It has no changes, so the count travels with its batch.
+// ObserveRefusal counts a refusal by a workflow's turn that is about to fail. Such a turn's changes are dropped, so the
+// count is stored in the batch.
 func ObserveRefusal(t *Turn, cause RefusalCause) {
 	t.invoker.report.Observed = append(t.invoker.report.Observed, RunRefused{Count: 1, Cause: cause})
 }
@@ -119,12 +121,13 @@ func fitTrace(t *Turn, all []newWork) {
 	}
 }
 
-// EarlierAttemptsOf describes the attempts that had failed before the outcome which a run's turn handles.
+// EarlierAttemptsOf describes the failed attempts of the activity whose outcome a workflow's turn is handling.
 func EarlierAttemptsOf(t *Turn) Failing {
 	return Failing{int(t.request.Pending.GetEarlierAttempts()), t.request.Pending.GetEarlierError()}
 }
 
-// maxPrepared bounds preparedObservations, which nothing cleans up after an abort.
+// maxPrepared is the most turns in preparedObservations. It needs a limit, because an aborted transaction doesn't remove
+// its turns.
 const maxPrepared = 1024
 
 // preparedObservations keeps the observations of turns that wait for the decision of a transaction.
@@ -132,7 +135,7 @@ type preparedObservations map[preparedTurn][]Observation
 
 type preparedTurn struct {
 	key   string
-	state uint64 // a hash of the new one
+	state uint64 // a hash of the key's state after the turn
 }
 
 func (p *preparedObservations) put(key string, e *changes) {

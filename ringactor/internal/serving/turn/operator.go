@@ -83,8 +83,8 @@ func (op *operator) operate(r *Request, request proto.Message) result {
 	return result{answer: consensus.Pack(answer)}
 }
 
-// operateKey runs a protocol.ForKey. Unlike a request to the whole partition, that may wait for a lock and
-// begin a transaction.
+// operateKey runs an operator's command for a single key: a deletion, an import, or the check of a unique value. Unlike
+// a request to the whole partition, that may wait for a lock and begin a transaction.
 func (op *operator) operateKey(r *Request) result {
 	var m protocol.ForKey
 	err := m.UnmarshalVT(r.Message.GetValue())
@@ -146,12 +146,12 @@ func (op *operator) setPause(m *protocol.SetPause) (*protocol.PauseSet, error) {
 	return out, nil
 }
 
-// undecided is the answer to an operator who would remove what a transaction may still answer.
+// undecided returns the error for an operator who tries to remove work while its key is locked by an undecided transaction.
 func (op *operator) undecided() error {
 	return protocol.Invalid(`its key waits for the decision of a transaction: see "rivven-node kinds locks %s"`, op.p.Group.Kind)
 }
 
-// reject ends a deferred request for an operator.
+// reject answers a deferred request with an error, because an operator has dropped or purged it.
 func (op *operator) reject(open *replies.OpenRequest, reason, text string) {
 	op.deferrals.endRequest(open, nil, protocol.NewFailed(partition.CodeRejected, reason, text))
 }

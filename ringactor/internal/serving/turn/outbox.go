@@ -41,9 +41,9 @@ func (out *outbox) answerTo(call *messages.Pending, answer *anypb.Any) *messages
 	return it
 }
 
-// closeCall removes a call from the outbox when its answer has arrived. Its confirmation may be lost,
-// or may have gone to the other half of a split, and the call would then fail if the receiving kind
-// is deleted.
+// closeCall removes a call from the outbox when its answer has arrived. The confirmation of its delivery may be lost, or
+// may have gone to the other half of a split. The answered call would then stay, and fail if the receiving kind is
+// deleted.
 func (out *outbox) closeCall(number uint64, answer *messages.Pending) {
 	if number == 0 {
 		return

@@ -7,10 +7,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// maxPassiveBytes bounds the answers in the passives of one router.
+// maxPassiveBytes bounds the total size of the answers that a leader keeps in memory for one router's requests without
+// an effect.
 const maxPassiveBytes = 256 << 10
 
-// answerLost stands for an answer above maxPassiveBytes.
+// answerLost is kept in place of an answer that doesn't fit within maxPassiveBytes.
 var answerLost = &partition.Failed{Code: partition.CodeUnavailable, Message: "the request had no effect, and its answer was lost: try again"}
 
 // Passives keeps the answers to a router's requests that had no effect, in the leader's memory, until the router
@@ -29,8 +30,8 @@ type passive struct {
 	number   uint64
 	previous uint64          // the number of the previous request with the same key, or 0
 	reply    *protocol.Reply // nil while the request is to be evaluated again
-	sent     bool            // the reply is final
-	unqueued bool            // it was refused on arrival, without a look at the session
+	sent     bool            // the reply has been sent, so it is final
+	unqueued bool            // the request was refused on arrival, without a look at the client session
 }
 
 func (ps *Passives) keep(key string, reply *protocol.Reply) *passive {
@@ -54,7 +55,7 @@ func (ps *Passives) keep(key string, reply *protocol.Reply) *passive {
 	return p
 }
 
-// KeepUnqueued keeps the refusal of a request on its arrival.
+// KeepUnqueued remembers that a request was refused before it was queued, so that a repetition gets the same refusal.
 func (ps *Passives) KeepUnqueued(key string, reply *protocol.Reply) {
 	if ps.byNumber[reply.Number] == nil {
 		p := ps.keep(key, reply)
@@ -67,14 +68,14 @@ func (ps *Passives) void(p *passive) {
 	p.reply, p.sent = nil, false
 }
 
-// MarkSent notes that the answer to a request has left, and so is final.
+// MarkSent notes that the answer to a request has been sent to the router, and so must not change any more.
 func (ps *Passives) MarkSent(number uint64) {
 	if p := ps.byNumber[number]; p != nil {
 		p.sent = true
 	}
 }
 
-// VoidUnsent discards the answers that may depend on entries without an effect.
+// VoidUnsent discards the answers that haven't been sent yet, because they may be based on log entries that never took effect.
 func (ps *Passives) VoidUnsent() {
 	for _, p := range ps.order {
 		if !p.sent {
@@ -118,7 +119,8 @@ func (sa *sessionAnswers) passiveAnswer(r *Request) *protocol.Reply {
 	return p.reply
 }
 
-// rememberPassives adds the passives of a request's key to the session of its router.
+// rememberPassives is called when a request has an effect. It stores, in the router's client session, the answers to the
+// earlier requests to the same key that had none. See [Passives].
 func (sa *sessionAnswers) rememberPassives(r *Request) {
 	from, ps := r.Caller, &r.Caller.Passives
 	for p := ps.byNumber[ps.last[r.Key]]; p != nil && !sa.stored[p]; p = ps.byNumber[p.previous] {
@@ -132,7 +134,7 @@ func (sa *sessionAnswers) rememberPassives(r *Request) {
 			sa.size += p.reply.SizeVT()
 			sa.remember(from, p.reply)
 		case !p.unqueued:
-			return // those before it were stored with it
+			return // this answer is already in the session, and so are all earlier ones
 		}
 	}
 }

@@ -13,14 +13,14 @@ import (
 // pass.
 type Verdict struct {
 	gate.Condition
-	// Why explains the conditions from gate.PutOff on.
+	// Why is the error for the input. It is only set for gate.PutOff and the conditions that are declared after it.
 	Why *partition.Failed
 }
 
 // IsOpen reports whether the input may go on.
 func (v Verdict) IsOpen() bool { return v.Condition == gate.Open }
 
-// Gate returns the gate for one state of the partition.
+// Gate returns the gate, which says whether a key has moved, is paused or is locked, for a given state of the partition.
 func (p *Partition) Gate(tx *store.Tx, share *keymap.Share) gate.Gate {
 	return gate.Gate{Tx: tx, Share: share, StandIn: p.Settings.StandIn, AppPaused: p.AppPaused && p.hasAppCode()}
 }
@@ -29,7 +29,7 @@ func (p *Partition) Gate(tx *store.Tx, share *keymap.Share) gate.Gate {
 // it to delete keys while the app is paused.
 func (p *Partition) hasAppCode() bool { return p.Group.Kind != unique.Kind }
 
-// Gate returns the gate after the changes so far.
+// Gate returns the gate, which says whether a key has moved, is paused or is locked, as of the batch's changes so far.
 func (b *builder) Gate() gate.Gate { return b.p.Gate(b.tx, b.base.Share) }
 
 // path takes an input through the stages that the package comment describes. It has two halves, [path.enter] and
@@ -43,7 +43,7 @@ type path struct {
 	chain   *chain
 }
 
-// enter takes an input through the gate, and then lets its key expire if that is due.
+// enter checks that an input's key hasn't moved and isn't paused or locked. It then deletes the key if that has expired.
 func (pa *path) enter(r *Request, e gate.Entrance) Verdict {
 	if c := pa.Gate().Judge(r.Key, e); c != gate.Open {
 		return Verdict{Condition: c}
@@ -51,7 +51,8 @@ func (pa *path) enter(r *Request, e gate.Entrance) Verdict {
 	return pa.expirer.expireBefore(r)
 }
 
-// call takes an input from the verdict of [path.enter] through the rest of its path.
+// call screens an input, runs the handler and writes its changes. v comes from [path.enter], and unless it is open the
+// input fails.
 func (pa *path) call(r *Request, v Verdict) result {
 	if r.Refusal != nil {
 		return result{failed: r.Refusal}
@@ -72,7 +73,7 @@ func (pa *path) call(r *Request, v Verdict) result {
 	return pa.writer.write(r, &e)
 }
 
-// stopped returns the result of an input that has not reached its key.
+// stopped turns a verdict that has kept an input from the handler into a failed result.
 func (b *builder) stopped(key string, v Verdict) result {
 	if v.Why != nil {
 		return result{failed: v.Why, final: v.Condition == gate.SetAside}
@@ -80,8 +81,8 @@ func (b *builder) stopped(key string, v Verdict) result {
 	return result{failed: b.Gate().Refusal(v.Condition, b.p.Group, key)}
 }
 
-// refusal returns why the gate keeps an entrance from a key, or nil. Unlike [path.enter] it doesn't let the key expire,
-// so it suits only entrances that don't read the key's state.
+// refusal returns the error if a key can't take this sort of input now, for example because it is locked, or else nil.
+// Unlike [path.enter] it doesn't let the key expire, so it suits only inputs that don't read the key's state.
 func (b *builder) refusal(key string, e gate.Entrance) *partition.Failed {
 	g := b.Gate()
 	return g.Refusal(g.Judge(key, e), b.p.Group, key)

@@ -26,7 +26,7 @@ func held(it *messages.Pending) *messages.Pending {
 // changed.
 type release struct {
 	resumes                   uint64 // Schedule.resumes when the walk began
-	absolute, relative, inbox uint64 // the last number in each list
+	absolute, relative, inbox uint64 // the number of the last record visited in each list of held work
 	done                      bool
 }
 
@@ -34,7 +34,7 @@ func (at release) Due(s *Survey) time.Duration {
 	return dueIf((!at.done || at.resumes != s.Partition.Jobs.resumes) && hasHeld(s.Tx))
 }
 
-// hasHeld reports whether a state has messages or reminders that are held.
+// hasHeld reports whether any messages or reminders are held back until their key can have turns again.
 func hasHeld(tx *store.Tx) bool {
 	for range messages.Held(tx, 0) {
 		return true

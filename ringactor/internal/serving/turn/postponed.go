@@ -13,14 +13,15 @@ import (
 )
 
 // A message in the inbox holds up its sender's later messages, and in a full inbox other senders' messages too. So it
-// must not wait there for something that takes another message. Its key postpones it instead, which stores it among the
-// deferred requests, and takes it up in a later turn. The key has to bound these messages and keep their order.
+// must not wait there for something that only another message can bring about. Its key postpones it instead, which
+// stores it among the deferred requests, and handles it in a later turn. The key has to bound these messages and keep
+// their order.
 
-// CanPostpone reports whether a turn handles a message from a key.
+// CanPostpone reports whether a turn may call [Postpone]: its input must be a message from a key, outside of a transaction.
 func CanPostpone(t *Turn) bool { return t.request.Pending.IsFromKey() && !t.request.IsStep }
 
-// Postpone stores the message of a turn. If it is a call, the caller gets the answer of this turn, and a
-// later refusal makes a dead letter.
+// Postpone stores the input of a turn, so that a later turn can handle it with [TakeUp]. If it is a call, the caller
+// gets the answer of this turn, and a later refusal makes a dead letter.
 func Postpone(t *Turn, order uint64, label string) {
 	open := t.invoker.deferrals.newOpenRequest(t.request)
 	open.Order, open.Label = order, label
@@ -29,7 +30,7 @@ func Postpone(t *Turn, order uint64, label string) {
 	replies.Table.Put(TxOf(t), open)
 }
 
-// PostponeWithAnswer is [Postpone], but a caller waits for the turn that takes its call up.
+// PostponeWithAnswer is like [Postpone], but a call gets its answer from the later turn that handles it.
 func PostponeWithAnswer(t *Turn, order uint64, label string) {
 	t.deferred = t.invoker.deferrals.newOpenRequest(t.request)
 	t.deferred.Order, t.deferred.Label = order, label
@@ -65,7 +66,8 @@ func TakeUp(t *Turn, open *replies.OpenRequest, handle func(proto.Message) (prot
 	return nil
 }
 
-// refusePostponed ends a postponed message as it would have ended in the inbox.
+// refusePostponed answers a postponed call with a Failure. Any other postponed message becomes a dead letter, unless an
+// operator has dropped or purged it.
 func (ds *deferrals) refusePostponed(e *changes, it *messages.Pending, why *partition.Failed) {
 	switch reason := why.GetReason(); {
 	case it.GetCall():

@@ -18,7 +18,8 @@ import (
 
 const purgedText = "an operator has purged the work of the key"
 
-// purge is one step of a purge in one partition. The keys are paused, so they add nothing meanwhile.
+// purge is one bounded step of an operator's removal of pending work from a partition. The keys are paused, so they add
+// nothing meanwhile.
 //
 // A purged key is not told of what it has lost, because a handler that tries again after a Failure would
 // start the work again. Its callers do get a Failure or a rejection. A workflow's run gets a turn in which it
@@ -26,7 +27,7 @@ const purgedText = "an operator has purged the work of the key"
 type purge struct {
 	*step
 	op      *operator
-	key     string // "" for all
+	key     string // the key to purge, or "" for all keys
 	at      *protocol.Step
 	removed []uint32
 }
@@ -62,7 +63,8 @@ func (op *operator) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, err
 	return &protocol.Stepped{Removed: p.removed}, nil
 }
 
-// hasLocks reports whether the purge has to wait for a transaction, whose commit may add work. Paused keys join no further one.
+// hasLocks reports whether the purge has to wait for a transaction, whose commit may add work. Paused keys join no new
+// transactions.
 func (p *purge) hasLocks() (bool, error) {
 	for lock := range transactions.LocksAfter(p.op.tx, "") {
 		if p.takes(lock.GetKey()) && lock.GetInDoubt() {
@@ -75,7 +77,8 @@ func (p *purge) hasLocks() (bool, error) {
 	return false, nil
 }
 
-// walk visits the next records of a table, until visit returns false. It reports whether it has ended.
+// walk visits the records of a table from where the purge last stopped, until visit returns false. It returns false if
+// the purge's step has reached its limit first, so that the next step must continue.
 func walk[R store.Record](p *purge, t *store.Table[R], prefix string, visit func(R) bool) bool {
 	for at, encoded := range t.Rows(p.op.tx).Range(prefix, string(p.at.GetPosition())) {
 		if !p.goesOn() {
@@ -96,7 +99,8 @@ func (p *purge) prefix() string {
 	return table.Prefix(p.key).String()
 }
 
-// covers reports whether a key of this kind is being purged. The report of a gap has no key, and stays.
+// covers reports whether a key of this kind is being purged. The dead letters that report messages lost in a repair have
+// no key, and are never purged.
 func (p *purge) covers(key string) bool {
 	isLeft := p.at.GetLeavesLocked() && transactions.IsLocked(p.op.tx, key)
 	return key != "" && (p.key == "" || p.key == key) && !isLeft
@@ -104,14 +108,15 @@ func (p *purge) covers(key string) bool {
 
 func (p *purge) takes(key string) bool { return p.covers(key) && p.op.base.Share.Owns(key) }
 
-// coversOther reports whether the other key of a message is being purged, too.
+// coversOther reports whether the key at the other end of a message, its sender or its receiver, is being purged too.
 func (p *purge) coversOther(it *messages.Pending) bool {
 	return it.GetOtherKind() == p.op.p.Group.Kind && p.covers(it.GetOtherKey())
 }
 
 func (p *purge) count(place string) { p.removed[messages.IndexOfPlace(place)]++ }
 
-// spares reports whether a message starts no work, but only says what has become of some.
+// spares reports whether a purge keeps a message, because it starts no work and only asks or tells what has become of
+// earlier work.
 func (p *purge) spares(it *messages.Pending) bool {
 	if it.GetPlace() == messages.DeadLetters {
 		return false
@@ -119,7 +124,8 @@ func (p *purge) spares(it *messages.Pending) bool {
 	return isInquiry(it) || isInquiryReply(it) || p.op.work.isResume(it) || p.op.hasRuns() && isOutcome(it)
 }
 
-// removeOutgoing spares the answers and the decisions that other keys are waiting for.
+// removeOutgoing removes a purged key's message from the outbox. It keeps the answers and the messages of transactions
+// that other keys are waiting for.
 func (p *purge) removeOutgoing(it *messages.Pending) bool {
 	if it.GetNumber() > p.at.GetLast() {
 		return false
@@ -133,7 +139,8 @@ func (p *purge) removeOutgoing(it *messages.Pending) bool {
 	return true
 }
 
-// removeKept leaves the messages that arrive after the first step, or it might never end.
+// removeKept removes a purged key's incoming message, activity or dead letter. It stops at the records that were added
+// after the purge began, or the purge might never end.
 func (p *purge) removeKept(it *messages.Pending) bool {
 	if it.GetNumber() > p.at.GetLast() {
 		return false
@@ -161,7 +168,7 @@ func (p *purge) removeReminder(r *reminders.Reminder) bool {
 	return true
 }
 
-// removeAwaited makes sure that the answer to a call is dropped if it still comes.
+// removeAwaited gives up a purged key's open call, so that the answer is dropped if it still comes.
 func (p *purge) removeAwaited(a *awaited.Awaited) bool {
 	if p.takes(a.GetKey()) && a.IsCall() && !a.Lingers() {
 		p.op.work.giveUpCall(a)
@@ -182,7 +189,7 @@ func (p *purge) rejectOpen(open *replies.OpenRequest) bool {
 // hasLeft reports whether nothing that the keys sent before the purge is still on its way. Whatever
 // its receivers have sent back is in their outboxes then, where the purge looks next.
 func (p *purge) hasLeft() bool {
-	if p.hasChanged() || p.op.p.Runner.SendsRemoved() { // the courier goes by what is committed
+	if p.hasChanged() || p.op.p.Runner.SendsRemoved() { // a removed message may still be sent until its removal is committed
 		return false
 	}
 	return views.HaveLeft(p.op.tx, p.at, func(it *messages.Pending) bool { return p.covers(it.GetKey()) })

@@ -23,13 +23,14 @@ const (
 	maxTimeLead = 10 * time.Second
 )
 
-// reminderPause follows a reminder on which the handler has failed.
+// reminderPause is the backoff before a reminder on which the handler has failed is delivered again.
 var reminderPause = backoff.Policy{Min: time.Second, Max: 5 * time.Minute}
 
 // timers adds, replaces and removes reminders, and computes when they repeat. It runs no turns: see [dueReminders].
 type timers struct{ *builder }
 
-// unheld returns a reminder with the time at which it was due.
+// unheld returns a reminder with its original due time, which is replaced by a marker while the reminder waits for a
+// paused or locked key.
 func unheld(r *reminders.Reminder) *reminders.Reminder {
 	if r.GetId().GetDueMs() != reminders.HeldMs {
 		return r
@@ -109,7 +110,7 @@ func (ts *timers) keepOverdue(turn *Turn, e *changes) {
 			untouched[r.GetName()] = true // a new id would void a delivery that is on its way
 		default:
 			r.Id.DueMs, r.Id.Relative = old.GetId().GetDueMs(), old.GetId().GetRelative()
-			if isHeld { // the key has a turn, so nothing holds it any more
+			if isHeld { // the key is having a turn, so the reminder need not wait for it any more
 				r.Id.DueMs = old.GetHeldDueMs()
 			}
 			r.ExpectedMs, r.Failures = old.GetExpectedMs(), old.GetFailures()
@@ -127,8 +128,8 @@ func ceilMilli(t time.Time) int64 {
 	return min(max(t.Unix(), -limit), limit)*1000 + int64(t.Nanosecond()+999_999)/1_000_000
 }
 
-// repetition returns the reminder that follows one that is delivered, nil if it doesn't repeat.
-// Times that have passed are left out.
+// repetition returns the next occurrence of a delivered reminder, or nil if it doesn't repeat. Times that have passed
+// are skipped.
 func (ts *timers) repetition(delivered *reminders.Reminder) (*reminders.Reminder, error) {
 	var next *reminders.Reminder
 	switch id, clock := delivered.GetId(), ts.Entry.Clock; {
@@ -138,7 +139,7 @@ func (ts *timers) repetition(delivered *reminders.Reminder) (*reminders.Reminder
 		next = ts.newReminder(delivered.GetKey(), delivered.GetMessage(), ts.Entry.TimeMs+wait, true)
 	case delivered.GetCron() != "":
 		after := clock.GetWallMs()
-		if !id.GetRelative() { // as it is after a failure
+		if !id.GetRelative() { // a cron reminder is only relative when it is retried after a failure
 			after = max(after, id.GetDueMs())
 		}
 		at, err := reminders.NextCron(delivered.GetCron(), time.UnixMilli(after))
@@ -162,12 +163,12 @@ func (ts *timers) inherit(r, from *reminders.Reminder) {
 	}
 }
 
-// isNew reports whether this batch has added a reminder.
+// isNew reports whether the reminder with this id was added by this batch.
 func (ts *timers) isNew(id *reminders.ReminderID) bool {
 	return id.GetNumber() > reminders.Last.Get(ts.base.Tx())
 }
 
-// earlierReminder returns a reminder from before this batch, nil if it no longer waits.
+// earlierReminder returns the reminder with an id if it was set before this batch and still exists, and otherwise nil.
 func (ts *timers) earlierReminder(id *reminders.ReminderID) *reminders.Reminder {
 	if ts.isNew(id) {
 		return nil
@@ -185,8 +186,8 @@ func (ts *timers) addReminder(r *reminders.Reminder) {
 	reminders.Table.Put(ts.tx, r)
 }
 
-// removeReminders removes reminders that wait. An entry removes before it adds, so one that this batch
-// has added is taken out of the entry instead.
+// removeReminders removes stored reminders. Replicas apply an entry's removals before its additions, so a reminder that
+// this batch has added is taken out of the additions instead.
 func (ts *timers) removeReminders(ids ...*reminders.ReminderID) {
 	var withdrawn []uint64
 	for _, id := range ids {
@@ -208,7 +209,8 @@ func (ts *timers) removeReminders(ids ...*reminders.ReminderID) {
 	}
 }
 
-// replacedBy returns the reminders that a turn removes: all of its key, or those with its names.
+// replacedBy returns the reminders that a turn removes: all reminders of its key, or those that it cancels or sets again
+// by name.
 func (ts *timers) replacedBy(key string, e changes) (ids []*reminders.ReminderID) {
 	if e.cancelled {
 		return slices.Collect(reminders.OfKey(ts.tx, key, nil))

@@ -17,13 +17,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// minRandomIDRetention lets a router find a late answer although the kind keeps ids only briefly.
+// minRandomIDRetention is the least time for which the answer to a deferred request without an id of the app is stored.
+// It lets the router fetch that answer even if the kind keeps request ids only briefly.
 const minRandomIDRetention = time.Minute
 
 // LateReply is the answer to a deferred request.
 type LateReply struct {
 	Token string
-	Reply *protocol.Reply // nil if it isn't at hand
+	Reply *protocol.Reply // nil if the answer has to be looked up by its token
 }
 
 // deferrals keeps the requests and calls whose answers come from a later turn. The entry that removes such a request
@@ -94,25 +95,27 @@ func (ds *deferrals) encodeReplies(turn *Turn, e *changes) error {
 	return nil
 }
 
-// excessError refuses a request that its key has no room to defer.
+// excessError fails a turn that defers its answer when its key already has the most deferred requests allowed.
 type excessError struct{ error }
 
 func (e excessError) Unwrap() error { return e.error }
 
-// rejectAll rejects the open requests of a key that is deleted, the postponed ones in their order. spared may be nil.
+// rejectAll rejects the deferred requests of a key that is being deleted, except for spared, which may be nil. Postponed
+// messages are rejected in their order.
 func (ds *deferrals) rejectAll(e *changes, key string, spared *replies.OpenRequest) {
 	if spared == nil && replies.Table.Len(cmp.Or(e.tx, ds.tx)) == 0 {
 		return
 	}
 	deleted, size := protocol.NewFailed(partition.CodeRejected, replies.ReasonDeleted, "the key was deleted before it answered"), 0
-	// The body of a loop over an iterator is a closure, which would move the changes of every turn to the heap.
+	// Collect first: the body of a loop over an iterator is a closure, which would move the changes of every turn to the heap.
 	all := slices.Collect(replies.Of(ds.fork(e), key))
 	slices.SortStableFunc(all, func(a, b *replies.OpenRequest) int { return cmp.Compare(a.GetOrder(), b.GetOrder()) })
 	for _, open := range all {
 		if spared != nil && open.GetNonce() == spared.GetNonce() {
 			continue
 		}
-		// A Failure repeats the message of its call, but large ones must not keep the key from being deleted.
+		// A Failure contains the message of its call. Large messages are left out, so that they can't keep the key from
+		// being deleted.
 		message := open.GetRequest().GetMessage()
 		size += len(message.GetValue())
 		if size > protocol.MaxMessage && open.GetRequest().GetCall() {
@@ -122,7 +125,7 @@ func (ds *deferrals) rejectAll(e *changes, key string, spared *replies.OpenReque
 	}
 }
 
-// closeRequest gives an open request its answer or its failure.
+// closeRequest removes a deferred request, and adds its answer or its failure to a turn's changes.
 func (ds *deferrals) closeRequest(e *changes, open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
 	replies.Table.Delete(ds.fork(e), open.Position())
 	request := open.GetRequest()
@@ -154,7 +157,7 @@ func (ds *deferrals) endRequest(open *replies.OpenRequest, answer *anypb.Any, fa
 	ds.addReplies(e)
 }
 
-// addReplies adds the late answers of a turn to the entry.
+// addReplies adds a turn's answers to deferred requests and calls to the entry, and its dead letters too.
 func (ds *deferrals) addReplies(e changes) {
 	for _, id := range e.ids {
 		requestids.Table.Put(ds.tx, id)
@@ -172,7 +175,7 @@ func (ds *deferrals) addReplies(e changes) {
 	}
 }
 
-// awaitReply answers a protocol.AwaitReply.
+// awaitReply answers a router that asks for the reply to a deferred request. If there is none yet, it returns the token again.
 func (ds *deferrals) awaitReply(r *Request) (*anypb.Any, *partition.Failed) {
 	var m protocol.AwaitReply
 	if err := m.UnmarshalVT(r.Message.GetValue()); err != nil {

@@ -33,7 +33,7 @@ type Request struct {
 	ID        []byte // the request id that the app has given it, if any
 	OfRuntime bool   // it is for the partition, and not for a key
 	Modulus   uint32 // see protocol.Request
-	// IDOnlyForChanges keeps a read from being stored under its ID.
+	// IDOnlyForChanges says that the answer is stored under ID only if the request changes something.
 	IDOnlyForChanges bool
 	// Timeout is for how long its caller waits, or 0 if that is unknown. Waited is how much of it has passed.
 	Timeout, Waited time.Duration
@@ -43,24 +43,25 @@ type Request struct {
 	Job       func(*Batch, *Request) // work of the leader itself
 	Pending   *messages.Pending      // the message that the turn handles
 	Delivered *reminders.Reminder    // the reminder that the turn handles
-	IsStep    bool                   // it is one key's share of a transaction or an import
+	IsStep    bool                   // the request is one key's part of a transaction or an import
 
-	// isStepOfRequest says that a router's request has begun its transaction, and not a key.
+	// isStepOfRequest says that this step's transaction was begun by a router's request, and not by a key.
 	isStepOfRequest bool
 
 	// Alone gives the request an entry of its own, because a shared entry was too large.
 	Alone bool
-	// Refusal is the answer in place of the handler's, unless the request has already taken effect.
+	// Refusal, if set, is the error that the request gets without running the handler. A request that has already taken
+	// effect gets its earlier answer instead.
 	Refusal *partition.Failed
 }
 
 // hasCaller reports whether anybody waits for the answer of a request's turn.
 func (r *Request) hasCaller() bool { return r.Caller != nil || r.IsStep || r.Pending.GetCall() }
 
-// Caller is one process of a router, as a leader knows it during its term.
+// Caller is what a leader knows, during its term, about the router of one node. A node that restarts gets a new Caller.
 type Caller struct {
 	Node, Incarnation uint64
-	// Answered is the number up to which the router has its answers.
+	// Answered is the request number up to which the router needs no more answers.
 	Answered uint64
 	// Ended says that the node has restarted, and its new router has replaced this one.
 	Ended bool
@@ -72,8 +73,8 @@ type Caller struct {
 // TimeRanOut is the Refusal of a request that has waited for too long.
 var TimeRanOut = &partition.Failed{Code: partition.CodeUnavailable, Message: "the request waited for its turn until its time ran out, and had no effect"}
 
-// Run evaluates a request. The reply is nil if none is expected. It may leave only once the entry is
-// committed, or for a batch without changes once the leadership is confirmed.
+// Run evaluates a request. The reply is nil if none is expected. It may be sent only once the entry is committed, or for
+// a batch without changes once the leadership is confirmed.
 func (b *Batch) Run(r *Request) *protocol.Reply {
 	reply := b.evaluate(r)
 	b.size += reply.SizeVT()
@@ -106,7 +107,7 @@ func (b *Batch) evaluate(r *Request) *protocol.Reply {
 	}
 	switch session := sessions.Of(b.base.Tx(), r.Caller.Node); {
 	case !b.base.Share.Owns(r.Key):
-		return nil // the router sends it to the child once it knows of the split
+		return nil // a split has moved the key, and the router will send the request to the new partition
 	case r.Caller.Ended || session.GetIncarnation() > r.Caller.Incarnation:
 		return nil // no answer is expected, and the session belongs to a later process
 	case r.Number <= r.Caller.Answered:
@@ -133,7 +134,7 @@ func (b *Batch) evaluate(r *Request) *protocol.Reply {
 	return reply
 }
 
-// handle evaluates a request that has no answer yet. command is its message if it is an operator's.
+// handle evaluates a router's request that has no answer yet. command is the decoded message of an operator's request, or nil.
 func (b *Batch) handle(r *Request, command proto.Message) *protocol.Reply {
 	if reply := b.ids.checkID(r); reply != nil {
 		return reply
@@ -150,7 +151,7 @@ func (b *Batch) handle(r *Request, command proto.Message) *protocol.Reply {
 	return reply
 }
 
-// dispatch gives a router's request to the part that it is for.
+// dispatch passes a router's request to the key's handler, or to the part of the batch that serves its type of message.
 func (b *Batch) dispatch(r *Request, command proto.Message) result {
 	switch {
 	case r.Refusal != nil:

@@ -19,7 +19,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// sharedAnswerBytes is the size from which an entry has one copy of an answer for session and id.
+// sharedAnswerBytes is the size from which an entry contains an answer only once, and the record of the request id
+// refers to the copy in the client session.
 const sharedAnswerBytes = 64 << 10
 
 // reasonReusedID is documented with ringactor.StrictRequestIDs.
@@ -32,13 +33,14 @@ type requestIDs struct {
 	report *report
 }
 
-// checkID returns the answer to a request whose id keeps it from being handled, otherwise nil.
+// checkID returns the earlier answer if the key has already seen a request's id, or an error if the id can't be used. It
+// returns nil if the request is to be handled.
 func (ri *requestIDs) checkID(r *Request) *protocol.Reply {
 	if len(r.ID) == 0 {
 		return nil
 	}
 	first := requestids.Get(ri.tx, r.Key, r.ID)
-	if protocol.IsAborted(first.GetReply().GetMessage()) { // it had no effect, and was only kept for its caller
+	if protocol.IsAborted(first.GetReply().GetMessage()) { // an aborted transaction had no effect, so its id may be reused
 		first = nil
 	}
 	if open := replies.ByID(ri.tx, r.Key, r.ID); open != nil {
@@ -61,7 +63,8 @@ func (ri *requestIDs) checkID(r *Request) *protocol.Reply {
 	return nil
 }
 
-// compareInputs reports a request whose id the key has had with another input, and returns its refusal if the kind wants one.
+// compareInputs warns if a request reuses an id with a different input. first is the hash of the earlier input. It
+// returns an error only if the kind has strict request ids.
 func (ri *requestIDs) compareInputs(r *Request, first uint64) *partition.Failed {
 	if hash := ri.inputHash(r); first == 0 || hash == 0 || hash == first {
 		return nil
@@ -75,8 +78,8 @@ func (ri *requestIDs) compareInputs(r *Request, first uint64) *partition.Failed 
 }
 
 // inputHash returns the hash that is stored in RequestID.Input, so its result must never change. It leaves out all that
-// may differ between two attempts of one request: the writers of plain values, and the run that a workflow's handle
-// names.
+// may differ between two attempts of one request: the description of the sender's Go type, and the run that a workflow's
+// handle names.
 func (ri *requestIDs) inputHash(r *Request) uint64 {
 	if len(r.ID) == 0 || ri.level < featurelevel.Senders {
 		return 0
@@ -94,7 +97,7 @@ func (ri *requestIDs) inputHash(r *Request) uint64 {
 	return xxhash.Sum64(value)
 }
 
-// valueForRun returns the app's value in a message for one particular run.
+// valueForRun extracts the app's value from the JSON envelope that addresses a message to one particular run of a workflow.
 func valueForRun(text []byte) []byte {
 	for name, value := range jsonsplit.Members(text) {
 		if string(name) == `"Value"` {

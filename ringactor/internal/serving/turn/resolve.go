@@ -34,7 +34,7 @@ func (op *operator) resolve(m *protocol.Resolve) error {
 
 const droppedText = "an operator has dropped it"
 
-// drop removes a pending record. A key that waits for it gets a Failure.
+// drop removes a message, an activity or a dead letter for an operator. A key that waits for its outcome gets a Failure.
 func (op *operator) drop(it *messages.Pending) {
 	text := withLastError(droppedText, it)
 	op.remove(it)
@@ -45,12 +45,12 @@ func (op *operator) drop(it *messages.Pending) {
 		op.inbox.enqueue(op.work.resultOf(it, failureOf(op.inputOf(it), messages.ReasonDropped, text)))
 	case it.GetCall():
 		op.outbox.answerCall(it, op.refusalOf(it, messages.ReasonDropped, text))
-	case it.GetPlace() == messages.Inbox || !op.work.isResume(it): // as a dead letter, that very message has ended processes
+	case it.GetPlace() == messages.Inbox || !op.work.isResume(it): // don't resend a wake-up that has crashed processes
 		op.work.wakeRun(it.GetKey())
 	}
 }
 
-// remove removes a pending record, and tells nobody.
+// remove removes a message, an activity or a dead letter, without telling a key that waits for its outcome.
 func (op *operator) remove(it *messages.Pending) {
 	switch it.GetPlace() {
 	case messages.Inbox:
@@ -62,7 +62,8 @@ func (op *operator) remove(it *messages.Pending) {
 	}
 }
 
-// retry makes a pending record due at once. A dead letter goes after the messages between its keys.
+// retry makes a message or an activity due at once. A dead letter is queued again, after the other messages between its
+// two keys.
 func (op *operator) retry(it *messages.Pending) error {
 	switch {
 	case it.GetWaits():
@@ -75,7 +76,7 @@ func (op *operator) retry(it *messages.Pending) error {
 	case it.GetOutgoing():
 		op.Change(entry.Remove(it.GetNumber()))
 		op.outbox.post(op.move(it, messages.Outbox))
-	case !op.room().inboxTakes() && messages.HasRoom(op.tx, messages.DeadLetters): // if both are full, one must move
+	case !op.room().inboxTakes() && messages.HasRoom(op.tx, messages.DeadLetters): // two full queues must not block each other
 		return &partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull, Message: "the partition's inbox is full: retry or drop its messages first"}
 	default:
 		op.Change(entry.Remove(it.GetNumber()))
@@ -115,13 +116,12 @@ func (op *operator) resolveSelected(r *Request, m *protocol.ResolvePending) (*pr
 		out.Next = next
 	}
 	if out.Count > 0 {
-		return out, nil // the next page meets the error again
+		return out, nil // report the progress; the request for the next page will get any error again
 	}
 	return out, err
 }
 
-// canResolve reports whether something is still there, and is of a sort that can be retried or
-// dropped.
+// canResolve reports whether a listed message, activity or reminder still exists, and an operator may retry or drop it.
 func (op *operator) canResolve(p views.Waiting, drop bool) bool {
 	if p.Pending == nil {
 		return op.timers.earlierReminder(p.Reminder.GetId()) != nil

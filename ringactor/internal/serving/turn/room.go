@@ -11,9 +11,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Only a request from outside is refused for lack of room. Work that was accepted waits for it, in the
-// inbox. The queues of all partitions on a node share its budget for state, and each step may use more
-// of it than the one that feeds it. So work can always move on, and the states keep some room.
+// Only a request from outside is refused for lack of room. Work that was accepted waits for room, in the inbox. The
+// queues of all partitions on a node share its budget for state. These constants say up to how many quarters of that
+// budget each stage may add work. A stage may use more than the one that feeds it, so work can always move on, and the
+// keys' states keep some room.
 const (
 	requestQuarters = 1 // a request from outside that adds work
 	turnQuarters    = 2 // a turn that adds more work than it handles
@@ -21,10 +22,11 @@ const (
 )
 
 const (
-	// longFactor times a kind's OutboxLimit is a long outbox, and the most that one turn may add.
+	// longFactor times a kind's OutboxLimit is the number of messages from which an outbox counts as long. It is also
+	// the most messages, or activities, that one turn may add.
 	longFactor = 2
-	// fanOut is the number of messages above which a turn waits for a long outbox. Smaller turns would
-	// only wait for the backlog of other keys.
+	// fanOut is the most messages that a turn may send without waiting for a long outbox to shrink. Turns with fewer
+	// messages would only wait for the backlog of other keys.
 	fanOut = 16
 	// sizeSlack is by how many bytes a turn's one message may exceed the message that it handles,
 	// without counting as more work.
@@ -36,11 +38,11 @@ const (
 type Queues interface {
 	// OtherQueues returns the messages.QueuedBytes of the other partitions on this node.
 	OtherQueues() int64
-	// Drains reports whether the oldest message of an outbox has changed lately.
+	// Drains reports whether an outbox is making progress, which means that its oldest message has changed lately.
 	Drains(tx *store.Tx) bool
 	// BacklogOf returns a recent result of messages.BacklogOf.
 	BacklogOf(tx *store.Tx, place messages.Place) messages.Backlog
-	// IsCrowded reports whether the receiver of an outgoing message has a long backlog from its key.
+	// IsCrowded reports whether the receiver of an outgoing message has a long backlog from the same sender.
 	IsCrowded(it *messages.Pending) bool
 }
 
@@ -53,7 +55,7 @@ type Room struct {
 
 func (b *builder) room() Room { return Room{b.p, b.tx, b.allowance.budget} }
 
-// exceeds reports whether the queues take so many quarters of the budget.
+// exceeds reports whether the queues of all partitions on the node use at least the given quarters of its budget for state.
 func (r Room) exceeds(quarters int64) bool {
 	budget, ok := r.Budget.(interface{ StateLimit() uint64 })
 	return ok && messages.QueuedBytes(r.Tx)+r.Partition.Runner.OtherQueues() >= int64(budget.StateLimit()/4)*quarters //nolint:gosec // at most 1<<62
@@ -63,22 +65,22 @@ func (r Room) hasAny(count int) bool {
 	return max(messages.UsageOf(r.Tx, messages.Outbox).Count, messages.UsageOf(r.Tx, messages.Activities).Count) >= count
 }
 
-// RefusesRequests reports whether no request from outside may add work.
+// RefusesRequests reports whether the queues are too full for a request from outside to add messages or activities.
 func (r Room) RefusesRequests() bool {
 	return r.exceeds(requestQuarters) || r.hasAny(messages.MaxOpen/2)
 }
 
-// IsFull reports whether no turn may add more work than it handles.
+// IsFull reports whether the queues are so full that a turn may only replace the message it handles with one of about that size.
 func (r Room) IsFull() bool { return r.exceeds(turnQuarters) || r.hasAny(messages.MaxOpen) }
 
-// isDraining reports whether the outbox is long and will soon be shorter. Nothing waits for one that
-// doesn't drain, because its receiver may be waiting for this partition.
+// isDraining reports whether the outbox is long, but its messages are being delivered. Turns don't wait for an outbox
+// that is stuck, because its receiver may be waiting for this partition.
 func (r Room) isDraining() bool {
 	u := messages.UsageOf(r.Tx, messages.Outbox)
 	return (u.Count >= longFactor*r.Partition.Settings.OutboxLimit || u.Bytes >= longFactor*messages.OutboxBytes) && r.Partition.Runner.Drains(r.Tx)
 }
 
-// AdmitsAll reports whether no turn of a message would have to wait.
+// AdmitsAll reports whether the queues have enough room that no message has to wait for its turn, whatever that turn sends.
 func (r Room) AdmitsAll() bool { return !r.IsFull() && !r.isDraining() }
 
 func (r Room) inboxTakes() bool {
@@ -117,7 +119,8 @@ func (w *writer) checkRoom(r *Request, e changes) error {
 	return nil
 }
 
-// checkRequest refuses a request from outside at a backlog, unless a few other keys have caused that.
+// checkRequest refuses a request from outside that would add to a long queue of messages or activities, unless a few
+// other keys have caused that backlog.
 func (w *writer) checkRequest(key string, e changes, sent, started int) error {
 	if w.room().RefusesRequests() {
 		return noRoom("the queues of the partition's node are full")

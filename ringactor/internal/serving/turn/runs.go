@@ -39,7 +39,8 @@ func LacksLevelLifecycle(what string) error {
 // Fail makes a turn fail when its handler returns.
 func Fail(t *Turn, why error) { t.fail("%v", why) }
 
-// Panicked returns the error for a panic that a handler has recovered. The runtime treats it as the handler's own.
+// Panicked returns the error for a panic that a handler has recovered. If the handler returns it, the runtime acts as if
+// the handler had panicked.
 func Panicked(text, stack string) error {
 	return &panicError{protocol.Failedf(partition.CodePanicked, "%s", text).AsError(), cmp.Or(stack, "unknown")}
 }
@@ -57,21 +58,21 @@ func RandomNumber(t *Turn) uint64 { return t.invoker.p.Runner.RandomNumber() }
 // WithID gives an activity an id in place of a random one.
 func WithID(id string) Option { return Option{func(w *work) { w.id = id }} }
 
-// Urge lets a turn pass long queues and the budget of the state, because it ends work.
+// Urge exempts a turn from the limits on queues and from the node's budget for state. It is for turns that stop work.
 func Urge(t *Turn) { t.urgent = true }
 
-// Arrived describes the outcome that a turn handles.
+// Arrived describes the outcome of a call or an activity, as the input of a workflow's turn.
 type Arrived struct {
-	// Message is the result or the *Failure. It is nil if a late message has neither.
+	// Message is the result or the *Failure. It can be nil if Late is set.
 	Message proto.Message
-	// Late says that the key has had a Failure for this work already, or that the work goes on.
+	// Late marks a messages.Late: news of work for which the key has already had a Failure, or of a call that is still open.
 	Late bool
 	// Refused says that a call has had no effect.
 	Refused    bool
 	ActivityID string
 }
 
-// ArrivedIn returns the outcome in the message of a turn.
+// ArrivedIn interprets the input of a turn as the outcome of a call or an activity.
 func ArrivedIn(t *Turn, message proto.Message) (a Arrived, err error) {
 	packed := t.request.Message
 	a.Message = message
@@ -98,8 +99,8 @@ type Stage uint8
 // The stages.
 const (
 	Open      Stage = iota // its outcome has not reached the key
-	Lingering              // it was given up, but may still take effect
-	Deferred               // it was given up and has had its turn, but may still be answered
+	Lingering              // the key has given the work up, but it may still take effect
+	Deferred               // the key has given the call up; the receiver has handled it, and may still answer
 )
 
 // Work is a call or an activity of a key.
@@ -108,8 +109,8 @@ type Work struct {
 	Stage Stage
 }
 
-// WorkOf returns the named work of a turn's key. That includes what the turn has started so far, but not the
-// work whose outcome it handles.
+// WorkOf returns the unfinished calls and activities of a turn's key, with their names. That includes what the turn has
+// started so far, but not the work whose outcome it handles.
 func WorkOf(t *Turn) (all []Work) {
 	tx, handled := TxOf(t), t.request.Pending
 	for a := range awaited.Of(tx, t.key) {
@@ -150,7 +151,7 @@ func HasReminders(t *Turn) bool {
 	return false
 }
 
-// KeepsReminder is [HasReminder], unless the turn has cancelled or replaced that reminder.
+// KeepsReminder reports whether the key had a reminder with a name before the turn, which the turn hasn't cancelled or replaced.
 func KeepsReminder(t *Turn, name string) bool {
 	return !t.cancelled && !t.replaced[name] && HasReminder(t, name)
 }
@@ -158,7 +159,7 @@ func KeepsReminder(t *Turn, name string) bool {
 // Failing describes an activity that is being retried.
 type Failing struct {
 	Attempts int
-	Error    string // of the last one
+	Error    string // the error of the last attempt
 }
 
 // FailingOf returns the key's activities that have failed attempts, by name.
@@ -172,8 +173,8 @@ func FailingOf(t *Turn) map[string]Failing {
 	return all
 }
 
-// AwaitAgain waits for the answer to the key's call with a name, as if the turn had made that call with
-// these options. It returns false if the call has left no record.
+// AwaitAgain makes a key wait again for the answer to its earlier call with this name, with the timeout in options. It
+// sends nothing, and returns false if the call is no longer tracked.
 func AwaitAgain(t *Turn, name string, options ...Option) bool {
 	for a := range awaited.Named(TxOf(t), t.key, name) {
 		a.Lingering, a.DeadlineMs = nil, 0
@@ -186,7 +187,8 @@ func AwaitAgain(t *Turn, name string, options ...Option) bool {
 	return false
 }
 
-// Forget removes the lingering records of the key's work with a name. Nothing further arrives for those.
+// Forget stops tracking the calls and activities with this name that the key has given up. The key gets no messages.Late
+// for them.
 func Forget(t *Turn, name string) {
 	for _, a := range slices.Collect(awaited.Named(TxOf(t), t.key, name)) {
 		if a.Lingers() {

@@ -15,11 +15,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// serve answers the requests of the runtime that can be repeated freely, and so need no session.
-// For the others it returns no reply, but their message.
+// serve answers the requests of the runtime that can be repeated freely, and so need no client session. For any other
+// request it returns the decoded message instead of a reply.
 func (b *Batch) serve(r *Request) (*protocol.Reply, proto.Message) {
 	reply := &protocol.Reply{Number: r.Number}
-	if overload.Is(r.Refusal) { // it is a query
+	if overload.Is(r.Refusal) { // of the runtime's requests, only queries are refused for overload
 		reply.Failed = r.Refusal
 		return reply, nil
 	}
@@ -71,7 +71,7 @@ func (b *Batch) serve(r *Request) (*protocol.Reply, proto.Message) {
 	return reply, nil
 }
 
-// view shows the state before this batch.
+// view returns a read-only view of the partition as it was before this batch, for answering queries.
 func (b *builder) view() *views.Partition {
 	return &views.Partition{
 		State: &b.base, Settings: &b.p.Settings, Directory: b.p.Directory(), Low: b.p.Low,

@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// Never is the time until work that isn't planned.
+// Never is what [Progress.Due] returns for a job that has no work ahead.
 const Never = time.Duration(math.MaxInt64)
 
 // Job is background work of a partition. It goes on in small steps, one at a time, between the turns of keys.
@@ -31,13 +31,13 @@ type Progress interface {
 	Step(b *Batch, r *Request) (Progress, Rest)
 }
 
-// Needs says what a job can't do without. Each value includes those before it.
+// Needs is the condition that a partition must meet before a job may run. Each value includes those before it.
 type Needs uint8
 
 // The needs of jobs.
 const (
 	NeedsLeader Needs = iota
-	NeedsKeys         // the partition isn't being filled or sealed by a split
+	NeedsKeys         // no split keeps the partition's keys from having turns
 	NeedsKind         // the program has the kind, and all nodes have featurelevel.Work
 	NeedsApp          // the app's code isn't paused
 )
@@ -46,9 +46,9 @@ const (
 type Rest struct {
 	// Pause is for a job that can't get further at the moment.
 	Pause time.Duration
-	// Gather lets work collect, so that it shares an entry.
+	// Gather is a wait that lets more work come due, so that one log entry covers all of it.
 	Gather time.Duration
-	// Yield is the multiple of the step's own time for which the job rests while there are requests.
+	// Yield gives way to requests: while there are any, the job rests for Yield times as long as its step took.
 	Yield int
 }
 
@@ -92,7 +92,7 @@ func dueIf(hasWork bool) time.Duration {
 	return Never
 }
 
-// dueAt returns the time between two readings of a clock, and Never if that is centuries.
+// dueAt returns the time from nowMs until atMs. That is 0 if atMs has passed, and Never if a Duration can't hold it.
 func dueAt(atMs, nowMs int64) time.Duration {
 	if atMs >= nowMs+Never.Milliseconds() {
 		return Never
@@ -108,7 +108,7 @@ type Schedule struct {
 	resumes uint64
 }
 
-// Task is a job in a schedule.
+// Task is a background job together with its progress on this leader.
 type Task struct {
 	needs     Needs
 	at        Progress
@@ -122,7 +122,8 @@ func (s *Schedule) Add(j Job) { s.added, s.tasks = append(slices.Clip(s.added), 
 // Reset takes all jobs back to their start, as at the end of a term. The steps that have begun are forgotten.
 func (s *Schedule) Reset() { s.tasks = nil }
 
-// NotePauses is called when an entry may have paused or resumed something.
+// NotePauses restarts the job that releases the work of resumed keys. Call it when an entry may have paused or resumed
+// something.
 func (s *Schedule) NotePauses() { s.resumes++ }
 
 // Planned iterates over the jobs that have a next step, with the time until that may begin.
@@ -152,12 +153,12 @@ func (t *Task) Begin() Progress {
 	return t.at
 }
 
-// End is called when a step has taken effect.
+// End records a job's progress once its step has taken effect. The next step may begin at notBefore.
 func (t *Task) End(next Progress, notBefore time.Duration) {
 	t.at, t.busy, t.notBefore = next, false, notBefore
 }
 
-// ProgressOf returns how far the job of a type has got.
+// ProgressOf returns the progress of the job whose Progress has type P, or the zero value if there is no such job.
 func ProgressOf[P Progress](s *Schedule) (none P) {
 	for _, t := range s.tasks {
 		if at, ok := t.at.(P); ok {

@@ -20,27 +20,30 @@ import (
 // the records of its parent, and sweep away the records of keys that have moved.
 type splitter struct{ *builder }
 
-// isFill reports whether a request is a split.Fill.
+// isFill reports whether a request carries records that a split copies from the parent partition to the child.
 func isFill(r *Request) bool {
 	return r.OfRuntime && r.Message.MessageName() == "rivven.effects.v1.Fill"
 }
 
-// IsForFilling reports whether a child may evaluate a request before it has its keys. Any other request comes from a
-// router that already knows that the split is complete, and waits until this node knows it too. A handover must not
-// wait: it may be meant for a child that was cancelled, and would hold up the fills for ever.
+// IsForFilling reports whether a partition may evaluate a request while a split is still copying its keys to it. Any
+// other request comes from a router that already knows that the split is complete, and waits until this node knows it
+// too. A former leader's handover of attempts must not wait: it may be meant for the child of a cancelled split, and
+// would hold up the copy for ever.
 func IsForFilling(r *Request) bool {
 	return r.Job != nil || isFill(r) || r.OfRuntime && r.Message.MessageName() == "rivven.effects.v1.Handover"
 }
 
-// Takes reports whether the batch may evaluate a request.
+// Takes reports whether the batch may evaluate a request. Most requests have to wait while a split fills this partition.
 func (sp *splitter) Takes(r *Request) bool { return !sp.filling || IsForFilling(r) }
 
-// fits reports whether the sender of a request of the runtime knows which keys the partition has.
+// fits reports whether a request to the whole partition was sent with an up-to-date view of its splits, and so of the
+// keys it owns.
 func (sp *splitter) fits(r *Request) bool {
 	return r.Modulus == sp.base.Share.GetModulus() || isFill(r)
 }
 
-// takeFill adds the records of a Fill to a child if it is the next one.
+// takeFill stores a chunk of the records that a split copies to this partition, if it is the next in sequence. The
+// answer tells the parent how far the copy has got.
 func (sp *splitter) takeFill(r *Request, m *split.Fill) (*split.Filled, *partition.Failed) {
 	share := sp.share()
 	order := cmp.Or(cmp.Compare(m.GetSource(), share.GetFilledBy()), cmp.Compare(m.GetAttempt(), share.GetAttempt()))
@@ -89,7 +92,7 @@ func (sp *splitter) addFill(m *split.Fill) *partition.Failed {
 		}
 	}
 	if budget := sp.allowance.budget; budget != nil {
-		if err := budget.Admit(0); err != nil { // the records count with the parent
+		if err := budget.Admit(0); err != nil { // no growth: the records are already counted for the parent partition
 			return protocol.NewFailed(partition.CodeBusy, consensus.ReasonOverBudget, err.Error())
 		}
 	}
@@ -97,7 +100,7 @@ func (sp *splitter) addFill(m *split.Fill) *partition.Failed {
 	sp.Entry.Clock, sp.Entry.TimeMs = clock.GetClock(), max(sp.Entry.TimeMs, clock.GetTimeMs())
 	share := proto.CloneOf(sp.share())
 	share.Position++
-	// The child notes that it has all its records, so that a repair can tell it from one that lacks keys.
+	// The child of the split notes that it has all its records, so that a repair can tell it from a child that still lacks keys.
 	if slices.ContainsFunc(parts, split.EndsCopy) {
 		share.Modulus = sp.p.Directory().Kind(sp.p.Group.Kind).FirstModulus(share.Partition)
 	}
@@ -110,7 +113,7 @@ func (sp *splitter) setShare(share *keymap.Share) {
 	sp.Entry.Share = share
 }
 
-// share returns the share after the changes so far.
+// share returns which keys the partition owns, and how far a split has got, after the batch's changes so far.
 func (sp *splitter) share() *keymap.Share { return cmp.Or(sp.Entry.Share, sp.base.Share) }
 
 func (sp *splitter) addParts(parts ...*entry.Entry) {
@@ -120,17 +123,17 @@ func (sp *splitter) addParts(parts ...*entry.Entry) {
 	}
 }
 
-// Reshare makes the batch one that changes only the share, and what follows from that. It reports
-// whether the partition has other keys then.
+// Reshare sets the partition's share, which says which keys it owns. The batch must evaluate nothing else. It reports
+// whether the set of keys has changed.
 func (sp *splitter) Reshare(next *keymap.Share) (moved bool) {
 	old := sp.base.Share
 	sp.setShare(next)
 	moved = next.GetModulus() != old.GetModulus() || old.GetFilledBy() != 0 || old != nil && old.GetPartition() != next.GetPartition()
 	if moved && epochs.Present(sp.tx) != nil {
-		sp.beginEpoch() // or both halves would give out the same numbers in one epoch
+		sp.beginEpoch() // or both halves of the split would give out the same message numbers in one epoch
 	}
-	// A repair may have made this child of an ancestor's state. The reports of gaps in that have no key,
-	// and belong to the ancestor.
+	// A repair may have rebuilt this partition from the state of one that it was split from. The dead letters without a
+	// key, which report lost messages, belong to that ancestor, so they are removed here.
 	g := sp.p.Group
 	if _, isChild := sp.p.Directory().Kind(g.Kind).Parent(g.Partition); isChild && old.GetPartition() != g.Partition {
 		for it := range messages.KeptFor(sp.tx, "") {
@@ -140,12 +143,12 @@ func (sp *splitter) Reshare(next *keymap.Share) (moved bool) {
 	return moved
 }
 
-// Sweep removes the next records of keys that the partition doesn't own, and returns where to go on.
+// Sweep removes some more records of the keys that a split has moved away, and returns the position at which to continue.
 func (sp *splitter) Sweep(from split.Sweep) split.Sweep {
 	switch {
 	case !sp.share().GetSweeps():
 		return split.Sweep{}
-	case len(sp.Entry.Parts) > 0: // they are not in the base
+	case len(sp.Entry.Parts) > 0: // the sweep reads the state before the batch, which lacks these changes
 		return from
 	}
 	parts, done := from.Step(sp.base.Tx(), sp.share(), sp.p.Low)

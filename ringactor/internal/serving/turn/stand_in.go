@@ -8,15 +8,16 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// A stand-in leads a partition whose kind the program doesn't have. Deciding a transaction needs no handler: a new
-// prepare is refused in the log, and a commit applies the stored intent. All other work waits for the kind to return.
+// A stand-in leads a partition whose kind this node's program doesn't have. It still decides transactions, which needs
+// no handler: a new step is aborted, and a commit applies the changes stored with the lock. All other work waits for a
+// program with the kind.
 
-// isForStandIn reports whether a stand-in takes a request of the runtime. It has to finish splits, because a sealed
-// partition takes no hops.
+// isForStandIn reports whether a request of the runtime is served even though the program lacks the kind. That includes
+// the copying for a split, because a partition in the middle of a split accepts no messages of transactions.
 func isForStandIn(request proto.Message) bool {
 	switch m := request.(type) {
 	case *messages.Deliver:
-		return len(m.GetMessages()) > 0 && m.GetMessages()[0].GetIsHop() // hops have deliveries of their own
+		return len(m.GetMessages()) > 0 && m.GetMessages()[0].GetIsHop() // transactions never share a delivery with other messages
 	case *protocol.ListLocks, *protocol.Decide, *split.Fill:
 		return true
 	}

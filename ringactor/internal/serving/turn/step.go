@@ -16,7 +16,7 @@ type step struct {
 	r          *Request
 	edits      int // builder.edits when the step began
 	seen, most int
-	// runsApp says that even a record that stays as it is may take long.
+	// runsApp says that the app's code runs for each record, so the step may take long even if it changes nothing.
 	runsApp bool
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// TxOf returns the transaction of a turn, in which it reads and changes plain tables. The changes take
+// TxOf returns a turn's private fork of the partition's state, in which it can read and change tables. The changes take
 // effect with the turn, or not at all.
 func TxOf(t *Turn) *store.Tx {
 	switch {
@@ -33,7 +33,7 @@ func RemovedOf(t *Turn) []string {
 	return t.invoker.p.Settings.Removed
 }
 
-// MemoryOf returns the fields that a turn has read and its program doesn't know.
+// MemoryOf returns where a turn remembers the stored fields that it has read, but that this program's Go types don't have.
 func MemoryOf(t *Turn) *plain.Memory { return &t.unknown }
 
 // EncodedMessageOf returns the message of a turn as it has arrived, with the fields that the program doesn't know.
@@ -69,8 +69,8 @@ func (t *Turn) end() error {
 	return t.draft.End()
 }
 
-// checkWrites refuses changes of a fork that older nodes can't apply, or that no node would. Otherwise
-// the group would refuse the whole entry, with the turns of other callers.
+// checkWrites refuses a turn's writes to items and tables if they are too large, or if older nodes can't apply them.
+// Otherwise the Raft group would refuse the whole entry, with the turns of other callers.
 func (b *builder) checkWrites(fork *store.Tx, draft *items.Draft) error {
 	if b.Entry.Clock == nil && len(draft.Changes()) > 0 {
 		return &partition.Error{Code: partition.CodeUnavailable, Message: "items need feature level 3: upgrade or remove all older nodes"}

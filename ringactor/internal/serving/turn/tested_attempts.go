@@ -17,14 +17,14 @@ const (
 	holdPoll    = time.Second
 )
 
-// testedAttempt is an attempt in a harness or a simulation.
+// testedAttempt is an attempt of an activity in a harness or a simulation, where the test may inject faults into it.
 type testedAttempt struct {
 	*Attempt
 	actor boundary.Actor
 	name  string // of the activity
 }
 
-// runTested makes an attempt under the faults of its test, and tells the test about it.
+// runTested makes an attempt of an activity with the faults that the test injects, and adds it to the test's transcript.
 func runTested(ctx context.Context, attempt *Attempt) Outcome {
 	a := testedAttempt{attempt, boundary.Actor{Kind: attempt.Kind, Key: attempt.Activity.GetKey()}, nameOf(attempt.Activity.GetMessage())}
 	slow := a.Test.Faults.Draw(a.occasion("the start of "), boundary.SlowAttempt)
@@ -55,7 +55,7 @@ func runTested(ctx context.Context, attempt *Attempt) Outcome {
 		return Outcome{Failed: protocol.Failedf(partition.CodeUnavailable, "a fault of the test has lost the answer")}
 	case boundary.LateResult:
 		a.tellFault("the result of %s arrives only after its timeout", a.name)
-		_ = a.hold(ctx, fault) // it is returned all the same
+		_ = a.hold(ctx, fault) // the result is returned even if the context has ended
 	case boundary.TimedOut:
 		a.tellFault("the answer to %s doesn't arrive, so the attempt times out", a.name)
 		err := a.hold(ctx, fault)
@@ -76,10 +76,10 @@ func (a testedAttempt) possibleFaults() []boundary.Sort {
 	}
 	activity := a.Settings.ActivityFor(a.Activity)
 	sorts := []boundary.Sort{boundary.LostResult, boundary.LateResult, boundary.TimedOut}
-	if activity.Limit == nil { // a limit also counts the attempts of former leaders
+	if activity.Limit == nil { // attempts under a limit can't overlap, because it also counts those of former leaders
 		sorts = append(sorts, boundary.Overlap)
 	}
-	if activity.Attempts > 0 || a.TimeLeft > 0 && a.TimeLeft <= a.Test.Faults.Longest { // otherwise it would only take time
+	if activity.Attempts > 0 || a.TimeLeft > 0 && a.TimeLeft <= a.Test.Faults.Longest { // else an outage is only a delay
 		sorts = append(sorts, boundary.Outage, boundary.NeverRuns)
 	}
 	return sorts
@@ -93,7 +93,7 @@ func (a testedAttempt) failure(err error) Outcome {
 	return Outcome{Failed: protocol.FailedFrom(a.actor.Key, err)}
 }
 
-// call calls the activity's function.
+// call calls the activity's function, and adds the call and its outcome to the test's transcript.
 func (a testedAttempt) call(ctx context.Context) Outcome {
 	line := boundary.Line{Actor: a.actor}
 	a.Test.Tell(line, "attempt of %v with the id %.8s", shown{a.Activity.GetMessage()}, a.Activity.GetId())
@@ -109,7 +109,8 @@ func (a testedAttempt) call(ctx context.Context) Outcome {
 	return o
 }
 
-// hold waits until the fault is over, and returns an error if ctx ends before that.
+// hold keeps an attempt from returning for as long as the test prolongs an injected fault. It returns an error if ctx
+// ends first.
 func (a testedAttempt) hold(ctx context.Context, fault boundary.Fault) error {
 	for {
 		lasts := a.Test.Faults.Prolong(fault)
@@ -123,15 +124,17 @@ func (a testedAttempt) hold(ctx context.Context, fault boundary.Fault) error {
 	}
 }
 
-// onFormerLeader returns a copy of the attempt whose reports are refused, and the time for which it may run.
+// onFormerLeader returns a copy of the attempt that acts as if it ran on a deposed leader, so its reports are refused.
+// It also returns for how long that copy may run.
 func (a testedAttempt) onFormerLeader() (testedAttempt, time.Duration) {
 	former := testedAttempt{new(*a.Attempt), a.actor, a.name}
 	former.Send = func(context.Context, *protocol.Report) error { return protocol.Superseded.AsError() }
 	return former, min(boundary.FormerLeaderNotices, a.Settings.ActivityFor(a.Activity).Timeout)
 }
 
-// leaveStraggler may call the function once more after a success, when its key has gone on to other work. The call
-// stands for an attempt that was held up on a former leader, or for its request in the network.
+// leaveStraggler may inject a fault that calls the activity's function once more after a success, when its key has gone
+// on to other work. The call stands for an attempt that was held up on a former leader, or for its request in the
+// network.
 func (a testedAttempt) leaveStraggler(o Outcome) {
 	if o.Failed != nil || a.Settings.ActivityFor(a.Activity).Limit != nil {
 		return
@@ -155,8 +158,8 @@ func straggle(ctx context.Context, a testedAttempt, fault boundary.Fault) {
 	}
 }
 
-// overlap calls the function twice at the same time, and waits for both calls. The second call stands for the attempt
-// of a former leader, so its outcome is ignored.
+// overlap calls the activity's function twice at the same time, and waits for both calls. The second call stands for the
+// attempt of a former leader, so its outcome is ignored.
 func (a testedAttempt) overlap(ctx context.Context) Outcome {
 	former, timeout := a.onFormerLeader()
 	var returned atomic.Bool

@@ -19,13 +19,13 @@ type TestedRequest struct {
 	To      boundary.Actor
 	Message *anypb.Any
 	ID      []byte
-	// IsQuery says that it reads a state machine, so its outcome is never unknown.
+	// IsQuery says that the request only reads a state machine, so no injected fault makes its outcome unknown.
 	IsQuery bool
 	// Send makes the request, and waits for its outcome.
 	Send func() (proto.Message, error)
 }
 
-// Run makes the request under the faults of a test, and tells the test about it.
+// Run makes the request with the faults that the test injects, and adds it to the test's transcript.
 func (q TestedRequest) Run(ctx context.Context, test *boundary.Test) (proto.Message, error) {
 	if ctx.Err() != nil || test.Faults == nil && !test.Listens() {
 		return q.Send()
@@ -60,7 +60,7 @@ func (q TestedRequest) Run(ctx context.Context, test *boundary.Test) (proto.Mess
 	if err != nil {
 		test.Tell(line, "%s gets the error: %v", caller, err)
 	} else if test.Listens() {
-		packed, _ := consensus.TryPack(answer) // it has just been decoded
+		packed, _ := consensus.TryPack(answer) // can't fail, because the answer has just been decoded
 		test.Tell(line, "%s gets %v", caller, shown{packed})
 	}
 	return answer, err

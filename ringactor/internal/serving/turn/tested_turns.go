@@ -24,7 +24,7 @@ func IsInHarness(t *Turn) bool { return t.invoker != nil && t.invoker.p.InHarnes
 
 // told collects the descriptions of turns for the transcript of a test.
 type told struct {
-	deeds []string // of the present turn
+	deeds []string // what the current turn has done: see Tell
 	lines []*boundary.Line
 }
 
@@ -38,7 +38,8 @@ func (b *Batch) Confirm() {
 	}
 }
 
-// guarded is [invoker.callHandler]. In a test it may call the handler twice, and it tells the test about the turn.
+// guarded calls [invoker.callHandler]. In a test it also adds the turn to the transcript, and may call the handler twice
+// as an injected fault.
 func (iv *invoker) guarded(r *Request) (changes, result) {
 	test := iv.p.Test
 	if test == nil {
@@ -63,8 +64,8 @@ func (iv *invoker) guarded(r *Request) (changes, result) {
 	return e, res
 }
 
-// delayInTest returns for how long a fault keeps a new message of another key in the inbox. Later messages between
-// the same keys wait behind it, and all others overtake it.
+// delayInTest returns for how long a test's injected delay keeps a new message from another key in the inbox, or 0.
+// Later messages between the same keys wait for it, and all others overtake it.
 func (in *inbox) delayInTest(it *messages.Pending) time.Duration {
 	test := in.p.Test
 	if test == nil || test.Faults == nil || !it.IsFromKey() || it.GetIsHop() || isInquiry(it) {
@@ -97,7 +98,7 @@ func (iv *invoker) tellTurn(actor boundary.Actor, r *Request, e *changes, res re
 		deeds = append(iv.deedsOf(e), iv.told.deeds...)
 	}
 	isRead, staysParked := len(deeds) == 0 && r.Caller != nil, res.failed != nil && r.Message.MessageName() == iv.p.Settings.Workflow.Resume
-	if isRead || staysParked { // other lines say all there is to say
+	if isRead || staysParked { // the transcript already shows the answer to a read, and why a run is parked
 		return
 	}
 	text := "turn for " + shown{r.Message}.String()
@@ -117,7 +118,8 @@ func (iv *invoker) tellTurn(actor boundary.Actor, r *Request, e *changes, res re
 	iv.p.Test.OnLine(line)
 }
 
-// deedsOf describes the changes of a turn. The state, the items and the reminders of a workflow are the runtime's.
+// deedsOf describes the changes of a turn for a test's transcript. For a workflow it lists only messages and activities,
+// because the rest is the runtime's bookkeeping.
 func (iv *invoker) deedsOf(e *changes) (deeds []string) {
 	add := func(format string, args ...any) { deeds = append(deeds, fmt.Sprintf(format, args...)) }
 	s := &iv.p.Settings
@@ -161,7 +163,7 @@ func nameOf(m *anypb.Any) string {
 // maxShown is how many characters of a value a test shows.
 const maxShown = 120
 
-// shown formats a message with its content.
+// shown formats a message for a test's transcript, as its name and its shortened content.
 type shown struct{ packed *anypb.Any }
 
 func (s shown) String() string {
@@ -169,7 +171,7 @@ func (s shown) String() string {
 		return "nothing"
 	}
 	var parts []string
-	message, _ := consensus.Unpack(s.packed) // an unknown type has only its name
+	message, _ := consensus.Unpack(s.packed) // for an unknown type, only the name is shown
 	switch m := message.(type) {
 	case nil:
 	case *plain.Value:

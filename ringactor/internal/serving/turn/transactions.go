@@ -34,7 +34,7 @@ type chain struct {
 	report    *report
 
 	Decided Decided
-	// HopsWithinKind counts the hops that this batch has sent to other partitions of the same kind.
+	// HopsWithinKind counts the messages of transactions that this batch has sent to other partitions of the same kind.
 	HopsWithinKind int
 }
 
@@ -43,9 +43,9 @@ type chain struct {
 type leg struct {
 	r       *Request
 	hop     *transactions.Hop
-	first   int32                  // the index of its first step
-	intents []*transactions.Intent // of the steps from there on
-	origin  *transactions.Origin   // only if first is 0
+	first   int32                  // the index of the leg's first step in the transaction
+	intents []*transactions.Intent // the prepared changes of each step of the leg
+	origin  *transactions.Origin   // who gets the transaction's outcome; set only if first is 0
 	stack   string                 // of the handler of a step, if that has panicked
 }
 
@@ -84,7 +84,8 @@ func (ch *chain) transactTurn(r *Request, e *changes) result {
 	return ch.begin(l, e.open)
 }
 
-// begin runs the first leg, and returns what [path.call] does. open is the request that the first turn has deferred, or nil.
+// begin prepares the first steps of a transaction, as far as this partition can, and returns the result for the input
+// that began it. open is the request that the first turn has deferred, or nil.
 func (ch *chain) begin(l *leg, open *replies.OpenRequest) result {
 	r, h := l.r, l.hop
 	decided := ch.runLeg(l, Verdict{})
@@ -117,9 +118,9 @@ func (ch *chain) begin(l *leg, open *replies.OpenRequest) result {
 	return res
 }
 
-// runLeg prepares steps for as long as their keys are here and free. If that decides the transaction, it carries
-// the decision out for these steps, and returns true. Otherwise it has changed nothing, and the caller must lock the leg.
-// v is the verdict with which the leg has entered its first key.
+// runLeg prepares a transaction's steps for as long as their keys are in this partition and free. If that decides the
+// transaction, it carries the decision out for these steps, and returns true. Otherwise it has changed nothing, and the
+// caller must call [chain.lockLeg]. v is the result of [path.enter] for the first of these keys.
 func (ch *chain) runLeg(l *leg, v Verdict) (decided bool) {
 	h, growth := l.hop, ch.allowance.growth
 	var failed *partition.Failed
@@ -149,7 +150,8 @@ func (ch *chain) runLeg(l *leg, v Verdict) (decided bool) {
 	return true
 }
 
-// isHere reports whether the key of a step belongs to this partition. In doubt it says no, and the hop takes the long way.
+// isHere reports whether the key of a transaction's step belongs to this partition. If that is unknown it returns false,
+// and the transaction reaches the key through the outbox.
 func (ch *chain) isHere(s *transactions.Step) bool {
 	g, share := ch.p.Group, ch.base.Share
 	if s.GetKind() != g.Kind {
@@ -162,7 +164,8 @@ func (ch *chain) isHere(s *transactions.Step) bool {
 	return partitions != 0 && keymap.PartitionOf(s.GetKey(), partitions) == g.Partition
 }
 
-// arrive enters the key of a step, unless that would overtake others that wait for it.
+// arrive is [path.enter] for a step of a transaction. The key counts as locked while other work waits for it, so the
+// step can't overtake.
 func (ch *chain) arrive(key string) Verdict {
 	if messages.FirstLockedOut(ch.tx, key) != nil {
 		return Verdict{Condition: gate.Locked}
@@ -170,7 +173,8 @@ func (ch *chain) arrive(key string) Verdict {
 	return ch.path.enter(&Request{Key: key, IsStep: true}, gate.Step)
 }
 
-// prepareStep runs the turn of the next step, whose key has been entered with a verdict.
+// prepareStep runs the turn of a transaction's next step, without applying its changes. v is the result of [path.enter]
+// for its key.
 func (ch *chain) prepareStep(l *leg, v Verdict) *partition.Failed {
 	s := l.hop.Step()
 	turn := &Request{Key: s.GetKey(), Message: s.GetMessage(), Trace: l.r.Trace, IsStep: true, Principal: l.hop.GetPrincipal(), isStepOfRequest: !l.hop.GetFromKey()}
@@ -216,7 +220,8 @@ func (ch *chain) stepTurn(l *leg, turn *Request, v Verdict) result {
 	return res
 }
 
-// extend adds a turn to a leg. The limits are the same whether or not its intent is ever stored, so no split changes them.
+// extend adds a turn's changes to the prepared steps of a transaction. The size limits apply even if the changes are
+// never stored under a lock, so they don't depend on how the keys are partitioned.
 func (ch *chain) extend(l *leg, turn *Request, e *changes) (err error) {
 	h, intent := l.hop, ch.intentOf(turn, e)
 	size := intent.SizeVT() + turn.Delivered.SizeVT()
@@ -234,7 +239,8 @@ func (ch *chain) extend(l *leg, turn *Request, e *changes) (err error) {
 	return nil
 }
 
-// checkPassing returns why a prepare can't go on to its next step. Nothing but a lock may hold it up from here on.
+// checkPassing returns why a transaction can't be passed on to its next key, or nil. Once it is passed on, nothing but a
+// lock may hold it up.
 func (ch *chain) checkPassing(h *transactions.Hop) *partition.Failed {
 	next, directory := h.Step(), ch.p.Directory()
 	switch kind := next.GetKind(); {
@@ -254,7 +260,7 @@ func (ch *chain) checkPassing(h *transactions.Hop) *partition.Failed {
 	return nil
 }
 
-// lockLeg locks the keys of a leg, and passes the prepare on.
+// lockLeg locks the keys whose steps have just been prepared, and passes the transaction on to its next key.
 func (ch *chain) lockLeg(l *leg) {
 	h := l.hop
 	var number uint64
@@ -275,8 +281,8 @@ func (ch *chain) lockLeg(l *leg) {
 	}
 }
 
-// waiterOf returns the record with which a prepare waits in the inbox, without its message. Like the result of
-// an activity it has no sender, and so waits for no other message.
+// waiterOf returns the inbox record, still without its message, with which a transaction waits for a locked key. Like
+// the result of an activity it has no sender, and so waits for no other message.
 func waiterOf(h *transactions.Hop) *messages.Pending {
 	return &messages.Pending{Place: messages.Inbox, Key: h.Step().GetKey(), OtherKey: h.Name(), LockedOut: true}
 }
@@ -308,7 +314,8 @@ func (ch *chain) receivePrepare(r *Request, h *transactions.Hop, wait prepareWai
 	}
 }
 
-// resumePrepare is [inbox.attempt] for a prepare that has waited in the inbox.
+// resumePrepare continues a transaction that has waited in the inbox for its next key. It returns the record with which
+// the transaction must go on waiting, or nil.
 func (ch *chain) resumePrepare(r *Request, it *messages.Pending) *messages.Pending {
 	turn := turnFor(it, r.Refusal)
 	v := ch.path.enter(turn, gate.Step)
@@ -319,14 +326,14 @@ func (ch *chain) resumePrepare(r *Request, it *messages.Pending) *messages.Pendi
 	return nil
 }
 
-// continueAt runs a later leg, whose first key has no need to wait.
+// continueAt prepares the next steps of a transaction that has begun earlier, once it need not wait for the first of their keys.
 func (ch *chain) continueAt(r *Request, h *transactions.Hop, v Verdict) {
 	first := h.GetAt()
 	if ch.recall(h) { // a repair has brought the prepare back, and its turns must not take effect twice
 		ch.turnBack(h, first)
 		return
 	}
-	// A leg has no place where a suspect of crashes could be tried alone, so the screen also sees it as one input.
+	// If these steps crash the process, none of them can be retried alone. So they are also screened together, as one input.
 	turn := &Request{
 		Key: h.Step().GetKey(), Message: consensus.Pack(&transactions.Transaction{Steps: h.Steps[first:]}), Trace: r.Trace,
 		Pending: &messages.Pending{SinceMs: ch.Entry.TimeMs},
@@ -348,7 +355,7 @@ func (ch *chain) continueAt(r *Request, h *transactions.Hop, v Verdict) {
 	}
 }
 
-// hasBegunTransaction reports whether a message has had its turn, which may still commit.
+// hasBegunTransaction reports whether the turn for a message in the inbox has begun a transaction that is still undecided.
 func (ch *chain) hasBegunTransaction(it *messages.Pending) bool {
 	sender := transactions.LockOf(ch.tx, it.GetKey()).GetOrigin().GetSender()
 	return sender != nil && sender.Pair() == it.Pair() && it.GetPlace() == messages.Inbox && !it.GetWaits()

@@ -42,9 +42,9 @@ type Turn struct {
 	senderKey             string
 	fault                 string // why the turn fails, whatever the handler returns
 	needsLevelRuns        string // see RequireLevelRuns
-	hasSundayAsSeven      bool   // in a cron expression
+	hasSundayAsSeven      bool   // a cron expression writes Sunday as 7, which older nodes can't read
 
-	request  *Request             // nil for a turn of New
+	request  *Request             // nil if a test has made the turn with New
 	deferred *replies.OpenRequest // nil unless the handler has deferred its answer
 	replied  []Answer
 	letters  []letter
@@ -52,11 +52,11 @@ type Turn struct {
 	orphaned bool
 	refusal  error // see RefuseAndCommit
 
-	trace    actors.TraceContext // of its messages and activities
+	trace    actors.TraceContext // the trace that the turn's messages and activities continue
 	observed []Observation
 	logged   *Lines // nil until the handler logs
 
-	invoker *invoker     // nil for a turn of New, and once the handler has returned
+	invoker *invoker     // nil if a test has made the turn with New, and once the handler has returned
 	tx      *store.Tx    // a fork of the batch's state; nil until the handler needs it
 	draft   *items.Draft // nil until the handler uses items
 	unknown plain.Memory

@@ -109,8 +109,9 @@ func (t *Turn) remindNamed(r Reminder, relative bool) {
 // IsForReminder reports whether a turn delivers a reminder.
 func IsForReminder(t *Turn) bool { return t.request.Delivered != nil }
 
-// DueTimeOf returns the time, in UTC, of the named reminder that a turn delivers or that its key had before the
-// turn. A cron reminder that has failed no longer knows its time, so it gives the last one that has passed.
+// DueTimeOf returns the time, in UTC, of the named reminder that a turn delivers or that its key had before the turn. A
+// cron reminder that has failed no longer knows its time, so the result is the latest past time that matches its
+// expression.
 func DueTimeOf(t *Turn, name string) (due time.Time, isSet bool) {
 	r := t.request.Delivered
 	if r.GetName() != name {

@@ -20,21 +20,21 @@ type work struct {
 	id           string // of an activity, if it isn't to be random
 	timeout      time.Duration
 	timed        bool
-	cancelled    bool // by the turn that starts it
+	cancelled    bool // the turn that starts the activity has also cancelled it
 	policy       *messages.Policy
 	badPolicy    error
 }
 
-// Named is ringactor.Named.
+// Named implements ringactor.Named.
 func Named(name string) Option { return Option{func(w *work) { w.name = name }} }
 
-// Timeout is ringactor.Timeout.
+// Timeout implements ringactor.Timeout.
 func Timeout(d time.Duration) Option { return Option{func(w *work) { w.timeout, w.timed = d, true }} }
 
-// Tenant is ringactor.Tenant.
+// Tenant implements ringactor.Tenant.
 func Tenant(tenant string) Option { return Option{func(w *work) { w.tenant = tenant }} }
 
-// Retry is ringactor.Retry. It takes the results of settings.NewPolicy.
+// Retry implements ringactor.Retry. It takes the results of settings.NewPolicy.
 func Retry(policy *messages.Policy, err error) Option {
 	return Option{func(w *work) { w.policy, w.badPolicy = policy, err }}
 }

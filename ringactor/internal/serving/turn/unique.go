@@ -29,7 +29,7 @@ type uniqueHost struct {
 	*uniqueValues
 }
 
-// hasUniques reports whether the program or a state has a unique index.
+// hasUniques reports whether the kind has a unique index, according to this program or to the stored state.
 func (p *Partition) hasUniques(tx *store.Tx) bool {
 	return len(p.Settings.Uniques.List())+unique.Declarations.Len(tx) > 0
 }
@@ -77,10 +77,11 @@ func (uv *uniqueValues) DropValue(key string) {
 	}
 }
 
-// errClaims is the answer to an operator's request to a partition, which can't wait for a transaction.
+// errClaims refuses an operator's request to a whole partition that would change a unique value. That takes a
+// transaction, for which only a request to a single key can wait.
 var errClaims = &partition.Error{Code: partition.CodeUnavailable, Reason: protocol.ReasonClaims, Message: "the change concerns a unique value, which this program can't do: upgrade it"}
 
-// claimValues adds to a turn the unique values that it claims and releases.
+// claimValues adds to a turn's changes the unique values that its key must reserve or release for its new state.
 func (uv *uniqueValues) claimValues(r *Request, e *changes) error {
 	if uv.p.hasUniques(uv.tx) && !bytes.Equal(e.before, e.after) {
 		if err := uv.keeper().Follow(&e.claims, r.Key, e.before, e.after); err != nil {
@@ -102,7 +103,7 @@ func (uv *uniqueValues) reclaiming(key string, edit unique.Edit) *changes {
 	return &changes{before: state, after: state, claims: edit, byRuntime: true, onlyClaims: true}
 }
 
-// FillClaims gives the keys that are older than a unique index their claims.
+// FillClaims is the job that reserves the unique values of the keys that existed before their unique index was declared.
 type FillClaims struct{ unique.Fill }
 
 // Due implements [Progress].
@@ -124,7 +125,7 @@ func (at FillClaims) Step(b *Batch, r *Request) (Progress, Rest) {
 	return at, Rest{}
 }
 
-// advanceUniques takes a unique index to its next stage once all partitions have reached the present one.
+// advanceUniques is the job that takes a unique index to its next stage once all partitions have reached the present stage.
 type advanceUniques struct{}
 
 func (advanceUniques) Due(s *Survey) time.Duration { return dueIf(len(s.reached()) > 0) }
@@ -138,7 +139,7 @@ func (s *Survey) reached() []*unique.Declaration {
 	return slices.DeleteFunc(unique.Waiting(s.Tx), func(d *unique.Declaration) bool { return !s.Partition.Runner.AllHaveReached(d) })
 }
 
-// retryConflicts lets duplicates claim their values again.
+// retryConflicts is the job that tries again to reserve unique values for the keys that found them taken by another key.
 type retryConflicts struct{ last *unique.Claim }
 
 func (retryConflicts) Due(s *Survey) time.Duration { return dueIf(unique.HasConflicts(s.Tx)) }
@@ -147,7 +148,8 @@ func (at retryConflicts) Step(b *Batch, r *Request) (Progress, Rest) {
 	return retryConflicts{b.uniques.keeper().RetryConflicts(at.last, b.newStep(r).goesOn)}, Rest{Pause: roundPause}
 }
 
-// dropOrphans removes the unique values of deleted kinds from the hidden kind.
+// dropOrphans is the job that removes the unique values of deleted kinds. It runs in the internal kind that stores all
+// unique values.
 type dropOrphans struct{}
 
 func (dropOrphans) Due(s *Survey) time.Duration {

@@ -22,8 +22,8 @@ type unknownKinds struct {
 	chain  *chain
 }
 
-// Bind gives the outgoing messages to a kind that was unknown its id. They get new numbers, so they
-// are sent like new ones. It reports whether none is left.
+// Bind writes a kind's id into the outgoing messages that were added while the kind was unknown. They get new numbers,
+// so they are sent like new messages. It reports whether all messages to the kind now have an id.
 func (uk *unknownKinds) Bind(kind string, id uint64) bool {
 	for it := range messages.Outgoing(uk.tx, 0) {
 		if uk.Full() || !messages.HasUnbound(uk.tx, kind) {
@@ -33,7 +33,7 @@ func (uk *unknownKinds) Bind(kind string, id uint64) bool {
 			bound := uk.move(it, messages.Outbox)
 			bound.KindId = id
 			uk.Change(entry.Remove(it.GetNumber()))
-			if uk.base.Share.Owns(it.GetKey()) { // else the other half does
+			if uk.base.Share.Owns(it.GetKey()) { // otherwise the other half of a split sends the message
 				uk.outbox.addOutgoing(bound)
 				uk.noteBound(bound)
 			}
@@ -50,19 +50,21 @@ func (uk *unknownKinds) noteBound(it *messages.Pending) {
 	}
 }
 
-// FailOrphan ends the call with a record at a position, for which [awaited.Awaited.IsOrphan] was true.
+// FailOrphan gives a key a Failure for a call whose receiving kind was deleted before it answered (see
+// [awaited.Awaited.IsOrphan]). position names the call's record in awaited.Table.
 func (uk *unknownKinds) FailOrphan(position string) {
 	a := awaited.Table.Get(uk.tx, position)
-	if a == nil { // its answer was on its way, or its deadline has passed
+	if a == nil { // the call has been answered or has timed out in the meantime
 		return
 	}
 	uk.work.stopAwaiting(position)
-	if uk.base.Share.Owns(a.GetKey()) { // else the other half of a split reports it
+	if uk.base.Share.Owns(a.GetKey()) { // otherwise the other half of a split delivers the Failure
 		uk.inbox.enqueue(uk.work.inPlaceOfAnswer(a, messages.ReasonNoSuchKind, fmt.Sprintf("kind %q was deleted before it answered", a.GetOtherKind())))
 	}
 }
 
-// GiveUp ends the outgoing messages to a kind that doesn't exist. It reports whether none is left.
+// GiveUp removes the outgoing messages to a kind that doesn't exist. Callers get a Failure, and other messages become
+// dead letters. It reports whether no such message is left.
 func (uk *unknownKinds) GiveUp(kind string, directory keymap.Directory) bool {
 	text := fmt.Sprintf("there is no durable kind %q", kind)
 	for it := range messages.Outgoing(uk.tx, 0) {
@@ -73,8 +75,9 @@ func (uk *unknownKinds) GiveUp(kind string, directory keymap.Directory) bool {
 	return true
 }
 
-// GiveUpDeleted ends the outgoing messages to a kind that was deleted before the one with this id was
-// created. It reports whether none is left.
+// GiveUpDeleted is [unknownKinds.GiveUp] for a kind that was deleted and created again under the same name. id belongs
+// to the new kind, and only the messages that were addressed to the old kind fail. It reports whether none of those is
+// left.
 func (uk *unknownKinds) GiveUpDeleted(kind string, id uint64) bool {
 	text := fmt.Sprintf("kind %q was deleted and created again", kind)
 	for it := range messages.Outgoing(uk.tx, 0) {
@@ -85,8 +88,8 @@ func (uk *unknownKinds) GiveUpDeleted(kind string, id uint64) bool {
 	return true
 }
 
-// failOutgoing ends a message whose receiver doesn't exist, with a Failure or as a dead letter. It
-// returns false, and changes nothing, if there is no room for that.
+// failOutgoing removes a message to a missing kind from the outbox. A caller gets a Failure, and another message becomes
+// a dead letter. It returns false, and changes nothing, if there is no room for that.
 func (uk *unknownKinds) failOutgoing(it *messages.Pending, text string) bool {
 	if it.GetIsHop() && !uk.Full() {
 		uk.Change(entry.Remove(it.GetNumber()))
@@ -100,7 +103,7 @@ func (uk *unknownKinds) failOutgoing(it *messages.Pending, text string) bool {
 	if it.GetCall() {
 		ended = it.Moved(messages.Inbox)
 		failure := failureOf(it.GetMessage(), messages.ReasonNoSuchKind, text)
-		if it.GetKindId() == 0 { // it was never sent
+		if it.GetKindId() == 0 { // the call was never sent, so it has had no effect
 			failure = uk.refusalOf(it, messages.ReasonNoSuchKind, text)
 		}
 		ended.Message, ended.Call = outcomeFor(awaited.For(uk.tx, it), failure), false
@@ -112,9 +115,9 @@ func (uk *unknownKinds) failOutgoing(it *messages.Pending, text string) bool {
 	}
 	uk.Change(entry.Remove(it.GetNumber()))
 	switch {
-	case !own: // the other half of a split reports it
-	case isInquiry(it) || isInquiryReply(it): // the call itself is reported
-	case it.GetCall() && it.GetAwaited() != 0 && awaited.For(uk.tx, it) == nil: // its deadline has passed
+	case !own: // the other half of a split owns the sender, and reports the failure
+	case isInquiry(it) || isInquiryReply(it): // only the call that they are about gets a Failure
+	case it.GetCall() && it.GetAwaited() != 0 && awaited.For(uk.tx, it) == nil: // the call has already timed out
 	case it.GetCall():
 		uk.work.stopAwaiting(awaited.PositionFor(it))
 		ended.CallNumber, ended.Awaited = it.GetAwaited(), 0

@@ -11,8 +11,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// waiters lets work wait in line at a key that is locked or is catching up. Messages and prepares wait in a lane of the
-// inbox that belongs to the key, reminders are held as in a pause, and the requests of routers wait in the leader's memory.
+// waiters lets work wait in line at a key that is locked, or that must handle overdue work before it may expire.
+// Messages and steps of transactions wait in the inbox, in a queue for that key. Reminders are held as in a pause, and
+// the requests of routers wait in the leader's memory.
 type waiters struct {
 	*builder
 	expirer *expirer
@@ -30,7 +31,8 @@ type waiter struct {
 
 func (w waiter) exists() bool { return w != waiter{} }
 
-// IsCatchingUp reports whether a key has the condition gate.CatchingUp, which [waiters.Wake] ends.
+// IsCatchingUp reports whether a key's time is up, but messages or reminders from before its expiry still need their
+// turns. [waiters.Wake] runs those.
 func (ws *waiters) IsCatchingUp(key string) bool { return ws.expirer.firstOverdue(key).exists() }
 
 // LockedFor returns a lower bound for the age of a key's lock. The time of turns isn't enough for that, because it

@@ -22,18 +22,19 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// maxTurnBytes bounds what one turn adds to an entry. It is the largest command of a group.
+// maxTurnBytes bounds what one turn adds to an entry. It is the size of the largest command that a Raft group accepts.
 const maxTurnBytes = items.MaxWritten
 
-// maxDerivingEntry is the size of an entry above which keys are only marked. An import or a transaction
-// adds many keys to one entry, and their index entries may be larger than their states.
+// maxDerivingEntry is the size of a log entry above which changed keys are only marked, and are indexed later in the
+// background. An import or a transaction adds many keys to one log entry, and their index entries may be larger than
+// their states.
 const maxDerivingEntry = 2 * batchBytes
 
 // changes is what one turn is about to change. The turn has written items and the records of plain
 // tables to a fork. The rest is encoded, and gets its numbers only when the turn is admitted.
 type changes struct {
 	tx    *store.Tx    // nil if the turn has not needed a fork
-	draft *items.Draft // nil if it has not used the items of its key
+	draft *items.Draft // nil if the turn has not used the items of its key
 
 	before, after []byte // the state of the key
 	answer        *anypb.Any
@@ -54,14 +55,14 @@ type changes struct {
 	answers  []*messages.Pending     // to calls that earlier turns have deferred
 	ids      []*requestids.RequestID // the answers to deferred requests from outside
 	replied  []string                // the token of the request for each of ids
-	open     *replies.OpenRequest    // the request that it defers
-	dead     []*messages.Pending     // the postponed messages that it refuses
+	open     *replies.OpenRequest    // the request that the turn defers
+	dead     []*messages.Pending     // the dead letters that the turn adds
 
-	claims     unique.Edit // the unique values that it claims and releases
-	ownRecords int         // how many changes of tx come before the index entries and the stamp
+	claims     unique.Edit // the unique values that the turn reserves and releases
+	ownRecords int         // how many changes of tx come before those for indexes and expiry
 	byRuntime  bool        // no handler has run
-	onlyClaims bool        // the key itself stays as it is
-	checks     bool        // an operator checks a claim, and gets the answer of the value's key
+	onlyClaims bool        // only unique values are reserved or released, and the key stays as it is
+	checks     bool        // an operator checks a unique value, and gets the answer of the key that stores it
 }
 
 // writer checks the [changes] of a turn and adds them to the entry, either all of them or none.
@@ -96,7 +97,7 @@ func (w *writer) write(r *Request, e *changes) result {
 	return result{answer: e.answer, deferred: e.deferred}
 }
 
-// vet completes the changes of a turn, and returns why they may not take effect.
+// vet adds unique values and index entries to a turn's changes, and checks the size limits, the queues and the budget.
 func (w *writer) vet(r *Request, e *changes) error {
 	if err := w.uniques.claimValues(r, e); err != nil {
 		return err
@@ -114,7 +115,8 @@ func (w *writer) vet(r *Request, e *changes) error {
 	return w.admit(r, *e)
 }
 
-// derive adds a key's index entries and its stamp to its changes. It can't fail once these are decided.
+// derive adds a key's index entries, and the timestamp from which it expires, to its changes. decided says that a
+// transaction has already committed the changes, and then derive can't fail.
 func (w *writer) derive(key string, e *changes, decided bool) error {
 	if !indexes.HasCatalog(w.tx) || e.onlyClaims {
 		return nil
@@ -139,7 +141,7 @@ func (w *writer) apply(key string, e *changes, describe func() *history.PastTurn
 
 // addTurn adds all that a turn changes to the entry.
 func (w *writer) addTurn(key string, e changes) {
-	w.join(e.tx, e.draft) // first, because the fork has none of what follows
+	w.join(e.tx, e.draft) // first, because the turn's fork of the state lacks the changes below
 	if !bytes.Equal(e.before, e.after) {
 		w.setState(key, e.after)
 	}
@@ -174,7 +176,7 @@ func (w *writer) checkLimits(r *Request, e changes) error {
 		return protocol.TooLarge("the new state, the answer, the items, %d reminders and %d messages, activities and events have %d bytes together, allowed are %d",
 			len(e.added), len(e.pending)+len(e.events), size, maxTurnBytes)
 	}
-	if w.p.Settings.Workflow.Is() { // its reminders are the runtime's timers, which only the budget bounds
+	if w.p.Settings.Workflow.Is() { // a workflow's reminders are its timers, which only the budget bounds
 		return nil
 	}
 	return w.timers.checkReminderCount(r.Key, e, reminders.Max)
@@ -197,7 +199,7 @@ func (e *changes) effectBytes() (size int) {
 	return size
 }
 
-// deleteKey removes all that the key of a request has, without its handler.
+// deleteKey removes the state, items, reminders and history of r.Key, and rejects its deferred requests. No handler runs.
 func (w *writer) deleteKey(r *Request) result {
 	key := r.Key
 	if !w.isUsed(key) && replies.Count(w.tx, key) == 0 && !history.Has(w.tx, key) {

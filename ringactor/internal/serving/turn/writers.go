@@ -24,7 +24,8 @@ func (iv *invoker) checkWriter(message proto.Message) error {
 	return nil
 }
 
-// storable removes the plain.Writer from a message, which may be nil, if the feature level doesn't allow storing it.
+// storable removes the plain.Writer, which describes the sender's Go type, from a message if the feature level doesn't
+// allow storing it. The message may be nil.
 func (b *builder) storable(message *anypb.Any) *anypb.Any {
 	if b.level < featurelevel.Senders {
 		return protocol.Bare(message)
@@ -32,7 +33,7 @@ func (b *builder) storable(message *anypb.Any) *anypb.Any {
 	return message
 }
 
-// inputOf returns the input of an activity with its writer, for a Failure.
+// inputOf returns the input of an activity for use in a Failure, with the description of the Go type that wrote it.
 func (b *builder) inputOf(activity *messages.Pending) *anypb.Any {
 	input := activity.GetMessage()
 	if activity.GetLayout() == "" {
@@ -41,8 +42,8 @@ func (b *builder) inputOf(activity *messages.Pending) *anypb.Any {
 	return b.storable(protocol.Written(plain.Writer(activity.GetLayout()), input.MessageName(), input.GetValue()))
 }
 
-// fitWriters removes the writers from the messages of a turn if the feature level has none, or if they might make a
-// turn fail that would otherwise fit.
+// fitWriters removes the descriptions of Go types (plain.Writer) from the messages of a turn if the feature level
+// doesn't allow them, or if they might make the turn too large.
 func (iv *invoker) fitWriters(r *Request, e *changes) {
 	if iv.level >= featurelevel.Senders && !iv.isNearlyTooLarge(r, e) {
 		return
@@ -65,7 +66,7 @@ func (iv *invoker) fitWriters(r *Request, e *changes) {
 	}
 }
 
-// fewMessages is the number up to which the messages of a turn always keep their writers.
+// fewMessages is the number of messages up to which a turn never drops their type descriptions to save space.
 const fewMessages = 16
 
 func (iv *invoker) isNearlyTooLarge(r *Request, e *changes) bool {
