@@ -197,10 +197,7 @@ func (c *checkup) publish(ctx actor.Context, v slowness.Verdict) {
 
 // show updates the finding and the metric.
 func (c *checkup) show(ctx actor.Context) {
-	actors.ReportProblem(ctx.ActorSystem(), actors.Problem{
-		Cause: finding.NodeSlow.Cause, Message: c.shown.Evidence,
-		NextStep: "repair or replace its machine; until it has recovered, other nodes lead in its place where they can",
-	})
+	actors.ReportProblem(ctx.ActorSystem(), actors.Problem{Cause: finding.NodeSlow.Cause, Message: c.shown.Evidence, NextStep: slowness.Remedy})
 	for _, cause := range slowness.Causes {
 		value := 0.0
 		if cause == c.shown.Cause {

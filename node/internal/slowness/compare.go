@@ -19,6 +19,24 @@ const (
 // Causes begins with the processor, because a starved process also sees slow syncs and round trips.
 var Causes = []Cause{Processor, Disk, Delay, Loss}
 
+// Remedy tells an operator what to do about a slow node.
+const Remedy = "repair or replace its machine; until it has recovered, other nodes lead in its place where they can"
+
+// Symptom describes the cause to an operator.
+func (c Cause) Symptom() string {
+	switch c {
+	case Processor:
+		return "its processor is starved"
+	case Disk:
+		return "its disk is slow"
+	case Delay:
+		return "its links are slow"
+	case Loss:
+		return "its links lose packets"
+	}
+	return "it is slow" // the cause comes from a later version
+}
+
 // Below these floors a node is never slow, however fast its peers are.
 const (
 	latenessFloor = 25 * time.Millisecond
@@ -131,26 +149,26 @@ func worseIf(is bool) outcome {
 // compare also returns the evidence, in case the outcome is worse.
 func (j *Judge) compare(c Cause, t Testimony) (outcome, string) {
 	times := func(what string, here, there time.Duration) string {
-		return fmt.Sprintf("%s %v, against %v on node %d", what, here.Round(time.Millisecond), there.Round(100*time.Microsecond), t.Witness)
+		return fmt.Sprintf("%s: %s %v, against %v on node %d", c.Symptom(), what, here.Round(time.Millisecond), there.Round(100*time.Microsecond), t.Witness)
 	}
 	l := j.link(t.Witness)
 	switch {
 	case c == Processor:
 		here := j.lateness.frequent()
 		return worseIf(j.used.mean() <= max(lightUse, t.Used) && exceeds(j, c, here, timeFactor*t.Lateness)),
-			times("its processor is starved: timers are late by", here, t.Lateness)
+			times("timers are late by", here, t.Lateness)
 	case c == Disk && t.Written > 0:
 		here := j.syncTime.frequent()
 		return worseIf(j.written.mean() <= max(lightWrites, t.Written+t.Written/4) && exceeds(j, c, j.net(here), timeFactor*t.SyncTime)),
-			times("its disk is slow: syncs take", here, t.SyncTime)
+			times("syncs take", here, t.SyncTime)
 	case c == Delay && l.inUse() && t.RoundTrip > 0:
 		here := l.roundTrip.frequent()
 		return worseIf(j.isBad(c, l) && exceeds(j, c, j.net(here), delayFactor*t.RoundTrip)),
-			times("its links are slow: round trips take", here, t.RoundTrip)
+			times("round trips take", here, t.RoundTrip)
 	case c == Loss && l.inUse() && t.Lost > 0 && !exceeds(j, c, l.loss(), lossFactor*share(t.Lost, t.Sent)):
 		return excused, ""
 	case c == Loss && j.isBad(c, l) && l.lost.frequent() > 0 && exceeds(j, c, l.loss(), lossFactor*share(t.Lost+luckyPackets, t.Sent)):
-		return worse, fmt.Sprintf("its links lose packets: %.1f %%, against %.1f %% on node %d", 100*l.loss(), 100*share(t.Lost, t.Sent), t.Witness)
+		return worse, fmt.Sprintf("%s: %.1f %%, against %.1f %% on node %d", c.Symptom(), 100*l.loss(), 100*share(t.Lost, t.Sent), t.Witness)
 	}
 	return unknown, ""
 }

@@ -58,7 +58,7 @@ func collect(ctx actor.Context, cfg Config, r *reporter, then func(*View)) {
 	steps := []func(next func()){
 		c.readMembers, c.askMetadataReplicas,
 		c.readNodes, c.readBlocked, c.findRefusal, c.readTopics, c.readKinds, c.readLeaderZones,
-		c.askForReports, c.askOldNodes, c.judgeAndRecheck, c.recheckObstacles,
+		c.askForReports, c.askOldNodes, c.addSlowNodes, c.judgeAndRecheck, c.recheckObstacles,
 	}
 	var next func()
 	next = func() {
