@@ -100,6 +100,7 @@ type Reader struct {
 	maxRecord int
 	sum       uint32
 	buf       []byte
+	failure   error // of the source, which says nothing about the content
 }
 
 // NewReader reads the head of a snapshot with a format from 1 to version.
@@ -145,6 +146,9 @@ func (in *Reader) Next() (kind byte, payload []byte, err error) {
 		return 0, nil, err
 	}
 	size, err := binary.ReadUvarint(in)
+	if in.failure != nil {
+		return 0, nil, in.failure
+	}
 	if err != nil {
 		return 0, nil, fmt.Errorf("%w: the length of a record: %w", ErrInvalid, err)
 	}
@@ -164,8 +168,11 @@ func (in *Reader) Next() (kind byte, payload []byte, err error) {
 	if got := binary.LittleEndian.Uint32(sum); got != want {
 		return 0, nil, fmt.Errorf("%w: the checksum is %08x, want %08x", ErrInvalid, got, want)
 	}
-	if _, err := in.r.ReadByte(); !errors.Is(err, io.EOF) {
+	switch _, err := in.r.ReadByte(); {
+	case err == nil:
 		return 0, nil, fmt.Errorf("%w: there are bytes after its end", ErrInvalid)
+	case !errors.Is(err, io.EOF):
+		return 0, nil, err
 	}
 	return kind, payload, nil
 }
@@ -185,6 +192,7 @@ func (in *Reader) read(n int) ([]byte, error) {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return nil, fmt.Errorf("%w: it is truncated", ErrInvalid)
 		}
+		in.failure = err
 		return nil, err
 	}
 	in.sum = crc32.Update(in.sum, castagnoli, in.buf)
