@@ -83,7 +83,7 @@ func (i *instruments) observeKinds(state metadata.State) {
 	for p := range state.KindPartitions() {
 		c := kinds[p.Kind]
 		c.partitions++
-		c.missing += int(state.Kind(p.Kind).ReplicationFactor) - len(p.Replicas)
+		c.missing += max(int(state.Kind(p.Kind).ReplicationFactor)-len(p.Replicas), 0)
 		if p.SettledVersion < p.Version {
 			c.moving++
 		}
