@@ -4791,6 +4791,7 @@ components:
         every_ms: {type: integer}
         cron: {type: string}
         message: {$ref: '#/components/schemas/Payload'}
+        writer: {type: string, description: '`writer` encodes which fields the type of a plain message had when the reminder was set.'}
       type: object
       required: [due, message]
       description: Reminder is a reminder in a Line.
