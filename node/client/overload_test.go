@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func overloaded(retryAfter string) http.HandlerFunc {
@@ -59,5 +61,22 @@ func TestOverloadEndsACallThatCannotWait(t *testing.T) {
 	}
 	if _, err = connect(t, serve(t, cut).URL, busy.URL).Call(t.Context(), call); !errors.Is(err, client.CodeUnknownOutcome) {
 		t.Errorf("%v, want the outcome to stay unknown", err)
+	}
+}
+
+// A second attempt would have less time than the first, so it would only turn the refusal into an unknown outcome.
+func TestALateRefusalIsNotRepeated(t *testing.T) {
+	await.Long(t)
+	t.Parallel()
+	late := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		<-time.After(1600 * time.Millisecond) // more than half of the first attempt's wait
+		overloaded("3")(w, r)
+	})
+	other := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("it was sent again") })
+	ctx, cancel := context.WithTimeout(t.Context(), 4500*time.Millisecond)
+	defer cancel()
+	_, err := connect(t, late.URL, other.URL).Relay(ctx, relay.Request{Kind: "cart", Call: &relay.Call{NeedsID: true}})
+	if !errors.Is(err, client.CodeBusy) {
+		t.Errorf("got %v, want the refusal", err)
 	}
 }

@@ -157,8 +157,9 @@ func (r *relaying) round(ctx context.Context) (_ *relay.Answer, goesOn bool) {
 			r.clearest = failure
 			return nil, false
 		}
-		// If the wait has just grown, the request has only missed the deadline of this attempt, and not its caller's.
-		if failure.isOverload() && r.wait == wait && !r.isWatch() && !r.outwait(ctx, failure, timeLeft(ctx)-2*margin) {
+		// If the next attempt can wait longer, the request has only missed the deadline of this one, and not its caller's.
+		waitsLonger := min(r.wait, timeLeft(ctx)) > wait
+		if failure.isOverload() && !waitsLonger && !r.isWatch() && !r.outwait(ctx, failure, timeLeft(ctx)-2*margin) {
 			return nil, false
 		}
 		highest = max(highest, r.setbackOf(failure))
