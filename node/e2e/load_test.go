@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"time"
 )
@@ -20,6 +22,7 @@ type load struct {
 	mu      sync.Mutex
 	callers []*caller
 	outage  bool // requests may fail; they are repeated
+	closing bool // the same, but only if a node closes their connection
 }
 
 type caller struct {
@@ -68,7 +71,7 @@ func (l *load) record(one *caller, sum int64, err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case err != nil && l.outage:
+	case err != nil && l.outage, l.closing && errors.Is(err, io.EOF):
 		return nil
 	case err != nil:
 		return err
@@ -103,6 +106,14 @@ func (l *load) expectOutage(kept []caller) {
 	}
 }
 
+// expectClosedConnections lets requests lose their connections until the next call of served. A node that stops
+// keeps idle connections for only half a second, and on a busy machine a caller can stall for longer.
+func (l *load) expectClosedConnections() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closing = true
+}
+
 // served waits until each caller has an answer to a request that it has not sent yet.
 func (l *load) served() {
 	l.c.t.Helper()
@@ -120,7 +131,7 @@ func (l *load) served() {
 	})
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.outage = false
+	l.outage, l.closing = false, false
 	for _, one := range l.callers {
 		one.floor = 0
 	}

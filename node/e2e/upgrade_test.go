@@ -67,6 +67,7 @@ func upgradeFrom(t *testing.T, last release) {
 		if last.level >= metadata.LevelSplits {
 			c.command(m, "kinds", "split", "counter", "--to", strconv.Itoa(3+len(batches)))
 		}
+		load.expectClosedConnections()
 		c.stop(m)
 		load.served() // so that the node has to catch up
 		c.topicGoesOn(m, c.allBut(m))
