@@ -6,14 +6,14 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 // backend is how a [Node] reaches the kinds: as a member of the cluster, as a [Harness], or [Via] a client.
 type backend interface {
 	request(ctx context.Context, k Kind, key string, message proto.Message, options []RequestOption) (proto.Message, error)
-	reader() reach.Reader
+	reader() kindclient.Reader
 }
 
 func backendOf(n Node) backend {
@@ -30,4 +30,4 @@ func (m member) request(ctx context.Context, k Kind, key string, message proto.M
 	return router.Request(ctx, m.system, k.Name, key, message, options...)
 }
 
-func (m member) reader() reach.Reader { return reach.ReaderOf(m.system) }
+func (m member) reader() kindclient.Reader { return kindclient.ReaderOf(m.system) }

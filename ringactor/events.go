@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/stopping"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 )
 
@@ -60,15 +60,15 @@ func Since(c Cursor) WatchOption { return WatchOption{c} }
 // the node stops or has had no answer from a partition for 12 seconds. After that one, watch again
 // since the last event's cursor, on another node if you can. An actor sends [NextEvents] instead.
 func Watch(ctx context.Context, n Node, k Kind, key string, options ...WatchOption) iter.Seq2[Event, error] {
-	return follow(ctx, n, reach.Watch{Kind: k.Name, Key: key}, options)
+	return follow(ctx, n, kindclient.Watch{Kind: k.Name, Key: key}, options)
 }
 
 // WatchKind is [Watch] for all keys of a kind. The events of each key keep their order.
 func WatchKind(ctx context.Context, n Node, k Kind, options ...WatchOption) iter.Seq2[Event, error] {
-	return follow(ctx, n, reach.Watch{Kind: k.Name, AllKeys: true}, options)
+	return follow(ctx, n, kindclient.Watch{Kind: k.Name, AllKeys: true}, options)
 }
 
-func follow(ctx context.Context, n Node, w reach.Watch, options []WatchOption) iter.Seq2[Event, error] {
+func follow(ctx context.Context, n Node, w kindclient.Watch, options []WatchOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		next := w
 		for _, option := range options {
@@ -89,10 +89,10 @@ func follow(ctx context.Context, n Node, w reach.Watch, options []WatchOption) i
 }
 
 // pageWaiter waits for one page of events, which is nil if a harness has no more.
-type pageWaiter func(context.Context, reach.Watch) (*watch.Page, error)
+type pageWaiter func(context.Context, kindclient.Watch) (*watch.Page, error)
 
 // pages yields one page after the other, until an error occurs or a harness has no more events.
-func pages(ctx context.Context, next reach.Watch, wait pageWaiter) iter.Seq2[*watch.Page, error] {
+func pages(ctx context.Context, next kindclient.Watch, wait pageWaiter) iter.Seq2[*watch.Page, error] {
 	return func(yield func(*watch.Page, error) bool) {
 		for {
 			page, err := wait(ctx, next)
@@ -110,7 +110,7 @@ func pages(ctx context.Context, next reach.Watch, wait pageWaiter) iter.Seq2[*wa
 // untilServerStops gives up if ctx is of an HTTP request whose server stops. The node only stops
 // after that server, which would wait for the watch.
 func untilServerStops(wait pageWaiter) pageWaiter {
-	return func(ctx context.Context, next reach.Watch) (*watch.Page, error) {
+	return func(ctx context.Context, next kindclient.Watch) (*watch.Page, error) {
 		request := stopping.Of(ctx)
 		if request == nil {
 			return wait(ctx, next)

@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/gateway"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
@@ -194,7 +194,7 @@ func (k Kind) forGateway(n Node, to audience) gateway.Kind {
 // whenever that has moved past the events of other keys.
 func eventsForGateway(ctx context.Context, n Node, k Kind, key string, last watch.Cursor) iter.Seq2[gateway.Event, error] {
 	return func(yield func(gateway.Event, error) bool) {
-		for page, err := range pages(ctx, reach.Watch{Kind: k.Name, Key: key, AllKeys: key == "", After: last, Progress: true}, backendOf(n).reader().NextEvents) {
+		for page, err := range pages(ctx, kindclient.Watch{Kind: k.Name, Key: key, AllKeys: key == "", After: last, Progress: true}, backendOf(n).reader().NextEvents) {
 			if err != nil {
 				yield(gateway.Event{}, err)
 				return

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
@@ -18,7 +18,7 @@ import (
 // harnessReader reads the kinds of a harness, each of which has one partition.
 type harnessReader struct{ h *Harness }
 
-func (h *Harness) reader() reach.Reader { return harnessReader{h} }
+func (h *Harness) reader() kindclient.Reader { return harnessReader{h} }
 
 // readOf sends a request of the runtime to a kind of a harness.
 func readOf[T proto.Message](h *Harness, kind string, request proto.Message) (T, error) {
@@ -28,13 +28,13 @@ func readOf[T proto.Message](h *Harness, kind string, request proto.Message) (T,
 }
 
 func (r harnessReader) Scan(_ context.Context, kind, prefix, after string) iter.Seq2[*protocol.KeyState, error] {
-	return reach.ScanOnePartition(prefix, after, func(m *protocol.ReadKeys) (*protocol.KeyPage, error) {
+	return kindclient.ScanOnePartition(prefix, after, func(m *protocol.ReadKeys) (*protocol.KeyPage, error) {
 		return readOf[*protocol.KeyPage](r.h, kind, m)
 	})
 }
 
-func (r harnessReader) Querier(ctx context.Context, q reach.Query) (reach.Querier, error) {
-	return reach.OnePartition(func(m *protocol.QueryIndex) (*protocol.IndexPage, error) {
+func (r harnessReader) Querier(ctx context.Context, q kindclient.Query) (kindclient.Querier, error) {
+	return kindclient.OnePartition(func(m *protocol.QueryIndex) (*protocol.IndexPage, error) {
 		if err := ctx.Err(); err != nil {
 			return nil, fmt.Errorf("%w: the query of %s was not sent: %w", ErrUnavailable, q.Kind, err)
 		}
@@ -48,7 +48,7 @@ func (r harnessReader) Owner(ctx context.Context, kind, index, value string, _ u
 	return owner.GetKey(), err
 }
 
-func (r harnessReader) NextEvents(_ context.Context, w reach.Watch) (*watch.Page, error) {
+func (r harnessReader) NextEvents(_ context.Context, w kindclient.Watch) (*watch.Page, error) {
 	if w.Key == "" && !w.AllKeys {
 		return nil, fmt.Errorf("%w: a key of kind %q is empty", ErrInvalid, w.Kind)
 	}

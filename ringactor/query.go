@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -69,7 +69,7 @@ type Found[S any] struct {
 	Key   string
 	State *S
 
-	query    *reach.Query
+	query    *kindclient.Query
 	position string
 }
 
@@ -125,14 +125,14 @@ func (x *DeclaredIndex[S]) Find(ctx context.Context, n Node, options ...QueryOpt
 //
 //	page, err := byCustomer.Page(ctx, n, 50, ringactor.Equal("ann"), ringactor.AfterCursor(last.Next))
 func (x *DeclaredIndex[S]) Page(ctx context.Context, n Node, size int, options ...QueryOption) (Page[S], error) {
-	if size < 1 || size > reach.MaxPageEntries {
-		return Page[S]{}, protocol.Invalid("the page has the size %d, want 1 to %d", size, reach.MaxPageEntries)
+	if size < 1 || size > kindclient.MaxPageEntries {
+		return Page[S]{}, protocol.Invalid("the page has the size %d, want 1 to %d", size, kindclient.MaxPageEntries)
 	}
 	r, err := x.begin(ctx, n, options)
 	if err != nil {
 		return Page[S]{}, err
 	}
-	hits, last, err := r.querier.Page(r.rest, protocol.QueryIndex_WANT_STATES, size, reach.MaxPageBytes)
+	hits, last, err := r.querier.Page(r.rest, protocol.QueryIndex_WANT_STATES, size, kindclient.MaxPageBytes)
 	if err != nil {
 		return Page[S]{}, explainQuery(err)
 	}
@@ -163,8 +163,8 @@ func (x *DeclaredIndex[S]) Count(ctx context.Context, n Node, options ...QueryOp
 
 // runningQuery is a query with the way to its partitions.
 type runningQuery struct {
-	whole, rest reach.Query // rest is what follows the cursor
-	querier     reach.Querier
+	whole, rest kindclient.Query // rest is what follows the cursor
+	querier     kindclient.Querier
 }
 
 func (x *DeclaredIndex[S]) begin(ctx context.Context, n Node, options []QueryOption) (*runningQuery, error) {
@@ -179,7 +179,7 @@ func (x *DeclaredIndex[S]) begin(ctx context.Context, n Node, options []QueryOpt
 	if err = cmp.Or(def.Fault, err); err != nil {
 		return nil, protocol.Invalid("index %.100q: %v", def.Name, err)
 	}
-	r := &runningQuery{whole: reach.Query{Kind: x.kind, Index: def.Name, Version: def.Version, Span: span, Descending: q.descending}}
+	r := &runningQuery{whole: kindclient.Query{Kind: x.kind, Index: def.Name, Version: def.Version, Span: span, Descending: q.descending}}
 	r.whole.StateVersion, r.whole.SkipFailed = x.declared.StateVersion(), q.skips
 	if r.rest, err = r.whole.Continue(q.cursor); err != nil {
 		return nil, err
@@ -193,14 +193,14 @@ func (r *runningQuery) skips(err error) bool {
 }
 
 func explainQuery(err error) error {
-	switch reach.ReasonOf(err) {
+	switch kindclient.ReasonOf(err) {
 	case protocol.ReasonIndexUnknown, protocol.ReasonIndexFilling, protocol.ReasonIndexBehind, protocol.ReasonIndexFailing:
 		return fmt.Errorf("%w: %w", ErrIndexNotReady, err)
 	}
 	return err
 }
 
-func (x *DeclaredIndex[S]) found(r *runningQuery, hit *reach.Hit) (Found[S], error) {
+func (x *DeclaredIndex[S]) found(r *runningQuery, hit *kindclient.Hit) (Found[S], error) {
 	position := string(hit.GetPosition())
 	found := Found[S]{Key: indexes.KeyAt(position), query: &r.whole, position: position}
 	state, err := x.decode(hit.GetState())

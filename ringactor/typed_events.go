@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/gateway"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -64,7 +64,7 @@ type Published[E any] struct {
 // and goes on after [ErrUnreadable].
 func (e *TypedEvent[E]) Watch(ctx context.Context, n Node, key string, options ...WatchOption) iter.Seq2[Published[E], error] {
 	return func(yield func(Published[E], error) bool) {
-		for event, err := range follow(ctx, n, reach.Watch{Kind: e.kind.Name, Key: key, AllKeys: key == "", Type: string(e.t.FullName())}, options) {
+		for event, err := range follow(ctx, n, kindclient.Watch{Kind: e.kind.Name, Key: key, AllKeys: key == "", Type: string(e.t.FullName())}, options) {
 			next := Published[E]{Event: event}
 			if _, wanted := e.t.TextOf(event.Message); err == nil && !wanted {
 				continue

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/gateway"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -48,7 +48,7 @@ type outsider struct {
 
 func (o *outsider) System() *actor.ActorSystem { return o.system() }
 
-func (o *outsider) reader() reach.Reader { return o.client }
+func (o *outsider) reader() kindclient.Reader { return o.client }
 
 func (o *outsider) request(ctx context.Context, k Kind, key string, message proto.Message, options []RequestOption) (proto.Message, error) {
 	encoded, id, err := router.Encode(k.Name, key, message, options...)

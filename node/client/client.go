@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/web/callctx"
 	"github.com/hupe1980/rivven-cluster/internal/web/loopback"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
@@ -69,7 +69,7 @@ type nodes struct {
 	transport *http.Transport
 	preferred atomic.Int64 // index of the address that is asked first
 	polls     polls
-	retries   admission.Retries
+	retries   loadshedding.Retries
 }
 
 // New returns a client that is not connected yet. The error contains all faults of the configuration.

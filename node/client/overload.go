@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 )
 
 // isOverload reports whether a partition has refused the request. Every other node would pass it to the same leader.
-func (e *Error) isOverload() bool { return e.Code == CodeBusy && e.Reason == admission.Reason }
+func (e *Error) isOverload() bool { return e.Code == CodeBusy && e.Reason == loadshedding.Reason }
 
 // askedPause is the cause of an error whose answer may have the header Retry-After.
 type askedPause time.Duration

@@ -10,10 +10,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/clientsession"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overloadreport"
 )
 
 var (
@@ -41,7 +41,7 @@ type machineRoute struct {
 
 	sessions clientsession.Sessions
 	// gate keeps proposals here while the group is slow, where they can still be refused without an effect.
-	gate admission.Gate
+	gate loadshedding.Gate
 }
 
 // retry is the timer after which a request is sent again.
@@ -50,7 +50,7 @@ type retry struct{ again func() }
 func newMachineRoute(k *kindRoute, index uint32) *machineRoute {
 	return &machineRoute{
 		r: k.r, kind: k, index: index, group: k.groupName(index),
-		sessions: clientsession.Sessions{Single: true}, gate: admission.Gate{MinWindow: admission.ProposalWindow},
+		sessions: clientsession.Sessions{Single: true}, gate: loadshedding.Gate{MinWindow: loadshedding.ProposalWindow},
 	}
 }
 
@@ -115,14 +115,14 @@ func (m *machineRoute) add(ctx actor.Context, q *request) {
 // admit sends a proposal when it has its turn, or refuses it.
 func (m *machineRoute) admit(ctx actor.Context, q *request) {
 	now, c := m.r.env.Boot(), q.call
-	q.ticket = &admission.Ticket{Timeout: max(q.deadline-now, 1), Decide: func(admitted bool) {
+	q.ticket = &loadshedding.Ticket{Timeout: max(q.deadline-now, 1), Decide: func(admitted bool) {
 		if admitted {
 			m.sessions.Send(c)
 			return
 		}
 		ctx.Send(ctx.Self(), &retry{func() { // not now, because the router may be in a loop over its requests
 			if !c.Abandoned() {
-				m.r.finish(ctx, q, overload.Refusal())
+				m.r.finish(ctx, q, overloadreport.Refusal())
 			}
 		}})
 	}}

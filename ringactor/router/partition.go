@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -259,7 +259,7 @@ func busyAnswer(f *partition.Failed, wasResent bool) *partition.Failed {
 	switch reason := f.GetReason(); {
 	case reason == protocol.ReasonSettled:
 		return failed(partition.CodeBusy, "%s", f.GetMessage())
-	case !wasResent, reason == consensus.ReasonOverBudget, reason == messages.ReasonOutboxFull, overload.Is(f):
+	case !wasResent, reason == consensus.ReasonOverBudget, reason == messages.ReasonOutboxFull, overloadreport.Is(f):
 		return f
 	}
 	return failed(partition.CodeUnknownOutcome, "an attempt may have taken effect, check before retrying: %s", f.GetMessage())

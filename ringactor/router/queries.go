@@ -8,9 +8,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -19,8 +19,8 @@ const queryReviewInterval = 3 * time.Second
 // queries admits this node's index queries to kinds with several partitions. It outlives a restart of the
 // actor, as their callers do.
 type queries struct {
-	gates   map[queriedIndex]*admission.Gate // only those that aren't idle
-	tickets map[*protocol.BeginQuery]*admission.Ticket
+	gates   map[queriedIndex]*loadshedding.Gate // only those that aren't idle
+	tickets map[*protocol.BeginQuery]*loadshedding.Ticket
 
 	refusedKind string // the last one since the last review
 	reviews     int    // in a row that have found a refusal
@@ -34,18 +34,18 @@ type reviewQueries struct{}
 func (r *router) beginQuery(ctx actor.Context, m *protocol.BeginQuery) {
 	qs, caller, index := &r.queries, ctx.Sender(), queriedIndex{m.Kind, m.Index}
 	if qs.gates == nil {
-		qs.gates, qs.tickets = map[queriedIndex]*admission.Gate{}, map[*protocol.BeginQuery]*admission.Ticket{}
+		qs.gates, qs.tickets = map[queriedIndex]*loadshedding.Gate{}, map[*protocol.BeginQuery]*loadshedding.Ticket{}
 	}
 	if qs.gates[index] == nil {
-		qs.gates[index] = &admission.Gate{}
+		qs.gates[index] = &loadshedding.Gate{}
 	}
-	qs.tickets[m] = &admission.Ticket{Timeout: m.Timeout, Decide: func(admitted bool) {
+	qs.tickets[m] = &loadshedding.Ticket{Timeout: m.Timeout, Decide: func(admitted bool) {
 		if admitted {
 			ctx.Send(caller, m)
 			return
 		}
 		r.noteRefusedQuery(ctx, m.Kind)
-		ctx.Send(caller, overload.Refusal())
+		ctx.Send(caller, overloadreport.Refusal())
 	}}
 	qs.gates[index].Enter(qs.tickets[m], r.env.Boot())
 }

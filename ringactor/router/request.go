@@ -12,8 +12,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/clientsession"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -80,7 +80,7 @@ type request struct {
 
 	// Of a proposal and a query.
 	call   *clientsession.Call
-	ticket *admission.Ticket // nil for a query
+	ticket *loadshedding.Ticket // nil for a query
 }
 
 // isDelivery reports whether it carries the messages of another partition. Those were accepted, so new requests must

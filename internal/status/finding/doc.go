@@ -5,7 +5,7 @@
 // docs/health.md and the values in openapi.yaml are generated from them:
 //
 //	go test ./internal/status/finding -update
-//	go run -C node/admin/openapigen .
+//	go run -C node/internal/openapigen .
 //
 // To raise a finding, pass its Cause to actors.ReportProblem.
 package finding

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
@@ -67,7 +67,7 @@ type coordinator struct {
 	seen uint64
 
 	requests requests
-	writes   admission.Gate
+	writes   loadshedding.Gate
 	renewals renewals
 	keeper   keeper
 	locks    lockWaits
@@ -170,7 +170,7 @@ func (a *coordinator) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
 	a.env, a.metrics, a.calls = sys.Env(), newInstruments(sys.Metrics()), map[uint64]*call{}
 	a.requests = requests{coordinator: a}
-	a.writes = admission.Gate{MinWindow: admission.ProposalWindow}
+	a.writes = loadshedding.Gate{MinWindow: loadshedding.ProposalWindow}
 	a.renewals = renewals{coordinator: a}
 	a.keeper = keeper{coordinator: a, rand: a.env.Rand("keeper"), log: sys.Log().Named("keeper")}
 	a.locks = newLockWaits(a)

@@ -6,7 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 )
 
@@ -15,7 +15,7 @@ import (
 // commands don't wait here, so they find only a short queue in the group.
 func (a *coordinator) writeKeys(ctx actor.Context, c *call, w write) {
 	arrived, succeeded := a.env.Boot(), false
-	ticket := &admission.Ticket{Timeout: c.timeout, Decide: func(admitted bool) {
+	ticket := &loadshedding.Ticket{Timeout: c.timeout, Decide: func(admitted bool) {
 		switch now := a.env.Boot(); {
 		case a.stopped:
 		case !admitted || now >= c.deadline:

@@ -1,7 +1,7 @@
 // Package operation provides the terms in which an operation of the admin API is declared.
 //
 // The declarations stand in node/client/operations_*.go, beside the types of their bodies. The client builds its
-// requests from them, the server its routes and guards, and node/admin/openapigen the OpenAPI document.
+// requests from them, the server its routes and guards, and node/internal/openapigen the OpenAPI document.
 package operation
 
 import (

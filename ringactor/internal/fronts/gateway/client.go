@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
@@ -73,31 +73,31 @@ func (c Client) readPage(ctx context.Context, what string, r relay.Request, page
 	return nil
 }
 
-// Scan implements [reach.Reader].
+// Scan implements [kindclient.Reader].
 func (c Client) Scan(ctx context.Context, kind, prefix, after string) iter.Seq2[*protocol.KeyState, error] {
-	return reach.ScanOnePartition(prefix, after, func(m *protocol.ReadKeys) (*protocol.KeyPage, error) {
+	return kindclient.ScanOnePartition(prefix, after, func(m *protocol.ReadKeys) (*protocol.KeyPage, error) {
 		page, scan := &protocol.KeyPage{}, &relay.Scan{Prefix: m.GetPrefix(), After: m.GetAfter(), Bytes: m.GetBytes()}
 		return page, c.readPage(ctx, "the scan", relay.Request{Kind: kind, Scan: scan}, page)
 	})
 }
 
-// Querier implements [reach.Reader].
-func (c Client) Querier(ctx context.Context, q reach.Query) (reach.Querier, error) {
-	return reach.OnePartition(func(m *protocol.QueryIndex) (*protocol.IndexPage, error) {
+// Querier implements [kindclient.Reader].
+func (c Client) Querier(ctx context.Context, q kindclient.Query) (kindclient.Querier, error) {
+	return kindclient.OnePartition(func(m *protocol.QueryIndex) (*protocol.IndexPage, error) {
 		page, query := &protocol.IndexPage{}, &relay.Query{Encoded: consensus.Pack(m).GetValue(), Counts: m.GetWant() == protocol.QueryIndex_WANT_COUNT}
 		return page, c.readPage(ctx, "the index "+q.Index, relay.Request{Kind: q.Kind, Query: query}, page)
 	}), nil
 }
 
-// Owner implements [reach.Reader].
+// Owner implements [kindclient.Reader].
 func (c Client) Owner(ctx context.Context, kind, index, value string, caller unique.Edition) (string, error) {
 	lookup := &relay.Lookup{Index: index, Value: value, Version: caller.Version, StateVersion: caller.StateVersion}
 	answer, err := c.ask(ctx, "the index "+index, relay.Request{Kind: kind, Lookup: lookup})
 	return answer.Owner, err
 }
 
-// NextEvents implements [reach.Reader].
-func (c Client) NextEvents(ctx context.Context, w reach.Watch) (*watch.Page, error) {
+// NextEvents implements [kindclient.Reader].
+func (c Client) NextEvents(ctx context.Context, w kindclient.Watch) (*watch.Page, error) {
 	next := &relay.Watch{Key: []byte(w.Key), AllKeys: w.AllKeys, After: string(w.After), Type: w.Type}
 	answer, err := c.ask(ctx, "the watch", relay.Request{Kind: w.Kind, Watch: next})
 	if err != nil {
@@ -114,7 +114,7 @@ func (c Client) NextEvents(ctx context.Context, w reach.Watch) (*watch.Page, err
 	return page, nil
 }
 
-// CurrentCursor implements [reach.Reader].
+// CurrentCursor implements [kindclient.Reader].
 func (c Client) CurrentCursor(ctx context.Context, kind string) (watch.Cursor, error) {
 	answer, err := c.ask(ctx, "the cursor", relay.Request{Kind: kind, Watch: &relay.Watch{OnlyCursor: true}})
 	return watch.Cursor(answer.Cursor), err

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 )
 
@@ -102,7 +102,7 @@ func failureOf(err error) *failure {
 			break
 		}
 	}
-	if cause, ok := errors.AsType[*partition.Error](err); ok && (f.Code == codeRefused || f.Code == codeRejected || cause.Reason == reasonPaused || cause.Reason == admission.Reason) {
+	if cause, ok := errors.AsType[*partition.Error](err); ok && (f.Code == codeRefused || f.Code == codeRejected || cause.Reason == reasonPaused || cause.Reason == loadshedding.Reason) {
 		f.Reason = cause.Reason
 	}
 	if f.Code == codePanicked { // don't reveal the panic's value to clients
@@ -119,7 +119,7 @@ func (f *failure) encode() []byte {
 // retryAfter returns the seconds for which a client should pause. An overloaded partition refuses a request when
 // it reaches the front of the queue, so the request's own wait tells how long that queue is.
 func (f *failure) retryAfter(waited time.Duration) int {
-	if f.Reason != admission.Reason {
+	if f.Reason != loadshedding.Reason {
 		return 1
 	}
 	return min(int(waited/time.Second)+1, maxRetryAfter)

@@ -11,14 +11,14 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 )
 
 // Relayed contains what the handler needs to serve a kind to the clients of ringactor.Via. The server that wraps the
 // handler checks their permission for the route and the kind in the path, and Transactions.Allow checks each message.
 type Relayed struct {
-	Reader      reach.Reader
+	Reader      kindclient.Reader
 	Renames     settings.Renames
 	IDRetention time.Duration
 	Workflow    settings.Workflow

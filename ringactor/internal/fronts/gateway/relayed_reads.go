@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -21,7 +21,7 @@ const maxEventBytes = 1 << 20
 func (k Kind) relayStates(ctx context.Context, r relay.Request) (none relay.Answer, _ error) {
 	switch reader := k.Relayed.Reader; {
 	case r.Scan != nil:
-		page, err := reach.FirstPage(reader.Scan(ctx, k.Name, string(r.Scan.Prefix), string(r.Scan.After)), r.Scan.Bytes)
+		page, err := kindclient.FirstPage(reader.Scan(ctx, k.Name, string(r.Scan.Prefix), string(r.Scan.After)), r.Scan.Bytes)
 		if err != nil {
 			return none, err
 		}
@@ -40,7 +40,7 @@ func (k Kind) relayQuery(ctx context.Context, sent *relay.Query) (none relay.Ans
 	if err := m.UnmarshalVT(sent.Encoded); err != nil {
 		return none, protocol.Invalid("the query can't be decoded: %v", err)
 	}
-	q := reach.QueryOf(k.Name, m)
+	q := kindclient.QueryOf(k.Name, m)
 	querier, err := k.Relayed.Reader.Querier(ctx, q)
 	if err != nil {
 		return none, err
@@ -59,7 +59,7 @@ func (k Kind) relayEvents(ctx context.Context, w *relay.Watch) (none relay.Answe
 		cursor, err := k.CurrentCursor(ctx)
 		return relay.Answer{Cursor: cursor}, relayedFailure(err)
 	}
-	page, err := k.Relayed.Reader.NextEvents(ctx, reach.Watch{Kind: k.Name, Key: string(w.Key), AllKeys: w.AllKeys, After: watch.Cursor(w.After), Progress: true})
+	page, err := k.Relayed.Reader.NextEvents(ctx, kindclient.Watch{Kind: k.Name, Key: string(w.Key), AllKeys: w.AllKeys, After: watch.Cursor(w.After), Progress: true})
 	switch {
 	case page != nil:
 		return k.exposedEvents(page), nil

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -47,7 +47,7 @@ func (k Kind) isValid(b *protocol.Bookmark) bool {
 // askAt sends a request to the partition of a bookmark. If the partition has split since the bookmark was made, it
 // first adds the children to the bookmark, to be visited later. ask gets the bookmark without them.
 func askAt[T proto.Message](ctx context.Context, k *Kind, at *protocol.Bookmark, ask func(from *protocol.Bookmark) (T, error)) (T, error) {
-	return reach.Retry(ctx, &k.reach, func() (none T, _ error) {
+	return kindclient.Retry(ctx, &k.reach, func() (none T, _ error) {
 		modulus := k.reach.Modulus(at.Partition)
 		if !k.reach.Has(at.Partition) || modulus < at.Modulus {
 			return none, &partition.Error{Code: partition.CodeUnavailable, Reason: keymap.ReasonSplit, Message: "the page before has a split that this node doesn't know"}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -20,8 +20,8 @@ var operators = [...]string{
 // bounds converts the conditions of an operator's query from text to the types that the index holds. An index declares
 // no types, so bounds infers them from sample entries.
 type bounds struct {
-	querier reach.Querier
-	index   reach.Query
+	querier kindclient.Querier
+	index   kindclient.Query
 	equal   []any // the values of the "equal" parameters that have been parsed so far
 	// now is what "7d" counts back from. It must stay the same for all pages, so the cursor carries it if
 	// a condition uses it.
@@ -29,7 +29,7 @@ type bounds struct {
 	usesNow bool
 }
 
-func (q IndexQuery) newBounds(ctx context.Context, index reach.Query) (_ *bounds, cursor string) {
+func (q IndexQuery) newBounds(ctx context.Context, index kindclient.Query) (_ *bounds, cursor string) {
 	b := &bounds{querier: q.k.reach.Querier(ctx), index: index, now: time.UnixMilli(q.k.reach.Now().UnixMilli())}
 	cursor, since, _ := strings.Cut(q.parameters.Get("after"), ".")
 	if ms, err := strconv.ParseInt(since, 10, 64); err == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -35,7 +35,7 @@ func (k Kind) Export(ctx context.Context, prefix, cursor string) (*Exported, err
 	out, size := &Exported{Lines: []Line{}}, 0
 	for n := 0; n < pageRequests && at != nil && size < pageBytes; n++ {
 		page, err := askAt(ctx, &k, at, func(from *protocol.Bookmark) (*protocol.ExportPage, error) {
-			return reach.Read[*protocol.ExportPage](ctx, k.reach, from.Partition, &protocol.ExportKeys{Prefix: prefix, From: from})
+			return kindclient.Read[*protocol.ExportPage](ctx, k.reach, from.Partition, &protocol.ExportKeys{Prefix: prefix, From: from})
 		})
 		if err != nil {
 			return nil, err
@@ -197,16 +197,16 @@ func (k Kind) importShare(ctx context.Context, s *share, rule protocol.ImportKey
 	}
 	for s.done < len(s.records) && s.failure == nil {
 		rest, n := s.records[s.done:], 0
-		answer, err := reach.Retry(ctx, &k.reach, func() (*protocol.ImportedKeys, error) {
+		answer, err := kindclient.Retry(ctx, &k.reach, func() (*protocol.ImportedKeys, error) {
 			index, size := k.reach.Of(rest[0].Key), rest[0].SizeVT() // after a split, the records belong to several partitions
 			for n = 1; n < len(rest) && size+rest[n].SizeVT() <= limit && k.reach.Of(rest[n].Key) == index; n++ {
 				size += rest[n].SizeVT()
 			}
 			m := &protocol.ImportKeys{Records: rest[:n], Existing: rule, Check: p != storing, ThenStore: p == checkingWhole && n == len(s.records)}
 			if m.Check && !m.ThenStore {
-				return reach.Read[*protocol.ImportedKeys](ctx, k.reach, index, m)
+				return kindclient.Read[*protocol.ImportedKeys](ctx, k.reach, index, m)
 			}
-			return reach.Change[*protocol.ImportedKeys](ctx, k.reach, index, m)
+			return kindclient.Change[*protocol.ImportedKeys](ctx, k.reach, index, m)
 		})
 		if err != nil {
 			s.failure = errorOf(err)
@@ -246,7 +246,7 @@ func failureOf(answer *protocol.ImportedKeys) *partition.Error {
 	return &partition.Error{Code: partition.Code(answer.GetCode()), Reason: answer.GetReason(), Message: answer.GetText()}
 }
 
-// errorOf converts an error of package reach to a *partition.Error with a fitting code.
+// errorOf converts an error of package kindclient to a *partition.Error with a fitting code.
 func errorOf(err error) *partition.Error {
 	if known, ok := errors.AsType[*partition.Error](err); ok {
 		return known

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -112,13 +112,13 @@ func (k *Kind) find(ctx context.Context, id string) (*protocol.PendingView, erro
 	work, isWork := protocol.ParseWorkID(id)
 	selection := &protocol.Selection{Id: id, Place: placesOfSorts[work.Sort]}
 	read := func(from *protocol.Bookmark) (*protocol.PendingList, error) {
-		return reach.Read[*protocol.PendingList](ctx, k.reach, from.Partition, &protocol.ListPending{Selection: selection, After: from.GetAfter(), Limit: maxLimit})
+		return kindclient.Read[*protocol.PendingList](ctx, k.reach, from.Partition, &protocol.ListPending{Selection: selection, After: from.GetAfter(), Limit: maxLimit})
 	}
 	for at := (&protocol.Bookmark{}); at != nil; {
 		var list *protocol.PendingList
 		var err error
 		if isWork {
-			list, err = reach.Retry(ctx, &k.reach, func() (*protocol.PendingList, error) {
+			list, err = kindclient.Retry(ctx, &k.reach, func() (*protocol.PendingList, error) {
 				at.Partition = k.reach.OfHash(work.KeyHash)
 				return read(at)
 			})

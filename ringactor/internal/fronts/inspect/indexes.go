@@ -11,7 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -62,7 +62,7 @@ func (k Kind) sortedIndexes(ctx context.Context) (_ *inspection.Indexes, stateVe
 		}
 	}
 	for _, x := range tallies {
-		x.State, x.Percent = x.state(len(lists)), reach.Progress(lists, x.Name, x.Version)
+		x.State, x.Percent = x.state(len(lists)), kindclient.Progress(lists, x.Name, x.Version)
 		out.Indexes = append(out.Indexes, x.Index)
 	}
 	return out, stateVersion, nil
@@ -126,12 +126,12 @@ func (k Kind) Query(name string, parameters url.Values, descending bool) IndexQu
 }
 
 // newest returns the query for all entries of the index's newest version.
-func (q IndexQuery) newest(ctx context.Context) (whole reach.Query, _ error) {
+func (q IndexQuery) newest(ctx context.Context) (whole kindclient.Query, _ error) {
 	all, stateVersion, err := q.k.sortedIndexes(ctx)
 	if err != nil {
 		return whole, err
 	}
-	whole = reach.Query{Kind: q.k.reach.Name, Index: q.name, Descending: q.descending}
+	whole = kindclient.Query{Kind: q.k.reach.Name, Index: q.name, Descending: q.descending}
 	var names []string
 	for _, x := range slices.DeleteFunc(all.Indexes, isUndeclared) {
 		if names = append(names, x.Name); x.Name == q.name {
@@ -149,7 +149,7 @@ func (q IndexQuery) newest(ctx context.Context) (whole reach.Query, _ error) {
 }
 
 // open parses the query. It returns the whole query, and the part that is left after its cursor.
-func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ *bounds, err error) {
+func (q IndexQuery) open(ctx context.Context) (whole, rest kindclient.Query, _ *bounds, err error) {
 	if whole, err = q.newest(ctx); err != nil {
 		return whole, rest, nil, err
 	}
@@ -174,7 +174,7 @@ func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*inspection.Inde
 	return &inspection.IndexEntries{Entries: listOf(hits, entryOf), Next: b.cursor(whole.Cursor(last))}, nil
 }
 
-func entryOf(hit *reach.Hit) inspection.IndexEntry {
+func entryOf(hit *kindclient.Hit) inspection.IndexEntry {
 	position := string(hit.GetPosition())
 	return inspection.IndexEntry{Key: indexes.KeyAt(position), Values: indexes.ShownAt(position), State: payloadOf(hit.GetShown())}
 }
@@ -201,10 +201,10 @@ func (k Kind) VerifyIndex(ctx context.Context, name, cursor string) (*inspection
 	out := &inspection.IndexVerified{Faults: []inspection.IndexFault{}}
 	for asked := 0; at != nil && asked < pageRequests && len(out.Faults) < defaultLimit; asked++ {
 		step, err := askAt(ctx, &k, at, func(from *protocol.Bookmark) (*protocol.IndexVerified, error) {
-			return reach.Read[*protocol.IndexVerified](ctx, k.reach, from.GetPartition(), &protocol.VerifyIndex{Name: name, After: from.GetKey()})
+			return kindclient.Read[*protocol.IndexVerified](ctx, k.reach, from.GetPartition(), &protocol.VerifyIndex{Name: name, After: from.GetKey()})
 		})
 		if err != nil {
-			return nil, reach.WithoutIndexes(err)
+			return nil, kindclient.WithoutIndexes(err)
 		}
 		out.Keys += step.GetKeys()
 		for _, fault := range step.GetFaults() {

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -31,11 +31,11 @@ const (
 )
 
 // Kind is a handle through which operators inspect and change a durable kind from one node.
-type Kind struct{ reach reach.Kind }
+type Kind struct{ reach kindclient.Kind }
 
 // Open returns a handle for the durable kind with the given name.
 func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error) {
-	k, err := reach.Open(ctx, as, name)
+	k, err := kindclient.Open(ctx, as, name)
 	return Kind{k}, err
 }
 
@@ -77,9 +77,9 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*in
 // readAll sends the same read to all partitions, and fails if any of them fails. request builds the read from the
 // number of partitions.
 func readAll[T proto.Message](ctx context.Context, k *Kind, request func(partitions int) proto.Message) ([]T, error) {
-	return reach.Retry(ctx, &k.reach, func() ([]T, error) {
+	return kindclient.Retry(ctx, &k.reach, func() ([]T, error) {
 		m := request(len(k.reach.All()))
-		answers, faults := askEach(k.reach.All(), func(index uint32) (T, error) { return reach.Read[T](ctx, k.reach, index, m) })
+		answers, faults := askEach(k.reach.All(), func(index uint32) (T, error) { return kindclient.Read[T](ctx, k.reach, index, m) })
 		return answers, cmp.Or(faults...)
 	})
 }
@@ -139,14 +139,14 @@ func (k Kind) Delete(ctx context.Context, key string) error {
 	}
 	err := k.change(ctx, func() uint32 { return k.reach.Of(key) }, &protocol.DeleteKey{Key: key})
 	if needsKey(err) {
-		_, err = reach.AskKey[proto.Message](ctx, k.reach, key, &protocol.ForKey{Change: &protocol.ForKey_Delete{Delete: &protocol.DeleteKey{}}})
+		_, err = kindclient.AskKey[proto.Message](ctx, k.reach, key, &protocol.ForKey{Change: &protocol.ForKey_Delete{Delete: &protocol.DeleteKey{}}})
 	}
 	return err
 }
 
 // readAt reads from the partition of a key.
 func readAt[T proto.Message](ctx context.Context, k *Kind, key string, request proto.Message) (T, error) {
-	return reach.Retry(ctx, &k.reach, func() (T, error) { return reach.Read[T](ctx, k.reach, k.reach.Of(key), request) })
+	return kindclient.Retry(ctx, &k.reach, func() (T, error) { return kindclient.Read[T](ctx, k.reach, k.reach.Of(key), request) })
 }
 
 // askEach calls ask for the partitions, several at once, and returns the answer and the error of each.

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -34,7 +34,7 @@ func (k Kind) Locks(ctx context.Context, inDoubt bool, after string, limit uint3
 	}
 	limit = pageLimit(limit)
 	lists, unanswered, err := gather[*protocol.LockList](ctx, &k, &protocol.ListLocks{After: after, Limit: limit, InDoubt: inDoubt})
-	if reach.IsUnknownRequest(err) { // no transaction begins while a leader is too old to know locks
+	if kindclient.IsUnknownRequest(err) { // no transaction begins while a leader is too old to know locks
 		return &inspection.KeyLocks{Locks: []inspection.KeyLock{}, Unanswered: []uint32{}}, nil
 	} else if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (k Kind) Decide(ctx context.Context, key, transaction string, commit bool) 
 // needsKey reports whether a partition has refused an operator's change because the key is locked or a unique value is
 // affected. The change must then be sent to the key itself, as a protocol.ForKey.
 func needsKey(err error) bool {
-	reason := reach.ReasonOf(err)
+	reason := kindclient.ReasonOf(err)
 	return reason == protocol.ReasonLocked || reason == protocol.ReasonClaims
 }
 
@@ -81,7 +81,7 @@ func (k Kind) importByKey(ctx context.Context, s *share, rule protocol.ImportKey
 	answers := make([]*protocol.ImportedKeys, min(len(rest), importedByKey))
 	faults := fanout.Wait(len(answers), importedByKey, func(i int) (err error) {
 		change := &protocol.ForKey_Import{Import: &protocol.ImportKeys{Records: rest[i : i+1], Existing: rule}}
-		answers[i], err = reach.AskKey[*protocol.ImportedKeys](ctx, k.reach, rest[i].GetKey(), &protocol.ForKey{Change: change})
+		answers[i], err = kindclient.AskKey[*protocol.ImportedKeys](ctx, k.reach, rest[i].GetKey(), &protocol.ForKey{Change: change})
 		return err
 	})
 	s.failure = nil

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -25,13 +25,13 @@ func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*inspection.
 		return nil, err
 	}
 	out := &inspection.PauseSet{}
-	_, err := reach.Retry(ctx, &k.reach, func() (*inspection.PauseSet, error) {
+	_, err := kindclient.Retry(ctx, &k.reach, func() (*inspection.PauseSet, error) {
 		partitions := k.reach.All()
 		if m.GetKey() != "" {
 			partitions = []uint32{k.reach.Of(m.GetKey())}
 		}
 		answers, faults := askEach(partitions, func(index uint32) (*protocol.PauseSet, error) {
-			return reach.Change[*protocol.PauseSet](ctx, k.reach, index, m)
+			return kindclient.Change[*protocol.PauseSet](ctx, k.reach, index, m)
 		})
 		for _, answer := range answers {
 			out.Changed, out.Paused = out.Changed || answer.GetChanged(), answer.GetPaused()

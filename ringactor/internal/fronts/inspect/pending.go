@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -69,7 +69,7 @@ func askSelected[T proto.Message](ctx context.Context, s *Selection, at *protoco
 	if s.key == "" {
 		return askAt(ctx, &s.kind, at, ask)
 	}
-	return reach.Retry(ctx, &s.kind.reach, func() (T, error) {
+	return kindclient.Retry(ctx, &s.kind.reach, func() (T, error) {
 		at.Partition = s.kind.reach.Of(s.key)
 		at.Modulus = s.kind.reach.Modulus(at.Partition)
 		return ask(at)
@@ -97,7 +97,7 @@ func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit
 	for n := 0; n < pageRequests && at != nil && left > 0 && size < pageBytes; n++ {
 		list, err := askSelected(ctx, &s, at, func(from *protocol.Bookmark) (*protocol.PendingList, error) {
 			request := &protocol.ListPending{Selection: s.encode(stuck), After: from.GetAfter(), Limit: uint32(left)}
-			return reach.Read[*protocol.PendingList](ctx, s.kind.reach, from.Partition, request)
+			return kindclient.Read[*protocol.PendingList](ctx, s.kind.reach, from.Partition, request)
 		})
 		if err != nil {
 			return nil, err
@@ -126,7 +126,7 @@ func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Reso
 	for n := 0; n < pageRequests && at != nil && out.Count == 0; n++ {
 		done, err := askSelected(ctx, &s, at, func(from *protocol.Bookmark) (*protocol.ResolvedPending, error) {
 			request := &protocol.ResolvePending{Selection: s.encode(true), From: from, Drop: drop}
-			return reach.Change[*protocol.ResolvedPending](ctx, s.kind.reach, from.Partition, request)
+			return kindclient.Change[*protocol.ResolvedPending](ctx, s.kind.reach, from.Partition, request)
 		})
 		if err != nil {
 			return nil, err
@@ -139,6 +139,6 @@ func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Reso
 
 // change sends a request to a partition, again after a split, and returns only its error.
 func (k *Kind) change(ctx context.Context, index func() uint32, request proto.Message) error {
-	_, err := reach.Retry(ctx, &k.reach, func() (proto.Message, error) { return reach.Change[proto.Message](ctx, k.reach, index(), request) })
+	_, err := kindclient.Retry(ctx, &k.reach, func() (proto.Message, error) { return kindclient.Change[proto.Message](ctx, k.reach, index(), request) })
 	return err
 }

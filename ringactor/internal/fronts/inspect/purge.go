@@ -11,7 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -140,13 +140,13 @@ func (p *purge) remove(ctx context.Context) error {
 		if !hasKeys() {
 			k.Patience = purgePatience
 		}
-		answer, err := reach.Change[*protocol.Stepped](ctx, k, from.Partition, &protocol.Purge{Key: p.key, KeepReminders: p.keepReminders, From: from.GetStep()})
+		answer, err := kindclient.Change[*protocol.Stepped](ctx, k, from.Partition, &protocol.Purge{Key: p.key, KeepReminders: p.keepReminders, From: from.GetStep()})
 		if next := answer.GetNext(); next != nil { // an older leader doesn't send LeavesLocked back
 			next.LeavesLocked = from.GetStep().GetLeavesLocked()
 		}
 		return answer, err
 	})
-	if err != nil && (hasKeys() || ctx.Err() != nil || reach.IsSplit(err)) {
+	if err != nil && (hasKeys() || ctx.Err() != nil || kindclient.IsSplit(err)) {
 		return err
 	}
 	if stalled && hasKeys() && at.GetStep().GetStage() < purgeStageLeaving {
@@ -162,7 +162,7 @@ func (p *purge) remove(ctx context.Context) error {
 // leaveLocked makes the purge of a partition skip the keys that transactions keep locked. They are reported only in the
 // purge's second pass, which removes the work of the keys that have been unlocked since the first.
 func (p *purge) leaveLocked(ctx context.Context, at *protocol.Bookmark) error {
-	list, err := reach.Read[*protocol.LockList](ctx, p.kind.reach, at.GetPartition(), &protocol.ListLocks{Key: p.key, Limit: purgeLockedKeys})
+	list, err := kindclient.Read[*protocol.LockList](ctx, p.kind.reach, at.GetPartition(), &protocol.ListLocks{Key: p.key, Limit: purgeLockedKeys})
 	if err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func (p *purge) walkSender(ctx context.Context) (stalled bool, _ error) {
 		return false, invalid("the cursor is not of kind %s", p.sender.reach.Name)
 	}
 	return p.walk(ctx, &p.sender, func(from *protocol.Bookmark) (*protocol.Stepped, error) {
-		return reach.Read[*protocol.Stepped](ctx, p.sender.reach, from.Partition, &protocol.AwaitOutbox{Kind: p.kind.reach.Name, Key: p.key, From: from.GetStep()})
+		return kindclient.Read[*protocol.Stepped](ctx, p.sender.reach, from.Partition, &protocol.AwaitOutbox{Kind: p.kind.reach.Name, Key: p.key, From: from.GetStep()})
 	})
 }
 

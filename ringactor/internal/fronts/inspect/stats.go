@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -24,13 +24,13 @@ const (
 // gather sends a read to all partitions, and returns their answers and the numbers of the partitions that gave none. It
 // fails only if none answers.
 func gather[T proto.Message](ctx context.Context, k *Kind, request proto.Message) (all []T, unanswered []uint32, _ error) {
-	faults, _ := reach.Retry(ctx, &k.reach, func() (faults []error, _ error) { // each fault is reported below
+	faults, _ := kindclient.Retry(ctx, &k.reach, func() (faults []error, _ error) { // each fault is reported below
 		all, faults = askEach(k.reach.All(), func(index uint32) (T, error) {
 			ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 			defer cancel()
-			return reach.Read[T](ctx, k.reach, index, request)
+			return kindclient.Read[T](ctx, k.reach, index, request)
 		})
-		if i := slices.IndexFunc(faults, reach.IsSplit); i >= 0 {
+		if i := slices.IndexFunc(faults, kindclient.IsSplit); i >= 0 {
 			return faults, faults[i]
 		}
 		return faults, nil

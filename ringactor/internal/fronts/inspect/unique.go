@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -32,7 +32,7 @@ func (k Kind) Uniques(ctx context.Context) ([]inspection.UniqueIndex, error) {
 	slices.Sort(names)
 	all := []inspection.UniqueIndex{}
 	for _, name := range slices.Compact(names) {
-		s := reach.StateOf(name, lists)
+		s := kindclient.StateOf(name, lists)
 		u := inspection.UniqueIndex{Name: name, Version: s.Version, State: inspection.IndexReady, Examined: s.Examined, Keys: s.Keys, Duplicates: s.Conflicts}
 		switch {
 		case s.Retired > 0:
@@ -48,7 +48,7 @@ func (k Kind) Uniques(ctx context.Context) ([]inspection.UniqueIndex, error) {
 		}
 		all = append(all, u)
 	}
-	return all, reach.WithoutIndexes(err)
+	return all, kindclient.WithoutIndexes(err)
 }
 
 // checkUnique fails with partition.ErrNotFound unless the kind has a unique index of that name.
@@ -119,9 +119,9 @@ func (k Kind) RetireUnique(ctx context.Context, index string) error {
 	if err := k.checkReleases(ctx); err != nil {
 		return err
 	}
-	_, err = reach.Retry(ctx, &k.reach, func() ([]proto.Message, error) {
+	_, err = kindclient.Retry(ctx, &k.reach, func() ([]proto.Message, error) {
 		answers, faults := askEach(k.reach.All(), func(at uint32) (proto.Message, error) {
-			return reach.Change[proto.Message](ctx, k.reach, at, &protocol.RetireUnique{Index: index})
+			return kindclient.Change[proto.Message](ctx, k.reach, at, &protocol.RetireUnique{Index: index})
 		})
 		return answers, cmp.Or(faults...)
 	})
@@ -206,7 +206,7 @@ func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor
 
 // checkClaim compares a key's state with the owner of its unique value, and sets d.Problem if they disagree.
 func (k Kind) checkClaim(ctx context.Context, m *protocol.CheckClaim, d *inspection.UniqueFault) error {
-	answer, err := reach.AskKey[proto.Message](ctx, k.reach, d.Key, &protocol.ForKey{Change: &protocol.ForKey_Check{Check: m}})
+	answer, err := kindclient.AskKey[proto.Message](ctx, k.reach, d.Key, &protocol.ForKey{Change: &protocol.ForKey_Check{Check: m}})
 	switch owner, differs := answer.(*unique.Owner); {
 	case protocol.RefusalReason(err) == unique.Reason(m.GetIndex()):
 		d.Problem = "another key has the same value"

@@ -7,13 +7,13 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
 // searchInterval is how often a long queue is searched for late requests. It is well below the time that
-// an admission.Line leaves for an answer.
+// an loadshedding.Line leaves for an answer.
 const searchInterval = 25 * time.Millisecond
 
 // pressure is the part of the server that sheds load: it refuses requests and prepares that have waited for too long,
@@ -24,11 +24,11 @@ const searchInterval = 25 * time.Millisecond
 type pressure struct {
 	*shared
 
-	lines    [classes]admission.Line
-	prepares map[turn.PrepareLine]*admission.Line // review removes the lines that weren't used lately
-	commit   time.Duration                        // how long the last entry took to commit
-	searched time.Duration                        // when refuseLate has last looked at the queue
-	report   overload.Report
+	lines    [classes]loadshedding.Line
+	prepares map[turn.PrepareLine]*loadshedding.Line // review removes the lines that weren't used lately
+	commit   time.Duration                           // how long the last entry took to commit
+	searched time.Duration                           // when refuseLate has last looked at the queue
+	report   overloadreport.Report
 }
 
 // waitsForOthers reports whether a long wait of this request is a sign of overload. That excludes work that the
@@ -54,7 +54,7 @@ func (p *pressure) judge(r *request, now time.Duration) {
 	switch {
 	case r.Refusal != nil || !r.waitsForOthers():
 	case !p.lines[r.class].Admit(now, r.Waited, r.timeout):
-		r.Refusal = overload.Refusal()
+		r.Refusal = overloadreport.Refusal()
 		p.refused(r.Key, now)
 	case r.patienceEnded && r.timeout < 2*lockPatience: // the key stayed locked, and the router will give up
 		p.report.Note(r.Key, now)
@@ -74,7 +74,7 @@ func (p *pressure) refuseLate(keys *rotation, now time.Duration) {
 		if r.Refusal != nil || !r.waitsForOthers() || !p.lines[r.class].IsTooLate(now, now-r.arrived, r.timeout) {
 			return false
 		}
-		r.Refusal = overload.Refusal()
+		r.Refusal = overloadreport.Refusal()
 		p.refused(r.Key, now)
 		return true
 	})
@@ -84,7 +84,7 @@ func (p *pressure) refuseLate(keys *rotation, now time.Duration) {
 // refused as overload, unless the key itself has waited too long. With many flooded keys, a round over all keys would
 // otherwise take longer than a quiet key's request may wait.
 func (p *pressure) keepsTurn(k *keyQueue, now time.Duration) bool {
-	return overload.Is(k.first.Refusal) && now-k.since <= p.lines[k.first.class].Patience()
+	return overloadreport.Is(k.first.Refusal) && now-k.since <= p.lines[k.first.class].Patience()
 }
 
 func (p *pressure) refused(key string, now time.Duration) {
@@ -104,7 +104,7 @@ func (p *pressure) committed(took time.Duration) {
 func (p *pipeline) AdmitsPrepare(in turn.PrepareLine, key string, waited, timeout time.Duration) bool {
 	line, now := p.pressure.prepares[in], p.env.Boot()
 	if line == nil {
-		line = &admission.Line{}
+		line = &loadshedding.Line{}
 		p.pressure.prepares[in] = line
 	}
 	line.Answered(2 * p.pressure.commit) // the decision is committed here and at the first key

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -38,7 +38,7 @@ func (s *solo) flood(key string, m proto.Message, last func() *protocol.Request)
 	s.send(all...)
 	s.RunFor(time.Minute)
 	for _, reply := range s.replies {
-		if overload.Is(reply.GetFailed()) {
+		if overloadreport.Is(reply.GetFailed()) {
 			refused++
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -145,7 +145,7 @@ func (a *activation) take() any {
 	if m.deadline != 0 && !a.mailbox.admits(m, a.env.Boot()) {
 		m.content = nil
 		a.metrics.longWait.Add(1)
-		a.answers.fail(m.sender, overload.Refusal())
+		a.answers.fail(m.sender, overloadreport.Refusal())
 		return nil
 	}
 	if refusal := a.admit(m); refusal != nil {

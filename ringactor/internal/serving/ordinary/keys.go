@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overloadreport"
 )
 
 const (
@@ -231,7 +231,7 @@ func (s *server) onEnded(ctx actor.Context, k *key) {
 func (s *server) collectAnswers(ctx actor.Context) {
 	now := s.env.Boot()
 	for _, m := range s.answers.collect() {
-		if overload.Is(m.reply.GetFailed()) {
+		if overloadreport.Is(m.reply.GetFailed()) {
 			s.overload.Note(m.key.name, now)
 		}
 		s.answer(m, m.reply)

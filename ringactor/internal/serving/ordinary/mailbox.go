@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
@@ -37,7 +37,7 @@ type mailbox struct {
 	mu      sync.Mutex
 	waiting []*message
 	bytes   int
-	line    admission.Line
+	line    loadshedding.Line
 }
 
 // size returns the number of the messages, and their memory.

@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/status/serving"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overloadreport"
 )
 
 const (
@@ -66,7 +66,7 @@ type server struct {
 	started    uint64          // counts the actors, for their ids
 	sweepAlarm actors.Alarm
 
-	overload     overload.Report
+	overload     overloadreport.Report
 	streak       streak
 	anyStarted   atomic.Bool // an actor has started since the streak was last reviewed
 	singletonRun *crashes.Run

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 )
@@ -54,7 +54,7 @@ func (ch *chain) continueAfter(wait prepareWait, r *Request, h *transactions.Hop
 		return
 	}
 	if !ch.recall(h) {
-		h.Abort(overload.Refusal(), false)
+		h.Abort(overloadreport.Refusal(), false)
 	}
 	ch.turnBack(h, h.GetAt())
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
@@ -19,7 +19,7 @@ import (
 // request it returns the decoded message instead of a reply.
 func (b *Batch) serve(r *Request) (*protocol.Reply, proto.Message) {
 	reply := &protocol.Reply{Number: r.Number}
-	if overload.Is(r.Refusal) { // of the runtime's requests, only queries are refused for overload
+	if overloadreport.Is(r.Refusal) { // of the runtime's requests, only queries are refused for overload
 		reply.Failed = r.Refusal
 		return reply, nil
 	}

@@ -1,4 +1,4 @@
-module github.com/hupe1980/rivven-cluster/node/admin/openapigen
+module github.com/hupe1980/rivven-cluster/node/internal/openapigen
 
 go 1.26.0
 

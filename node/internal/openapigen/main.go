@@ -1,6 +1,6 @@
 // Openapigen writes node/admin/openapi.yaml from the operations that package client declares:
 //
-//	go run -C node/admin/openapigen .
+//	go run -C node/internal/openapigen .
 //
 // It is a module of its own, so that apps don't depend on its libraries.
 //
@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	target  = "../openapi.yaml"
-	command = "go run -C node/admin/openapigen ."
+	target  = "../../admin/openapi.yaml"
+	command = "go run -C node/internal/openapigen ."
 )
 
 func main() {

@@ -1,6 +1,6 @@
-// Package admission decides which requests an overloaded queue refuses, and how often a client repeats them.
+// Package loadshedding decides which requests an overloaded queue refuses, and how often a client repeats them.
 // It reads no clock, and nothing in it but [Retries] is safe for concurrent use.
-package admission
+package loadshedding
 
 import "time"
 

@@ -1,4 +1,4 @@
-package admission
+package loadshedding
 
 import "sync/atomic"
 

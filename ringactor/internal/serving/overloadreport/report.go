@@ -1,6 +1,6 @@
-// Package overload tells callers and operators that a partition gets more requests than it can serve.
-// Package admission decides that.
-package overload
+// Package overloadreport tells callers and operators that a partition gets more requests than it can serve.
+// Package loadshedding decides that.
+package overloadreport
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 )
 
@@ -24,12 +24,12 @@ const (
 
 // Refusal returns the answer to a request that has waited for too long. Its text is short, because sessions store it.
 func Refusal() *partition.Failed {
-	return &partition.Failed{Code: partition.CodeBusy, Reason: admission.Reason, Message: "overloaded, it had no effect: try again later"}
+	return &partition.Failed{Code: partition.CodeBusy, Reason: loadshedding.Reason, Message: "overloaded, it had no effect: try again later"}
 }
 
 // Is reports whether a failure is a [Refusal].
 func Is(f *partition.Failed) bool {
-	return f.GetCode() == partition.CodeBusy && f.GetReason() == admission.Reason
+	return f.GetCode() == partition.CodeBusy && f.GetReason() == loadshedding.Reason
 }
 
 // Report counts the refusals of a partition between two reviews. Its zero value is ready.

@@ -1,17 +1,17 @@
-package admission_test
+package loadshedding_test
 
 import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 )
 
 const ms = time.Millisecond
 
 // queue serves requests in the order in which they are offered.
 type queue struct {
-	line                    admission.Line
+	line                    loadshedding.Line
 	now, cost               time.Duration
 	answered, late, refused int
 	lastWait                time.Duration
@@ -100,7 +100,7 @@ func TestAnOverloadMustBeProvedAgain(t *testing.T) {
 }
 
 func TestRetriesAreATenthOfTheSuccesses(t *testing.T) {
-	var r admission.Retries
+	var r loadshedding.Retries
 	for _, c := range []struct{ successes, want int }{{0, 10}, {9, 0}, {1, 1}, {30, 3}, {1000, 10}} {
 		for range c.successes {
 			r.Succeeded()

@@ -1,6 +1,6 @@
-// Package reach sends the runtime's requests to the partitions of durable kinds, for callers outside of actors. Its
+// Package kindclient sends the runtime's requests to the partitions of durable kinds, for callers outside of actors. Its
 // functions block, and their errors come from package partition.
-package reach
+package kindclient
 
 import (
 	"cmp"
