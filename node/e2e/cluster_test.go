@@ -57,6 +57,9 @@ func TestMain(m *testing.M) {
 	if version := os.Getenv(tillEnvironment); version != "" {
 		os.Exit(runTillVersion(version))
 	}
+	if services := os.Getenv(ordersEnvironment); services != "" {
+		os.Exit(runOrders(services))
+	}
 	if os.Getenv(busyEnvironment) != "" {
 		for sum := sha256.Sum256(nil); ; {
 			sum = sha256.Sum256(sum[:])

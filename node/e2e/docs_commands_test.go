@@ -133,6 +133,7 @@ eventually() {
 		case $code in
 		5 | 6) unsure=$3 ;;
 		3) case $unsure in abort | delete* | drop | remove) return 0 ;; esac ;; # an earlier attempt took effect
+		4) [ "$unsure" != rewind ] || return 0 ;;
 		[1-9]?) [ "$2" != status ] || return 0 ;; # a finding, which may be about this machine
 		esac
 		if ((SECONDS > deadline)); then echo "this command keeps failing: $*" >&2; exit 1; fi
@@ -182,7 +183,7 @@ journalctl() { tail -n 1 node$here.log; }
 const oneNodeScript = `
 configure 1
 here=1
-export KINDS=account,checkout,order,stock,user
+export KINDS=account,checkout,order,stock,user,view
 @ deployment.md --out node$i
 @ input.md config check
 set -a
@@ -239,6 +240,16 @@ prints ready indexes list order
 rivven-node runs start checkout o-1 '{"Cents": 14000}'
 @ workflows.md runs cancel
 @ workflows.md runs list
+
+for id in o-7 o-8; do
+	rivven-node runs start checkout $id '{"Cents": 350, "Address": "Elm Street"}'
+	prints 'is failed' runs show checkout $id
+done
+touch fixed
+@ mending-runs.md --check
+@ mending-runs.md runs apply
+for id in o-7 o-8; do prints 'is completed' runs show checkout $id; done
+@ mending-runs.md runs kill
 
 @ partitions.md --to 16
 @ partitions.md --stop
@@ -385,7 +396,26 @@ func main() {
 	ringactor.Unique(users, "email", func(email *string) string { return *email })
 	ringactor.Index(orders, "customer", func(*string) ringactor.Tuple { return ringactor.Values("ann", time.Unix(2e9, 0)) })
 
-	checkout := workflow.Define("checkout", func(w *workflow.Run, o struct{ Cents int }) (bool, error) {
+	views := ringactor.Define[string]("view")
+	record := ringactor.Handle(views, "Record", func(*ringactor.Turn, *string, string) (bool, error) { return true, nil })
+	locate := ringactor.DefineActivity[string, bool]("Locate")
+	locating := locate.Implement(func(context.Context, string, string) (bool, error) {
+		if _, err := os.Stat("fixed"); err != nil {
+			return false, ringactor.Refuse("no_depot", "no depot")
+		}
+		return true, nil
+	})
+	type purchase struct {
+		Cents   int
+		Address string
+	}
+	checkout := workflow.Define("checkout", func(w *workflow.Run, o purchase) (bool, error) {
+		if o.Address != "" {
+			if _, err := workflow.Do(w, locate, o.Address).Get(); err != nil {
+				_, _ = workflow.Call(w, record, w.ID(), "aborted").Get()
+				return false, err
+			}
+		}
 		if o.Cents > 100_00 {
 			return false, w.Sleep(time.Hour)
 		}
@@ -407,7 +437,7 @@ func main() {
 	}).Expose()
 
 	var app cli.App
-	for _, kind := range []ringactor.Kind{carts.Kind, accounts.Kind, orders.Kind, stock.Kind, users.Kind, checkout.With(generate)} {
+	for _, kind := range []ringactor.Kind{carts.Kind, accounts.Kind, orders.Kind, stock.Kind, users.Kind, views.Kind, checkout.With(generate, locating)} {
 		if kind.Name == os.Getenv("SILENT") {
 			kind = silent(kind)
 		}

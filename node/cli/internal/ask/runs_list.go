@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
@@ -27,6 +28,11 @@ type runList struct {
 	Runs []run `json:"runs"`
 	More bool  `json:"more"`
 
+	runFilter
+}
+
+// runFilter contains the flags that select runs, for a list or a plan.
+type runFilter struct {
 	phase         string
 	attributes    []string // NAME=VALUE
 	since, before timeFlag
@@ -63,17 +69,21 @@ all runs whose ids begin with that instead, and lists them by id.`,
 			})
 		}),
 	}
-	f := c.Flags()
+	l.addFlags(c.Flags())
+	c.Flags().Uint32Var(&l.limit, "limit", defaultRows, "the most runs to list; 0: all")
+	return c
+}
+
+// addFlags adds all flags but --limit, whose default depends on the command.
+func (l *runFilter) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&l.phase, "phase", "", "only the runs that are running, parked, completed, failed,\ncancelled or killed")
 	f.StringArrayVar(&l.attributes, "attribute", nil, "only those with this NAME=VALUE; can be repeated")
 	f.Var(&l.since, "since", "only those that started at this time or later: as in\nRFC 3339, or how long ago, such as 2h")
 	f.Var(&l.before, "before", "only those that started before this time")
 	f.BoolVar(&l.oldestFirst, "oldest-first", false, "begin with the oldest run")
-	f.Uint32Var(&l.limit, "limit", defaultRows, "the most runs to list; 0: all")
-	return c
 }
 
-func (l *runList) check(byID bool) error {
+func (l *runFilter) check(byID bool) error {
 	if l.phase != "" && !slices.Contains(phases, l.phase) {
 		return command.Usage("--phase is %q, want one of %s", l.phase, strings.Join(phases, ", "))
 	}
@@ -88,8 +98,8 @@ func (l *runList) check(byID bool) error {
 	return nil
 }
 
-// query reads one of the indexes that package workflow declares.
-func (l *runList) query(ctx context.Context, kind client.Durable) error {
+// indexQuery chooses one of the indexes that package workflow declares.
+func (l *runFilter) indexQuery() (string, client.IndexQuery) {
 	index, q := "started", client.IndexQuery{AtLeast: l.since.bound(), Below: l.before.bound(), Descending: !l.oldestFirst}
 	switch {
 	case len(l.attributes) > 0:
@@ -98,6 +108,11 @@ func (l *runList) query(ctx context.Context, kind client.Durable) error {
 	case l.phase != "":
 		index, q.Equal = "phase", []string{l.phase}
 	}
+	return index, q
+}
+
+func (l *runList) query(ctx context.Context, kind client.Durable) error {
+	index, q := l.indexQuery()
 	q.Limit = min(rowsLeft(l.limit, 0)+1, pageRows)
 	for more := true; more; more = q.After != "" {
 		page, err := queryWorkflow(ctx, kind, index, q)
@@ -133,13 +148,10 @@ func (l *runList) Write(page []byte) (int, error) {
 
 // add returns an error, and sets More, for a run beyond the limit.
 func (l *runList) add(id string, state *client.Payload) error {
-	if state == nil || len(state.Value) == 0 {
-		return nil
-	}
-	r, err := storedRun(state.Value)
-	switch r.ID = id; {
+	r, err := runIn(id, state)
+	switch {
 	case err != nil:
-		return fmt.Errorf("the kind is no workflow: key %.100q: %w", id, err)
+		return err
 	case !l.selects(r):
 	case rowsLeft(l.limit, len(l.Runs)) == 0:
 		l.More = true
@@ -148,6 +160,19 @@ func (l *runList) add(id string, state *client.Payload) error {
 		l.Runs = append(l.Runs, r)
 	}
 	return nil
+}
+
+// runIn returns a run without a phase if the key has no state.
+func runIn(id string, state *client.Payload) (run, error) {
+	if state == nil || len(state.Value) == 0 {
+		return run{}, nil
+	}
+	r, err := storedRun(state.Value)
+	if err != nil {
+		return run{}, fmt.Errorf("the kind is no workflow: key %.100q: %w", id, err)
+	}
+	r.ID = id
+	return r, nil
 }
 
 func storedRun(state []byte) (run, error) {
@@ -182,7 +207,7 @@ func (r run) remarks() string {
 	return strings.Join(all, "; ")
 }
 
-func (l *runList) selects(r run) bool {
+func (l *runFilter) selects(r run) bool {
 	lacks := func(attribute string) bool {
 		name, value, _ := strings.Cut(attribute, "=")
 		return r.Attributes[name] != value

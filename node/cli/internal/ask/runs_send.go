@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -74,7 +75,19 @@ func (a runCommands) signal(o *command.Connection) *cobra.Command {
 		}),
 	}
 	s.addFlags(c)
-	return c
+	return a.withPlan(o, c, planForm{args: cobra.RangeArgs(2, 3), mend: plannedSignal, oneRunFlags: []string{"request-id", "or-start"}})
+}
+
+// plannedSignal returns the action for the arguments SIGNAL [JSON].
+func plannedSignal(args []string) (client.Mend, error) {
+	if slices.Contains(args, "") { // as from an unset variable
+		return client.Mend{}, command.Usage("the name or the value of the signal is empty")
+	}
+	value, err := jsonArgument(args[1:])
+	if err != nil {
+		return client.Mend{}, fmt.Errorf("%w\nwith --plan the arguments are WORKFLOW SIGNAL [JSON]", err)
+	}
+	return client.Mend{Action: client.MendSignal, Signal: args[0], Value: value}, nil
 }
 
 func (a runCommands) query(o *command.Connection) *cobra.Command {

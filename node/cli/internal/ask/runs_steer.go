@@ -27,7 +27,7 @@ func glance(ctx context.Context, c *client.Client, args []string) runStatus {
 
 // steer returns a command whose message has no answer, so effect describes it by the run's status.
 func (a runCommands) steer(o *command.Connection, message, short string, effect func(before, after run) string) *cobra.Command {
-	return &cobra.Command{
+	c := &cobra.Command{
 		Use: strings.ToLower(message) + " WORKFLOW ID", Short: short, Args: cobra.ExactArgs(2),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			var before runStatus
@@ -47,6 +47,9 @@ func (a runCommands) steer(o *command.Connection, message, short string, effect 
 			return a.PrintLine(after, b.String())
 		}),
 	}
+	return a.withPlan(o, c, planForm{args: cobra.ExactArgs(1), mend: func([]string) (client.Mend, error) {
+		return client.Mend{Action: client.MendAction(c.Name())}, nil
+	}})
 }
 
 func effectOfCancel(before, after run) string {
