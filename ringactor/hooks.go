@@ -81,7 +81,8 @@ func nameForHook(flow settings.Workflow, message proto.Message) string {
 	case name == flow.Await:
 		return "Result"
 	default:
-		return strings.TrimPrefix(strings.TrimPrefix(string(name.Name()), settings.ForRun), "_")
+		carried := strings.TrimPrefix(strings.TrimPrefix(string(name.Name()), settings.ForRun), settings.Planned)
+		return strings.TrimPrefix(carried, "_")
 	}
 }
 

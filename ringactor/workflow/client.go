@@ -46,7 +46,7 @@ type Status struct {
 	Steps   int
 	// Ended is zero while the run is open.
 	Started, Ended time.Time
-	// Lifetime changes when the run is retried, or its id is used again.
+	// Lifetime changes when the run is retried or rewound, or its id is used again.
 	Lifetime int64
 	// Cancelled says that the run was asked to end, whether or not its function has obeyed.
 	Cancelled bool
@@ -77,7 +77,7 @@ type Step struct {
 	Reused bool
 	// Detached says that the run can end without this child. The step then never gets an outcome.
 	Detached bool
-	// Retries is how often [Handle.Retry] has taken the step again after a failure.
+	// Retries is how often [Handle.Retry] or [Handle.Rewind] has taken the step again.
 	Retries int
 }
 
@@ -86,7 +86,8 @@ type Step struct {
 // signals, queries and updates through a handle with [Workflow.OrStart].
 //
 // Its methods return the same errors as ringactor.Request. ringactor.ErrNotFound means that the run doesn't exist, has
-// expired, or was replaced by a later run. After ringactor.ErrUnknownOutcome each method can simply be repeated.
+// expired, or was replaced by a later run. After ringactor.ErrUnknownOutcome each method can simply be repeated,
+// except for [Handle.Rewind].
 type Handle[Out any] struct {
 	d                *definition
 	result, unshared *ringactor.Method[stored.State, which, Out]

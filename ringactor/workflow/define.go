@@ -46,6 +46,7 @@ type definition struct {
 	starts           map[protoreflect.FullName]*operation // by the name of their withStart
 	forRun           map[protoreflect.FullName]*operation // by the name of their forRun
 	startWithOptions *plain.Type
+	mending          mending
 
 	uniqueChildren  bool
 	forwardsSignals bool
@@ -192,7 +193,7 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 	d.scheduled = schedules.Workflow{Name: d.code.Name, Input: d.code.Input, Retention: d.retention, Start: d.start, Tick: d.tick, Resume: d.resume}
 	w.Kind = d.kind.With(ringactor.AsWorkflow(settings.Workflow{
 		Resume: plain.Name(name, stored.ResumeName), Await: plain.Name(name, stored.AwaitName), Describe: d.describeTo,
-		BuiltIn: slices.Concat(d.declareStarts(), d.declareForRun(), d.declareSchedules()),
+		BuiltIn: slices.Concat(d.declareStarts(), d.declareForRun(), d.declareSchedules(), d.declareMending()),
 		Private: d.exposed.isPrivate(), Offer: d.offer, Check: d.checkExposure,
 	}))
 	d.kind.Kind = w.Kind // ringactor.Via asks it which requests are reads
@@ -218,7 +219,7 @@ func newDefinition(name string) *definition {
 	steer := func(name string, obey func(*runTurn) error) *ringactor.Method[stored.State, which, nothing] {
 		return handleFor(d, name, func(j *runTurn) (nothing, error) { return nothing{}, obey(j) })
 	}
-	d.cancel, d.kill, d.retry = steer(stored.CancelName, (*runTurn).onCancel), steer(stored.KillName, (*runTurn).onKill), steer("Retry", (*runTurn).onRetry)
+	d.cancel, d.kill, d.retry = steer(stored.CancelName, (*runTurn).onCancel), steer(stored.KillName, (*runTurn).onKill), steer(retryName, (*runTurn).onRetry)
 	d.resume, d.expire, d.tick = command(stored.ResumeName, (*runTurn).onResume), command("Expire", (*runTurn).onExpire), command("Tick", func(j *runTurn) error { return d.scheduled.OnTick(j.Turn, j.State) })
 	d.status, d.describe = handleFor(d, "Status", (*runTurn).onStatus), handleFor(d, "Steps", (*runTurn).onSteps)
 	d.schedule = ringactor.Handle(k, "Schedule", d.scheduled.OnSchedule)

@@ -24,8 +24,9 @@ func Expose() Option { return Option{func(d *definition) { d.exposed.all = true 
 // A name is one of the messages that Expose lists, or the name of a signal, a query or an update. Several of these
 // options add up, also with Expose. A node refuses to start if a name is unknown.
 //
-// Two further names are not part of Expose. "Schedule" lets clients set and steer schedules. "_Start" lets them start
-// runs through [Workflow.Using] and [Workflow.OrStart], and so replace a run that has ended.
+// Three further names are not part of Expose. "Schedule" lets clients set and steer schedules. "_Start" lets them start
+// runs through [Workflow.Using] and [Workflow.OrStart], and so replace a run that has ended. "_Rewind" lets them use
+// [Handle.Rewind] and its preview, and so repeat an activity that has succeeded.
 func ExposeOnly(names ...string) Option {
 	return Option{func(d *definition) { d.exposed.names = append(d.exposed.names, names...) }}
 }
@@ -38,12 +39,12 @@ type exposure struct {
 
 const scheduleExposure = "Schedule"
 
-var builtInExposures = []string{stored.StartName, startPrefix, stored.ExecuteName, "Result", "Status", "Steps", stored.CancelName, stored.KillName, "Retry", scheduleExposure}
+var builtInExposures = []string{stored.StartName, startPrefix, stored.ExecuteName, "Result", "Status", "Steps", stored.CancelName, stored.KillName, retryName, rewindName, scheduleExposure}
 
 func (e exposure) isPrivate() bool { return !e.all && len(e.names) == 0 }
 
 func (e exposure) has(name string) bool {
-	return e.all && name != scheduleExposure && name != startPrefix || slices.Contains(e.names, name)
+	return e.all && name != scheduleExposure && name != startPrefix && name != rewindName || slices.Contains(e.names, name)
 }
 
 func (d *definition) offer(message protoreflect.FullName) settings.Offer {
@@ -54,6 +55,10 @@ func (d *definition) offer(message protoreflect.FullName) settings.Offer {
 		o.Name, o.OnlyFromGo = "Result", true
 	case message == plain.Name(d.kind.Name, scheduleExposure):
 		o.OnlyFromGo = true
+	case name == previewRewindName:
+		o.Name, o.IsRead = rewindName, true
+	case name == planName || strings.HasPrefix(name, settings.Planned): // only for operators
+		return o
 	case isStart && d.exposed.has(startPrefix):
 		o.Name, o.Sort = carried, d.sortOf(carried)
 	case isStart:

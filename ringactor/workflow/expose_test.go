@@ -91,6 +91,7 @@ func TestTheDocumentHasWhatIsExposed(t *testing.T) {
 	for want, option := range map[string]workflow.Option{
 		"":                          workflow.ExposeOnly(),
 		"Order Result Start":        workflow.ExposeOnly("Start", "Result", "Order"),
+		"_PreviewRewind _Rewind":    workflow.ExposeOnly("_Rewind"),
 		"Order _Start _Start_Order": workflow.ExposeOnly("_Start", "Order"),
 		"Cancel Execute Kill Leave Order Result Retry Start Status Steps Sum": workflow.Expose(),
 	} {

@@ -130,7 +130,7 @@ var allOpenWork = []openWork{
 	{"compensation", openwork.Compensation, "compensations", func(c *cell) { c.w.Compensate(func() { workflow.Do(c.w, more, "") }) }},
 }
 
-var eventNames = [openwork.Events]string{"return", "failure", "panic", "Continue", "Cancel", "timeout", "Kill", "Retry", "replacement"}
+var eventNames = [openwork.Events]string{"return", "failure", "panic", "Continue", "Cancel", "timeout", "Kill", "Retry", "replacement", "Rewind"}
 
 func (o openWork) function(event openwork.Event) func(*yard, *workflow.Run, int) (string, error) {
 	return func(y *yard, w *workflow.Run, in int) (string, error) {
@@ -156,20 +156,29 @@ func (o openWork) function(event openwork.Event) func(*yard, *workflow.Run, int)
 				return "", err
 			}
 		}
-		c.hasPassed = true
-		w.SetStatus("passed")
-		if c.collect != nil {
-			c.collect()
-		}
-		if text, ok := said.Poll(w); ok {
-			workflow.Do(w, work, text)
-		}
-		return "", errors.Join(w.Sleep(5*time.Minute), errors.New("the end"))
+		return c.pass()
 	}
+}
+
+// pass is the rest of a function that has got past the event.
+func (c *cell) pass() (string, error) {
+	w := c.w
+	c.hasPassed = true
+	w.SetStatus("passed")
+	if c.collect != nil {
+		c.collect()
+	}
+	if text, ok := said.Poll(w); ok {
+		workflow.Do(w, work, text)
+	}
+	return "", errors.Join(w.Sleep(5*time.Minute), errors.New("the end"))
 }
 
 // observe lets an event meet the work, and judges by what callers and services see.
 func (o openWork) observe(t *testing.T, event openwork.Event) openwork.Fate {
+	if event == openwork.Rewind {
+		return o.observeRewind(t, false)
+	}
 	y, ctx := newYard(t, o.function(event)), t.Context()
 	var options []workflow.StartOption
 	if event == openwork.Timeout {

@@ -63,6 +63,8 @@ func (j *runTurn) parkIfStranded() (parked bool) {
 	return len(stranded) > 0
 }
 
+const retryName = "Retry"
+
 func (j *runTurn) onRetry() error {
 	if j.Phase == "" {
 		return j.NotFound()

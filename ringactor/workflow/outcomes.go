@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
@@ -15,6 +16,9 @@ import (
 func (d *definition) onOther(t *ringactor.Turn, run *stored.State, message proto.Message) (proto.Message, error) {
 	if op := d.forRun[proto.MessageName(message)]; op != nil {
 		return d.onForRun(t, run, op)
+	}
+	if op := d.mending.byName[proto.MessageName(message)]; op != nil {
+		return op.answer(d.open(t, run), turn.EncodedMessageOf(inner(t)))
 	}
 	return d.open(t, run).onOther(message)
 }

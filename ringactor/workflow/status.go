@@ -41,7 +41,7 @@ func statusOf(s *stored.State, id string) Status {
 	return Status{
 		ID: id, Phase: Phase(s.Phase), Text: s.Status, Problem: s.Problem, Error: errorFrom(s.Failure),
 		Version: s.Version, Steps: s.Steps, Started: s.Started, Ended: s.Ended, Lifetime: s.Lifetime, Attributes: s.Attributes,
-		Cancelled: s.WasCancelled(), Unread: s.UnreadSignals, CompensationError: errorFrom(s.NotUndone), Notes: slices.Concat(advice(s), postponedNote(s), s.Notes),
+		Cancelled: s.WasCancelled(), Unread: s.UnreadSignals, CompensationError: errorFrom(s.NotUndone), Notes: slices.Concat(advice(s), postponedNote(s), s.Notes, rewindNotes(s)),
 	}
 }
 

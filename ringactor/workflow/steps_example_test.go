@@ -113,3 +113,28 @@ func ExampleTransact() {
 	}
 	// Output: bob -30 <nil>
 }
+
+func ExampleHandle_Rewind() {
+	route, notify := ringactor.DefineActivity[string, string]("Route"), ringactor.DefineActivity[string, struct{}]("Notify")
+	parcel := workflow.Define("parcel", func(w *workflow.Run, city string) (string, error) {
+		via, err := workflow.Do(w, route, city).Get()
+		if err != nil {
+			workflow.Do(w, notify, "aborted")
+		}
+		return via, err
+	})
+	bug := ringactor.Refuse("unknown_city", "there is no such city")
+	ctx, n := context.Background(), ringactor.NewHarness(printer{}, parcel.With(
+		route.Implement(func(context.Context, string, string) (string, error) { return "north", bug }),
+		notify.Implement(func(context.Context, string, string) (struct{}, error) { return struct{}{}, nil })))
+	run, _ := parcel.Start(ctx, n, "p-1", "Oslo")
+
+	bug = nil
+	_, err := run.PreviewRewind(ctx, workflow.Rewind{To: "Route"})
+	fmt.Println(ringactor.RefusalReason(err))
+	_, _ = run.Rewind(ctx, workflow.Rewind{To: "Route", MayRepeat: []string{"Notify"}})
+	fmt.Println(run.Result(ctx))
+	// Output:
+	// not_rewindable
+	// north <nil>
+}

@@ -232,14 +232,24 @@ func (j *runTurn) addSignal(name string, value []byte) error {
 		return j.NotFound()
 	case j.Phase.HasEnded():
 		return ringactor.Refuse(stored.ReasonEnded, "the run is %s, and takes no further signal", j.Phase)
-	case len(value) > stored.MaxValue || !j.replayer.HasRoomForSignal():
-		return j.RefuseAsTooLarge("a signal has at most %d bytes, and a run at most %d of them and %d MiB of journal: a function that needs more must use Continue when ShouldContinue says so%s",
-			stored.MaxValue, stored.MaxSignals, stored.MaxBytes>>20, protocol.Base64Hint(value))
-	case j.Unread+len(value) > stored.MaxUnreadBytes:
-		return j.RefuseAsTooLarge("the signals that the run hasn't read would have more than %d bytes: send this one later", stored.MaxUnreadBytes)
+	}
+	if why := j.lackOfRoom(value); why != "" {
+		return j.RefuseAsTooLarge("%s", why)
 	}
 	j.Add(stored.Arrival{Sort: stored.SignalArrival, Signal: name, Value: value, Start: j.orStart})
 	return nil
+}
+
+// lackOfRoom says why a signal doesn't fit into the run, or returns "".
+func (j *runTurn) lackOfRoom(value []byte) string {
+	switch {
+	case len(value) > stored.MaxValue || !j.replayer.HasRoomForSignal():
+		return fmt.Sprintf("a signal has at most %d bytes, and a run at most %d of them and %d MiB of journal: a function that needs more must use Continue when ShouldContinue says so%s",
+			stored.MaxValue, stored.MaxSignals, stored.MaxBytes>>20, protocol.Base64Hint(value))
+	case j.Unread+len(value) > stored.MaxUnreadBytes:
+		return fmt.Sprintf("the signals that the run hasn't read would have more than %d bytes: send this one later", stored.MaxUnreadBytes)
+	}
+	return ""
 }
 
 // onResume fails for as long as the run needs an operator. So it is tried again, and the cluster's status reports it.

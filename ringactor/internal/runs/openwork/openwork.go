@@ -29,7 +29,8 @@ const (
 // Event is something that ends or interrupts a workflow's run, such as a failure or a cancellation.
 type Event uint8
 
-// The events. Retry follows a failure, and Replacement follows any end.
+// The events. Retry follows a failure, and Replacement follows any end. Rewind is about the work that has begun after
+// its cut, because it keeps all earlier work.
 const (
 	Return Event = iota
 	Failure
@@ -40,6 +41,7 @@ const (
 	Kill
 	Retry
 	Replacement
+	Rewind
 	Events // the number of events
 )
 
@@ -52,24 +54,25 @@ const (
 	Cancels Fate = "cancels" // the work is told to end
 	Keeps   Fate = "keeps"   // the work outlasts the event
 	Drops   Fate = "drops"   // the run gives the work up, and records that
+	Refuses Fate = "refuses" // the event is refused, even after the work has ended
 	None    Fate = "-"       // nothing is left to do
 )
 
 var table = [Works][Events]Fate{
-	// Return, Failure, Panic, Continue, Cancel, Timeout, Kill, Retry, Replacement
-	Activity:       {Waits, Waits, Keeps, Waits, Cancels, Cancels, Cancels, Waits, Waits},
-	Call:           {Waits, Waits, Keeps, Waits, Waits, Waits, Drops, Waits, Waits},
-	Timer:          {Cancels, Cancels, Keeps, Cancels, Cancels, Cancels, Cancels, Keeps, None},
-	Child:          {Waits, Waits, Keeps, Waits, Cancels, Cancels, Cancels, Waits, Waits},
-	BoundChild:     {Cancels, Cancels, Keeps, Cancels, Cancels, Cancels, Cancels, Drops, None},
-	DetachedChild:  {Keeps, Keeps, Keeps, Keeps, Keeps, Keeps, Keeps, Keeps, Keeps},
-	WorkingBranch:  {Waits, Waits, Keeps, Waits, Cancels, Cancels, Cancels, Waits, Waits},
-	IdleBranch:     {Drops, Drops, Keeps, Drops, Cancels, Cancels, Cancels, Keeps, None},
-	WorkingHandler: {Waits, Waits, Keeps, Waits, Cancels, Cancels, Drops, None, Waits},
-	IdleHandler:    {Drops, Drops, Keeps, Drops, Cancels, Cancels, Drops, Drops, None},
-	StrayBranch:    {Drops, Drops, Keeps, Drops, Cancels, Cancels, Cancels, Keeps, None},
-	Signal:         {Drops, Drops, Keeps, Keeps, Drops, Drops, Drops, Keeps, Drops},
-	Compensation:   {None, Waits, Keeps, Drops, Waits, Waits, Drops, None, None},
+	// Return, Failure, Panic, Continue, Cancel, Timeout, Kill, Retry, Replacement, Rewind
+	Activity:       {Waits, Waits, Keeps, Waits, Cancels, Cancels, Cancels, Waits, Waits, Waits},
+	Call:           {Waits, Waits, Keeps, Waits, Waits, Waits, Drops, Waits, Waits, Waits},
+	Timer:          {Cancels, Cancels, Keeps, Cancels, Cancels, Cancels, Cancels, Keeps, None, Drops},
+	Child:          {Waits, Waits, Keeps, Waits, Cancels, Cancels, Cancels, Waits, Waits, Refuses},
+	BoundChild:     {Cancels, Cancels, Keeps, Cancels, Cancels, Cancels, Cancels, Drops, None, Refuses},
+	DetachedChild:  {Keeps, Keeps, Keeps, Keeps, Keeps, Keeps, Keeps, Keeps, Keeps, Refuses},
+	WorkingBranch:  {Waits, Waits, Keeps, Waits, Cancels, Cancels, Cancels, Waits, Waits, Waits},
+	IdleBranch:     {Drops, Drops, Keeps, Drops, Cancels, Cancels, Cancels, Keeps, None, Drops},
+	WorkingHandler: {Waits, Waits, Keeps, Waits, Cancels, Cancels, Drops, None, Waits, Refuses},
+	IdleHandler:    {Drops, Drops, Keeps, Drops, Cancels, Cancels, Drops, Drops, None, Refuses},
+	StrayBranch:    {Drops, Drops, Keeps, Drops, Cancels, Cancels, Cancels, Keeps, None, Refuses},
+	Signal:         {Drops, Drops, Keeps, Keeps, Drops, Drops, Drops, Keeps, Drops, Keeps},
+	Compensation:   {None, Waits, Keeps, Drops, Waits, Waits, Drops, None, None, Drops},
 }
 
 // At returns what a run does with this sort of open work when the event happens.

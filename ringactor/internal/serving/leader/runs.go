@@ -23,6 +23,7 @@ type runReporter struct {
 	log    slog.Handler
 
 	started, parked, dropped actors.Counter
+	rewound                  actors.Counter
 	ended, skipped           map[string]actors.Counter
 	refused                  map[turn.RefusalCause]actors.Counter
 	took                     map[string]actors.Histogram
@@ -36,6 +37,7 @@ func newRunReporter(system *actors.System, kind string) *runReporter {
 		log:     appLog(system, "workflow"),
 		started: m.Counter("rivven_workflow_runs_started_total", "Runs that have started. One that continues or is retried doesn't count again.", "kind", kind),
 		parked:  m.Counter("rivven_workflow_runs_parked_total", "Times that a run was parked.", "kind", kind),
+		rewound: m.Counter("rivven_workflow_runs_rewound_total", "Times that a run was rewound.", "kind", kind),
 		dropped: m.Counter("rivven_workflow_log_lines_dropped_total", "Lines that runs logged beyond the limit of a turn.", "kind", kind),
 		ended:   map[string]actors.Counter{}, skipped: map[string]actors.Counter{}, took: map[string]actors.Histogram{},
 		refused: map[turn.RefusalCause]actors.Counter{},
@@ -57,6 +59,8 @@ func (r *runReporter) report(observed turn.Observation) {
 	switch o := observed.(type) {
 	case turn.RunStarted:
 		r.started.Add(1)
+	case turn.RunRewound:
+		r.rewound.Add(1)
 	case turn.RunParked:
 		r.parked.Add(1)
 	case turn.RunRefused:

@@ -129,6 +129,9 @@ const Unanswered = "the run is stuck, because a call gets no answer"
 // stored, and must not change.
 const ForRun = "_Run_"
 
+// Planned is the prefix of the name of a command or a signal that the line of an operator's plan carries.
+const Planned = "_Apply_"
+
 // TwinOf adds ForRun to the name of a message, or removes it. A request id is valid for both forms.
 func TwinOf(message protoreflect.FullName) protoreflect.FullName {
 	name, isForRun := strings.CutPrefix(string(message.Name()), ForRun)

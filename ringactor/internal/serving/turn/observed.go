@@ -21,6 +21,8 @@ type (
 	RunStarted struct{}
 	// RunParked reports that a run can take no more steps until it is fixed. It is not repeated while the run stays parked.
 	RunParked struct{}
+	// RunRewound reports that a run has gone back to one of its activities.
+	RunRewound struct{}
 	// RunEnded reports that a workflow's run has ended. Outcome names its final phase.
 	RunEnded struct {
 		Outcome string
@@ -63,6 +65,7 @@ type (
 
 func (RunStarted) observation()   {}
 func (RunParked) observation()    {}
+func (RunRewound) observation()   {}
 func (RunEnded) observation()     {}
 func (RunRefused) observation()   {}
 func (RunSpan) observation()      {}

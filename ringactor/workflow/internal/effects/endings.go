@@ -86,6 +86,15 @@ func (e Effects) RetakeOpen() {
 	}
 }
 
+// StopTimersFrom removes the reminders of the timers that a rewind sheds.
+func (e Effects) StopTimersFrom(first int) {
+	for _, number := range e.run.OpenSteps() {
+		if number >= first && e.run.AllSteps[number].Sort == stored.Timer {
+			e.revoke(number)
+		}
+	}
+}
+
 // Stranded returns the open steps whose work an operator has removed.
 func (e Effects) Stranded() []int {
 	if !e.run.IsUpgraded || !e.run.Phase.IsOpen() || len(e.run.AllSteps) == 0 {

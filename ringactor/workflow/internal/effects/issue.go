@@ -33,6 +33,9 @@ func (e Effects) Issue(s Order) {
 	if isNewWork {
 		e.identify(&s, isNew)
 	}
+	if s.Sort == stored.Activity && e.run.HasLifecycle && s.Input != 0 {
+		e.trackForRewinds(&s, isNew)
+	}
 	e.tellStep(&s)
 	since := e.run.Arrivals
 	switch name := e.run.WorkName(s.Number); {
@@ -88,6 +91,18 @@ func (e Effects) identify(s *Order, isNew bool) {
 	}
 	if !isNew {
 		s.ID, s.Refusals = "", s.Refusals+1
+	}
+}
+
+// trackForRewinds gives a new activity the id that a rewind has left for it. For an activity that is taken again, it
+// records which input the id now stands for.
+func (e Effects) trackForRewinds(s *Order, isNew bool) {
+	if left := e.run.ShedIDOf(s.Slot()); isNew && left != (stored.ShedID{}) {
+		s.Refusals, s.ID = left.Refusals, left.ID
+	}
+	s.Sent = 0
+	if s.Hash != s.Input {
+		s.Sent = s.Hash
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // History is all that has happened to a run since its start or its last Continue. It comes from a turn or from an
 // export. Its methods have no effect outside of it, so a replay can be repeated and thrown away.
 //
-// Steps and arrivals are numbered by their positions, and none is ever removed. The first arrival is the start. Each
+// Steps and arrivals are numbered by their positions, and only a rewind removes any. The first arrival is the start. Each
 // arrival stores how many steps there were when it came, which orders the two lists against each other.
 type History struct {
 	Workflow, ID string

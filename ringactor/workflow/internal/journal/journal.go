@@ -88,6 +88,24 @@ func (j *Journal) Clear() {
 	j.items.arrivals.Clear(j.Turn)
 }
 
+// Replace stores a rewound copy of the history. Among the arrivals before the cut, only the field Dropped may differ.
+func (j *Journal) Replace(h *History, cut int) {
+	steps, arrivals := j.AllSteps, j.AllArrivals
+	*j.State, j.AllSteps, j.AllArrivals = *h.State, h.AllSteps, h.AllArrivals
+	truncate(j.Turn, &j.FirstSteps, j.items.steps, len(h.AllSteps), len(steps))
+	truncate(j.Turn, &j.FirstArrivals, j.items.arrivals, cut, len(arrivals))
+	for number, s := range h.AllSteps {
+		if s != steps[number] {
+			j.PutStep(number, s)
+		}
+	}
+	for number, a := range h.AllArrivals {
+		if number >= cut || a.Dropped != arrivals[number].Dropped {
+			j.PutArrival(number, a)
+		}
+	}
+}
+
 // Note adds a text to Status.Notes, and reports whether it is new there.
 func (j *Journal) Note(text string) bool {
 	text = stored.Shortened(text, stored.MaxNoteBytes)
@@ -135,6 +153,14 @@ func put[T any](t *ringactor.Turn, first *[]T, rest ringactor.TypedItems[uint64,
 	default:
 		rest.Put(t, uint64(number), entry) //nolint:gosec // a count
 	}
+}
+
+// truncate keeps the first entries of a list with count entries.
+func truncate[T any](t *ringactor.Turn, first *[]T, rest ringactor.TypedItems[uint64, T], kept, count int) {
+	for number := max(kept, len(*first)); number < count; number++ {
+		rest.Delete(t, uint64(number)) //nolint:gosec // a count
+	}
+	*first = (*first)[:min(kept, len(*first))]
 }
 
 // entries returns the count entries of one sort.

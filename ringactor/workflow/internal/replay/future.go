@@ -21,6 +21,10 @@ type Future struct {
 	// distribute gives the steps of a transaction their results, in place of a value.
 	distribute func(value []byte) error
 
+	// outrunAt is the number of consumed arrivals when a timer or a signal won against it in First. It is 0 again as
+	// soon as the function waits for it.
+	outrunAt int
+
 	policy        stored.ChildPolicy
 	isCompensated bool
 	isHandled     bool
@@ -153,6 +157,7 @@ func First(w *Run, futures ...*Future) (int, error) {
 	}
 	first, err := w.wait(futures...)
 	if err == nil {
+		w.noteOutrun(futures[first], futures)
 		w.compareFirst(futures[first], futures)
 		futures[first].reveal()
 	}

@@ -14,7 +14,13 @@ import (
 
 // PrepareRetry lets the next replay of an ended run take its failed steps or compensations again, or refuses that.
 func (p Replayer) PrepareRetry(e effects.Effects) error {
-	r := retrier{p, e}
+	return retrier{Replayer: p, effects: e}.retry()
+}
+
+// CheckRetry returns what PrepareRetry would return, and changes nothing.
+func (p Replayer) CheckRetry() error { return retrier{Replayer: p, onlyChecks: true}.retry() }
+
+func (r retrier) retry() error {
 	if failed := r.failedToUndo(); len(failed) > 0 {
 		return r.retryCompensations(failed)
 	}
@@ -25,7 +31,8 @@ func (p Replayer) PrepareRetry(e effects.Effects) error {
 // and voids only failures on which no step depends. If it refuses, it has changed nothing.
 type retrier struct {
 	Replayer
-	effects effects.Effects
+	effects    effects.Effects
+	onlyChecks bool
 }
 
 // failedToUndo returns the steps that have failed in the compensations of an ended run.
@@ -40,6 +47,9 @@ func (r retrier) retryCompensations(failed []*Future) error {
 	open := turn.WorkOf(inner(r.run.Turn))
 	if !slices.ContainsFunc(failed, func(f *Future) bool { return f.step < 0 || r.run.CanRepeat(f.step, open) }) {
 		return r.run.CannotRepeat(failed[0].step)
+	}
+	if r.onlyChecks {
+		return nil
 	}
 	r.effects.RejoinKept()
 	r.run.AllSteps, r.run.Steps = append(r.run.AllSteps, stored.Step{}), r.run.Steps+1
@@ -68,6 +78,9 @@ func (r retrier) retrySteps() error {
 	}
 	if len(failures) == 0 {
 		return ringactor.Refuse(stored.ReasonNotRetryable, "the run is %s: only one that has failed, and has taken no step after a failed one, can be retried", r.run.Phase)
+	}
+	if r.onlyChecks {
+		return nil
 	}
 	r.keepDropped(left, failures[0])
 	r.effects.RejoinKept()

@@ -161,6 +161,11 @@ func (w *Run) receive(a stored.Arrival) {
 // soon as the run is cancelled.
 func (w *Run) wait(futures ...*Future) (first int, _ error) {
 	w.act()
+	for _, f := range futures {
+		if f.outrunAt != 0 {
+			f.outrunAt = 0
+		}
+	}
 	interrupted, othersWait := w.interruption(), len(w.live) == 0
 	for first = earliest(futures); first < 0 && !*interrupted; first = earliest(futures) {
 		if err := w.checkWait(); err != nil {

@@ -46,6 +46,8 @@ type Step struct {
 	Error *Failure
 	// Unasked, from feature level 6, marks a cancellation that followed a failure which Retry has voided.
 	Unasked bool
+	// Sent, from feature level 6, is the hash of the input with which an activity was taken again, if that differs from Input.
+	Sent uint32
 }
 
 // Matches reports whether a step in the journal is the one that the function asks for. A child that is asked
@@ -155,7 +157,7 @@ const (
 	SignalArrival  ArrivalSort = "signal"
 	UpdateArrival  ArrivalSort = "update"
 	CancelArrival  ArrivalSort = "cancel"
-	RetriedArrival ArrivalSort = "retried" // a failure that no longer counts
+	RetriedArrival ArrivalSort = "retried" // an outcome that no longer counts, after a retry or a rewind
 	LateArrival    ArrivalSort = "late"    // the outcome of a step that was given up
 )
 

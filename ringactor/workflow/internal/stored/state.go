@@ -41,7 +41,7 @@ type Lasting struct {
 	// First is a hash of the input of its start. Started is later than the start of any run that it has replaced.
 	First   uint64
 	Started time.Time
-	// Lifetime rises with each start and retry. All who wait for the result share a request id that contains it.
+	// Lifetime rises with each start, retry and rewind. All who wait for the result share a request id that contains it.
 	Lifetime int64
 	Waiters  []Waiter
 
@@ -70,6 +70,10 @@ type Lasting struct {
 	// the latest steps that have got its outcome without having started it.
 	IsSuccessor bool
 	Joiners     []int64
+	// Rewinds and Plans list the latest rewinds and the ids of the latest plans. PlanCount counts all plans.
+	Rewinds   []RewindRecord
+	Plans     []string
+	PlanCount int
 }
 
 // Progress describes the current journal, and how far the function has got in it. Continue begins it afresh.
@@ -125,9 +129,11 @@ type Progress struct {
 	Abandoned []int
 	// Eager says that the journal began with EagerSignals.
 	Eager bool
+	// ShedIDs corrects the ids of the activities that a rewind has shed, and that may come again.
+	ShedIDs []ShedID
 }
 
-// Ending says how a run has ended. It is zero while the run is open, and Retry clears it.
+// Ending says how a run has ended. It is zero while the run is open, and a retry or a rewind clears it.
 type Ending struct {
 	Ended   time.Time
 	Result  plain.Encoded
