@@ -170,7 +170,7 @@ func newEditedShop(edits string) editedShop {
 	order := workflow.Define("purchase", func(w *workflow.Run, cents int) (int, error) {
 		total.Answer(w, func(int) (int, error) { return cents, nil })
 		err := w.Sleep(time.Millisecond)
-		if has("step") || has("patch") && w.Patched("last") {
+		if has("step") || has("patch") && w.PatchedIf("last", !has("off")) {
 			err = w.Sleep(time.Millisecond)
 		}
 		return cents, err
@@ -213,4 +213,20 @@ func TestDeployCheckAndDevSeeWhatTakesDataAway(t *testing.T) {
 	for _, want := range []string{expiry, collection, step, "the mail server is down", "the basket is torn", "deploy_test.go:"} {
 		b.out.await(t, want)
 	}
+}
+
+func TestDeployCheckAcceptsAPatchThatIsSwitchedOff(t *testing.T) {
+	await.Medium(t)
+	b, patched := newWorkbench(t), newEditedShop("patch")
+	b.deploy(patched.kinds...)
+	b.until(func() error {
+		_, err := patched.order.Execute(t.Context(), b.node, "o-1", 5)
+		return err
+	})
+	b.until(func() error {
+		return b.command(newEditedShop("").kinds, "deploy check purchase", cli.ExitConflict, "1 ended run would refuse queries")
+	})
+	b.until(func() error {
+		return b.command(newEditedShop("patch off").kinds, "deploy check", 0, "0 errors, 0 warnings")
+	})
 }

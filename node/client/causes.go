@@ -56,6 +56,7 @@ const (
 	CauseTopicReplicaBehind Cause = "topic_replica_behind" // 59: a replica of a tracked topic is missing or behind
 	CauseOverloaded         Cause = "overloaded"           // 60: a kind gets more requests than it can answer in time
 	CauseNodeSlow           Cause = "node_slow"            // 61: a node is much slower than its peers, and avoids leading
+	CauseQueriesFailing     Cause = "queries_failing"      // 62: a workflow can't replay runs for their queries
 
 	// End of what is generated.
 )

@@ -45,7 +45,22 @@ func (w *Run) SetStatus(text string) { w.replay.SetStatus(text) }
 //	if w.Patched("notify") {
 //		workflow.Do(w, notify, o)
 //	}
-func (w *Run) Patched(name string) bool { return w.replay.Patched(name) }
+//
+// A program without this call can't replay the runs that have taken the new path. To keep a rollback
+// possible, use [Run.PatchedIf].
+func (w *Run) Patched(name string) bool { return w.PatchedIf(name, true) }
+
+// PatchedIf is [Run.Patched] with a switch. While on is false, no further run takes the new path, and the runs that
+// have taken it stay on it. Deploy the patch switched off, and turn it on once all nodes have it. From then on,
+// turning it off or on parks no run and breaks no query.
+//
+//	if w.PatchedIf("notify", settings.Notify) {
+//		workflow.Do(w, notify, o)
+//	}
+//
+// The switch may differ between nodes and change at any time. It counts only when a run first asks about the name,
+// and again after [Continue] or a rewind to an earlier step. Don't use the switch anywhere else in the function.
+func (w *Run) PatchedIf(name string, on bool) bool { return w.replay.Patched(name, on) }
 
 // Logger returns a logger that writes each line once, however often the function is replayed. It is silent in
 // queries and validators. Logging is no step, so a function may gain or lose a line at any time.

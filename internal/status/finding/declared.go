@@ -433,4 +433,14 @@ var (
 			Description: "Other nodes do its work. If one of them fails, writes wait for the slow node.",
 		},
 	})
+	QueriesFailing = declare(Type{
+		Cause: "queries_failing", ExitCode: 62,
+		Summary: "a workflow can't replay runs for their queries",
+		Detail:  "This is reported from the first such query until five minutes after the last, or until the partition's leader changes.",
+		Link:    "changing-an-app.md#a-patch-that-you-can-roll-back",
+		Alert: &Alert{
+			Name: "RivvenQueriesFailing", For: 2 * time.Minute,
+			Description: "The deployed function doesn't match their journals, as after the rollback of a patch.",
+		},
+	})
 )

@@ -49,7 +49,9 @@ type findings struct {
 	oldestLock      string        // the transaction that holds the oldest lock
 	oldestLockSince time.Duration // on Env.Boot
 
-	reported [14]bool           // whether each finding is currently reported
+	queries failedQueries
+
+	reported [15]bool           // whether each finding is currently reported
 	counted  [pendingPlaces]int // this partition's share of the gauges of pending records
 }
 
@@ -78,6 +80,7 @@ func (f *findings) review(ctx actor.Context) {
 		f.missingUniqueProblem(tx),
 		f.tornProblem(tx),
 		f.staleUniqueProblem(tx),
+		f.queryProblem(),
 		deadLetterProblem(kind, messages.UsageOf(tx, messages.DeadLetters).Count, found.gaps),
 	} {
 		problem.Group = f.name
@@ -276,4 +279,7 @@ func (f *findings) countPending(tx *store.Tx) {
 	}
 }
 
-func (f *findings) endTerm(ctx actor.Context) { f.review(ctx) }
+func (f *findings) endTerm(ctx actor.Context) {
+	f.queries = failedQueries{} // the next leader may run another program
+	f.review(ctx)
+}

@@ -66,6 +66,8 @@ func (f *findings) noteObserved(ctx actor.Context, observed turn.Observation) {
 		writeLines(appLog(actors.Of(ctx), "turn"), o.Lines, slog.String("kind", f.p.Group.Kind), slog.String("key", o.Key))
 	case turn.ReusedID:
 		f.noteReusedID(o)
+	case turn.QueryFailed:
+		f.noteFailedQuery(ctx, o)
 	default:
 		f.metrics.runs.report(o)
 	}

@@ -44,6 +44,8 @@ type (
 		Count int
 		Cause RefusalCause
 	}
+	// QueryFailed reports that a run has refused a query, because the deployed function can't replay its journal.
+	QueryFailed struct{ Run string }
 	// OddCron warns of a cron expression that is valid, but probably a mistake. Any kind may report it, not only a workflow.
 	OddCron struct{ Expression, Warning string }
 	// ReusedID warns that a key, of any kind, has received the same request id with two different inputs.
@@ -68,6 +70,7 @@ func (RunParked) observation()    {}
 func (RunRewound) observation()   {}
 func (RunEnded) observation()     {}
 func (RunRefused) observation()   {}
+func (QueryFailed) observation()  {}
 func (RunSpan) observation()      {}
 func (TimesSkipped) observation() {}
 func (OddCron) observation()      {}
@@ -98,6 +101,11 @@ var RefusalCauses = []RefusalCause{OpenBranches, OpenUpdates, Continuing, TooLar
 // count is stored in the batch.
 func ObserveRefusal(t *Turn, cause RefusalCause) {
 	t.invoker.report.Observed = append(t.invoker.report.Observed, RunRefused{Count: 1, Cause: cause})
+}
+
+// ObserveFailedQuery reports [QueryFailed] for a turn that is about to fail.
+func ObserveFailedQuery(t *Turn) {
+	t.invoker.report.Observed = append(t.invoker.report.Observed, QueryFailed{Run: t.key})
 }
 
 // TraceOf returns the trace and the baggage of a turn's input.

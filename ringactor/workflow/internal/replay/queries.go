@@ -34,6 +34,9 @@ func (p Replayer) Query(name string, input []byte) (answer []byte, err error) {
 		return w.errorFor(failureOf(err))
 	})
 	if failed, ok := errors.AsType[Error](err); ok {
+		if p.run.Phase != stored.Killed { // a run is often killed because it no longer matches
+			turn.ObserveFailedQuery(inner(p.run.Turn))
+		}
 		return nil, p.RefuseAfter(failed, turn.NoReplay, fmt.Sprintf("the run is %s, but the deployed function can't replay it", p.run.Phase))
 	}
 	return answer, err

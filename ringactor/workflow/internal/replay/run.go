@@ -225,11 +225,11 @@ func (w *Run) SetStatus(text string) {
 	}
 }
 
-// Patched records a marker, unless an earlier turn has passed this place without one.
-func (w *Run) Patched(name string) bool {
+// Patched records a marker, unless the patch is off or an earlier turn has passed this place without one.
+func (w *Run) Patched(name string, on bool) bool {
 	w.enter()
 	if _, asked := w.patches[name]; !asked { // the old code may have passed this place without taking a step
-		w.patches[name] = w.mark(stored.Step{Sort: stored.Patch, Name: stored.Shortened(name, stored.MaxName)}, w.consumed > w.history.Consumed)
+		w.patches[name] = w.mark(stored.Step{Sort: stored.Patch, Name: stored.Shortened(name, stored.MaxName)}, on && w.consumed > w.history.Consumed)
 	}
 	return w.patches[name]
 }
