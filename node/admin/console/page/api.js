@@ -67,9 +67,9 @@ export async function get(path, signal) {
   return jsonOf(response, path.startsWith("v1/kinds/") ? exactly : undefined);
 }
 
-// post asks for a change. A message to a key has a body, which is JSON text, and an id that makes it safe to repeat.
+// post asks for a change. A message to a key has a body, which is JSON text, and may have an id that makes it safe to repeat.
 export async function post(path, { body, id, timeout = requestTimeout } = {}) {
-  const headers = body ? { "Content-Type": "application/json", "Idempotency-Key": id } : {};
+  const headers = body ? { "Content-Type": "application/json", ...(id && { "Idempotency-Key": id }) } : {};
   return jsonOf(await request(path, AbortSignal.timeout(timeout), headers, { method: "POST", body }));
 }
 

@@ -15,14 +15,17 @@ const newId = () => [...crypto.getRandomValues(new Uint8Array(16))].map((byte) =
 //   - question, and effect, which says what will happen
 //   - verb, for the button that confirms it, and danger if it can't be undone
 //   - fields, an optional function that returns those of a form
+//   - isIncomplete, an optional function that says whether the form can't be confirmed yet
 //   - run, which gets the form's values and a request id, and returns what it has done
 export const actionButton = (text, action, attributes) => button(text, () => Object.assign(state, { dialog: { ...action, key: newId(), id: newId() }, notice: null }), { "aria-haspopup": "dialog", ...attributes });
 
 // A request may have taken effect if the node or a proxy has given up waiting, or if there was no answer at all.
 const isUnknown = (error) => error.status === 0 || error.status === 502 || error.status === 504;
 
+const isBlocked = (asked) => asked.busy || asked.isIncomplete?.();
+
 async function confirm(asked, form) {
-  if (asked.busy) return;
+  if (isBlocked(asked)) return;
   Object.assign(asked, { busy: true, error: null });
   const { answer, error } = await attempt(() => asked.run(new FormData(form), asked.id));
   Object.assign(asked, { busy: false, error });
@@ -64,7 +67,7 @@ export function dialog() {
         "div",
         { class: "actions" },
         button("Go back", (event) => event.target.closest("dialog").close(), { autofocus: true }),
-        h("button", { type: "submit", class: asked.danger ? "primary danger" : "primary", "aria-disabled": asked.busy ? "true" : null }, asked.busy ? "Waiting…" : asked.verb),
+        h("button", { type: "submit", class: asked.danger ? "primary danger" : "primary", "aria-disabled": isBlocked(asked) ? "true" : null }, asked.busy ? "Waiting…" : asked.verb),
       ),
     ),
   );

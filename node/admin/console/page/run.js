@@ -8,6 +8,7 @@ import { ownPauseButton, restraints } from "./key.js";
 import { callout, dotted, empty, freshness, link, notAllowed, payload, section, shown, time, title } from "./parts.js";
 import { workList, workOf } from "./pending.js";
 import { readData } from "./reads.js";
+import { rewindButton, rewindsSection } from "./rewind.js";
 import { here, keyUrl, kindUrl } from "./routes.js";
 import { attributeLinks, phaseBadge } from "./runs.js";
 import { scheduleLink, scheduleSection } from "./schedule.js";
@@ -68,7 +69,7 @@ function trouble(run, entries) {
   return callout(
     "unavailable",
     h("p", {}, h("strong", {}, "The run has failed: "), errorText(run.Failure)),
-    failed && h("p", {}, stepLink(failed), ", failed.", final && " The run can't be retried, because it has taken further steps since, such as compensations."),
+    failed && h("p", {}, stepLink(failed), ", failed.", final && " The run can't be retried, because it has taken further steps since, such as compensations.", final && failed.sort === "activity" && " You may be able to rewind it."),
   );
 }
 
@@ -83,6 +84,7 @@ function content(kind, id, { key, run }, entries, at) {
     run.Notes && section("Notes", h("ul", { class: "entries" }, run.Notes.map((note) => h("li", {}, sentence(note))))),
     run.Result !== undefined && section("Result", payload({ value: run.Result })),
     section("Steps", timeline(kind, id, run, entries, at)),
+    rewindsSection(run),
     otherWork.length > 0 && section("Stuck", workList(kind, otherWork, false)),
   ];
 }
@@ -93,7 +95,7 @@ export function runPage(kind, id) {
   const read = readData(`run/${kind}/${id}`, (signal, previous) => readRun(kind, id, signal, previous));
   const { key, run } = read.answer ?? {};
   const entries = run && entriesOf(read.answer, workOf(key));
-  const actions = run && [runButtons(kind, id, run, entries.some(({ retryable }) => retryable)), (isOpen(run) || key.paused) && ownPauseButton(kind, key)];
+  const actions = run && [rewindButton(kind, id, run, entries), runButtons(kind, id, run, entries.some(({ retryable }) => retryable)), (isOpen(run) || key.paused) && ownPauseButton(kind, key)];
   return h(
     "div",
     {},

@@ -5,7 +5,7 @@ import { h } from "./dom.js";
 import { field } from "./parts.js";
 import { readPath } from "./reads.js";
 
-// Every workflow takes these messages. Its others are signals.
+// Every workflow takes these messages, and some that begin with an underscore. Its others are signals.
 const commands = ["Start", "Execute", "Result", "Status", "Steps", "Cancel", "Kill", "Retry", "Schedule", "go.workflow.runtime.Schedule"];
 const maxDepth = 4;
 
@@ -19,7 +19,7 @@ function blank(schema, schemas, depth = 0) {
 
 function signalsOf({ paths, components }) {
   const all = Object.entries(paths).filter(([, { post }]) => post).map(([path, { post }]) => ({ name: path.split("/").at(-1), schema: post.requestBody.content["application/json"].schema }));
-  return all.filter(({ name }) => !commands.includes(name)).map(({ name, schema }) => ({ name, value: JSON.stringify(blank(schema, components.schemas) ?? {}, null, 2) }));
+  return all.filter(({ name }) => !commands.includes(name) && !name.startsWith("_")).map(({ name, schema }) => ({ name, value: JSON.stringify(blank(schema, components.schemas) ?? {}, null, 2) }));
 }
 
 const valueField = ({ name, value }) => h("label", { "data-key": `value/${name}` }, h("span", {}, "Value, as JSON"), h("textarea", { name: "value", rows: 5, spellcheck: "false" }, value));

@@ -57,7 +57,7 @@ function details(kind, id, entry) {
     "div",
     { class: "details" },
     labelled("Input", inputOf(entry)),
-    entry.earlier?.map(({ error, at }) => h("p", { class: "quiet" }, "Retried after it failed at ", time(at), ` with ${errorText(error)}`)),
+    entry.earlier?.map(({ error, at }) => h("p", { class: "quiet" }, error ? "Retried after it failed at " : "Rewound after it succeeded at ", time(at), error && ` with ${errorText(error)}`)),
     entry.attempts && h("p", { class: "quiet" }, `${plural(entry.attempts, "earlier attempt")} failed: ${entry.lastError ?? ""}`),
     entry.outcome === "failed" && h("p", { class: "fault" }, errorText(entry.error)),
     entry.outcome === "cancelled" && entry.error && h("p", { class: "quiet" }, entry.error.Text),
