@@ -28,6 +28,14 @@ func (s *Scenario) Extend(add func()) {
 	}
 }
 
+// AddRewinds is like Extend, for the plans that were saved without rewinds.
+func (s *Scenario) AddRewinds(add func()) {
+	if !s.noRewinds {
+		s.rewinds = true
+		add()
+	}
+}
+
 // AskKey sends a message to a key through a node that is up. end is called once, also if the node crashes.
 func (n *Node) AskKey(key *actor.PID, message *ringactor.Call, end func(answer any, err error)) {
 	process, _ := n.System().ProcessRegistry.Get(key)

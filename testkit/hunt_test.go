@@ -49,9 +49,10 @@ func TestHunt(t *testing.T) {
 	t.Run("bank", func(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) })
 	t.Run("splits", func(t *testing.T) { testkit.Run(t, randomDurable(varySplits)) })
 	t.Run("work", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyWork, Parallel: true}) })
-	t.Run("workflows", func(t *testing.T) { testkit.Run(t, workflowWorlds(0)) })
-	t.Run("composed", func(t *testing.T) { testkit.Run(t, workflowWorlds(1)) })
-	t.Run("endings", func(t *testing.T) { testkit.Run(t, workflowWorlds(1e-9)) }) // none is composed
+	t.Run("workflows", func(t *testing.T) { testkit.Run(t, workflowWorlds(0, 0)) })
+	t.Run("composed", func(t *testing.T) { testkit.Run(t, workflowWorlds(1, 0)) })
+	t.Run("endings", func(t *testing.T) { testkit.Run(t, workflowWorlds(1e-9, 0)) }) // none is composed
+	t.Run("rewinds", func(t *testing.T) { testkit.Run(t, workflowWorlds(0.5, 1)) })
 	t.Run("transactions", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyTransactions, Parallel: true}) })
 	t.Run("decisions", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryLostDecisions}) })
 	t.Run("holds", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryLateHold}) })

@@ -40,6 +40,7 @@ type result struct {
 	vary      uint64
 	lowLimits bool
 	extended  bool
+	rewinds   bool
 	distant   bool
 	hash      uint64
 	again     uint64 // the hash of the second run, if there was one
@@ -193,6 +194,7 @@ type runOptions struct {
 	marks       *[]world.Mark
 	usualLimits bool // see savedPlan.LowLimits
 	basic       bool // see savedPlan.Extended
+	noRewinds   bool // see savedPlan.Rewinds
 	nearby      bool // see savedPlan.Distant
 }
 
@@ -205,7 +207,7 @@ var tuneGC = sync.OnceFunc(func() {
 
 // runSeed runs one seed from its beginning to its last check.
 func runSeed(t testing.TB, seed uint64, s Scenario, o runOptions) (r result) {
-	s.basic, s.nearby = o.basic, o.nearby
+	s.basic, s.noRewinds, s.nearby = o.basic, o.noRewinds, o.nearby
 	if s.Vary != nil {
 		s.Vary(world.SeededRand(cmp.Or(o.vary, seed), "vary"), &s)
 	}
@@ -236,7 +238,7 @@ func runSeed(t testing.TB, seed uint64, s Scenario, o runOptions) (r result) {
 			n.disk.Close()
 		}
 		r = w.result()
-		r.vary, r.lowLimits, r.extended, r.distant = o.vary, s.lowLimits, s.extended, s.distant
+		r.vary, r.lowLimits, r.extended, r.rewinds, r.distant = o.vary, s.lowLimits, s.extended, s.rewinds, s.distant
 	})
 	return r
 }

@@ -42,6 +42,7 @@ type runEra struct {
 	stopped   []entry  // charges for which AwaitStop has returned
 	logged    []string // the numbers of operations
 	retries   int
+	rewinds   int
 	declined  map[int]int64 // by operation, the Lifetime in which the run failed because it was declined
 }
 
@@ -144,7 +145,7 @@ func (v *visit) require(invariant string, ok bool, format string, args ...any) {
 
 // run returns nil if nothing is left to do for the run.
 func (v *visit) run(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{v.resumeKeys, v.start, v.sendSignals, v.readStatus, v.awaitEnd, v.conclude} {
+	for _, step := range []func(context.Context) error{v.resumeKeys, v.start, v.sendSignals, v.readStatus, v.rewind, v.awaitEnd, v.conclude} {
 		err := step(ctx)
 		if errors.Is(err, ringactor.ErrNotFound) && v.r.parent != nil {
 			return nil // its start isn't committed, or not in the backup

@@ -62,7 +62,9 @@ func (m *errandModel) play(e *sideEra) {
 // drawCell favours the cells that few worlds would otherwise reach.
 func (m *errandModel) drawCell(e *sideEra, number int) *errandClient {
 	table := openWorkTable()
-	events := slices.DeleteFunc(slices.Clone(table[0][1:]), func(event string) bool { return event == "panic" && !m.mayPanic })
+	events := slices.DeleteFunc(slices.Clone(table[0][1:]), func(event string) bool {
+		return event == "panic" && !m.mayPanic || event == "Rewind" // voyageModel covers that column
+	})
 	work, event := pick(e.rand, table[1:]...)[0], pick(e.rand, events...)
 	switch {
 	case number == 0:

@@ -304,7 +304,7 @@ func (a *audit) checkFailedCharge(op operation, reason string) {
 		text := a.status.Error.Text
 		hasFailed := a.r.hasKey(a.effectOf(op), func(k *paymentKey) bool { return k.attempts > 1 })
 		a.expect(flowsCause, !hasFailed || strings.Contains(text, errGarbled.Error()) || strings.Contains(text, "context"), "its error lacks that of the last attempt")
-	case op.Manner == decliningOnce && reason == "declined" && a.isRetryable():
+	case op.Manner == decliningOnce && reason == "declined" && a.isRetryable() && !a.r.hasSuffered(doRewind): // a rewind to another step keeps the refusal
 		a.era.declined[op.Number] = cmp.Or(a.era.declined[op.Number], a.status.Lifetime)
 		a.expect(flowsOnce, a.era.declined[op.Number] == a.status.Lifetime, "operation %d was retried under the id that had been declined", op.Number)
 	}

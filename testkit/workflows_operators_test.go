@@ -24,6 +24,7 @@ const (
 	doCancel operatorAction = "cancel"
 	doKill   operatorAction = "kill"
 	doRetry  operatorAction = "retry"
+	doRewind operatorAction = "rewind"
 	doPause  operatorAction = "pause"
 	doPurge  operatorAction = "purge"
 	doDrop   operatorAction = "drop"
@@ -182,6 +183,26 @@ func (v *visit) end(ctx context.Context) error {
 	obeyed := !v.isOpen() || action == doCancel && v.status.Cancelled
 	v.require(flowsCommands, obeyed || v.status.Lifetime != before, "it has ignored the command to %s", action)
 	return nil
+}
+
+const maxRunRewinds = 3
+
+// rewind sometimes takes a run back, whatever it is doing. It names only the activity without an effect and asks for
+// the same id, so everything that the model expects of a retried run must still hold.
+func (v *visit) rewind(ctx context.Context) error {
+	f := v.f
+	if !f.rewinds || v.era.rewinds == maxRunRewinds || f.rand.IntN(2) == 0 {
+		return nil
+	}
+	r := workflow.Rewind{To: pick(f.rand, "Charge", "Charge", "Quote"), MayRepeat: []string{"Quote"}, ID: workflow.SameID, Lifetime: v.status.Lifetime}
+	if _, err := v.handle.PreviewRewind(ctx, r); err == nil && v.era.rewinds < maxRunRewinds {
+		v.era.rewinds++
+		v.r.suffer(doRetry)
+		v.r.suffer(doRewind)
+		_, err = v.handle.Rewind(ctx, r)
+		f.sideEra.reach(rewindsProgram, err == nil)
+	}
+	return v.readStatus(ctx)
 }
 
 const maxRunRetries = 3

@@ -51,16 +51,17 @@ const (
 // while operators interfere. It judges them by what callers are told, and by what a payment service and the
 // keys of a book see. After a restore or a repair, all runs must end again from wherever the backup has them.
 func TestWorkflows(t *testing.T) {
-	testkit.Run(t, workflowWorlds(0.75))
+	testkit.Run(t, workflowWorlds(0.75, 0.4))
 }
 
 // workflowWorlds extends a share of its worlds. Those have fewer programs with more features, and a sideApp.
-// Unless that share is 0, most of the other worlds try the table of open work.
-func workflowWorlds(extended float64) testkit.Scenario {
-	return testkit.Scenario{Vary: func(r *rand.Rand, s *testkit.Scenario) { varyWorkflows(r, s, extended) }, Parallel: true}
+// Unless that share is 0, most of the other worlds try the table of open work. In a share of the worlds
+// without a repair, operators rewind the programs, and the sideApp is the one for rewinding.
+func workflowWorlds(extended, rewinding float64) testkit.Scenario {
+	return testkit.Scenario{Vary: func(r *rand.Rand, s *testkit.Scenario) { varyWorkflows(r, s, extended, rewinding) }, Parallel: true}
 }
 
-func varyWorkflows(r *rand.Rand, s *testkit.Scenario, extended float64) {
+func varyWorkflows(r *rand.Rand, s *testkit.Scenario, extended, rewinding float64) {
 	varySums(r, s)
 	varyTiming(r, &s.Chaos)
 	shorten(r, s)
@@ -92,6 +93,9 @@ func varyWorkflows(r *rand.Rand, s *testkit.Scenario, extended float64) {
 			f.side, s.Chaos.Jump = &errandModel{errandApp: newErrandApp(), mayPanic: s.AllowPanics}, 0
 		})
 	}
+	if r.Float64() < rewinding && !f.repairs {
+		s.AddRewinds(func() { f.rewinds, f.side, s.AllowPanics = true, &voyageModel{voyageApp: newVoyageApp()}, false })
+	}
 	f.jumps = s.Chaos.Jump > 0
 	f.defineBooks()
 	f.app = f.define(firstRelease)
@@ -111,6 +115,7 @@ type flows struct {
 	awaitsReport                    bool // operators ignore failed compensations until the cluster's status shows one
 
 	extended bool
+	rewinds  bool
 	side     sideApp // or nil
 	sideEra  *sideEra
 
@@ -162,7 +167,7 @@ func (f *flows) start(w *testkit.World) {
 	}
 	f.expectEnd(flowsSettle)
 	w.On(testkit.Match{Kind: "restore"}, func(testkit.Event) {
-		f.rewind()
+		f.beginEra()
 		f.expectEnd(flowsSettle + " after a restore")
 	})
 	if f.repairs {
@@ -232,6 +237,9 @@ func (f *flows) checkLists(ctx context.Context, n *node.Node) error {
 		}
 		completed = slices.DeleteFunc(completed, func(id string) bool { return id == run.ID })
 	}
+	if len(completed) > 0 && f.rewinds {
+		return fmt.Errorf("the list lacks %q", completed) // a delayed rewind may have opened them between the two reads
+	}
 	f.Require(flowsListed, len(completed) == 0, "the list lacks %q", completed)
 	return nil
 }
@@ -247,9 +255,9 @@ func (f *flows) deploy() {
 	}
 }
 
-// rewind is called when the cluster, or a part of it, goes back to a backup. The clients then start their
+// beginEra is called when the cluster, or a part of it, goes back to a backup. The clients then start their
 // runs and send their signals again.
-func (f *flows) rewind() {
+func (f *flows) beginEra() {
 	f.era++
 	f.playSide(time.Second)
 	for _, r := range f.runs {
@@ -289,7 +297,7 @@ func (f *flows) loseAndRepair() {
 			f.lost = append(f.lost, p.GetKind())
 		}
 	}
-	f.rewind()
+	f.beginEra()
 	stage.RepairFromBackup(f.World, victim, file)
 }
 

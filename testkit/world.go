@@ -100,6 +100,8 @@ type Scenario struct {
 	notesCrashes bool             // the nodes have crash notes, and so set work aside
 	basic        bool             // a saved plan rules out an extended world
 	extended     bool             // see savedPlan.Extended
+	noRewinds    bool             // a saved plan rules out rewinds
+	rewinds      bool             // see savedPlan.Rewinds
 	nearby       bool             // a saved plan rules out zones and regions
 	distant      bool             // see savedPlan.Distant
 	lowLimits    bool             // the seed may also lower limits that have no setting
