@@ -75,6 +75,7 @@ function trouble(run, entries) {
 
 function content(kind, id, { key, run }, entries, at) {
   if (!run) return [scheduleSection(kind, key), empty("This key is no run. ", link(keyUrl(kind, id), "Show it as a key"))];
+  if (run.Phase === "erased") return empty("This run was erased. Its id stays taken until its retention ends.");
   const isReport = (it) => needsUndoing(run) && it.message.type?.endsWith(".Resume"); // retrying that message would mend nothing
   const delay = whyStillRunning(run);
   const otherWork = workOf(key).filter((it) => it.stuck && !isReport(it) && !entries.some((entry) => entry.to === null && entry.number === stepOfWork(it)));

@@ -10,7 +10,7 @@ import { readData, readPath } from "./reads.js";
 import { go, kindUrl, parameter, runUrl } from "./routes.js";
 import { state } from "./state.js";
 
-const phases = { running: "open", parked: "degraded", failed: "unavailable", completed: "healthy", cancelled: "neutral", killed: "neutral" };
+const phases = { running: "open", parked: "degraded", failed: "unavailable", completed: "healthy", cancelled: "neutral", killed: "neutral", erased: "neutral" };
 
 export const phaseBadge = (phase) => h("span", { class: "phase" }, symbol(phases[phase]), phase);
 
