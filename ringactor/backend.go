@@ -13,6 +13,7 @@ import (
 // backend is how a [Node] reaches the kinds: as a member of the cluster, as a [Harness], or [Via] a client.
 type backend interface {
 	request(ctx context.Context, k Kind, key string, message proto.Message, options []RequestOption) (proto.Message, error)
+	erase(ctx context.Context, kind, key string) error
 	reader() kindclient.Reader
 }
 

@@ -103,6 +103,8 @@ const (
 	// Lifecycle adds the identities of runs, the third version of their rules, the records of what they drop, the last
 	// error of a call, and further spellings of cron expressions and intervals.
 	Lifecycle = 6
+	// Erasure adds the erasures of keys, and makes each answer in a client session say which key has given it.
+	Erasure = 6
 	// LatePrepares makes the prepare of a transaction say how long its caller waits.
 	LatePrepares = 6
 	// Checkups makes a node answer a peer that wants to know whether it is slower than the others.

@@ -45,6 +45,7 @@ func (s *Server) inspectionTable() []route {
 		inspects(s, api.Pause(), setPause(true)),
 		inspects(s, api.Resume(), setPause(false)),
 		inspects(s, api.Purge(), inspection.purge),
+		inspects(s, api.EraseKey(), inspection.eraseKey),
 		inspects(s, api.ListPending(), inspection.listPending),
 		inspects(s, api.RetryPending(), resolvePending(false)),
 		inspects(s, api.DropPending(), resolvePending(true)),

@@ -42,6 +42,10 @@ func (in inspection) purge() (*adminwire.Purged, error) {
 	return in.kind.Purge(key, in.keepReminders, senders).Continue(in.Context(), in.Get("after"))
 }
 
+func (in inspection) eraseKey() (*adminwire.Erasing, error) {
+	return in.kind.Erase(in.Context(), in.PathValue("key"), in.Get("after"))
+}
+
 // durableKinds reads this node's copy of the metadata, so a purge works while those have no leader.
 func (s *Server) durableKinds(ctx context.Context) (names []string, _ error) {
 	for after, more := "", true; more; {

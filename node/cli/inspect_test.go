@@ -34,6 +34,11 @@ func stopTwoKeys(t *testing.T, shop *shoptest.Shop, expect func(line string, wan
 	}
 	expect("purge order --all --keep-reminders", 0, "kind order is purged")
 	expect("get order KEY", 0, "every     1h0m0s")
+
+	expect("erase order ping", 0, `key "ping" is erased`)
+	if left := expect("export order", 0) + expect("history order ping", 0); strings.Contains(left, "serves again") {
+		t.Errorf("the erasure has left %s", left)
+	}
 }
 
 func TestCommandsLookIntoAKind(t *testing.T) {

@@ -70,6 +70,19 @@ func (operations) DeleteKey() (op operation.Of[none, none]) {
 	return op
 }
 
+func (operations) EraseKey() (op operation.Of[none, *adminwire.Erasing]) {
+	op.Spec = declare(spec{
+		Route:       "POST /v1/kinds/{name}/keys/{key}/erase",
+		Needs:       operation.AdministerKind,
+		Summary:     "Make all that is stored for a key or a run unreadable.",
+		Description: "Repeat the request while the answer has next. The key need not exist. A run must have ended.",
+		Parameters:  []parameter{kindParam, kindKeyParam, nextParam},
+		Answer:      "How far the erasure has got.",
+		Errors:      []int{404, 409, 504},
+	})
+	return op
+}
+
 func (operations) ListItems() (op operation.Of[none, *Items]) {
 	op.Spec = declare(spec{
 		Route:       "GET /v1/kinds/{name}/keys/{key}/items/{collection}",

@@ -57,6 +57,7 @@ func (j *runTurn) adopt(m stored.Join) proto.Message {
 		err = errorFrom(j.Gone())
 	case !exists:
 		err = j.begin(openingOfChild(m))
+	case j.Phase == stored.Erased: // its input is unknown, so the step may be its parent
 	case !isOwn && j.First != xxhash.Sum64(m.Input):
 		err = ErrConflict
 	case reused && m.Unique:

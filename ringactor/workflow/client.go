@@ -20,7 +20,7 @@ import (
 // Phase says how far a run has got. The values are stored.
 type Phase string
 
-// The phases. The last four are final.
+// The phases. The last five are final.
 const (
 	Running Phase = "running"
 	// Parked waits for a corrected function, or for an operator. It still keeps all that arrives.
@@ -29,6 +29,8 @@ const (
 	Failed    Phase = "failed"
 	Cancelled Phase = "cancelled"
 	Killed    Phase = "killed"
+	// Erased is a run that had ended, and of which only the id and the times are left.
+	Erased Phase = "erased"
 )
 
 // Status describes a run.

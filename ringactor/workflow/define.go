@@ -194,6 +194,7 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 	w.Kind = d.kind.With(ringactor.AsWorkflow(settings.Workflow{
 		Resume: plain.Name(name, stored.ResumeName), Await: plain.Name(name, stored.AwaitName), Describe: d.describeTo,
 		BuiltIn: slices.Concat(d.declareStarts(), d.declareForRun(), d.declareSchedules(), d.declareMending()),
+		Expire:  plain.Name(name, "Expire"), Erase: eraseState,
 		Private: d.exposed.isPrivate(), Offer: d.offer, Check: d.checkExposure,
 	}))
 	d.kind.Kind = w.Kind // ringactor.Via asks it which requests are reads

@@ -73,6 +73,8 @@ func (j *runTurn) onLaunch(text []byte, written plain.Layout) (proto.Message, er
 // beginScheduled accepts a run that the schedule has started before, even with an input that has changed since.
 func (j *runTurn) beginScheduled(m stored.Launch) *Error {
 	switch {
+	case j.Phase == stored.Erased:
+		return nil
 	case j.Cron != "" || j.Phase != "" && j.Scheduled == nil && j.First != xxhash.Sum64(m.Input):
 		return ErrConflict
 	case j.Phase != "":

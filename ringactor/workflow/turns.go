@@ -76,6 +76,8 @@ func (j *runTurn) begin(o opening) *Error {
 func (j *runTurn) create(o opening) *Error {
 	input := o.input
 	switch {
+	case j.Phase == stored.Erased:
+		return ErrErased
 	case j.Cron != "" || j.Phase != "":
 		return ErrConflict
 	case len(input) > stored.MaxValue:

@@ -12,6 +12,7 @@ func TestHunt(t *testing.T) {
 	await.Long(t)
 	t.Run("repeats", func(t *testing.T) { testkit.Run(t, repeatsHunt()) })
 	t.Run("locks", TestScenarioADecisionOvertakesAFullInbox)
+	t.Run("erase", TestScenarioKeysAreErasedThroughASplitAndAFailover)
 	t.Run("successor", TestScenarioWaitingCallMissesTheNextKindOfItsName)
 	t.Run("bucket", TestBudgetComesBeforeRestorePoints)
 	t.Run("losses", TestLossesInTheBucketAreReportedAndHealed)

@@ -72,6 +72,8 @@ func (d *desks) obey(t *ringactor.Turn, sum *wrapperspb.Int64Value, words []stri
 		t.At(t.Time().Add(20*time.Second), wrapperspb.Int64(100))
 	case "run":
 		t.RunWith(rest(1), ringactor.Named("job"), ringactor.Tenant("acme"), ringactor.Timeout(time.Hour))
+	case "publish":
+		t.Publish(rest(1))
 	case "defer":
 		t.Defer()
 	case "delete":

@@ -25,6 +25,13 @@ type Purged struct {
 	Next string `json:"next,omitempty" openapi:"Next"`
 }
 
+// Erasing says how far the erasure of a key has got. It is complete if there is no Next.
+type Erasing struct {
+	// WaitsFor says in words what holds the erasure up, if anything does.
+	WaitsFor string `json:"waits_for,omitempty"`
+	Next     string `json:"next,omitempty" openapi:"Next"`
+}
+
 // Resolved says how many were retried or dropped, and where to continue.
 type Resolved struct {
 	Count uint32 `json:"count"`

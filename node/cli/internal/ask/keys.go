@@ -26,7 +26,7 @@ const (
 func (a kindCommands) inspection(o *command.Connection) []*cobra.Command {
 	return []*cobra.Command{
 		a.stats(o), a.keys(o), a.get(o), a.items(o), a.history(o), a.deleteKey(o), a.pending(o), a.retry(o), a.drop(o),
-		a.pause(o), a.resume(o), a.paused(o), a.purge(o), a.lockedKeys(o), a.commit(o), a.abort(o), a.export(o), a.importKeys(o),
+		a.pause(o), a.resume(o), a.paused(o), a.purge(o), a.erase(o), a.lockedKeys(o), a.commit(o), a.abort(o), a.export(o), a.importKeys(o),
 	}
 }
 

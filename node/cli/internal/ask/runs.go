@@ -24,7 +24,7 @@ type runCommands struct{ program }
 func (a runCommands) command() *cobra.Command {
 	var o command.Connection
 	c := o.Group("runs", "Start, see and steer the runs of a workflow", a.list(&o), a.show(&o), a.start(&o), a.signal(&o), a.query(&o), a.update(&o),
-		a.rewind(&o), a.apply(&o),
+		a.rewind(&o), a.apply(&o), a.erase(&o),
 		a.steer(&o, "Cancel", "Ask a run to end, after its compensations", effectOfCancel),
 		a.steer(&o, "Kill", "End a run and its children at once, and give up its compensations", effectOfKill),
 		a.steer(&o, "Retry", "Repeat a run's failed steps or compensations, or replay a parked run", effectOfRetry))

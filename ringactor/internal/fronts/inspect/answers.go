@@ -7,6 +7,7 @@ type (
 	Published      = adminwire.Published
 	Event          = adminwire.Event
 	Purged         = adminwire.Purged
+	Erasing        = adminwire.Erasing
 	Resolved       = adminwire.Resolved
 	IndexCount     = adminwire.IndexCount
 	Owner          = adminwire.Owner

@@ -144,6 +144,15 @@ func (k Kind) Delete(ctx context.Context, key string) error {
 	return err
 }
 
+// Erase takes the next steps of erasing a key. cursor is "" at first, and then the Next of the previous result.
+func (k Kind) Erase(ctx context.Context, key, cursor string) (*Erasing, error) {
+	next, waitsFor, err := k.reach.ContinueErasing(ctx, key, cursor)
+	if err != nil {
+		return nil, err
+	}
+	return &Erasing{WaitsFor: waitsFor, Next: next}, nil
+}
+
 // readAt reads from the partition of a key.
 func readAt[T proto.Message](ctx context.Context, k *Kind, key string, request proto.Message) (T, error) {
 	return kindclient.Retry(ctx, &k.reach, func() (T, error) { return kindclient.Read[T](ctx, k.reach, k.reach.Of(key), request) })

@@ -37,6 +37,8 @@ type feed struct {
 	end    *events.Position
 	events []*events.Event
 	bytes  int64
+	// erasures is the EventPage.Erasures of the last page.
+	erasures uint64
 
 	seated map[string][]*watcher // watchers that have read everything and wait for more, by key
 	parked []*watcher            // watchers to serve again after the partition's next answer
@@ -104,6 +106,7 @@ func (h *hub) onFeedTimer(ctx actor.Context, f *feed) {
 // partitions.
 func (h *hub) endWatchers(ctx actor.Context, f *feed) {
 	f.silence = 0
+	f.dropBuffer()
 	waiting := slices.Clone(f.parked)
 	for _, key := range slices.Sorted(maps.Keys(f.seated)) {
 		waiting = append(waiting, f.seated[key]...)
@@ -151,6 +154,10 @@ func (h *hub) poll(ctx actor.Context, f *feed) {
 // extend appends a page of events to the feed's buffer. It returns the watchers to serve again: those that waited for
 // these events, or for any answer from the partition.
 func (f *feed) extend(page *events.EventPage) []*watcher {
+	if page.GetErasures() != f.erasures {
+		f.erasures = page.GetErasures()
+		f.dropBuffer()
+	}
 	woken := f.parked
 	f.parked = nil
 	for _, w := range woken {
@@ -185,6 +192,10 @@ func (f *feed) restart() (woken []*watcher) {
 	f.start, f.end, f.events, f.bytes = nil, nil, nil, 0
 	return woken
 }
+
+// dropBuffer forgets the buffered events, because some may have been erased. Watchers that are behind then read from the
+// partition.
+func (f *feed) dropBuffer() { f.start, f.events, f.bytes = f.end, nil, 0 }
 
 func (f *feed) trim() {
 	n := 0

@@ -26,7 +26,7 @@ func Publish(e *events.Event) *Change { return &Change{Change: &Change_Publish{P
 // DropEvents returns the change that removes the events up to a number.
 func DropEvents(upTo uint64) *Change { return &Change{Change: &Change_DropEvents{DropEvents: upTo}} }
 
-// RemoveEvent returns the change that removes an event whose key belongs to another partition after a split.
+// RemoveEvent returns the change that removes an event whose key is erased, or belongs to another partition after a split.
 func RemoveEvent(number uint64) *Change {
 	return &Change{Change: &Change_RemoveEvent{RemoveEvent: number}}
 }

@@ -55,7 +55,7 @@ var (
 			p.clearItems(c.GetKey(), c.GetName())
 		},
 	}
-	// The child gets all sessions, because a stored answer doesn't say which key gave it.
+	// The child gets all sessions, because a stored answer need not say which key gave it.
 	sessionStage = stage{table: sessions.Table.Declaration, copyAll: copySessions, dropAll: closeSessions}
 	eventStage   = stage{
 		table: events.Table.Declaration,
@@ -91,9 +91,9 @@ func copySessions(w *walk, p *parts, tx *store.Tx, _ *keymap.Share) {
 		if x.GetNodeId() != w.node {
 			w.node, w.number = x.GetNodeId(), 0
 		}
-		p.addAnswer(w.node, x.GetIncarnation(), x.GetUpTo(), nil)
+		p.addAnswer(w.node, x.GetIncarnation(), x.GetUpTo(), nil, 0)
 		for a := range sessions.AnswersAfter(tx, w.node, w.number) {
-			p.addAnswer(w.node, x.GetIncarnation(), x.GetUpTo(), a.GetReply())
+			p.addAnswer(w.node, x.GetIncarnation(), x.GetUpTo(), a.GetReply(), a.GetKeyHash())
 			w.number = a.GetReply().GetNumber()
 			if !w.count(a.SizeVT()) {
 				return

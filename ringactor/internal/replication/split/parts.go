@@ -50,13 +50,13 @@ func (p *parts) closeSession(node uint64) {
 
 // addAnswer begins the record of a node's session if reply is nil. Otherwise it appends the reply to the session that
 // was added last.
-func (p *parts) addAnswer(node, incarnation, upTo uint64, reply *protocol.Reply) {
+func (p *parts) addAnswer(node, incarnation, upTo uint64, reply *protocol.Reply, keyHash uint32) {
 	e := p.with(reply.SizeVT())
 	if n := len(e.Answered); n == 0 || reply == nil {
 		e.Answered = append(e.Answered, &sessions.Answered{NodeId: node, Incarnation: incarnation, UpTo: upTo})
 	}
 	if a := e.Answered[len(e.Answered)-1]; reply != nil {
-		a.Replies = append(a.Replies, reply)
+		a.Append(reply, keyHash)
 	}
 }
 
@@ -115,9 +115,9 @@ func changesOf(e *entry.Entry, after *store.Tx, child *keymap.Share, withEvents 
 		p.closeSession(node)
 	}
 	for _, a := range e.GetAnswered() {
-		p.addAnswer(a.GetNodeId(), a.GetIncarnation(), a.GetUpTo(), nil)
-		for _, reply := range a.GetReplies() {
-			p.addAnswer(a.GetNodeId(), a.GetIncarnation(), a.GetUpTo(), reply)
+		p.addAnswer(a.GetNodeId(), a.GetIncarnation(), a.GetUpTo(), nil, 0)
+		for i, reply := range a.GetReplies() {
+			p.addAnswer(a.GetNodeId(), a.GetIncarnation(), a.GetUpTo(), reply, a.KeyHashAt(i))
 		}
 	}
 	for _, id := range e.GetIds() {
@@ -139,7 +139,7 @@ func changesOf(e *entry.Entry, after *store.Tx, child *keymap.Share, withEvents 
 	}
 	for _, c := range e.GetEffects() {
 		put, event := c.GetPut(), c.GetPublish()
-		if put != nil && goesToChild(put, child) || event != nil && withEvents && child.Owns(event.GetKey()) || c.GetRemove()+c.GetDropEvents() != 0 {
+		if put != nil && goesToChild(put, child) || event != nil && withEvents && child.Owns(event.GetKey()) || c.GetRemove()+c.GetDropEvents()+c.GetRemoveEvent() != 0 {
 			p.addEffect(c)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
@@ -25,8 +26,9 @@ const (
 	Open      Condition = iota
 	Moved               // a split has given the key to another partition
 	Unserved            // the leader's program lacks the kind
-	Paused              // an operator has paused the key or its kind
+	Paused              // an operator has paused the key or its kind, or the key is being erased
 	AppPaused           // the leader's node runs none of the app's code
+	Erasing             // the key is being erased, which also stops what a pause allows
 	Locked              // the key waits for the decision of a transaction
 
 	CatchingUp // the key is due to expire, but earlier work has yet to run and may renew it
@@ -56,7 +58,7 @@ var (
 	Attempt = Entrance{Moved, Unserved, Paused, AppPaused}
 	// Edit changes a key without its handler: an import, a deletion, or the claim of a unique value.
 	// Operators pause keys in order to do just that.
-	Edit = Entrance{Moved, Unserved, Locked}
+	Edit = Entrance{Moved, Unserved, Erasing, Locked}
 	// Report is a running attempt's report of its progress or outcome. Its result then enters as a message.
 	Report = Entrance{Moved, Unserved}
 )
@@ -93,7 +95,9 @@ func (g Gate) holds(c Condition, key string) bool {
 	case Unserved:
 		return g.StandIn
 	case Paused:
-		return pauses.Holds(g.Tx, key)
+		return pauses.Holds(g.Tx, key) || erasures.Closes(g.Tx, key)
+	case Erasing:
+		return erasures.Closes(g.Tx, key)
 	case AppPaused:
 		return g.AppPaused
 	case Locked:
@@ -106,6 +110,9 @@ func (g Gate) holds(c Condition, key string) bool {
 // Refusal returns the error for a caller whose request a condition has stopped. It covers the conditions from [Moved]
 // to [CatchingUp], and returns nil for all others.
 func (g Gate) Refusal(c Condition, of partition.Group, key string) *partition.Failed {
+	if c == Paused && g.holds(Erasing, key) {
+		c = Erasing
+	}
 	var reason, text string
 	switch c {
 	case Moved:
@@ -119,6 +126,8 @@ func (g Gate) Refusal(c Condition, of partition.Group, key string) *partition.Fa
 			what = fmt.Sprintf("key %.100q of %s", key, what)
 		}
 		reason, text = pauses.Reason, "an operator has paused "+what+", the request had no effect: try again later"
+	case Erasing:
+		reason, text = pauses.Reason, fmt.Sprintf("key %.100q of kind %q is being erased, the request had no effect: try again later", key, of.Kind)
 	case AppPaused:
 		text = "the app's code is paused on the leader's node, so this had no effect"
 	case Locked:

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
@@ -39,8 +40,9 @@ type findings struct {
 	panicLog, reminderLog, messageLog, activityLog logLimit
 	cronLog, reusedIDLog                           logLimit
 	// reminderErrors keeps the last error of each failing reminder, because the state doesn't store it.
-	reminderErrors map[errorKey]string
-	lastReminder   string // describes the last failure of any reminder
+	reminderErrors  map[errorKey]string
+	lastReminder    string // describes the last failure of any reminder
+	lastReminderKey string
 
 	oldest      uint64        // the number of the first message in the outbox
 	oldestSince time.Duration // on Env.Boot
@@ -271,7 +273,7 @@ func (f *findings) countPending(tx *store.Tx) {
 		counts = append(counts, messages.UsageOf(tx, place).Count)
 	}
 	entries, marks := indexes.Count(tx)
-	for i, count := range append(counts, replies.Table.Len(tx), awaited.Table.Len(tx), pauses.Table.Len(tx), history.Table.Len(tx), entries, marks, transactions.Locks.Len(tx)) {
+	for i, count := range append(counts, replies.Table.Len(tx), awaited.Table.Len(tx), pauses.Table.Len(tx), history.Table.Len(tx), entries, marks, transactions.Locks.Len(tx), erasures.Table.Len(tx)) {
 		if count != f.counted[i] {
 			f.cluster.count(f.p.Group.Kind, i, count-f.counted[i], f.metrics.pending[i].Set)
 			f.counted[i] = count
@@ -280,6 +282,7 @@ func (f *findings) countPending(tx *store.Tx) {
 }
 
 func (f *findings) endTerm(ctx actor.Context) {
-	f.queries = failedQueries{} // the next leader may run another program
+	f.queries = failedQueries{}                // the next leader may run another program
+	f.lastReminder, f.lastReminderKey = "", "" // the next leader may erase the key
 	f.review(ctx)
 }

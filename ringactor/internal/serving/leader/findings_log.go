@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -64,6 +65,16 @@ func (f *findings) noteObserved(ctx actor.Context, observed turn.Observation) {
 	case turn.TurnLogged:
 		f.metrics.linesDropped.Add(uint64(max(o.Dropped, 0)))
 		writeLines(appLog(actors.Of(ctx), "turn"), o.Lines, slog.String("kind", f.p.Group.Kind), slog.String("key", o.Key))
+	case turn.ErasureAdvanced:
+		maps.DeleteFunc(f.reminderErrors, func(id errorKey, _ string) bool { return id.key == o.Key })
+		if f.lastReminderKey == o.Key {
+			f.lastReminder, f.lastReminderKey = "", ""
+			f.review(ctx)
+		}
+	case turn.ErasureEnded:
+		if o.IsOwn {
+			f.metrics.keysErased.Add(1)
+		}
 	case turn.ReusedID:
 		f.noteReusedID(o)
 	case turn.QueryFailed:
@@ -105,6 +116,7 @@ func (f *findings) noteFailedReminder(r *turn.Request, failed *partition.Failed)
 		f.reminderErrors = map[errorKey]string{}
 	}
 	f.reminderErrors[id] = protocol.Encodable(failed.GetMessage(), maxReminderError)
+	f.lastReminderKey = r.Key
 	f.lastReminder = fmt.Sprintf("last on %s for key %.100q: %.200q", r.Message.MessageName(), r.Key, failed.GetMessage())
 	if errors.Is(failed.AsError(), partition.ErrOverBudget) {
 		return // the node logs that once for all partitions

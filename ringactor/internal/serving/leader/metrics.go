@@ -11,8 +11,8 @@ import (
 var pauseBounds = []float64{0.025, 0.1, 0.25, 1, 5}
 
 // pendingPlaces is the number of gauges of pending work: one for each place, and one each for deferred requests,
-// awaited work, pauses, history, index entries, index marks and locks.
-const pendingPlaces = len(messages.Places) + 7
+// awaited work, pauses, history, index entries, index marks, locks and erasures.
+const pendingPlaces = len(messages.Places) + 8
 
 // instruments are the metrics of all partitions of a kind on this node.
 type instruments struct {
@@ -25,6 +25,7 @@ type instruments struct {
 
 	itemWrites   actors.Counter
 	linesDropped actors.Counter
+	keysErased   actors.Counter
 	reusedIDs    actors.Counter
 
 	indexQueries, keysIndexed, keysExpired actors.Counter
@@ -71,6 +72,7 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 			m.Gauge("rivven_durable_index_entries", "Entries of all indexes, in the partitions that this node leads.", "kind", kind),
 			m.Gauge("rivven_durable_index_marks", "Keys that an index has to catch up with or fails on, in the partitions that this node leads.", "kind", kind),
 			m.Gauge("rivven_durable_locked_keys", "Keys that wait for the decision of a transaction, in the partitions that this node leads.", "kind", kind),
+			m.Gauge("rivven_durable_erasures", "Erasures that are under way in the partitions that this node leads.", "kind", kind),
 		},
 
 		requests:        counter("requests_total", "Requests that the leader answered."),
@@ -88,6 +90,7 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		indexQueries:    counter("index_queries_total", "Pages of indexes that were asked for."),
 		keysIndexed:     counter("keys_indexed_total", "Keys that were indexed in the background: to fill or rebuild an index, or to catch up."),
 		keysExpired:     counter("keys_expired_total", "Keys that were deleted because they had not changed for the kind's time."),
+		keysErased:      counter("keys_erased_total", "Keys that were erased."),
 		splitAttempts:   counter("split_attempts_total", "Times that a partition has begun to copy half of its keys to a new one."),
 		splitBytes:      counter("split_bytes_total", "Bytes that partitions have copied to new ones."),
 		splitPauses:     m.Histogram("rivven_durable_split_pause_seconds", "Times for which a split has kept the requests of a partition waiting.", pauseBounds, "kind", kind),

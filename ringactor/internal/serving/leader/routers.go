@@ -203,9 +203,23 @@ func (rs *routers) answer(ctx actor.Context, b *batch) {
 		rs.sendReplies(ctx, r, byRouter[r])
 	}
 	rs.tellAskers(ctx, replied)
+	rs.forgetErased(ctx, b)
 	if b.Events.Published > 0 {
 		rs.metrics.events.Add(uint64(b.Events.Published))
 		rs.tellWatchers(ctx)
+	}
+}
+
+// forgetErased discards the cached answers of the keys that a batch erases, and makes the watching nodes check the
+// events that they have buffered.
+func (rs *routers) forgetErased(ctx actor.Context, b *batch) {
+	for _, o := range b.Observed {
+		if erased, ok := o.(turn.ErasureAdvanced); ok {
+			for _, r := range inOrder(rs.byNode) {
+				r.Passives.Erase(erased.Key)
+			}
+			rs.tellWatchers(ctx)
+		}
 	}
 }
 

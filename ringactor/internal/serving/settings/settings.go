@@ -82,6 +82,11 @@ type Workflow struct {
 	Resume protoreflect.FullName
 	// Await is the request that all callers who wait for a run send under one id.
 	Await protoreflect.FullName
+	// Expire is the reminder that ends the retention of a run. It has no data, and outlasts an erasure.
+	Expire protoreflect.FullName
+	// Erase returns what stays of a key's state when the key is erased, or why it can't be erased. isAwaited says that other
+	// keys may wait for the run's work to stop.
+	Erase func(state []byte) (rest []byte, isAwaited bool, _ error)
 	// Private lets only operators send the workflow's exposed messages.
 	Private bool
 	// Offer says who may send an exposed message.

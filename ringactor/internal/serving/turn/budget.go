@@ -43,7 +43,7 @@ func (w *writer) admit(r *Request, e changes) error {
 	}
 	// A turn that deletes is always admitted, even if it stores a request id or sends a few messages.
 	frees := len(e.after) == 0 && len(e.before) > 0 || e.tx.Growth() < 0
-	deletes := len(e.after) == 0 && growth < 0 || frees && growth < effects && growth < deleteAllowance
+	deletes := e.erases || len(e.after) == 0 && growth < 0 || frees && growth < effects && growth < deleteAllowance
 	if w.ids.storesID(r, growth != 0 || len(e.added) > 0 || e.changesData()) {
 		reply := &protocol.Reply{Number: r.Number, Message: e.answer}
 		growth += requestids.Table.MemoryOf((&requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: w.Entry.TimeMs, Reply: reply}).SizeVT())

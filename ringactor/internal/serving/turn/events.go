@@ -5,6 +5,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -57,6 +58,7 @@ func (ev *eventLog) readEvents(r *Request, m *events.ReadEvents) (*events.EventP
 	if err != nil {
 		return nil, protocol.NewFailed(partition.CodeInvalid, events.ReasonCursorLost, err.Error())
 	}
+	page.Erasures = erasures.TallyOf(ev.base.Tx()).GetRemoved()
 	if m.GetNotify() && !page.GetMore() {
 		r.Caller.Watching = true
 	}

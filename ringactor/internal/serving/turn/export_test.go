@@ -30,6 +30,7 @@ var (
 )
 
 type (
+	EraseKeys   = eraseKeys
 	ExpireKeys  = expireKeys
 	Release     = release
 	TendIndexes = tendIndexes

@@ -19,6 +19,7 @@ var jobs = []Job{
 	{NeedsKind, advanceUniques{}},
 	{NeedsKind, retryConflicts{}},
 	{NeedsKind, dropOrphans{}},
+	{NeedsApp, eraseKeys{}},
 }
 
 const (

@@ -50,6 +50,10 @@ type (
 	OddCron struct{ Expression, Warning string }
 	// ReusedID warns that a key, of any kind, has received the same request id with two different inputs.
 	ReusedID struct{ Key, Message string }
+	// ErasureAdvanced tells the leader to forget what it keeps in memory of a key that is being erased.
+	ErasureAdvanced struct{ Key string }
+	// ErasureEnded reports that the partition has completed an erasure. IsOwn is false if the key belongs to another partition.
+	ErasureEnded struct{ IsOwn bool }
 	// Logged contains the log lines of a workflow's run. Their values are already formatted, so writing them runs no
 	// code of the app. Dropped counts the lines beyond the limit.
 	Logged struct {
@@ -77,6 +81,9 @@ func (OddCron) observation()      {}
 func (ReusedID) observation()     {}
 func (TurnLogged) observation()   {}
 func (Logged) observation()       {}
+
+func (ErasureAdvanced) observation() {}
+func (ErasureEnded) observation()    {}
 
 // Observe gives a turn something to count, trace or log. The leader reports it only if the turn is committed.
 func Observe(t *Turn, o Observation) { t.observed = append(t.observed, o) }

@@ -61,6 +61,8 @@ func (op *operator) operate(r *Request, request proto.Message) result {
 		answer, err = op.setPause(m)
 	case *protocol.Purge:
 		answer, err = op.purge(r, m)
+	case *protocol.Erase:
+		answer, err = op.erase(m)
 	case *protocol.RebuildIndex:
 		err = op.indexes.Rebuild(m)
 	case *protocol.DeleteKey:

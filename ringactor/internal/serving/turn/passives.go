@@ -1,7 +1,10 @@
 package turn
 
 import (
+	"slices"
+
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -84,6 +87,17 @@ func (ps *Passives) VoidUnsent() {
 	}
 }
 
+// Erase discards what a key has answered, but still remembers that those requests had no effect.
+func (ps *Passives) Erase(key string) {
+	for p := ps.byNumber[ps.last[key]]; p != nil; p = ps.byNumber[p.previous] {
+		if p.reply != nil && !p.unqueued {
+			lost := &protocol.Reply{Number: p.number, Failed: answerLost}
+			ps.bytes += lost.SizeVT() - p.reply.SizeVT()
+			p.reply = lost
+		}
+	}
+}
+
 // Forget drops the answers that the router has confirmed.
 func (ps *Passives) Forget(upTo uint64) {
 	for len(ps.order) > 0 && ps.order[0].number <= upTo {
@@ -132,20 +146,45 @@ func (sa *sessionAnswers) rememberPassives(r *Request) {
 			}
 			sa.stored[p] = true
 			sa.size += p.reply.SizeVT()
-			sa.remember(from, p.reply)
+			sa.remember(from, p.key, p.reply)
 		case !p.unqueued:
 			return // this answer is already in the session, and so are all earlier ones
 		}
 	}
 }
 
-// remember adds an answer to the session of its router.
-func (sa *sessionAnswers) remember(r *Caller, reply *protocol.Reply) {
+// remember adds a key's answer to the session of its router.
+func (sa *sessionAnswers) remember(r *Caller, key string, reply *protocol.Reply) {
+	var hash uint32
+	if sa.level >= featurelevel.Erasure {
+		hash = sessions.HashOf(key)
+	}
+	sa.answersFor(r.Node, r.Incarnation, r.Answered).Append(reply, hash)
+}
+
+// answersFor returns the entry's answers for the router of one process. It adds them to the entry if there are none yet.
+func (sa *sessionAnswers) answersFor(node, incarnation, upTo uint64) *sessions.Answered {
 	for _, a := range sa.Entry.Answered {
-		if a.GetNodeId() == r.Node {
-			a.Replies = append(a.Replies, reply)
-			return
+		if a.GetNodeId() == node && a.GetIncarnation() == incarnation {
+			return a
 		}
 	}
-	sa.Entry.Answered = append(sa.Entry.Answered, &sessions.Answered{NodeId: r.Node, Incarnation: r.Incarnation, UpTo: r.Answered, Replies: []*protocol.Reply{reply}})
+	a := &sessions.Answered{NodeId: node, Incarnation: incarnation, UpTo: upTo}
+	sa.Entry.Answered = append(sa.Entry.Answered, a)
+	return a
+}
+
+// replace overwrites an answer that was stored before this batch. It does nothing if the entry already ends the answer's
+// session, because that session would come back and displace its successor.
+func (sa *sessionAnswers) replace(old *sessions.Answer, reply *protocol.Reply) {
+	node := old.GetNodeId()
+	session := sessions.Of(sa.base.Tx(), node)
+	isSuccessor := func(a *sessions.Answered) bool {
+		return a.GetNodeId() == node && a.GetIncarnation() != session.GetIncarnation()
+	}
+	if slices.Contains(sa.Entry.Closed, node) || slices.ContainsFunc(sa.Entry.Answered, isSuccessor) {
+		return
+	}
+	sa.edited(reply.SizeVT())
+	sa.answersFor(node, session.GetIncarnation(), session.GetUpTo()).Append(reply, old.GetKeyHash())
 }

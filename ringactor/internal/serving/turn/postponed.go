@@ -7,6 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -67,12 +68,12 @@ func TakeUp(t *Turn, open *replies.OpenRequest, handle func(proto.Message) (prot
 }
 
 // refusePostponed answers a postponed call with a Failure. Any other postponed message becomes a dead letter, unless an
-// operator has dropped or purged it.
+// operator has dropped, purged or erased it.
 func (ds *deferrals) refusePostponed(e *changes, it *messages.Pending, why *partition.Failed) {
 	switch reason := why.GetReason(); {
 	case it.GetCall():
 		e.answers = append(e.answers, ds.outbox.answerTo(it, ds.refusalOf(it, reason, why.GetMessage())))
-	case reason != messages.ReasonDropped && reason != messages.ReasonPurged:
+	case reason != messages.ReasonDropped && reason != messages.ReasonPurged && reason != erasures.Reason:
 		e.dead = append(e.dead, ds.deadLetterOf(it, why))
 	}
 }

@@ -130,7 +130,7 @@ func (b *Batch) evaluate(r *Request) *protocol.Reply {
 		return reply
 	}
 	b.sessions.rememberPassives(r)
-	b.sessions.remember(r.Caller, reply)
+	b.sessions.remember(r.Caller, r.Key, reply)
 	return reply
 }
 

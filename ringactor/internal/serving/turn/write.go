@@ -40,6 +40,7 @@ type changes struct {
 	answer        *anypb.Any
 	deleted       bool // the handler has deleted the key
 	urgent        bool // see Urge
+	erases        bool // an erasure deletes the key, which no budget may refuse
 
 	added     []*reminders.Reminder
 	cancelled bool     // the earlier reminders of the key are removed

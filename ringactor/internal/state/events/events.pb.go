@@ -293,8 +293,10 @@ type EventPage struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Events []*Event               `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	// Where to continue.
-	End           *Position `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
-	More          bool      `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	End  *Position `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
+	More bool      `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	// From feature level 6. When this number changes, the events of earlier pages may have been erased.
+	Erasures      uint64 `protobuf:"varint,4,opt,name=erasures,proto3" json:"erasures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,6 +352,13 @@ func (x *EventPage) GetMore() bool {
 	return false
 }
 
+func (x *EventPage) GetErasures() uint64 {
+	if x != nil {
+		return x.Erasures
+	}
+	return 0
+}
+
 var File_ringactor_internal_state_events_events_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_state_events_events_proto_rawDesc = "" +
@@ -374,11 +383,12 @@ const file_ringactor_internal_state_events_events_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
 	"\x05after\x18\x02 \x01(\v2\x1b.rivven.effects.v1.PositionR\x05after\x12\x16\n" +
 	"\x06latest\x18\x03 \x01(\bR\x06latest\x12\x16\n" +
-	"\x06notify\x18\x04 \x01(\bR\x06notify\"\x80\x01\n" +
+	"\x06notify\x18\x04 \x01(\bR\x06notify\"\x9c\x01\n" +
 	"\tEventPage\x120\n" +
 	"\x06events\x18\x01 \x03(\v2\x18.rivven.effects.v1.EventR\x06events\x12-\n" +
 	"\x03end\x18\x02 \x01(\v2\x1b.rivven.effects.v1.PositionR\x03end\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04moreBDZBgithub.com/hupe1980/rivven-cluster/ringactor/internal/state/eventsb\x06proto3"
+	"\x04more\x18\x03 \x01(\bR\x04more\x12\x1a\n" +
+	"\berasures\x18\x04 \x01(\x04R\berasuresBDZBgithub.com/hupe1980/rivven-cluster/ringactor/internal/state/eventsb\x06proto3"
 
 var (
 	file_ringactor_internal_state_events_events_proto_rawDescOnce sync.Once

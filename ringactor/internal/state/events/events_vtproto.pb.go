@@ -297,6 +297,11 @@ func (m *EventPage) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Erasures != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Erasures))
+		i--
+		dAtA[i] = 0x20
+	}
 	if m.More {
 		i--
 		if m.More {
@@ -440,6 +445,9 @@ func (m *EventPage) SizeVT() (n int) {
 	}
 	if m.More {
 		n += 2
+	}
+	if m.Erasures != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Erasures))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1177,6 +1185,25 @@ func (m *EventPage) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.More = bool(v != 0)
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Erasures", wireType)
+			}
+			m.Erasures = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Erasures |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

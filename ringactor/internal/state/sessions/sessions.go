@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -65,9 +66,9 @@ func Add(tx *store.Tx, a *Answered, nowMs int64) {
 	}
 	Table.Put(tx, session)
 	answers := make([]*Answer, 0, len(a.GetReplies()))
-	for _, r := range a.GetReplies() {
+	for i, r := range a.GetReplies() {
 		if r.GetNumber() > session.UpTo {
-			answers = append(answers, &Answer{NodeId: node, Reply: r})
+			answers = append(answers, &Answer{NodeId: node, Reply: r, KeyHash: a.KeyHashAt(i)})
 		}
 	}
 	Answers.PutAll(tx, answers)
@@ -81,4 +82,26 @@ func Close(tx *store.Tx, node uint64) {
 
 func forget(tx *store.Tx, node, upTo uint64) {
 	Answers.DeleteRange(tx, keyOfAnswer(node, 0), keyOfAnswer(node, upTo))
+}
+
+// HashOf returns the Answer.KeyHash for a key, which is never 0. It is a stored format.
+func HashOf(key string) uint32 { return max(uint32(keymap.Hash(key)>>32), 1) }
+
+// Append adds a reply with the hash of its key, which is 0 if that is unknown.
+func (x *Answered) Append(reply *protocol.Reply, keyHash uint32) {
+	if keyHash != 0 {
+		for len(x.KeyHashes) < len(x.Replies) {
+			x.KeyHashes = append(x.KeyHashes, 0)
+		}
+		x.KeyHashes = append(x.KeyHashes, keyHash)
+	}
+	x.Replies = append(x.Replies, reply)
+}
+
+// KeyHashAt returns the hash of the key that has given the reply with an index, or 0.
+func (x *Answered) KeyHashAt(i int) uint32 {
+	if i < len(x.KeyHashes) {
+		return x.KeyHashes[i]
+	}
+	return 0
 }

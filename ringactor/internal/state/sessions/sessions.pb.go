@@ -28,8 +28,10 @@ type Answered struct {
 	NodeId      uint64                 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	Incarnation uint64                 `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// The answers up to this number are forgotten.
-	UpTo          uint64            `protobuf:"varint,3,opt,name=up_to,json=upTo,proto3" json:"up_to,omitempty"`
-	Replies       []*protocol.Reply `protobuf:"bytes,4,rep,name=replies,proto3" json:"replies,omitempty"`
+	UpTo    uint64            `protobuf:"varint,3,opt,name=up_to,json=upTo,proto3" json:"up_to,omitempty"`
+	Replies []*protocol.Reply `protobuf:"bytes,4,rep,name=replies,proto3" json:"replies,omitempty"`
+	// Feature level 6. The Answer.key_hash of each reply. Missing hashes are 0.
+	KeyHashes     []uint32 `protobuf:"fixed32,5,rep,packed,name=key_hashes,json=keyHashes,proto3" json:"key_hashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -88,6 +90,13 @@ func (x *Answered) GetUpTo() uint64 {
 func (x *Answered) GetReplies() []*protocol.Reply {
 	if x != nil {
 		return x.Replies
+	}
+	return nil
+}
+
+func (x *Answered) GetKeyHashes() []uint32 {
+	if x != nil {
+		return x.KeyHashes
 	}
 	return nil
 }
@@ -164,9 +173,11 @@ func (x *Session) GetTimeMs() int64 {
 
 // Answer is the answer to a request of a session.
 type Answer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	NodeId        uint64                 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	Reply         *protocol.Reply        `protobuf:"bytes,2,opt,name=reply,proto3" json:"reply,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	NodeId uint64                 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Reply  *protocol.Reply        `protobuf:"bytes,2,opt,name=reply,proto3" json:"reply,omitempty"`
+	// Feature level 6. A hash of the request's key, by which an erasure finds the answer. 0 is unknown.
+	KeyHash       uint32 `protobuf:"fixed32,3,opt,name=key_hash,json=keyHash,proto3" json:"key_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,24 +226,34 @@ func (x *Answer) GetReply() *protocol.Reply {
 	return nil
 }
 
+func (x *Answer) GetKeyHash() uint32 {
+	if x != nil {
+		return x.KeyHash
+	}
+	return 0
+}
+
 var File_ringactor_internal_state_sessions_sessions_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_state_sessions_sessions_proto_rawDesc = "" +
 	"\n" +
-	"0ringactor/internal/state/sessions/sessions.proto\x12\x11rivven.durable.v1\x1a/ringactor/internal/wire/protocol/requests.proto\"\x8e\x01\n" +
+	"0ringactor/internal/state/sessions/sessions.proto\x12\x11rivven.durable.v1\x1a/ringactor/internal/wire/protocol/requests.proto\"\xad\x01\n" +
 	"\bAnswered\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x13\n" +
 	"\x05up_to\x18\x03 \x01(\x04R\x04upTo\x122\n" +
-	"\areplies\x18\x04 \x03(\v2\x18.rivven.durable.v1.ReplyR\areplies\"r\n" +
+	"\areplies\x18\x04 \x03(\v2\x18.rivven.durable.v1.ReplyR\areplies\x12\x1d\n" +
+	"\n" +
+	"key_hashes\x18\x05 \x03(\aR\tkeyHashes\"r\n" +
 	"\aSession\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x13\n" +
 	"\x05up_to\x18\x03 \x01(\x04R\x04upTo\x12\x17\n" +
-	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\"Q\n" +
+	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\"l\n" +
 	"\x06Answer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12.\n" +
-	"\x05reply\x18\x02 \x01(\v2\x18.rivven.durable.v1.ReplyR\x05replyBFZDgithub.com/hupe1980/rivven-cluster/ringactor/internal/state/sessionsb\x06proto3"
+	"\x05reply\x18\x02 \x01(\v2\x18.rivven.durable.v1.ReplyR\x05reply\x12\x19\n" +
+	"\bkey_hash\x18\x03 \x01(\aR\akeyHashBFZDgithub.com/hupe1980/rivven-cluster/ringactor/internal/state/sessionsb\x06proto3"
 
 var (
 	file_ringactor_internal_state_sessions_sessions_proto_rawDescOnce sync.Once

@@ -126,7 +126,7 @@ type Declaration struct {
 // These constants limit how many tables and counters can be declared. Every Tx has a slot for each, so raising them
 // makes a Tx larger.
 const (
-	maxTables   = 43 // indexes count as tables
+	maxTables   = 45 // indexes count as tables
 	maxResident = 8
 	maxCounters = 20
 )

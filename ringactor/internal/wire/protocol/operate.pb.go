@@ -79,6 +79,57 @@ func (PurgeCursor_Phase) EnumDescriptor() ([]byte, []int) {
 	return file_ringactor_internal_wire_protocol_operate_proto_rawDescGZIP(), []int{8, 0}
 }
 
+type Erase_Action int32
+
+const (
+	Erase_ACTION_ASK Erase_Action = 0
+	// For the key's own partition.
+	Erase_ACTION_BEGIN Erase_Action = 1
+	// For a partition that may have copies of the key's messages and answers.
+	Erase_ACTION_BEGIN_COPIES Erase_Action = 2
+)
+
+// Enum value maps for Erase_Action.
+var (
+	Erase_Action_name = map[int32]string{
+		0: "ACTION_ASK",
+		1: "ACTION_BEGIN",
+		2: "ACTION_BEGIN_COPIES",
+	}
+	Erase_Action_value = map[string]int32{
+		"ACTION_ASK":          0,
+		"ACTION_BEGIN":        1,
+		"ACTION_BEGIN_COPIES": 2,
+	}
+)
+
+func (x Erase_Action) Enum() *Erase_Action {
+	p := new(Erase_Action)
+	*p = x
+	return p
+}
+
+func (x Erase_Action) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Erase_Action) Descriptor() protoreflect.EnumDescriptor {
+	return file_ringactor_internal_wire_protocol_operate_proto_enumTypes[1].Descriptor()
+}
+
+func (Erase_Action) Type() protoreflect.EnumType {
+	return &file_ringactor_internal_wire_protocol_operate_proto_enumTypes[1]
+}
+
+func (x Erase_Action) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Erase_Action.Descriptor instead.
+func (Erase_Action) EnumDescriptor() ([]byte, []int) {
+	return file_ringactor_internal_wire_protocol_operate_proto_rawDescGZIP(), []int{14, 0}
+}
+
 // SetPause pauses or resumes. The answer is PauseSet.
 type SetPause struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1000,6 +1051,130 @@ func (x *EffectView) GetName() string {
 	return ""
 }
 
+// Erase begins to erase a key, or asks how far that has got. It needs feature level 6. The answer is Erasing.
+type Erase struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Action Erase_Action           `protobuf:"varint,1,opt,name=action,proto3,enum=rivven.effects.v1.Erase_Action" json:"action,omitempty"`
+	Key    string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// Set for the hidden kind of unique values: the kind of the key.
+	OtherKind     string `protobuf:"bytes,3,opt,name=other_kind,json=otherKind,proto3" json:"other_kind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Erase) Reset() {
+	*x = Erase{}
+	mi := &file_ringactor_internal_wire_protocol_operate_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Erase) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Erase) ProtoMessage() {}
+
+func (x *Erase) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_wire_protocol_operate_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Erase.ProtoReflect.Descriptor instead.
+func (*Erase) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_wire_protocol_operate_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Erase) GetAction() Erase_Action {
+	if x != nil {
+		return x.Action
+	}
+	return Erase_ACTION_ASK
+}
+
+func (x *Erase) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Erase) GetOtherKind() string {
+	if x != nil {
+		return x.OtherKind
+	}
+	return ""
+}
+
+type Erasing struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	UnderWay bool                   `protobuf:"varint,1,opt,name=under_way,json=underWay,proto3" json:"under_way,omitempty"`
+	// What keeps the erasure from going on, or from beginning.
+	WaitsFor string `protobuf:"bytes,2,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	// The kind has unique indexes.
+	HasUniques    bool `protobuf:"varint,3,opt,name=has_uniques,json=hasUniques,proto3" json:"has_uniques,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Erasing) Reset() {
+	*x = Erasing{}
+	mi := &file_ringactor_internal_wire_protocol_operate_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Erasing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Erasing) ProtoMessage() {}
+
+func (x *Erasing) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_wire_protocol_operate_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Erasing.ProtoReflect.Descriptor instead.
+func (*Erasing) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_wire_protocol_operate_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Erasing) GetUnderWay() bool {
+	if x != nil {
+		return x.UnderWay
+	}
+	return false
+}
+
+func (x *Erasing) GetWaitsFor() string {
+	if x != nil {
+		return x.WaitsFor
+	}
+	return ""
+}
+
+func (x *Erasing) GetHasUniques() bool {
+	if x != nil {
+		return x.HasUniques
+	}
+	return false
+}
+
 var File_ringactor_internal_wire_protocol_operate_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_wire_protocol_operate_proto_rawDesc = "" +
@@ -1082,7 +1257,22 @@ const file_ringactor_internal_wire_protocol_operate_proto_rawDesc = "" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x10\n" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04nameBEZCgithub.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocolb\x06proto3"
+	"\x04name\x18\x05 \x01(\tR\x04name\"\xb6\x01\n" +
+	"\x05Erase\x127\n" +
+	"\x06action\x18\x01 \x01(\x0e2\x1f.rivven.effects.v1.Erase.ActionR\x06action\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1d\n" +
+	"\n" +
+	"other_kind\x18\x03 \x01(\tR\totherKind\"C\n" +
+	"\x06Action\x12\x0e\n" +
+	"\n" +
+	"ACTION_ASK\x10\x00\x12\x10\n" +
+	"\fACTION_BEGIN\x10\x01\x12\x17\n" +
+	"\x13ACTION_BEGIN_COPIES\x10\x02\"d\n" +
+	"\aErasing\x12\x1b\n" +
+	"\tunder_way\x18\x01 \x01(\bR\bunderWay\x12\x1b\n" +
+	"\twaits_for\x18\x02 \x01(\tR\bwaitsFor\x12\x1f\n" +
+	"\vhas_uniques\x18\x03 \x01(\bR\n" +
+	"hasUniquesBEZCgithub.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocolb\x06proto3"
 
 var (
 	file_ringactor_internal_wire_protocol_operate_proto_rawDescOnce sync.Once
@@ -1096,46 +1286,50 @@ func file_ringactor_internal_wire_protocol_operate_proto_rawDescGZIP() []byte {
 	return file_ringactor_internal_wire_protocol_operate_proto_rawDescData
 }
 
-var file_ringactor_internal_wire_protocol_operate_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_internal_wire_protocol_operate_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_ringactor_internal_wire_protocol_operate_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_ringactor_internal_wire_protocol_operate_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_ringactor_internal_wire_protocol_operate_proto_goTypes = []any{
 	(PurgeCursor_Phase)(0), // 0: rivven.effects.v1.PurgeCursor.Phase
-	(*SetPause)(nil),       // 1: rivven.effects.v1.SetPause
-	(*PauseSet)(nil),       // 2: rivven.effects.v1.PauseSet
-	(*ListPauses)(nil),     // 3: rivven.effects.v1.ListPauses
-	(*PauseList)(nil),      // 4: rivven.effects.v1.PauseList
-	(*PauseView)(nil),      // 5: rivven.effects.v1.PauseView
-	(*Purge)(nil),          // 6: rivven.effects.v1.Purge
-	(*AwaitOutbox)(nil),    // 7: rivven.effects.v1.AwaitOutbox
-	(*Stepped)(nil),        // 8: rivven.effects.v1.Stepped
-	(*PurgeCursor)(nil),    // 9: rivven.effects.v1.PurgeCursor
-	(*DropOpen)(nil),       // 10: rivven.effects.v1.DropOpen
-	(*ReadHistory)(nil),    // 11: rivven.effects.v1.ReadHistory
-	(*HistoryPage)(nil),    // 12: rivven.effects.v1.HistoryPage
-	(*TurnView)(nil),       // 13: rivven.effects.v1.TurnView
-	(*EffectView)(nil),     // 14: rivven.effects.v1.EffectView
-	(*Step)(nil),           // 15: rivven.effects.v1.Step
-	(*Bookmark)(nil),       // 16: rivven.effects.v1.Bookmark
-	(*Ref)(nil),            // 17: rivven.effects.v1.Ref
-	(*Payload)(nil),        // 18: rivven.effects.v1.Payload
+	(Erase_Action)(0),      // 1: rivven.effects.v1.Erase.Action
+	(*SetPause)(nil),       // 2: rivven.effects.v1.SetPause
+	(*PauseSet)(nil),       // 3: rivven.effects.v1.PauseSet
+	(*ListPauses)(nil),     // 4: rivven.effects.v1.ListPauses
+	(*PauseList)(nil),      // 5: rivven.effects.v1.PauseList
+	(*PauseView)(nil),      // 6: rivven.effects.v1.PauseView
+	(*Purge)(nil),          // 7: rivven.effects.v1.Purge
+	(*AwaitOutbox)(nil),    // 8: rivven.effects.v1.AwaitOutbox
+	(*Stepped)(nil),        // 9: rivven.effects.v1.Stepped
+	(*PurgeCursor)(nil),    // 10: rivven.effects.v1.PurgeCursor
+	(*DropOpen)(nil),       // 11: rivven.effects.v1.DropOpen
+	(*ReadHistory)(nil),    // 12: rivven.effects.v1.ReadHistory
+	(*HistoryPage)(nil),    // 13: rivven.effects.v1.HistoryPage
+	(*TurnView)(nil),       // 14: rivven.effects.v1.TurnView
+	(*EffectView)(nil),     // 15: rivven.effects.v1.EffectView
+	(*Erase)(nil),          // 16: rivven.effects.v1.Erase
+	(*Erasing)(nil),        // 17: rivven.effects.v1.Erasing
+	(*Step)(nil),           // 18: rivven.effects.v1.Step
+	(*Bookmark)(nil),       // 19: rivven.effects.v1.Bookmark
+	(*Ref)(nil),            // 20: rivven.effects.v1.Ref
+	(*Payload)(nil),        // 21: rivven.effects.v1.Payload
 }
 var file_ringactor_internal_wire_protocol_operate_proto_depIdxs = []int32{
-	5,  // 0: rivven.effects.v1.PauseList.pauses:type_name -> rivven.effects.v1.PauseView
-	15, // 1: rivven.effects.v1.Purge.from:type_name -> rivven.effects.v1.Step
-	15, // 2: rivven.effects.v1.AwaitOutbox.from:type_name -> rivven.effects.v1.Step
-	15, // 3: rivven.effects.v1.Stepped.next:type_name -> rivven.effects.v1.Step
+	6,  // 0: rivven.effects.v1.PauseList.pauses:type_name -> rivven.effects.v1.PauseView
+	18, // 1: rivven.effects.v1.Purge.from:type_name -> rivven.effects.v1.Step
+	18, // 2: rivven.effects.v1.AwaitOutbox.from:type_name -> rivven.effects.v1.Step
+	18, // 3: rivven.effects.v1.Stepped.next:type_name -> rivven.effects.v1.Step
 	0,  // 4: rivven.effects.v1.PurgeCursor.phase:type_name -> rivven.effects.v1.PurgeCursor.Phase
-	16, // 5: rivven.effects.v1.PurgeCursor.at:type_name -> rivven.effects.v1.Bookmark
-	17, // 6: rivven.effects.v1.DropOpen.ref:type_name -> rivven.effects.v1.Ref
-	13, // 7: rivven.effects.v1.HistoryPage.turns:type_name -> rivven.effects.v1.TurnView
-	18, // 8: rivven.effects.v1.TurnView.message:type_name -> rivven.effects.v1.Payload
-	18, // 9: rivven.effects.v1.TurnView.answer:type_name -> rivven.effects.v1.Payload
-	14, // 10: rivven.effects.v1.TurnView.effects:type_name -> rivven.effects.v1.EffectView
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	19, // 5: rivven.effects.v1.PurgeCursor.at:type_name -> rivven.effects.v1.Bookmark
+	20, // 6: rivven.effects.v1.DropOpen.ref:type_name -> rivven.effects.v1.Ref
+	14, // 7: rivven.effects.v1.HistoryPage.turns:type_name -> rivven.effects.v1.TurnView
+	21, // 8: rivven.effects.v1.TurnView.message:type_name -> rivven.effects.v1.Payload
+	21, // 9: rivven.effects.v1.TurnView.answer:type_name -> rivven.effects.v1.Payload
+	15, // 10: rivven.effects.v1.TurnView.effects:type_name -> rivven.effects.v1.EffectView
+	1,  // 11: rivven.effects.v1.Erase.action:type_name -> rivven.effects.v1.Erase.Action
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_wire_protocol_operate_proto_init() }
@@ -1149,8 +1343,8 @@ func file_ringactor_internal_wire_protocol_operate_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_wire_protocol_operate_proto_rawDesc), len(file_ringactor_internal_wire_protocol_operate_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   14,
+			NumEnums:      2,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -74,6 +74,8 @@ func (p Replayer) inspect(what string, read func(*Run) error) error {
 		return p.run.NotFound()
 	case stored.Parked:
 		return ErrParked
+	case stored.Erased:
+		return p.run.Failure.Refusal()
 	}
 	p.run.Load()
 	r := &reader{what: what, read: read}

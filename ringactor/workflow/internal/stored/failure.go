@@ -44,6 +44,7 @@ const (
 	ReasonTimeout   = "timeout"
 	ReasonKilled    = "killed"
 	ReasonConflict  = "conflict"
+	ReasonErased    = ringactor.ReasonErased
 )
 
 // ReasonBadResult is the reason of a step that has succeeded, but whose result can't be kept.
@@ -55,6 +56,7 @@ const (
 	ReasonPurged       = "purged"
 	ReasonDropped      = "dropped"
 	ReasonNotRetryable = "not_retryable"
+	ReasonNotErasable  = "not_erasable"
 	ReasonNotReady     = "not_ready"
 	ReasonEnded        = "ended"
 	ReasonUnfinished   = "unfinished"
@@ -69,5 +71,6 @@ const ReasonAskAgain = "ask_again"
 func IsUncertain(e *Failure) bool {
 	return slices.Contains([]string{
 		ReasonTimeout, ReasonCancelled, ReasonKilled, ReasonBadResult, ReasonLost, ReasonPurged, ReasonDropped, "attempts", "crashed", "deleted", "no_such_kind", "results_lost",
+		ReasonErased,
 	}, e.Reason)
 }

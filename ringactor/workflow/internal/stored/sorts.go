@@ -3,7 +3,7 @@ package stored
 // Phase says how far a run has got. workflow.Phase has the same values.
 type Phase string
 
-// The phases. The last four are final.
+// The phases. The last five are final.
 const (
 	Running Phase = "running"
 	// Parked waits for a corrected function, or for an operator. It still keeps all that arrives.
@@ -12,6 +12,8 @@ const (
 	Failed    Phase = "failed"
 	Cancelled Phase = "cancelled"
 	Killed    Phase = "killed"
+	// Erased is a run that had ended, and of which only the id and the times are left.
+	Erased Phase = "erased"
 )
 
 // IsOpen reports whether a run exists, and can still take steps.

@@ -195,7 +195,9 @@ func (s *State) HasWaiter(parent string, origin int64) bool {
 }
 
 // HasConcluded reports whether the run has ended by the return of its function.
-func (s *State) HasConcluded() bool { return s.Phase.HasEnded() && s.Phase != Killed }
+func (s *State) HasConcluded() bool {
+	return s.Phase.HasEnded() && s.Phase != Killed && s.Phase != Erased
+}
 
 // IsEager reports whether a future takes a signal even if the function doesn't wait for it.
 func (s *State) IsEager() bool { return s.Eager || s.Rules < LazySignals }

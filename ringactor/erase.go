@@ -1,0 +1,57 @@
+package ringactor
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// ReasonErased is the [RefusalReason] of a request, and the reason of a call's [Failure], whose key was erased.
+const ReasonErased = "key_erased"
+
+// Erase makes all that a durable kind stores for a key unreadable: its state, items, events, history, index entries,
+// unique values, pending work and remembered answers. The handler is not called. The key need not exist any more, and a
+// later message finds it empty. The bytes leave the nodes' files later, as docs/erasing.md explains.
+//
+// The messages that the key has sent are still delivered, and a transaction that has locked it is decided first.
+// Meanwhile, requests to the key fail with [ErrUnavailable], and messages to it are dropped. Waiting callers, and
+// requests that are repeated with their ids, get [ErrRejected] with [ReasonErased].
+//
+// Erase waits until the deadline of ctx, or for 10 s. After [ErrUnknownOutcome] the erasure may go on, but only a call
+// that returns nil has completed it. It fails with [ErrNotExposed] through [Via]: use EraseKey of package node/client.
+func Erase(ctx context.Context, n Node, k Kind, key string) error {
+	if err := kindclient.CheckErasable(key); err != nil {
+		return err
+	}
+	return backendOf(n).erase(ctx, k.Name, key)
+}
+
+func (m member) erase(ctx context.Context, kind, key string) error {
+	k, err := kindclient.Open(ctx, m.system, kind)
+	if err != nil {
+		return err
+	}
+	return k.Erase(ctx, key)
+}
+
+func (*outsider) erase(_ context.Context, kind, _ string) error {
+	return fmt.Errorf("%w: %w", ErrNotExposed, protocol.Invalid("only a node or an operator can erase a key of kind %q: use EraseKey of the client", kind))
+}
+
+func (h *Harness) erase(ctx context.Context, kind, key string) error {
+	if err := ctx.Err(); err != nil {
+		return fmt.Errorf("%w: the erasure of %s/%s has not begun: %w", ErrUnavailable, kind, key, err)
+	}
+	defer h.drive(ctx)()
+	at, err := typed[*protocol.Erasing](h.local.Serve(kind, &protocol.Erase{Action: protocol.Erase_ACTION_BEGIN, Key: key}))
+	if at.GetUnderWay() {
+		h.advance(0)
+		at, err = typed[*protocol.Erasing](h.local.Serve(kind, &protocol.Erase{Key: key}))
+	}
+	if at.GetUnderWay() || at.GetWaitsFor() != "" {
+		return kindclient.StillErasing(at.GetWaitsFor())
+	}
+	return err
+}

@@ -1,0 +1,148 @@
+package turn
+
+import (
+	"iter"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/erasures"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+const erasedText = "the key was erased"
+
+// answerErased replaces the answer to a request that has taken effect.
+var answerErased = protocol.NewFailed(partition.CodeRejected, erasures.Reason, "the request took effect, but its answer was erased")
+
+// removeRecords removes the next records of the key, and reports whether none is left. Each step starts again with the
+// first table, because messages and results still arrive. Removing from one table only adds to those after it.
+func (e *eraser) removeRecords() bool {
+	if !e.b.ownsErased(e.x) {
+		return e.x.GetOtherKind() != "" || e.blankSessions()
+	}
+	tx, op := e.b.tx, e.op
+	return each(e.step, replies.Of(tx, e.key), func(open *replies.OpenRequest) { op.reject(open, erasures.Reason, erasedText) }) &&
+		each(e.step, messages.KeptFor(tx, e.key), e.removeKept) &&
+		each(e.step, awaited.Of(tx, e.key), func(a *awaited.Awaited) { op.work.stopAwaiting(a.Position()) }) &&
+		each(e.step, events.After(tx, e.key, 0), func(x *events.Event) { op.Change(entry.RemoveEvent(x.GetNumber())) }) &&
+		e.removeReminders() && e.removeHistory() && e.blankIDs() && e.blankSessions()
+}
+
+// each calls remove for all records, and returns false if the step reaches its limit first.
+func each[R store.Record](s *step, all iter.Seq[R], remove func(R)) bool {
+	for r := range all {
+		if !s.goesOn() {
+			return false
+		}
+		remove(r)
+	}
+	return true
+}
+
+// removeKept removes an incoming message, an activity or a dead letter, and tells whoever waits for it.
+func (e *eraser) removeKept(it *messages.Pending) {
+	op := e.op
+	op.remove(it)
+	switch {
+	case isWaitingPrepare(it):
+		op.chain.abortWaiting(it, erasures.Reason, erasedText)
+	case isInquiry(it):
+		op.work.answerInquiry(it)
+	case it.GetCall():
+		op.outbox.answerCall(it, op.refusalOf(it, erasures.Reason, erasedText))
+	}
+}
+
+func (e *eraser) removeReminders() bool {
+	tx := e.b.tx
+	keepsRun := len(keystates.Get(tx, e.key)) > 0
+	for id := range reminders.OfKey(tx, e.key, nil) {
+		if keepsRun && reminders.Get(tx, id).GetMessage().MessageName() == e.b.p.Settings.Workflow.Expire {
+			continue
+		}
+		if !e.goesOn() {
+			return false
+		}
+		e.op.timers.removeReminders(id)
+	}
+	return true
+}
+
+func (e *eraser) removeHistory() bool {
+	for at := range history.Table.Rows(e.b.tx).Range(table.Prefix(e.key).String(), "") {
+		if !e.goesOn() {
+			return false
+		}
+		history.Table.Delete(e.b.tx, at)
+	}
+	return true
+}
+
+// blankIDs takes the answers and the hashes of the inputs out of the key's request ids. The ids stay until their time is
+// up, so that no repeated request runs again.
+func (e *eraser) blankIDs() bool {
+	for at, encoded := range requestids.Table.Rows(e.b.tx).Range(table.Prefix(e.key).String(), string(e.x.GetIdsFrom())) {
+		if !e.goesOn() {
+			return false
+		}
+		id := requestids.Table.Decode(encoded)
+		id.Reply, id.Input = blanked(id.GetReply()), 0
+		requestids.Table.Put(e.b.tx, id)
+		e.b.edited(id.SizeVT())
+		e.b.Entry.Ids = append(e.b.Entry.Ids, id)
+		e.x.IdsFrom = []byte(at + "\x00")
+	}
+	return true
+}
+
+// blankSessions does the same for the answers that routers have not confirmed. An answer from below feature level 6 may
+// be of any key, so it is blanked too.
+func (e *eraser) blankSessions() bool {
+	hash := sessions.HashOf(e.key)
+	for a := range sessions.Answers.From(e.b.base.Tx(), "") {
+		if a.GetKeyHash() != hash && a.GetKeyHash() != 0 {
+			continue
+		}
+		blank := blanked(a.GetReply())
+		if proto.Equal(blank, a.GetReply()) {
+			continue
+		}
+		if !e.goesOn() {
+			return false
+		}
+		e.sessions.replace(a, blank)
+	}
+	return true
+}
+
+// blanked returns a reply without the app's data, which still says whether its request has taken effect.
+func blanked(r *protocol.Reply) *protocol.Reply {
+	withoutText := func(f *partition.Failed) *partition.Failed {
+		return protocol.NewFailed(f.GetCode(), f.GetReason(), erasedText)
+	}
+	switch message := r.GetMessage(); {
+	case message.MessageIs((*protocol.Deferred)(nil)), proto.Equal(r.GetFailed(), answerErased):
+		return r
+	case r.GetFailed() != nil:
+		return &protocol.Reply{Number: r.GetNumber(), Failed: withoutText(r.GetFailed())}
+	case protocol.IsAborted(message):
+		why := records.Decode(message.GetValue(), &protocol.Aborted{}).GetFailed()
+		return &protocol.Reply{Number: r.GetNumber(), Message: consensus.Pack(&protocol.Aborted{Failed: withoutText(why)})}
+	}
+	return &protocol.Reply{Number: r.GetNumber(), Failed: answerErased}
+}
