@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/datadir"
 	"github.com/hupe1980/rivven-cluster/node/internal/states"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
 // openFiles opens the storage in the node's data directory.
@@ -25,7 +26,7 @@ func openFiles(cfg Config, env actors.Env, m actors.Metrics) (Storage, error) {
 	}
 	store := dir.Store
 	s := Storage{Store: store, budgets: budgets, Generations: dir.Generations, KnownMembers: dir.KnownMembers, ResetKey: dir.ResetKey}
-	s.Files, err = states.Open(dir.Snapshots, store.Groups(), budgets.with(cfg).pages(), m)
+	s.Files, err = states.Open(dir.Snapshots, logstore.GroupsWithState(store), budgets.with(cfg).pages(), m)
 	if err == nil {
 		s.crashNotes, err = openCrashFile(filepath.Join(cfg.DataDir, "crash-notes"), env)
 	}

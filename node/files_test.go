@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/internal/datadir"
@@ -67,5 +69,34 @@ func TestStartRemovesSnapshotsOfUnknownGroups(t *testing.T) {
 	refs, err := storage.Files.List("gone")
 	if err := errors.Join(err, storage.Store.Close()); err != nil || len(refs) > 0 {
 		t.Fatalf("left are %v, %v", refs, err)
+	}
+}
+
+// A removed replica leaves its vote in the log store, and a crash may come before its files are removed.
+func TestStartRemovesTheFilesOfARemovedReplica(t *testing.T) {
+	system := live.NewSystem()
+	defer system.Shutdown()
+	cfg := Config{ID: 1, DataDir: t.TempDir()}
+	storage, err := openFiles(cfg, system.Env(), actors.NoMetrics)
+	if err != nil {
+		t.Fatal(err)
+	}
+	storage.Store.Submit([]logstore.GroupWrite{{Group: "gone", Remove: true, HardState: &raftpb.HardState{Term: new(uint64(3))}}}, 1)
+	err = storage.Store.Close()
+	dir := filepath.Join(cfg.DataDir, recovery.SnapshotsDirectory)
+	for _, name := range []string{"gone/1.snapshot", "state.d/gone.state", "state.d/gone.1.seg"} {
+		path := filepath.Join(dir, name)
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte("state"), 0o600))
+	}
+	if err == nil {
+		storage, err = openFiles(cfg, system.Env(), actors.NoMetrics)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer storage.Store.Close()
+	left, err := filepath.Glob(filepath.Join(dir, "*", "*"))
+	if groups := storage.Store.Groups(); err != nil || len(left) > 0 || len(groups) != 1 {
+		t.Errorf("left are the files %q and the groups %q: %v", left, groups, err)
 	}
 }

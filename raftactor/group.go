@@ -11,7 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/backups/retention"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
@@ -111,7 +111,6 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 	switch m := r.message.(type) {
 	// The lifecycle of this actor and of others.
 	case *actor.Started:
-		g.retention = retention.Of(ctx.ActorSystem())
 		g.start(ctx)
 	case *actor.Stopping:
 		g.stop(ctx, consensus.CodeShuttingDown)
@@ -124,8 +123,7 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 
 	// This node: the group itself, the timer, the log store and the state machine.
 	case *flush:
-		g.flushSent = false
-		g.flush(ctx)
+		g.flushArrived(ctx)
 	case *appendsDue:
 		g.flushAtAlarm(ctx, &g.appendsAlarm)
 	case *batchDue:
@@ -156,6 +154,8 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.snapshots.saved(ctx, m)
 	case *snapshots.Sent:
 		g.snapshots.sent(ctx, m)
+	case *wiping.Replica:
+		g.snapshots.wipe(ctx, r.from, m)
 	case *applier.QueriesAnswered:
 		g.reads.answered(m)
 	case applier.Answer:
@@ -199,6 +199,11 @@ func (g *group) handleMemberEvent(ctx actor.Context, r request) {
 	if g.peers.Update(r.message) {
 		g.quiescence.memberChanged(ctx, r.message)
 	}
+}
+
+func (g *group) flushArrived(ctx actor.Context) {
+	g.flushSent = false
+	g.flush(ctx)
 }
 
 func (g *group) flushAtAlarm(ctx actor.Context, alarm *actors.Alarm) {

@@ -43,6 +43,8 @@ type snapshotter struct {
 	postponed bool // the last attempt has met a shortage other than a full disk
 	settling  bool // the applier has not freed the changes of the last checkpoint yet
 
+	wipeIndex uint64 // the highest index that this instance was asked to wipe
+
 	tokens    uint64
 	sends     snapshots.Sends
 	renewals  renewals

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 )
 
@@ -54,6 +55,7 @@ type writer struct {
 	failed    error
 	syncs     syncTimes
 	recent    vitals.Disk // since the last TakeDisk
+	round     *wipeRound  // nil before the first wipe
 }
 
 // request is a Write or Open that waits.
@@ -97,6 +99,12 @@ func (w *writer) Receive(ctx actor.Context) {
 		reply(ctx, ctx.Sender(), w.status())
 	case *vitals.TakeDisk:
 		reply(ctx, ctx.Sender(), w.takeRecent())
+	case *wiping.Node:
+		reply(ctx, ctx.Sender(), wiping.WaitingFor(w.wipe(ctx, msg)))
+	case *wipeDue:
+		w.stepWipe(ctx, msg.round, false)
+	case *wipeStepped:
+		w.wipeStepped(ctx, msg)
 	case *flushBatch:
 		w.flushing = false
 		w.submit()

@@ -87,6 +87,7 @@ type bolt struct {
 	pending  pendingRecords
 	identity Identity
 
+	reading sync.RWMutex  // shared by the readers of the database, for the time of their transactions
 	damaged atomic.Uint64 // the newest segment in which a read may have met damage; 0: none
 
 	queue    jobQueue
@@ -321,6 +322,7 @@ func (s *bolt) Entries(group string, lo, hi, maxBytes uint64) ([]*raftpb.Entry, 
 		return err
 	})
 	_ = tx.Rollback()
+	s.reading.RUnlock()
 	var damage *DamageError
 	if errors.As(err, &damage) {
 		s.noteDamage(runs)
@@ -350,7 +352,11 @@ func (s *bolt) locate(group string, lo, hi, maxBytes uint64) ([]*raftpb.Entry, *
 	if entries, ok := g.cached.Range(lo, hi); ok {
 		return limitEntries(entries, maxBytes), nil, nil, nil
 	}
+	s.reading.RLock() // the caller unlocks it when the transaction has ended
 	tx, err := s.db.Begin(false)
+	if err != nil {
+		s.reading.RUnlock()
+	}
 	if errors.Is(err, bolterrors.ErrDatabaseNotOpen) {
 		return nil, nil, nil, ErrStopped
 	}

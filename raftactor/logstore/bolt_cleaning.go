@@ -31,10 +31,16 @@ func (s *bolt) planCleaning(plan batchPlan) cleaning {
 		s.w.cleaned = true
 		return step
 	}
-	from := segments[0]
+	return s.planEmptying(segments[0], plan)
+}
+
+// planEmptying chooses the next part of what is still needed in a segment.
+func (s *bolt) planEmptying(from *segment, plan batchPlan) (step cleaning) {
 	for _, name := range sortedKeys(s.index.groups) {
 		g := s.index.groups[name]
-		if g.hardStateSegment == from.id || g.checkpointSegment == from.id {
+		// A run that was compacted in part and then truncated has nothing to copy. A checkpoint removes it.
+		spent := len(g.runs) > 0 && g.runs[0].end() <= g.first
+		if g.hardStateSegment == from.id || g.checkpointSegment == from.id || spent {
 			step.addCheckpoint(name, g.position, plan)
 		}
 		for _, r := range g.runs {

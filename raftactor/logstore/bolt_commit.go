@@ -20,7 +20,7 @@ const maxRecord = 256 << 10
 // fullDiskDivisor is the factor by which segments are smaller while the disk is full.
 const fullDiskDivisor = 16
 
-// boltJob is a Submit or a SetIdentity.
+// boltJob is a Submit, a SetIdentity or a WipeStep.
 type boltJob struct {
 	batch      []GroupWrite
 	seq        uint64
@@ -30,6 +30,7 @@ type boltJob struct {
 	reply      chan error
 	direct     bool // write to the database
 	noCleaning bool // copy nothing from old segments
+	wipe       *wipeJob
 }
 
 // boltWriter is the state of the writer goroutine.
@@ -47,6 +48,7 @@ type boltWriter struct {
 	full      bool         // see boltfile.Preallocation
 	shrinks   atomic.Int32 // attempts that are left to make the file smaller; others read it
 	shrinking shrinking
+	wipe      *boltWipe // the last one; nil: none
 
 	// commit ends a transaction; a test makes it fail.
 	commit func(*bbolt.Tx) error
@@ -207,6 +209,10 @@ func (w *boltWriter) fail(err error) {
 }
 
 func (s *bolt) process(job *boltJob) {
+	if job.wipe != nil {
+		s.processWipe(job.wipe)
+		return
+	}
 	refused, err := s.write(job)
 	if err != nil && !errors.Is(err, ErrNoSpace) && !errors.Is(err, errIdentity) {
 		s.w.failed = ErrStopped
@@ -306,8 +312,12 @@ func (s *bolt) commit(job *boltJob, plan batchPlan) error {
 	} else {
 		batch.addAll(plan.ops)
 	}
+	return s.commitBatch(job, plan, batch, onlyShrinks(plan.ops) && (!s.Oversized() || onlyShrinks(batch.ops)))
+}
+
+// commitBatch makes records durable. If shrinks is set, they may take the space that is reserved for making logs shorter.
+func (s *bolt) commitBatch(job *boltJob, plan batchPlan, batch *recordBatch, shrinks bool) error {
 	batch.seal(s.segmentForWrite(), s.index.lastSeq+1)
-	shrinks := onlyShrinks(plan.ops) && (!s.Oversized() || onlyShrinks(batch.ops))
 	journaled := false
 	if job.identity == nil && !job.direct {
 		var err error

@@ -1,8 +1,12 @@
 package logstore
 
 import (
+	"bytes"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"reflect"
+	"testing"
 	"unsafe"
 
 	"go.etcd.io/bbolt"
@@ -23,6 +27,36 @@ func FirstSegment(s Store) uint64 {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.index.segments[0].id
+}
+
+// WipeStep waits for one step of a bolt store's wipe.
+func WipeStep(s Store, begin bool) (done bool, err error) {
+	result := make(chan error, 1)
+	s.(*bolt).WipeStep(begin, func(finished bool, err error) {
+		done = finished
+		result <- err
+	})
+	err = <-result
+	return done, err
+}
+
+// FilesWith returns the names of the files below a directory that contain a marker.
+func FilesWith(t testing.TB, dir string, marker []byte) (names []string) {
+	t.Helper()
+	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() || e.Name() == "LOCK" {
+			return err
+		}
+		data, err := os.ReadFile(path)
+		if bytes.Contains(data, marker) {
+			names = append(names, e.Name())
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return names
 }
 
 // WriteRecorder is told of every write to a file and of every sync.
@@ -82,6 +116,10 @@ func record(b *bolt, tape WriteRecorder) {
 	b.w.space.Extend = func(f *os.File, zeros []byte, at int64) error {
 		tape.Write(DatabaseFile, zeros, at)
 		return extend(f, zeros, at)
+	}
+	b.w.space.Write = func(f *os.File, data []byte, at int64) (int, error) {
+		tape.Write(DatabaseFile, data, at)
+		return f.WriteAt(data, at)
 	}
 	b.w.space.Sync = func(f *os.File) error {
 		tape.Sync(DatabaseFile)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 )
@@ -81,6 +82,18 @@ func (f *fileStore) Attach(notify func(logstore.Completion)) { f.notify = notify
 func (f *fileStore) Submit(writes []logstore.GroupWrite, seq uint64) {
 	f.Store.Submit(writes, seq)
 	f.notify(<-f.done)
+}
+
+// wipe does all steps at once, because their number depends on which pages bbolt has taken.
+func (f *fileStore) wipe() (err error) {
+	for begin, done := true, false; !done && err == nil; begin = false {
+		f.Store.(wiping.Log).WipeStep(begin, func(finished bool, err error) {
+			done = finished
+			f.done <- logstore.Completion{Err: err}
+		})
+		err = (<-f.done).Err
+	}
+	return err
 }
 
 // crash continues with what the files contain.

@@ -19,7 +19,7 @@ const stateDirectory = "states"
 // stateDisk opens the state files for the host's present life. Their cache has room for four pages.
 func (f *fileStore) stateDisk(d *Disk) checkpoint.Disk {
 	dir := filepath.Join(f.dir, stateDirectory)
-	states, err := statefile.OpenDisk(dir, f.Groups(), 4*4096+1024, actors.NoMetrics)
+	states, err := statefile.OpenDisk(dir, logstore.GroupsWithState(f), 4*4096+1024, actors.NoMetrics)
 	if err != nil {
 		d.fail(err)
 		return stateDisk{d, d.host.Life()}

@@ -65,6 +65,8 @@ func (s stateDisk) Remove(group string) error {
 
 func (stateDisk) Temp() (checkpoint.Temp, error) { return &tempFile{}, nil }
 
+func (stateDisk) Unlisted() ([]string, error) { return nil, nil }
+
 func (stateDisk) Free() (uint64, bool) { return 0, false }
 
 // tempFile is written to its end, and then read.
@@ -107,6 +109,8 @@ func (f *stateFile) Format() checkpoint.Format {
 }
 
 func (*stateFile) Merge(checkpoint.Conditions) (bool, error) { return false, nil }
+
+func (*stateFile) Wipe(bool) (waits string) { return "" }
 
 func (f *stateFile) Pin(func() (checkpoint.Temp, error)) (stored.Tree, func()) {
 	return f.Tree(), func() {}

@@ -101,6 +101,20 @@ func (s *store) RaiseGeneration(generation uint64) error {
 	return nil
 }
 
+// WipeStep wipes the real files, if the disk has any. A log in memory keeps nothing that was removed.
+func (s *store) WipeStep(_ bool, notify func(done bool, err error)) {
+	var err error
+	switch d := s.disk; {
+	case s.closed || d.host.Life() != s.life:
+		err = logstore.ErrStopped
+	case d.stalled:
+		err = logstore.ErrBusy
+	case d.file != nil:
+		err = d.file.wipe()
+	}
+	notify(err == nil, err)
+}
+
 // Generation returns the generation of the last process on the disk, 0 if there was none.
 func (d *Disk) Generation() uint64 { return d.opened }
 

@@ -14,8 +14,9 @@ import (
 type Preallocation struct {
 	// Full is true if the file could not grow at the last Reserve.
 	Full bool
-	// Extend, Sync and Free are the calls of the operating system. Tests replace them after Open.
+	// Extend, Write, Sync and Free are the calls of the operating system. Tests replace them after Open.
 	Extend func(file *os.File, zeros []byte, at int64) error
+	Write  func(file *os.File, data []byte, at int64) (int, error)
 	Sync   func(*os.File) error
 	Free   func(*os.File) (int64, bool)
 
@@ -47,7 +48,7 @@ func (p *Preallocation) Open(path string, ahead int64) error {
 	}
 	p.file, p.size, p.ahead = file, info.Size(), ahead
 	p.zeros, p.Sync, p.Free = make([]byte, 256<<10), filesystem.Sync, filesystem.Free
-	p.Extend = filesystem.Extend
+	p.Extend, p.Write = filesystem.Extend, filesystem.WriteAt
 	return nil
 }
 

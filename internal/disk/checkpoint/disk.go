@@ -20,6 +20,9 @@ type Disk interface {
 	Remove(group string) error
 	// Temp returns an empty file that ends with Close, or with the process.
 	Temp() (Temp, error)
+	// Unlisted returns the sorted names of the temporary files, and of all others that belong to no group's
+	// last commit. It makes the earlier removals of such files durable.
+	Unlisted() ([]string, error)
 	// Free returns the bytes that may still be written, and false if that is unknown.
 	Free() (uint64, bool)
 }
@@ -68,6 +71,9 @@ type File interface {
 	// Merge does one bounded step of the work that keeps the file small and quick to read, and reports
 	// whether there was any. It may run beside the other methods. Its errors are like those of Write.
 	Merge(Conditions) (worked bool, err error)
+	// Wipe with begin makes Merge remove all remains of the records that are deleted or replaced by now. It
+	// returns why the last such request isn't met yet, or "" if it is.
+	Wipe(begin bool) (waits string)
 	// Size returns the sizes after the last commit.
 	Size() Size
 	// Close closes the file, and removes it unless it is the group's.

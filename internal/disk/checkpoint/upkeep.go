@@ -41,6 +41,7 @@ type upkeep struct {
 	scrubAt   time.Duration // 0 before the first look
 	mergeAt   time.Duration // the earliest time of the next merge
 	held      uint64        // what only older trees need, which is counted as a temporary file
+	wipe      fileWipe
 
 	copy     File          // nil unless the file is being converted
 	copyAt   time.Duration // the earliest time of the next attempt

@@ -12,6 +12,9 @@ package wiping
 // Replica asks the actor of a Raft group to let go of everything that its state no longer contains at
 // Index. The replica takes a checkpoint at or after Index, drops its log up to Index and all earlier
 // snapshots, and rewrites its state file without hidden records.
+//
+// A replica that has started again never answers the first request for an index with Done, nor does any
+// replica the first request for a higher index. So an immediate Done means that it was asked before.
 type Replica struct{ Index uint64 }
 
 // Node asks the log store or the snapshot actor to remove what the replicas had let go of when it

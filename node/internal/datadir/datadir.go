@@ -48,7 +48,7 @@ func Open(dir string, node uint64, env actors.Env, logBytes uint64) (*Directory,
 	}
 	err = CheckInterrupted(dir) // again, because a restore or recovery may have held the lock until now
 	if err == nil {
-		_, err = snapshots.RemoveOrphans(d.Snapshots, store.Groups())
+		_, err = snapshots.RemoveOrphans(d.Snapshots, logstore.GroupsWithState(store)) // a removed replica leaves its vote
 	}
 	if err == nil {
 		d.ResetKey, err = ResetKey(filepath.Join(dir, resetKey), env)

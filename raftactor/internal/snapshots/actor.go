@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 )
 
 // WireTypes returns the messages that the snapshot actor accepts from other nodes, all in class Bulk.
@@ -51,6 +52,7 @@ type manager struct {
 	rand  func() uint64
 
 	tender *actor.PID // nil on a node without checkpoints
+	round  *wipeRound // nil before the first wipe
 
 	saves     map[string]*saveJob // by the id of the child
 	saveQueue []*saveJob
@@ -101,6 +103,12 @@ func (s *manager) Receive(ctx actor.Context) {
 		s.release(ctx, msg)
 	case *Remove:
 		s.remove(ctx, msg.Group, ctx.Sender())
+	case *Wipe:
+		s.wipe(ctx, msg)
+	case *wiping.Node:
+		s.wipeNode(ctx, msg)
+	case *wipeResult:
+		respond(ctx, msg.to, wiping.WaitingFor(msg.waits))
 	case *pruneResult:
 		s.finishPrune(msg)
 	case *discardResult:

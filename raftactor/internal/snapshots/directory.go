@@ -419,11 +419,15 @@ func (d *directory) check(path string) (*logbase.SnapshotRef, error) {
 	return ref, file.Close()
 }
 
-// Remove deletes the file of a snapshot.
+// Remove deletes the file of a snapshot. A power failure must not bring it back after a wipe.
 func (d *directory) Remove(ref logbase.SnapshotRef) error {
 	path := d.path(&ref)
 	d.forget(path)
-	if err := filesystem.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+	err := filesystem.Remove(path)
+	if err == nil {
+		err = filesystem.SyncDir(filepath.Dir(path))
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove a snapshot: %w", err)
 	}
 	return nil

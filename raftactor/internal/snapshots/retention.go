@@ -55,6 +55,7 @@ func (s *manager) beingSent() map[refKey]bool {
 func (s *manager) remove(ctx actor.Context, group string, sender *actor.PID) {
 	delete(s.current, group)
 	delete(s.received, group)
+	s.stopReceiving(ctx, group)
 	s.runTask(ctx, func(*actor.PID) any {
 		done := removeSnapshots(s.files, group)
 		if sender != nil {

@@ -27,7 +27,7 @@
 //     sector of a later frame exists. The frame was not acknowledged and is ignored.
 //   - Everything else is damage, and the journal is refused with an error that wraps [ErrDamaged].
 //
-// With the extension, a sector that never had a frame is blank: it has a valid checksum and the
+// With the extension, a sector that never had a frame, or was wiped, is blank: it has a valid checksum and the
 // generation 2⁶⁴−1. So a file that was cut, or whose last frames were replaced by zeros, is refused.
 // Without it, such sectors may contain zeros, until Begin replaces them. Versions that don't know
 // the extension read the same frames, and remove it when they write the header.

@@ -33,9 +33,11 @@ type Journal struct {
 	region   int       // that is written
 	at       int64     // where the next frame begins in it
 	lastOf   [2]uint64 // number of the last frame in each region; 0: none
+	endOf    [2]int64  // where that frame ends
 	last     uint64
 	released uint64
 	buf      []byte
+	wipe     wipe
 }
 
 // Open returns the journal in a file of the given size. Use Recover, then Begin, before the first Append.
@@ -57,6 +59,7 @@ func (j *Journal) Begin(directory [16]byte, generation, previous uint64) error {
 		return fmt.Errorf("write the header of the journal: %w", err)
 	}
 	j.generation, j.region, j.at, j.lastOf, j.last, j.released = generation, 0, 0, [2]uint64{}, 0, 0
+	j.wipe = wipe{}
 	return nil
 }
 
@@ -101,6 +104,7 @@ func (j *Journal) Append(parts ...[]byte) error {
 	}
 	j.last++
 	j.region, j.at, j.lastOf[region] = region, at+int64(len(frame)), j.last
+	j.endOf[region] = j.at
 	return nil
 }
 

@@ -150,6 +150,25 @@ func (d *Disk) removePaged(group string) error {
 	return nil
 }
 
+// Unlisted implements [checkpoint.Disk].
+func (d *Disk) Unlisted() (names []string, err error) {
+	d.sorted.Sweep()
+	entries, err := filesystem.ReadDir(d.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		group, number, isPaged := sorted.ParseName(e.Name(), fileSuffix)
+		if isPaged && number != d.number(group) || d.sorted.IsUnlisted(e.Name()) {
+			names = append(names, e.Name())
+		}
+	}
+	return names, d.sorted.SyncNames()
+}
+
 // ObserveSyncs lets f see each file and directory that was just synced, so that a simulation knows
 // what a power failure leaves. It must be called before the disk is used.
 func (d *Disk) ObserveSyncs(f func(path string)) {

@@ -94,6 +94,11 @@ func (*file) DropPrevious() {}
 
 func (*file) Merge(checkpoint.Conditions) (bool, error) { return false, nil }
 
+// Wipe never ends, because free pages keep old records. The wipe continues in the file's sorted copy.
+func (*file) Wipe(bool) (waits string) {
+	return "the state file has an older format, and waits for its conversion"
+}
+
 func (f *file) prefetch(first, pages uint64) {
 	filesystem.Prefetch(f.data, int64(first)*boltfile.PageSize, int64(pages)*boltfile.PageSize)
 }

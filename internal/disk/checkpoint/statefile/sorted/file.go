@@ -35,6 +35,7 @@ type File struct {
 	tree     *tree
 	previous *tree
 	pins     []*tree
+	wipes    wipes
 }
 
 var _ checkpoint.File = (*File)(nil)

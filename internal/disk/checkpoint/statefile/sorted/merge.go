@@ -17,6 +17,7 @@ type merge struct {
 	first, end int
 	begun      bool
 	room       uint64 // see Directory.promised
+	wipe       uint64 // the request that it meets, see wipes; 0: none
 }
 
 func (m merge) sources(all layers) layers {
@@ -97,7 +98,11 @@ func (f *File) nextMerge(c checkpoint.Conditions) (layers, *merge) {
 		f.keepMerges(0)
 	}
 	c.Room -= min(c.Room, f.dir.promised.Load())
+	if f.planWipe(c) {
+		return f.manifest.layers, &f.merges[len(f.merges)-1]
+	}
 	if first, ok := f.plan(c); ok {
+		f.wipes.overtaken = true
 		m := merge{first: first, end: len(f.manifest.layers), room: f.roomFor(first, c)}
 		f.merges = append(f.merges, m)
 		f.dir.promised.Add(m.room)
@@ -181,7 +186,11 @@ func (f *File) commitStep(m *merge, segments []*segment, rest string) error {
 	}
 	f.tree.layout.Swap(heldLayout(next.layers)).release()
 	m.end, m.begun = m.first+len(replacing), true
+	if m.wipe > 0 {
+		f.wipes.overtaken = false
+	}
 	if done {
+		f.wipes.done = max(f.wipes.done, m.wipe)
 		if m.first == 0 {
 			f.tree.voids.Store(new(voids)) // their tombstones are gone
 		}

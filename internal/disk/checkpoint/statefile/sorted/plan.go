@@ -44,6 +44,9 @@ func (l *layer) hasGarbage() bool {
 	return l.from != "" || slices.ContainsFunc(l.segments, func(s *segment) bool { return s.tombstones > 0 })
 }
 
+// canShrink reports whether the layers may have hidden entries or tombstones.
+func (all layers) canShrink() bool { return len(all) > 1 || len(all) == 1 && all[0].hasGarbage() }
+
 // piece returns the size of new segments. A merge needs room for one of each layer, so they are smaller
 // on a disk that is nearly full, as far as that doesn't make them too many. mu is held.
 func (f *File) piece(room uint64) uint64 {
@@ -62,8 +65,7 @@ func (f *File) plan(c checkpoint.Conditions) (first int, ok bool) {
 	if len(f.merges) > 0 {
 		lowest = f.merges[len(f.merges)-1].end
 	}
-	canShrink := len(m.layers) > 1 || len(m.layers) == 1 && m.layers[0].hasGarbage()
-	if lowest == 0 && canShrink && m.garbage() > z.allowedGarbage(m.live, c) && f.roomFor(0, c) <= c.Room {
+	if lowest == 0 && m.layers.canShrink() && m.garbage() > z.allowedGarbage(m.live, c) && f.roomFor(0, c) <= c.Room {
 		return 0, true
 	}
 	factor := uint64(tierFactor)
