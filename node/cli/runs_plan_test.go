@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
@@ -49,12 +50,17 @@ func TestCommandsMendRuns(t *testing.T) {
 			}
 			return 1, nil
 		})))
+	p.Until("the new cluster has its feature level", func() bool {
+		_, err := p.Admin.PreviewMend(t.Context(), "parcel", "none", client.Mend{Action: client.MendKill})
+		return err == nil
+	})
 	for name, test := range map[string]func(parcels){
 		"rewind one run":          parcels.rewindOne,
 		"retry and rewind":        parcels.retryAndRewind,
 		"signal, cancel and kill": parcels.signalCancelAndKill,
 		"bad arguments":           parcels.badArguments,
 		"bad plans":               parcels.badPlans,
+		"replaced runs":           parcels.replaced,
 		"pipe":                    parcels.pipe,
 		"faults":                  parcels.faults,
 	} {
@@ -221,6 +227,25 @@ func (p parcels) badPlans() {
 	p.t.Setenv("RIVVEN_TOKEN", shoptest.ViewerToken)
 	p.expect("runs apply plan", 7, "2 remaining")
 	p.wantRuns(workflow.Running, 0, "e-1", "e-2")
+}
+
+// replaced lets a new run take an id: after one plan is made, and between the list and the preview of another.
+func (p parcels) replaced() {
+	p.start("h-1")
+	p.expect("runs kill parcel --prefix h- --plan plan", 0, "would kill 1 run")
+	before := p.settle("h-1").Started.Add(time.Millisecond).Format(time.RFC3339Nano)
+	replacing := p.proxy(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if r.Method == http.MethodPost {
+			killErr := p.flow.Run(p.Node, "h-1").Kill(r.Context())
+			if _, err := p.flow.Using(workflow.ReuseID()).Start(r.Context(), p.Node, "h-1", false); err != nil || killErr != nil {
+				p.t.Error(killErr, err)
+			}
+		}
+		node.ServeHTTP(w, r)
+	})
+	p.expect("runs kill parcel --prefix h- --plan old --before "+before+" --server "+replacing, 0, "a later run", "would kill 0 runs")
+	p.expect("runs apply plan", 4, "no longer fits (gone)")
+	p.wantRuns(workflow.Running, 0, "h-1")
 }
 
 func (p parcels) pipe() {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // Rewind says how far a run goes back, and which effects may repeat. It has the same fields as workflow.Rewind.
@@ -76,6 +77,8 @@ type MendPreview struct {
 	// Guard identifies the run as it is now, for [Client.ApplyMend]. It is empty if the run doesn't fit.
 	Guard string
 	Phase string
+	// Started tells the run from an earlier one that had the same id.
+	Started time.Time
 	// Summary says what would happen, or what is in the way. It contains no ids, keys or numbers of steps, so runs
 	// can be grouped by it.
 	Summary string

@@ -235,6 +235,12 @@ func TestPlanMendsRuns(t *testing.T) {
 		c.start(m)
 	}
 	c.ready(c.members...)
+	for i := range 20 { // enough keys to reach each partition
+		c.until("the new cluster has its feature level", patience, func(ctx context.Context) error {
+			_, err := c.api.PreviewMend(ctx, "order", fmt.Sprint(i), client.Mend{Action: client.MendKill})
+			return err
+		})
+	}
 	var orders []string
 	for i := range each {
 		orders = append(orders, fmt.Sprint("failed-", i), fmt.Sprint("open-", i))

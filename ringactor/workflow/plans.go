@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
@@ -42,6 +43,7 @@ type planLine struct {
 type linePreview struct {
 	Guard                 string
 	Phase                 Phase
+	Started               time.Time
 	Summary, Reason, Text string
 	Rewound               *Rewound
 }
@@ -131,7 +133,7 @@ func (j *runTurn) onPlan(_ string, m planLine) (linePreview, error) {
 		return linePreview{}, err
 	}
 	p := j.prospectOf(m)
-	p.Phase = Phase(j.Phase)
+	p.Phase, p.Started = Phase(j.Phase), j.Started
 	if p.Reason == "" {
 		p.Guard = j.guardFor(p).String()
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
-var phases = []string{"running", "parked", "completed", "failed", "cancelled", "killed"}
+var phases = []string{"running", "parked", "completed", "failed", "cancelled", "killed", "erased"}
 
 // runList collects the runs that its flags select, until it is full.
 type runList struct {
@@ -76,7 +76,7 @@ all runs whose ids begin with that instead, and lists them by id.`,
 
 // addFlags adds all flags but --limit, whose default depends on the command.
 func (l *runFilter) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&l.phase, "phase", "", "only the runs that are running, parked, completed, failed,\ncancelled or killed")
+	f.StringVar(&l.phase, "phase", "", "only the runs that are running, parked, completed, failed,\ncancelled, killed or erased")
 	f.StringArrayVar(&l.attributes, "attribute", nil, "only those with this NAME=VALUE; can be repeated")
 	f.Var(&l.since, "since", "only those that started at this time or later: as in\nRFC 3339, or how long ago, such as 2h")
 	f.Var(&l.before, "before", "only those that started before this time")
@@ -213,7 +213,11 @@ func (l *runFilter) selects(r run) bool {
 		return r.Attributes[name] != value
 	}
 	return slices.Contains(phases, r.Phase) && (l.phase == "" || r.Phase == l.phase) && !slices.ContainsFunc(l.attributes, lacks) &&
-		!r.Started.Before(l.since.at) && (l.before.at.IsZero() || r.Started.Before(l.before.at))
+		l.selectsStart(r.Started)
+}
+
+func (l *runFilter) selectsStart(at time.Time) bool {
+	return !at.Before(l.since.at) && (l.before.at.IsZero() || at.Before(l.before.at))
 }
 
 func (r run) attributes() string {

@@ -22,6 +22,9 @@ import (
 // so an overloaded cluster slows the whole command down.
 const maxRunsAtOnce = 32
 
+// minGivenUp is how many runs in a row must go unanswered to stop a command that has fewer slots.
+const minGivenUp = 3
+
 var repeatPauses = backoff.Policy{Min: 100 * time.Millisecond, Max: 2 * time.Second}
 
 // runRequests sends one request for each of many runs, and repeats it through overload and failovers.
@@ -31,7 +34,7 @@ type runRequests struct {
 	slots    chan struct{}
 	stop     context.CancelCauseFunc
 	open     sync.WaitGroup
-	givenUp  atomic.Int64 // counts the requests that have outlasted the patience
+	givenUp  atomic.Int64 // counts the requests that have outlasted the patience since the last answer
 }
 
 func addPatienceFlag(f *pflag.FlagSet, patience *time.Duration) {
@@ -58,6 +61,7 @@ func (r *runRequests) start(ctx context.Context, send func() error, done func(*c
 		failure, _ := errors.AsType[*client.Error](err)
 		switch {
 		case err == nil:
+			r.givenUp.Store(0)
 			done(nil)
 		case failure == nil || ctx.Err() != nil || concernsAllRuns(failure):
 			r.stop(err)
@@ -68,13 +72,13 @@ func (r *runRequests) start(ctx context.Context, send func() error, done func(*c
 	})
 }
 
-// countFailure stops the command once unanswered runs could have filled all slots. A single stuck run thus holds up
-// no other, and an outage doesn't cost the patience again for every run.
+// countFailure stops the command once all slots have given up without an answer in between. A stuck run thus
+// stops nothing, and an outage doesn't cost the patience again for every run.
 func (r *runRequests) countFailure(failure *client.Error) {
 	if !mayPass(failure) {
 		return
 	}
-	if count := r.givenUp.Add(1); count >= int64(cap(r.slots)) {
+	if count := r.givenUp.Add(1); count >= int64(max(cap(r.slots), minGivenUp)) {
 		r.stop(fmt.Errorf("gave up after --patience %v: %w", r.patience, failure))
 	}
 }
@@ -128,6 +132,14 @@ func concernsAllRuns(failure *client.Error) bool {
 		return true
 	}
 	return failure.Code == client.CodeUnavailable && strings.Contains(failure.Message, "feature level")
+}
+
+// previewError corrects the error of a preview, which the client takes for a write.
+func previewError(id string, err error) error {
+	if errors.Is(err, client.CodeUnknownOutcome) {
+		return unavailable("run %.100q did not answer", id)
+	}
+	return err
 }
 
 func reasonOf(failure *client.Error) string { return cmp.Or(failure.Reason, string(failure.Code)) }

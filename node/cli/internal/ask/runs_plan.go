@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -180,10 +179,7 @@ func (p *planner) examine(ctx context.Context, ids []string, w *runplan.Writer) 
 	for i, id := range ids {
 		p.requests.start(ctx, func() (err error) {
 			previews[i], err = p.api.PreviewMend(ctx, p.header.Workflow, id, p.header.Mend)
-			if errors.Is(err, client.CodeUnknownOutcome) { // the client takes every call for a write
-				return unavailable("run %.100q did not answer", id)
-			}
-			return err
+			return previewError(id, err)
 		}, func(failure *client.Error) { failures[i] = failure })
 	}
 	if err := p.requests.wait(ctx); err != nil {
@@ -193,6 +189,8 @@ func (p *planner) examine(ctx context.Context, ids []string, w *runplan.Writer) 
 		if failure := failures[i]; failure != nil {
 			preview = client.MendPreview{Summary: "the run could not be examined", Reason: reasonOf(failure), Text: failure.Message}
 			p.summary.Failed++
+		} else if preview.Guard != "" && !p.selectsStart(preview.Started) {
+			preview = client.MendPreview{Summary: "a later run has taken the id", Reason: "gone"}
 		}
 		p.summary.add(ids[i], preview)
 		if err := w.Add(runplan.Line{Run: ids[i], Guard: preview.Guard, Reason: preview.Reason, Text: cmp.Or(preview.Text, preview.Summary)}); err != nil {

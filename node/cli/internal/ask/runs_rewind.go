@@ -50,7 +50,7 @@ and undoes no step that the run keeps. A refusal names the step in the way.`,
 		}
 		preview, err := api.PreviewRewind(ctx, args[0], args[1], m.Rewind)
 		if err != nil {
-			return err
+			return previewError(args[1], err)
 		}
 		if *onlyCheck {
 			return a.printRewound(fmt.Sprintf("run %q would be rewound", args[1]), preview)
@@ -58,7 +58,7 @@ and undoes no step that the run keeps. A refusal names the step in the way.`,
 		m.Rewind.Lifetime = preview.Lifetime
 		done, err := api.Rewind(ctx, args[0], args[1], m.Rewind)
 		if errors.Is(err, client.CodeUnknownOutcome) {
-			return fmt.Errorf("%w\nthe rewind may take effect: repeat the command with --lifetime %d, so that it does only once", err, preview.Lifetime)
+			return fmt.Errorf("%w\nthe rewind may take effect: repeat the command with --lifetime %d, which is refused if it has", err, preview.Lifetime)
 		}
 		if err != nil {
 			return err
@@ -95,7 +95,7 @@ func (s shownShed) String() string {
 	switch {
 	case s.KeepsID:
 		return text + ": a second effect if it comes again with another input"
-	case s.Sort == "activity" || s.Sort == "call" || s.Sort == "transaction":
+	case s.Sort == "activity" || s.Sort == "call" || s.Sort == "signal":
 		return text + ": a second effect if it comes again"
 	}
 	return text
