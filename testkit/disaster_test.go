@@ -50,6 +50,8 @@ func VaryDisaster(r *rand.Rand, s *Scenario) {
 	threshold, kind := oneOf[uint64](r, 4, 25, 1000), load.SumKind(oneOf[uint32](r, 1, 1, 2, 3))
 	end := oneOf(r, (*disaster).repair, (*disaster).repair, (*disaster).recover, (*disaster).recover, (*disaster).restore)
 	*s = Scenario{
+		nearby: s.nearby,
+
 		Nodes: 5, For: time.Millisecond, Kinds: []ringactor.Kind{kind.With(ringactor.Replicas(oneOf[uint32](r, 2, 3, 3, 3)))},
 		Net: NetModel{Latency: Dist{Min: 200 * time.Microsecond, Tail: oneOf(r, time.Millisecond, 5*time.Millisecond), Max: 50 * time.Millisecond}},
 		Configure: func(_ int, cfg *node.Config) {
@@ -64,6 +66,7 @@ func VaryDisaster(r *rand.Rand, s *Scenario) {
 			}
 		},
 	}
+	varyDistance(r, s)
 }
 
 func (d *disaster) table() metadata.State { return d.observed.table().State() }

@@ -99,3 +99,9 @@ func (n *Node) GoWithin(timeout time.Duration, task func(context.Context)) {
 	}
 	actors.Of(n.System().Root).Env().(scheduler).Go("call", timeout, task)
 }
+
+// MayBeDistant reports whether the world may span regions. If so, a plan that is saved records that it does.
+func (s *Scenario) MayBeDistant() bool {
+	s.distant = !s.nearby
+	return s.distant
+}

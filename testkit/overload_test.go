@@ -103,6 +103,8 @@ type flood struct {
 	rand *rand.Rand
 
 	cost, timeout time.Duration
+	distance      time.Duration // one way
+	callers       int           // enough to keep the cluster busy
 	factor        float64
 	capacity      float64 // calls a second
 	share         float64 // of the capacity that was answered during the spike
@@ -147,7 +149,12 @@ func newFlood(r *rand.Rand, s *testkit.Scenario) *flood {
 	}
 	f.mill = newMill(func() { f.w.Spend(f.cost) })
 	s.Kinds, s.For = f.kinds, time.Millisecond
-	s.Net.Latency = testkit.Dist{Min: 650 * time.Microsecond, Tail: 100 * time.Microsecond}
+	f.distance, f.callers = 650*time.Microsecond, 16
+	if r.IntN(3) == 0 && s.MayBeDistant() {
+		f.distance, f.callers = 30*time.Millisecond, 32
+		f.timeout += time.Second
+	}
+	s.Net.Latency = testkit.Dist{Min: f.distance, Tail: 100 * time.Microsecond}
 	s.Disk.SyncLatency = testkit.Dist{Min: 3500 * time.Microsecond, Tail: 500 * time.Microsecond}
 	s.Configure = func(_ int, cfg *node.Config) { cfg.Raft.SnapshotThreshold = 10_000 }
 	s.Limits.Raft = func(c *raftactor.Config) {
@@ -159,7 +166,7 @@ func newFlood(r *rand.Rand, s *testkit.Scenario) *flood {
 }
 
 func (f *flood) String() string {
-	return fmt.Sprintf("%s, %.1f times %.0f a second, timeout %v", f.name, f.factor, f.capacity, f.timeout)
+	return fmt.Sprintf("%s, %.1f times %.0f a second, timeout %v, round trip %v", f.name, f.factor, f.capacity, f.timeout, 2*f.distance)
 }
 
 func (f *flood) require(promise string, ok bool, format string, args ...any) {
@@ -215,7 +222,7 @@ func (f *flood) drain() { f.w.RunUntil(func() bool { return f.open == 0 }, time.
 
 // measureCapacity uses callers that wait for their answers. None of them is refused, so admission has no part in the result.
 func (f *flood) measureCapacity() {
-	const callers, warmUp, during = 16, 500 * time.Millisecond, 2 * time.Second
+	const warmUp, during = 500 * time.Millisecond, 2 * time.Second
 	var got floodResult
 	var next func()
 	next = func() {
@@ -223,7 +230,7 @@ func (f *flood) measureCapacity() {
 			f.send(&got, f.enter, 0, next)
 		}
 	}
-	for range callers {
+	for range f.callers {
 		next()
 	}
 	f.w.RunFor(warmUp)

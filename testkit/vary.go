@@ -143,16 +143,14 @@ func VaryCluster(r *rand.Rand, s *Scenario) {
 	// Saved plans depend on the sequence of r, so these come from a generator of their own.
 	own := rand.New(rand.NewPCG(uint64(s.Chaos.Crash), uint64(s.Chaos.Cut+s.For))) //nolint:gosec // repeatable
 	s.Chaos.WriteErr, s.Chaos.Damage = often(own, 10*time.Second), often(own, 12*time.Second)
-	if !s.nearby {
-		varyDistance(own, s)
-	}
+	varyDistance(own, s)
 }
 
 // varyDistance spreads a quarter of the clusters over zones, and another quarter over regions.
 func varyDistance(r *rand.Rand, s *Scenario) {
 	const zones, regions, sync = 1500 * time.Microsecond, 60 * time.Millisecond, 4 * time.Millisecond
 	roundTrip := oneOf(r, 0, 0, zones, regions)
-	if roundTrip == 0 {
+	if roundTrip == 0 || s.nearby {
 		return
 	}
 	s.distant = true
@@ -169,6 +167,9 @@ func varyDistance(r *rand.Rand, s *Scenario) {
 		cfg.Gossip.ProtocolPeriod = max(cfg.Gossip.ProtocolPeriod, 500*time.Millisecond)
 	}
 	s.Limits.Raft = func(c *raftactor.Config) {
+		if limit == nil {
+			return
+		}
 		limit(c)
 		c.MaxInflightMsgs = max(c.MaxInflightMsgs, 64)
 	}
