@@ -53,7 +53,7 @@ var rules = []rule{
 
 	// Pure cores, and seams.
 	{
-		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ~placement/balance ~placement/tracking ~runs/... ~storage/... ~state/... ~serving/gate ~serving/views ~serving/limits " +
+		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ~placement/autoscale ~placement/topicelections ~runs/... ~values/cron ~storage/... ~state/... ~serving/gate ~serving/views ~serving/limits " +
 			"~replication/entry ~replication/split raftactor/members raftactor/guard raftactor/elections raftactor/readindex node/internal/slowness",
 		"actors github.com/asynkron/protoactor-go/... go.uber.org/zap/...", "a pure core has no actor, no clock and no log",
 	},

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/timetable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/schedulepolicy"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/journal"
@@ -67,14 +67,14 @@ func TestWaitingStartsKeepTheirFormat(t *testing.T) {
 		Join     stored.Join
 		Names    []stored.Intent
 		Landing  stored.Landing
-		Launched timetable.Launched
+		Launched schedulepolicy.Launched
 	}
 	expectStoredAs(t, "testdata/waiting.json", format{
 		stored.State{Lasting: stored.Lasting{Ancestors: []int64{1, 3}, HasPostponed: true}},
 		stored.Join{Ancestors: []int64{5}, Detached: true},
 		[]stored.Intent{stored.Replacing, stored.ReplacingAsChild, stored.StartingChild, stored.SignallingChild, stored.AskingChild, stored.Cancelling, stored.Following, stored.TakeUpName},
 		stored.Landing{Lingers: true},
-		timetable.Launched{Lingers: true},
+		schedulepolicy.Launched{Lingers: true},
 	})
 }
 

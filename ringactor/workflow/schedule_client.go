@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/timetable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/schedulepolicy"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/schedules"
@@ -49,8 +49,8 @@ const (
 	MissedAll    Missed = "all" // up to 1,000 times get a run, the oldest first
 )
 
-func (p Policy) stored() timetable.Policy {
-	return timetable.Policy{Overlap: string(p.Overlap), Missed: string(p.Missed), MaxDelay: p.MaxDelay}
+func (p Policy) stored() schedulepolicy.Policy {
+	return schedulepolicy.Policy{Overlap: string(p.Overlap), Missed: string(p.Missed), MaxDelay: p.MaxDelay}
 }
 
 // ScheduleStatus describes a schedule.
@@ -124,7 +124,7 @@ func (w *Workflow[In, Out]) ScheduleWith(ctx context.Context, n ringactor.Node, 
 			ringactor.ErrInvalid, stored.MaxValue, cmp.Or(err, ringactor.ErrTooLarge), protocol.Base64Hint(input))
 	}
 	options := stored.Terms{DelayMs: w.options.DelayMs, TimeoutMs: w.options.TimeoutMs}
-	if policy == (Policy{}) && options == (stored.Terms{}) && !timetable.TimesOf(cron).IsInterval {
+	if policy == (Policy{}) && options == (stored.Terms{}) && !schedulepolicy.TimesOf(cron).IsInterval {
 		_, err = ringactor.Request[proto.Message](ctx, n, w.kind.Kind, name, w.carryingInput(w.schedule.Message(schedules.Setting{Cron: cron, Input: input})))
 		return withReason(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -49,7 +49,7 @@ func (c *controller) assign(t *metadata.Topic, first, end uint32) ([]*metadata.A
 // takers returns all nodes, weighted so that only suitable nodes get new replicas of a topic, and the ids of the nodes
 // that can lead at once. If the live nodes are fewer than the replication factor but reach the topic's MinIsr, nodes
 // that are down get the other replicas, because they may only be restarting.
-func (c *controller) takers(cluster *tracking.Cluster, t *metadata.Topic) (nodes []placement.Node, up []uint64) {
+func (c *controller) takers(cluster *topicelections.Cluster, t *metadata.Topic) (nodes []placement.Node, up []uint64) {
 	nodes = c.nodes(cluster.State)
 	var away, withoutActors []int
 	for i, n := range cluster.Nodes {

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -41,9 +41,9 @@ type controller struct {
 	unchangedInput topicInput
 
 	kinds   kindPlanner
-	tracked tracking.Planner
+	tracked topicelections.Planner
 	// resignations measures how long the leaders of untracked topics have had to stop their partition actors.
-	resignations tracking.Waits
+	resignations topicelections.Waits
 	// alarm starts a plan when a timeout in the fields tracked or resignations expires.
 	alarm actors.Alarm
 }
@@ -61,7 +61,7 @@ type planRetry struct{ _ byte }
 func (c *controller) start() {
 	c.planNeeded, c.retry, c.retryDelay, c.proposedIndex, c.caughtUp = true, nil, planRetries.Min, 0, false
 	c.unchangedInput = topicInput{}
-	c.tracked, c.resignations = tracking.Planner{}, tracking.Waits{}
+	c.tracked, c.resignations = topicelections.Planner{}, topicelections.Waits{}
 	c.activation++
 	c.kinds = newKindPlanner(c.m)
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -91,19 +91,19 @@ func (w *exitWatch) onPeerUp(ctx actor.Context, up *actors.PeerUp) {
 }
 
 // presence says what is known about the process that the metadata has registered for a node.
-func (w *exitWatch) presence(n *metadata.Node) tracking.Presence {
+func (w *exitWatch) presence(n *metadata.Node) topicelections.Presence {
 	member, e := w.m.monitor.view[n.NodeId], w.exits[n.NodeId]
 	switch {
 	case n.State == metadata.NodeDead, member.GetGeneration() > n.Generation, e.generation == n.Generation && w.m.env.Boot() < e.until:
-		return tracking.Down
+		return topicelections.Down
 	case n.State == metadata.NodeLeft:
-		return tracking.Leaving
+		return topicelections.Leaving
 	case member.GetGeneration() < n.Generation:
-		return tracking.Unheard
+		return topicelections.Unheard
 	case member.GetState() == membership.StateLeft:
-		return tracking.Leaving
+		return topicelections.Leaving
 	case member.Up():
-		return tracking.Up
+		return topicelections.Up
 	}
-	return tracking.Down
+	return topicelections.Down
 }

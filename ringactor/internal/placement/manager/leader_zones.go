@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -47,7 +47,7 @@ func zoneCandidates(state metadata.State) leaderzone.Candidates {
 	candidates := leaderzone.Candidates{}
 	isDead := func(id uint64) bool { return state.Node(id).GetState() != metadata.NodeAlive }
 	for k := range state.Kinds() {
-		zone := tracking.LeaderZone(state, leaderzone.Kind(k.Name))
+		zone := topicelections.LeaderZone(state, leaderzone.Kind(k.Name))
 		if zone == "" {
 			continue
 		}
@@ -98,7 +98,7 @@ func (z *zoneTransfer) observe(zone string, to uint64, now time.Duration) bool {
 
 // moveToLeaderZone hands the leadership of the metadata to the cluster's preferred zone. It runs at every tick.
 func (m *manager) moveToLeaderZone(ctx actor.Context) {
-	zone := tracking.LeaderZone(m.cache.state, leaderzone.Cluster())
+	zone := topicelections.LeaderZone(m.cache.state, leaderzone.Cluster())
 	if zone == "" || m.handingOver || !m.isController() || m.cache.state.Node(m.cfg.NodeID).GetZone() == zone {
 		m.zoneTransfer.observe(zone, 0, m.env.Boot())
 		return
@@ -124,7 +124,7 @@ func (m *manager) voterIn(zone string, status *consensus.Status) *consensus.Peer
 	for _, p := range status.GetProgress() {
 		n := m.cache.state.Node(p.GetPeer().GetNodeId())
 		keepsUp := p.GetMatch() > 0 && !p.GetSnapshotting() && p.GetLagMs() <= zoneLagTolerated.Milliseconds()
-		if n.GetZone() == zone && keepsUp && !p.GetLearner() && m.mayTakeOver(n) && !m.monitor.slow.has(n.NodeId) && m.exits.presence(n) == tracking.Up {
+		if n.GetZone() == zone && keepsUp && !p.GetLearner() && m.mayTakeOver(n) && !m.monitor.slow.has(n.NodeId) && m.exits.presence(n) == topicelections.Up {
 			return p.GetPeer()
 		}
 	}

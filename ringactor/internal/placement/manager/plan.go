@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -90,7 +90,7 @@ func (c *controller) planLeaders(t *commandBatch) bool {
 type topicInput struct {
 	state    metadata.State
 	nodes    []placement.Status
-	presence []tracking.Presence
+	presence []topicelections.Presence
 	slow     []uint64
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -27,13 +27,13 @@ func untracked(s metadata.State) iter.Seq2[*metadata.Topic, *metadata.Partition]
 }
 
 // favourites returns the function that says who should lead a partition of an untracked topic.
-func favourites(c *tracking.Cluster) func(topic string, index uint32) []uint64 {
+func favourites(c *topicelections.Cluster) func(topic string, index uint32) []uint64 {
 	var last, zone string
 	var hasActors bool
 	return func(topic string, index uint32) []uint64 {
 		if topic != last {
 			last, hasActors = topic, c.State.HasActors(topic)
-			zone = tracking.LeaderZone(c.State, leaderzone.Topic(topic))
+			zone = topicelections.LeaderZone(c.State, leaderzone.Topic(topic))
 		}
 		p := c.State.Partition(topic, index)
 		if !hasActors && p.PreferredLeader == 0 && zone == "" && len(c.Slow) == 0 {
@@ -47,7 +47,7 @@ func favourites(c *tracking.Cluster) func(topic string, index uint32) []uint64 {
 
 // awaitResignation reports whether a partition must keep its leader for now, because its partition actor may
 // still be running. It asks the leader to resign if no plan has done so yet.
-func (c *controller) awaitResignation(t *commandBatch, cluster *tracking.Cluster, p *metadata.Partition) bool {
+func (c *controller) awaitResignation(t *commandBatch, cluster *topicelections.Cluster, p *metadata.Partition) bool {
 	s := t.state
 	if !cluster.LeaderRuns(p) || !slices.Contains(s.Node(p.Leader).ActorTopics, p.Topic) || s.MinFeatureLevel() < featurelevel.Tracking {
 		return false

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/balance"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/autoscale"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -66,9 +66,9 @@ func (m *manager) reportLoad(ctx actor.Context) {
 type loads struct {
 	reports map[uint64]loadReport // by node
 	due     bool
-	homes   balance.Homes
+	homes   autoscale.Homes
 
-	trade   balance.Trade
+	trade   autoscale.Trade
 	planned int // how many plans in a row have suggested trade
 }
 
@@ -110,7 +110,7 @@ func (k *kindPlanner) planByLoad(t *commandBatch, all []placement.Node) {
 		k.changeHomes(t, changes)
 		return // the loads are about to change
 	}
-	moves, splits := balance.PlanLoad(nodes, partitions)
+	moves, splits := autoscale.PlanLoad(nodes, partitions)
 	k.keepLeaders(t, partitions, moves, splits)
 	for _, move := range moves {
 		k.moveLeader(t, move)
@@ -118,7 +118,7 @@ func (k *kindPlanner) planByLoad(t *commandBatch, all []placement.Node) {
 	for _, split := range splits {
 		k.split(t, t.state.KindPartition(split.Partition.Kind, split.Partition.Index), split.Reason, len(all))
 	}
-	trade, ok := balance.PlanSize(nodes, partitions)
+	trade, ok := autoscale.PlanSize(nodes, partitions)
 	if !ok || trade != k.loads.trade || len(moves)+len(splits) > 0 || slices.ContainsFunc(all, isDown) {
 		k.loads.trade, k.loads.planned = trade, 0
 	}
@@ -138,7 +138,7 @@ func hasHomes(state metadata.State) bool {
 	return false
 }
 
-func (k *kindPlanner) changeHomes(t *commandBatch, changes []balance.HomeChange) {
+func (k *kindPlanner) changeHomes(t *commandBatch, changes []autoscale.HomeChange) {
 	for _, c := range changes {
 		added := k.m.controller.try(t, &metadata.SetKindHome{Name: c.Kind, Id: t.state.Kind(c.Kind).Id, Home: c.Node})
 		if added {
@@ -150,7 +150,7 @@ func (k *kindPlanner) changeHomes(t *commandBatch, changes []balance.HomeChange)
 
 // keepLeaders pins the busy partitions of a kind to their present leaders before a split or a move for load changes
 // that kind. Otherwise the change would redistribute all the kind's leaderships, whatever their load.
-func (k *kindPlanner) keepLeaders(t *commandBatch, partitions []balance.Partition, moves []balance.LeaderMove, splits []balance.Split) {
+func (k *kindPlanner) keepLeaders(t *commandBatch, partitions []autoscale.Partition, moves []autoscale.LeaderMove, splits []autoscale.Split) {
 	changes := map[string]bool{}
 	for _, move := range moves {
 		changes[move.Partition.Kind] = true
@@ -166,11 +166,11 @@ func (k *kindPlanner) keepLeaders(t *commandBatch, partitions []balance.Partitio
 	}
 }
 
-func (k *kindPlanner) preferLeader(t *commandBatch, p *balance.Partition, node uint64) bool {
+func (k *kindPlanner) preferLeader(t *commandBatch, p *autoscale.Partition, node uint64) bool {
 	return k.m.controller.try(t, &metadata.PreferLeader{Kind: p.Kind, Id: t.state.Kind(p.Kind).Id, Partition: p.Index, NodeId: node})
 }
 
-func (k *kindPlanner) moveLeader(t *commandBatch, move balance.LeaderMove) {
+func (k *kindPlanner) moveLeader(t *commandBatch, move autoscale.LeaderMove) {
 	p := move.Partition
 	if other := move.Exchange; other != nil {
 		if len(t.commands)+3 > maxBatch {
@@ -187,7 +187,7 @@ func (k *kindPlanner) moveLeader(t *commandBatch, move balance.LeaderMove) {
 
 func isDown(n placement.Node) bool { return n.Status != placement.Alive && n.Status != placement.Lost }
 
-func (k *kindPlanner) moveReplica(t *commandBatch, id balance.PartitionID, from, to uint64, reason string) {
+func (k *kindPlanner) moveReplica(t *commandBatch, id autoscale.PartitionID, from, to uint64, reason string) {
 	p := t.state.KindPartition(id.Kind, id.Index)
 	move := &placement.ReplicaMove{Replicas: nodeIDs(p.Replicas), Added: []uint64{to}}
 	move.Replicas[slices.Index(move.Replicas, from)] = to
@@ -204,7 +204,7 @@ func (k *kindPlanner) moveReplica(t *commandBatch, id balance.PartitionID, from,
 
 // balanceNodes returns the nodes that may get replicas. A node that hasn't reported is assumed to have as few
 // processors as the smallest node that has.
-func (k *kindPlanner) balanceNodes(state metadata.State, all []placement.Node) (nodes []balance.Node) {
+func (k *kindPlanner) balanceNodes(state metadata.State, all []placement.Node) (nodes []autoscale.Node) {
 	fewest := uint32(0)
 	for _, n := range all {
 		if processors := k.loads.reports[n.ID].GetProcessors(); processors > 0 {
@@ -214,7 +214,7 @@ func (k *kindPlanner) balanceNodes(state metadata.State, all []placement.Node) (
 	for _, n := range all {
 		if n.Status == placement.Alive && !n.Drain && n.Weight > 0 {
 			report := k.loads.reports[n.ID].ReportLoad
-			nodes = append(nodes, balance.Node{
+			nodes = append(nodes, autoscale.Node{
 				ID: n.ID, Zone: n.Zone, Weight: n.Weight, Processors: cmp.Or(report.GetProcessors(), fewest, 1), Kinds: n.Kinds,
 				ProcessorUse: report.GetProcessorUse(), FreeBytes: freeBytesIn(report, state),
 			})
@@ -233,7 +233,7 @@ func freeBytesIn(report *partition.ReportLoad, state metadata.State) uint64 {
 }
 
 // balancePartitions returns the durable partitions, each with its most recently reported size and load.
-func (k *kindPlanner) balancePartitions(state metadata.State) (partitions []balance.Partition) {
+func (k *kindPlanner) balancePartitions(state metadata.State) (partitions []autoscale.Partition) {
 	type measured struct {
 		*partition.GroupLoad
 		leader uint64
@@ -251,12 +251,12 @@ func (k *kindPlanner) balancePartitions(state metadata.State) (partitions []bala
 			continue
 		}
 		all, preferred := slices.Collect(state.KindPartitionsOf(kind.Name)), preferredLeaders(state, kind)
-		zone := tracking.LeaderZone(state, leaderzone.Kind(kind.Name))
+		zone := topicelections.LeaderZone(state, leaderzone.Kind(kind.Name))
 		quiet := !slices.ContainsFunc(all, func(p *metadata.KindPartition) bool { return p.Filling || p.SettledVersion < p.Version })
 		for _, p := range all {
 			l := newest[kind.Group(p).Name()]
 			steady := !l.GetSplitting() && (l.GroupLoad == nil || l.GetModulus() == p.Modulus)
-			partitions = append(partitions, balance.Partition{
+			partitions = append(partitions, autoscale.Partition{
 				Kind: p.Kind, Index: p.Partition, Replicas: nodeIDs(p.Replicas), Leader: l.leader, Preferred: preferred[p.Partition], Home: kind.Home,
 				Bytes: l.GetBytes(), Busy: min(l.GetBusy(), 1000), Sustained: min(l.GetSustained(), 1000), HotKey: l.GetHotKey(), Hops: l.GetHops(), Turns: l.GetTurns(),
 				MaySplit: kind.AutoSplit && steady && state.CanSplit(p) == nil, Quiet: quiet && steady, LeaderZone: bindingZone(state, zone, p),

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -43,7 +43,7 @@ func (c *controller) moveTopicReplicas(t *commandBatch) {
 }
 
 // topicReplicaSets returns the partitions of untracked topics as placement sees them.
-func topicReplicaSets(c *tracking.Cluster) (sets []placement.ReplicaSet) {
+func topicReplicaSets(c *topicelections.Cluster) (sets []placement.ReplicaSet) {
 	kind := ""
 	for t, p := range untracked(c.State) {
 		if p.Partition == 0 {
@@ -68,7 +68,7 @@ func topicReplicaSets(c *tracking.Cluster) (sets []placement.ReplicaSet) {
 
 // requestedMoves returns the moves of untracked partitions that operators have asked for, by reassigning them or
 // by lowering the replication factor. A move waits while it would leave too few live replicas.
-func requestedMoves(c *tracking.Cluster, sets []placement.ReplicaSet) (moves []placement.ReplicaMove) {
+func requestedMoves(c *topicelections.Cluster, sets []placement.ReplicaSet) (moves []placement.ReplicaMove) {
 	outside := func(nodes, of []uint64) []uint64 {
 		return slices.DeleteFunc(slices.Clone(nodes), func(id uint64) bool { return slices.Contains(of, id) })
 	}

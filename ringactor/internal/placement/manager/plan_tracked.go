@@ -6,13 +6,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // cluster returns the input for planning topics: the metadata s, and which of its nodes are up or slow.
-func (c *controller) cluster(s metadata.State) *tracking.Cluster {
-	cluster := &tracking.Cluster{State: s, Nodes: c.kinds.nodes(s), Presence: make(map[uint64]tracking.Presence, s.NodeCount()), Slow: c.m.monitor.slow.ids}
+func (c *controller) cluster(s metadata.State) *topicelections.Cluster {
+	cluster := &topicelections.Cluster{State: s, Nodes: c.kinds.nodes(s), Presence: make(map[uint64]topicelections.Presence, s.NodeCount()), Slow: c.m.monitor.slow.ids}
 	for n := range s.Nodes() {
 		cluster.Presence[n.NodeId] = c.m.exits.presence(n)
 	}
@@ -27,7 +27,7 @@ func (c *controller) planTracked(t *commandBatch) {
 		t.commands = append(t.commands, consensus.Pack(recovery))
 		return
 	}
-	settings := tracking.Settings{ClusterID: c.m.cfg.topicCluster(), FailoverGrace: c.m.cfg.FailoverGrace, ReplacementDelay: c.m.cfg.ReplacementDelay}
+	settings := topicelections.Settings{ClusterID: c.m.cfg.topicCluster(), FailoverGrace: c.m.cfg.FailoverGrace, ReplacementDelay: c.m.cfg.ReplacementDelay}
 	steps, err := c.tracked.Plan(*c.cluster(t.state), settings, c.m.env.Boot())
 	if err != nil {
 		c.m.log.Error("planning tracked topics failed", zap.Error(err))

@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/balance"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/autoscale"
 )
 
 // Optional interfaces of an actors.Env that describe the machine's processors.
@@ -48,7 +48,7 @@ func (m *manager) addUsage(ctx actor.Context, report *partition.ReportLoad) {
 	if hosted := m.groups.sentGroups; hosted == nil || len(hosted.Groups) == 0 {
 		return
 	}
-	if free := m.usage.freeBytes; free != nil && *free < balance.RoomFactor*balance.MostBytes {
+	if free := m.usage.freeBytes; free != nil && *free < autoscale.RoomFactor*autoscale.MostBytes {
 		report.DiskFreeBytes = free
 	}
 	actors.Ask(ctx, m.cfg.Meta, &consensus.GetStatus{}, m.cfg.RequestTimeout, func(res any, _ error) { // for the next report

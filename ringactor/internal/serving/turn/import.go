@@ -22,6 +22,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/cron"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -204,21 +205,21 @@ func (im *importer) changesOf(record *protocol.KeyRecord) (e changes, err error)
 
 func (im *importer) reminderOf(key string, r *protocol.ReminderRecord) (*reminders.Reminder, error) {
 	const maxEveryMs = math.MaxInt64 / int64(time.Millisecond)
-	switch every, cron := r.GetEveryMs(), r.GetCron(); {
+	switch every, expression := r.GetEveryMs(), r.GetCron(); {
 	case len(r.GetName()) > reminders.MaxName || !utf8.ValidString(r.GetName()):
 		return nil, protocol.Invalid("the name has %d bytes, allowed are %d bytes of UTF-8", len(r.GetName()), reminders.MaxName)
 	case r.GetName() != "" && im.Entry.Clock == nil:
 		return nil, &partition.Error{Code: partition.CodeUnavailable, Message: "names need feature level 3: upgrade or remove all older nodes"}
 	case every < 0 || every > maxEveryMs:
 		return nil, protocol.Invalid("every_ms is %d, want 1 to %d", every, maxEveryMs)
-	case every > 0 && (cron != "" || !r.GetRelative()):
+	case every > 0 && (expression != "" || !r.GetRelative()):
 		return nil, protocol.Invalid(`with every_ms it needs "relative": true, and can't have cron`)
-	case (every > 0 || cron != "") && r.GetName() == "":
+	case (every > 0 || expression != "") && r.GetName() == "":
 		return nil, protocol.Invalid("it repeats, and so needs a name")
-	case reminders.HasSundayAsSeven(cron) && !im.hasLevelLifecycle():
+	case cron.HasSundayAsSeven(expression) && !im.hasLevelLifecycle():
 		return nil, LacksLevelLifecycle(sundayAsSeven)
-	case cron != "":
-		if _, err := reminders.NextCron(cron, time.UnixMilli(im.Entry.TimeMs)); err != nil {
+	case expression != "":
+		if _, err := cron.Next(expression, time.UnixMilli(im.Entry.TimeMs)); err != nil {
 			return nil, protocol.Invalid("%v", err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/cron"
 )
 
 const (
@@ -142,7 +143,7 @@ func (ts *timers) repetition(delivered *reminders.Reminder) (*reminders.Reminder
 		if !id.GetRelative() { // a cron reminder is only relative when it is retried after a failure
 			after = max(after, id.GetDueMs())
 		}
-		at, err := reminders.NextCron(delivered.GetCron(), time.UnixMilli(after))
+		at, err := cron.Next(delivered.GetCron(), time.UnixMilli(after))
 		if err != nil {
 			return nil, err
 		}

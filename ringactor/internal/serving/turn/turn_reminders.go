@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/cron"
 )
 
 // Reminder is documented as durable.TurnReminder.
@@ -65,13 +66,13 @@ const sundayAsSeven = "a cron expression with Sunday as 7"
 
 // Cron implements durable.Turn.Cron.
 func (t *Turn) Cron(name, expression string, message proto.Message) {
-	at, err := reminders.NextCron(expression, t.now)
+	at, err := cron.Next(expression, t.now)
 	if err != nil {
 		t.fail("the reminder %q: %v", name, err)
 		return
 	}
-	t.hasSundayAsSeven = t.hasSundayAsSeven || reminders.HasSundayAsSeven(expression)
-	if warning := reminders.CronWarning(expression); warning != "" {
+	t.hasSundayAsSeven = t.hasSundayAsSeven || cron.HasSundayAsSeven(expression)
+	if warning := cron.Warning(expression); warning != "" {
 		Observe(t, OddCron{expression, warning})
 	}
 	renews := !t.replaced[name] || t.renewed[name]
@@ -121,7 +122,7 @@ func DueTimeOf(t *Turn, name string) (due time.Time, isSet bool) {
 	case r == nil:
 		return due, false
 	case r.GetCron() != "" && r.GetFailures() > 0:
-		return reminders.LastCron(r.GetCron(), time.Unix(0, 0), t.now), true
+		return cron.Last(r.GetCron(), time.Unix(0, 0), t.now), true
 	}
 	return time.UnixMilli(reminders.WallMs(r)).UTC(), true
 }

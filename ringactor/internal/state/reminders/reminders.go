@@ -1,5 +1,4 @@
-// Package reminders stores the messages that keys have left for themselves at a later time, and evaluates the cron
-// expressions of repeating reminders.
+// Package reminders stores the messages that keys have left for themselves at a later time.
 //
 // A reminder stays in the state until the entry that has the effects of its turn removes it. So it
 // takes effect once, whichever leader delivers it.

@@ -1,4 +1,4 @@
-// Package schedules handles the turns of a schedule. Package timetable decides which times are due, and this package
+// Package schedules handles the turns of a schedule. Package schedulepolicy decides which times are due, and this package
 // starts and follows their runs. It reaches them only through messages, and knows no journal.
 //
 // A schedule is a key of the workflow's kind, with a reminder for its next time. Every turn that delivers that

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/timetable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/schedulepolicy"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/effects"
@@ -49,20 +49,20 @@ func (s scheduler) nextToStart() int {
 	if len(s.Open) >= 2*maxFollowed || len(s.Open) > 0 && s.Policy.Overlap != overlapAllow || s.checkInput() != nil {
 		return -1
 	}
-	return slices.IndexFunc(s.Waiting, func(w timetable.Slot) bool { return w.Requested || !s.Paused })
+	return slices.IndexFunc(s.Waiting, func(w schedulepolicy.Slot) bool { return w.Requested || !s.Paused })
 }
 
-func (s scheduler) launch(due timetable.Slot) {
+func (s scheduler) launch(due schedulepolicy.Slot) {
 	if s.key.Timetable == nil { // a refusal becomes a dead letter
 		s.t.Send(s.flow.Name, due.At.RunOf(s.t.Key()), s.flow.Start.Of(s.key.Input, nil))
 		return
 	}
-	l := timetable.Launched{At: due.At, Requested: due.Requested, Brief: len(s.Open) >= maxFollowed}
+	l := schedulepolicy.Launched{At: due.At, Requested: due.Requested, Brief: len(s.Open) >= maxFollowed}
 	s.Open = append(s.Open, l)
 	s.call(l.At, stored.Launch{Start: &stored.Occasion{At: l.At, Last: s.Last}, Input: s.key.Input, Brief: l.Brief, Options: s.Options})
 }
 
-func (s scheduler) call(at timetable.Label, m stored.Launch) {
+func (s scheduler) call(at schedulepolicy.Label, m stored.Launch) {
 	message := plain.WrittenBy(plain.Writer(plain.LayoutOf(s.flow.Input)), m.Message()) // checkInput has found that it fits
 	s.t.CallWith(s.flow.Name, at.RunOf(s.t.Key()), message, ringactor.Named(string(at)))
 }
@@ -76,7 +76,7 @@ func (s scheduler) cancelOpen() {
 }
 
 // recall asks whether a run exists. Messages between two keys keep their order, so no start can arrive after that.
-func (s scheduler) recall(l *timetable.Launched, reason string) {
+func (s scheduler) recall(l *schedulepolicy.Launched, reason string) {
 	turn.Forget(inner(s.t), string(l.At))
 	if l.Lingers {
 		s.awaitStop(l)
@@ -87,7 +87,7 @@ func (s scheduler) recall(l *timetable.Launched, reason string) {
 }
 
 // awaitStop asks a run that has ended to answer when none of its work lingers, as a parent does.
-func (s scheduler) awaitStop(l *timetable.Launched) {
+func (s scheduler) awaitStop(l *schedulepolicy.Launched) {
 	l.Lingers = true
 	s.t.CallWith(s.flow.Name, l.At.RunOf(s.t.Key()), stored.Join{Purpose: stored.ToSettle}.Message(), ringactor.Named(string(l.At)))
 }
@@ -96,7 +96,7 @@ func (s scheduler) recallPurged() {
 	work := turn.WorkOf(inner(s.t))
 	for i, l := range s.Open {
 		if !slices.Contains(work, turn.Work{Name: string(l.At), Stage: turn.Open}) {
-			s.recall(&s.Open[i], timetable.ReasonDropped)
+			s.recall(&s.Open[i], schedulepolicy.ReasonDropped)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func (s scheduler) recallPurged() {
 // onAnswer gets the outcome of a launch.
 func (s scheduler) onAnswer(message proto.Message) error {
 	n, err := effects.NewsIn(s.t, message)
-	i := s.IndexOfOpen(timetable.Label(n.Name))
+	i := s.IndexOfOpen(schedulepolicy.Label(n.Name))
 	if err != nil || i < 0 {
 		return err
 	}
@@ -137,7 +137,7 @@ func (s scheduler) onAnswer(message proto.Message) error {
 	return nil
 }
 
-func (s scheduler) land(l timetable.Launched, m stored.Landing) {
+func (s scheduler) land(l schedulepolicy.Launched, m stored.Landing) {
 	turn.Forget(inner(s.t), string(l.At))
 	switch {
 	case l.Lingers: // it has landed before

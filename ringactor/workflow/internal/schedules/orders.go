@@ -6,7 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/timetable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/schedulepolicy"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
@@ -24,7 +24,7 @@ type Order struct {
 
 	Cron    string
 	Input   plain.Encoded
-	Policy  timetable.Policy
+	Policy  schedulepolicy.Policy
 	Options stored.Terms
 
 	Note        string    // of a pause
@@ -70,7 +70,7 @@ const (
 	missedAll     = "all"
 )
 
-func checkPolicy(p timetable.Policy) error {
+func checkPolicy(p schedulepolicy.Policy) error {
 	switch {
 	case !slices.Contains([]string{overlapAllow, overlapSkip, overlapQueue, overlapLatest, overlapCancel}, p.Overlap):
 		return protocol.Invalid("the policy has the Overlap %.100q: want none, skip, queue, latest or cancel", p.Overlap)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/timetable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/schedulepolicy"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
@@ -32,13 +32,13 @@ func (s scheduler) keepTimetable() {
 	}
 }
 
-func (s scheduler) times() timetable.Times { return timetable.TimesOf(s.key.Cron) }
+func (s scheduler) times() schedulepolicy.Times { return schedulepolicy.TimesOf(s.key.Cron) }
 
-func (s scheduler) planner() timetable.Planner {
-	count := func(skip timetable.Skip) {
+func (s scheduler) planner() schedulepolicy.Planner {
+	count := func(skip schedulepolicy.Skip) {
 		turn.Observe(inner(s.t), turn.TimesSkipped{Count: skip.Count, Reason: skip.Reason})
 	}
-	return timetable.Planner{Table: &s.Table, Times: s.times(), Now: s.t.Time(), OnSkip: count, CancelOpen: s.cancelOpen}
+	return schedulepolicy.Planner{Table: &s.Table, Times: s.times(), Now: s.t.Time(), OnSkip: count, CancelOpen: s.cancelOpen}
 }
 
 // catchUp accounts for the times that have come.
@@ -68,7 +68,7 @@ func (s scheduler) set(o Order) error {
 		return nil
 	}
 	if !turn.HasLevelLifecycle(inner(s.t)) {
-		if timetable.NeedsLevelLifecycle(o.Cron) {
+		if schedulepolicy.NeedsLevelLifecycle(o.Cron) {
 			return turn.LacksLevelLifecycle(fmt.Sprintf("the expression %.100q", o.Cron))
 		}
 		o.Options = s.Options // an older leader would ignore new options
@@ -81,14 +81,14 @@ func (s scheduler) set(o Order) error {
 	s.recallPurged() // an import brings a removed schedule back without its calls
 	_ = s.catchUp()  // if this node can't read the old expression, for example its zone, replacing it is the way out
 	if s.checkInput() != nil {
-		s.planner().SkipWaiting(timetable.ReasonUnreadable, timetable.Slot.IsRegular)
+		s.planner().SkipWaiting(schedulepolicy.ReasonUnreadable, schedulepolicy.Slot.IsRegular)
 	}
 	s.dispatch()
 	if o.Cron == "" {
 		s.remove()
 		return nil
 	}
-	next, err := timetable.TimesOf(o.Cron).After(s.t.Time())
+	next, err := schedulepolicy.TimesOf(o.Cron).After(s.t.Time())
 	if err != nil {
 		return protocol.Invalid("%v", err)
 	}
@@ -103,13 +103,13 @@ func (s scheduler) set(o Order) error {
 
 // remove deletes the key, or keeps only its timetable for the retention if that has something to report.
 func (s scheduler) remove() {
-	s.planner().SkipWaiting(timetable.ReasonRemoved, func(timetable.Slot) bool { return true })
+	s.planner().SkipWaiting(schedulepolicy.ReasonRemoved, func(schedulepolicy.Slot) bool { return true })
 	if s.key.Timetable == nil || len(s.Skips)+len(s.Open) == 0 {
 		s.t.Delete()
 		return
 	}
 	s.key.Cron, s.key.Input = "", nil
-	*s.Agenda = stored.Agenda{Table: timetable.Table{Open: s.Open, Skips: s.Skips, Triggered: s.Triggered}}
+	*s.Agenda = stored.Agenda{Table: schedulepolicy.Table{Open: s.Open, Skips: s.Skips, Triggered: s.Triggered}}
 	s.t.Remind(scheduleReminder, s.flow.Retention, s.flow.Tick.Message(struct{}{})) // Expire would delete a run that takes the name
 }
 
@@ -125,8 +125,8 @@ func (s scheduler) obey(o Order) (receipt Receipt, err error) {
 		s.Paused, s.Note = false, ""
 	case ToTrigger:
 		s.Triggered = max(s.t.Time().UnixMilli(), s.Triggered+1)
-		at := timetable.Label(time.UnixMilli(s.Triggered).UTC().Format(timetable.TriggerLayout))
-		receipt.ID, err = at.RunOf(s.t.Key()), s.request([]timetable.Label{at})
+		at := schedulepolicy.Label(time.UnixMilli(s.Triggered).UTC().Format(schedulepolicy.TriggerLayout))
+		receipt.ID, err = at.RunOf(s.t.Key()), s.request([]schedulepolicy.Label{at})
 	case ToBackfill:
 		receipt.Count, err = s.backfill(o.First, o.Last)
 	default:
@@ -140,10 +140,10 @@ func (s scheduler) backfill(first, last time.Time) (int, error) {
 	if first.Unix() <= 0 || last.Before(first) || first.After(s.t.Time()) {
 		return 0, protocol.Invalid("a backfill from %s to %s: want a first time in the past, and a last one that is not before it", first.Format(time.RFC3339), last.Format(time.RFC3339))
 	}
-	var all []timetable.Label
+	var all []schedulepolicy.Label
 	times := s.times()
 	at, err := times.After(first.Add(-time.Nanosecond))
-	for ; err == nil && !at.After(last) && at.Before(s.Next) && len(all) <= timetable.MaxWaiting; at, err = times.After(at) {
+	for ; err == nil && !at.After(last) && at.Before(s.Next) && len(all) <= schedulepolicy.MaxWaiting; at, err = times.After(at) {
 		all = append(all, times.Label(at))
 	}
 	if err != nil {
@@ -153,17 +153,17 @@ func (s scheduler) backfill(first, last time.Time) (int, error) {
 }
 
 // request queues the times of a trigger or a backfill.
-func (s scheduler) request(all []timetable.Label) error {
+func (s scheduler) request(all []schedulepolicy.Label) error {
 	for _, at := range all {
-		if i := slices.IndexFunc(s.Waiting, func(w timetable.Slot) bool { return w.At == at }); i >= 0 {
+		if i := slices.IndexFunc(s.Waiting, func(w schedulepolicy.Slot) bool { return w.At == at }); i >= 0 {
 			s.Waiting[i].Requested = true
 		} else if s.IndexOfOpen(at) < 0 {
-			s.Waiting = append(s.Waiting, timetable.Slot{At: at, Requested: true})
+			s.Waiting = append(s.Waiting, schedulepolicy.Slot{At: at, Requested: true})
 		}
 	}
-	if len(all) > timetable.MaxWaiting || s.Count(timetable.Slot.IsRequested) > timetable.MaxWaiting {
+	if len(all) > schedulepolicy.MaxWaiting || s.Count(schedulepolicy.Slot.IsRequested) > schedulepolicy.MaxWaiting {
 		turn.ObserveRefusal(inner(s.t), turn.TooLarge)
-		return ringactor.Refuse(stored.ReasonTooLarge, "more than %d triggered and backfilled times would wait: ask for fewer, or try again when some have started", timetable.MaxWaiting)
+		return ringactor.Refuse(stored.ReasonTooLarge, "more than %d triggered and backfilled times would wait: ask for fewer, or try again when some have started", schedulepolicy.MaxWaiting)
 	}
 	return s.checkInput()
 }

@@ -6,13 +6,13 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/timetable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/schedulepolicy"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // Agenda is a schedule's timetable, with what its runs have reported. It is stored.
 type Agenda struct {
-	timetable.Table
+	schedulepolicy.Table
 	Recent []EndedRun
 	Last   Legacy
 	// Options are for its runs, from feature level 6.
@@ -29,7 +29,7 @@ type EndedRun struct {
 }
 
 // AddEnded records how the run of a time has ended, in place of any earlier end of that run.
-func (a *Agenda) AddEnded(schedule string, at timetable.Label, m Landing) {
+func (a *Agenda) AddEnded(schedule string, at schedulepolicy.Label, m Landing) {
 	id := at.RunOf(schedule)
 	a.Recent = slices.DeleteFunc(a.Recent, func(r EndedRun) bool { return r.ID == id })
 	a.Recent = append(a.Recent[max(len(a.Recent)+1-maxRecent, 0):], EndedRun{ID: id, Phase: m.Phase, Error: m.Error.Shortened(MaxNoteBytes)})
@@ -41,19 +41,19 @@ func (s *State) IsSchedule() bool { return s.Phase == "" && (s.Cron != "" || s.T
 
 // Occasion is what a run knows of the schedule that has started it. It is stored, and never changes.
 type Occasion struct {
-	At   timetable.Label
+	At   schedulepolicy.Label
 	Last Legacy
 }
 
 // Legacy is what the runs of a schedule leave to later runs. The latest due time counts, so that neither a slow run nor
 // a backfill brings an old result back.
 type Legacy struct {
-	Completed, Ended timetable.Label
+	Completed, Ended schedulepolicy.Label
 	Result           PassedResult // of Completed
 	Error            *Failure     // of Ended
 }
 
-func (l *Legacy) add(at timetable.Label, m Landing) {
+func (l *Legacy) add(at schedulepolicy.Label, m Landing) {
 	if !at.Time().Before(l.Ended.Time()) {
 		l.Ended, l.Error = at, m.Error
 	}
@@ -141,7 +141,7 @@ type Landing struct {
 
 // LaterLanding tells a schedule how a retried run has ended. It needs feature level 6.
 type LaterLanding struct {
-	At      timetable.Label
+	At      schedulepolicy.Label
 	Landing Landing
 }
 

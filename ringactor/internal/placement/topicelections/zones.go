@@ -1,4 +1,4 @@
-package tracking
+package topicelections
 
 import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"

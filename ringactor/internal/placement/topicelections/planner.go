@@ -1,7 +1,7 @@
-// Package tracking makes the controller's decisions about tracked topics: who leads, who leaves an in-sync set, and
+// Package topicelections makes the controller's decisions about tracked topics: who leads, who leaves an in-sync set, and
 // when moves and recoveries begin and end. It is pure, and the metadata checks each decision again, so a wrong or late
 // decision can cost time but no data.
-package tracking
+package topicelections
 
 import (
 	"maps"

@@ -1,4 +1,4 @@
-package reminders
+package cron
 
 import (
 	"archive/zip"
@@ -29,7 +29,7 @@ func TestCronWhenClocksChange(t *testing.T) {
 	} {
 		after, _ := time.Parse(time.RFC3339, c.after)
 		want, _ := time.Parse(time.RFC3339, c.want)
-		if got, err := NextCron(c.expression, after); err != nil || !got.Equal(want) {
+		if got, err := Next(c.expression, after); err != nil || !got.Equal(want) {
 			t.Errorf("%s after %s: got %v, %v, want %s", c.expression, c.after, got.In(want.Location()), err, c.want)
 		}
 	}
@@ -187,7 +187,7 @@ func FuzzCron(f *testing.F) {
 	}
 	now := time.UnixMilli(1_800_000_000_123)
 	f.Fuzz(func(t *testing.T, expression string) {
-		if next, err := NextCron(expression, now); err == nil && !next.After(now) {
+		if next, err := Next(expression, now); err == nil && !next.After(now) {
 			t.Errorf("%q is next due at %v", expression, next)
 		}
 	})
@@ -195,11 +195,11 @@ func FuzzCron(f *testing.F) {
 
 func TestLastAndCountAgreeWithNext(t *testing.T) {
 	for _, expression := range []string{"* * * * *", "CRON_TZ=Europe/Berlin 30 2 * * *", "CRON_TZ=Europe/Berlin */20 2 * * SUN", "@monthly"} {
-		first, _ := NextCron(expression, time.Date(2026, time.March, 1, 0, 0, 0, 0, time.UTC))
+		first, _ := Next(expression, time.Date(2026, time.March, 1, 0, 0, 0, 0, time.UTC))
 		for at, count := first, 1; count <= 250; count++ {
-			next, _ := NextCron(expression, at)
+			next, _ := Next(expression, at)
 			for _, until := range []time.Time{at, next.Add(-time.Millisecond)} {
-				if last, n := LastCron(expression, first, until), CountCron(expression, first, until, 1000); !last.Equal(at) || n != count {
+				if last, n := Last(expression, first, until), Count(expression, first, until, 1000); !last.Equal(at) || n != count {
 					t.Fatalf("%s until %v: %d times up to %v, want %d up to %v", expression, until, n, last, count, at)
 				}
 			}

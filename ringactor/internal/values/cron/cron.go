@@ -1,4 +1,5 @@
-package reminders
+// Package cron finds the times that match a cron expression, for reminders and schedules.
+package cron
 
 import (
 	"fmt"
@@ -16,11 +17,11 @@ const (
 	cronHorizon = 6 * 366 * secondsPerDay
 )
 
-// NextCron returns the first time that matches a cron expression and is later than after.
+// Next returns the first time that matches a cron expression and is later than after.
 //
 // Only a leader calls it, and the log entry contains the result. So replicas agree even if their versions or their zone
 // data differ.
-func NextCron(expression string, after time.Time) (time.Time, error) {
+func Next(expression string, after time.Time) (time.Time, error) {
 	c, err := parseCron(expression)
 	if err != nil {
 		return time.Time{}, err
@@ -32,9 +33,9 @@ func NextCron(expression string, after time.Time) (time.Time, error) {
 	return time.Unix(next, 0).In(after.Location()), nil
 }
 
-// LastCron returns the last time of a cron expression that is after first and not after until, in UTC. It
+// Last returns the last time of a cron expression that is after first and not after until, in UTC. It
 // returns first if there is none, or the expression is invalid.
-func LastCron(expression string, first, until time.Time) time.Time {
+func Last(expression string, first, until time.Time) time.Time {
 	c, err := parseCron(expression)
 	if err != nil {
 		return first.UTC()
@@ -51,8 +52,8 @@ func LastCron(expression string, first, until time.Time) time.Time {
 	return time.Unix(last, 0).UTC()
 }
 
-// CountCron counts first and the later times of a cron expression up to and including last. It stops at limit.
-func CountCron(expression string, first, last time.Time, limit int) int {
+// Count counts first and the later times of a cron expression up to and including last. It stops at limit.
+func Count(expression string, first, last time.Time, limit int) int {
 	c, err := parseCron(expression)
 	if err != nil {
 		return 1

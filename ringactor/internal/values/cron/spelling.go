@@ -1,4 +1,4 @@
-package reminders
+package cron
 
 import (
 	"fmt"
@@ -61,9 +61,9 @@ func rangeToSeven(part string) (first, step int) {
 	return first, step
 }
 
-// CronWarning returns a warning if a valid cron expression has a step that exceeds its field's range, and "" otherwise.
+// Warning returns a warning if a valid cron expression has a step that exceeds its field's range, and "" otherwise.
 // A step starts again with each hour, day or month, so "*/90" in the minutes means every hour.
-func CronWarning(expression string) string {
+func Warning(expression string) string {
 	fields := strings.Fields(expression)
 	if len(fields) < len(cronFields) {
 		return ""

@@ -1,4 +1,4 @@
-package timetable
+package schedulepolicy
 
 import (
 	"fmt"
@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/cron"
 )
 
 // Times are the due times of a schedule: those of a cron expression, or the multiples of an interval since the Unix
@@ -44,14 +44,14 @@ func parseInterval(text string) time.Duration {
 
 // NeedsLevelLifecycle reports whether an expression has a spelling that nodes below feature level 6 can't read.
 func NeedsLevelLifecycle(expression string) bool {
-	return TimesOf(expression).seconds > 0 && strings.Contains(expression, "d") || reminders.HasSundayAsSeven(expression)
+	return TimesOf(expression).seconds > 0 && strings.Contains(expression, "d") || cron.HasSundayAsSeven(expression)
 }
 
 // After returns the first due time after a time, in UTC.
 func (c Times) After(at time.Time) (time.Time, error) {
 	switch {
 	case !c.IsInterval:
-		return reminders.NextCron(c.expression, at.UTC())
+		return cron.Next(c.expression, at.UTC())
 	case c.seconds == 0:
 		return time.Time{}, fmt.Errorf(`%.100q is no interval: want whole seconds, as in "@every 10s"`, c.expression)
 	}
@@ -61,7 +61,7 @@ func (c Times) After(at time.Time) (time.Time, error) {
 // last returns the latest due time up to and including until. first is a due time that is not after until.
 func (c Times) last(first, until time.Time) time.Time {
 	if c.seconds == 0 {
-		return reminders.LastCron(c.expression, first, until)
+		return cron.Last(c.expression, first, until)
 	}
 	return time.Unix(until.Unix()/c.seconds*c.seconds, 0).UTC()
 }
@@ -69,7 +69,7 @@ func (c Times) last(first, until time.Time) time.Time {
 // count returns the number of due times from first to last, inclusive, but at most maxCounted.
 func (c Times) count(first, last time.Time) int {
 	if c.seconds == 0 {
-		return reminders.CountCron(c.expression, first, last, maxCounted)
+		return cron.Count(c.expression, first, last, maxCounted)
 	}
 	return int(min((last.Unix()-first.Unix())/c.seconds+1, maxCounted))
 }

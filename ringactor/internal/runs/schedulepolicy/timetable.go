@@ -1,6 +1,6 @@
-// Package timetable decides, by a schedule's policy, which of its due times get a run and which are skipped. It only
+// Package schedulepolicy decides, by a schedule's policy, which of its due times get a run and which are skipped. It only
 // queues those times: package workflow starts their runs.
-package timetable
+package schedulepolicy
 
 import (
 	"slices"
