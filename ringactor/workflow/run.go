@@ -59,7 +59,8 @@ func (w *Run) Patched(name string) bool { return w.PatchedIf(name, true) }
 //	}
 //
 // The switch may differ between nodes and change at any time. It counts only when a run first asks about the name,
-// and again after [Continue] or a rewind to an earlier step. Don't use the switch anywhere else in the function.
+// and again after [Continue], or if a retry or a rewind goes back to before the call. Don't use the switch anywhere
+// else in the function. Tests compare several replays of each turn, so change it there only between turns.
 func (w *Run) PatchedIf(name string, on bool) bool { return w.replay.Patched(name, on) }
 
 // Logger returns a logger that writes each line once, however often the function is replayed. It is silent in

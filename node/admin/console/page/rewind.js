@@ -88,7 +88,7 @@ function verdict(draft) {
   const again = h("div", { class: "actions" }, button("Check again", () => (draft.preview = null)));
   if (error) return callout("unavailable", h("p", {}, h("strong", {}, "The run can't be asked: "), error.message), again);
   if (!answer) return h("p", { class: "quiet" }, "Asking the run…");
-  if (answer.Reason) return callout("degraded", h("p", {}, h("strong", {}, "In the way: "), answer.Text), answer.Reason === "not_rewindable" && again);
+  if (answer.Reason) return callout("degraded", h("p", {}, h("strong", {}, "In the way: "), answer.Text), answer.Reason === "not_rewindable" ? again : h("p", {}, "Go back, and refresh the page."));
   const { Shed: shed, Signals: signals } = answer.Rewound;
   const steps = (shed ?? []).reduce((sum, group) => sum + group.Count, 0);
   return h("p", {}, h("strong", {}, "What would happen: "), `${answer.Summary}. The run sheds ${plural(steps, "step")}`, signals ? `, and gets ${plural(signals, "signal")} again.` : ".");
