@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem/faults"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore/journal"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
@@ -173,9 +174,22 @@ func TestWipeWaitsForRoomOnAFullDisk(t *testing.T) {
 	r.checkWipe(false, r.content())
 }
 
+// plainFile is a journal's file without asynchronous I/O, which the system takes long to close.
+type plainFile struct{ *os.File }
+
+func (f plainFile) WriteSync(data []byte, at int64) error {
+	_, err := f.WriteAt(data, at)
+	return err
+}
+
 func TestWipeOutlastsAShortageAtEveryOperation(t *testing.T) {
 	faults.Each(t, await.ScaleLong(7, 1), func(t *testing.T, fault *faults.Fault) {
-		r := openRig(t, optionsWithFault(fault))
+		opts := optionsWithFault(fault)
+		opts.openJournalFile = func(path string) (journal.File, error) {
+			file, err := os.OpenFile(path, os.O_RDWR, 0)
+			return journalWithFault{plainFile{file}, path, fault}, err
+		}
+		r := openRig(t, opts)
 		r.bury()
 		want := r.content()
 		fault.Arm(r.dir)

@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 )
 
@@ -32,7 +33,9 @@ type wipeResult struct {
 }
 
 func newWipeResult(to *actor.PID, waits string, err error) *wipeResult {
-	if err != nil {
+	if _, damaged := errors.AsType[*logbase.DamageError](err); damaged {
+		waits = "the state file is damaged" // the details may quote a key
+	} else if err != nil {
 		waits = err.Error()
 	}
 	return &wipeResult{to, waits}
