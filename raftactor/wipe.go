@@ -27,7 +27,7 @@ func (s *snapshotter) wipe(ctx actor.Context, from *actor.PID, m *wiping.Replica
 }
 
 // dropLogThrough works towards a log that begins after an index, and returns what it waits for. Followers
-// and backups that still need those entries get a snapshot instead.
+// and restore points that still need those entries get a snapshot instead.
 func (s *snapshotter) dropLogThrough(ctx actor.Context, index uint64) (waits string) {
 	switch {
 	case s.phase == halted:
@@ -48,6 +48,8 @@ func (s *snapshotter) dropLogThrough(ctx actor.Context, index uint64) (waits str
 		return "the replica is taking a snapshot"
 	case s.storage.First > index:
 		return ""
+	case s.retention.IsKept(s.cfg.Group):
+		return "a backup is reading the log"
 	case s.neededByReceivers(index) < index: // later transfers begin after the index
 		return "a follower is catching up from an earlier snapshot"
 	}

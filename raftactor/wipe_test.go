@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/backups/retention"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 )
 
@@ -62,4 +63,22 @@ func TestBusyLeaderIsWipedWhileAFollowerIsBehind(t *testing.T) {
 	w.heal()
 	w.agree(w.nodes...)
 	behind.checkWipe(index, write)
+}
+
+func TestWipeWaitsOnlyForABackupThatIsReadingTheLog(t *testing.T) {
+	w, logs := cluster(t, 703, 1), retention.New(true)
+	n := w.leader()
+	n.crash()
+	n.start(nil, func(*Config) { n.sys.Extensions.Register(logs) })
+	w.write(3)
+	index, release := n.status().GetApplied(), logs.Keep("kv")
+	for range 5 {
+		n.wipeProgress(index)
+		w.write(1)
+	}
+	if first := n.store.State("kv").FirstIndex; first > index {
+		t.Fatalf("the log begins at %d while a backup reads it", first)
+	}
+	release()
+	n.checkWipe(index, func() { w.write(1) })
 }

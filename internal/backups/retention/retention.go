@@ -60,6 +60,16 @@ func (l *Logs) Keep(group string) (release func()) {
 	return sync.OnceFunc(func() { count(-1) })
 }
 
+// IsKept reports whether a call of [Logs.Keep] for a group hasn't been released yet.
+func (l *Logs) IsKept(group string) bool {
+	if l == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.readers[group] > 0
+}
+
 // Unneeded lowers an index to that of the last entry of a group that no backup needs.
 func (l *Logs) Unneeded(group string, index uint64) uint64 {
 	if l == nil {

@@ -37,6 +37,10 @@ func (s *Store) Wipe(name string, index uint64) (waits string, err error) {
 			return waits, nil
 		}
 	}
+	// Even a pin that keeps no old file may be exported later, together with the entries after it.
+	if slices.ContainsFunc(g.pins, func(p *pin) bool { return p.Ref.Index < index }) {
+		return "a backup or a transfer is reading an earlier checkpoint", nil
+	}
 	return "", nil
 }
 

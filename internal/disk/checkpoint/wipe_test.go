@@ -134,7 +134,9 @@ func TestWipeWaitsForBackups(t *testing.T) {
 				t.Fatalf("%s: %d files are left, and the marker is in %q: %v", when, left, files, err)
 			}
 		}
-		g.wipe(n.second)
+		if waits := g.wipe(n.second); !removed && !strings.Contains(waits, "earlier checkpoint") {
+			t.Fatalf("the wipe waits for %s", waits)
+		}
 		expect("while the checkpoint is pinned", true)
 		_, err := backup.Read(make([]byte, 1))
 		check(t, err)
