@@ -211,6 +211,9 @@ func (d *drainer) checkHandOver(ctx actor.Context, m *handOverCheck) {
 func (d *drainer) stopActors(ctx actor.Context) {
 	// The actor that runs the groups of kinds stops before these, because it would start them again.
 	names := []string{checkup.Name, actors.NameMetadata, actors.NameRouter, actors.NameRing, actors.NameGroups, actors.NameSwim, actors.NameBootstrap}
+	if wiper := d.root.wiper; wiper != nil {
+		ctx.Stop(wiper)
+	}
 	for _, group := range d.root.runningGroups() {
 		names = append(names, actors.RaftName(group))
 	}

@@ -26,6 +26,7 @@ func openFiles(cfg Config, env actors.Env, m actors.Metrics) (Storage, error) {
 	}
 	store := dir.Store
 	s := Storage{Store: store, budgets: budgets, Generations: dir.Generations, KnownMembers: dir.KnownMembers, ResetKey: dir.ResetKey}
+	s.archives = func() ([]string, error) { return datadir.Archives(cfg.DataDir) }
 	s.Files, err = states.Open(dir.Snapshots, logstore.GroupsWithState(store), budgets.with(cfg).pages(), m)
 	if err == nil {
 		s.crashNotes, err = openCrashFile(filepath.Join(cfg.DataDir, "crash-notes"), env)

@@ -104,6 +104,8 @@ type Storage struct {
 
 	crashNotes crashes.File // nil: the node learns nothing from its own crashes
 	budgets    budgetLimits // the defaults for this machine; a storage of WithStorage has none
+
+	archives func() ([]string, error) // lists the copies of earlier states; nil without a data directory
 }
 
 // WithLogger sets the logger; the default is the actor system's. The node writes to both through queues, and drops

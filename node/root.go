@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
@@ -52,6 +53,7 @@ type root struct {
 	spawned          bool // the actors that need a cluster were started
 	draining         bool
 	drainer          drainer
+	wiper            *actor.PID // nil until it is needed
 }
 
 func newRoot(n *Node) *root {
@@ -95,6 +97,8 @@ func (r *root) Receive(ctx actor.Context) {
 		ctx.Forward(r.pid(backup.Name))
 	case *Repair:
 		ctx.Forward(r.pid(repair.Name))
+	case *wipenotes.News:
+		r.tellWiper(ctx)
 	case *GetDiagnosis:
 		r.diagnose(ctx)
 	case *Get:

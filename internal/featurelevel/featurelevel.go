@@ -109,6 +109,8 @@ const (
 	LatePrepares = 6
 	// Checkups makes a node answer a peer that wants to know whether it is slower than the others.
 	Checkups = 6
+	// Wipes makes nodes remove erased data from their files when the metadata ask for that.
+	Wipes = 6
 	// Senders adds the writers of plain values, the inputs of request ids, and the principals of transactions.
 	Senders = 6
 )

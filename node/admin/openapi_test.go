@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
@@ -446,6 +447,10 @@ var exchanges = []exchange{
 	{operation: "POST /v1/performance", want: 200},
 	{operation: "POST /v1/performance", fault: mute, want: 503, code: client.CodeUnavailable},
 	{operation: "GET /debug/bundle", want: 200},
+	{operation: "GET /v1/wipe", want: 200},
+	{operation: "GET /v1/wipe", fault: mute, want: 504, code: client.CodeTimeout},
+	{operation: "POST /v1/wipe", want: 409, code: client.CodeRefused},
+	{operation: "POST /v1/wipe", fault: mute, want: 504, code: client.CodeTimeout},
 	{operation: "POST /v1/backup/renew", want: 409, code: client.CodeRefused},
 	{operation: "POST /v1/backup/renew", path: "/v1/backup/renew?unencrypted=perhaps", want: 400, code: client.CodeInvalid},
 	{operation: "POST /v1/backup/renew", fault: mute, want: 504, code: client.CodeTimeout},
@@ -540,6 +545,11 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	w.setUp(t, &metadata.SetConfig{Key: "cluster$backup/schedule", Value: fmt.Appendf(nil, `{"cluster":%q,"series":"s","ticket":1}`, w.cfg.Self.ClusterID())})
 	judge("POST /v1/backup/renew", w.url, request{method: "POST", path: "/v1/backup/renew"}, 204, "")
 	judge("POST /v1/backup/accept", w.url, request{method: "POST", path: "/v1/backup/accept"}, 204, "")
+	upgraded := newWorld(t)
+	for id := uint64(1); id <= 3; id++ {
+		upgraded.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, FeatureLevel: new(uint32(featurelevel.Wipes))})
+	}
+	judge("POST /v1/wipe", upgraded.url, request{method: "POST", path: "/v1/wipe"}, 200, "")
 	draining := newWorld(t)
 	for _, id := range []uint64{1, 2} {
 		draining.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, Drain: new(true)})

@@ -78,6 +78,8 @@ func (s *Server) routeTable() []route {
 		writes(api.GetBackup().Spec, backup.getBackup),
 		answers(api.RenewBackup(), backup.renew),
 		answers(api.AcceptBackupLosses(), backup.acceptLosses),
+		answers(api.GetWipe(), wipeHandlers{s}.getWipe),
+		answers(api.BeginWipe(), wipeHandlers{s}.beginWipe),
 		answers(api.ListGroups(), raft.getRaft),
 		answers(api.GetGroup(), withGroup(raft, raft.getRaftGroup)),
 		answers(api.TransferLeadership(), withGroup(raft, raft.transferLeadership)),

@@ -57,6 +57,7 @@ const (
 	CauseOverloaded         Cause = "overloaded"           // 60: a kind gets more requests than it can answer in time
 	CauseNodeSlow           Cause = "node_slow"            // 61: a node is much slower than its peers, and avoids leading
 	CauseQueriesFailing     Cause = "queries_failing"      // 62: a workflow can't replay runs for their queries
+	CauseWipeOverdue        Cause = "wipe_overdue"         // 63: erased data has not left all files in time
 
 	// End of what is generated.
 )

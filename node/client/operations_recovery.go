@@ -108,3 +108,25 @@ func (operations) DeleteSetAside() (op operation.Of[none, *Repair]) {
 	})
 	return op
 }
+
+func (operations) GetWipe() (op operation.Of[none, *WipeStatus]) {
+	op.Spec = declare(spec{
+		Route:   "GET /v1/wipe",
+		Needs:   operation.ReadOnly,
+		Summary: "Whether erased data may still be in files, and what its wipe waits for.",
+		Answer:  "The status.",
+		Errors:  []int{504},
+	})
+	return op
+}
+
+func (operations) BeginWipe() (op operation.Of[none, *WipeStatus]) {
+	op.Spec = declare(spec{
+		Route:   "POST /v1/wipe",
+		Needs:   operation.Admin,
+		Summary: "Remove erased data from the files of all nodes now.",
+		Answer:  "The wipe has begun. It is over once the field finished of GET /v1/wipe reaches the field begun of this answer.",
+		Errors:  []int{409, 504},
+	})
+	return op
+}

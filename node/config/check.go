@@ -223,6 +223,9 @@ func (c Config) checkRest(k *checker) {
 	}
 	checkDuration(k, "partitioning.failover_grace_ms", p.FailoverGrace, time.Millisecond)
 	checkDuration(k, "partitioning.replacement_delay_ms", p.ReplacementDelay, time.Millisecond)
+	if d := c.WipeWithin; d != 0 && (d < time.Minute || d > 365*24*time.Hour) {
+		k.fault("wipe_within", "is %v, not between 1m and 365d", d)
+	}
 	oneOf(k, "log.level", c.Log.Level, "debug", "info", "warn", "error")
 	oneOf(k, "log.format", c.Log.Format, "json", "console")
 }

@@ -12,6 +12,9 @@ const AdminOff = "off"
 // AnyPort, as the value of Gossip.BindPort, selects any free port.
 const AnyPort = -1
 
+// DefaultWipeWithin is the default of Config.WipeWithin.
+const DefaultWipeWithin = 24 * time.Hour
+
 // Config is the configuration of a node. Every field except ID has a default, which the zero value stands for: EnsureDefaults
 // sets the defaults, and Validate returns all faults. The YAML key of each field is given in brackets.
 type Config struct {
@@ -58,6 +61,10 @@ type Config struct {
 	// HostsFile is a file in the format of /etc/hosts that is asked before the system's resolver.
 	// Default: none. [hosts_file]
 	HostsFile string
+
+	// WipeWithin is the time within which erased data leaves the files of all nodes, 1 min to 365 days. A wipe begins
+	// after half of it. If the nodes differ, the shortest time counts. Zero means [DefaultWipeWithin]. [wipe_within]
+	WipeWithin time.Duration
 
 	Raft         Raft
 	Budget       Budget

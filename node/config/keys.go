@@ -34,6 +34,7 @@ var settings = []setting{
 	{"rack", func(c *Config) any { return &c.Rack }, "A smaller failure domain within the zone. All members see it.", "r12"},
 	{"tags", func(c *Config) any { return &c.Tags }, "Names and values that all members see; at most 2 KiB.", "{disk: ssd}"},
 	{"hosts_file", func(c *Config) any { return &c.HostsFile }, "A file in the format of /etc/hosts that is asked before the system's resolver.", "/etc/rivven/hosts"},
+	{"wipe_within", func(c *Config) any { return (*period)(&c.WipeWithin) }, "The time within which erased data leaves the files of all nodes. A wipe begins after half of it. Default: 24h.", "7d"},
 
 	{"raft.peers", func(c *Config) any { return &c.Peers }, "The nodes that form the cluster at its first start: host:port or id@host:port.", "[\"node2:9093\", \"node3:9093\"]"},
 	{"raft.profile", func(c *Config) any { return &c.Raft.Profile }, "default: one data centre. fast: replaces a leader sooner if its machine fails, but busy nodes cause needless elections.\nwan: round trips of up to 300 ms. It sets the three times below where they are not set.", ""},

@@ -60,6 +60,9 @@ func TestMain(m *testing.M) {
 	if services := os.Getenv(ordersEnvironment); services != "" {
 		os.Exit(runOrders(services))
 	}
+	if os.Getenv(customersEnvironment) != "" {
+		os.Exit(runCustomers())
+	}
 	if os.Getenv(busyEnvironment) != "" {
 		for sum := sha256.Sum256(nil); ; {
 			sum = sha256.Sum256(sum[:])

@@ -202,6 +202,7 @@ grep reports report
 rivven-node kinds call user ann Set '"ann@example.com"'
 @ repair.md indexes rebuild
 prints ann indexes lookup user email ann@example.com
+@ erasing.md kinds wipe
 
 # A transaction waits for a kind that doesn't answer. Deleting that kind leaves it in doubt.
 rivven-node kinds call order o-7 Set '"old"'

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
 	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
 
@@ -141,6 +142,8 @@ func (h *host) Receive(ctx actor.Context) {
 		h.nodeStops = true
 	case *DeleteFenced:
 		h.deleteFenced(ctx)
+	case *wipenotes.GetLeftovers:
+		ctx.Respond(h.leftovers())
 	case *GetGroups:
 		ctx.Respond(h.describe())
 	case *actors.Inbound:

@@ -443,4 +443,13 @@ var (
 			Description: "The deployed function doesn't match their journals, as after the rollback of a patch.",
 		},
 	})
+	WipeOverdue = declare(Type{
+		Cause: "wipe_overdue", ExitCode: 63, Impact: Advisory, Shared: true,
+		Summary: "erased data has not left all files in time",
+		Link:    "erasing.md#when-a-wipe-is-late",
+		Alert: &Alert{
+			Name: "RivvenWipeOverdue", For: 15 * time.Minute,
+			Description: "The data can't be read through the cluster, but it may still be on a disk.",
+		},
+	})
 )

@@ -21,6 +21,8 @@ cluster:
   # tags: {disk: ssd}
   # A file in the format of /etc/hosts that is asked before the system's resolver.
   # hosts_file: /etc/rivven/hosts
+  # The time within which erased data leaves the files of all nodes. A wipe begins after half of it. Default: 24h.
+  # wipe_within: 7d
 
   raft:
     # The nodes that form the cluster at its first start: host:port or id@host:port.

@@ -23,6 +23,7 @@ func (a kindCommands) command() *cobra.Command {
 	c := o.Group("kinds", "List, describe, update, split and delete kinds of replicated actors", a.list(&o), a.describe(&o), a.update(&o), a.split(&o), a.delete(&o), a.call(&o))
 	c.Long = c.Short + ".\nApps define kinds, such as ringactor.Durable(\"cart\", …). The cluster creates a kind when a node that runs it joins."
 	c.AddCommand(a.inspection(&o)...)
+	c.AddCommand(a.wipe(&o))
 	return c
 }
 

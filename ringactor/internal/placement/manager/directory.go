@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -111,4 +112,12 @@ func (d *directory) Regrouped() uint64 { return d.regrouped }
 func (d *directory) Config(key string) (value []byte, revision uint64) {
 	entry := d.state.Config(key)
 	return entry.GetValue(), entry.GetRevision()
+}
+
+// wipeRevision changes whenever the node's wiper has to look at the metadata. d may be nil.
+func (d *directory) wipeRevision() uint64 {
+	if d == nil {
+		return 0
+	}
+	return d.state.Config(wipenotes.Key).GetRevision()
 }

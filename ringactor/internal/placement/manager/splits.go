@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -26,6 +27,9 @@ func (g *kindGroups) setDirectory(ctx actor.Context, kindsChanged bool) {
 	old := g.directory
 	g.directory = old.next(g.m.cache.state, g.m.cache.index, kindsChanged, g.m.env.Boot())
 	g.opened.cluster.SetDirectory(g.directory)
+	if g.directory.wipeRevision() != old.wipeRevision() {
+		wipenotes.Tell(ctx, &wipenotes.News{})
+	}
 	if old == nil || !kindsChanged {
 		return
 	}

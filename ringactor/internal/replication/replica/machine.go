@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
@@ -74,14 +75,23 @@ func (m *machine) Digest() uint64 { return m.state.Digest() }
 
 // Query answers GetInfo. A linearizable query also waits until the replica has applied all that is committed.
 func (m *machine) Query(request proto.Message) (proto.Message, error) {
-	if _, ok := request.(*GetInfo); !ok {
+	query, ok := request.(*GetInfo)
+	if !ok {
 		return nil, entry.Invalid("%T is not a query of a partition", request)
 	}
 	tx := m.state.Tx()
 	return &Info{
 		Last: m.state.Last, Keys: uint64(keystates.Table.Len(tx)), Reminders: uint64(reminders.Table.Len(tx)), Digest: m.state.Digest(),
 		Messages: messages.HaveFlowed(tx) || m.state.Share != nil,
+		Remains:  query.GetRemains() && m.hasRemains(),
 	}, nil
+}
+
+// hasRemains reports whether records of erased keys may still be live here. During a split, each half has copies of
+// keys that the other half may have erased. Their items are cleared at first, and removed later.
+func (m *machine) hasRemains() bool {
+	share := m.state.Share
+	return share.GetSweeps() || share.GetSealedFor() != 0 || share.GetFilledBy() != 0 || share != nil && items.Clearing(m.state.Tx())
 }
 
 func (m *machine) Snapshot() (io.WriterTo, error) {

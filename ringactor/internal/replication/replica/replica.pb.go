@@ -181,7 +181,9 @@ func (x *SnapshotEnd) GetRecords() *store.Totals {
 
 // GetInfo is a query of a partition's group.
 type GetInfo struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Asks for Info.remains, which nodes below feature level 6 don't know.
+	Remains       bool `protobuf:"varint,1,opt,name=remains,proto3" json:"remains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -216,6 +218,13 @@ func (*GetInfo) Descriptor() ([]byte, []int) {
 	return file_ringactor_internal_replication_replica_replica_proto_rawDescGZIP(), []int{1}
 }
 
+func (x *GetInfo) GetRemains() bool {
+	if x != nil {
+		return x.Remains
+	}
+	return false
+}
+
 type Info struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Last      uint64                 `protobuf:"fixed64,1,opt,name=last,proto3" json:"last,omitempty"`
@@ -223,7 +232,9 @@ type Info struct {
 	Reminders uint64                 `protobuf:"varint,3,opt,name=reminders,proto3" json:"reminders,omitempty"`
 	Digest    uint64                 `protobuf:"varint,4,opt,name=digest,proto3" json:"digest,omitempty"`
 	// The partition has sent or received messages of keys, or has taken part in a split.
-	Messages      bool `protobuf:"varint,5,opt,name=messages,proto3" json:"messages,omitempty"`
+	Messages bool `protobuf:"varint,5,opt,name=messages,proto3" json:"messages,omitempty"`
+	// The state may still have records of erased keys, which a split is about to delete.
+	Remains       bool `protobuf:"varint,6,opt,name=remains,proto3" json:"remains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -293,6 +304,13 @@ func (x *Info) GetMessages() bool {
 	return false
 }
 
+func (x *Info) GetRemains() bool {
+	if x != nil {
+		return x.Remains
+	}
+	return false
+}
+
 var File_ringactor_internal_replication_replica_replica_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_replication_replica_replica_proto_rawDesc = "" +
@@ -313,14 +331,16 @@ const file_ringactor_internal_replication_replica_replica_proto_rawDesc = "" +
 	"\aeffects\x18\v \x01(\v2\x1b.rivven.effects.v1.CountersR\aeffects\x123\n" +
 	"\x05items\x18\f \x01(\v2\x1d.rivven.collections.v1.TotalsR\x05items\x12.\n" +
 	"\x05share\x18\r \x01(\v2\x18.rivven.effects.v1.ShareR\x05share\x121\n" +
-	"\arecords\x18\x0e \x01(\v2\x17.rivven.store.v1.TotalsR\arecords\"\t\n" +
-	"\aGetInfo\"\x80\x01\n" +
+	"\arecords\x18\x0e \x01(\v2\x17.rivven.store.v1.TotalsR\arecords\"#\n" +
+	"\aGetInfo\x12\x18\n" +
+	"\aremains\x18\x01 \x01(\bR\aremains\"\x9a\x01\n" +
 	"\x04Info\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x06R\x04last\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x04R\x04keys\x12\x1c\n" +
 	"\treminders\x18\x03 \x01(\x04R\treminders\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\x04R\x06digest\x12\x1a\n" +
-	"\bmessages\x18\x05 \x01(\bR\bmessagesBKZIgithub.com/hupe1980/rivven-cluster/ringactor/internal/replication/replicab\x06proto3"
+	"\bmessages\x18\x05 \x01(\bR\bmessages\x12\x18\n" +
+	"\aremains\x18\x06 \x01(\bR\aremainsBKZIgithub.com/hupe1980/rivven-cluster/ringactor/internal/replication/replicab\x06proto3"
 
 var (
 	file_ringactor_internal_replication_replica_replica_proto_rawDescOnce sync.Once

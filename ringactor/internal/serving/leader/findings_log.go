@@ -72,6 +72,7 @@ func (f *findings) noteObserved(ctx actor.Context, observed turn.Observation) {
 			f.review(ctx)
 		}
 	case turn.ErasureEnded:
+		f.reportErasures(ctx)
 		if o.IsOwn {
 			f.metrics.keysErased.Add(1)
 		}

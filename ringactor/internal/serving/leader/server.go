@@ -252,6 +252,7 @@ func (s *server) renew(ctx actor.Context) {
 	s.subscribe(ctx)
 	s.cleanup.findUnusedSessions()
 	s.locks.review()
+	s.reportErasures(ctx)
 	s.routers.askers.age()
 	s.clock.recheck(ctx)
 	if s.serving {

@@ -1,0 +1,169 @@
+package wipe
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+const (
+	// turnsMax is how many replicas wipe at a time. A replica that takes longer than turnLength goes on, but no longer
+	// counts, because it may be stuck.
+	turnsMax   = 16
+	turnLength = time.Minute
+	// retryPause follows a group's failure to name its index.
+	retryPause = time.Second
+)
+
+// replicas wipes the node's replicas of durable kinds.
+type replicas struct {
+	*local
+	pass       pass
+	byGroup    map[string]*replica
+	rewrote    bool          // in this pass
+	progressAt time.Duration // when the pass began, or a replica last finished
+}
+
+type replica struct {
+	ignored bool // its kind isn't durable, so it can't exchange data with erased keys
+	// index is a log index by which the group had deleted all that the round covers, or 0. It stays the same in all
+	// passes of a round, so a replica that is already wiped has nothing to do.
+	index     uint64
+	indexedIn pass
+	wipedIn   pass
+
+	turnEnds, retryAt time.Duration
+	waits             string
+}
+
+func (rs *replicas) begin(p pass) {
+	rs.rewrote = rs.rewrote && p == rs.pass
+	rs.pass, rs.progressAt = p, rs.system.Env().Boot()
+}
+
+// visit asks the unfinished replicas to go on. It returns what the first of them waits for, and the groups whose copies
+// a repair has set aside.
+func (rs *replicas) visit(ctx context.Context) (waits string, setAside []string) {
+	groups, err := rs.list(ctx)
+	if err != nil {
+		return "it can't read the metadata", nil
+	}
+	// This comes after the list, so a replica that is being removed shows up in at least one of the two.
+	left, err := ask[*wipenotes.Leftovers](ctx, rs.local, actors.NameGroups, &wipenotes.GetLeftovers{}, answerTimeout)
+	if err != nil {
+		return "it hasn't started its replicas", nil
+	}
+	var unfinished []string
+	turns := 0
+	for _, group := range groups {
+		r := rs.byGroup[group]
+		if _, found := slices.BinarySearch(left.SetAside, group); found {
+			setAside = append(setAside, group)
+			continue
+		}
+		if r.wipedIn != rs.pass && turns < turnsMax {
+			rs.drive(ctx, group, r)
+		}
+		if r.wipedIn == rs.pass {
+			continue
+		}
+		unfinished = append(unfinished, "group "+group+" isn't wiped yet: "+r.waits)
+		if rs.system.Env().Boot() < r.turnEnds {
+			turns++
+		}
+	}
+	for _, group := range left.Removing {
+		unfinished = append(unfinished, "its replica of group "+group+" isn't removed yet")
+	}
+	if len(unfinished) > 0 {
+		return firstOf(unfinished), nil
+	}
+	return "", setAside
+}
+
+// list returns the groups of durable kinds that may have files here. Those that were wiped longest ago come first, so
+// each gets its turn even if new rounds keep replacing unfinished ones.
+func (rs *replicas) list(ctx context.Context) (groups []string, err error) {
+	var kinds map[string]*metadata.KindView
+	present := map[string]*replica{}
+	running := slices.DeleteFunc(slices.Clone(rs.Store.Reader.Groups()), func(group string) bool { return !rs.runs(actors.RaftName(group)) })
+	for _, group := range append(running, logstore.GroupsWithState(rs.Store.Reader)...) {
+		id, ofKind := partition.ParseGroup(group)
+		if !ofKind || present[group] != nil {
+			continue
+		}
+		r := rs.byGroup[group]
+		if r == nil && kinds == nil {
+			if kinds, err = rs.cluster.stale().kinds(ctx); err != nil {
+				return nil, err
+			}
+		}
+		if r == nil {
+			kind := kinds[id.Kind].GetKind()
+			r = &replica{ignored: kind != nil && kind.GetId() <= id.KindID && kind.GetType() != metadata.KindDurable}
+		}
+		present[group] = r
+		if !r.ignored {
+			groups = append(groups, group)
+		}
+	}
+	rs.byGroup = present
+	slices.SortFunc(groups, func(a, b string) int {
+		return cmp.Or(cmp.Compare(present[a].wipedIn.Round, present[b].wipedIn.Round), cmp.Compare(a, b))
+	})
+	return groups, nil
+}
+
+func (rs *replicas) drive(ctx context.Context, group string, r *replica) {
+	env, name, round := rs.system.Env(), actors.RaftName(group), pass{Round: rs.pass.Round, Began: rs.pass.Began}
+	if env.Boot() < r.retryAt {
+		return
+	}
+	if r.indexedIn != round {
+		r.index, r.waits = rs.findIndex(ctx, name)
+		if r.waits != "" {
+			r.retryAt = env.Boot() + retryPause
+			return
+		}
+		r.indexedIn, r.turnEnds = round, env.Boot()+turnLength
+	}
+	switch progress, err := ask[*wiping.Progress](ctx, rs.local, name, &wiping.Replica{Index: r.index}, answerTimeout); {
+	case err != nil:
+		rs.rewrote, r.waits = true, "the replica doesn't answer"
+	case progress.Done:
+		r.wipedIn, rs.progressAt = rs.pass, env.Boot()
+	default:
+		rs.rewrote, r.waits = true, progress.Waits
+	}
+}
+
+// findIndex makes a linearizable read, which includes every erasure that had ended when the round began. It passes on no
+// error of the replica, because that may quote the app.
+func (rs *replicas) findIndex(ctx context.Context, name string) (index uint64, waits string) {
+	switch status, err := ask[*consensus.Status](ctx, rs.local, name, &consensus.GetStatus{}, answerTimeout); {
+	case err != nil:
+		return 0, "the replica doesn't run"
+	case status.GetHalted() != "":
+		return 0, "the replica has halted"
+	case status.GetLeader() == nil: // the read would wait for its timeout, and there may be thousands
+		return 0, "the replica knows no leader"
+	}
+	answer, err := ask[*consensus.Answer](ctx, rs.local, name, consensus.NewQuery(&durable.GetInfo{Remains: true}), answerTimeout)
+	switch info, err := consensus.Reply[*durable.Info](answer, err); {
+	case err != nil:
+		return 0, "the replica hasn't caught up with a leader"
+	case info.GetRemains():
+		return 0, "a split is still copying or deleting its records"
+	}
+	return answer.GetIndex(), ""
+}

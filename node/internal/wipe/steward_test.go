@@ -1,0 +1,99 @@
+package wipe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// inMemory returns a cluster whose metadata are a bare state machine.
+func inMemory() Cluster {
+	machine, index := metadata.New(), uint64(0)
+	asOfGroup := func(err error) error {
+		if refusal, ok := errors.AsType[*consensus.Refusal](err); ok {
+			return &consensus.Error{Code: consensus.CodeRefused, Reason: refusal.Reason, Message: refusal.Message}
+		}
+		return err
+	}
+	return Cluster{
+		ID: "c",
+		Read: func(_ context.Context, q *consensus.Query) (*consensus.Answer, error) {
+			request, _ := consensus.Unpack(q.GetRequest())
+			result, err := machine.Query(request)
+			if err != nil {
+				return nil, asOfGroup(err)
+			}
+			return &consensus.Answer{Result: consensus.Pack(result)}, nil
+		},
+		Propose: func(_ context.Context, command proto.Message) error {
+			index++
+			_, err := machine.Apply(consensus.Entry{Index: index, Command: command})
+			return asOfGroup(err)
+		},
+	}
+}
+
+func TestRoundEndsAfterAPassWithoutWork(t *testing.T) {
+	ctx, cluster, system := t.Context(), inMemory(), live.NewSystem()
+	s := newSteward(&local{Config: Config{Within: time.Hour}, system: system, log: system.Log(), cluster: cluster})
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	register := func(id uint64) {
+		must(cluster.Propose(ctx, &metadata.RegisterNode{Node: &metadata.Node{
+			NodeId: id, Replica: id, Address: fmt.Sprintf("node%d:9093", id), Weight: 1, Generation: 1, FeatureLevel: featurelevel.Wipes,
+		}}))
+	}
+	// finish reports the end of the present pass for a node, and lets the leader take all steps that it can.
+	finish := func(id uint64, rewrote bool) *client.WipeStatus {
+		n, _, _ := cluster.note(ctx)
+		(&worker{local: &local{Config: Config{NodeID: id}, cluster: cluster}}).send(ctx, report{pass: n.pass(), Rewrote: rewrote})
+		for before := (note{}); n.isOpen() && n != before; n, _, _ = cluster.note(ctx) {
+			before = n
+			s.observe(n)
+			must(s.advance(ctx))
+		}
+		status, err := cluster.Status(ctx)
+		must(err)
+		return status
+	}
+
+	register(1)
+	register(2)
+	marks := map[string]string{"deleted.7.0": wipenotes.Mark(1, 1)}
+	must(s.noteErasures(ctx, marks))
+	_, err := cluster.Begin(ctx, time.Now())
+	must(err)
+	must(s.noteErasures(ctx, marks)) // the same news again
+	for pass := range 3 {
+		finish(1, false)
+		if status := finish(2, true); len(status.Nodes) != 2 {
+			t.Fatalf("after a rewrite in pass %d the status is %+v, want another pass of both nodes", pass+1, status)
+		}
+	}
+	finish(1, false)
+	register(3)
+	if status := finish(2, false); len(status.Nodes) != 1 || status.Nodes[0].ID != 3 {
+		t.Fatalf("the status is %+v, want it to wait for the node that has joined", status)
+	}
+	if status := finish(3, false); status.Finished != 1 || !status.OwedSince.IsZero() {
+		t.Errorf("the status is %+v, want the end of the wipe", status)
+	}
+	if left, err := cluster.list(ctx, wipenotes.MarkPrefix); len(left) > 0 || err != nil {
+		t.Errorf("the marks %v of a deleted kind are left: %v", left, err)
+	}
+}

@@ -1,0 +1,17 @@
+package hosting
+
+import "github.com/hupe1980/rivven-cluster/internal/wipenotes"
+
+// leftovers lists the replicas that a wipe can't ask, because they will never run again.
+func (h *host) leftovers() *wipenotes.Leftovers {
+	left := &wipenotes.Leftovers{}
+	for _, r := range h.replicas {
+		switch {
+		case r.deleted, r.removed:
+			left.Removing = append(left.Removing, r.group)
+		case r.fenced:
+			left.SetAside = append(left.SetAside, r.group)
+		}
+	}
+	return left
+}
