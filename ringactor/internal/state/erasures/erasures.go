@@ -32,7 +32,8 @@ var (
 	// and the client sessions.
 	Table = store.Declare(store.Spec[*Erasure]{ID: 160, Key: (*Erasure).Position, Split: store.Both, Level: featurelevel.Erasure})
 
-	tallies = store.Declare(store.Spec[*Tally]{ID: 161, Key: func(*Tally) string { return tallyAt }, Split: store.Both, Level: featurelevel.Erasure})
+	// A child counts from 0, or every split would look like a new erasure and cause a wipe.
+	tallies = store.Declare(store.Spec[*Tally]{ID: 161, Key: func(*Tally) string { return tallyAt }, Split: store.Stays, Level: featurelevel.Erasure})
 )
 
 // Position returns where the record is in Table.

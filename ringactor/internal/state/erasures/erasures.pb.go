@@ -170,7 +170,7 @@ func (x *Erasure) GetWaitsFor() string {
 	return ""
 }
 
-// Tally counts the erasures of a partition and its ancestors. It names no key.
+// Tally counts the erasures of a partition. It names no key.
 type Tally struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How many have ended, and the Unix time of the last in milliseconds.
