@@ -48,7 +48,7 @@ var inspections = []struct{ operation, path, body string }{
 	{"GET keys/{key}/history", "keys/o%2F1/history?limit=3", ""},
 	{"GET keys/{key}/published", "keys/o%2F1/published?limit=3", ""},
 	{"POST purge", "purge?key=idle", ""},
-	{"POST keys/{key}/erase", "keys/idle/erase", ""},
+	{"POST erase/{key}", "erase/idle", ""},
 	{"POST resume", "resume?key=idle", ""},
 	{"POST pending/retry", "pending/retry?all", ""},
 	{"POST pending/drop", "pending/drop?place=dead_letters", ""},
@@ -176,8 +176,8 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 	}
 	ask(base, "GET indexes/{index}/verify", "order", "indexes/note/verify?after=%21", "", 400, client.CodeInvalid)
 	ask(base, "POST purge", "order", "purge?all&after=CAE", "", 400, client.CodeInvalid)
-	ask(base, "POST keys/{key}/erase", "order", "keys/idle/erase?after=x", "", 400, client.CodeInvalid)
-	ask(newKindThatAnswers(t, shop, "order", &partition.Failed{Code: partition.CodeRefused}), "POST keys/{key}/erase", "order", "keys/idle/erase", "", 409, client.CodeRefused)
+	ask(base, "POST erase/{key}", "order", "erase/idle?after=x", "", 400, client.CodeInvalid)
+	ask(newKindThatAnswers(t, shop, "order", &partition.Failed{Code: partition.CodeRefused}), "POST erase/{key}", "order", "erase/idle", "", 409, client.CodeRefused)
 	line := inspections[len(inspections)-1].body
 	ask(base, "POST import", "order", "import", line, 409, client.CodeAlreadyExists)
 	ask(base, "POST import", "order", "import", `{"key":"big","state":{"value":{"a":"`+strings.Repeat("x", 1<<20)+`"}}}`, 413, client.CodeTooLarge)

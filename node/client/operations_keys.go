@@ -72,7 +72,7 @@ func (operations) DeleteKey() (op operation.Of[none, none]) {
 
 func (operations) EraseKey() (op operation.Of[none, *adminwire.Erasing]) {
 	op.Spec = declare(spec{
-		Route:       "POST /v1/kinds/{name}/keys/{key}/erase",
+		Route:       "POST /v1/kinds/{name}/erase/{key}",
 		Needs:       operation.AdministerKind,
 		Summary:     "Make all that is stored for a key or a run unreadable.",
 		Description: "Repeat the request while the answer has next. The key need not exist. A run must have ended.",
