@@ -88,10 +88,15 @@ func (s *bolt) relocateRuns(batch *recordBatch, step cleaning) error {
 		return err
 	}
 	defer func() { _ = tx.Rollback() }()
+	verified := map[uint64][]byte{} // by sequence number, because thousands of runs may share a record
 	for _, c := range step.relocate {
 		g := s.index.groups[c.group]
 		lo := max(c.run.first, g.first)
-		record, err := readRecord(tx, c.run.at, s.pending.find(c.run.at))
+		record, known := verified[c.run.at.seq]
+		if !known {
+			record, err = readRecord(tx, c.run.at, s.pending.find(c.run.at))
+			verified[c.run.at.seq] = record
+		}
 		if err == nil {
 			entries, decodeErr := decodeEntries(record, c.run, lo, c.run.end())
 			if err = decodeErr; err == nil && len(entries) > 0 {

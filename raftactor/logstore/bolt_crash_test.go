@@ -154,12 +154,18 @@ func TestBoltSurvivesPowerFailure(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := tapeBolt(t, true)
 		defer func() { _ = s.Close() }()
-		history := storetest.NewHistory("a", "b", "c")
+		history, wiped := storetest.NewHistory("a", "b", "c"), true
 		for range rapid.IntRange(1, 10).Draw(rt, "batches") {
 			if rapid.IntRange(0, 3).Draw(rt, "reopen") == 0 {
 				s.reopen()
 			}
 			s.write(history.Batch(rt)...)
+			for range rapid.SampledFrom([]int{0, 0, 3, 12}).Draw(rt, "steps of wipes") {
+				var err error
+				if wiped, err = logstore.WipeStep(s.Store, wiped); err != nil {
+					rt.Fatal(err)
+				}
+			}
 		}
 		keep := rapid.Bool()
 		for range 3 {
