@@ -33,6 +33,12 @@ func (d *desks) addOnce(key string) (err error) {
 	return err
 }
 
+// keptFor lists a key's pending work without the outbox, which may have the reply to an inquiry after a split.
+func (d *desks) keptFor(key string) []string {
+	work, _ := d.pending(key)
+	return slices.DeleteFunc(work, func(line string) bool { return strings.HasPrefix(line, "outbox") })
+}
+
 // requireEvent checks the key's first event after a cursor, and returns the cursor of that event.
 func (d *desks) requireEvent(key string, after ringactor.Cursor, want string) ringactor.Cursor {
 	var first ringactor.Event
@@ -80,12 +86,13 @@ func TestScenarioKeysAreErasedThroughASplitAndAFailover(t *testing.T) {
 			d.Require("erasing: a repeated request is told that it took effect", errors.Is(err, ringactor.ErrRejected) && ringactor.RefusalReason(err) == ringactor.ReasonErased, "%s: %v", key, err)
 			d.Require("erasing: the state is gone", d.sumOf(d.desk, key) == 0, "%s", key)
 			d.Require("erasing: other keys lose nothing", d.sumOf(d.other, key) == 1 && slices.Contains(d.failures, key+" "+ringactor.ReasonErased), "%s: %q", key, d.failures)
-			d.requirePending(key)
+			left := d.keptFor(key)
+			d.Require("erasing: the work is gone", len(left) == 0, "%s has %q", key, left)
 			d.tell(d.desk, key, "publish new")
 			cursors[key] = d.requireEvent(key, cursors[key], "new")
 		}
 		for _, key := range spared {
-			work, _ := d.pending(key)
+			work := d.keptFor(key)
 			d.Require("erasing: other keys lose nothing", d.addOnce(key) == nil && d.sumOf(d.desk, key) == 7 && len(work) == 3, "%s has %q", key, work)
 			d.requireEvent(key, cursors[key], "old")
 		}
