@@ -178,3 +178,18 @@ func TestAnAppMayHaveASignalNamedRewind(t *testing.T) {
 	d.post("_Rewind", `"To": "Locate", "ID": "same"`, `"Signals":1`)
 	d.expectUnread(run, "map[Rewind:1]")
 }
+
+func TestAnErasedRunKeepsNothingOfItsRewinds(t *testing.T) {
+	d := newDepot(t, waitingOrder)
+	run := d.start("a", 0)
+	d.say(run, "!")
+	d.rewind(run, toLocate())
+	line := d.plan("p", planToRewind, "")
+	d.must(d.flow.Erase(t.Context(), d.Harness, "a"))
+	d.post("_Apply__Rewind", line, `"gone"`)
+	d.plan("p", planToRetry, `"Reason":"gone"`)
+	d.expectNoRewind(run, toLocate(), "the run is erased")
+	if left := d.stored(); strings.Contains(left, "wrong") {
+		t.Errorf("the old result is still in %s", left)
+	}
+}

@@ -311,17 +311,17 @@ func TestARewindRevivesNoUnfinishedUpdate(t *testing.T) {
 			})
 			_ = w.Sleep(time.Minute)
 			at = place(w)
-			return at, w.Sleep(time.Hour)
+			return at, w.Sleep(time.Minute)
 		})
 		run, answer, done := d.start("a", 0), "=right", "at0 at1 edit2"
 		d.edit(run, "x", "open")
 		d.Advance(time.Minute)
 		if ends {
-			d.Advance(time.Hour)
+			d.Advance(time.Minute)
 			answer, done = "rejected unfinished", "at0 at1"
 		}
 		d.rewind(run, toLocate())
-		d.Advance(time.Hour)
+		d.Advance(time.Minute)
 		d.expect(run, "completed right")
 		d.edit(run, "x", answer)
 		d.expectDone(done)
