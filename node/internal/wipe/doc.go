@@ -11,5 +11,5 @@
 //     leader of the metadata orders further passes, until no replica had anything to do. Usually that is the second.
 //  5. The leader breaks the chains of the restore points, and ends the round once there is a new point.
 //
-// A new round replaces an unfinished one, so a node that stays away doesn't keep the others from wiping.
+// A new round replaces a stalled one, so a node that stays away doesn't keep the others from wiping.
 package wipe

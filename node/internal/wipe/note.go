@@ -55,6 +55,8 @@ type report struct {
 	Waits string `json:"waits,omitempty"`
 	// NeedsOperator says that nothing is left but files which the node may not delete.
 	NeedsOperator bool `json:"needs_operator,omitempty"`
+	// Stalled says that the node rewrites nothing, because it waits for others.
+	Stalled bool `json:"stalled,omitempty"`
 	// Rewrote says that a replica had something to do in this pass.
 	Rewrote bool `json:"rewrote,omitempty"`
 	// Backups says that the node has a schedule of backups.

@@ -10,7 +10,7 @@ import (
 const (
 	goldenNote = `{"cluster":"c","pending":9000,"round":3,"open":{"pass":2,"began":8000,"since":7000,"broke_early":true,"wiped":true,"point":12},` +
 		`"last":{"round":1,"at":5000,"point":4,"expires":6000}}`
-	goldenReport = `{"round":3,"pass":2,"began":8000,"waits":"why","needs_operator":true,"rewrote":true,"backups":true}`
+	goldenReport = `{"round":3,"pass":2,"began":8000,"waits":"why","needs_operator":true,"stalled":true,"rewrote":true,"backups":true}`
 )
 
 func TestStoredValuesKeepAllFields(t *testing.T) {

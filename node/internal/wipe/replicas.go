@@ -31,6 +31,7 @@ type replicas struct {
 	pass       pass
 	byGroup    map[string]*replica
 	rewrote    bool          // in this pass
+	busy       bool          // a replica was at work during the last visit
 	progressAt time.Duration // when the pass began, or a replica last finished
 }
 
@@ -54,6 +55,7 @@ func (rs *replicas) begin(p pass) {
 // visit asks the unfinished replicas to go on. It returns what the first of them waits for, and the groups whose copies
 // a repair has set aside.
 func (rs *replicas) visit(ctx context.Context) (waits string, setAside []string) {
+	rs.busy = false
 	groups, err := rs.list(ctx)
 	if err != nil {
 		return "it can't read the metadata", nil
@@ -143,7 +145,7 @@ func (rs *replicas) drive(ctx context.Context, group string, r *replica) {
 	case progress.Done:
 		r.wipedIn, rs.progressAt = rs.pass, env.Boot()
 	default:
-		rs.rewrote, r.waits = true, progress.Waits
+		rs.rewrote, rs.busy, r.waits = true, true, progress.Waits
 	}
 }
 

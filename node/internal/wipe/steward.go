@@ -45,7 +45,7 @@ func (s *steward) review(ctx context.Context, marks map[string]string) error {
 	s.observe(n)
 	s.report(ctx)
 	switch {
-	case s.age(n.Pending) >= s.Within/2:
+	case s.age(n.Pending) >= s.Within/2 && !s.letsRoundFinish(ctx):
 		err = s.cluster.changeNote(ctx, func(latest *note) {
 			if latest.Pending == n.Pending {
 				latest.begin(s.system.Env().Now())
@@ -55,6 +55,19 @@ func (s *steward) review(ctx context.Context, marks map[string]string) error {
 		err = s.advance(ctx)
 	}
 	return errors.Join(unnoted, err)
+}
+
+// letsRoundFinish reports whether the open round is only slow. Replacing it would make the nodes begin again, so that
+// under steady erasures they might never finish. A node may look busy for ever, for example with a full disk, so the
+// round gets a limited time, which grows with each replacement.
+func (s *steward) letsRoundFinish(ctx context.Context) bool {
+	open := s.note.Open
+	if !s.note.isOpen() || open.Wiped || s.age(open.Began) >= 2*s.Within+timeOf(open.Began).Sub(timeOf(open.Since)) {
+		return false
+	}
+	members, err := s.cluster.stale().members(ctx)
+	late := slices.DeleteFunc(members, func(m member) bool { return m.finishes(s.note.pass()) })
+	return err != nil || len(late) == 0 || slices.ContainsFunc(late, func(m member) bool { return m.alive && (m.pass != s.note.pass() || !m.Stalled) })
 }
 
 // noteErasures writes the marks last, because they stop the leaders of the partitions from repeating their news.

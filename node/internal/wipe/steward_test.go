@@ -90,6 +90,13 @@ func TestRoundEndsAfterAPassWithoutWork(t *testing.T) {
 	if status := finish(2, false); len(status.Nodes) != 1 || status.Nodes[0].ID != 3 {
 		t.Fatalf("the status is %+v, want it to wait for the node that has joined", status)
 	}
+	if !s.letsRoundFinish(ctx) {
+		t.Error("the next round would interrupt a node at work")
+	}
+	(&worker{local: &local{Config: Config{NodeID: 3}, cluster: cluster}}).send(ctx, report{pass: s.note.pass(), Waits: "no leader", Stalled: true})
+	if s.letsRoundFinish(ctx) {
+		t.Error("a stalled node would hold up the next round")
+	}
 	if status := finish(3, false); status.Finished != 1 || !status.OwedSince.IsZero() {
 		t.Errorf("the status is %+v, want the end of the wipe", status)
 	}

@@ -35,6 +35,7 @@ type sharedWipe struct {
 	request  *wiping.Node // nil until it begins
 	early    bool         // some replicas weren't wiped yet
 	setAside []string
+	done     bool
 }
 
 func newWorker(l *local) worker {
@@ -51,7 +52,7 @@ func (w *worker) work(ctx context.Context, p pass) {
 	for {
 		r := report{pass: p, Backups: w.Backups}
 		r.Waits, r.NeedsOperator = w.visit(ctx, env.Boot()-began >= w.Within/4)
-		r.Rewrote = w.replicas.rewrote
+		r.Rewrote, r.Stalled = w.replicas.rewrote, r.Waits != "" && !w.replicas.busy && w.shared.done
 		if r != w.reported && (r.Waits == "" || r.NeedsOperator || env.Boot()-reportedAt >= reportInterval) {
 			w.send(ctx, r)
 			reportedAt = env.Boot()
@@ -119,6 +120,7 @@ func (w *worker) wipeShared(ctx context.Context, early bool, setAside []string) 
 			waits = "its shared files aren't wiped yet: " + progress.Waits
 		}
 	}
+	w.shared.done = waits == ""
 	return waits
 }
 
