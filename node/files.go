@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -26,7 +27,7 @@ func openFiles(cfg Config, env actors.Env, m actors.Metrics) (Storage, error) {
 	}
 	store := dir.Store
 	s := Storage{Store: store, budgets: budgets, Generations: dir.Generations, KnownMembers: dir.KnownMembers, ResetKey: dir.ResetKey}
-	s.archives = func() ([]string, error) { return datadir.Archives(cfg.DataDir) }
+	s.dataDir = os.DirFS(cfg.DataDir)
 	s.Files, err = states.Open(dir.Snapshots, logstore.GroupsWithState(store), budgets.with(cfg).pages(), m)
 	if err == nil {
 		s.crashNotes, err = openCrashFile(filepath.Join(cfg.DataDir, "crash-notes"), env)

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"time"
 
@@ -104,8 +105,7 @@ type Storage struct {
 
 	crashNotes crashes.File // nil: the node learns nothing from its own crashes
 	budgets    budgetLimits // the defaults for this machine; a storage of WithStorage has none
-
-	archives func() ([]string, error) // lists the copies of earlier states; nil without a data directory
+	dataDir    fs.FS        // nil for a storage of WithStorage
 }
 
 // WithLogger sets the logger; the default is the actor system's. The node writes to both through queues, and drops

@@ -19,7 +19,7 @@ func (r *root) tellWiper(ctx actor.Context) {
 	if r.wiper == nil {
 		r.wiper = ctx.SpawnPrefix(wipe.Props(wipe.Config{
 			NodeID: n.cfg.ID, ClusterID: r.identity.ClusterID, Store: n.Store(), Within: cmp.Or(n.cfg.WipeWithin, config.DefaultWipeWithin),
-			Backups: n.opts.backups != nil, Archives: r.storage.archives,
+			Backups: n.opts.backups != nil, DataDir: r.storage.dataDir,
 		}), "wipe")
 	}
 	ctx.Forward(r.wiper)

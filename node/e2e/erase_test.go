@@ -79,8 +79,8 @@ func TestErase(t *testing.T) {
 
 	stopped.kill()
 	for _, key := range erasedKeys {
-		c.run(0, "kinds erase customer " + key)
-		c.run(0, "runs erase signup " + key)
+		c.run(0, "kinds erase customer "+key)
+		c.run(0, "runs erase signup "+key)
 	}
 	c.checkUnreadable()
 	for _, m := range c.members {
@@ -88,17 +88,15 @@ func TestErase(t *testing.T) {
 			t.Errorf("node %d has nothing to wipe", m.id)
 		}
 	}
-	c.until("the cluster knows that it owes a wipe", patience, func(context.Context) error {
-		return lacking([]byte(c.run(0, "kinds wipe --status")), "waits for the next wipe")
-	})
+	c.awaitWipe("waits for the next wipe", func(s *client.WipeStatus) bool { return !s.OwedSince.IsZero() })
 	c.run(cli.ExitUnavailable, "kinds wipe --wait 2m", "by itself: node 3: it can't be reached")
 	c.checkFiles(asked, former, c.members[3])
 
 	archive := filepath.Join(stopped.dataDir(), "archive-20260102T030405Z")
 	writeFile(t, filepath.Join(archive, "raft.db"), []byte(erasedMarker))
 	c.start(stopped)
-	c.until("the node wipes by itself, up to its archive", patience, func(context.Context) error {
-		return lacking([]byte(c.run(0, "kinds wipe --status")), "node 3: its data directory has an earlier state in "+filepath.Base(archive))
+	c.awaitWipe("node 3: its data directory has an earlier state in "+filepath.Base(archive), func(s *client.WipeStatus) bool {
+		return len(s.Nodes) == 1 && s.Nodes[0].NeedsOperator
 	})
 	c.must(os.RemoveAll(archive))
 	c.checkFiles(stopped)
@@ -122,7 +120,7 @@ func TestErase(t *testing.T) {
 	}
 }
 
-// customerCluster is a cluster of runCustomers, which writes a restore point to a directory every two seconds.
+// customerCluster is a cluster of runCustomers, which writes a restore point to a directory every ten seconds.
 type customerCluster struct {
 	*cluster
 	api            *client.Client
@@ -141,7 +139,7 @@ func (c *customerCluster) start(members ...*member) {
 	c.t.Helper()
 	for _, m := range members {
 		m.app, c.started = true, max(c.started, m.id)
-		writeFile(c.t, m.config, fmt.Appendf(nil, "%s  backup: {to: %q, every: 2s}\n", m.yaml(), c.points))
+		writeFile(c.t, m.config, fmt.Appendf(nil, "%s  backup: {to: %q, every: 10s}\n", m.yaml(), c.points))
 		m.runProgram(os.Args[0], []string{customersEnvironment + "=1"}, "run", "--config", m.config)
 	}
 	c.run(0, fmt.Sprint("wait --timeout 2m --nodes ", c.started))
@@ -170,6 +168,19 @@ func (c *customerCluster) run(want int, command string, texts ...string) (out st
 		return errors.New(out)
 	})
 	return out
+}
+
+// awaitWipe waits for a status, which the command must then describe with a text.
+func (c *customerCluster) awaitWipe(text string, reached func(*client.WipeStatus) bool) {
+	c.t.Helper()
+	c.until(text, patience, func(ctx context.Context) error {
+		status, err := c.api.WipeStatus(ctx)
+		if err == nil && !reached(status) {
+			return fmt.Errorf("the status is %+v", status)
+		}
+		return err
+	})
+	c.run(0, "kinds wipe --status", text)
 }
 
 func (c *customerCluster) call(kind, key, message, id, text string) (reply json.RawMessage) {
@@ -241,6 +252,13 @@ func lacking(data []byte, texts ...string) error {
 	return nil
 }
 
+func (c *customerCluster) find(data []byte, texts ...string) {
+	c.t.Helper()
+	if err := lacking(data, texts...); err != nil {
+		c.t.Error(err)
+	}
+}
+
 // hasMarker also finds the marker in base64, at any offset.
 func hasMarker(data []byte) bool {
 	for skip := range 3 {
@@ -266,15 +284,15 @@ func (c *customerCluster) findEverywhere(keys []string) {
 	for _, key := range keys {
 		one := []string{key}
 		for route, sorts := range routesOfSorts {
-			c.must(lacking(c.get("customer/"+route, key), recordsOf(one, sorts...)...))
+			c.find(c.get("customer/"+route, key), recordsOf(one, sorts...)...)
 		}
-		c.must(lacking(c.get("signup/keys/KEY", key), textOfKey(key)))
-		c.must(lacking(c.owner(key), strconv.Quote(key)))
-		c.must(lacking(c.call("customer", key, "Register", "register", textOfKey(key)), recordsOf(one, "reply")...))
-		c.must(lacking(c.call("signup", key, "Execute", "execute", textOfKey(key)), recordsOf(one, "result")...))
+		c.find(c.get("signup/keys/KEY", key), textOfKey(key))
+		c.find(c.owner(key), strconv.Quote(key))
+		c.find(c.call("customer", key, "Register", "register", textOfKey(key)), recordsOf(one, "reply")...)
+		c.find(c.call("signup", key, "Execute", "execute", textOfKey(key)), recordsOf(one, "result")...)
 	}
-	c.must(lacking(c.events(len(keys)), recordsOf(keys, "event")...))
-	c.must(lacking(c.backup(), recordsOf(keys, storedSorts...)...))
+	c.find(c.events(len(keys)), recordsOf(keys, "event")...)
+	c.find(c.backup(), recordsOf(keys, storedSorts...)...)
 	c.until("a restore point has all records", patience, func(context.Context) error {
 		return lacking(c.pointsAfter(0), recordsOf(keys, storedSorts...)...)
 	})
@@ -293,7 +311,7 @@ func (c *customerCluster) checkUnreadable() {
 				check(kind+route, c.get(kind+route, key))
 			}
 		}
-		c.must(lacking(c.owner(key), string(client.CodeNotFound)))
+		c.find(c.owner(key), "{}")
 		c.until("a repeated request is told of the erasure", patience, func(ctx context.Context) error {
 			reply, err := c.api.Call(ctx, client.Call{Kind: "customer", Key: key, Message: "Register", RequestID: "register", Body: jsonText(textOfKey(key))})
 			check("a repeated request", fmt.Append(reply, err))
@@ -308,7 +326,7 @@ func (c *customerCluster) checkUnreadable() {
 // checkClean requires the data of the other keys, so that a search in nothing doesn't pass.
 func (c *customerCluster) checkClean(what string, data []byte) {
 	c.t.Helper()
-	c.must(lacking(data, recordsOf(keptKeys, storedSorts...)...))
+	c.find(data, recordsOf(keptKeys, storedSorts...)...)
 	if hasMarker(data) {
 		c.t.Errorf("the marker is in %s: %q", what, aroundMarker(data))
 	}

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
@@ -74,26 +73,6 @@ func CheckInterrupted(dir string) error {
 		return err
 	}
 	return fmt.Errorf("%w in %s: run the same command again to finish it", ErrInterrupted, dir)
-}
-
-// archiveName matches what a reset, a restore or a recovery leaves behind. The names begin with a dot inside a mounted
-// directory of snapshots.
-var archiveName = regexp.MustCompile(`^\.?(archive-\d{8}T\d{6}Z(-\w+)?|recovery\.(tmp|new))$`)
-
-// Archives returns the directories with copies of earlier states, relative to the data directory.
-func Archives(dir string) (found []string, _ error) {
-	for _, folder := range []string{".", Snapshots} {
-		entries, err := os.ReadDir(filepath.Join(dir, folder))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
-		}
-		for _, e := range entries {
-			if archiveName.MatchString(e.Name()) {
-				found = append(found, filepath.Join(folder, e.Name()))
-			}
-		}
-	}
-	return found, nil
 }
 
 // ResetKey reads the key from the file, or creates it at the first start.

@@ -3,6 +3,7 @@ package wipe
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -32,8 +33,8 @@ type Config struct {
 	Within time.Duration
 	// Backups says that the node has a schedule of backups.
 	Backups bool
-	// Archives lists the copies of earlier states in the data directory. It may be nil.
-	Archives func() ([]string, error)
+	// DataDir is nil if the node has another storage.
+	DataDir fs.FS
 }
 
 // Props returns the props of a node's wiper, which takes [wipenotes.News]. A node needs none before the first news.

@@ -96,12 +96,14 @@ func (w *worker) visit(ctx context.Context, late bool) (waits string, needsOpera
 		return waits, false
 	case len(setAside) > 0:
 		return fmt.Sprintf(`a repair has set aside its copy of group %s: delete that with "rivven-node repair purge"`, firstOf(setAside)), true
-	case w.Archives == nil:
+	case w.DataDir == nil:
 		return "", false
 	}
-	switch archives, err := w.Archives(); {
+	switch archives, strays, err := unwipedFiles(w.DataDir, w.replicas.byGroup); {
 	case err != nil:
 		return "it can't list its data directory: " + err.Error(), false
+	case len(strays) > 0:
+		return fmt.Sprintf("its data directory still has %s: delete that unless it is being written", firstOf(strays)), false
 	case len(archives) > 0:
 		return fmt.Sprintf("its data directory has an earlier state in %s: delete that", firstOf(archives)), true
 	}
