@@ -107,6 +107,8 @@ type entrance struct {
 	oneKey, log bool
 	// splits says that the kind is split during the spike.
 	splits bool
+	// delivered says that the work reaches the bottleneck through the outbox of another partition.
+	delivered bool
 }
 
 func onlyError[T any](_ T, err error) error { return err }
@@ -130,7 +132,7 @@ func (m *mill) entrances() []entrance {
 		{name: "transactions through one key", kind: "mill", counts: true, oneKey: true, call: func(ctx context.Context, n *node.Node, i int) error {
 			return ringactor.Transact(ctx, n, m.reap.On(own(i), 1), m.pass.On("hot", 1), m.keep.On(own(i), 1))
 		}},
-		{name: "transactions to a slow kind", kind: "mill", counts: true, call: func(ctx context.Context, n *node.Node, i int) error {
+		{name: "transactions to a slow kind", kind: "mill", delivered: true, counts: true, call: func(ctx context.Context, n *node.Node, i int) error {
 			return ringactor.Transact(ctx, n, m.reap.On(own(i), 1), m.grind.On(own(i), 1))
 		}},
 		{name: "queries", kind: "season", oneKey: true, call: func(ctx context.Context, n *node.Node, i int) error {

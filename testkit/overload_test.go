@@ -105,6 +105,7 @@ type flood struct {
 	cost, timeout time.Duration
 	distance      time.Duration // one way
 	callers       int           // enough to keep the cluster busy
+	entries       int           // in flight, if the log is to be the bottleneck
 	factor        float64
 	capacity      float64 // calls a second
 	share         float64 // of the capacity that was answered during the spike
@@ -149,17 +150,17 @@ func newFlood(r *rand.Rand, s *testkit.Scenario) *flood {
 	}
 	f.mill = newMill(func() { f.w.Spend(f.cost) })
 	s.Kinds, s.For = f.kinds, time.Millisecond
-	f.distance, f.callers = 650*time.Microsecond, 16
+	f.distance, f.callers, f.entries = 650*time.Microsecond, 16, 1
 	if r.IntN(3) == 0 && s.MayBeDistant() {
-		f.distance, f.callers = 30*time.Millisecond, 32
+		f.distance, f.callers, f.entries = 30*time.Millisecond, 32, 8
 		f.timeout += time.Second
 	}
 	s.Net.Latency = testkit.Dist{Min: f.distance, Tail: 100 * time.Microsecond}
 	s.Disk.SyncLatency = testkit.Dist{Min: 3500 * time.Microsecond, Tail: 500 * time.Microsecond}
 	s.Configure = func(_ int, cfg *node.Config) { cfg.Raft.SnapshotThreshold = 10_000 }
 	s.Limits.Raft = func(c *raftactor.Config) {
-		if f.log { // One entry for each round trip. With two, the capacity depends on whether they happen to share a sync.
-			c.MaxSizePerMsg, c.MaxInflightMsgs = 1, 1
+		if f.log { // Between zones, one entry for each round trip. With two, the capacity depends on whether they happen to share a sync.
+			c.MaxSizePerMsg, c.MaxInflightMsgs = 1, f.entries
 		}
 	}
 	return f
@@ -276,12 +277,21 @@ func (f *flood) spike() {
 	f.w.RunFor(during / 2)
 
 	f.share = float64(f.spiked.answered) / during.Seconds() / f.capacity
-	f.require("the capacity is answered in time", f.share >= 0.85, "%.0f %%: %v", 100*f.share, &f.spiked)
+	f.require("the capacity is answered in time", f.share >= f.leastShare(), "%.0f %%: %v", 100*f.share, &f.spiked)
 	f.require("callers learn that they were refused", f.spiked.unknown <= (f.spiked.answered+f.spiked.refused)/10, "%v", &f.spiked)
 	f.require("accepted work advances", f.accepted >= shipped.answered && shipped.lastErr == nil, "%d messages have arrived: %v", f.accepted, &shipped)
 	f.require("others are served", quiet.lastErr == nil, "%v", &quiet)
 	f.require("a split ends", !f.splits || f.w.View().Table().KindPartition("mill", 0).GetModulus() > 1, "it is under way")
 	f.checkStatus()
+}
+
+// leastShare returns how much of the capacity must be answered during the spike. A long queue of prepares has one delivery
+// in flight, so its receiver idles for two round trips after every 300 ms.
+func (f *flood) leastShare() float64 {
+	if f.delivered && f.distance > time.Millisecond {
+		return 0.65
+	}
+	return 0.85
 }
 
 // bystander is a call that has its own share beside the flood.

@@ -13,8 +13,12 @@ import (
 )
 
 // searchInterval is how often a long queue is searched for late requests. It is well below the time that
-// an loadshedding.Line leaves for an answer.
+// a loadshedding.Line leaves for an answer.
 const searchInterval = 25 * time.Millisecond
+
+// retryCommits is the time, in commits, that a request needs to return to its router, come back, wait for a lock again,
+// and run a transaction over two partitions.
+const retryCommits = 10
 
 // pressure is the part of the server that sheds load: it refuses requests and prepares that have waited for too long,
 // and reports the overload.
@@ -23,6 +27,7 @@ const searchInterval = 25 * time.Millisecond
 // its number or its id, gets its stored answer instead.
 type pressure struct {
 	*shared
+	distance *distance
 
 	lines    [classes]loadshedding.Line
 	prepares map[turn.PrepareLine]*loadshedding.Line // review removes the lines that weren't used lately
@@ -53,12 +58,22 @@ func (p *pressure) judge(r *request, now time.Duration) {
 	r.Waited, r.Timeout = now-r.arrived, r.timeout
 	switch {
 	case r.Refusal != nil || !r.waitsForOthers():
-	case !p.lines[r.class].Admit(now, r.Waited, r.timeout):
-		r.Refusal = overloadreport.Refusal()
-		p.refused(r.Key, now)
+	case !p.lines[r.class].Admit(now, r.Waited, r.timeout), p.hasMissedLock(r):
+		p.refuse(r, now)
 	case r.patienceEnded && r.timeout < 2*lockPatience: // the key stayed locked, and the router will give up
 		p.report.Note(r.Key, now)
 	}
+}
+
+// hasMissedLock reports whether a request has waited for a lock in vain, and has no time for another attempt. Its
+// router doesn't know the distance, and would send it again so late that the outcome became unknown.
+func (p *pressure) hasMissedLock(r *request) bool {
+	return r.patienceEnded && p.distance.spansRegions() && r.timeout-r.Waited < retryCommits*p.distance.least
+}
+
+func (p *pressure) refuse(r *request, now time.Duration) {
+	r.Refusal = overloadreport.Refusal()
+	p.refused(r.Key, now)
 }
 
 // refuseLate refuses the requests whose time is running out in the middle of the queue, while their callers
@@ -74,8 +89,7 @@ func (p *pressure) refuseLate(keys *rotation, now time.Duration) {
 		if r.Refusal != nil || !r.waitsForOthers() || !p.lines[r.class].IsTooLate(now, now-r.arrived, r.timeout) {
 			return false
 		}
-		r.Refusal = overloadreport.Refusal()
-		p.refused(r.Key, now)
+		p.refuse(r, now)
 		return true
 	})
 }

@@ -119,7 +119,7 @@ func New(cfg Config) actor.Actor {
 	s.splits = splits{shared: c, waiting: &s.waiting, pipeline: &s.pipeline, clock: &s.clock, courier: &s.courier, activities: &s.activities, load: &s.load, stall: stall{shared: c}}
 	s.jobs = jobs{shared: c, waiting: &s.waiting, clock: &s.clock, splits: &s.splits}
 	s.locks = locks{shared: c, waiting: &s.waiting, waking: map[string]bool{}}
-	s.pressure = pressure{shared: c, prepares: map[turn.PrepareLine]*loadshedding.Line{}}
+	s.pressure = pressure{shared: c, distance: &s.pipeline.gathering.distance, prepares: map[turn.PrepareLine]*loadshedding.Line{}}
 	s.stages = stages{shared: c}
 	s.p.Jobs.Add(turn.Job{Needs: turn.NeedsLeader, Start: sweep{splits: &s.splits}})
 	s.load = load{shared: c}
