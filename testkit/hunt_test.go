@@ -52,7 +52,7 @@ func TestHunt(t *testing.T) {
 	t.Run("workflows", func(t *testing.T) { testkit.Run(t, workflowWorlds(0, 0)) })
 	t.Run("composed", func(t *testing.T) { testkit.Run(t, workflowWorlds(1, 0)) })
 	t.Run("endings", func(t *testing.T) { testkit.Run(t, workflowWorlds(1e-9, 0)) }) // none is composed
-	t.Run("rewinds", func(t *testing.T) { testkit.Run(t, workflowWorlds(0.5, 1)) })
+	t.Run("rewinds", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyVoyages, Parallel: true}) })
 	t.Run("transactions", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyTransactions, Parallel: true}) })
 	t.Run("decisions", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryLostDecisions}) })
 	t.Run("holds", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryLateHold}) })

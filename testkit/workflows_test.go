@@ -157,6 +157,10 @@ func (f *flows) start(w *testkit.World) {
 		w.Sometimes("workflows: a run logs", false)
 		w.OnWarning(operationBegins, f.noticeLine)
 	}
+	if f.rewinds {
+		w.Sometimes(rewindsRestored.counter(), false)
+		w.Sometimes(rewindsProgram.counter(), false)
+	}
 	f.playSide(f.period)
 	for i := range count {
 		plan := f.drawPlan(nil, 0)

@@ -44,8 +44,9 @@ const (
 	refusedNoChoice rewindCase = "is refused without a choice of id"
 )
 
+// rewindCases lists the cases that need neither a restore nor the random programs.
 var rewindCases = []rewindCase{
-	rewindsFailed, rewindsCompleted, rewindsOpen, rewindsUnderWay, rewindsSignal, rewindsRestored, rewindsProgram,
+	rewindsFailed, rewindsCompleted, rewindsOpen, rewindsUnderWay, rewindsSignal,
 	refusedUnnamed, refusedOpen, refusedUnknown, refusedChild, refusedUpdate, refusedStopped, refusedParent, refusedMismatch, refusedNoChoice,
 }
 
@@ -104,7 +105,7 @@ func (o *voyageOperator) obstacles(s voyageState, r rewindOrder) (all []obstacle
 
 func (o *voyageOperator) checkRefusal(before voyageState, r rewindOrder, obstacles []obstacle, refusal error) {
 	named := slices.IndexFunc(obstacles, func(x obstacle) bool { return strings.Contains(fmt.Sprint(refusal), x.word) })
-	mayLinger := r.To == string(legProbe) && strings.Contains(fmt.Sprint(refusal), r.To)
+	mayLinger := strings.Contains(fmt.Sprint(refusal), "may still take effect") // an earlier leader may still run an attempt
 	o.expect(rewindsRefused, ringactor.RefusalReason(refusal) == "not_rewindable" && (named >= 0 || mayLinger), "%+v returns %v, want one of %q", r, refusal, obstacles)
 	o.reach(obstacles[max(named, 0)].sort, named >= 0)
 	if !slices.ContainsFunc(obstacles, func(x obstacle) bool { return x.sort != refusedOpen }) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
+	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
 // This file has the operators who rewind voyages. Most of them wait until their run is at rest, so the model can say
@@ -35,6 +37,19 @@ type voyageRun struct {
 type rewindOrder struct {
 	workflow.Rewind
 	target int
+}
+
+// varyVoyages draws a world with nothing else in it, which is cheaper for a hunt. Its nodes disagree about the patch.
+func varyVoyages(r *rand.Rand, s *testkit.Scenario) {
+	varySums(r, s)
+	varyTiming(r, &s.Chaos)
+	shorten(r, s)
+	m := &voyageModel{voyageApp: newVoyageApp()}
+	s.Workload, s.KindsOf = testkit.Workload{}, func(id int) []ringactor.Kind { return m.kinds(id%2 == 0) }
+	s.Setup = func(w *testkit.World) {
+		m.play(newSideEra(w, s.For, nil))
+		w.Eventually(flowsSettle, 5*time.Minute, m.clients.settled)
+	}
 }
 
 func (m *voyageModel) play(e *sideEra) {
@@ -252,7 +267,7 @@ func (o *voyageOperator) rewind(before voyageState, r rewindOrder) {
 		return
 	}
 	o.job("previewing a rewind of", func(ctx context.Context, n *node.Node) (func(), error) {
-		preview, err := o.handle(n).PreviewRewind(ctx, r.Rewind) // it is refused while an attempt of the target may be running
+		preview, err := o.handle(n).PreviewRewind(ctx, r.Rewind) // it is refused while an earlier leader may still run an attempt
 		return func() {
 			o.checkPreview(before, r, preview)
 			o.expectUnchanged(before, func() { o.carryOut(before, r) })
