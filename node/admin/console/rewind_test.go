@@ -84,7 +84,7 @@ func TestRewindInBrowser(t *testing.T) {
 	u.become(shoptest.AdminToken)
 	u.click(".title button", "Rewind run")
 	u.shows(".preview", "In the way: step 1, the activity go.Mail")
-	u.lacks("dialog legend", "It has succeeded")
+	u.lacks("dialog legend", "has succeeded")
 	u.click("dialog [type=submit][aria-disabled]", "Rewind run") // it sends nothing, or checkErrors would see the refusal
 	u.look("rewind-refused", 390, "dark")
 	u.click("dialog label", "Mail (activity, 1 step)")

@@ -66,7 +66,7 @@ function targetField(draft) {
 function idField(draft) {
   const onchange = ({ target }) => Object.assign(draft, { idChoice: target.value, preview: null });
   const all = idChoices.map(([value, text]) => choice(text, { type: "radio", name: "id", value, checked: draft.idChoice === value, onchange }));
-  return draft.rewound?.Outcome === "succeeded" && choices("id", "It has succeeded. Under which id should it run again?", all);
+  return draft.rewound?.Outcome === "succeeded" && choices("id", `${nameOf(draft.target)} has succeeded. Under which id should it run again?`, all);
 }
 
 function effectsField(draft) {
