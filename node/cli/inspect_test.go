@@ -35,8 +35,11 @@ func stopTwoKeys(t *testing.T, shop *shoptest.Shop, expect func(line string, wan
 	expect("purge order --all --keep-reminders", 0, "kind order is purged")
 	expect("get order KEY", 0, "every     1h0m0s")
 
+	if _, stderr, exit := run(t, "runs", "erase", "order", "ping"); exit == 0 || !strings.Contains(stderr, "no workflow") {
+		t.Errorf("erasing an actor as a run: exit code %d: %s", exit, stderr)
+	}
 	expect("erase order ping", 0, `key "ping" is erased`)
-	if left := expect("export order", 0) + expect("history order ping", 0); strings.Contains(left, "serves again") {
+	if left := expect("export order - --prefix ping", 0) + expect("history order ping", 0); strings.Contains(left, "serves again") {
 		t.Errorf("the erasure has left %s", left)
 	}
 }
