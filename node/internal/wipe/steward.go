@@ -39,6 +39,9 @@ func newSteward(l *local) steward {
 func (s *steward) review(ctx context.Context, marks map[string]string) error {
 	unnoted := s.noteErasures(ctx, marks)
 	n, _, err := s.cluster.stale().note(ctx)
+	if err == nil && n.owedSince() == 0 { // the wiper would rest, but the local copy may be older than its news
+		n, _, err = s.cluster.note(ctx)
+	}
 	if err != nil {
 		return err
 	}

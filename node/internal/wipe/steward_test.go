@@ -104,3 +104,22 @@ func TestRoundEndsAfterAPassWithoutWork(t *testing.T) {
 		t.Errorf("the marks %v of a deleted kind are left: %v", left, err)
 	}
 }
+
+// A node that returns may get its news through another node's replica of the metadata, while its own still catches up.
+func TestReviewFindsAWipeThatTheLocalCopyLacks(t *testing.T) {
+	current, lagging, system := inMemory(), inMemory(), live.NewSystem()
+	if _, err := current.Begin(t.Context(), time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	cluster := current
+	cluster.Read = func(ctx context.Context, q *consensus.Query) (*consensus.Answer, error) {
+		if q.GetStale() {
+			return lagging.Read(ctx, q)
+		}
+		return current.Read(ctx, q)
+	}
+	s := newSteward(&local{Config: Config{Within: time.Hour}, system: system, log: system.Log(), cluster: cluster})
+	if err := s.review(t.Context(), nil); err != nil || !s.note.isOpen() {
+		t.Errorf("the review finds %+v, want the open round: %v", s.note, err)
+	}
+}
