@@ -702,6 +702,40 @@ paths:
         '409': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
+  /v1/kinds/{name}/erase/{key}:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      description: The name of a kind.
+      schema: {type: string}
+    - name: key
+      in: path
+      required: true
+      description: 'At most 1,024 bytes of UTF-8, percent-encoded: a slash is %2F.'
+      schema: {type: string, maxLength: 1024, minLength: 1}
+    post:
+      operationId: eraseKey
+      summary: Make all that is stored for a key or a run unreadable.
+      description: Repeat the request while the answer has next. The key need not exist. A run must have ended.
+      parameters:
+      - name: after
+        in: query
+        description: The field next of the previous answer.
+        schema: {type: string}
+      responses:
+        '200':
+          description: How far the erasure has got.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Erasing'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/kinds/{name}/events:
     parameters:
     - name: name
@@ -3224,6 +3258,36 @@ paths:
         '401': {$ref: '#/components/responses/Error'}
         '403': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
+  /v1/wipe:
+    get:
+      operationId: getWipe
+      summary: Whether erased data may still be in files, and what its wipe waits for.
+      responses:
+        '200':
+          description: The status.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/WipeStatus'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+    post:
+      operationId: beginWipe
+      summary: Remove erased data from the files of all nodes now.
+      responses:
+        '200':
+          description: The wipe has begun. It is over once the field finished of GET /v1/wipe reaches the field begun of this answer.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/WipeStatus'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
 components:
   securitySchemes:
     bearer: {description: 'The content of admin.token_file, if that is configured.', scheme: bearer, type: http}
@@ -3474,6 +3538,12 @@ components:
       additionalProperties: false
       type: object
       description: ElectLeader chooses the leader of a topic's partition.
+    Erasing:
+      properties:
+        waits_for: {type: string, description: '`waits_for` says in words what holds the erasure up, if anything does.'}
+        next: {$ref: '#/components/schemas/Next'}
+      type: object
+      description: Erasing says how far the erasure of a key has got. It is complete if there is no `next`.
     Error:
       properties:
         code:
@@ -3673,6 +3743,8 @@ components:
           - topic_replica_behind
           - overloaded
           - node_slow
+          - queries_failing
+          - wipe_overdue
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -5179,6 +5251,32 @@ components:
       additionalProperties: false
       type: object
       description: UpdateTopic lists the settings of a topic to change. Absence keeps a setting.
+    WipeStatus:
+      properties:
+        begun: {type: integer, minimum: 0, description: '`begun` is the number of the latest wipe, or 0. A wipe covers all erasures before its beginning.'}
+        finished: {type: integer, minimum: 0, description: '`finished` is the number of the latest wipe that has finished, or 0. It includes the work of all earlier wipes.'}
+        finished_at: {type: string, format: date-time}
+        owed_since: {type: string, format: date-time, description: '`owed_since` is the time of the oldest erasure, or request for a wipe, that no finished wipe covers.'}
+        running: {type: boolean, description: '`running` says that a wipe is under way.'}
+        nodes:
+          items: {$ref: '#/components/schemas/WipingNode'}
+          type: array
+          description: '`nodes` lists the nodes that the running wipe waits for.'
+        awaits_point: {type: boolean, description: '`awaits_point` says that all nodes have wiped their files, and only a new restore point is missing.'}
+        last_point: {type: integer, minimum: 0, description: '`last_point` is the last restore point that may contain what the finished wipe has removed, or 0.'}
+        last_point_expires: {type: string, format: date-time, description: '`last_point_expires` is about when that point will be deleted, if the cluster keeps running and writing points. It is missing if the cluster no longer takes backups.'}
+      type: object
+      required: [begun, finished, running]
+      description: WipeStatus says whether erased data may still be in the files of the cluster.
+    WipingNode:
+      properties:
+        id: {type: integer, minimum: 0}
+        waits: {type: string, description: '`waits` says why.'}
+        unreachable: {type: boolean, description: '`unreachable` says that the node is dead or has left. It wipes its files when it returns.'}
+        needs_operator: {type: boolean, description: '`needs_operator` says that only files are left which the node doesn''t delete by itself, such as an archive.'}
+      type: object
+      required: [id, waits]
+      description: WipingNode is a node that hasn't finished its part of a wipe.
     ZoneNote:
       properties:
         reason: {type: string, description: '`reason` is "depends_on_zone", "zone_missing" or "preference_unmet".'}

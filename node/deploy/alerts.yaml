@@ -425,6 +425,24 @@ groups:
           description: Other nodes do its work. If one of them fails, writes wait for the slow node.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvennodeslow
 
+      - alert: RivvenQueriesFailing
+        expr: max by (job) (rivven_health_findings{cause="queries_failing"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A workflow can't replay runs for their queries
+          description: The deployed function doesn't match their journals, as after the rollback of a patch.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenqueriesfailing
+
+      - alert: RivvenWipeOverdue
+        expr: max by (job) (rivven_health_findings{cause="wipe_overdue"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Erased data has not left all files in time
+          description: The data can't be read through the cluster, but it may still be on a disk.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenwipeoverdue
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck
