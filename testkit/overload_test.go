@@ -252,7 +252,7 @@ func (f *flood) calm() {
 
 func (f *flood) burst() {
 	var got floodResult
-	for range int(0.75 * f.capacity * f.timeout.Seconds()) {
+	for range int(0.75 * f.busyShare() * f.capacity * f.timeout.Seconds()) {
 		f.send(&got, f.enter, 0, nil)
 	}
 	f.drain()
@@ -263,6 +263,9 @@ func (f *flood) spike() {
 	during := f.timeout + 9*time.Second
 	if f.kind == "" { // there is no finding to wait for
 		during = 5 * time.Second
+	}
+	if f.splits && f.spansRegions() { // each step of the split waits for a commit
+		during *= 3
 	}
 	var shipped, quiet floodResult
 	f.offer(&f.spiked, f.enter, f.factor*f.capacity, during, 0)
@@ -277,7 +280,7 @@ func (f *flood) spike() {
 	f.w.RunFor(during / 2)
 
 	f.share = float64(f.spiked.answered) / during.Seconds() / f.capacity
-	f.require("the capacity is answered in time", f.share >= f.leastShare(), "%.0f %%: %v", 100*f.share, &f.spiked)
+	f.require("the capacity is answered in time", f.share >= 0.85*f.busyShare(), "%.0f %%: %v", 100*f.share, &f.spiked)
 	f.require("callers learn that they were refused", f.spiked.unknown <= (f.spiked.answered+f.spiked.refused)/10, "%v", &f.spiked)
 	f.require("accepted work advances", f.accepted >= shipped.answered && shipped.lastErr == nil, "%d messages have arrived: %v", f.accepted, &shipped)
 	f.require("others are served", quiet.lastErr == nil, "%v", &quiet)
@@ -285,13 +288,15 @@ func (f *flood) spike() {
 	f.checkStatus()
 }
 
-// leastShare returns how much of the capacity must be answered during the spike. A long queue of prepares has one delivery
-// in flight, so its receiver idles for two round trips after every 300 ms.
-func (f *flood) leastShare() float64 {
-	if f.delivered && f.distance > time.Millisecond {
-		return 0.65
+func (f *flood) spansRegions() bool { return f.distance > time.Millisecond }
+
+// busyShare returns for how much of the time the bottleneck can work off a backlog. A long queue of prepares has one
+// delivery in flight, so between regions its receiver idles for two round trips after every 300 ms.
+func (f *flood) busyShare() float64 {
+	if f.delivered && f.spansRegions() {
+		return 0.75
 	}
-	return 0.85
+	return 1
 }
 
 // bystander is a call that has its own share beside the flood.
