@@ -29,6 +29,9 @@ const erasedText = "the key was erased"
 // answerErased replaces the answer to a request that has taken effect.
 var answerErased = protocol.NewFailed(partition.CodeRejected, erasures.Reason, "the request took effect, but its answer was erased")
 
+// answerUnknown replaces an answer that may have been of another key. Its caller must not take it for a rejection.
+var answerUnknown = protocol.NewFailed(partition.CodeUnknownOutcome, "", "the request's answer was lost in an erasure during an upgrade")
+
 // removeRecords removes the next records of the key, and reports whether none is left. Each step starts again with the
 // first table, because messages and results still arrive. Removing from one table only adds to those after it.
 func (e *eraser) removeRecords() bool {
@@ -119,6 +122,9 @@ func (e *eraser) blankSessions() bool {
 			continue
 		}
 		blank := blanked(a.GetReply())
+		if a.GetKeyHash() == 0 && blank.GetFailed() == answerErased {
+			blank.Failed = answerUnknown
+		}
 		if proto.Equal(blank, a.GetReply()) {
 			continue
 		}
@@ -136,7 +142,7 @@ func blanked(r *protocol.Reply) *protocol.Reply {
 		return protocol.NewFailed(f.GetCode(), f.GetReason(), erasedText)
 	}
 	switch message := r.GetMessage(); {
-	case message.MessageIs((*protocol.Deferred)(nil)), proto.Equal(r.GetFailed(), answerErased):
+	case message.MessageIs((*protocol.Deferred)(nil)), proto.Equal(r.GetFailed(), answerErased), proto.Equal(r.GetFailed(), answerUnknown):
 		return r
 	case r.GetFailed() != nil:
 		return &protocol.Reply{Number: r.GetNumber(), Failed: withoutText(r.GetFailed())}

@@ -290,7 +290,8 @@ func TestAnErasureBlanksOnlyTheAnswersThatMayBeOfItsKey(t *testing.T) {
 		for node, incarnation := range map[uint64]uint64{2: 1, 4: 2, 5: 2} {
 			fixture.WantCode(t, c.fromRouter(b, node, incarnation, "other", "kept"), 0)
 		}
-		if !isErased(c.fromRouter(b, 3, 1, "k", secret)) || !isErased(c.fromRouter(b, 6, 1, "k", secret)) || b.Changes() {
+		fixture.WantCode(t, c.fromRouter(b, 6, 1, "k", secret), partition.CodeUnknownOutcome)
+		if !isErased(c.fromRouter(b, 3, 1, "k", secret)) || b.Changes() {
 			t.Errorf("a repeated request has kept its answer, or has run again: %v", b.Entry)
 		}
 	})
