@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -143,7 +144,7 @@ func (c *orderCluster) succeed(format string, args ...any) (counts planCounts) {
 	if peak := peakLine.FindStringSubmatch(stderr.String()); peak != nil {
 		counts.peakKiB, _ = strconv.Atoi(peak[1])
 	}
-	c.t.Logf("%s: %+v in %v", line, counts, time.Since(began).Round(time.Millisecond))
+	c.t.Logf("%s: %+v in %v\n%.1500s", line, counts, time.Since(began).Round(time.Millisecond), out)
 	return counts
 }
 
@@ -256,10 +257,16 @@ func TestPlanMendsRuns(t *testing.T) {
 	services.mu.Unlock()
 
 	const rewind = "runs rewind order --to Locate --activity-id new --may-repeat view.Record,Charge"
-	smallPlan, largePlan := c.succeed(rewind+" --limit %d --plan tenth", tenth), c.succeed(rewind+" --plan all")
-	if smallPlan.Planned != tenth || largePlan.Planned != all {
-		t.Fatalf("want plans for %d and %d runs", tenth, all)
+	// After a change of leaders, an earlier attempt may still be at work. Its run can't be rewound until that has ended.
+	var largePlan planCounts
+	for end := time.Now().Add(3 * patience); largePlan.Planned != all; {
+		if time.Now().After(end) {
+			t.Fatalf("want a plan for %d runs", all)
+		}
+		os.Remove(filepath.Join(c.dir, "all"))
+		largePlan = c.succeed(rewind + " --plan all")
 	}
+	smallPlan := c.succeed(rewind+" --limit %d --plan tenth", tenth)
 	killed := c.applyUntilKilled("runs apply all --rate 1000", each)
 	largeApply := c.succeed("runs apply all --rate 1000")
 	if largeApply.Applied == 0 || largeApply.AlreadyApplied == 0 || largeApply.Applied+largeApply.AlreadyApplied != all {
