@@ -46,6 +46,10 @@ func TestStatusSaysWhatARecoveryLeavesToDo(t *testing.T) {
 	expect("repair accept", 0)
 	awaitStatus(client.CauseUniqueStale.ExitCode())
 	expect("status", client.CauseUniqueStale.ExitCode(), "indexes rebuild user name")
+	if err := ringactor.Erase(t.Context(), shop.Node, users.Kind, "u"); ringactor.RefusalReason(err) != "not_erasable" {
+		t.Errorf("erasing with a stale unique index: %v", err)
+	}
 	expect("indexes rebuild user name", 0)
 	awaitStatus(0)
+	expect("kinds erase user u", 0)
 }

@@ -7,15 +7,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/internal/status/repairnotes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
-
-// repairMargin is how long after a repair a partition's first transaction, or the declaration of a unique
-// index, still counts as older than the repair. Clocks differ, and an emptied partition declares its indexes again.
-const repairMargin = 24 * time.Hour
 
 // tornProblem reports a repair of a kind with which this partition may have shared transactions. The partition can't
 // tell which transactions took effect only in part, because the repaired partition has forgotten them.
@@ -33,7 +30,7 @@ func (f *findings) tornProblem(tx *store.Tx) actors.Problem {
 		}
 		seen[other] = true
 		repair := notes.Last(other, directory.Kind(other).ID)
-		if notes.NeedsAccepting(repair) && transactions.MayPredate(tx, repair.At.Add(repairMargin).UnixMilli()) {
+		if notes.NeedsAccepting(repair) && transactions.MayPredate(tx, repair.At.Add(views.RepairMargin).UnixMilli()) {
 			p.Message = fmt.Sprintf("kind %s was repaired or recovered at %s, so transactions may have taken effect at only some of their keys", other, repair.At.Format(time.RFC3339))
 			p.NextStep = `check the totals that your app relies on and correct them, then run "rivven-node repair accept"`
 			break
@@ -42,21 +39,11 @@ func (f *findings) tornProblem(tx *store.Tx) actors.Problem {
 	return p
 }
 
-// staleUniqueProblem reports a unique index that needs a rebuild, because a repair may have rolled back the kind's
-// keys or the records of who owns which value.
 func (f *findings) staleUniqueProblem(tx *store.Tx) actors.Problem {
-	p, directory, kind := actors.Problem{Cause: finding.UniqueStale.Cause}, f.p.Directory(), f.p.Group.Kind
-	notes := repairnotes.Notes(directory.Config)
-	for d := range unique.Declared(tx) {
-		for _, repaired := range []string{kind, unique.Kind} {
-			repair := notes.Last(repaired, directory.Kind(repaired).ID)
-			if !d.GetRetired() && notes.NeedsRebuild(repair, kind, d.GetIndex()) && d.GetSinceMs() < repair.At.Add(repairMargin).UnixMilli() {
-				p.Message = fmt.Sprintf("kind %s was repaired or recovered at %s, so the unique index %q may allow duplicates and refuse values that are free",
-					repaired, repair.At.Format(time.RFC3339), d.GetIndex())
-				p.NextStep = fmt.Sprintf(`decide any transactions that are in doubt, then run "rivven-node indexes rebuild %s %s"`, kind, d.GetIndex())
-				return p
-			}
-		}
+	p, kind := actors.Problem{Cause: finding.UniqueStale.Cause}, f.p.Group.Kind
+	if index, why := views.StaleUnique(tx, f.p.Directory(), kind); index != "" {
+		p.Message = fmt.Sprintf("%s, so the unique index %q may allow duplicates and refuse values that are free", why, index)
+		p.NextStep = fmt.Sprintf(`decide any transactions that are in doubt, then run "rivven-node indexes rebuild %s %s"`, kind, index)
 	}
 	return p
 }

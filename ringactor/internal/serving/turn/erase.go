@@ -53,7 +53,7 @@ func (op *operator) erase(m *protocol.Erase) (*protocol.Erasing, error) {
 	case old == nil && erasures.Table.Len(op.tx) >= erasures.Max:
 		return nil, protocol.Failedf(partition.CodeBusy, "the partition is erasing %d keys, which is the limit: try again later", erasures.Max).AsError()
 	}
-	if waitsFor, err := op.checkRun(x); err != nil || waitsFor != "" {
+	if waitsFor, err := op.checkErasable(x); err != nil || waitsFor != "" {
 		return &protocol.Erasing{WaitsFor: waitsFor}, err
 	}
 	erasures.Table.Put(op.tx, x)
@@ -65,7 +65,17 @@ func (b *builder) ownsErased(x *erasures.Erasure) bool {
 	return x.GetOtherKind() == "" && b.base.Share.Owns(x.GetKey())
 }
 
-// checkRun refuses to erase a workflow's key that is still at work. It returns a text if the erasure can't begin yet.
+// checkErasable refuses an erasure that would leave something behind. It returns a text if the erasure can't begin yet.
+func (op *operator) checkErasable(x *erasures.Erasure) (waitsFor string, _ error) {
+	kind := op.p.Group.Kind
+	if index, why := views.StaleUnique(op.tx, op.p.Directory(), kind); index != "" {
+		text := fmt.Sprintf(`%s, so the key may own unique values that it doesn't know of: first run "rivven-node indexes rebuild %s %s"`, why, kind, index)
+		return "", protocol.NewFailed(partition.CodeRefused, "not_erasable", text).AsError()
+	}
+	return op.checkRun(x)
+}
+
+// checkRun refuses to erase a workflow's key that is still at work.
 func (op *operator) checkRun(x *erasures.Erasure) (waitsFor string, _ error) {
 	if !op.hasRuns() || !op.ownsErased(x) {
 		return "", nil
