@@ -90,5 +90,5 @@ func (n *Node) takes(p *Partition) bool {
 	if p.Hosts != nil && !slices.Contains(p.Hosts, n.ID) {
 		return false
 	}
-	return n.State == client.StateAlive && n.Registered && !n.Drains && n.Weight > 0 && (!p.Runners || slices.Contains(n.Kinds, p.Name))
+	return n.up() && n.Registered && !n.Drains && n.Weight > 0 && (!p.Runners || slices.Contains(n.Kinds, p.Name))
 }
