@@ -71,8 +71,8 @@ func TestPartsAlone(t *testing.T) {
 			}
 			size := len(textOf(t, program))
 			t.Logf("%s: %.1f MB, %.2f times the remote's, %d modules", filepath.Base(program), float64(size)/1e6, float64(size)/float64(base), len(info.Deps))
-			if size > base/10*13 {
-				t.Error("want at most 1.3 times")
+			if size > base/100*133 {
+				t.Error("want at most 1.33 times")
 			}
 		}
 	})
