@@ -5,7 +5,7 @@
 // which includes carriage returns. It also ignores a "#" before a line, so an operator can leave a run out, while a
 // line that got lost still counts as damage. Any other text after a "#" is a comment.
 //
-// The checksum detects accidents. It is no signature, because whoever may apply a plan may also make one.
+// The checksum only detects accidental damage. Plans aren't signed, because an admin who can apply a plan can also write one.
 package runplan
 
 import (

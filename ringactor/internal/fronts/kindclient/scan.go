@@ -39,7 +39,7 @@ func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*protoco
 	}
 }
 
-// pageReader returns a [PageReader] that reads in the background. A request that nobody waits for ends at its timeout.
+// pageReader returns a [PageReader] that reads in the background. If the scan stops early, its open requests end at their timeout at the latest.
 func (k Kind) pageReader(ctx context.Context) PageReader {
 	return func(index uint32, m *protocol.ReadKeys) func() (*protocol.KeyPage, error) {
 		return live.Ahead(k.system, func() (*protocol.KeyPage, error) { return Read[*protocol.KeyPage](ctx, k, index, m) })

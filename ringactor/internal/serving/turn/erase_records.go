@@ -57,7 +57,8 @@ func each[R store.Record](s *step, all iter.Seq[R], remove func(R)) bool {
 	return true
 }
 
-// removeKept removes an incoming message, an activity or a dead letter, and tells whoever waits for it.
+// removeKept removes an incoming message, an activity or a dead letter. If that is a call, an inquiry or a
+// transaction's prepare, its sender gets an answer.
 func (e *eraser) removeKept(it *messages.Pending) {
 	op := e.op
 	op.remove(it)

@@ -175,7 +175,7 @@ func (x *Hop) ForLock(at int32) *Hop {
 	return kept
 }
 
-// Answer returns the reply for whoever began a committed transaction. sort selects the first step's answer, the last
+// Answer returns the reply to the caller of a committed transaction. sort selects the first step's answer, the last
 // step's, or the [Results] of all steps that the caller has named.
 func (x *Hop) Answer(sort Origin_Answer) *anypb.Any {
 	switch sort {
