@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -85,7 +86,12 @@ func TestNetworkWithOneLinkCut(t *testing.T) {
 	inNamespace(t, func(n *network) {
 		n.form(hostsIPv4)
 		leader := n.leader(n.members[0])
-		other := n.members[leader.id%3]
+		// Requests need a relay only if one end of the link leads their partition. In a new cluster, the
+		// third node may still lead all of them.
+		other, third := n.members[leader.id%3], n.members[(leader.id+1)%3]
+		if n.countersLedBy(third) > n.countersLedBy(other) {
+			other = third
+		}
 		pair := fmt.Sprintf("{ %s, %s }", leader.host, other.host)
 		n.drop("input", "ip saddr "+pair+" ip daddr "+pair)
 		n.serves(n.members...)
@@ -96,6 +102,32 @@ func TestNetworkWithOneLinkCut(t *testing.T) {
 			t.Error("no message was relayed")
 		}
 	})
+}
+
+// countersLedBy returns how many partitions of the kind "counter" a node leads.
+func (n *network) countersLedBy(m *member) (led int) {
+	api := m.client()
+	n.until("the node says what it leads", patience, func(ctx context.Context) error {
+		node, err := api.Raft(ctx)
+		if err != nil {
+			return err
+		}
+		led = 0
+		for _, name := range node.Groups {
+			if !strings.HasPrefix(name, "counter.") {
+				continue
+			}
+			group, err := api.Group(name).Status(ctx)
+			if err != nil {
+				return err
+			}
+			if int(group.Leader) == m.id {
+				led++
+			}
+		}
+		return nil
+	})
+	return led
 }
 
 // The connections have found an MTU of 1500 when a tunnel takes the route over.
