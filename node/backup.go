@@ -8,8 +8,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logretention"
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
-	"github.com/hupe1980/rivven-cluster/internal/backups/retention"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 )
 
@@ -83,7 +83,7 @@ func (o *options) schedule(cfg Config) (s *backup.Schedule, err error) {
 
 func (r *root) spawnBackup(ctx actor.Context) error {
 	opts := r.node.opts
-	r.node.system.Extensions.Register(retention.New(opts.backups != nil))
+	r.node.system.Extensions.Register(logretention.New(opts.backups != nil))
 	return r.spawn(ctx, backup.Props(backup.Config{
 		NodeID: r.node.cfg.ID, Store: r.node.Store(), Group: opts.group, HoldsMetadata: opts.components.ring, ClusterID: r.node.ClusterID, Schedule: opts.backups,
 	}), nil, backup.Name)

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/internal/capacity"
 	"github.com/hupe1980/rivven-cluster/node/internal/datadir"
-	"github.com/hupe1980/rivven-cluster/node/internal/states"
+	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
@@ -28,7 +28,7 @@ func openFiles(cfg Config, env actors.Env, m actors.Metrics) (Storage, error) {
 	store := dir.Store
 	s := Storage{Store: store, budgets: budgets, Generations: dir.Generations, KnownMembers: dir.KnownMembers, ResetKey: dir.ResetKey}
 	s.dataDir = os.DirFS(cfg.DataDir)
-	s.Files, err = states.Open(dir.Snapshots, logstore.GroupsWithState(store), budgets.with(cfg).pages(), m)
+	s.Files, err = statewiring.Open(dir.Snapshots, logstore.GroupsWithState(store), budgets.with(cfg).pages(), m)
 	if err == nil {
 		s.crashNotes, err = openCrashFile(filepath.Join(cfg.DataDir, "crash-notes"), env)
 	}

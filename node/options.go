@@ -18,7 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
-	"github.com/hupe1980/rivven-cluster/node/internal/states"
+	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -140,7 +140,7 @@ func WithStorage(open func(Config, actors.Env) (Storage, error)) Option {
 			s, err := open(cfg, env)
 			if simulated, ok := s.Files.(simulatedFiles); ok {
 				disk, cache := simulated.StateDisk()
-				s.Files, s.budgets.cache = states.With(s.Files, disk, m), cache
+				s.Files, s.budgets.cache = statewiring.With(s.Files, disk, m), cache
 			}
 			if simulated, ok := s.Generations.(interface{ CrashNotes() crashes.File }); ok { // that of the test kit
 				s.crashNotes = simulated.CrashNotes()

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/backups/retention"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logretention"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/raftactor/guard"
@@ -68,7 +68,7 @@ type groupState struct {
 
 	ofKind      bool               // the group is a partition
 	checkpoints *checkpoint.Handle // nil unless its state may be on disk
-	retention   *retention.Logs    // nil outside of a node
+	retention   *logretention.Logs // nil outside of a node
 
 	applier *actor.PID // the state machine's actor
 	// applying is the highest index that was given to the applier, applied the highest whose result came back.

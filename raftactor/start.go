@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/internal/backups/retention"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logretention"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/text/groupname"
@@ -30,7 +30,7 @@ import (
 
 func (g *group) start(ctx actor.Context) {
 	s := actors.Of(ctx)
-	g.retention = retention.Of(ctx.ActorSystem())
+	g.retention = logretention.Of(ctx.ActorSystem())
 	g.env, g.low, g.mailbox = s.Env(), lowered.Of(s.ActorSystem), actors.MailboxOf(ctx)
 	g.log = s.Log().Named("raft").With(zap.String("group", g.cfg.Group))
 	if _, g.ofKind = groupname.Parse(g.cfg.Group); g.ofKind {

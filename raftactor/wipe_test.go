@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/backups/retention"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logretention"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 )
 
@@ -66,7 +66,7 @@ func TestBusyLeaderIsWipedWhileAFollowerIsBehind(t *testing.T) {
 }
 
 func TestWipeWaitsOnlyForABackupThatIsReadingTheLog(t *testing.T) {
-	w, logs := cluster(t, 703, 1), retention.New(true)
+	w, logs := cluster(t, 703, 1), logretention.New(true)
 	n := w.leader()
 	n.crash()
 	n.start(nil, func(*Config) { n.sys.Extensions.Register(logs) })

@@ -5,24 +5,24 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/gateway"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/inspect"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindadmin"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 )
 
 // Inspect opens a durable kind for the admin API. Apps don't need it, and its result may change in
 // any release: they have [Scan], and the methods of package node/client.
-func Inspect(ctx context.Context, n Node, kind string) (inspect.Kind, error) {
-	return inspect.Open(ctx, n.System(), kind)
+func Inspect(ctx context.Context, n Node, kind string) (kindadmin.Kind, error) {
+	return kindadmin.Open(ctx, n.System(), kind)
 }
 
 // InspectedKind is the result of [Inspect], and may change with it. Apps don't need it.
-type InspectedKind = inspect.Kind
+type InspectedKind = kindadmin.Kind
 
 // InspectLimits is [Inspect] for the cluster's limits.
-func InspectLimits(n Node) inspect.Limits { return inspect.Limits{System: n.System()} }
+func InspectLimits(n Node) kindadmin.Limits { return kindadmin.Limits{System: n.System()} }
 
 // InspectSaved is [Inspect] for a partition in a backup. k is the zero Kind if the program lacks the kind.
-func InspectSaved(k Kind) *inspect.Saved { return inspect.NewSaved(k.settings) }
+func InspectSaved(k Kind) *kindadmin.Saved { return kindadmin.NewSaved(k.settings) }
 
 // AsWorkflow is for package workflow, and apps don't need it.
 func AsWorkflow(w settings.Workflow) KindOption {

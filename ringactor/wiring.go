@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/manager"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/activityrunner"
 )
 
 // Tags of a member that are registered with its node.
@@ -83,7 +83,7 @@ func (r *Reconfigure) Settings() (replicationFactor int, failoverGrace, replacem
 
 // DrainAttempts is for package node, which sends it to [actors.NameAttempts] while it drains.
 // Apps don't need it.
-type DrainAttempts = attempts.Drain
+type DrainAttempts = activityrunner.Drain
 
 // EnsureDefaults sets the fields that are zero to their defaults.
 func (c *Config) EnsureDefaults() {

@@ -1,4 +1,4 @@
-// Package deploy_test checks the files with which operators run nodes. Those for Kubernetes are checked by the module in the folder check.
+// Package deploy_test checks the files with which operators run nodes. Those for Kubernetes are checked by the module in the folder kubetest.
 package deploy_test
 
 import (

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
-	"github.com/hupe1980/rivven-cluster/node/internal/states"
+	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -126,7 +126,7 @@ func (s *dataDirectory) planWith(now time.Time, exports []string) (*Plan, *layou
 // dataDirectory is the open data directory of a stopped node.
 type dataDirectory struct {
 	store logstore.Store
-	files *states.Files
+	files *statewiring.Files
 	// bases has the snapshot that the plan chose for each group. Choosing it reads the whole state.
 	bases map[string]*logstore.SnapshotRef
 
@@ -148,7 +148,7 @@ func openDataDirectory(dir string, nodeID uint64, now time.Time) (*dataDirectory
 	if err != nil {
 		return nil, err
 	}
-	files, err := states.Open(filepath.Join(dir, SnapshotsDirectory), store.Groups(), 0, actors.NoMetrics)
+	files, err := statewiring.Open(filepath.Join(dir, SnapshotsDirectory), store.Groups(), 0, actors.NoMetrics)
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}

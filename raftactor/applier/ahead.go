@@ -5,7 +5,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/fetch"
+	"github.com/hupe1980/rivven-cluster/internal/disk/prefetch"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
@@ -22,7 +22,7 @@ const (
 // ahead fetches the records that the next entries will read. A leader has read them for its turns. A
 // follower has not, and with one read at a time it would fall ever further behind.
 type ahead struct {
-	pool fetch.Pool
+	pool prefetch.Pool
 	// entries correspond to the first entries in the applier's queue, across its batches.
 	entries []*upcoming
 	reads   int // of these entries
@@ -37,7 +37,7 @@ type upcoming struct {
 
 // lookAhead starts the reads of further entries in the queue.
 func (a *applier) lookAhead(ctx actor.Context) {
-	machine, ok := a.machine.(fetch.Machine)
+	machine, ok := a.machine.(prefetch.Machine)
 	if !ok || a.checkpoints.base == nil {
 		return
 	}
@@ -75,7 +75,7 @@ func (a *applier) commandOfPeer(e *raftpb.Entry) proto.Message {
 	return command
 }
 
-func (h *ahead) add(ctx actor.Context, machine fetch.Machine, command proto.Message) {
+func (h *ahead) add(ctx actor.Context, machine prefetch.Machine, command proto.Message) {
 	u := &upcoming{command: command}
 	if h.entries = append(h.entries, u); command == nil {
 		return

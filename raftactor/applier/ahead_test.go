@@ -16,7 +16,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/disk/fetch"
+	"github.com/hupe1980/rivven-cluster/internal/disk/prefetch"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 	"github.com/hupe1980/rivven-cluster/testkit/world"
@@ -41,7 +41,7 @@ func keysOf(command proto.Message) []string {
 	return strings.Fields(command.(*wrapperspb.StringValue).GetValue())
 }
 
-func (m *coldMachine) ColdReads(command proto.Message) (reads []fetch.Read) {
+func (m *coldMachine) ColdReads(command proto.Message) (reads []prefetch.Read) {
 	for _, key := range keysOf(command) {
 		reads = append(reads, func() {
 			if key == "damaged" {

@@ -15,8 +15,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
-	"github.com/hupe1980/rivven-cluster/internal/disk/fetch"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/disk/prefetch"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/answers"
@@ -59,7 +59,7 @@ type applier struct {
 // machine, and evicted counts client sessions that are forgotten before they expire.
 func Spawn(ctx actor.Context, group string, files snapshots.Reader, log logstore.Reader, machine func() consensus.Machine, evicted actors.Counter) *actor.PID {
 	props := actor.PropsFromProducer(func() actor.Actor {
-		return &applier{group: group, files: files, log: log, factory: machine, evicted: evicted, ahead: ahead{pool: fetch.Pool{Width: fetchWidth}}}
+		return &applier{group: group, files: files, log: log, factory: machine, evicted: evicted, ahead: ahead{pool: prefetch.Pool{Width: fetchWidth}}}
 	}, actors.Named(actors.RaftName(group)+"/apply"))
 	pid, err := ctx.SpawnNamed(props, "apply")
 	if err != nil {
@@ -70,7 +70,7 @@ func Spawn(ctx actor.Context, group string, files snapshots.Reader, log logstore
 
 func (a *applier) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
-	case *fetch.Done:
+	case *prefetch.Done:
 		a.ahead.pool.Finish(ctx, m)
 	case *Begin, *Restore, *Batch, *AnswerQueries, *Capture, *Settle, *Verify:
 		a.queue = append(a.queue, m)

@@ -9,7 +9,7 @@ package durable
 import (
 	entry "github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	replica "github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	holds "github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	backupholds "github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	keystates "github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
@@ -33,19 +33,19 @@ const (
 type Entry = entry.Entry
 type Clock = entry.Clock
 
-// Symbols defined in public import of ringactor/internal/state/holds/command.proto.
+// Symbols defined in public import of ringactor/internal/state/backupholds/command.proto.
 
-type Hold_Step = holds.Hold_Step
+type Hold_Step = backupholds.Hold_Step
 
-const Hold_STEP_BEGIN = holds.Hold_STEP_BEGIN
-const Hold_STEP_RENEW = holds.Hold_STEP_RENEW
-const Hold_STEP_END = holds.Hold_STEP_END
+const Hold_STEP_BEGIN = backupholds.Hold_STEP_BEGIN
+const Hold_STEP_RENEW = backupholds.Hold_STEP_RENEW
+const Hold_STEP_END = backupholds.Hold_STEP_END
 
-var Hold_Step_name = holds.Hold_Step_name
-var Hold_Step_value = holds.Hold_Step_value
+var Hold_Step_name = backupholds.Hold_Step_name
+var Hold_Step_value = backupholds.Hold_Step_value
 
-type Hold = holds.Hold
-type Held = holds.Held
+type Hold = backupholds.Hold
+type Held = backupholds.Held
 
 // Symbols defined in public import of ringactor/internal/state/keystates/keystates.proto.
 
@@ -84,7 +84,7 @@ var File_ringactor_durable_durable_proto protoreflect.FileDescriptor
 
 const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\n" +
-	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a0ringactor/internal/replication/entry/entry.proto\x1a,ringactor/internal/state/holds/command.proto\x1a2ringactor/internal/state/keystates/keystates.proto\x1a/ringactor/internal/wire/protocol/requests.proto\x1a2ringactor/internal/state/reminders/reminders.proto\x1a4ringactor/internal/replication/replica/replica.proto\x1a4ringactor/internal/state/requestids/requestids.proto\x1a0ringactor/internal/state/sessions/sessions.protoB6Z4github.com/hupe1980/rivven-cluster/ringactor/durableP\x00P\x01P\x02P\x03P\x04P\x05P\x06P\ab\x06proto3"
+	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a0ringactor/internal/replication/entry/entry.proto\x1a2ringactor/internal/state/backupholds/command.proto\x1a2ringactor/internal/state/keystates/keystates.proto\x1a/ringactor/internal/wire/protocol/requests.proto\x1a2ringactor/internal/state/reminders/reminders.proto\x1a4ringactor/internal/replication/replica/replica.proto\x1a4ringactor/internal/state/requestids/requestids.proto\x1a0ringactor/internal/state/sessions/sessions.protoB6Z4github.com/hupe1980/rivven-cluster/ringactor/durableP\x00P\x01P\x02P\x03P\x04P\x05P\x06P\ab\x06proto3"
 
 var file_ringactor_durable_durable_proto_goTypes = []any{}
 var file_ringactor_durable_durable_proto_depIdxs = []int32{

@@ -31,7 +31,7 @@ var exempt = []string{
 	"raftactor/logstore/storetest/**",                                                                                        // tests stores that do real I/O
 	"ringactor/internal/replication/fixture/**",                                                                              // keeps the states of tests in real files
 	"testkit/run.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
-	"ringactor/internal/fronts/gateway/**", "ringactor/internal/fronts/inspect/**", "internal/web/sse/**", "internal/web/origin/**", "internal/web/stopping/**", "internal/web/connlimit/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
+	"ringactor/internal/fronts/gateway/**", "ringactor/internal/fronts/kindadmin/**", "internal/web/sse/**", "internal/web/origin/**", "internal/web/stopping/**", "internal/web/connlimit/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
 	"internal/process/program/build.go",                                           // simulations don't use the build
 	"ringactor/typed_schema.go",                                                   // a helper for tests, which keeps a file
 	"testkit/await/**",                                                            // tests of goroutines wait with it

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/backups/retention"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logretention"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -21,7 +21,7 @@ import (
 // file, or writes it from a checkpoint. The open file stays readable when the group replaces it with a newer snapshot.
 type reader struct {
 	store raftactor.NodeStorage
-	logs  *retention.Logs
+	logs  *logretention.Logs
 	key   transferKey
 
 	rebuilt *rebuilt // nil unless the file is still to be written from it

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/backups/retention"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logretention"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
@@ -28,7 +28,7 @@ type rebuilt struct {
 	replayer *applier.Replayer
 }
 
-func beginRebuild(store raftactor.NodeStorage, logs *retention.Logs, group string) (*rebuilt, error) {
+func beginRebuild(store raftactor.NodeStorage, logs *logretention.Logs, group string) (*rebuilt, error) {
 	r := &rebuilt{log: store.Reader, release: logs.Keep(group), machine: new(durable.Replica).NewMachine()}
 	if err := r.open(store.Files, store.Reader.State(group).Snapshot); err != nil {
 		r.close()

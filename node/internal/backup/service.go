@@ -12,7 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/backups/retention"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logretention"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -58,7 +58,7 @@ type service struct {
 	backups   map[uint64]*actor.PID
 	transfers map[transferKey]*transfer
 	pinned    int // transfers that belong to a cut
-	logs      *retention.Logs
+	logs      *logretention.Logs
 	scheduler *actor.PID // nil without a schedule
 	newID     func() uint64
 	refused   actors.Counter
@@ -80,7 +80,7 @@ func (s *service) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		metrics := actors.Of(ctx).Metrics()
-		s.logs = retention.Of(ctx.ActorSystem())
+		s.logs = logretention.Of(ctx.ActorSystem())
 		s.newID = actors.EnvOf(ctx).Rand("backups").Uint64
 		s.refused = metrics.Counter("rivven_backup_refused_total", "Backups and transfers that were refused, because too many ran.")
 		s.sent = metrics.Counter("rivven_backup_read_bytes_total", "Bytes of this node's snapshots that were read for backups.")

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/internal/pointstate"
-	"github.com/hupe1980/rivven-cluster/node/internal/states"
+	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -68,7 +68,7 @@ func (p *Point) withBench(ctx context.Context, use func(*bench) error) (err erro
 		return command.Usage("%w: choose another --temp-dir", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	files, err := states.Open(filepath.Join(dir, "states"), nil, cacheBytes, actors.NoMetrics)
+	files, err := statewiring.Open(filepath.Join(dir, "states"), nil, cacheBytes, actors.NoMetrics)
 	if err != nil {
 		return err
 	}

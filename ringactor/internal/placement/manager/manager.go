@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/topicapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/observer"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
@@ -174,7 +174,7 @@ func (m *manager) start(ctx actor.Context) {
 		m.cfg.Membership = sys.NewLocalPID(actors.NameSwim)
 	}
 	if slices.ContainsFunc(m.cfg.Kinds, func(k Kind) bool { return k.Type == metadata.KindDurable }) {
-		ctx.Spawn(attempts.KeeperProps(&m.groups.opened.cluster.Attempts))
+		ctx.Spawn(activityrunner.KeeperProps(&m.groups.opened.cluster.Attempts))
 	}
 	m.startAgents(ctx)
 	m.onTick(ctx)

@@ -1,9 +1,9 @@
 package entry
 
 import (
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
@@ -83,7 +83,7 @@ func (x *Change) ApplyTo(tx *store.Tx) {
 	case *Change_DropEvents:
 		events.Drop(tx, c.DropEvents)
 	case *Change_EndHold:
-		holds.End(tx, c.EndHold)
+		backupholds.End(tx, c.EndHold)
 	case *Change_RemoveEvent:
 		events.Remove(tx, c.RemoveEvent)
 	case *Change_Inherit:

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
@@ -91,13 +91,13 @@ func (s *State) applyRecords(e *entry.Entry) {
 // ApplyHold returns the state after a command with which a backup begins, renews or ends a hold on messages. The
 // command bypasses the leader's server, so ApplyHold changes State.Last: entries that the server has computed without
 // knowing of the command are then refused as stale.
-func (s State) ApplyHold(m *holds.Hold) (State, *holds.Held) {
-	held := &holds.Held{Lasted: true}
-	if m.GetStep() == holds.Hold_STEP_END {
+func (s State) ApplyHold(m *backupholds.Hold) (State, *backupholds.Held) {
+	held := &backupholds.Held{Lasted: true}
+	if m.GetStep() == backupholds.Hold_STEP_END {
 		held.Digest = s.Digest()
 	}
-	if !holds.Apply(&s.tables, m) {
-		return s, &holds.Held{}
+	if !backupholds.Apply(&s.tables, m) {
+		return s, &backupholds.Held{}
 	}
 	s.Last = xxhash.Sum64(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, s.Last), m.GetId())) | 1
 	return s, held
@@ -108,8 +108,8 @@ func Check(command proto.Message) error {
 	switch c := command.(type) {
 	case *entry.Entry:
 		return entry.Check(c)
-	case *holds.Hold:
-		if c.GetId() == 0 || c.GetStep() < holds.Hold_STEP_BEGIN || c.GetStep() > holds.Hold_STEP_END || consensus.HasUnknownFields(c) {
+	case *backupholds.Hold:
+		if c.GetId() == 0 || c.GetStep() < backupholds.Hold_STEP_BEGIN || c.GetStep() > backupholds.Hold_STEP_END || consensus.HasUnknownFields(c) {
 			return entry.Invalid("the hold has id %x and step %d, or fields that this version doesn't know", c.GetId(), c.GetStep())
 		}
 		return nil

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
@@ -53,16 +53,16 @@ func (e *Effects) Events(key string, after uint64) iter.Seq[*events.Event] {
 }
 
 // HoldCount returns the number of holds that backups have put on the partition's messages.
-func (e *Effects) HoldCount() int { return holds.Table.Len(e.tx()) }
+func (e *Effects) HoldCount() int { return backupholds.Table.Len(e.tx()) }
 
 // Holds iterates over the holds that backups have put on the partition's messages.
-func (e *Effects) Holds() iter.Seq[*holds.Active] { return holds.All(e.tx()) }
+func (e *Effects) Holds() iter.Seq[*backupholds.Active] { return backupholds.All(e.tx()) }
 
 // Hold returns the backup's hold with the given id, or nil.
-func (e *Effects) Hold(id uint64) *holds.Active { return holds.Get(e.tx(), id) }
+func (e *Effects) Hold(id uint64) *backupholds.Active { return backupholds.Get(e.tx(), id) }
 
 // SameHolds reports whether another state is under the same holds of backups, renewed equally often.
-func (e *Effects) SameHolds(other *Effects) bool { return holds.Same(e.tx(), other.tx()) }
+func (e *Effects) SameHolds(other *Effects) bool { return backupholds.Same(e.tx(), other.tx()) }
 
 // Last returns the highest number that was given to a message, an activity or an event.
 func (e *Effects) Last() uint64 { return epochs.Last.Get(e.tx()) }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
@@ -35,7 +35,7 @@ var (
 
 func (m *machine) Apply(e consensus.Entry) (proto.Message, error) {
 	results, isEntry := e.Command.(*entry.Entry)
-	hold, isHold := e.Command.(*holds.Hold)
+	hold, isHold := e.Command.(*backupholds.Hold)
 	if !isEntry && !isHold {
 		return nil, entry.Invalid("%T is not a command of a partition", e.Command)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
@@ -70,7 +70,7 @@ func (o *outline) Restore(r io.Reader) error {
 	var s State
 	end := &SnapshotEnd{}
 	err = in.Each(end, func(kind byte, payload []byte) error {
-		if kind != holds.Table.Kind() {
+		if kind != backupholds.Table.Kind() {
 			return nil
 		}
 		return s.tables.Load(kind, payload)

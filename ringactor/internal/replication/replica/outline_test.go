@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
@@ -40,7 +40,7 @@ func FuzzOutline(f *testing.F) {
 		if err != nil {
 			f.Fatal(err)
 		}
-		state, _ = state.ApplyHold(&holds.Hold{Id: 1})
+		state, _ = state.ApplyHold(&backupholds.Hold{Id: 1})
 		var held bytes.Buffer
 		if _, err := state.WriteTo(&held); err != nil {
 			f.Fatal(err)
@@ -79,13 +79,13 @@ func withChecksum(snapshot []byte) []byte {
 // sampleLog has holds, which end in both ways, the steps of a split, and a stale entry.
 func sampleLog(f *testing.F) (log []byte) {
 	for _, command := range []proto.Message{
-		&holds.Hold{Id: 1, Step: holds.Hold_STEP_RENEW},
+		&backupholds.Hold{Id: 1, Step: backupholds.Hold_STEP_RENEW},
 		&entry.Entry{Id: 11, TimeMs: 5000, Keys: []*keystates.Key{{Key: "k", State: []byte{8, 1}}}},
 		&entry.Entry{Id: 16, Records: []*store.Change{fixture.Put(fixture.Notes, "k", "text")}},
-		&holds.Hold{Id: 2},
+		&backupholds.Hold{Id: 2},
 		&entry.Entry{Id: 12, Effects: []*entry.Change{entry.EndHold(2)}},
-		&holds.Hold{Id: 2, Step: holds.Hold_STEP_RENEW},
-		&holds.Hold{Id: 1, Step: holds.Hold_STEP_END},
+		&backupholds.Hold{Id: 2, Step: backupholds.Hold_STEP_RENEW},
+		&backupholds.Hold{Id: 1, Step: backupholds.Hold_STEP_END},
 		&entry.Entry{Id: 13, Share: &keymap.Share{Attempt: 1, SealedFor: 7}},
 		&entry.Entry{Id: 14, Base: 11, Share: &keymap.Share{Attempt: 2}},
 		&entry.Entry{Id: 15, Share: &keymap.Share{Modulus: 2, Sweeps: true}, Parts: []*entry.Entry{{Keys: []*keystates.Key{{Key: "k"}}}}},
@@ -95,7 +95,7 @@ func sampleLog(f *testing.F) (log []byte) {
 			f.Fatal(err)
 		}
 		header := byte(len(encoded)) << 1
-		if _, isHold := command.(*holds.Hold); isHold {
+		if _, isHold := command.(*backupholds.Hold); isHold {
 			header |= 1
 		}
 		log = append(append(log, header), encoded...)
@@ -109,7 +109,7 @@ func commandsOf(log []byte) (commands []proto.Message) {
 	for len(log) > 0 {
 		var command proto.Message = &entry.Entry{}
 		if log[0]&1 != 0 {
-			command = &holds.Hold{}
+			command = &backupholds.Hold{}
 		}
 		end := min(1+int(log[0]>>1), len(log))
 		if proto.Unmarshal(log[1:end], command) == nil && replica.Check(command) == nil {
@@ -151,7 +151,7 @@ func (o *outlined) apply(t *testing.T, index uint64, command proto.Message) {
 	want, wantErr := o.machine.Apply(e)
 	got, err := o.outline.Apply(e)
 	for _, result := range []proto.Message{got, want} {
-		if held, ok := result.(*holds.Held); ok {
+		if held, ok := result.(*backupholds.Held); ok {
 			held.Digest = 0 // an outline lacks the records that make it up
 		}
 	}
@@ -175,8 +175,8 @@ func (o *outlined) compare(t *testing.T, after string, index uint64, err error) 
 	if got.Last != want.Last || o.timeMs != want.TimeMs || !proto.Equal(share, want.Share) || (o.share == nil) != (want.Share == nil) {
 		t.Fatalf("after %s the outline has entry %x, time %d and share %v, want %x, %d and %v", after, got.Last, o.timeMs, share, want.Last, want.TimeMs, want.Share)
 	}
-	if !holds.Same(got.Tx(), want.Tx()) {
-		t.Fatalf("after %s the outline has the holds %v, want %v", after, slices.Collect(holds.All(got.Tx())), slices.Collect(holds.All(want.Tx())))
+	if !backupholds.Same(got.Tx(), want.Tx()) {
+		t.Fatalf("after %s the outline has the holds %v, want %v", after, slices.Collect(backupholds.All(got.Tx())), slices.Collect(backupholds.All(want.Tx())))
 	}
 	// After entries, used stays true when the records are deleted. Parts come only with a share.
 	has := keystates.Table.Len(want.Tx())+reminders.Table.Len(want.Tx()) > 0 || items.TotalsOf(want.Tx()) != nil || want.Tx().Totals() != nil

@@ -3,7 +3,7 @@ package replica
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/fetch"
+	"github.com/hupe1980/rivven-cluster/internal/disk/prefetch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
@@ -12,12 +12,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-var _ fetch.Machine = (*machine)(nil)
+var _ prefetch.Machine = (*machine)(nil)
 
 // ColdReads returns the disk reads for the records that an entry names, so that they can run before it is applied.
 // Records that the entry removes without naming them, such as expired ids and cleared items, are read only while it is
 // applied, also on the leader.
-func (m *machine) ColdReads(command proto.Message) []fetch.Read {
+func (m *machine) ColdReads(command proto.Message) []prefetch.Read {
 	e, ok := command.(*entry.Entry)
 	if !ok || m.replica.offers.has(e) { // the leader's server has already read these records
 		return nil

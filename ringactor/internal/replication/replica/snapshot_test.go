@@ -13,9 +13,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
@@ -90,7 +90,7 @@ func TestGoldenSnapshotWithEffects(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	state, _ = state.ApplyHold(&holds.Hold{Id: 8, ClusterId: "c", Group: "g"})
+	state, _ = state.ApplyHold(&backupholds.Hold{Id: 8, ClusterId: "c", Group: "g"})
 	var got bytes.Buffer
 	if _, err := state.WriteTo(&got); err != nil {
 		t.Fatal(err)

@@ -14,8 +14,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
@@ -27,7 +27,7 @@ func workState(t *testing.T) replica.State {
 		Name: "line-3", Awaited: 5, Tenant: "acme", NeedsRoom: true, DueMs: 900,
 	}
 	fork := new(store.Tx).Fork()
-	replies.Table.Put(fork, &replies.OpenRequest{Key: "stock", Id: []byte("id"), IdIsRandom: true, Nonce: 9, Request: call})
+	deferredreplies.Table.Put(fork, &deferredreplies.OpenRequest{Key: "stock", Id: []byte("id"), IdIsRandom: true, Nonce: 9, Request: call})
 	awaited.Table.Put(fork, &awaited.Awaited{
 		Key: "stock", Name: "draft", Id: 6, OtherKind: "model", OtherKey: "m", Message: message, SinceMs: 1, DeadlineMs: 2000, Cancelled: true, Progress: message,
 	})
@@ -47,7 +47,7 @@ func TestTheRecordsOfLongWorkKeepTheirFormat(t *testing.T) {
 	}
 	state, err := replica.ReadState(bytes.NewReader(golden))
 	fixture.Must(t, err)
-	if replies.ByToken(state.Tx(), "stock", "AAAAAAAAAAlpZA") == nil {
+	if deferredreplies.ByToken(state.Tx(), "stock", "AAAAAAAAAAlpZA") == nil {
 		t.Error("a stored token doesn't find its request")
 	}
 	if deadlines, waiting := maps.Collect(awaited.Deadlines(state.Tx())), maps.Collect(messages.Scheduled(state.Tx(), messages.RoomLane)); awaited.KeyAt(deadlines[2000]) != "stock" || waiting[7] != 900 {
@@ -104,9 +104,9 @@ func TestThePolicyOfAnActivityKeepsItsFormat(t *testing.T) {
 
 func TestAPostponedMessageKeepsItsFormat(t *testing.T) {
 	const golden = "\x0a\x01a\x12\x02id\x30\x03\x3a\x06follow"
-	open := &replies.OpenRequest{}
+	open := &deferredreplies.OpenRequest{}
 	fixture.Must(t, open.UnmarshalVT([]byte(golden)))
-	want := &replies.OpenRequest{Key: "a", Id: []byte("id"), Order: 3, Label: "follow"}
+	want := &deferredreplies.OpenRequest{Key: "a", Id: []byte("id"), Order: 3, Label: "follow"}
 	if written, _ := want.MarshalVT(); !proto.Equal(open, want) || !open.IsPostponed() || string(written) != golden {
 		t.Errorf("the record reads as %v, and is written as %q", open, written)
 	}

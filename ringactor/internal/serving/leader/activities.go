@@ -11,7 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
@@ -38,7 +38,7 @@ type activities struct {
 	lanes   map[string]*lane
 	scanned uint64 // the highest record number that scan has seen
 	// own contains the attempts that this server has started, until their function returns or the keeper gets them.
-	own      map[*attempts.Running]*attempt
+	own      map[*activityrunner.Running]*attempt
 	takeover takeover
 	strays   *strays // nil until the server serves in a term
 	// lingering contains the attempts on other nodes whose activity has ended. They still count against the activity's
@@ -57,7 +57,7 @@ type attempt struct {
 	activity *messages.Pending
 	lane     *lane
 
-	running *attempts.Running // nil if a keeper runs the attempt under a lease
+	running *activityrunner.Running // nil if a keeper runs the attempt under a lease
 	began   time.Time
 	ended   bool // the outcome is queued for a log entry
 
@@ -177,7 +177,7 @@ func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pendi
 	l.count(it, 1)
 }
 
-func (x *activities) onReturned(ctx actor.Context, m *attempts.Returned) {
+func (x *activities) onReturned(ctx actor.Context, m *activityrunner.Returned) {
 	a := x.own[m.Running]
 	if a == nil { // the keeper has adopted the attempt, or this actor has restarted
 		return
@@ -244,7 +244,7 @@ func (x *activities) close(a *attempt) {
 		return
 	}
 	if x.serving && !a.returned && x.env.Boot() < a.leaseEnd && messages.Get(x.replica.State().Tx(), a.activity.GetNumber()) == nil {
-		x.lingering.add(x.shared, a, attempts.HandoverPatience) // its next report is refused
+		x.lingering.add(x.shared, a, activityrunner.HandoverPatience) // its next report is refused
 		return
 	}
 	a.lane.count(a.activity, -1)
@@ -258,7 +258,7 @@ func (x *activities) check(ctx actor.Context) {
 		case a.running == nil && now >= a.leaseEnd:
 			x.release(a.activity.GetNumber())
 		case a.running != nil && a.running.IsOverdue(now):
-			x.endAttempt(ctx, a, attempts.Overrun)
+			x.endAttempt(ctx, a, activityrunner.Overrun)
 		case x.serving && messages.Get(x.replica.State().Tx(), a.activity.GetNumber()) == nil: // removed by an entry whose outcome was unknown
 			x.close(a)
 		}

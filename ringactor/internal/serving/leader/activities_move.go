@@ -7,7 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
@@ -17,7 +17,7 @@ import (
 // A planned move of keys doesn't cancel their attempts. The old server hands its own attempts to the node's keeper,
 // and sends its successor a list of these and of all attempts that already run under a lease. The successor starts
 // nothing before it has that list, so no activity runs twice and Concurrency holds throughout. If the list doesn't
-// come, the reports of the attempts themselves arrive within attempts.HandoverPatience.
+// come, the reports of the attempts themselves arrive within activityrunner.HandoverPatience.
 
 // takeover is a new leader's wait for its predecessor's list of running attempts. The zero value doesn't wait.
 type takeover struct {
@@ -33,7 +33,7 @@ func (x *activities) canMove() bool {
 // transfer or a split.
 func (x *activities) expectHandover(term uint64) {
 	if x.canMove() {
-		x.takeover = takeover{term, x.env.Boot() + attempts.HandoverPatience}
+		x.takeover = takeover{term, x.env.Boot() + activityrunner.HandoverPatience}
 	}
 }
 
@@ -71,7 +71,7 @@ func (x *activities) Claim(it *messages.Pending, id uint64) bool {
 	if a.id != id || a.ended {
 		return false
 	}
-	a.leaseEnd = x.env.Boot() + attempts.Lease
+	a.leaseEnd = x.env.Boot() + activityrunner.Lease
 	return true
 }
 
@@ -82,7 +82,7 @@ func (x *activities) handOver(ctx actor.Context, to uint32, term uint64, moves f
 		return
 	}
 	keeper, canMove := x.cluster.Attempts.Keeper(), x.canMove()
-	adopt, list := &attempts.Adopt{Kind: x.p.Group.Kind}, &protocol.Handover{Term: term, Strays: x.straysToHandOver()}
+	adopt, list := &activityrunner.Adopt{Kind: x.p.Group.Kind}, &protocol.Handover{Term: term, Strays: x.straysToHandOver()}
 	for _, a := range inOrder(x.open) {
 		if !moves(a.activity.GetKey()) {
 			continue
@@ -101,7 +101,7 @@ func (x *activities) handOver(ctx actor.Context, to uint32, term uint64, moves f
 	}
 	// A list that may lack some attempts must not end the successor's wait.
 	if x.env.Boot() >= x.takeover.until && len(x.lingering) == 0 && x.course().Phase != split.Filling {
-		adopt.Handover = &protocol.ToPartition{Kind: x.p.Directory().Kind(adopt.Kind), Partition: to, Request: list, Timeout: attempts.HandoverPatience}
+		adopt.Handover = &protocol.ToPartition{Kind: x.p.Directory().Kind(adopt.Kind), Partition: to, Request: list, Timeout: activityrunner.HandoverPatience}
 	}
 	ctx.Send(keeper, adopt)
 }

@@ -4,7 +4,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
@@ -35,7 +35,7 @@ func (x *activities) admit(ctx actor.Context, l *lane, it *messages.Pending) (ru
 // setAside stops running an activity that is suspected of crashing processes, until an operator decides. A placeholder
 // attempt keeps it from starting before that is committed.
 func (x *activities) setAside(l *lane, it *messages.Pending) {
-	a := &attempt{activity: it, lane: l, ended: true, returned: true, leaseEnd: x.env.Boot() + attempts.Lease}
+	a := &attempt{activity: it, lane: l, ended: true, returned: true, leaseEnd: x.env.Boot() + activityrunner.Lease}
 	x.open[it.GetNumber()] = a
 	l.count(it, 1)
 	x.queueOutcome(a, turn.Outcome{Failed: failedSuspected, SetAside: true})

@@ -3,7 +3,7 @@ package leader
 import (
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
@@ -46,7 +46,7 @@ func (x *activities) takeStrays(m *protocol.Strays) {
 // Running returns an activity's current attempt, and how much longer that attempt or any unknown one may still run. It
 // implements turn.Attempts.
 func (x *activities) Running(it *messages.Pending) (r turn.Running) {
-	now, longest := x.env.Boot(), attempts.Longest(x.p.Settings.ActivityFor(it).Timeout)
+	now, longest := x.env.Boot(), activityrunner.Longest(x.p.Settings.ActivityFor(it).Timeout)
 	if it.GetNumber() <= x.strays.last {
 		r.StraysLeft = max(x.strays.since+longest-now, 0)
 	}

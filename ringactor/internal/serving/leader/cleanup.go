@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
@@ -66,18 +66,18 @@ func (c *cleanup) checkEvents(nowMs int64) {
 
 // expiredHolds returns the ids of the backup holds that were not renewed in time, or came with a restored backup.
 func (c *cleanup) expiredHolds() (ids []uint64) {
-	if !holds.Any(c.head.Tx()) {
+	if !backupholds.Any(c.head.Tx()) {
 		c.holds = nil
 		return nil
 	}
 	now, seen := c.env.Boot(), map[uint64]seenHold{}
-	for h := range holds.All(c.head.Tx()) {
+	for h := range backupholds.All(c.head.Tx()) {
 		since := c.holds[h.GetId()]
 		if since.renewals != h.GetRenewals() {
 			since = seenHold{h.GetRenewals(), now}
 		}
 		seen[h.GetId()] = since
-		if h.GetOrigin() != c.p.Origin || now-since.at >= c.p.Low.Duration(lowered.HoldLifetime, holds.Lifetime) {
+		if h.GetOrigin() != c.p.Origin || now-since.at >= c.p.Low.Duration(lowered.HoldLifetime, backupholds.Lifetime) {
 			ids = append(ids, h.GetId())
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
@@ -19,7 +19,7 @@ type Cluster struct {
 	ID string
 
 	// Attempts tracks the activity attempts of all partitions on the node.
-	Attempts attempts.Node
+	Attempts activityrunner.Node
 
 	blocked   blockedCalls
 	decoding  atomic.Int64 // see turn.Partition

@@ -14,8 +14,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
@@ -362,7 +362,7 @@ func (c *courier) confirmDelay() time.Duration {
 // untilRemoval returns the time until confirmed messages are to be removed from the outbox. It returns false if there
 // are none, or if a backup's hold forbids removing them.
 func (c *courier) untilRemoval() (time.Duration, bool) {
-	if c.routing == nil || len(c.confirmed) == 0 || holds.Any(c.head.Tx()) {
+	if c.routing == nil || len(c.confirmed) == 0 || backupholds.Any(c.head.Tx()) {
 		return 0, false
 	}
 	return c.confirmedAt + c.confirmDelay() - c.env.Boot(), true

@@ -12,8 +12,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
@@ -44,18 +44,18 @@ func TestIDsOfAnIdlePartitionExpire(t *testing.T) {
 
 func TestHoldExpiresUnlessItIsRenewed(t *testing.T) {
 	s := newSolo(t, options{Handler: add})
-	hold := func(step holds.Hold_Step) bool {
-		held, _ := s.machine.Apply(consensus.Entry{Term: 1, Command: &holds.Hold{Id: 9, Group: testGroup.Name(), Step: step}})
-		return held.(*holds.Held).GetLasted()
+	hold := func(step backupholds.Hold_Step) bool {
+		held, _ := s.machine.Apply(consensus.Entry{Term: 1, Command: &backupholds.Hold{Id: 9, Group: testGroup.Name(), Step: step}})
+		return held.(*backupholds.Held).GetLasted()
 	}
-	hold(holds.Hold_STEP_BEGIN)
+	hold(backupholds.Hold_STEP_BEGIN)
 	for i := range int64(4) {
 		s.expect("k", "", 1, i+1)
-		if s.RunFor(holds.Lifetime - time.Second); !hold(holds.Hold_STEP_RENEW) {
+		if s.RunFor(backupholds.Lifetime - time.Second); !hold(backupholds.Hold_STEP_RENEW) {
 			t.Fatal("the hold has ended early")
 		}
 	}
-	if s.RunFor(holds.Lifetime + 2*renewInterval); hold(holds.Hold_STEP_END) {
+	if s.RunFor(backupholds.Lifetime + 2*renewInterval); hold(backupholds.Hold_STEP_END) {
 		t.Error("the hold has not expired")
 	}
 }

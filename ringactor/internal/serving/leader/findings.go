@@ -13,13 +13,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
@@ -273,7 +273,7 @@ func (f *findings) countPending(tx *store.Tx) {
 		counts = append(counts, messages.UsageOf(tx, place).Count)
 	}
 	entries, marks := indexes.Count(tx)
-	for i, count := range append(counts, replies.Table.Len(tx), awaited.Table.Len(tx), pauses.Table.Len(tx), history.Table.Len(tx), entries, marks, transactions.Locks.Len(tx), erasures.Table.Len(tx)) {
+	for i, count := range append(counts, deferredreplies.Table.Len(tx), awaited.Table.Len(tx), pauses.Table.Len(tx), history.Table.Len(tx), entries, marks, transactions.Locks.Len(tx), erasures.Table.Len(tx)) {
 		if count != f.counted[i] {
 			f.cluster.count(f.p.Group.Kind, i, count-f.counted[i], f.metrics.pending[i].Set)
 			f.counted[i] = count

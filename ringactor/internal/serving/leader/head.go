@@ -3,7 +3,7 @@ package leader
 import (
 	"errors"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 )
 
 var errHoldsChanged = errors.New("a hold has begun or ended")
@@ -32,5 +32,5 @@ func (p *pipeline) followCheckpoint() {
 // which leaves the head out of date. While entries are in flight, the server learns that from their refusal instead.
 func (p *pipeline) missesHold() bool {
 	applied, head := p.replica.State().Tx(), p.head.Tx()
-	return p.serving && len(p.inFlight)+p.holdsInFlight == 0 && (holds.Any(applied) || holds.Any(head)) && !holds.Same(applied, head)
+	return p.serving && len(p.inFlight)+p.holdsInFlight == 0 && (backupholds.Any(applied) || backupholds.Any(head)) && !backupholds.Same(applied, head)
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 )
 
 // proposeHold proposes the hold of a backup between two entries, and passes the group's answer on.
@@ -15,7 +15,7 @@ import (
 // split, whose new partition has already received them. Here the hold is applied to the leader's working state at the
 // same place as in the log, so later entries build on it. If the hold isn't committed, they are refused like all
 // entries with a wrong base.
-func (p *pipeline) proposeHold(ctx actor.Context, m *holds.Hold) {
+func (p *pipeline) proposeHold(ctx actor.Context, m *backupholds.Hold) {
 	sender, resets, inHead := ctx.Sender(), p.resets, p.serving && replica.Check(m) == nil
 	if inHead {
 		p.head, _ = p.head.ApplyHold(m)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/disk/fetch"
+	"github.com/hupe1980/rivven-cluster/internal/disk/prefetch"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
@@ -18,10 +18,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/status/serving"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -99,7 +99,7 @@ func New(cfg Config) actor.Actor {
 		shared: c, waiting: &s.waiting, load: &s.load, pressure: &s.pressure, byNode: map[uint64]*router{}, searches: map[uint64]*actor.PID{},
 		maxOpen: cmp.Or(cfg.MaxOpen, 8192), maxBytes: cmp.Or(cfg.MaxOpenBytes, 64<<20),
 	}
-	s.waiting = waiting{shared: c, pool: fetch.Pool{Width: fetchersMax}}
+	s.waiting = waiting{shared: c, pool: prefetch.Pool{Width: fetchersMax}}
 	s.pipeline = pipeline{
 		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, cleanup: &s.cleanup, splits: &s.splits,
 		activities: &s.activities, room: &s.room, load: &s.load, findings: &s.findings, watcher: &s.watcher, screen: &s.screen,
@@ -113,7 +113,7 @@ func New(cfg Config) actor.Actor {
 	s.deadlines = deadlines{shared: c, waiting: &s.waiting, queued: map[string]bool{}}
 	s.activities = activities{
 		shared: c, waiting: &s.waiting, load: &s.load, findings: &s.findings,
-		open: map[uint64]*attempt{}, own: map[*attempts.Running]*attempt{}, lanes: map[string]*lane{},
+		open: map[uint64]*attempt{}, own: map[*activityrunner.Running]*attempt{}, lanes: map[string]*lane{},
 	}
 	s.cleanup = cleanup{shared: c, clock: &s.clock, routers: &s.routers}
 	s.splits = splits{shared: c, waiting: &s.waiting, pipeline: &s.pipeline, clock: &s.clock, courier: &s.courier, activities: &s.activities, load: &s.load, stall: stall{shared: c}}
@@ -194,7 +194,7 @@ func (s *server) dispatch(ctx actor.Context) {
 		if requests, ok := m.Message.(*protocol.Requests); ok && m.Peer != nil {
 			s.receive(ctx, m.Peer.NodeID, requests)
 		}
-	case *fetch.Done:
+	case *prefetch.Done:
 		s.waiting.pool.Finish(ctx, m)
 		s.pipeline.flush(ctx)
 	case *gathered:
@@ -203,7 +203,7 @@ func (s *server) dispatch(ctx actor.Context) {
 		s.pipeline.onResume(ctx)
 	case *readsConfirmed:
 		s.onReadsConfirmed(ctx, m)
-	case *holds.Hold:
+	case *backupholds.Hold:
 		s.pipeline.proposeHold(ctx, m)
 
 	// Work that needs no request.
@@ -220,7 +220,7 @@ func (s *server) dispatch(ctx actor.Context) {
 		s.courier.onPauseEnded(ctx, m)
 	case *permitsReady:
 		s.advance(ctx)
-	case *attempts.Returned:
+	case *activityrunner.Returned:
 		s.activities.onReturned(ctx, m)
 	case *pollAgain:
 		s.clock.onPollAgain(ctx, m)

@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -111,7 +111,7 @@ func (s *splits) holdsBack(ctx actor.Context) bool {
 // yieldToHold resumes the requests that are paused for the end of a split, if a backup's hold arrives. Copying goes on
 // under a hold, but the split can't finish.
 func (s *splits) yieldToHold() {
-	if f := s.filler; f != nil && f.Step() == split.Closing && holds.Any(s.head.Tx()) {
+	if f := s.filler; f != nil && f.Step() == split.Closing && backupholds.Any(s.head.Tx()) {
 		f.Reopen()
 		s.endPause()
 	}
@@ -170,7 +170,7 @@ func (s *splits) makeFill(ctx actor.Context, f *filler) {
 func (s *splits) close(ctx actor.Context, f *filler) {
 	switch now := s.env.Boot(); {
 	case f.asking || !f.mayClose:
-	case holds.Any(s.head.Tx()): // a backup could otherwise have a sealed parent, and a child that lacks records
+	case backupholds.Any(s.head.Tx()): // a backup could otherwise have a sealed parent, and a child that lacks records
 	case now < f.reachedUntil:
 		f.Close(s.head.Tx())
 		f.closesUntil, s.pausedAt = now+f.patience, now

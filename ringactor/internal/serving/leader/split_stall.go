@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 )
 
 // A split is stuck if it has no room, has made no progress for splitPatience, or has begun its copy
@@ -79,7 +79,7 @@ func (st *stall) whyStuck() (why, remedy string) {
 		why, remedy = "its leader doesn't serve yet", inspect
 	case st.course().Phase.Ends():
 		why, remedy = "the metadata don't record its end", inspect
-	case holds.Any(st.head.Tx()):
+	case backupholds.Any(st.head.Tx()):
 		why, remedy = "a backup holds the partition", "let the backup end"
 	default:
 		why, remedy = cmp.Or(st.failure, "the new partition doesn't keep up"), inspect

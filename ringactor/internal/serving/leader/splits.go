@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
@@ -105,7 +105,7 @@ func (s *splits) nextShare() *keymap.Share {
 	case s.filler != nil || c.Phase != split.Copying || share.GetSweeps() && !s.mayCopyFirst():
 		return nil
 	// A backup's long hold bypasses this server, so each of its renewals would restart the copy.
-	case holds.Any(s.head.Tx()) || s.env.Boot() < s.beginAt:
+	case backupholds.Any(s.head.Tx()) || s.env.Boot() < s.beginAt:
 		return nil
 	}
 	return &keymap.Share{

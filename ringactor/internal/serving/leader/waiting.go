@@ -5,7 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/fetch"
+	"github.com/hupe1980/rivven-cluster/internal/disk/prefetch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
@@ -42,7 +42,7 @@ type waiting struct {
 	order uint64 // the number given to the last request
 
 	cold []*keyQueue // keys whose read from the disk hasn't been started yet
-	pool fetch.Pool
+	pool prefetch.Pool
 
 	later delayed[*keyQueue] // keys that are parked because their next request is put off
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
@@ -168,7 +168,7 @@ func (ch *chain) settle(lock *transactions.Lock, h *transactions.Hop) {
 func (ch *chain) conclude(key string, origin *transactions.Origin, h *transactions.Hop) {
 	failed, answer := h.GetFailed(), h.Answer(origin.GetAnswer())
 	deferred := failed == nil && origin.GetAnswer() == transactions.Origin_ANSWER_NONE
-	if open := replies.ByToken(ch.tx, key, origin.GetToken()); open != nil && !deferred {
+	if open := deferredreplies.ByToken(ch.tx, key, origin.GetToken()); open != nil && !deferred {
 		if failed != nil {
 			answer = consensus.Pack(&protocol.Aborted{Failed: failed})
 		}

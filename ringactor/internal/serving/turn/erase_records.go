@@ -9,13 +9,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
@@ -39,7 +39,7 @@ func (e *eraser) removeRecords() bool {
 		return e.x.GetOtherKind() != "" || e.blankSessions()
 	}
 	tx, op := e.b.tx, e.op
-	return each(e.step, replies.Of(tx, e.key), func(open *replies.OpenRequest) { op.reject(open, erasures.Reason, erasedText) }) &&
+	return each(e.step, deferredreplies.Of(tx, e.key), func(open *deferredreplies.OpenRequest) { op.reject(open, erasures.Reason, erasedText) }) &&
 		each(e.step, messages.KeptFor(tx, e.key), e.removeKept) &&
 		each(e.step, awaited.Of(tx, e.key), func(a *awaited.Awaited) { op.work.stopAwaiting(a.Position()) }) &&
 		each(e.step, events.After(tx, e.key, 0), func(x *events.Event) { op.Change(entry.RemoveEvent(x.GetNumber())) }) &&

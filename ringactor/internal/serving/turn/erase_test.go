@@ -25,6 +25,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
@@ -35,7 +36,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
@@ -54,7 +54,7 @@ var (
 		"awaited.Table": awaited.Table.Declaration, "events.Table": events.Table.Declaration, "expiry.Stamps": expiry.Stamps.Declaration,
 		"history.Table": history.Table.Declaration, "indexes.Table": indexes.Table.Declaration, "items.Collections": items.Collections.Declaration,
 		"items.Table": items.Table.Declaration, "keystates.Table": keystates.Table.Declaration, "messages.KeptTable": messages.KeptTable.Declaration,
-		"messages.OutboxTable": messages.OutboxTable.Declaration, "reminders.Table": reminders.Table.Declaration, "replies.Table": replies.Table.Declaration,
+		"messages.OutboxTable": messages.OutboxTable.Declaration, "reminders.Table": reminders.Table.Declaration, "replies.Table": deferredreplies.Table.Declaration,
 		"requestids.Table": requestids.Table.Declaration, "sessions.Answers": sessions.Answers.Declaration,
 		"transactions.Locks": transactions.Locks.Declaration, "unique.Table": unique.Table.Declaration,
 	}

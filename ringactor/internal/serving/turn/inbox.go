@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
@@ -42,7 +42,7 @@ type inbox struct {
 // committed with their effects, so a repeated delivery has no second effect.
 func (in *inbox) Deliver(r *Request, m *messages.Deliver) *messages.Delivered {
 	epoch := m.GetEpoch().GetId()
-	if holds.Any(in.tx) || in.Entry.Clock == nil {
+	if backupholds.Any(in.tx) || in.Entry.Clock == nil {
 		return &messages.Delivered{Number: messages.Received(in.tx, epoch).GetNumber()}
 	}
 	in.reportGaps(m)

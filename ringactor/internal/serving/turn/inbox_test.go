@@ -13,8 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
@@ -42,23 +42,23 @@ func TestRepairIsReportedOnceAndStreamsResume(t *testing.T) {
 
 func TestHoldStopsMessagesAndEntriesInFlight(t *testing.T) {
 	s := newSums(t, turn.Partition{})
-	hold := func(step holds.Hold_Step) bool {
-		var held *holds.Held
-		s.State, held = s.State.ApplyHold(&holds.Hold{Id: 9, Step: step})
+	hold := func(step backupholds.Hold_Step) bool {
+		var held *backupholds.Held
+		s.State, held = s.State.ApplyHold(&backupholds.Hold{Id: 9, Step: step})
 		return held.GetLasted()
 	}
-	if hold(holds.Hold_STEP_RENEW) || hold(holds.Hold_STEP_END) {
+	if hold(backupholds.Hold_STEP_RENEW) || hold(backupholds.Hold_STEP_END) {
 		t.Error("a hold that has not begun has lasted")
 	}
 	inFlight := &entry.Entry{Id: 77, Base: s.State.Last}
-	hold(holds.Hold_STEP_BEGIN)
+	hold(backupholds.Hold_STEP_BEGIN)
 	if _, err := s.State.Apply(0, inFlight); err == nil {
 		t.Error("an entry from before the hold applies behind it")
 	}
 	if got := s.take(&messages.Deliver{Epoch: &epochs.Epoch{Id: 1}}, 1); got != 0 {
 		t.Errorf("message %d was taken under a hold", got)
 	}
-	if !hold(holds.Hold_STEP_RENEW) || !hold(holds.Hold_STEP_END) || hold(holds.Hold_STEP_END) {
+	if !hold(backupholds.Hold_STEP_RENEW) || !hold(backupholds.Hold_STEP_END) || hold(backupholds.Hold_STEP_END) {
 		t.Error("the hold didn't last from its beginning to its end")
 	}
 	s.take(&messages.Deliver{Epoch: &epochs.Epoch{Id: 1}}, 1)

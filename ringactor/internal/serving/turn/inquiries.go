@@ -6,8 +6,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -74,7 +74,7 @@ func (ow *openWork) answerInquiry(it *messages.Pending) {
 		return
 	}
 	isOpen := false
-	for open := range replies.Of(ow.tx, it.GetKey()) {
+	for open := range deferredreplies.Of(ow.tx, it.GetKey()) {
 		isOpen = isOpen || open.GetRequest().GetAwaited() == m.GetAwaited() && open.GetRequest().Pair() == it.Pair()
 	}
 	reply := ow.outbox.answerTo(it, consensus.Pack(&messages.InquiryReply{Open: isOpen}))

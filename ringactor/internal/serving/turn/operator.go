@@ -10,11 +10,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/pauses"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -154,14 +154,14 @@ func (op *operator) undecided() error {
 }
 
 // reject answers a deferred request with an error, because an operator has dropped or purged it.
-func (op *operator) reject(open *replies.OpenRequest, reason, text string) {
+func (op *operator) reject(open *deferredreplies.OpenRequest, reason, text string) {
 	op.deferrals.endRequest(open, nil, protocol.NewFailed(partition.CodeRejected, reason, text))
 }
 
 // dropOpen rejects a deferred request, or gives the key of an unanswered call a Failure.
 func (op *operator) dropOpen(ref *protocol.Ref) error {
 	position := string(ref.GetPosition())
-	if open := replies.Table.Get(op.tx, position); ref.GetList() == protocol.Ref_LIST_DEFERRED && open != nil && op.base.Share.Owns(open.GetKey()) {
+	if open := deferredreplies.Table.Get(op.tx, position); ref.GetList() == protocol.Ref_LIST_DEFERRED && open != nil && op.base.Share.Owns(open.GetKey()) {
 		if op.Gate().IsLocked(open.GetKey()) {
 			return op.undecided()
 		}

@@ -5,11 +5,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
@@ -52,7 +52,7 @@ func (op *operator) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, err
 		func() bool { return !owns || walk(p, messages.KeptTable, "", p.removeKept) },
 		func() bool { return !owns || m.GetKeepReminders() || walk(p, reminders.Table, "", p.removeReminder) },
 		func() bool { return !owns || walk(p, awaited.Table, p.prefix(), p.removeAwaited) },
-		func() bool { return !owns || walk(p, replies.Table, p.prefix(), p.rejectOpen) },
+		func() bool { return !owns || walk(p, deferredreplies.Table, p.prefix(), p.rejectOpen) },
 		p.hasLeft,
 	}
 	for ; int(p.at.Stage) < len(stages); p.at.Stage, p.at.Position = p.at.Stage+1, nil {
@@ -178,7 +178,7 @@ func (p *purge) removeAwaited(a *awaited.Awaited) bool {
 	return true
 }
 
-func (p *purge) rejectOpen(open *replies.OpenRequest) bool {
+func (p *purge) rejectOpen(open *deferredreplies.OpenRequest) bool {
 	if p.takes(open.GetKey()) {
 		p.op.reject(open, messages.ReasonPurged, purgedText)
 		p.count(messages.PlaceDeferred)

@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -43,7 +43,7 @@ func (ri *requestIDs) checkID(r *Request) *protocol.Reply {
 	if protocol.IsAborted(first.GetReply().GetMessage()) { // an aborted transaction had no effect, so its id may be reused
 		first = nil
 	}
-	if open := replies.ByID(ri.tx, r.Key, r.ID); open != nil {
+	if open := deferredreplies.ByID(ri.tx, r.Key, r.ID); open != nil {
 		first = &requestids.RequestID{MessageType: requestids.TypeOf(open.GetRequest().GetMessage()), Reply: &protocol.Reply{Message: deferredAnswer(open)}}
 		first.Input = open.GetInput()
 	}

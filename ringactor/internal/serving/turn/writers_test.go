@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
@@ -25,7 +25,7 @@ func TestWritersInputsAndPrincipalsKeepTheirFormats(t *testing.T) {
 	both := consensus.Pack(&transactions.Transaction{Steps: []*transactions.Step{{Kind: "till", Key: "a", Message: pay}}})
 	for golden, record := range map[string]proto.Message{
 		"39e47a0fffff6f7005": &requestids.RequestID{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: pay})},
-		"41ebaf6ab0472d487b": &replies.OpenRequest{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: both})},
+		"41ebaf6ab0472d487b": &deferredreplies.OpenRequest{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: both})},
 		"5a03616e6e6001":     &transactions.Hop{Principal: "ann", FromKey: true},
 	} {
 		if got := fmt.Sprintf("%x", consensus.Pack(record).GetValue()); got != golden {

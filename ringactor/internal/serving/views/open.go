@@ -4,8 +4,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -60,7 +60,7 @@ func (v *Partition) describeCall(a *awaited.Awaited) (*protocol.PendingView, *an
 	return view, a.GetMessage()
 }
 
-func (v *Partition) describeDeferred(open *replies.OpenRequest) (*protocol.PendingView, *anypb.Any) {
+func (v *Partition) describeDeferred(open *deferredreplies.OpenRequest) (*protocol.PendingView, *anypb.Any) {
 	it := open.GetRequest()
 	view := &protocol.PendingView{
 		Id: protocol.NewWorkID(protocol.SortDeferred, open.GetKey(), open.GetNonce()).String(), Key: open.GetKey(), Name: it.GetName(), SinceMs: it.GetSinceMs(),
@@ -102,7 +102,7 @@ func (v *Partition) listPlace(m *protocol.ListPending) *protocol.PendingList {
 	case messages.PlaceCalls:
 		return listOpen(v, m, awaited.Table, protocol.Ref_LIST_CALLS, v.describeCall)
 	case messages.PlaceDeferred:
-		return listOpen(v, m, replies.Table, protocol.Ref_LIST_DEFERRED, v.describeDeferred)
+		return listOpen(v, m, deferredreplies.Table, protocol.Ref_LIST_DEFERRED, v.describeDeferred)
 	}
 	return v.listPending(m)
 }

@@ -3,7 +3,7 @@ package store
 import (
 	"iter"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/fetch"
+	"github.com/hupe1980/rivven-cluster/internal/disk/prefetch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 )
 
@@ -57,7 +57,7 @@ func (tx *Tx) reads(key string, requestID []byte) iter.Seq2[*Declaration, string
 type Prefetch struct {
 	// Tx is the state to read from. It must not change while the reads run.
 	Tx    *Tx
-	Reads []fetch.Read
+	Reads []prefetch.Read
 }
 
 // Row adds the read of a position in a table or an index, unless the row is already in memory.
