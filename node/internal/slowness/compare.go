@@ -72,20 +72,26 @@ type Testimony struct {
 	Sent, Lost uint64
 }
 
-// Testify returns this node's measurements for a suspect, which fills in Witness.
+// Testify returns this node's measurements for a suspect, which fills in Witness. They must not all be older
+// than the suspect's trouble, because that may have hit this node too.
 func (j *Judge) Testify(suspect uint64) Testimony {
 	t := Testimony{Lateness: j.lateness.peak(), Used: j.used.mean(), SyncTime: j.syncTime.peak()}
-	if j.syncs.frequent() > 0 {
+	if j.syncs.frequent() > 0 && j.syncs.recent().peak() > 0 {
 		t.Written = j.written.mean()
 	}
+	var sentLately, lostLately uint64
 	for _, l := range j.links {
 		if l.peer == suspect {
 			continue
 		}
 		t.Sent, t.Lost = t.Sent+l.sent.sum(), t.Lost+l.lost.sum()
-		if l.inUse() && (t.RoundTrip == 0 || l.roundTrip.peak() < t.RoundTrip) {
+		sentLately, lostLately = sentLately+l.sent.recent().sum(), lostLately+l.lost.recent().sum()
+		if l.inUse() && l.isCurrent() && (t.RoundTrip == 0 || l.roundTrip.peak() < t.RoundTrip) {
 			t.RoundTrip = l.roundTrip.peak()
 		}
+	}
+	if share(lostLately, sentLately) > max(lossFloor, share(t.Lost, t.Sent)) {
+		t.Sent, t.Lost = sentLately, lostLately
 	}
 	return t
 }

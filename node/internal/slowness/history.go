@@ -11,6 +11,10 @@ const (
 	window = 15
 	// often is in how many of these rounds something must happen to count.
 	often = 6
+	// lately is how many of the newest rounds certainly lie after the start of something that has happened often.
+	lately = often - 1
+	// settlingPackets is how many packets the transport's moving average needs to follow a change of the round trip.
+	settlingPackets = 16
 	// busyMessages is how many messages in a round show that a node has work, even if it writes nothing.
 	busyMessages = 10
 	// lightTraffic is how many bytes in a round any link is expected to carry without congestion.
@@ -54,6 +58,12 @@ func (s *series[T]) frequent() T { return s.highest(often) }
 
 // peak returns the highest value, apart from one outlier.
 func (s *series[T]) peak() T { return s.highest(2) }
+
+// recent returns the series without the rounds that didn't happen lately.
+func (s series[T]) recent() *series[T] {
+	clear(s[lately:])
+	return &s
+}
 
 func (s *series[T]) sum() (sum T) {
 	for _, v := range s {
@@ -126,6 +136,11 @@ func (l *linkHistory) add(s Link) {
 }
 
 func (l *linkHistory) inUse() bool { return l.roundTrip.frequent() > 0 }
+
+// isCurrent reports whether the link has lately carried enough for its peak round trip to show a new delay.
+func (l *linkHistory) isCurrent() bool {
+	return l.roundTrip.recent().peak() > 0 && l.sent.recent().peak() >= settlingPackets
+}
 
 // mayBeFull reports whether the node's own traffic may explain delay and loss.
 func (l *linkHistory) mayBeFull() bool { return l.bytes.frequent() > max(lightTraffic, l.carried/2) }

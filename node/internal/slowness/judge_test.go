@@ -180,3 +180,30 @@ func TestOnlyWitnessesAreHeard(t *testing.T) {
 		t.Errorf("one witness has caused %+v", j.Verdict())
 	}
 }
+
+// All nodes become slow at once, but only the first has enough work to notice it soon.
+func TestOldMeasurementsConvictNobody(t *testing.T) {
+	for name, change := range map[string]condition{
+		"disk": func(node uint64, _ int, s *Sample) {
+			if s.SyncTime = 90 * ms; node > 0 {
+				s.Syncs, s.SyncTime, s.Written = 0, 0, 0
+			}
+		},
+		"delay": func(node uint64, round int, s *Sample) {
+			onLinks(ofAll, func(l *Link) { l.Sent, l.RoundTrip = 1, time.Duration(2+round)*ms })(node, round, s)
+			onLinks(ofFirst, func(l *Link) { l.Sent, l.RoundTrip = 100, 60*ms })(node, round, s)
+		},
+		"loss": func(node uint64, round int, s *Sample) {
+			onLinks(ofAll, func(l *Link) { l.Sent, l.Lost = 10, 1 })(node, round, s)
+			onLinks(ofFirst, func(l *Link) { l.Sent, l.Lost = 1000, 100 })(node, round, s)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := cluster{judges: make([]Judge, 3)}
+			c.run(window, healthy)
+			if c.run(2*window, change); c.changes > 0 {
+				t.Errorf("the verdict is %+v", c.judges[0].Verdict())
+			}
+		})
+	}
+}
