@@ -54,12 +54,12 @@ var (
 		"awaited.Table": awaited.Table.Declaration, "events.Table": events.Table.Declaration, "expiry.Stamps": expiry.Stamps.Declaration,
 		"history.Table": history.Table.Declaration, "indexes.Table": indexes.Table.Declaration, "items.Collections": items.Collections.Declaration,
 		"items.Table": items.Table.Declaration, "keystates.Table": keystates.Table.Declaration, "messages.KeptTable": messages.KeptTable.Declaration,
-		"messages.OutboxTable": messages.OutboxTable.Declaration, "reminders.Table": reminders.Table.Declaration, "replies.Table": deferredreplies.Table.Declaration,
+		"messages.OutboxTable": messages.OutboxTable.Declaration, "reminders.Table": reminders.Table.Declaration, "deferredreplies.Table": deferredreplies.Table.Declaration,
 		"requestids.Table": requestids.Table.Declaration, "sessions.Answers": sessions.Answers.Declaration,
 		"transactions.Locks": transactions.Locks.Declaration, "unique.Table": unique.Table.Declaration,
 	}
 	sparedTables = map[string]string{
-		"epochs.Table": "numbers", "erasures.tallies": "numbers", "holds.Table": "numbers", "items.cleared": "numbers", "sessions.Table": "numbers",
+		"epochs.Table": "numbers", "erasures.tallies": "numbers", "backupholds.Table": "numbers", "items.cleared": "numbers", "sessions.Table": "numbers",
 		"transactions.Outcomes": "random ids", "messages.Streams": "names of kinds", "messages.unboundTable": "names of kinds",
 		"indexes.catalogs": "names of indexes, and the key at which a walk stands", "unique.Declarations": "names of indexes",
 		"events.droppedKeys": "hashes of keys", "pauses.Table": "keys that an operator has named", "erasures.Table": "keys, until their erasures end",
