@@ -86,6 +86,10 @@ func (se *senders) refuseNonMember(ctx actor.Context, peer *actors.PeerInfo, s *
 	if !slices.ContainsFunc(s.GetMessages(), func(m *raftpb.Message) bool { return !raft.IsResponseMsg(m.GetType()) }) {
 		return // late responses of a removed replica
 	}
+	if se.isNeededBy(peer, s) { // it asks again
+		se.roster.Confirm([]*consensus.Peer{{NodeId: peer.NodeID, Replica: peer.Replica()}})
+		return
+	}
 	if se.logged == 0 || now-se.logged >= nonMemberLogInterval {
 		se.logged = now
 		se.log.Warn("messages refused of a replica that is not a member of the group", zap.Uint64("from", peer.Replica()), zap.Uint64("node", peer.NodeID))
@@ -97,6 +101,20 @@ func (se *senders) refuseNonMember(ctx actor.Context, peer *actors.PeerInfo, s *
 		se.asked = now
 		se.askMembers(ctx, peer.Replica())
 	}
+}
+
+// isNeededBy reports whether an unknown replica may have become a voter while this one was away, and now needs its vote. The two may
+// be the group's last majority, with nobody left to confirm it, so it is enough that its node belongs to the cluster.
+func (se *senders) isNeededBy(peer *actors.PeerInfo, s *wire.Step) bool {
+	return se.lacksLeader() && se.peers.Announced(peer.Replica(), peer.NodeID) && slices.ContainsFunc(s.GetMessages(), func(m *raftpb.Message) bool {
+		return m.GetType() == raftpb.MsgPreVote && m.GetTo() == se.cfg.Replica && m.GetIndex() > se.applied
+	})
+}
+
+// lacksLeader reports whether this replica follows nobody. A learner never campaigns, and so remembers a leader that is long gone.
+func (se *senders) lacksLeader() bool {
+	heard, _ := se.peers.LastHeard(se.view.Leader)
+	return se.view.Leader == raft.None || slices.Contains(se.config.Learners(), se.cfg.Replica) && se.env.Boot()-heard >= rejoinAfter
 }
 
 // sentByLeader reports whether only leaders send such messages.

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/raftactor/guard"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
@@ -27,6 +28,7 @@ func TestStrangerDoesNotLead(t *testing.T) {
 	before := w.leader().status()
 	term, last := before.GetTerm(), before.GetLastIndex()
 	for _, n := range members {
+		n.Deliver(n.group, &membership.Joined{Member: memberOf(stranger)})
 		entry := &raftpb.Entry{Index: u(last + 1), Term: u(term + 1), Type: raftpb.EntryNormal.Enum()}
 		for _, m := range []*raftpb.Message{
 			{Type: raftpb.MsgHeartbeat.Enum(), Term: u(1 << 61)},
@@ -129,4 +131,24 @@ func TestReturnedReplicaWithoutKnownMembersMustRejoin(t *testing.T) {
 	w.until("the replica to say so", 30*time.Second, func() bool {
 		return strings.Contains(strings.Join(lagging.status().GetProblems(), " "), "rejoin")
 	})
+}
+
+func TestReturnedReplicaCompletesAMajority(t *testing.T) {
+	w, lagging := away(t, 95)
+	survivor := w.leader()
+	for _, n := range w.nodes {
+		if n != lagging && n != survivor {
+			n.crash()
+		}
+	}
+	w.heal()
+	w.run(2 * rejoinAfter)
+	if leader := lagging.status().GetLeader(); leader != nil {
+		t.Fatalf("it follows %v, whose node isn't in the cluster", leader)
+	}
+
+	lagging.Deliver(lagging.group, &membership.Joined{Member: memberOf(survivor)})
+	w.until("an election", time.Minute, func() bool { return lagging.status().GetLeader() != nil })
+	w.leader().set("a", "3")
+	w.agree(lagging, survivor)
 }
