@@ -229,6 +229,11 @@ func (c *tabClient) audit(ctx context.Context, n *node.Node) error {
 	lack := fmt.Sprintf("%v lacks %v, with the status %+v", lines, missing, status)
 	ofClerk, unread := slices.ContainsFunc(missing, func(l tabLine) bool { return l.Route == byClerk }), status.Unread["Add"]
 	if c.id == passingTab {
+		if len(missing) > 0 {
+			if err := c.retryUnread(ctx, n); err != nil {
+				return fmt.Errorf("%s: %w", lack, err)
+			}
+		}
 		if ofClerk || slices.ContainsFunc(status.Notes, func(note string) bool { return strings.Contains(note, "wait for the next run") }) {
 			return errors.New(lack)
 		}
@@ -236,4 +241,20 @@ func (c *tabClient) audit(ctx context.Context, n *node.Node) error {
 	}
 	c.require(flowsMessages, !ofClerk && (len(missing) == unread || c.isRepaired && len(missing) < unread), "%s", lack)
 	return nil
+}
+
+// retryUnread does what an operator would if a run was replaced with unread signals. It fails if it finds their dead letter,
+// so that the audit looks again.
+func (c *tabClient) retryUnread(ctx context.Context, n *node.Node) error {
+	k, err := ringactor.Inspect(ctx, n, c.tabs.Name)
+	if err != nil {
+		return err
+	}
+	letters := k.Select(c.id, "", leftWorkType)
+	page, err := letters.Pending(ctx, false, "", 0)
+	if err != nil || len(page.Pending) == 0 {
+		return err
+	}
+	_, err = letters.Resolve(ctx, false, "")
+	return errors.Join(errors.New("unread signals are in a dead letter"), err)
 }
