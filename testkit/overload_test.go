@@ -270,7 +270,11 @@ func (f *flood) spike() {
 	var shipped, quiet floodResult
 	f.offer(&f.spiked, f.enter, f.factor*f.capacity, during, 0)
 	if !f.log {
-		f.offer(&shipped, f.shipOne, 0.03/f.cost.Seconds(), during-2*time.Second, 0)
+		arrival := 2 * time.Second
+		if f.spansRegions() { // a message to a locked key waits for the transactions before it, whose timeout is longer here
+			arrival = f.timeout
+		}
+		f.offer(&shipped, f.shipOne, 0.03/f.cost.Seconds(), during-arrival, 0)
 	}
 	f.offer(&quiet, f.bystander, 2, during, 0)
 	f.w.RunFor(during / 2)
