@@ -250,3 +250,15 @@ func TestPropsNamesEveryFault(t *testing.T) {
 		}
 	}
 }
+
+// Each Raft replica subscribes, and an empty one follows no leader until it knows the members.
+func TestThousandsOfReplicasCanSubscribe(t *testing.T) {
+	_, nodes, _ := three(t)
+	for i := range 3000 {
+		p := nodes[0].probe()
+		p.ask(&membership.Subscribe{})
+		if len(p.Messages()) != 1 {
+			t.Fatalf("subscriber %d has received %v, want a snapshot", i, p.Messages())
+		}
+	}
+}
