@@ -5,11 +5,12 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
 )
 
 func plan(t testing.TB, sets []ReplicaSet, nodes []Node, limit int) []ReplicaMove {
@@ -397,9 +398,9 @@ func BenchmarkReplicas(b *testing.B) {
 }
 
 func processorTime(b *testing.B) time.Duration {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		b.Fatal(err)
+	used, known := new(live.Env).ProcessorTime()
+	if !known {
+		b.Skip("this system doesn't tell the processor time")
 	}
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+	return used
 }

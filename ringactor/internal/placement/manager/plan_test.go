@@ -2,12 +2,11 @@ package manager
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
-	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -50,9 +49,10 @@ func BenchmarkPlan(b *testing.B) {
 	m.cache.state = state
 	for _, changed := range []bool{false, true} {
 		b.Run(fmt.Sprintf("changed=%t", changed), func(b *testing.B) {
-			var before, after syscall.Rusage
-			if err := syscall.Getrusage(syscall.RUSAGE_SELF, &before); err != nil {
-				b.Fatal(err)
+			var process live.Env
+			before, known := process.ProcessorTime()
+			if !known {
+				b.Skip("this system doesn't tell the processor time")
 			}
 			for b.Loop() {
 				if changed {
@@ -62,10 +62,8 @@ func BenchmarkPlan(b *testing.B) {
 					b.Fatal("there is something to change")
 				}
 			}
-			if err := syscall.Getrusage(syscall.RUSAGE_SELF, &after); err != nil {
-				b.Fatal(err)
-			}
-			b.ReportMetric(float64(time.Duration(after.Utime.Nano()-before.Utime.Nano()).Microseconds())/1000/float64(b.N), "cpu-ms/op")
+			after, _ := process.ProcessorTime()
+			b.ReportMetric(float64((after-before).Microseconds())/1000/float64(b.N), "cpu-ms/op")
 		})
 	}
 }
