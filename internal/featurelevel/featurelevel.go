@@ -11,7 +11,7 @@
 package featurelevel
 
 // Latest is the level that this version announces.
-const Latest = 6
+const Latest = 7
 
 // Level 2.
 const (
