@@ -189,7 +189,15 @@ func (r *reference) namedInManual(t *testing.T) map[symbol]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pages = append(pages, "README.md", "docs/reference/actor-rules.md", "docs/reference/workflow-rules.md")
+	inFolders, err := filepath.Glob("docs/*/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	upgrades, err := filepath.Glob("docs/operate/upgrades/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages = slices.Concat(pages, inFolders, upgrades, []string{"README.md"})
 	code := regexp.MustCompile("(?s)```(\\w*).*?```|`[^`]+`")
 	names := regexp.MustCompile("(?:^`|(\\w*)\\.)([A-Z]\\w*(?:\\.[A-Z]\\w*)*)")
 	quoted := regexp.MustCompile(`"[^"\n]*"`)
@@ -199,12 +207,15 @@ func (r *reference) namedInManual(t *testing.T) map[symbol]bool {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if strings.HasPrefix(string(text), "<!-- Generated") {
+			continue
+		}
 		for _, span := range code.FindAllStringSubmatch(string(text), -1) {
 			if span[1] != "" && span[1] != "go" {
 				continue
 			}
-			// The compiler checks blocks of Go, and the page about upgrades also has names that are gone.
-			mustExist := span[1] == "" && filepath.Base(page) != "upgrades.md"
+			// The compiler checks blocks of Go, and the pages about upgrades also have names that are gone.
+			mustExist := span[1] == "" && !slices.Contains(upgrades, page)
 			for _, m := range names.FindAllStringSubmatch(quoted.ReplaceAllString(span[0], ""), -1) {
 				owner := m[1]
 				for member := range strings.SplitSeq(m[2], ".") {

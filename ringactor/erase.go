@@ -13,7 +13,7 @@ const ReasonErased = "key_erased"
 
 // Erase makes all that a durable kind stores for a key unreadable: its state, items, events, history, index entries,
 // unique values, pending work and remembered answers. The handler is not called. The key need not exist any more, and a
-// later message finds it empty. The bytes leave the nodes' files later, as docs/erasing.md explains.
+// later message finds it empty. The bytes leave the nodes' files later, as docs/operate/erasing.md explains.
 //
 // The messages that the key has sent are still delivered, and a transaction that has locked it is decided first.
 // Meanwhile, requests to the key fail with [ErrUnavailable], and messages to it are dropped. Waiting callers, and

@@ -24,7 +24,7 @@ import (
 // TestRoundTrips checks the table in the manual. In one world only the network takes time, and in another only the disks.
 func TestRoundTrips(t *testing.T) {
 	await.Long(t)
-	page, err := os.ReadFile("../docs/latency.md")
+	page, err := os.ReadFile("../docs/operate/zones.md")
 	if err != nil {
 		t.Fatal(err)
 	}

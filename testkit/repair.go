@@ -29,7 +29,7 @@ func (c *chaos) lose(f Fault) {
 	w := c.world
 	leader, _ := w.Leader()
 	// A node without peers that has lost its disk can't know of its cluster unless a member
-	// reaches it in time (docs/joining.md).
+	// reaches it in time (docs/operate/nodes.md).
 	if leader == nil || c.faultsOver || w.scenario.Nodes == 1 {
 		return
 	}

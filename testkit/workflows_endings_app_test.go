@@ -12,7 +12,7 @@ import (
 )
 
 // errand is the input of a run that begins some work, and then lets an event happen. Both have their names from
-// the table in docs/workflow-endings.md, except for the works below.
+// the table in docs/reference/workflow-rules.md, except for the works below.
 type errand struct{ ID, Work, Event string }
 
 const (

@@ -18,11 +18,13 @@ import (
 
 // openWorkTable is the table of the manual. Its first row names the events, and its first column the work.
 var openWorkTable = sync.OnceValue(func() (rows [][]string) {
-	page, err := os.ReadFile("../docs/workflow-endings.md")
+	page, err := os.ReadFile("../docs/reference/workflow-rules.md")
 	if err != nil {
 		panic(err)
 	}
-	for line := range strings.Lines(strings.ReplaceAll(string(page), "`", "")) {
+	_, table, _ := strings.Cut(string(page), "# Open work\n")
+	table, _, _ = strings.Cut(table, "\n#")
+	for line := range strings.Lines(strings.ReplaceAll(table, "`", "")) {
 		if strings.HasPrefix(line, "| ") {
 			rows = append(rows, strings.Split(strings.Trim(line, "| \n"), " | "))
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
-// The invariants of TestWorkflows. The first eight are the promises of docs/workflows.md.
+// The invariants of TestWorkflows. The first eight are the promises of docs/workflows/README.md.
 const (
 	flowsSignals   = "workflows: no accepted signal is lost"
 	flowsOnce      = "workflows: a step keeps its identity"

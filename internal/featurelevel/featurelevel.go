@@ -7,7 +7,7 @@
 // new rule on.
 //
 // Level 1 is the first release. A released level never changes: a new feature gets a constant in the block of the next
-// level. docs/upgrades.md says which release has which level.
+// level. docs/operate/upgrades/README.md says which release has which level.
 package featurelevel
 
 // Latest is the level that this version announces.

@@ -28,7 +28,7 @@ const (
 )
 
 // TestBroker sends a million lines of Go's sources through the commands of node/examples/broker. Meanwhile
-// it kills nodes, and replaces all three as docs/repair.md says.
+// it kills nodes, and replaces all three as docs/operate/nodes.md says.
 func TestBroker(t *testing.T) { // not parallel: its nodes and their load need the processors
 	b := &brokerRun{example: startExample(t, "broker")}
 	t.Logf("-e2e.seed=%d", b.seed)

@@ -13,14 +13,14 @@ import (
 // blocksNotRun lists the shell blocks of the manual that a test can't run, each by a text that only
 // that block contains. The tests named here are under node/deploy.
 var blocksNotRun = []struct{ page, text, reason string }{
-	{"deployment.md", "sysctl -w", "changes the kernel's settings"},
-	{"deployment.md", "useradd", "needs root and systemd; TestSystemdUnit checks the unit"},
-	{"deployment.md", "docker build", "needs Docker and a registry; TestImage follows the Dockerfile"},
-	{"deployment.md", "docker run", "needs Docker; TestImage runs the image's program"},
-	{"deployment.md", "kubernetes-cert-manager", "needs Kubernetes; TestCertManager checks the manifests"},
-	{"deployment.md", "kubectl create secret", "needs Kubernetes; TestManifests and TestPodCopiesItsOwnKey check the pods"},
-	{"deployment.md", "kubectl rollout", "needs Kubernetes"},
-	{"deployment.md", "kubectl scale", "needs Kubernetes; repair.md has the same drain and removal"},
+	{"operate/deployment.md", "sysctl -w", "changes the kernel's settings"},
+	{"operate/deployment.md", "useradd", "needs root and systemd; TestSystemdUnit checks the unit"},
+	{"operate/deployment.md", "docker build", "needs Docker and a registry; TestImage follows the Dockerfile"},
+	{"operate/deployment.md", "docker run", "needs Docker; TestImage runs the image's program"},
+	{"operate/deployment.md", "kubernetes-cert-manager", "needs Kubernetes; TestCertManager checks the manifests"},
+	{"operate/deployment.md", "kubectl create secret", "needs Kubernetes; TestManifests and TestPodCopiesItsOwnKey check the pods"},
+	{"operate/deployment.md", "kubectl rollout", "needs Kubernetes"},
+	{"operate/deployment.md", "kubectl scale", "needs Kubernetes; operate/nodes.md has the same drain and removal"},
 }
 
 // checkAllBlocksRun checks that each block of commands in the manual is in a script or in blocksNotRun.
@@ -184,15 +184,15 @@ const oneNodeScript = `
 configure 1
 here=1
 export KINDS=account,checkout,order,stock,user,view
-@ deployment.md --out node$i
-@ input.md config check
+@ operate/deployment.md --out node$i
+@ reference/input.md config check
 set -a
-@ deployment.md OTEL_
+@ operate/deployment.md OTEL_
 set +a
 start 1
 unset "${!OTEL_@}"
 rivven-node wait
-@ deployment.md journalctl
+@ operate/deployment.md journalctl
 
 printf '#!/bin/sh\necho $RIVVEN_LOCK_NAME > report\n' > build-report.sh
 chmod +x build-report.sh
@@ -200,16 +200,16 @@ chmod +x build-report.sh
 grep reports report
 
 rivven-node kinds call user ann Set '"ann@example.com"'
-@ repair.md indexes rebuild
+@ operate/recovery.md indexes rebuild
 prints ann indexes lookup user email ann@example.com
-@ erasing.md kinds wipe
+@ operate/erasing.md kinds wipe
 
 # A transaction waits for a kind that doesn't answer. Deleting that kind leaves it in doubt.
 rivven-node kinds call order o-7 Set '"old"'
 stop 1
 SILENT=order BUY=1 start 1
 prints 'waits for order' kinds locks account
-@ inspect.md kinds locks
+@ operate/inspect.md kinds locks
 stop 1
 KINDS=${KINDS/order,/} SILENT=account start 1
 rivven-node kinds delete order
@@ -218,45 +218,45 @@ start 1
 rivven-node kinds call order o-7 Set '"new"'
 prints 'transaction ([0-9a-f]{32})' kinds locks account --in-doubt
 transaction=$found
-@ repair.md kinds abort
+@ operate/recovery.md kinds abort
 prints 'no key is locked' kinds locks account
 
 rivven-node kinds call order eu/o-1 Place '"tea"'
 prints '"id": *"([^"]+)"' kinds pending order --key eu/o-1 --stuck -o json
 pending=$found
-@ inspect.md get order eu/o-1 rivven-node kinds retry
-@ inspect.md kinds items
-@ inspect.md kinds drop
-@ inspect.md kinds pause
+@ operate/inspect.md get order eu/o-1 rivven-node kinds retry
+@ operate/inspect.md kinds items
+@ operate/inspect.md kinds drop
+@ operate/inspect.md kinds pause
 rivven-node kinds resume order
 rivven-node kinds call order eu/o-1 Place '"milk"'
-@ inspect.md kinds purge
-@ inspect.md kinds history
-@ inspect.md kinds stats
-@ inspect.md kinds export
+@ operate/inspect.md kinds purge
+@ operate/inspect.md kinds history
+@ operate/inspect.md kinds stats
+@ operate/inspect.md kinds export
 
 prints ready indexes list order
-@ indexes.md indexes query
-@ long-work.md limits set
+@ actors/indexes.md indexes query
+@ actors/long-work.md limits set
 rivven-node runs start checkout o-1 '{"Cents": 14000}'
-@ workflows.md runs cancel
-@ workflows.md runs list
+@ workflows/operating.md runs cancel
+@ workflows/operating.md runs list
 
 for id in o-7 o-8; do
 	rivven-node runs start checkout $id '{"Cents": 350, "Address": "Elm Street"}'
 	prints 'is failed' runs show checkout $id
 done
 touch fixed
-@ mending-runs.md --check
-@ mending-runs.md runs apply
+@ workflows/operating.md --check
+@ workflows/operating.md runs apply
 for id in o-7 o-8; do prints 'is completed' runs show checkout $id; done
-@ mending-runs.md runs kill
+@ workflows/operating.md runs kill
 
-@ partitions.md --to 16
-@ partitions.md --stop
+@ operate/partitions.md --to 16
+@ operate/partitions.md --stop
 
 stop 1
-@ crashes.md --pause-app
+@ actors/crashes.md --pause-app
 prints app_paused status -o json
 prints milk kinds get order eu/o-1
 stop 1
@@ -276,82 +276,82 @@ lose_nodes() {
 	stop 4 5
 }
 
-@ restore-points.md backup keygen
+@ operate/backup.md backup keygen
 mkdir points
 for i in 1 2 3 4 5; do
 	echo "  backup: {to: points, every: 2s, encrypt_to: [$(grep -o 'age1.*' backup.key)]}" >> node$i.yaml
 done
-@ restore-points.md config check
+@ operate/backup.md config check
 start 1 2 3 4 5
 rivven-node wait --nodes 5
 for i in {1..20}; do rivven-node kinds call cart eu-$i Set '"tea"' > /dev/null; done
 rivven-node kinds export cart saved.jsonl
 sort -o saved.jsonl saved.jsonl
-@ health.md rivven-node status
+@ operate/health.md rivven-node status
 
-@ managing-topics.md topics create
+@ cluster/managing-topics.md topics create
 rivven-node topics reassign payments 0 --to 1,2,3
 prints '"partition": 0,[^}]*"isr": [^]]*2' topics describe payments -o json
-@ managing-topics.md topics elect
-@ managing-topics.md topics reassign
-@ managing-topics.md topics update
+@ cluster/managing-topics.md topics elect
+@ cluster/managing-topics.md topics reassign
+@ cluster/managing-topics.md topics update
 rivven-node topics delete payments
 
 prints '("key".*){20}' backup extract points --identity backup.key --kind cart
 prints '.*"time": *"([^"]+)"' backup list points -o json
 point_time=$found
-@ restore-points.md backup verify
+@ operate/backup.md backup verify
 lose_nodes
-@ restore-points.md repair apply
+@ operate/recovery.md --backup s3
 intact
 reset 4 5
 start 4 5
-@ repair.md wait --timeout
+@ operate/recovery.md wait --timeout
 
 rivven-node kinds call cart eu-1 Set '"a mistake"'
-@ restore-points.md backup extract
+@ operate/backup.md backup extract
 intact
 
 rivven-node backup save cluster.backup
 lose_nodes
 rivven-node backup save monday.backup --partial
-@ repair.md repair plan --lost
+@ operate/recovery.md repair plan --lost
 intact
 start 4 5
 rivven-node wait
 prints '(cart\.[0-9.]+) +4 ' repair plan
 group=$found
-@ repair.md --from-group
+@ reference/recovery-rules.md --from-group
 intact
 
 crash 1 2 3 4 5
 reset 1
-@ restore-points.md backup restore
+@ operate/backup.md backup restore s3
 start 1
 rivven-node wait --nodes 1
 intact
 
 crash 1
-@ backup.md backup restore
-@ backup.md reset --config node2.yaml
+@ operate/backup.md backup restore monday
+@ operate/backup.md reset --config node2.yaml
 reset 3 4 5
 start 3 4 5
 cp cluster.backup node2.backup
-@ backup.md --other-cluster
+@ reference/backup-rules.md --other-cluster
 rivven-node wait
 intact
 
 rivven-node kinds update cart --replicas 3
-@ repair.md members drain
+@ operate/nodes.md members drain
 rivven-node wait
-@ health.md can-stop
+@ operate/health.md can-stop
 crash 2
-@ disk-faults.md recover reset
+@ operate/recovery.md recover reset
 intact
 
 crash 1 2 3 4
 rivven-node recover export node3.export --config node3.yaml
-@ backup.md recover apply
+@ operate/recovery.md recover apply
 rivven-node wait --nodes 1
 intact
 stop 1

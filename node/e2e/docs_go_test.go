@@ -19,14 +19,16 @@ const framesPackage = "github.com/hupe1980/rivven-cluster/node/e2e/testdata/docs
 
 // namedGoBlocks counts the Go blocks with a file name that runTutorial and checkExcerpts cover.
 var namedGoBlocks = map[string]int{
-	"docs/building-blocks.md": 5,
-	"docs/from-protoactor.md": 1,
-	"docs/getting-started.md": 3,
-	"docs/http.md":            1,
-	"docs/protobuf.md":        1,
-	"docs/testing.md":         4,
-	"docs/workflows.md":       1,
-	"README.md":               1, // TestReadmeProgram
+	"docs/cluster/raft.md":            1,
+	"docs/cluster/membership.md":      2,
+	"docs/cluster/remote.md":          2,
+	"docs/cluster/from-protoactor.md": 1,
+	"docs/actors/README.md":           3,
+	"docs/actors/http.md":             1,
+	"docs/actors/protobuf.md":         1,
+	"docs/testing.md":                 4,
+	"docs/workflows/README.md":        1,
+	"README.md":                       1, // TestReadmeProgram
 }
 
 // runGoBlocks compiles the manual's fragments, which are the Go blocks without a file name. It also

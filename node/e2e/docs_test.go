@@ -24,6 +24,7 @@ func TestDocs(t *testing.T) {
 	t.Parallel()
 	t.Run("reference", checkReference)
 	t.Run("links", checkLinks)
+	t.Run("paths", checkPaths)
 	t.Run("names", checkNamesInDocs)
 	t.Run("excerpts", checkExcerpts)
 	t.Run("coverage", checkAllBlocksRun)
@@ -31,12 +32,12 @@ func TestDocs(t *testing.T) {
 	t.Run("tutorial", runTutorial)
 	t.Run("operations", runOperations)
 	for _, page := range standalonePages {
-		t.Run(strings.TrimSuffix(page, ".md"), func(t *testing.T) { runPage(t, page) })
+		t.Run(strings.ReplaceAll(strings.TrimSuffix(page, ".md"), "/", "-"), func(t *testing.T) { runPage(t, page) })
 	}
 }
 
 // standalonePages start their own clusters.
-var standalonePages = []string{"examples.md", "coordination.md", "topics.md"}
+var standalonePages = []string{"examples.md", "cluster/locks.md", "cluster/topics.md"}
 
 // blockHeader returns the command that precedes a block in a script, and prints where it is from.
 func blockHeader(page string, b readmeBlock) string {
@@ -81,21 +82,21 @@ func tutorialScript(t *testing.T, served string) (string, []string) {
 		want = append(want, prints...)
 	}
 	all := func(readmeBlock) bool { return true }
-	add("getting-started.md", func(b readmeBlock) bool { return b.section != "Stop" })
+	add("actors/README.md", func(b readmeBlock) bool { return b.section != "Stop" })
 	script += "curl -fsS 127.0.0.1:8081/carts/user-1/1 -d item=tea\n" // the page only mentions it
 	want = append(want, "[tea]\n")
-	add("backup.md", func(b readmeBlock) bool { return b.section == "Save a backup" })
-	add("repair.md", func(b readmeBlock) bool { return strings.Contains(b.text, "kinds update") })
-	add("security.md", all)
+	add("operate/backup.md", func(b readmeBlock) bool { return b.section == "Save a backup" })
+	add("operate/nodes.md", func(b readmeBlock) bool { return strings.Contains(b.text, "kinds update") })
+	add("operate/security.md", all)
 	script += fmt.Sprintf("curl -fsS -o %q 127.0.0.1:9291/metrics\n", served)
-	add("getting-started.md", func(b readmeBlock) bool { return b.section == "Stop" })
+	add("actors/README.md", func(b readmeBlock) bool { return b.section == "Stop" })
 	add("testing.md", func(b readmeBlock) bool { return b.language != "report" }) // its times and keys change with the runtime
 	want = append(want, "was charged 2 times", "FAULT: ", "the kit has found a bug\n")
-	add("http.md", func(b readmeBlock) bool {
+	add("actors/http.md", func(b readmeBlock) bool {
 		return b.language != "nginx" && b.section != "From Go" && b.section != "In your own server"
 	})
-	add("workflows.md", func(b readmeBlock) bool { return b.section == "An order" })
-	add("protobuf.md", func(b readmeBlock) bool { return b.section != "The API" })
+	add("workflows/README.md", func(b readmeBlock) bool { return b.section == "An order" })
+	add("actors/protobuf.md", func(b readmeBlock) bool { return b.section != "The API" })
 	return script, want
 }
 
@@ -141,7 +142,7 @@ func runPage(t *testing.T, page string) {
 // checkExcerpts checks that the blocks of some pages are part of the examples that they name.
 func checkExcerpts(t *testing.T) {
 	root := repositoryRoot(t)
-	for _, page := range []string{"docs/building-blocks.md", "docs/from-protoactor.md"} {
+	for _, page := range []string{"docs/cluster/raft.md", "docs/cluster/membership.md", "docs/cluster/remote.md", "docs/cluster/from-protoactor.md"} {
 		for _, b := range slices.DeleteFunc(goBlocksOf(t, page), isFragment) {
 			if !strings.Contains(textOf(t, filepath.Join(root, b.saveAs)), b.text) {
 				t.Errorf("%s:%d differs from %s: copy it from there", page, b.line, b.saveAs)
@@ -170,7 +171,7 @@ func checkLinks(t *testing.T) {
 	index := textOf(t, filepath.Join(root, "docs", "README.md"))
 	for _, page := range sourceFiles(t, ".md") {
 		name, inManual := strings.CutPrefix(page, "docs/")
-		if inManual && name != "README.md" && !strings.Contains(index, "]("+name+")") {
+		if inManual && name != "README.md" && !isPointer(t, page) && !strings.Contains(index, "]("+name+")") {
 			t.Errorf("docs/README.md has no link to %s", name)
 		}
 		file := filepath.Join(root, page)

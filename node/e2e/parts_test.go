@@ -56,7 +56,7 @@ func (m *member) awaitLine(pattern string) (group string) {
 	return group
 }
 
-// TestPartsAlone runs the programs of building-blocks.md.
+// TestPartsAlone runs the programs of docs/cluster/raft.md and membership.md.
 func TestPartsAlone(t *testing.T) {
 	await.Long(t)
 	t.Parallel()

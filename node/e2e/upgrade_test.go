@@ -20,7 +20,7 @@ import (
 )
 
 // TestUpgrade replaces the processes of a release one by one with those of this version, as
-// docs/upgrades.md tells operators. Before the last one it takes a node back, which is possible
+// docs/operate/upgrades/README.md tells operators. Before the last one it takes a node back, which is possible
 // until then. If the release can split partitions, one splits at each step. Callers write all the
 // time: no request may fail, be lost or take effect twice. The new program also has more
 // kinds than early releases allow, which must wait for the last node. If the release has workflows,

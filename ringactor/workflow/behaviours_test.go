@@ -94,7 +94,7 @@ var behaviours = []behaviour{
 }
 
 func TestBehaviours(t *testing.T) {
-	manual := strings.Join(strings.Fields(readAll(t, "docs/from-temporal.md")), " ")
+	manual := strings.Join(strings.Fields(readAll(t, "docs/workflows/from-temporal.md")), " ")
 	working, direct := 0, 0
 	for _, b := range behaviours {
 		if b.test == nil && b.covered == "" {

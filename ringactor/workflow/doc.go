@@ -18,5 +18,5 @@
 // deterministic: it takes the time and random numbers from its [Run], uses [Go] instead of goroutines, ranges over no
 // map, and does everything else in steps.
 //
-// docs/workflows.md is the manual.
+// docs/workflows/README.md is the manual.
 package workflow

@@ -247,7 +247,9 @@ func (o openWork) observe(t *testing.T, event openwork.Event) openwork.Fate {
 
 func TestOpenWork(t *testing.T) {
 	var rows []string
-	for line := range strings.Lines(readAll(t, "docs/workflow-endings.md")) {
+	_, table, _ := strings.Cut(readAll(t, "docs/reference/workflow-rules.md"), "# Open work\n")
+	table, _, _ = strings.Cut(table, "\n#")
+	for line := range strings.Lines(table) {
 		if _, cells, ok := strings.Cut(line, " | "); ok {
 			rows = append(rows, strings.NewReplacer("`", "", " |", "", "\n", "").Replace(cells))
 		}

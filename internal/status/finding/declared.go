@@ -8,22 +8,22 @@ var (
 	LostQuorum = declare(Type{
 		Cause: "lost_quorum", ExitCode: 10, Impact: Unavailable,
 		Summary: "a majority of the voters is down: no writes",
-		Link:    "backup.md",
+		Link:    "operate/recovery.md",
 	})
 	ReplicaHalted = declare(Type{
 		Cause: "replica_halted", ExitCode: 11,
 		Summary: "a replica of a group has stopped",
-		Link:    "disk-faults.md",
+		Link:    "operate/recovery.md#disk-faults",
 	})
 	NotJoined = declare(Type{
 		Cause: "not_joined", ExitCode: 12, Impact: Unavailable,
 		Summary: "the node waits to form or join a cluster",
-		Link:    "joining.md",
+		Link:    "operate/nodes.md#forming-and-joining-a-cluster",
 	})
 	Stopping = declare(Type{
 		Cause: "stopping", ExitCode: 13, Impact: Unavailable,
 		Summary: "the node is about to stop",
-		Link:    "health.md#one-node-after-the-other",
+		Link:    "operate/health.md#one-node-after-the-other",
 	})
 	NoLeader = declare(Type{
 		Cause: "no_leader", ExitCode: 14, Impact: Unavailable,
@@ -33,18 +33,18 @@ var (
 	DiskFull = declare(Type{
 		Cause: "disk_full", ExitCode: 15,
 		Summary: "the disk of a node is full, or nearly so",
-		Link:    "disk-faults.md",
+		Link:    "operate/recovery.md#disk-faults",
 	})
 	DiskSlow = declare(Type{
 		Cause: "disk_slow", ExitCode: 16,
 		Summary: "a disk takes longer than a second for a write",
-		Link:    "disk-faults.md",
+		Link:    "operate/recovery.md#disk-faults",
 	})
 	PartitionDown = declare(Type{
 		Cause: "partition_down", ExitCode: 17,
 		Summary: "a partition has no quorum or no leader",
 		Detail:  "Its group is `lost` or `leaderless`.",
-		Link:    "health.md#states-of-a-group",
+		Link:    "operate/health.md#states-of-a-group",
 	})
 	NodeDown = declare(Type{
 		Cause: "node_down", ExitCode: 18,
@@ -54,12 +54,12 @@ var (
 	MoveBlocked = declare(Type{
 		Cause: "move_blocked", ExitCode: 19,
 		Summary: "too few nodes can take replicas that should move",
-		Link:    "repair.md#grow-and-shrink",
+		Link:    "operate/nodes.md#grow-and-shrink",
 	})
 	CertificateExpires = declare(Type{
 		Cause: "certificate_expires", ExitCode: 20, Impact: Advisory,
 		Summary: "the node's certificate expires soon, or has expired",
-		Link:    "security.md#certificates",
+		Link:    "operate/security.md#certificates",
 	})
 	ClockSkew = declare(Type{
 		Cause: "clock_skew", ExitCode: 21, Impact: Advisory,
@@ -69,17 +69,17 @@ var (
 	VersionSkew = declare(Type{
 		Cause: "version_skew", ExitCode: 22, Impact: Advisory,
 		Summary: "the nodes run different versions",
-		Link:    "upgrades.md",
+		Link:    "operate/upgrades/README.md",
 	})
 	UnderReplicated = declare(Type{
 		Cause: "under_replicated", ExitCode: 23,
 		Summary: "a group has too few voters that have caught up",
-		Link:    "health.md#states-of-a-group",
+		Link:    "operate/health.md#states-of-a-group",
 	})
 	Unknown = declare(Type{
 		Cause: "unknown", ExitCode: 24,
 		Summary: "the state of a group could not be observed",
-		Link:    "health.md#states-of-a-group",
+		Link:    "operate/health.md#states-of-a-group",
 		Alert: &Alert{
 			Name: "RivvenHealthUnknown", For: 5 * time.Minute,
 			Description: "Their replicas don't answer the controller, although their nodes count as alive. They may be down.",
@@ -89,7 +89,7 @@ var (
 		Cause: "move_stuck", ExitCode: 25,
 		Summary: "a move of replicas makes no progress",
 		Detail:  "This is reported after a minute, or after 30 minutes if its leader's node is sending snapshots. A copy that advances may take any time.",
-		Link:    "repair.md#grow-and-shrink",
+		Link:    "operate/nodes.md#grow-and-shrink",
 		Alert: &Alert{
 			Name: "RivvenMoveStuck", For: 10 * time.Minute,
 			Description: "A group or a partition of a topic has not reached its wanted replicas. A drain or a replacement waits for it.",
@@ -98,7 +98,7 @@ var (
 	SnapshotFailing = declare(Type{
 		Cause: "snapshot_failing", ExitCode: 26,
 		Summary: "a replica can't take snapshots",
-		Link:    "storage.md",
+		Link:    "reference/storage.md",
 		Alert: &Alert{
 			Name: "RivvenSnapshotsFailing", For: 10 * time.Minute,
 			Description: "Its log grows, and new replicas can't copy its state.",
@@ -108,13 +108,13 @@ var (
 		Cause: "replica_problem", ExitCode: 27,
 		Summary: "a replica runs, but reports a problem",
 		Detail:  "For example, its state differs from another replica's.",
-		Link:    "disk-faults.md",
+		Link:    "operate/recovery.md#disk-faults",
 	})
 	KindUnserved = declare(Type{
 		Cause: "kind_unserved", ExitCode: 28,
 		Summary: "no leader handles the requests of a kind",
 		Detail:  "The kind hasn't been created yet, or a leader's program doesn't include it.",
-		Link:    "changing-an-app.md",
+		Link:    "actors/changing-an-app.md",
 		Alert: &Alert{
 			Name: "RivvenKindUnserved", For: 5 * time.Minute, Critical: true,
 			Description: "The kind was not created, or the leaders of its partitions don't run it.",
@@ -124,18 +124,18 @@ var (
 		Cause: "state_budget", ExitCode: 29,
 		Summary: "the state on a node is near its budget, or at it",
 		Detail:  "This is reported at 80 %. At 100 %, growth is refused.",
-		Link:    "budgets.md",
+		Link:    "operate/budgets.md",
 	})
 	LogBudget = declare(Type{
 		Cause: "log_budget", ExitCode: 30,
 		Summary: "the logs of a node stay above their budget",
 		Detail:  "This is reported after ten seconds.",
-		Link:    "budgets.md",
+		Link:    "operate/budgets.md",
 	})
 	HandlerBlocked = declare(Type{
 		Cause: "handler_blocked", ExitCode: 31,
 		Summary: "the handler of a durable kind doesn't return",
-		Link:    "crashes.md#a-handler-that-blocks",
+		Link:    "actors/crashes.md#a-handler-that-blocks",
 		List:    &List{Title: "Pending work", View: "pending"},
 		Alert: &Alert{
 			Name: "RivvenHandlerBlocked", For: time.Minute, Critical: true,
@@ -146,7 +146,7 @@ var (
 		Cause: "reminders_failing", ExitCode: 32,
 		Summary: "the handler of a durable kind fails on reminders",
 		Detail:  "This is reported at the first failure.",
-		Link:    "inspect.md#findings",
+		Link:    "operate/inspect.md#findings",
 		List:    &List{Title: "Failing reminders", View: "stuck", Place: "reminders"},
 		Alert: &Alert{
 			Name: "RivvenRemindersFailing", For: 10 * time.Minute,
@@ -156,8 +156,8 @@ var (
 	MessagesFailing = declare(Type{
 		Cause: "messages_failing", ExitCode: 33,
 		Summary: "a handler keeps failing on messages",
-		Detail:  "This is reported at the sixth failure, after about half a minute, and for runs of a workflow that are parked, couldn't compensate, or [wait for an answer](workflow-endings.md#calls-that-get-no-answer) in order to end.",
-		Link:    "inspect.md#findings",
+		Detail:  "This is reported at the sixth failure, after about half a minute, and for runs of a workflow that are parked, couldn't compensate, or [wait for an answer](../workflows/failures.md#calls-that-get-no-answer) in order to end.",
+		Link:    "operate/inspect.md#findings",
 		List:    &List{Title: "Failing messages", View: "stuck", Place: "inbox"},
 		Alert: &Alert{
 			Name: "RivvenMessagesFailing", For: 10 * time.Minute,
@@ -168,7 +168,7 @@ var (
 		Cause: "outbox_stuck", ExitCode: 34,
 		Summary: "messages of a durable kind are not confirmed",
 		Detail:  "The same message has been the oldest in an outbox for a minute.",
-		Link:    "inspect.md#findings",
+		Link:    "operate/inspect.md#findings",
 		List:    &List{Title: "Outbox", View: "stuck", Place: "outbox"},
 		Alert: &Alert{
 			Name: "RivvenOutboxStuck", For: 10 * time.Minute,
@@ -179,7 +179,7 @@ var (
 		Cause: "activities_failing", ExitCode: 35,
 		Summary: "activities of a durable kind keep failing",
 		Detail:  "This is reported at the sixth failure, after 15 to 30 seconds plus the time that the attempts take.",
-		Link:    "inspect.md#findings",
+		Link:    "operate/inspect.md#findings",
 		List:    &List{Title: "Failing activities", View: "stuck", Place: "activities"},
 		Alert: &Alert{
 			Name: "RivvenActivitiesFailing", For: 10 * time.Minute,
@@ -190,7 +190,7 @@ var (
 		Cause: "dead_letters", ExitCode: 36,
 		Summary: "a durable kind has dead letters",
 		Detail:  "Messages were refused or had no receiver, or a repair has left a gap.",
-		Link:    "inspect.md#findings",
+		Link:    "operate/inspect.md#findings",
 		List:    &List{Title: "Dead letters", View: "stuck", Place: "dead_letters"},
 		Alert: &Alert{
 			Name: "RivvenDeadLetters", For: 10 * time.Minute,
@@ -200,7 +200,7 @@ var (
 	SplitStuck = declare(Type{
 		Cause: "split_stuck", ExitCode: 37,
 		Summary: "a split has no room, or makes no progress",
-		Link:    "partitions.md#when-a-split-is-stuck",
+		Link:    "operate/partitions.md#when-a-split-is-stuck",
 		Alert: &Alert{
 			Name: "RivvenSplitStuck", For: 10 * time.Minute,
 			Description: "It may keep other splits from beginning.",
@@ -210,7 +210,7 @@ var (
 		Cause: "activities_waiting", ExitCode: 38,
 		Summary: "activities have waited a long time for their limit",
 		Detail:  "An activity has been due for five minutes.",
-		Link:    "messages.md#limits",
+		Link:    "actors/messages.md#limits",
 		List:    &List{Title: "Activities", View: "pending", Place: "activities"},
 		Alert: &Alert{
 			Name: "RivvenActivitiesWaiting", For: 10 * time.Minute,
@@ -221,7 +221,7 @@ var (
 		Cause: "queues_full", ExitCode: 39,
 		Summary: "messages and activities take much of a node's budget",
 		Detail:  "Requests are refused, or work waits for room.",
-		Link:    "messages.md#limits",
+		Link:    "actors/messages.md#limits",
 		List:    &List{Title: "Pending work", View: "pending"},
 		Alert: &Alert{
 			Name: "RivvenQueuesFull", For: 2 * time.Minute,
@@ -231,7 +231,7 @@ var (
 	ActorsFailing = declare(Type{
 		Cause: "actors_failing", ExitCode: 40,
 		Summary: "a singleton keeps failing, or ordinary actors can't start",
-		Link:    "ordinary-actors.md#when-they-keep-failing",
+		Link:    "cluster/ordinary-actors.md#when-they-keep-failing",
 		Alert: &Alert{
 			Name: "RivvenOrdinaryActorsFailing", For: 2 * time.Minute, Window: 5 * time.Minute,
 			Description: "They move to another node if they can, but the node that failed needs a repair.",
@@ -240,7 +240,7 @@ var (
 	AppCrashes = declare(Type{
 		Cause: "app_crashes", ExitCode: 41,
 		Summary: "work is suspected of ending its process, or was set aside",
-		Link:    "crashes.md#work-that-ends-its-process",
+		Link:    "actors/crashes.md#work-that-ends-its-process",
 		List:    &List{Title: "Stuck work", View: "stuck"},
 		Alert: &Alert{
 			Name: "RivvenAppCrashes", For: time.Minute, Critical: true,
@@ -250,13 +250,13 @@ var (
 	AppPaused = declare(Type{
 		Cause: "app_paused", ExitCode: 42,
 		Summary: "a node runs with the app's code paused",
-		Link:    "crashes.md#starting-with-the-app-paused",
+		Link:    "actors/crashes.md#starting-with-the-app-paused",
 	})
 	IndexFailing = declare(Type{
 		Cause: "index_failing", ExitCode: 43,
 		Summary: "the function of an index fails on stored states",
 		Detail:  "The index answers no queries.",
-		Link:    "indexes.md#when-the-function-fails",
+		Link:    "actors/indexes.md#when-the-function-fails",
 		List:    &List{Title: "Indexes", View: "index"},
 		Alert: &Alert{
 			Name: "RivvenIndexFailing", For: 2 * time.Minute,
@@ -267,7 +267,7 @@ var (
 		Cause: "transaction_in_doubt", ExitCode: 44,
 		Summary: "an operator must decide a transaction",
 		Detail:  "Its keys stay locked until then.",
-		Link:    "repair.md#transactions-in-doubt",
+		Link:    "operate/recovery.md#transactions-in-doubt",
 		List:    &List{Title: "Locked keys", View: "locked"},
 		Alert: &Alert{
 			Name: "RivvenTransactionInDoubt", For: 2 * time.Minute,
@@ -277,7 +277,7 @@ var (
 	KeysLocked = declare(Type{
 		Cause: "keys_locked", ExitCode: 45,
 		Summary: "a key has been locked for over a minute",
-		Link:    "inspect.md#locked-keys",
+		Link:    "operate/inspect.md#locked-keys",
 		List:    &List{Title: "Locked keys", View: "locked"},
 		Alert: &Alert{
 			Name: "RivvenKeysLocked", For: 2 * time.Minute,
@@ -287,7 +287,7 @@ var (
 	UniqueDuplicates = declare(Type{
 		Cause: "unique_duplicates", ExitCode: 46,
 		Summary: "keys have the same value in a unique index",
-		Link:    "inspect.md#unique-indexes",
+		Link:    "operate/inspect.md#unique-indexes",
 		List:    &List{Title: "Indexes", View: "index"},
 		Alert: &Alert{
 			Name: "RivvenUniqueDuplicates", For: 2 * time.Minute,
@@ -298,7 +298,7 @@ var (
 		Cause: "unique_missing", ExitCode: 47,
 		Summary: "a leader's program lacks a unique index",
 		Detail:  "It refuses changes. This is also reported when a new version of the index has waited five minutes for a deployment.",
-		Link:    "inspect.md#unique-indexes",
+		Link:    "operate/inspect.md#unique-indexes",
 		List:    &List{Title: "Indexes", View: "index"},
 		Alert: &Alert{
 			Name: "RivvenUniqueMissing", For: 2 * time.Minute,
@@ -308,7 +308,7 @@ var (
 	BackupFailing = declare(Type{
 		Cause: "backup_failing", ExitCode: 48, Shared: true,
 		Summary: "backups on a schedule fail, or are overdue",
-		Link:    "restore-points.md#know-that-it-works",
+		Link:    "operate/backup.md#know-that-it-works",
 		Alert: &Alert{
 			Name: "RivvenBackupFailing", For: 10 * time.Minute,
 			Description: "A restore would lose all writes since the newest restore point.",
@@ -318,7 +318,7 @@ var (
 		Cause: "programs_conflict", ExitCode: 49,
 		Summary: "the programs of the nodes don't fit together",
 		Detail:  "A program that is being deployed can't read what an earlier one stores.",
-		Link:    "changing-an-app.md#during-a-deployment",
+		Link:    "actors/changing-an-app.md#during-a-deployment",
 		Alert: &Alert{
 			Name: "RivvenProgramsConflict", For: 2 * time.Minute,
 			Description: "A field was renamed or has another type, so the new program can't read what the old one stores.",
@@ -328,7 +328,7 @@ var (
 		Cause: "transactions_torn", ExitCode: 50,
 		Summary: "a repair may have undone parts of transactions",
 		Detail:  "This is reported until you run `repair accept`.",
-		Link:    "repair.md#torn-transactions",
+		Link:    "operate/recovery.md#torn-transactions",
 		Alert: &Alert{
 			Name: "RivvenTransactionsTorn", For: 10 * time.Minute,
 			Description: "Totals that span several keys may be wrong.",
@@ -337,7 +337,7 @@ var (
 	UniqueStale = declare(Type{
 		Cause: "unique_stale", ExitCode: 51,
 		Summary: "a unique index needs a rebuild after a repair",
-		Link:    "repair.md#unique-values",
+		Link:    "operate/recovery.md#unique-values",
 		List:    &List{Title: "Indexes", View: "index"},
 		Alert: &Alert{
 			Name: "RivvenUniqueStale", For: 10 * time.Minute,
@@ -348,7 +348,7 @@ var (
 		Cause: "backup_damaged", ExitCode: 52, Shared: true,
 		Summary: "some restore points can't be restored",
 		Detail:  "This is reported until they have expired, or you run `backup accept`.",
-		Link:    "restore-points.md#when-the-destination-loses-something",
+		Link:    "reference/backup-rules.md#when-the-destination-loses-something",
 		Alert: &Alert{
 			Name: "RivvenBackupDamaged", For: time.Minute, Window: 10 * time.Minute,
 			Description: "The destination of backups has lost, damaged or archived objects that restore points need.",
@@ -357,7 +357,7 @@ var (
 	BackupSkew = declare(Type{
 		Cause: "backup_skew", ExitCode: 53, Impact: Advisory, Shared: true,
 		Summary: "the nodes have different settings for backups",
-		Link:    "restore-points.md#change-the-settings",
+		Link:    "reference/backup-rules.md#change-the-settings",
 		Alert: &Alert{
 			Name: "RivvenBackupSkew", For: 30 * time.Minute,
 			Description: "A change of the settings may not be in effect, and fewer nodes can write restore points.",
@@ -366,7 +366,7 @@ var (
 	TopicReplicaFailing = declare(Type{
 		Cause: "topic_actor_failing", ExitCode: 54,
 		Summary: "the actor of a topic's partition keeps failing",
-		Link:    "health.md#states-of-a-topics-partition",
+		Link:    "operate/health.md#states-of-a-topics-partition",
 		Alert: &Alert{
 			Name: "RivvenTopicActorFailing", For: 2 * time.Minute, Window: 5 * time.Minute,
 			Description: "Another replica leads if it can, but the node that failed needs a repair.",
@@ -376,12 +376,12 @@ var (
 		Cause: "unknown_topic_data", ExitCode: 55, Impact: Advisory,
 		Summary: "a node stores topic data that isn't assigned to it",
 		Detail:  "The data is kept.",
-		Link:    "backup.md#tracked-topics",
+		Link:    "operate/backup.md#tracked-topics",
 	})
 	TopicOffline = declare(Type{
 		Cause: "topic_offline", ExitCode: 56,
 		Summary: "a partition of a tracked topic has no leader",
-		Link:    "health.md#states-of-a-topics-partition",
+		Link:    "operate/health.md#states-of-a-topics-partition",
 		Alert: &Alert{
 			Name: "RivvenTopicOffline", For: time.Minute, Critical: true,
 			Description: "It serves nothing until a replica with its data returns, or an operator accepts a loss.",
@@ -390,7 +390,7 @@ var (
 	TopicBelowMinimum = declare(Type{
 		Cause: "topic_below_minimum", ExitCode: 57,
 		Summary: "too few replicas of a topic are in sync for writes",
-		Link:    "health.md#states-of-a-topics-partition",
+		Link:    "operate/health.md#states-of-a-topics-partition",
 		Alert: &Alert{
 			Name: "RivvenTopicBelowMinimum", For: time.Minute, Critical: true,
 			Description: "The partition acknowledges no write until a replica has returned or caught up.",
@@ -399,7 +399,7 @@ var (
 	TopicUndeclared = declare(Type{
 		Cause: "topic_undeclared", ExitCode: 58,
 		Summary: "no node's program declares a tracked topic",
-		Link:    "health.md#states-of-a-topics-partition",
+		Link:    "operate/health.md#states-of-a-topics-partition",
 		Alert: &Alert{
 			Name: "RivvenTopicUndeclared", For: 5 * time.Minute, Critical: true,
 			Description: "Its partitions are offline, and its data is kept.",
@@ -408,7 +408,7 @@ var (
 	TopicReplicaBehind = declare(Type{
 		Cause: "topic_replica_behind", ExitCode: 59,
 		Summary: "a replica of a tracked topic is missing or behind",
-		Link:    "health.md#states-of-a-topics-partition",
+		Link:    "operate/health.md#states-of-a-topics-partition",
 		Alert: &Alert{
 			Name: "RivvenTopicReplicaBehind", For: 15 * time.Minute,
 			Description: "The partition works, but the next failure may stop its writes.",
@@ -418,7 +418,7 @@ var (
 		Cause: "overloaded", ExitCode: 60,
 		Summary: "a kind gets more requests than it can answer in time",
 		Detail:  "It serves what it can, and refuses the rest.",
-		Link:    "overload.md#what-operators-see",
+		Link:    "operate/overload.md#what-operators-see",
 		Alert: &Alert{
 			Name: "RivvenOverloaded", For: 5 * time.Minute, Window: time.Minute,
 			Description: "Requests are refused. The status names the kind, its hottest key and the remedy.",
@@ -427,7 +427,7 @@ var (
 	NodeSlow = declare(Type{
 		Cause: "node_slow", ExitCode: 61, Impact: Advisory,
 		Summary: "a node is much slower than its peers, and avoids leading",
-		Link:    "slow-nodes.md",
+		Link:    "operate/overload.md#slow-nodes",
 		Alert: &Alert{
 			Name: "RivvenNodeSlow", For: 10 * time.Minute, Window: 2 * time.Minute,
 			Description: "Other nodes do its work. If one of them fails, writes wait for the slow node.",
@@ -437,7 +437,7 @@ var (
 		Cause: "queries_failing", ExitCode: 62,
 		Summary: "a workflow can't replay runs for their queries",
 		Detail:  "This is reported from the first such query until five minutes after the last, or until the partition's leader changes.",
-		Link:    "changing-an-app.md#a-patch-that-you-can-roll-back",
+		Link:    "actors/changing-an-app.md#a-patch-that-you-can-roll-back",
 		Alert: &Alert{
 			Name: "RivvenQueriesFailing", For: 2 * time.Minute,
 			Description: "The deployed function doesn't match their journals, as after the rollback of a patch.",
@@ -446,7 +446,7 @@ var (
 	WipeOverdue = declare(Type{
 		Cause: "wipe_overdue", ExitCode: 63, Impact: Advisory, Shared: true,
 		Summary: "erased data has not left all files in time",
-		Link:    "erasing.md#when-a-wipe-is-late",
+		Link:    "operate/erasing.md#when-a-wipe-is-late",
 		Alert: &Alert{
 			Name: "RivvenWipeOverdue", For: 15 * time.Minute,
 			Description: "The data can't be read through the cluster, but it may still be on a disk.",

@@ -22,7 +22,7 @@ func TestGenerated(t *testing.T) {
 	for name, part := range map[string]string{
 		"node/client/causes.go":   "\n" + forEach(constant) + "\n",
 		"node/deploy/alerts.yaml": "\n" + forEach(alertRule),
-		"docs/health.md":          "\n| exit code | cause | meaning |\n|---|---|---|\n" + forEach(tableRow) + "\n",
+		"docs/operate/health.md":  "\n| exit code | cause | meaning |\n|---|---|---|\n" + forEach(tableRow) + "\n",
 	} {
 		file := filepath.Join("..", "..", "..", name)
 		got, err := os.ReadFile(file)
@@ -65,7 +65,12 @@ func constant(t *Type) string {
 }
 
 func tableRow(t *Type) string {
-	return fmt.Sprintf("| %d | [`%s`](%s) | %s |\n", t.ExitCode, t.Cause, t.Link, strings.TrimSpace(capitalized(t.Summary)+". "+t.Detail))
+	return fmt.Sprintf("| %d | [`%s`](%s) | %s |\n", t.ExitCode, t.Cause, linkFromHealth(t.Link), strings.TrimSpace(capitalized(t.Summary)+". "+t.Detail))
+}
+
+// linkFromHealth makes a path in the manual relative to docs/operate.
+func linkFromHealth(link string) string {
+	return strings.TrimPrefix("../"+link, "../operate/")
 }
 
 func alertRule(t *Type) string {

@@ -1,5 +1,5 @@
 // Command broker is an event broker. It stores its logs itself, and the cluster decides who leads each partition
-// and who has its data. Besides the commands of a node it has "produce" and "consume". See docs/topics.md.
+// and who has its data. Besides the commands of a node it has "produce" and "consume". See docs/cluster/topics.md.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Package eventlog is the logic of the example broker, which apps can copy but shouldn't import: a replicated
-// log of events for each partition of a topic. Begin with replica.go and leader.go. See docs/topics.md.
+// log of events for each partition of a topic. Begin with replica.go and leader.go. See docs/cluster/topics.md.
 package eventlog
 
 import (

@@ -1,0 +1,77 @@
+//go:build unix
+
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// releasedPages are the pages to which the runbooks of a release send operators. If one moves, a
+// pointer stays behind. No released program prints the path of a page.
+var releasedPages = []string{
+	"docs/backup.md",
+	"docs/budgets.md",
+	"docs/changing-an-app.md",
+	"docs/crashes.md",
+	"docs/disk-faults.md",
+	"docs/inspect.md",
+	"docs/overload.md",
+	"docs/partitions.md",
+	"docs/repair.md",
+	"docs/slow-nodes.md",
+	"docs/workflow-failures.md",
+}
+
+// releasedAlerts link to the sections of these names in the runbooks of the main branch.
+const releasedAlerts = `
+RivvenActivitiesFailing RivvenActivitiesWaiting RivvenActorsFailing RivvenAppCrashes RivvenBackupDamaged
+RivvenBackupFailing RivvenBackupSkew RivvenBudgetRunningOut RivvenCertificateExpires RivvenCommitsSlow
+RivvenDeadLetters RivvenDiskFull RivvenDiskSlow RivvenGroupsLeaderless RivvenGroupsUnderReplicated RivvenGrowthRefused
+RivvenHandlerBlocked RivvenHealthUnknown RivvenIndexFailing RivvenKeysLocked RivvenKindUnserved RivvenLeaderUnstable
+RivvenMessagesDropped RivvenMessagesFailing RivvenMoveStuck RivvenNoLeader RivvenNodeDown RivvenNodeIsolated
+RivvenNodeSlow RivvenOrdinaryActorsFailing RivvenOutboxStuck RivvenOverloaded RivvenPartitionsLost
+RivvenPartitionsStuck RivvenProgramsConflict RivvenQueriesFailing RivvenQueuesFull RivvenRemindersFailing
+RivvenReplicaHalted RivvenRequestsFailing RivvenRunsFailing RivvenSnapshotsFailing RivvenSplitStuck RivvenStateDiffers
+RivvenTopicActorFailing RivvenTopicBelowMinimum RivvenTopicOffline RivvenTopicReplicaBehind RivvenTopicUndeclared
+RivvenTransactionInDoubt RivvenTransactionsTorn RivvenUniqueDuplicates RivvenUniqueMissing RivvenUniqueStale
+RivvenVersionsDiffer RivvenVotersMissing RivvenWipeOverdue
+`
+
+// checkPaths checks that the paths which releases have given to their users still lead somewhere, and
+// that the source names only pages that exist. checkLinks follows the pointers.
+func checkPaths(t *testing.T) {
+	root := repositoryRoot(t)
+	for _, page := range releasedPages {
+		if !strings.Contains(textOf(t, filepath.Join(root, page)), "](") {
+			t.Errorf("%s leads nowhere: link to the page that has replaced it", page)
+		}
+	}
+	sections := anchorsOf(t, filepath.Join(root, "node", "deploy", "runbooks.md"))
+	for alert := range strings.FieldsSeq(releasedAlerts) {
+		if !slices.Contains(sections, strings.ToLower(alert)) {
+			t.Errorf("the runbooks have no section for the released alert %s", alert)
+		}
+	}
+	paths := regexp.MustCompile(`\bdocs/[\w/.-]+\.md\b`)
+	for _, file := range slices.Concat(sourceFiles(t, ".go"), sourceFiles(t, ".proto"), sourceFiles(t, ".yaml"), sourceFiles(t, ".js")) {
+		if strings.HasPrefix(file, "node/e2e/docs_") {
+			continue
+		}
+		for _, page := range paths.FindAllString(textOf(t, filepath.Join(root, file)), -1) {
+			if _, err := os.Stat(filepath.Join(root, page)); err != nil || isPointer(t, page) {
+				t.Errorf("%s names %s, which has moved or is gone", file, page)
+			}
+		}
+	}
+}
+
+// isPointer reports whether a page only says where its content has moved.
+func isPointer(t *testing.T, page string) bool {
+	t.Helper()
+	return slices.Contains(releasedPages, page) && strings.HasPrefix(textOf(t, filepath.Join(repositoryRoot(t), page)), "# Moved\n")
+}
