@@ -52,7 +52,7 @@ func tutorialCommands(t *testing.T, page string, use func(readmeBlock) bool) (st
 	var want []string
 	for _, b := range blocksOf(t, filepath.Join(repositoryRoot(t), "docs", page)) {
 		switch {
-		case !use(b):
+		case !use(b), b.language == "drawing":
 		case b.saveAs != "":
 			script.WriteString(blockHeader(page, b))
 			fmt.Fprintf(&script, "cat > %s <<'END OF FILE'\n%sEND OF FILE\n", b.saveAs, b.text)
