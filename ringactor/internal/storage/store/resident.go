@@ -37,14 +37,14 @@ func DeclareResident[T any, R pointer[T]](key func(R) string, format Format[R]) 
 
 // Get returns the record at a position, nil if there is none. Callers must not change it.
 func (t *Resident[R]) Get(tx *Tx, at string) R {
-	found, _ := tx.resident[t.slot].Get(position(at))
+	found, _ := tree.Of(tx.resident[t.slot]).Get(position(at))
 	r, _ := found.(R)
 	return r
 }
 
 // From iterates over the records from a position on, as they were when From was called.
 func (t *Resident[R]) From(tx *Tx, at string) iter.Seq[R] {
-	all := tx.resident[t.slot].From(position(at))
+	all := tree.Of(tx.resident[t.slot]).From(position(at))
 	return func(yield func(R) bool) {
 		all(func(_ position, r Record) bool { return yield(r.(R)) })
 	}
@@ -52,8 +52,8 @@ func (t *Resident[R]) From(tx *Tx, at string) iter.Seq[R] {
 
 // Put adds a record, or replaces the one at its position. It must not be changed afterwards.
 func (t *Resident[R]) Put(tx *Tx, r R) {
-	with, old, had := tx.resident[t.slot].Swap(position(t.key(r)), r)
-	tx.resident[t.slot] = with
+	with, old, had := tree.Of(tx.resident[t.slot]).Swap(position(t.key(r)), r)
+	tx.resident[t.slot] = with.Root()
 	if had {
 		t.count(tx, old, -1)
 	}
@@ -70,7 +70,7 @@ func (t *Resident[R]) PutAll(tx *Tx, all []R) {
 	}
 	var end int
 	for first := 0; first < len(all); first = end {
-		next, _, bounded := tx.resident[t.slot].Ceiling(at[first])
+		next, _, bounded := tree.Of(tx.resident[t.slot]).Ceiling(at[first])
 		end = first + 1
 		for end < len(all) && at[end-1] < at[end] && (!bounded || at[end] < next) {
 			end++
@@ -81,7 +81,7 @@ func (t *Resident[R]) PutAll(tx *Tx, all []R) {
 			}
 			continue
 		}
-		tx.resident[t.slot] = tx.resident[t.slot].Replace(at[first], at[first], at[first:end], values[first:end])
+		tx.resident[t.slot] = tree.Of(tx.resident[t.slot]).Replace(at[first], at[first], at[first:end], values[first:end]).Root()
 		for _, r := range values[first:end] {
 			t.count(tx, r, 1)
 		}
@@ -90,31 +90,31 @@ func (t *Resident[R]) PutAll(tx *Tx, all []R) {
 
 // Delete removes the record at a position, if there is one.
 func (t *Resident[R]) Delete(tx *Tx, at string) {
-	if old, had := tx.resident[t.slot].Get(position(at)); had {
-		tx.resident[t.slot] = tx.resident[t.slot].Without(position(at))
+	if old, had := tree.Of(tx.resident[t.slot]).Get(position(at)); had {
+		tx.resident[t.slot] = tree.Of(tx.resident[t.slot]).Without(position(at)).Root()
 		t.count(tx, old, -1)
 	}
 }
 
 // DeleteRange removes the records from first to last, inclusive.
 func (t *Resident[R]) DeleteRange(tx *Tx, first, last string) {
-	rows := tx.resident[t.slot]
+	rows := tree.Of(tx.resident[t.slot])
 	for at, r := range rows.From(position(first)) {
 		if at > position(last) {
-			tx.resident[t.slot] = rows.Replace(position(first), at, nil, nil)
+			tx.resident[t.slot] = rows.Replace(position(first), at, nil, nil).Root()
 			return
 		}
 		t.count(tx, r, -1)
 	}
-	tx.resident[t.slot] = rows.Below(position(first))
+	tx.resident[t.slot] = rows.Below(position(first)).Root()
 }
 
 // Clear removes all records.
 func (t *Resident[R]) Clear(tx *Tx) {
-	for _, r := range tx.resident[t.slot].All() {
+	for _, r := range tree.Of(tx.resident[t.slot]).All() {
 		t.count(tx, r, -1)
 	}
-	tx.resident[t.slot] = tree.Tree[position, Record]{}
+	tx.resident[t.slot] = tree.Root[position, Record]{}
 }
 
 func (t *Resident[R]) count(tx *Tx, r Record, sign int64) {
@@ -123,3 +123,6 @@ func (t *Resident[R]) count(tx *Tx, r Record, sign int64) {
 		t.tally(tx, r.(R), sign)
 	}
 }
+
+//go:noinline // or each package that declares a table would compile the methods of the tree
+func (tx *Tx) residentLen(slot int) int { return tree.Of(tx.resident[slot]).Len() }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/tree"
 )
 
 // Write adds all records to a snapshot. It reports whether their hashes add up to the state's digests, which finds
@@ -28,7 +29,7 @@ func (tx *Tx) Write(out *records.Writer) (sound bool) {
 }
 
 func (tx *Tx) writeResident(out *records.Writer, d *Declaration) (digest uint64) {
-	for _, r := range tx.resident[d.slot].All() {
+	for _, r := range tree.Of(tx.resident[d.slot]).All() {
 		encoded := records.Encode(r)
 		out.WriteEncoded(d.kind, encoded)
 		digest += records.HashEncoded(d.kind, encoded)

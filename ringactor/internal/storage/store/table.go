@@ -111,7 +111,7 @@ func (d *Declaration) Rows(tx *Tx) *table.Table { return tx.rows(d.slot) }
 // Len returns the number of records.
 func (d *Declaration) Len(tx *Tx) int {
 	if d.resident {
-		return tx.resident[d.slot].Len()
+		return tx.residentLen(d.slot)
 	}
 	return d.Rows(tx).Len()
 }

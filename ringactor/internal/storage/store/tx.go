@@ -16,7 +16,7 @@ import (
 // It is simply dropped. The zero value is empty.
 type Tx struct {
 	tables   [maxTables]*table.Table // nil while empty; never changed in place
-	resident [maxResident]tree.Tree[position, Record]
+	resident [maxResident]tree.Root[position, Record]
 	counters [maxCounters]uint64
 	sums     [families]Sum
 	base     *stored.Version // the checkpoint below the tables, nil if they are all in memory
@@ -122,7 +122,7 @@ func (tx *Tx) Summary() Summary {
 		s.rows[slot] = tx.rows(slot).Len()
 	}
 	for slot := range s.resident {
-		s.resident[slot] = tx.resident[slot].Len()
+		s.resident[slot] = tx.residentLen(slot)
 	}
 	return s
 }

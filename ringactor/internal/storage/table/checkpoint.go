@@ -5,6 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/tree"
 )
 
 // A Set is the tables of one state, in the order of their ids.
@@ -25,7 +26,7 @@ func (s Set) Unwritten() (bytes uint64, changes int) {
 	for _, m := range s {
 		t := m.Table
 		bytes += uint64(t.bytes)
-		changes += t.puts.Len() + t.hidden.Len()
+		changes += tree.Of(t.puts).Len() + tree.Of(t.hidden).Len()
 		if t.below != nil && t.below.frozen != nil {
 			bytes += uint64(t.below.frozen.bytes)
 		}
@@ -57,10 +58,10 @@ func (t *Table) merged() *Table {
 		return new(*t)
 	}
 	m := *t.below.frozen // the checkpoint for these changes was never written
-	for k := range t.hidden.All() {
+	for k := range tree.Of(t.hidden).All() {
 		m.Delete(string(k))
 	}
-	for k, v := range t.puts.All() {
+	for k, v := range tree.Of(t.puts).All() {
 		m.Put(string(k), v)
 	}
 	return &m
@@ -68,12 +69,12 @@ func (t *Table) merged() *Table {
 
 // changes yields the table's puts and deletes in key order, with prefix before each key. It returns false if yield stops it.
 func (t *Table) changes(prefix string, yield func(stored.Change) bool) bool {
-	hidden := make([]key, 0, t.hidden.Len())
-	for k := range t.hidden.All() {
+	hidden := make([]key, 0, tree.Of(t.hidden).Len())
+	for k := range tree.Of(t.hidden).All() {
 		hidden = append(hidden, k)
 	}
 	remove := func(k key) bool { return yield(stored.Change{Key: prefix + string(k), Deleted: true}) }
-	for k, v := range t.puts.All() {
+	for k, v := range tree.Of(t.puts).All() {
 		for ; len(hidden) > 0 && hidden[0] <= k; hidden = hidden[1:] {
 			if hidden[0] < k && !remove(hidden[0]) {
 				return false

@@ -56,10 +56,10 @@ type cursor struct {
 // begin moves the cursor to start, and returns the first record from there.
 func (c *cursor) begin(start string) record {
 	t := &c.table
-	c.put.key, c.put.value, c.put.ok = firstIn(t.puts, c.course, start)
-	c.hidden.key, _, c.hidden.ok = firstIn(t.hidden, c.course, start)
+	c.put.key, c.put.value, c.put.ok = firstIn(tree.Of(t.puts), c.course, start)
+	c.hidden.key, _, c.hidden.ok = firstIn(tree.Of(t.hidden), c.course, start)
 	switch {
-	case t.below == nil || t.count == t.puts.Len():
+	case t.below == nil || t.count == tree.Of(t.puts).Len():
 	case t.below.frozen != nil:
 		c.frozen = &cursor{table: *t.below.frozen, course: c.course}
 		c.below = c.skipHidden(c.frozen.begin(start))
@@ -73,7 +73,7 @@ func (c *cursor) begin(start string) record {
 // pass advances the cursor past the key k, and returns the next record in the cursor's direction.
 func (c *cursor) pass(k string) record {
 	if c.put.ok && !c.precedes(k, c.put.key) {
-		c.put.key, c.put.value, c.put.ok = firstIn(c.table.puts, c.course, c.beyond(k))
+		c.put.key, c.put.value, c.put.ok = firstIn(tree.Of(c.table.puts), c.course, c.beyond(k))
 	}
 	if c.below.ok && !c.precedes(k, c.below.key) {
 		c.below = c.skipHidden(c.passBelow(k))
@@ -90,7 +90,7 @@ func (c *cursor) next() record {
 
 func (c *cursor) passBelow(k string) record {
 	if c.hidden.ok && !c.precedes(k, c.hidden.key) {
-		c.hidden.key, _, c.hidden.ok = firstIn(c.table.hidden, c.course, c.beyond(k))
+		c.hidden.key, _, c.hidden.ok = firstIn(tree.Of(c.table.hidden), c.course, c.beyond(k))
 	}
 	if c.frozen != nil {
 		return c.frozen.pass(k)

@@ -32,7 +32,8 @@ type origin struct {
 
 // farthest returns the farthest marked key up to which all records from the origin on are deleted, and the number of
 // these records. The record at the origin must be deleted.
-func (m *marks) farthest(from origin, hidden tree.Tree[key, struct{}]) (last string, count int) {
+func (m *marks) farthest(from origin, deleted tree.Root[key, struct{}]) (last string, count int) {
+	hidden := tree.Of(deleted)
 	m.mu.Lock()
 	all := m.from[from]
 	m.mu.Unlock()

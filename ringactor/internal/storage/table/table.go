@@ -19,10 +19,10 @@ import (
 // Copying a Table is cheap, and the copy doesn't change with its original. Byte slices must not be changed once they
 // are in it. The zero value is empty.
 type Table struct {
-	puts tree.Tree[key, []byte]
+	puts tree.Root[key, []byte]
 	// hidden contains exactly the keys that exist in the lower layer and were deleted. If a key is also
 	// in puts, the put wins.
-	hidden tree.Tree[key, struct{}]
+	hidden tree.Root[key, struct{}]
 	below  *lower // nil if all records are in puts
 
 	count  int
@@ -59,7 +59,7 @@ func (t *Table) Len() int { return t.count }
 
 // Get returns the value of a key, and false if there is none.
 func (t *Table) Get(k string) ([]byte, bool) {
-	if v, ok := t.puts.Get(key(k)); ok {
+	if v, ok := tree.Of(t.puts).Get(key(k)); ok {
 		return v, true
 	}
 	return t.getBelow(k)
@@ -69,7 +69,7 @@ func (t *Table) getBelow(k string) ([]byte, bool) {
 	if t.below == nil || t.count == 0 {
 		return nil, false
 	}
-	if _, hidden := t.hidden.Get(key(k)); hidden {
+	if _, hidden := tree.Of(t.hidden).Get(key(k)); hidden {
 		return nil, false
 	}
 	if t.below.frozen != nil {
@@ -83,7 +83,7 @@ func (t *Table) Warm(k string) bool {
 	if t.below == nil {
 		return true
 	}
-	if _, ok := t.puts.Get(key(k)); ok {
+	if _, ok := tree.Of(t.puts).Get(key(k)); ok {
 		return true
 	}
 	if t.below.frozen != nil {
@@ -105,7 +105,8 @@ func (t *Table) WarmRange(prefix string) bool {
 
 // Put sets a record. It returns the previous value, and false if there was none.
 func (t *Table) Put(k string, v []byte) (old []byte, had bool) {
-	t.puts, old, had = t.puts.Swap(key(k), v)
+	puts, old, had := tree.Of(t.puts).Swap(key(k), v)
+	t.puts = puts.Root()
 	if had {
 		t.bytes -= memoryOf(k, old)
 	} else {
@@ -123,7 +124,7 @@ func (t *Table) Delete(k string) (old []byte, had bool) {
 	if old, had = t.getBelow(k); had {
 		t.hide(k)
 	}
-	if v, ok := t.puts.Get(key(k)); ok {
+	if v, ok := tree.Of(t.puts).Get(key(k)); ok {
 		old, had = v, true
 		t.unput(k, v)
 	}
@@ -136,13 +137,13 @@ func (t *Table) Delete(k string) (old []byte, had bool) {
 // Add inserts a key, which the table must not contain yet. Add and [Table.Drop] read nothing from the checkpoint. They
 // are for a table without values that is changed in no other way, and whose owner knows which keys it contains.
 func (t *Table) Add(k string) {
-	t.puts = t.puts.With(key(k), nil)
+	t.puts = tree.Of(t.puts).With(key(k), nil).Root()
 	t.countPut(k, nil)
 }
 
 // Drop removes a key, which the table must contain, without reading the checkpoint. See [Table.Add].
 func (t *Table) Drop(k string) {
-	if _, added := t.puts.Get(key(k)); added { // then the lower layer lacks the key, or it is already hidden
+	if _, added := tree.Of(t.puts).Get(key(k)); added { // then the lower layer lacks the key, or it is already hidden
 		t.unput(k, nil)
 	} else {
 		t.hide(k)
@@ -162,12 +163,12 @@ func (t *Table) uncount(k string, v []byte) {
 }
 
 func (t *Table) unput(k string, v []byte) {
-	t.puts = t.puts.Without(key(k))
+	t.puts = tree.Of(t.puts).Without(key(k)).Root()
 	t.bytes -= memoryOf(k, v)
 }
 
 func (t *Table) hide(k string) {
-	t.hidden = t.hidden.With(key(k), struct{}{})
+	t.hidden = tree.Of(t.hidden).With(key(k), struct{}{}).Root()
 	t.bytes += memoryOf(k, nil)
 }
 
@@ -191,11 +192,18 @@ func (t *Table) Range(prefix, from string) iter.Seq2[string, []byte] {
 	was, from := *t, max(prefix, from)
 	return func(yield func(string, []byte) bool) {
 		if was.below == nil {
-			was.puts.From(key(from))(func(k key, v []byte) bool { return strings.HasPrefix(string(k), prefix) && yield(string(k), v) })
+			was.walkPuts(prefix, from, yield)
 			return
 		}
 		was.walk(course{prefix: prefix}, from, yield)
 	}
+}
+
+// walkPuts is Range for a table whose records are all in memory.
+//
+//go:noinline // or each package that calls Range would compile the methods of the tree
+func (t *Table) walkPuts(prefix, from string, yield func(string, []byte) bool) {
+	tree.Of(t.puts).From(key(from))(func(k key, v []byte) bool { return strings.HasPrefix(string(k), prefix) && yield(string(k), v) })
 }
 
 // Backward iterates downwards over the records that have a prefix and whose keys are below end, which

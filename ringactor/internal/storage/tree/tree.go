@@ -16,6 +16,18 @@ type Key[K any] interface{ Compare(K) int }
 // Tree is a persistent AVL tree: With and Without return a new tree that shares all nodes with the old one except those on one path. The zero value is an empty tree.
 type Tree[K Key[K], V any] struct{ root *node[K, V] }
 
+// Root is a Tree without its methods, for the field of a type that other packages use. Go compiles the methods of a
+// generic type again in every package that can reach the type, even through an unexported field. The zero value is
+// an empty tree.
+type Root[K Key[K], V any] Tree[K, V]
+
+// Of returns the tree that a root holds.
+func Of[K Key[K], V any](r Root[K, V]) Tree[K, V] { return Tree[K, V](r) }
+
+// Root returns the tree in the form for a field.
+func (t Tree[K, V]) Root() Root[K, V] { return Root[K, V](t) }
+
+// node must have no methods, because a [Root] reaches it.
 type node[K Key[K], V any] struct {
 	key         K
 	value       V
@@ -25,7 +37,7 @@ type node[K Key[K], V any] struct {
 }
 
 // Len returns the number of entries.
-func (t Tree[K, V]) Len() int { return int(t.root.count()) }
+func (t Tree[K, V]) Len() int { return int(count(t.root)) }
 
 // Get returns the value of a key, and false if there is none.
 func (t Tree[K, V]) Get(k K) (V, bool) {
@@ -48,7 +60,7 @@ func (t Tree[K, V]) Rank(k K) int {
 	rank := 0
 	for b := t.root; b != nil; {
 		if k.Compare(b.key) > 0 {
-			rank += int(b.left.count()) + 1
+			rank += int(count(b.left)) + 1
 			b = b.right
 		} else {
 			b = b.left
@@ -89,76 +101,76 @@ func (t Tree[K, V]) With(k K, v V) Tree[K, V] {
 
 // Swap is like With, but also returns the key's previous value, and false if there was none.
 func (t Tree[K, V]) Swap(k K, v V) (with Tree[K, V], old V, had bool) {
-	root := t.root.insert(k, v, &old)
-	return Tree[K, V]{root}, old, root.size == t.root.count()
+	root := insert(t.root, k, v, &old)
+	return Tree[K, V]{root}, old, root.size == count(t.root)
 }
 
 // Without returns a tree from which the key k is removed.
-func (t Tree[K, V]) Without(k K) Tree[K, V] { return Tree[K, V]{t.root.remove(k)} }
+func (t Tree[K, V]) Without(k K) Tree[K, V] { return Tree[K, V]{remove(t.root, k)} }
 
 // Replace returns a tree in which sorted entries replace those from first up to, but not including, end. Its cost depends on the number of new entries and the height of the tree.
 func (t Tree[K, V]) Replace(first, end K, keys []K, values []V) Tree[K, V] {
-	below, rest := t.root.split(first)
-	_, above := rest.split(end)
+	below, rest := split(t.root, first)
+	_, above := split(rest, end)
 	return Tree[K, V]{concat(concat(below, treeOf(keys, values)), above)}
 }
 
 // Below returns a tree with the entries whose keys are lower than k.
 func (t Tree[K, V]) Below(k K) Tree[K, V] {
-	below, _ := t.root.split(k)
+	below, _ := split(t.root, k)
 	return Tree[K, V]{below}
 }
 
 // From iterates in order over the entries with a key of k or above.
 func (t Tree[K, V]) From(k K) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { t.root.walkFrom(k, yield) }
+	return func(yield func(K, V) bool) { walkFrom(t.root, k, yield) }
 }
 
 // All iterates over the entries in the order of their keys.
 func (t Tree[K, V]) All() iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { t.root.walk(yield) }
+	return func(yield func(K, V) bool) { walk(t.root, yield) }
 }
 
 // Same reports whether two trees are the same version. It is fast, but two trees that were built apart differ even if they have the same entries.
 func (t Tree[K, V]) Same(o Tree[K, V]) bool { return t.root == o.root }
 
-func (b *node[K, V]) count() int32 {
+func count[K Key[K], V any](b *node[K, V]) int32 {
 	if b == nil {
 		return 0
 	}
 	return b.size
 }
 
-func (b *node[K, V]) depth() int8 {
+func depth[K Key[K], V any](b *node[K, V]) int8 {
 	if b == nil {
 		return 0
 	}
 	return b.height
 }
 
-func (b *node[K, V]) walk(yield func(K, V) bool) bool {
-	return b == nil || b.left.walk(yield) && yield(b.key, b.value) && b.right.walk(yield)
+func walk[K Key[K], V any](b *node[K, V], yield func(K, V) bool) bool {
+	return b == nil || walk(b.left, yield) && yield(b.key, b.value) && walk(b.right, yield)
 }
 
-func (b *node[K, V]) walkFrom(k K, yield func(K, V) bool) bool {
+func walkFrom[K Key[K], V any](b *node[K, V], k K, yield func(K, V) bool) bool {
 	if b == nil {
 		return true
 	}
 	if k.Compare(b.key) > 0 {
-		return b.right.walkFrom(k, yield)
+		return walkFrom(b.right, k, yield)
 	}
-	return b.left.walkFrom(k, yield) && yield(b.key, b.value) && b.right.walk(yield)
+	return walkFrom(b.left, k, yield) && yield(b.key, b.value) && walk(b.right, yield)
 }
 
-func (b *node[K, V]) insert(k K, v V, old *V) *node[K, V] {
+func insert[K Key[K], V any](b *node[K, V], k K, v V, old *V) *node[K, V] {
 	if b == nil {
 		return &node[K, V]{key: k, value: v, height: 1, size: 1}
 	}
 	switch c := k.Compare(b.key); {
 	case c < 0:
-		return b.withLeft(b.left.insert(k, v, old))
+		return withLeft(b, insert(b.left, k, v, old))
 	case c > 0:
-		return b.withRight(b.right.insert(k, v, old))
+		return withRight(b, insert(b.right, k, v, old))
 	}
 	*old = b.value
 	return &node[K, V]{k, v, b.left, b.right, b.height, b.size}
@@ -166,45 +178,45 @@ func (b *node[K, V]) insert(k K, v V, old *V) *node[K, V] {
 
 // withLeft returns b with another left subtree. Unless the subtree's height has changed, it doesn't read the right
 // subtree, which is seldom in the processor's cache.
-func (b *node[K, V]) withLeft(left *node[K, V]) *node[K, V] {
-	if left.depth() != b.left.depth() {
+func withLeft[K Key[K], V any](b *node[K, V], left *node[K, V]) *node[K, V] {
+	if depth(left) != depth(b.left) {
 		return rebalance(b.key, b.value, left, b.right)
 	}
-	return &node[K, V]{b.key, b.value, left, b.right, b.height, b.size + left.count() - b.left.count()}
+	return &node[K, V]{b.key, b.value, left, b.right, b.height, b.size + count(left) - count(b.left)}
 }
 
-func (b *node[K, V]) withRight(right *node[K, V]) *node[K, V] {
-	if right.depth() != b.right.depth() {
+func withRight[K Key[K], V any](b *node[K, V], right *node[K, V]) *node[K, V] {
+	if depth(right) != depth(b.right) {
 		return rebalance(b.key, b.value, b.left, right)
 	}
-	return &node[K, V]{b.key, b.value, b.left, right, b.height, b.size + right.count() - b.right.count()}
+	return &node[K, V]{b.key, b.value, b.left, right, b.height, b.size + count(right) - count(b.right)}
 }
 
-func (b *node[K, V]) remove(k K) *node[K, V] {
+func remove[K Key[K], V any](b *node[K, V], k K) *node[K, V] {
 	if b == nil {
 		return nil
 	}
 	switch c := k.Compare(b.key); {
 	case c < 0:
-		return b.withLeft(b.left.remove(k))
+		return withLeft(b, remove(b.left, k))
 	case c > 0:
-		return b.withRight(b.right.remove(k))
+		return withRight(b, remove(b.right, k))
 	}
 	return concat(b.left, b.right)
 }
 
 // split returns a tree with the entries below a key, and one with the others.
-func (b *node[K, V]) split(k K) (below, rest *node[K, V]) {
+func split[K Key[K], V any](b *node[K, V], k K) (below, rest *node[K, V]) {
 	if b == nil {
 		return nil, nil
 	}
 	if k.Compare(b.key) > 0 {
-		if below, rest = b.right.split(k); rest == nil {
+		if below, rest = split(b.right, k); rest == nil {
 			return b, nil
 		}
 		return join(b.key, b.value, b.left, below), rest
 	}
-	if below, rest = b.left.split(k); below == nil {
+	if below, rest = split(b.left, k); below == nil {
 		return nil, b
 	}
 	return below, join(b.key, b.value, rest, b.right)
@@ -219,7 +231,7 @@ func concat[K Key[K], V any](left, right *node[K, V]) *node[K, V] {
 	for next.left != nil {
 		next = next.left
 	}
-	return join(next.key, next.value, left, right.remove(next.key))
+	return join(next.key, next.value, left, remove(right, next.key))
 }
 
 func treeOf[K Key[K], V any](keys []K, values []V) *node[K, V] {
@@ -233,9 +245,9 @@ func treeOf[K Key[K], V any](keys []K, values []V) *node[K, V] {
 // join returns a balanced tree of a key and two subtrees of any height.
 func join[K Key[K], V any](k K, v V, left, right *node[K, V]) *node[K, V] {
 	switch {
-	case left.depth() > right.depth()+1:
+	case depth(left) > depth(right)+1:
 		return rebalance(left.key, left.value, left.left, join(k, v, left.right, right))
-	case right.depth() > left.depth()+1:
+	case depth(right) > depth(left)+1:
 		return rebalance(right.key, right.value, join(k, v, left, right.left), right.right)
 	}
 	return newNode(k, v, left, right)
@@ -244,14 +256,14 @@ func join[K Key[K], V any](k K, v V, left, right *node[K, V]) *node[K, V] {
 // rebalance returns a balanced tree of a key and two subtrees whose heights differ by two at most.
 func rebalance[K Key[K], V any](k K, v V, left, right *node[K, V]) *node[K, V] {
 	switch {
-	case left.depth() > right.depth()+1:
-		if left.left.depth() >= left.right.depth() {
+	case depth(left) > depth(right)+1:
+		if depth(left.left) >= depth(left.right) {
 			return newNode(left.key, left.value, left.left, newNode(k, v, left.right, right))
 		}
 		mid := left.right
 		return newNode(mid.key, mid.value, newNode(left.key, left.value, left.left, mid.left), newNode(k, v, mid.right, right))
-	case right.depth() > left.depth()+1:
-		if right.right.depth() >= right.left.depth() {
+	case depth(right) > depth(left)+1:
+		if depth(right.right) >= depth(right.left) {
 			return newNode(right.key, right.value, newNode(k, v, left, right.left), right.right)
 		}
 		mid := right.left
@@ -263,6 +275,6 @@ func rebalance[K Key[K], V any](k K, v V, left, right *node[K, V]) *node[K, V] {
 func newNode[K Key[K], V any](k K, v V, left, right *node[K, V]) *node[K, V] {
 	return &node[K, V]{
 		key: k, value: v, left: left, right: right,
-		height: 1 + max(left.depth(), right.depth()), size: 1 + left.count() + right.count(),
+		height: 1 + max(depth(left), depth(right)), size: 1 + count(left) + count(right),
 	}
 }

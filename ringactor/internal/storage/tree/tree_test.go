@@ -114,6 +114,6 @@ func balanced(b *node[intKey, int]) bool {
 	if b == nil {
 		return true
 	}
-	d := b.left.depth() - b.right.depth()
-	return d >= -1 && d <= 1 && b.height == 1+max(b.left.depth(), b.right.depth()) && balanced(b.left) && balanced(b.right)
+	d := depth(b.left) - depth(b.right)
+	return d >= -1 && d <= 1 && b.height == 1+max(depth(b.left), depth(b.right)) && balanced(b.left) && balanced(b.right)
 }
