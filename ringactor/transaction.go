@@ -2,10 +2,12 @@ package ringactor
 
 import (
 	"context"
+	"reflect"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // Step is one message of a transaction. [Method.On] and [On] return one.
@@ -31,9 +33,20 @@ func newStep[Out any](kind, key string, message proto.Message, decode func(proto
 
 // On returns the message to a key as a step of a transaction. See [Transact].
 func (m *Method[S, In, Out]) On(key string, in In) *StepOf[Out] {
-	s := newStep(m.of.Name, key, m.Message(in), m.Result)
-	transactions.Expect(s, m.out.Form)
+	s := &StepOf[Out]{}
+	m.of.initStep(&s.Caller, key, m.Message(in), m.out, &s.result)
 	return s
+}
+
+// initStep makes c a step whose answer, a message of the type of, is decoded into result.
+//
+//go:noinline // or each instantiation of Method would get a copy
+func (k *plainKind) initStep(c *transactions.Caller, key string, message proto.Message, of *plain.Type, result any) {
+	*c = transactions.NewCaller(k.Name, key, message, func(answer proto.Message) bool {
+		reflect.ValueOf(result).Elem().SetZero() // the step may have been in an earlier transaction
+		return decodeAs(of, answer, result)
+	})
+	transactions.Expect(c, of.Form)
 }
 
 // On is [Method.On] for a protobuf message, whose answer is an A.

@@ -94,6 +94,7 @@ type rewindOrder struct {
 	Run stored.RunRef
 }
 
+//go:noinline // or each instantiation of Handle would get a copy
 func askToRewind(ctx context.Context, to address, op *operation, r Rewind, options ...ringactor.RequestOption) (Rewound, error) {
 	return request[Rewound](ctx, to, op, op.Request.Of(plain.For[rewindOrder]().Encode(&rewindOrder{r, to.run})), options...)
 }

@@ -32,6 +32,8 @@ type Code struct {
 type Function func(w *Run, input []byte) (result []byte, err error)
 
 // OverJSON decodes the input of a function, waits for the run's delay, and encodes the result.
+//
+//go:noinline // or each call would compile its closure again
 func OverJSON[In, Out any](f func(*Run, In) (Out, error)) Function {
 	return func(w *Run, input []byte) ([]byte, error) {
 		in, err := readInput[In](w, input)

@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/openwork"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/journal"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
@@ -35,7 +36,7 @@ type Run struct {
 	source   rand.PCG
 	random   *rand.Rand
 	patches  map[string]bool
-	input    openedInput // nil unless Continue keeps its unknown fields
+	input    *plain.Edit // nil unless Continue keeps its unknown fields
 
 	mailbox
 	undoing
