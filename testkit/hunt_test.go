@@ -26,9 +26,9 @@ import (
 )
 
 // TestHunt has scenarios that press on one part each. They pass; package mutants breaks the code and wants them to fail.
+// A scenario that another test runs doesn't belong here, because mutants can hunt with that test.
 func TestHunt(t *testing.T) {
 	await.Long(t)
-	t.Run("random", func(t *testing.T) { testkit.Run(t, randomCluster()) })
 	t.Run("mixed", func(t *testing.T) { testkit.Run(t, mixedHunt()) })
 	t.Run("transfers", func(t *testing.T) { testkit.Run(t, transfersHunt()) })
 	t.Run("installs", func(t *testing.T) { testkit.Run(t, installsHunt()) })
@@ -45,30 +45,13 @@ func TestHunt(t *testing.T) {
 	t.Run("elections", func(t *testing.T) { testkit.Run(t, electionsHunt()) })
 	t.Run("durable", func(t *testing.T) { testkit.Run(t, durableHunt()) })
 	t.Run("timeouts", func(t *testing.T) { testkit.Run(t, timeoutsHunt()) })
-	t.Run("calls", func(t *testing.T) { testkit.Run(t, randomDurable(varyCalls)) })
-	t.Run("bank", func(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) })
-	t.Run("splits", func(t *testing.T) { testkit.Run(t, randomDurable(varySplits)) })
-	t.Run("work", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyWork, Parallel: true}) })
 	t.Run("workflows", func(t *testing.T) { testkit.Run(t, workflowWorlds(0, 0)) })
 	t.Run("composed", func(t *testing.T) { testkit.Run(t, workflowWorlds(1, 0)) })
 	t.Run("endings", func(t *testing.T) { testkit.Run(t, workflowWorlds(1e-9, 0)) }) // none is composed
 	t.Run("rewinds", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyVoyages, Parallel: true}) })
-	t.Run("transactions", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyTransactions, Parallel: true}) })
-	t.Run("decisions", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryLostDecisions}) })
-	t.Run("holds", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryLateHold}) })
-	t.Run("indexes", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyIndexes, Parallel: true}) })
 	t.Run("deployments", func(t *testing.T) { testkit.Run(t, deploymentWorlds(0)) })
-	t.Run("checkpoints", func(t *testing.T) { testkit.Run(t, randomDurable(varyCheckpoints)) })
-	t.Run("gaps", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryGaps}) })
-	t.Run("points", func(t *testing.T) { testkit.Run(t, randomDurable(varyPoints)) })
-	t.Run("expiry", func(t *testing.T) { testkit.Run(t, randomDurable(varyLongChains)) })
-	t.Run("fills", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryFills}) })
 	t.Run("coordination", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyCoordination}) })
 	t.Run("outages", func(t *testing.T) { testkit.Run(t, outagesHunt()) })
-	t.Run("ordinary", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyOrdinary}) })
-	t.Run("topics", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyTopics}) })
-	t.Run("overload", TestOverload)
-	t.Run("partitionactors", TestPartitionActorsRunOnlyWhereTheyWork)
 }
 
 var lossy = testkit.NetModel{

@@ -1,7 +1,7 @@
 // Package mutants tests the test kit: it contains known bugs, and the kit must find each of them. Apps
 // don't need this package.
 //
-// A bug is a file under testdata. It describes what the bug breaks, and names the subtest of TestHunt in package testkit or scenarios that should find it,
+// A bug is a file under testdata. It describes what the bug breaks, and names the hunt that should find it (see [Mutant.Hunt]),
 // the invariants that may fail, and a budget of seeds and seconds. Then follow edits: a piece of a product file, which must occur there
 // exactly once, and its replacement. [Read] takes such a file, [Mutant.Apply] edits copies and writes the file for go build's -overlay. Product code contains none
 // of the bugs, and an edit that no longer fits fails the test with the mutant's name.

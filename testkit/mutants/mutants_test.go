@@ -10,7 +10,6 @@ import (
 	"math"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -207,7 +206,7 @@ func (r *table) control(t *testing.T) {
 func build(t *testing.T, root, pkg, overlay string) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "testkit.test")
-	args := []string{"test", "-c", "-ldflags=-w", "-o", binary}
+	args := []string{"test", "-c", "-vet=off", "-ldflags=-w", "-o", binary}
 	if overlay != "" {
 		args = append(args, "-overlay", overlay)
 	}
@@ -292,12 +291,6 @@ func readTraces(t *testing.T, file string) map[uint64]uint64 {
 	}
 	return traces
 }
-
-// testOf is the test that a hunt is.
-func testOf(hunt string) string { return "TestHunt/" + path.Base(hunt) }
-
-// packageOf returns the package whose TestHunt contains a hunt.
-func packageOf(hunt string) string { return "./" + path.Join("testkit", path.Dir(hunt)) }
 
 func tail(out []byte) string {
 	const most = 4000

@@ -1,0 +1,81 @@
+package mutants_test
+
+import (
+	"bytes"
+	"cmp"
+	"os"
+	"path"
+	"path/filepath"
+	"testing"
+)
+
+// huntingTests lists the hunts that are tests of their own. Every other hunt is a subtest of TestHunt.
+var huntingTests = map[string]string{
+	"bank":            "TestBank",
+	"calls":           "TestDurable",
+	"checkpoints":     "TestCheckpoints",
+	"decisions":       "TestLostDecisions",
+	"expiry":          "TestExpiryAcrossChains",
+	"fills":           "TestFills",
+	"gaps":            "TestGaps",
+	"holds":           "TestTransactionsWaitForAHold",
+	"indexes":         "TestIndexes",
+	"ordinary":        "TestOrdinary",
+	"overload":        "TestOverload",
+	"partitionactors": "TestPartitionActorsRunOnlyWhereTheyWork",
+	"points":          "TestRestorePoints",
+	"random":          "TestCluster",
+	"splits":          "TestSplits",
+	"topics":          "TestTopics",
+	"transactions":    "TestTransactions",
+	"work":            "TestWork",
+
+	"scenarios/bucket":    "TestBudgetComesBeforeRestorePoints",
+	"scenarios/erase":     "TestScenarioKeysAreErasedThroughASplitAndAFailover",
+	"scenarios/idle":      "TestIdlePartitionsUploadAlmostNothing",
+	"scenarios/limits":    "TestScenarioLimitHoldsThroughPlannedMoves",
+	"scenarios/locks":     "TestScenarioADecisionOvertakesAFullInbox",
+	"scenarios/losses":    "TestLossesInTheBucketAreReportedAndHealed",
+	"scenarios/room":      "TestSplitsAtTheBudget",
+	"scenarios/settings":  "TestRollingRestartsChangeTheBackups",
+	"scenarios/successor": "TestScenarioWaitingCallMissesTheNextKindOfItsName",
+}
+
+// testOf returns the test that a hunt runs.
+func testOf(hunt string) string { return cmp.Or(huntingTests[hunt], "TestHunt/"+path.Base(hunt)) }
+
+// packageOf returns the package that contains the test of a hunt.
+func packageOf(hunt string) string { return "./" + path.Join("testkit", path.Dir(hunt)) }
+
+func TestEveryHuntExists(t *testing.T) {
+	sources := map[string][]byte{} // of the tests, by package
+	for _, m := range readAll(t) {
+		pkg := packageOf(m.Hunt)
+		if sources[pkg] == nil {
+			sources[pkg] = readTests(t, filepath.Join("..", "..", pkg))
+		}
+		declaration := `t.Run("` + path.Base(m.Hunt) + `", `
+		if name := huntingTests[m.Hunt]; name != "" {
+			declaration = "func " + name + "("
+		}
+		if !bytes.Contains(sources[pkg], []byte(declaration)) {
+			t.Errorf("mutant %s: %s has no test %s", m.Name, pkg, testOf(m.Hunt))
+		}
+	}
+}
+
+func readTests(t *testing.T, dir string) (all []byte) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, source...)
+	}
+	return all
+}
