@@ -59,6 +59,15 @@ func TestFindings(t *testing.T) {
 			files{"a": `import "m/internal/c"; type U struct{ *c.T }`, "internal/c": strings.Replace(thing, "Do(T)", "Do()", 1)},
 			[]string{"(*internal/c.T).Do: changed from func(internal/c.T) to func()"},
 		},
+		"embedded in a result": {
+			files{"a": `import "m/internal/c"; type u struct{ *c.T }; func F() []u { return nil }`, "internal/c": thing},
+			files{"a": `import "m/internal/c"; type u struct{ *c.T }; func F() []u { return nil }`, "internal/c": strings.Replace(thing, "Do(T)", "Do()", 1)},
+			[]string{"(*internal/c.T).Do: changed from func(internal/c.T) to func()"},
+		},
+		"embedded out of reach": {
+			files{"a": `import "m/internal/c"; var V c.T; type u struct{ *c.T }`, "internal/c": thing},
+			files{"a": `import "m/internal/c"; var V c.T; type u struct{ *c.T }`, "internal/c": `type T struct{}`}, nil,
+		},
 		"names and values": {
 			files{"a": `const C = 1; func F() {}`, "b": `var V int`}, files{"a": `const C = 2; func G() {}`},
 			[]string{"a.C: value changed from 1 to 2", "a.F: removed", "b.V: removed"},

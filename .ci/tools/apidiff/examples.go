@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"go/ast"
-	"go/build"
 	"go/parser"
 	"go/token"
 	"go/types"
@@ -32,13 +31,9 @@ func examplesOf(m *module) ([]example, error) {
 		if err != nil {
 			return nil, err
 		}
-		sources, err := build.ImportDir(p.Dir, 0)
-		if err != nil {
-			return nil, err
-		}
-		names, program := sources.XTestGoFiles, p.Name == "main" && slices.Contains(strings.Split(p.PkgPath, "/"), "examples")
+		names, program := p.XTestGoFiles, p.Name == "main" && slices.Contains(strings.Split(p.ImportPath, "/"), "examples")
 		if program {
-			names = sources.GoFiles
+			names = p.GoFiles
 		} else if !isImportable(p.Types) {
 			continue
 		}

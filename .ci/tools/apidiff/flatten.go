@@ -2,6 +2,7 @@ package main
 
 import (
 	"go/types"
+	"iter"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,7 +26,7 @@ func flatten(m *module) *types.Package {
 		return strings.TrimPrefix(strings.TrimPrefix(o.Pkg().Path(), m.path), "/") + "." + o.Name()
 	}
 	var defined []*types.TypeName
-	visible := map[*types.TypeName]bool{}
+	visible, mentioned := map[*types.TypeName]bool{}, map[*types.TypeName]bool{}
 	for _, p := range m.own {
 		scope := p.Types.Scope()
 		for _, name := range scope.Names() {
@@ -36,9 +37,17 @@ func flatten(m *module) *types.Package {
 			} else if isPublic(o) {
 				flat.Scope().Insert(copyTo(flat, public+qualified(o), o))
 			}
-			if isType && isImportable(p.Types) {
+			if isPublic(o) {
+				markMentioned(o.Type(), mentioned)
+			}
+			if isType && isPublic(t) {
 				markVisible(t.Type(), visible)
 			}
+		}
+	}
+	for _, t := range defined {
+		if mentioned[t] && isImportable(t.Pkg()) { // programs can get a value of it, even if it isn't exported
+			markVisible(t.Type(), visible)
 		}
 	}
 	for _, t := range defined {
@@ -87,6 +96,49 @@ func aliased(t types.Type) types.Type {
 		}
 	}
 	return target.Origin()
+}
+
+// markMentioned adds the defined types that occur in a type, or in its exported members.
+func markMentioned(t types.Type, mentioned map[*types.TypeName]bool) {
+	mark := func(t types.Type) { markMentioned(t, mentioned) }
+	markMethods := func(methods iter.Seq[*types.Func]) {
+		for method := range methods {
+			if method.Exported() {
+				mark(method.Type())
+			}
+		}
+	}
+	switch t := types.Unalias(t).(type) {
+	case *types.Named:
+		for argument := range t.TypeArgs().Types() {
+			mark(argument)
+		}
+		if origin := t.Origin(); !mentioned[origin.Obj()] {
+			mentioned[origin.Obj()] = true
+			mark(origin.Underlying())
+			markMethods(origin.Methods())
+		}
+	case *types.Interface:
+		markMethods(t.Methods())
+	case *types.Struct:
+		for field := range t.Fields() {
+			if field.Exported() || field.Embedded() {
+				mark(field.Type())
+			}
+		}
+	case *types.Signature:
+		mark(t.Params())
+		mark(t.Results())
+	case *types.Tuple:
+		for v := range t.Variables() {
+			mark(v.Type())
+		}
+	case *types.Map:
+		mark(t.Key())
+		mark(t.Elem())
+	case interface{ Elem() types.Type }:
+		mark(t.Elem())
+	}
 }
 
 // markVisible adds a type, and the types whose members it has by embedding.

@@ -3,12 +3,11 @@ module github.com/hupe1980/rivven-cluster/.ci/tools/apidiff
 
 go 1.26.0
 
-require (
-	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f
-	golang.org/x/tools v0.54.0
-)
+replace github.com/hupe1980/rivven-cluster/.ci/tools/typecheck => ../typecheck
 
 require (
-	golang.org/x/mod v0.44.0 // indirect
-	golang.org/x/sync v0.25.0 // indirect
+	github.com/hupe1980/rivven-cluster/.ci/tools/typecheck v0.0.0
+	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f
 )
+
+require golang.org/x/tools v0.54.0 // indirect

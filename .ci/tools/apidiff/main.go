@@ -17,9 +17,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 
-	"golang.org/x/tools/go/packages"
+	"github.com/hupe1980/rivven-cluster/.ci/tools/typecheck/source"
 )
 
 func main() {
@@ -37,10 +38,11 @@ func main() {
 
 func run(out io.Writer, newDir string, oldDirs []string) error {
 	olds, samples := make([]*module, len(oldDirs)), make([][]example, len(oldDirs))
+	loader := source.NewLoader()
 	var imports []string
 	for i, dir := range oldDirs {
 		var err error
-		if olds[i], err = load(dir, nil); err != nil {
+		if olds[i], err = load(loader, dir, nil); err != nil {
 			return err
 		}
 		if samples[i], err = examplesOf(olds[i]); err != nil {
@@ -50,7 +52,7 @@ func run(out io.Writer, newDir string, oldDirs []string) error {
 			imports = append(imports, e.imports()...)
 		}
 	}
-	present, err := load(newDir, imports)
+	present, err := load(loader, newDir, imports)
 	if err != nil {
 		return err
 	}
@@ -74,31 +76,25 @@ func run(out io.Writer, newDir string, oldDirs []string) error {
 // module is one version of the module.
 type module struct {
 	path, dir string
-	own       []*packages.Package
+	own       []*source.Package
 	byPath    map[string]*types.Package // also has the other packages that were asked for
 }
 
-// load reads the compiler's export data, which is quick once the build cache has it. Other packages
-// that can't be loaded are left out.
-func load(dir string, others []string) (*module, error) {
+// load checks the declarations in the source, and compiles nothing. Other packages that can't be loaded are left out.
+func load(loader *source.Loader, dir string, others []string) (*module, error) {
 	slices.Sort(others)
-	config := &packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedFiles | packages.NeedTypes | packages.NeedModule}
-	loaded, err := packages.Load(config, append(slices.Compact(others), "./...")...)
+	loaded, err := loader.Load(source.Request{Dir: dir, Patterns: append(slices.Compact(others), "./..."), Platform: runtime.GOOS + "/" + runtime.GOARCH})
 	if err != nil {
-		return nil, fmt.Errorf("load %s: %w", dir, err)
+		return nil, err
 	}
 	m := &module{byPath: map[string]*types.Package{}}
 	var faults []error
 	for _, p := range loaded {
-		if len(p.Errors) == 0 {
-			m.byPath[p.PkgPath] = p.Types
+		if len(p.Faults) == 0 {
+			m.byPath[p.ImportPath] = p.Types
 		}
-		if p.Module == nil || !p.Module.Main {
-			continue
-		}
-		m.path, m.dir, m.own = p.Module.Path, p.Module.Dir, append(m.own, p)
-		for _, fault := range p.Errors {
-			faults = append(faults, fault)
+		if p.IsOwn() {
+			m.path, m.dir, m.own, faults = p.Module.Path, p.Module.Dir, append(m.own, p), append(faults, p.Faults...)
 		}
 	}
 	if len(m.own) == 0 {
