@@ -1,4 +1,4 @@
-.PHONY: build check test race lint fuzz bench sim e2e proto release
+.PHONY: build check test race lint fuzz bench sim e2e proto upgrades release
 FUZZTIME ?= 10s
 KILLS ?= 10
 
@@ -12,4 +12,5 @@ bench: ; go test -run '^$$' -bench . -benchmem ./...
 sim: ; go test -count=1 -v -timeout 60m ./testkit -run '^Test(Cluster|Durable|Bank|Topics)$$' -testkit.seeds=150 -testkit.twice
 e2e: ; RIVVEN_LONG_TESTS=1 go test -count=1 -v ./node/e2e -timeout 60m -e2e.kills=$(KILLS)
 proto: ; bash .ci/proto
-release: ; go run -C node/deploy/release . -root $(CURDIR) -out $(CURDIR)/dist
+upgrades: ; bash .ci/run upgrades
+release: upgrades ; go run -C node/deploy/release . -root $(CURDIR) -out $(CURDIR)/dist

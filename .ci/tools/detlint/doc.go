@@ -1,6 +1,6 @@
-// Command detlint holds code that the test kit simulates to the determinism rules of CONTRIBUTING.md. go vet runs it, see the Makefile:
+// Command detlint holds code that the test kit simulates to the determinism rules of CONTRIBUTING.md. make lint runs it:
 //
-//	tool=$(go tool -C .ci/tools -n detlint) && go vet -vettool="$tool" ./...
+//	tool=$(go tool -C .ci/tools -n detlint) && "$tool" -test=false ./...
 //
 // scope.go lists the files that are checked, and the only exceptions; no comment in the code silences a finding. The tool checks
 // the files of one operating system, that of the build.

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"golang.org/x/tools/go/analysis"
-	"golang.org/x/tools/go/analysis/unitchecker"
+	"golang.org/x/tools/go/analysis/singlechecker"
 )
 
 var analyzer = &analysis.Analyzer{
@@ -14,7 +14,7 @@ var analyzer = &analysis.Analyzer{
 	Run:       run,
 }
 
-func main() { unitchecker.Main(analyzer) }
+func main() { singlechecker.Main(analyzer) }
 
 func run(pass *analysis.Pass) (any, error) {
 	path, _, _ := strings.Cut(pass.Pkg.Path(), " ")
