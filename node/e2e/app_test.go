@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,17 +22,6 @@ import (
 // patience limits each wait for something that must happen.
 const patience = 2 * time.Minute
 
-// appProgram builds internal/app once for all tests.
-var appProgram = sync.OnceValues(func() (string, error) {
-	beside, err := program()
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(filepath.Dir(beside), "app")
-	_, err = stdoutOf("go", "build", "-o", path, "github.com/hupe1980/rivven-cluster/node/e2e/internal/app")
-	return path, err
-})
-
 // programs are the paths of the programs of one version.
 type programs struct {
 	node string
@@ -42,11 +30,7 @@ type programs struct {
 
 func thisVersion(t *testing.T) programs {
 	t.Helper()
-	app, err := appProgram()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return programs{node: mustProgram(t), app: app}
+	return programs{node: mustProgram(t), app: mustBuild(t, appFolder)}
 }
 
 // appCluster is a cluster of internal/app, with its operator and its clients.

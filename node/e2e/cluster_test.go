@@ -28,24 +28,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
-// programDir is empty unless a test has needed the program.
-var programDir string
-
-// program builds rivven-node once for all tests.
-var program = sync.OnceValues(func() (string, error) {
-	dir, err := os.MkdirTemp("", "rivven-e2e-*")
-	if err != nil {
-		return "", err
-	}
-	programDir = dir
-	path := filepath.Join(dir, "rivven-node")
-	out, err := exec.Command("go", "build", "-o", path, "github.com/hupe1980/rivven-cluster/node/rivven-node").CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("build rivven-node: %w\n%s", err, out)
-	}
-	return path, nil
-})
-
 func TestMain(m *testing.M) {
 	if file := os.Getenv(appEnvironment); file != "" {
 		runApp(file)
@@ -69,7 +51,7 @@ func TestMain(m *testing.M) {
 		}
 	}
 	code := m.Run()
-	_ = os.RemoveAll(programDir)
+	removePrograms()
 	os.Exit(code)
 }
 

@@ -31,6 +31,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/node/s3"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const (
@@ -100,12 +101,19 @@ type savedBank struct {
 // TestContinuousBackup lets the bank write encrypted restore points to an S3 store, while its nodes are
 // killed and partitions split. Each point that is kept has all the money, and all that was acknowledged.
 func TestContinuousBackup(t *testing.T) {
-	needPrograms(t, "weed") // of SeaweedFS
+	await.Long(t)
+	if _, err := exec.LookPath("weed"); err != nil { // of SeaweedFS
+		skipOutsideCI(t, "%v", err)
+	}
+	bank := filepath.Join(t.TempDir(), "bank")
+	if _, err := stdoutOf("go", "build", "-o", bank, "-overlay", slowSplits(t), modulePath+"/node/examples/bank"); err != nil {
+		t.Fatal(err)
+	}
 	t.Setenv("AWS_ACCESS_KEY_ID", storeKey)
 	t.Setenv("AWS_SECRET_ACCESS_KEY", storeSecret)
 	t.Setenv("AWS_SESSION_TOKEN", "")
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", filepath.Join(t.TempDir(), "none"))
-	b := &savedBank{example: newExample(t, "bank", "-overlay", slowSplits(t))}
+	b := &savedBank{example: newExampleOf(t, bank)}
 	b.to = "s3://backups/bank?region=us-east-1&endpoint=" + startStore(b.cluster, &b.down, &b.archived)
 	public := strings.TrimSpace(b.offline("backup", "keygen", "key"))
 	for _, m := range b.members {

@@ -128,7 +128,7 @@ type customerCluster struct {
 	started        int // the highest id of a node so far
 }
 
-func (c *customerCluster) must(err error) {
+func (c *cluster) must(err error) {
 	c.t.Helper()
 	if err != nil {
 		c.t.Fatal(err)
@@ -394,7 +394,7 @@ func unpacked(path string) ([]byte, error) {
 	return io.ReadAll(plain)
 }
 
-func (c *customerCluster) filesWithMarker(m *member) (paths []string) {
+func (c *cluster) filesWithMarker(m *member) (paths []string) {
 	c.must(filepath.WalkDir(m.dataDir(), func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
 			var data []byte

@@ -9,13 +9,14 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const (
@@ -43,17 +44,19 @@ func startExample(t *testing.T, name string, flags ...string) *example {
 	return e
 }
 
-func newExample(t *testing.T, name string, buildFlags ...string) *example {
+func newExample(t *testing.T, name string) *example {
+	t.Helper()
+	await.Long(t)
+	return newExampleOf(t, mustBuild(t, "node/examples/"+name))
+}
+
+func newExampleOf(t *testing.T, program string) *example {
 	t.Helper()
 	e := &example{appCluster: newAppCluster(t, 3), seed: *killSeed}
 	if e.seed == 0 {
 		e.seed = rand.Uint64()
 	}
-	e.programs = programs{node: filepath.Join(t.TempDir(), name)}
-	args := slices.Concat([]string{"build", "-o", e.programs.node}, buildFlags, []string{"github.com/hupe1980/rivven-cluster/node/examples/" + name})
-	if _, err := stdoutOf("go", args...); err != nil {
-		t.Fatal(err)
-	}
+	e.programs = programs{node: program}
 	return e
 }
 

@@ -33,8 +33,8 @@ func inNamespace(t *testing.T, test func(*network)) {
 		n.shell("ip link set lo up mtu 1500")
 		// The outer process has built the app, and removes it.
 		unused := filepath.Join(t.TempDir(), "rivven-node")
-		program = func() (string, error) { return unused, nil }
-		appProgram = func() (string, error) { return app, nil }
+		builds.Store(nodeFolder, func() (string, error) { return unused, nil })
+		builds.Store(appFolder, func() (string, error) { return app, nil })
 		n.appCluster = newAppCluster(t, 3)
 		test(n)
 		return

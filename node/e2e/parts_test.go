@@ -18,15 +18,18 @@ import (
 // buildOutside builds programs of the repository in a module of their own, and returns the directory of the binaries.
 func buildOutside(t *testing.T, programs ...string) string {
 	t.Helper()
-	const module = "github.com/hupe1980/rivven-cluster"
 	root, dir := repositoryRoot(t), t.TempDir()
 	for _, program := range programs {
 		writeFile(t, filepath.Join(dir, filepath.Base(program), "main.go"), []byte(textOf(t, filepath.Join(root, program, "main.go"))))
 	}
-	writeFile(t, filepath.Join(dir, "go.mod"), fmt.Appendf(nil, "module app\ngo 1.26.0\nrequire %s v0.0.0\nreplace %[1]s => %q\n", module, root))
+	writeFile(t, filepath.Join(dir, "go.mod"), fmt.Appendf(nil, "module app\ngo 1.26.0\nrequire %s v0.0.0\nreplace %[1]s => %q\n", modulePath, root))
 	writeFile(t, filepath.Join(dir, "go.sum"), []byte(textOf(t, filepath.Join(root, "go.sum"))))
-	if _, err := stdoutOf("go", "build", "-C", dir, "-mod=mod", "-o", "bin/", "./..."); err != nil {
-		t.Fatal(err)
+	// The module finds all its imports by itself. It is built in a workspace, because Go would compile our packages
+	// again for the version that it requires.
+	for _, command := range [][]string{{"list", "-mod=mod", "-deps", "./..."}, {"work", "init", ".", root}, {"build", "-o", "bin/", "./..."}} {
+		if _, err := stdoutOf("go", append([]string{"-C", dir}, command...)...); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return filepath.Join(dir, "bin")
 }

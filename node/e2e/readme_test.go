@@ -24,7 +24,8 @@ const readmeTimeout = 15 * time.Minute
 // readmeShell precedes the commands of a page. It replaces some of them: a development cluster
 // keeps its data outside the repository and is stopped as with Ctrl-C once it is ready, the tests
 // of this repository are skipped, and a new module takes its dependencies from the disk if they
-// are there.
+// are there. Once such a module has found all its imports, it joins a workspace with this repository,
+// because Go would compile our packages again for the version that it requires.
 const readmeShell = `set -eE -o pipefail
 trap 'echo "this command failed: $BASH_COMMAND" >&2' ERR
 trap 'kill -- $(jobs -p) ${dev:+-$dev} 2>/dev/null || true; wait' EXIT
@@ -54,6 +55,8 @@ go() {
 		;;
 	"mod tidy") # what this repository's own build has fetched is enough
 		GOPROXY=off command go "$@" || command go "$@"
+		GOWORK=off command go list -deps -test ./... > /dev/null
+		[ -e go.work ] || [ "$PWD" = "$tree" ] || command go work init . "$tree"
 		;;
 	*) command go "$@" ;;
 	esac
@@ -163,15 +166,6 @@ func TestReadmeProgram(t *testing.T) {
 			t.Errorf("README.md:%d differs from node/examples/visits/main.go: copy it from there", b.line)
 		}
 	}
-}
-
-func repositoryRoot(t *testing.T) string {
-	t.Helper()
-	root, err := filepath.Abs(filepath.Join("..", ".."))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return root
 }
 
 // nodeLogs returns the ends of the logs below a directory.

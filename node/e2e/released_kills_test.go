@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
 // killPoint is a moment at which the process of a release is killed. Most last for less than a
@@ -56,6 +58,23 @@ var (
 			return errors.Join(c.snapshotAll(ctx), readFrom("counter")(ctx, c, i))
 		},
 	}
+	erasing = interruptedWork{
+		begin: func(ctx context.Context, c *appCluster, i item) error {
+			if err := addTo("counter")(ctx, c, i); err != nil {
+				return err
+			}
+			return c.api.Durable("counter").EraseKey(ctx, i.key, client.EraseOptions{})
+		},
+		isDone: func(ctx context.Context, c *appCluster, i item) error {
+			if err := readFrom("counter")(ctx, c, item{i.key, 0}); err != nil {
+				return err
+			}
+			if err := addTo("counter")(ctx, c, i); !strings.Contains(fmt.Sprint(err), "erased") {
+				return errors.Join(errors.New("a repeated request is not told of the erasure"), err)
+			}
+			return nil
+		},
+	}
 	splitting = interruptedWork{
 		begin: func(_ context.Context, c *appCluster, _ item) error {
 			_, err := c.try(c.members[0], "kinds", "split", "counter")
@@ -95,6 +114,13 @@ var killPointsOf11aabf7 = []killPoint{
 	{"layer-unlisted", "internal/disk/checkpoint/statefile/sorted/file.go", "func (f *File) commit(", "len(next.layers) > len(f.manifest.layers)", checkpointing},
 }
 
+// At the last point, a key has lost its state, and still has its request id.
+var killPointsOf40a49b5 = []killPoint{
+	{"locked-committed", "ringactor/internal/serving/turn/decisions.go", "func (ch *chain) settle(", "true", transacting},
+	{"parent-sealed", "ringactor/internal/serving/leader/splits.go", "func (s *splits) reportEnding(", "c.Phase == split.Finishing", splitting},
+	{"half-erased", "ringactor/internal/serving/turn/erase_records.go", "func (e *eraser) removeRecords(", "true", erasing},
+}
+
 // killEnvironment names the kill point at which a process ends.
 const killEnvironment = "E2E_KILL_POINT"
 
@@ -125,8 +151,8 @@ func (r release) killsArchive() string {
 }
 
 // TestReleasedWorkGoesOn runs this version on what a release left when it was killed in the middle
-// of its work: with a message in an outbox, with locked keys, in a checkpoint, and in each phase of a
-// split. The work must finish, and all that was stored must be there.
+// of its work: with a message in an outbox, with locked keys, in a checkpoint, in an erasure, and in each
+// phase of a split. The work must finish, and all that was stored must be there.
 func TestReleasedWorkGoesOn(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
@@ -195,7 +221,7 @@ func (r release) recordKills(t *testing.T) {
 		if code := m.wait(patience); code != -1 {
 			t.Fatalf("%s: the process exits with %d, and is not killed", k.name, code)
 		}
-		c.keepDataDir(filepath.Join(out, k.name))
+		m.keepDataDir(filepath.Join(out, k.name))
 	}
 	startWith("")
 	c.command(m, "kinds", "split", "counter")

@@ -36,12 +36,16 @@ var releases = []release{
 	{commit: "8d6ac20", level: 3, kills: killPointsOf8d6ac20, longKeys: 1200},
 	{commit: "f12a168", level: 4, kills: killPointsOfF12a168},
 	{commit: "11aabf7", level: 5, kills: killPointsOf11aabf7},
+	{commit: "40a49b5", level: 6, kills: killPointsOf40a49b5},
 }
 
 func (r release) hasSagas() bool  { return r.level >= 4 }
 func (r release) hasPoints() bool { return r.level >= 4 }
 func (r release) hasTopic() bool  { return r.level >= 5 }
 func (r release) hasLayers() bool { return r.level >= 5 }
+
+func (r release) hasTracking() bool { return r.level >= 6 }
+func (r release) hasErasure() bool  { return r.level >= 6 }
 
 // enableParts lets the app run internal/app/sagas.go and topics.go, if the release is tested with them.
 func (c *appCluster) enableParts(r release) {
@@ -70,7 +74,11 @@ func (c *appCluster) sagas(batches ...batch) (all []saga) {
 		return nil
 	}
 	for _, b := range batches {
-		all = append(all, newSagas(b.name, 4*time.Minute, append([]sagaPattern{parkedWithSignal, yearlySchedule}, sagaPatterns(b.level)...))...)
+		patterns := append([]sagaPattern{parkedWithSignal, yearlySchedule}, sagaPatterns(b.level)...)
+		if b.level >= 6 {
+			patterns = append(patterns, rewoundAndOpen, rewoundAndEnded)
+		}
+		all = append(all, newSagas(b.name, 4*time.Minute, patterns)...)
 	}
 	return all
 }
@@ -96,6 +104,9 @@ func TestReleasedDataOpens(t *testing.T) {
 				if r.hasLayers() && (source == "stopped" || source == "killed") {
 					c.hasLayeredFiles()
 				}
+				if r.hasErasure() && (source == "stopped" || source == "killed") && len(c.filesWithMarker(m)) == 0 {
+					t.Fatal("the release has left nothing to wipe")
+				}
 				c.startAfter(2 * time.Minute)
 				c.topicGoesOn(m, c.members)
 				runs := c.sagas(r.batches()...)
@@ -108,6 +119,9 @@ func TestReleasedDataOpens(t *testing.T) {
 				if r.hasLayers() {
 					c.readsLayers(recordedLayers)
 					c.addLayer(recordedLayers + 1)
+				}
+				if r.hasErasure() {
+					c.wipesErased()
 				}
 				more := batch{"more", metadata.FeatureLevel}
 				c.store(more)
@@ -124,6 +138,9 @@ func TestReleasedDataOpens(t *testing.T) {
 					c.readsLayers(recordedLayers + 1)
 				}
 				c.eachSaga(runs, (*saga).finishUpgraded)
+				if r.hasErasure() {
+					c.lacksErased()
+				}
 				c.noPanics()
 			})
 		}
@@ -138,6 +155,10 @@ func (c *appCluster) unpack(archive, source string) {
 	}
 	defer func() { _ = files.Close() }()
 	m := c.members[0]
+	// No backup has the files of tracked topics. A restore leaves them in the data directory.
+	if events, _ := fs.Glob(files, "*/events"); len(events) > 0 && (source == "backup" || source == "points") {
+		c.extract(files, events[0], filepath.Join(m.dataDir(), "events"))
+	}
 	if source == "backup" {
 		backup, err := fs.ReadFile(files, source)
 		if err != nil {
@@ -153,17 +174,18 @@ func (c *appCluster) unpack(archive, source string) {
 	if source == "points" {
 		to = filepath.Join(c.dir, source)
 	}
-	directory, err := fs.Sub(files, source)
-	if err == nil {
-		err = os.CopyFS(to, directory)
-	}
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	c.extract(files, source, to)
 	if source == "points" {
 		writeFile(c.t, m.config, []byte(m.yaml()))
 		c.command(m, "backup", "restore", to, "--config", m.config)
 	}
+}
+
+func (c *cluster) extract(archive fs.FS, folder, to string) {
+	c.t.Helper()
+	directory, err := fs.Sub(archive, folder)
+	c.must(err)
+	c.must(os.CopyFS(to, directory))
 }
 
 // newRecordedCluster returns one node whose certificate is valid now and at recordedAt.
@@ -218,11 +240,11 @@ func (r release) record(t *testing.T) {
 	m.kill()
 	m.environment = environment
 	replace(t, filepath.Join(out, "points"), points)
-	c.keepDataDir(filepath.Join(out, "killed"))
+	m.keepDataDir(filepath.Join(out, "killed"))
 	c.startAfter(30 * time.Second)
 	c.wait(m, 1)
 	c.stop(m)
-	c.keepDataDir(filepath.Join(out, "stopped"))
+	m.keepDataDir(filepath.Join(out, "stopped"))
 	c.startAfter(time.Minute)
 	c.wait(m, 1)
 	c.command(m, "backup", "save", filepath.Join(out, "backup"))
@@ -248,6 +270,10 @@ func (c *appCluster) storeAroundSnapshots(r release) {
 	c.store(r.batches()[0])
 	c.eachSaga(c.sagas(r.batches()[0]), (*saga).begin)
 	c.rememberTopic()
+	erases := r.hasErasure() && c.permits != ""
+	if erases {
+		c.storeToErase()
+	}
 	if r.hasLayers() {
 		for i := range int64(recordedLayers) {
 			c.addLayer(i + 1)
@@ -257,6 +283,9 @@ func (c *appCluster) storeAroundSnapshots(r release) {
 	}
 	c.store(r.batches()[1])
 	c.eachSaga(c.sagas(r.batches()[1]), (*saga).begin)
+	if erases {
+		c.erase()
+	}
 }
 
 // snapshotAll lets the only node take a snapshot of each group. For a state on disk, that is a checkpoint.
@@ -268,10 +297,10 @@ func (c *appCluster) snapshotAll(ctx context.Context) error {
 	return err
 }
 
-// keepDataDir copies the data directory of the only node, without its certificate.
-func (c *appCluster) keepDataDir(to string) {
-	if err := errors.Join(os.CopyFS(to, os.DirFS(c.members[0].dataDir())), os.RemoveAll(filepath.Join(to, "tls"))); err != nil {
-		c.t.Fatal(err)
+// keepDataDir copies the data directory of a stopped node, without its certificate.
+func (m *member) keepDataDir(to string) {
+	if err := errors.Join(os.CopyFS(to, os.DirFS(m.dataDir())), os.RemoveAll(filepath.Join(to, "tls"))); err != nil {
+		m.c.t.Fatal(err)
 	}
 }
 

@@ -113,15 +113,6 @@ func TestRunbooks(t *testing.T) {
 	}
 }
 
-func mustProgram(t testing.TB) string {
-	t.Helper()
-	path, err := program()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 // checkQueriedMetrics compares the queries of the alerts and of the dashboard with what the nodes export: a metric or the value of a label
 // that doesn't exist would never be noticed. Counters must exist before something happens, or the first time is missed.
 func checkQueriedMetrics(t *testing.T, c *cluster) {

@@ -18,9 +18,11 @@ import (
 // TestUpgradeKeepsRestorePoints upgrades a cluster of 0.4 that writes encrypted points, while the lead passes
 // between the versions. The first upgraded node has lost its key.
 func TestUpgradeKeepsRestorePoints(t *testing.T) {
+	previous := releaseWithLevel(4)
+	previous.skipUnlessChosen(t)
 	c, dir := newAppCluster(t, 3), t.TempDir()
 	current := c.programs
-	c.programs = releases[3].build(t)
+	c.programs = previous.build(t)
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

@@ -1,22 +1,18 @@
 package e2e
 
 import (
-	"archive/tar"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
-	"path/filepath"
+	"slices"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // TestUpgrade replaces the processes of a release one by one with those of this version, as
@@ -26,11 +22,69 @@ import (
 // kinds than early releases allow, which must wait for the last node. If the release has workflows,
 // both programs start runs and advance those of the other, and no run may be parked or change its path.
 // Partition actors must follow their leaders at each step, and after a crash at the new feature level.
+// If the release tracks topics, each restarted node must lead one with all the events that were acknowledged.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases {
-		if r.level >= metadata.LevelKinds { // earlier ones can't be upgraded node by node
-			t.Run(r.commit, func(t *testing.T) { upgradeFrom(t, r) })
+	for _, r := range upgradableReleases() {
+		t.Run(r.commit, func(t *testing.T) {
+			r.skipUnlessChosen(t)
+			upgradeFrom(t, r)
+		})
+	}
+}
+
+// upgradableReleases returns the releases that can be upgraded node by node, the oldest first.
+func upgradableReleases() []release {
+	return slices.DeleteFunc(slices.Clone(releases), func(r release) bool { return r.level < metadata.LevelKinds })
+}
+
+func releaseWithLevel(level uint64) release {
+	return releases[slices.IndexFunc(releases, func(r release) bool { return r.level == level })]
+}
+
+// chooseReleases returns the newest release, and an older one that the hash of a commit picks.
+func chooseReleases(all []release, hash uint64) []release {
+	older := all[:len(all)-1]
+	return []release{older[hash%uint64(len(older))], all[len(all)-1]}
+}
+
+// skipUnlessChosen makes a run compile two releases, however many there are. Every test that compiles a release calls
+// it, and has a name that begins with TestUpgrade, because "make release" runs those tests with all releases.
+func (r release) skipUnlessChosen(t *testing.T) {
+	t.Helper()
+	await.Long(t)
+	if os.Getenv("RIVVEN_ALL_RELEASES") == "1" {
+		return
+	}
+	head, err := stdoutOf("git", "-C", repositoryRoot(t), "rev-parse", "HEAD")
+	if err != nil {
+		skipOutsideCI(t, "the releases are needed from the history of a clone: %v", err)
+	}
+	hash, err := strconv.ParseUint(fmt.Sprintf("%.8s", head), 16, 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	chosen := chooseReleases(upgradableReleases(), hash)
+	if !slices.ContainsFunc(chosen, func(c release) bool { return c.commit == r.commit }) {
+		t.Skipf("commit %.8s is tested with %s and %s: set RIVVEN_ALL_RELEASES=1 for all releases", head, chosen[0].commit, chosen[1].commit)
+	}
+}
+
+func TestEachOlderReleaseGetsItsTurn(t *testing.T) {
+	all, turns := upgradableReleases(), map[string]int{}
+	commits := len(all) - 1
+	for hash := range uint64(commits) {
+		for _, r := range chooseReleases(all, hash) {
+			turns[r.commit]++
+		}
+	}
+	for i, r := range all {
+		want := 1
+		if i == len(all)-1 {
+			want = commits
+		}
+		if turns[r.commit] != want {
+			t.Errorf("%d of %d commits choose %s, want %d", turns[r.commit], commits, r.commit, want)
 		}
 	}
 }
@@ -52,6 +106,7 @@ func upgradeFrom(t *testing.T, last release) {
 	batches := []batch{{"before", last.level}}
 	c.store(batches[0])
 	c.rememberTopic()
+	numbers := c.startNumbers(last)
 	load := c.startLoad(last.level)
 	load.served()
 	runs := upgradedRuns{c: c, patterns: sagaPatterns(last.level)}
@@ -71,6 +126,7 @@ func upgradeFrom(t *testing.T, last release) {
 		c.stop(m)
 		load.served() // so that the node has to catch up
 		c.topicGoesOn(m, c.allBut(m))
+		numbers.add()
 		c.programs = with
 		if last.level < metadata.LevelManyKinds {
 			m.environment = []string{"APP_NEW_KINDS=30"} // the release ignores it
@@ -83,6 +139,7 @@ func upgradeFrom(t *testing.T, last release) {
 		batches = append(batches, b)
 		c.has(batches...)
 		c.topicGoesOn(m, c.members)
+		numbers.goOnAt(m)
 		if !last.hasSagas() {
 			return
 		}
@@ -110,6 +167,7 @@ func upgradeFrom(t *testing.T, last release) {
 	c.healthy(c.members[0])
 	load.end()
 	c.topicFailsOver()
+	numbers.goOnAt(c.members[1])
 	t.Logf("%d increments", load.answers())
 	c.noPanics()
 }
@@ -138,98 +196,4 @@ func (c *cluster) featureLevel(seenBy *member) uint64 {
 		return nil
 	})
 	return level
-}
-
-// builtReleases contains the programs that the tests share, by commit.
-var builtReleases = struct {
-	sync.Mutex
-	programs map[string]programs
-}{programs: map[string]programs{}}
-
-// build builds the programs of a release once for all tests.
-func (r release) build(t *testing.T) programs {
-	t.Helper()
-	builtReleases.Lock()
-	defer builtReleases.Unlock()
-	if _, ok := builtReleases.programs[r.commit]; !ok {
-		builtReleases.programs[r.commit] = r.buildIn(t, filepath.Join(filepath.Dir(mustProgram(t)), r.commit))
-	}
-	return builtReleases.programs[r.commit]
-}
-
-// buildIn builds the programs of a release, which can kill themselves at the given points. It skips
-// the test if this is no clone with that commit.
-func (r release) buildIn(t *testing.T, bin string, kills ...killPoint) programs {
-	t.Helper()
-	source, err := stdoutOf("git", "-C", repositoryRoot(t), "archive", r.commit, "--", ":!:*/testdata/*")
-	if err != nil {
-		report := t.Skipf
-		if os.Getenv("RIVVEN_REQUIRE_PROGRAMS") != "" {
-			report = t.Fatalf
-		}
-		report("release %s is needed from the history (git fetch --unshallow): %v", r.commit, err)
-	}
-	tree := t.TempDir()
-	shared := []string{"main.go"}
-	if r.hasSagas() {
-		shared = append(shared, "sagas.go")
-	}
-	if r.hasTopic() {
-		shared = append(shared, "topics.go")
-	}
-	for _, name := range shared {
-		app, err := os.ReadFile(filepath.Join("internal", "app", name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		writeFile(t, filepath.Join(tree, "node", "e2e", "internal", "app", name), app)
-	}
-	extract(t, source, tree) // a release that has these files replaces them
-	for _, k := range kills {
-		k.insert(t, tree)
-	}
-	built := programs{node: filepath.Join(bin, "rivven-node")}
-	// The flags are those of releases, so that CI compiles the dependencies once. With -trimpath the cache also works for another directory.
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", bin+"/", "./node/rivven-node")
-	if r.level >= metadata.LevelKinds {
-		built.app = filepath.Join(bin, "app")
-		build.Args = append(build.Args, "./node/e2e/internal/app")
-	}
-	build.Dir, build.Env = tree, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build release %s: %v\n%s", r.commit, err, out)
-	}
-	return built
-}
-
-func extract(t *testing.T, archive []byte, dir string) {
-	t.Helper()
-	files := tar.NewReader(bytes.NewReader(archive))
-	for {
-		header, err := files.Next()
-		if errors.Is(err, io.EOF) {
-			return
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if header.Typeflag != tar.TypeReg {
-			continue
-		}
-		b, err := io.ReadAll(files)
-		if err != nil {
-			t.Fatal(err)
-		}
-		writeFile(t, filepath.Join(dir, filepath.FromSlash(header.Name)), b)
-	}
-}
-
-// stdoutOf returns the standard output of a command. The error contains its standard error.
-func stdoutOf(name string, args ...string) ([]byte, error) {
-	out, err := exec.Command(name, args...).Output()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
-		err = fmt.Errorf("%s %s: %w: %s", name, args[0], err, bytes.TrimSpace(exit.Stderr))
-	}
-	return out, err
 }

@@ -124,6 +124,13 @@ func waitInPattern(w *workflow.Run, in sagaInput) (string, error) {
 	case "failed":
 		_, err := workflow.Do(w, charge, in.Diary).Get()
 		return "charged", err
+	case "rewound":
+		shipped, err := workflow.Do(w, ship, in.Diary).Get()
+		if err != nil {
+			return "", err
+		}
+		charged, err := workflow.Do(w, charge, in.Diary).Get()
+		return shipped + " " + charged, err
 	case "call":
 		marks, err := workflow.Call(w, mark, in.Diary, 7).Get()
 		return fmt.Sprint(marks), err

@@ -1,5 +1,6 @@
-// This program runs seeded random workflows in a harness, and prints what callers and services see. TestSameAsReleased
-// builds it with several versions. This file uses only the API of 0.4, and the others add to it.
+// This program runs seeded random workflows in a harness, and prints what callers and services see.
+// TestUpgradeKeepsWhatWorkflowsDo in node/e2e builds it with several versions. This file uses only the API of 0.4,
+// and the others add to it.
 package main
 
 import (

@@ -12,11 +12,13 @@ import (
 
 // Nodes of the release that introduced kinds save only their own groups, and send none to others.
 // A backup is whole as soon as each group has a replica on an upgraded node.
-func TestBackupDuringAnUpgrade(t *testing.T) {
+func TestUpgradeKeepsBackupsWhole(t *testing.T) {
+	last := releaseWithLevel(metadata.LevelKinds)
+	last.skipUnlessChosen(t)
 	t.Parallel()
 	c := newAppCluster(t, 5)
 	next := c.programs
-	c.programs = releases[slices.IndexFunc(releases, func(r release) bool { return r.level == metadata.LevelKinds })].build(t)
+	c.programs = last.build(t)
 	c.start(c.members...)
 	c.wait(c.members[0], 5)
 	c.store(batch{"before", metadata.LevelKinds})

@@ -1,26 +1,23 @@
-package workflow_test
+package e2e
 
 import (
-	"archive/zip"
-	"bytes"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
-var programSeeds = flag.Int("workflow.programs", 400, "number of random programs in TestSameAsReleased")
+var programSeeds = flag.Int("e2e.programs", 400, "number of random programs in TestUpgradeKeepsWhatWorkflowsDo")
 
-// observation is what testdata/programs prints for one seed.
+// observation is what the program in programsFolder prints for one seed.
 type observation struct {
 	End                     string
 	Effects, Answers, Notes []string
@@ -74,15 +71,32 @@ func (c correction) compare(t *testing.T, tree string, released, now []observati
 	t.Logf("%d of %d programs differ, because the release says %q", corrected, *programSeeds, c.sentence)
 }
 
-// TestSameAsReleased runs the same random programs in the harnesses of 0.4, 0.5 and this tree. By default they must
-// behave as in 0.5, and with EagerSignals and MarkHandled as in 0.4.
-func TestSameAsReleased(t *testing.T) {
+// TestUpgradeKeepsWhatWorkflowsDo runs the same random programs in the harnesses of a release and of this tree. By
+// default they must behave as in the releases since 0.5, and with EagerSignals and MarkHandled as in 0.4.
+func TestUpgradeKeepsWhatWorkflowsDo(t *testing.T) {
 	await.Long(t)
-	tree4, tree5 := checkOut(t, "f12a168"), checkOut(t, "11aabf7")
-	v4, v5, now := runPrograms(t, tree4, "main.go"), runPrograms(t, tree5, "main.go", "level5.go"), runPrograms(t, "../..", "main.go", "level5.go", "level6.go")
-	strayBranch.compare(t, tree5, v5["plain"], now["plain"])
-	strayBranch.compare(t, tree5, v5["composed"], now["composed"])
-	swallowedAtContinue.compare(t, tree4, v4["plain"], now["as in 0.4"])
+	now := runPrograms(t, repositoryRoot(t), metadata.FeatureLevel)
+	for _, r := range releases {
+		if !r.hasSagas() {
+			continue
+		}
+		t.Run(r.commit, func(t *testing.T) {
+			r.skipUnlessChosen(t)
+			tree := r.checkOut(t)
+			replace(t, filepath.Join(tree, programsFolder), filepath.Join(repositoryRoot(t), programsFolder))
+			switch released := runPrograms(t, tree, r.level); r.level {
+			case 4:
+				swallowedAtContinue.compare(t, tree, released["plain"], now["as in 0.4"])
+			case 5:
+				strayBranch.compare(t, tree, released["plain"], now["plain"])
+				strayBranch.compare(t, tree, released["composed"], now["composed"])
+			default:
+				for dialect := range now {
+					compareExactly(t, dialect, released[dialect], now[dialect])
+				}
+			}
+		})
+	}
 
 	signals, fallbacks := 0, 0
 	for seed, o := range now["plain"] {
@@ -102,42 +116,30 @@ func TestSameAsReleased(t *testing.T) {
 	}
 }
 
-// checkOut skips the test if this is no clone with the commit.
-func checkOut(t *testing.T, commit string) (tree string) {
+func compareExactly(t *testing.T, dialect string, released, now []observation) {
 	t.Helper()
-	source, err := exec.CommandContext(t.Context(), "git", "-C", "../..", "archive", "--format=zip", "-0", commit, "--", ":!:*/testdata/*").Output()
-	if err != nil {
-		report := t.Skipf
-		if os.Getenv("RIVVEN_REQUIRE_PROGRAMS") != "" {
-			report = t.Fatalf
+	for seed := range *programSeeds {
+		if a, b := released[seed], now[seed]; !a.equals(b) {
+			t.Errorf("%s, seed %d:\nreleased %+v\nnow      %+v", dialect, seed, a, b)
 		}
-		report("release %s is needed from the history (git fetch --unshallow): %v", commit, err)
 	}
-	tree = t.TempDir()
-	files, err := zip.NewReader(bytes.NewReader(source), int64(len(source)))
-	if err == nil {
-		err = errors.Join(os.CopyFS(tree, files), os.CopyFS(filepath.Join(tree, programsFolder), os.DirFS("testdata/programs")))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tree
 }
 
 const programsFolder = "ringactor/workflow/testdata/programs"
 
-// runPrograms has the flags with which node/e2e builds the releases, so that CI compiles them only once.
-func runPrograms(t *testing.T, tree string, files ...string) (byDialect map[string][]observation) {
+// runPrograms runs the programs that a feature level can compile.
+func runPrograms(t *testing.T, tree string, level uint64) (byDialect map[string][]observation) {
 	t.Helper()
-	var stderr bytes.Buffer
-	run := exec.CommandContext(t.Context(), "go", slices.Concat([]string{"run", "-trimpath", "-buildvcs=false"}, files, []string{strconv.Itoa(*programSeeds)})...)
-	run.Dir, run.Env, run.Stderr = filepath.Join(tree, programsFolder), append(os.Environ(), "CGO_ENABLED=0"), &stderr
-	out, err := run.Output()
-	if err == nil {
-		err = json.Unmarshal(out, &byDialect)
+	files := []string{"main.go"}
+	if level >= 5 {
+		files = append(files, "level5.go")
 	}
-	if err != nil {
-		t.Fatalf("%v: %v\n%s", files, err, &stderr)
+	if level >= 6 {
+		files = append(files, "level6.go")
+	}
+	out := goIn(t, filepath.Join(tree, programsFolder), "run", append(files, strconv.Itoa(*programSeeds))...)
+	if err := json.Unmarshal(out, &byDialect); err != nil {
+		t.Fatalf("%v: %v", files, err)
 	}
 	return byDialect
 }
