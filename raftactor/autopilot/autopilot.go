@@ -184,7 +184,7 @@ func (a *autopilot) replicas(st *consensus.Status, now time.Duration) []replica 
 			drains: a.cfg.Draining != nil && a.cfg.Draining.Has(p.GetPeer().GetNodeId()),
 		}
 		if m := a.members[p.GetPeer().GetNodeId()]; m != nil {
-			r.zone = m.Zone()
+			r.zone, r.rack = m.Zone(), m.GetTags()[membership.TagRack]
 		}
 		if !r.inContact(l) {
 			delete(a.since, id)

@@ -8,7 +8,7 @@
 //   - A voter that was silent for a grace period is replaced by a learner. Without a learner it stays: the number of voters doesn't shrink.
 //   - A learner that was silent for long is removed.
 //   - A node of the cluster without a replica in the group is added as a learner, up to a limit.
-//   - Voters are distributed over the zones in the nodes' tags.
+//   - Voters are distributed over the zones in the nodes' tags, and then over the racks.
 //
 // The decisions are a pure function of the group's status and of the membership (plan.go).
 package autopilot

@@ -19,6 +19,7 @@ type replica struct {
 	silent   time.Duration
 	stable   time.Duration // for how long it has been in contact
 	zone     string        // empty: unknown
+	rack     string        // within the zone; empty: unknown
 }
 
 // limits are the parameters of a plan.
@@ -45,6 +46,7 @@ func next(members []replica, newcomers []*consensus.Peer, l limits) plan {
 		func() plan { return cleanUp(members, l) },
 		func() plan { return add(members, newcomers, l) },
 		func() plan { return spread(members, l) },
+		func() plan { return spreadOverRacks(members, l) },
 	} {
 		if p := step(); !p.none() {
 			return p
@@ -135,7 +137,7 @@ func voters(members []replica) []replica {
 	return slices.DeleteFunc(slices.Clone(members), func(r replica) bool { return !r.voter })
 }
 
-// candidate returns the learner to promote in addition to the given voters: from the zone with the fewest of them, then with the lowest node id. A node has only
+// candidate returns the learner to promote in addition to the given voters: from the zone and the rack with the fewest of them, then with the lowest node id. A node has only
 // one vote.
 func candidate(members, beside []replica, l limits) (replica, bool) {
 	var out []replica
@@ -148,8 +150,8 @@ func candidate(members, beside []replica, l limits) (replica, bool) {
 		return replica{}, false
 	}
 	return slices.MinFunc(out, func(a, b replica) int {
-		return cmp.Or(cmp.Compare(inZone(beside, a.zone), inZone(beside, b.zone)), cmp.Compare(a.peer.GetNodeId(), b.peer.GetNodeId()),
-			cmp.Compare(a.peer.GetReplica(), b.peer.GetReplica()))
+		return cmp.Or(cmp.Compare(inZone(beside, a.zone), inZone(beside, b.zone)), cmp.Compare(inRack(beside, a), inRack(beside, b)),
+			cmp.Compare(a.peer.GetNodeId(), b.peer.GetNodeId()), cmp.Compare(a.peer.GetReplica(), b.peer.GetReplica()))
 	}), true
 }
 
@@ -157,6 +159,17 @@ func inZone(members []replica, zone string) int {
 	n := 0
 	for _, r := range members {
 		if r.zone == zone {
+			n++
+		}
+	}
+	return n
+}
+
+// inRack counts the members in the rack of a replica. It is 0 if that rack is unknown.
+func inRack(members []replica, of replica) int {
+	n := 0
+	for _, r := range members {
+		if of.rack != "" && r.rack == of.rack && r.zone == of.zone {
 			n++
 		}
 	}
@@ -245,4 +258,26 @@ func spread(members []replica, l limits) plan {
 		changes: []*consensus.Change{promotion(r), change(consensus.ChangeDemote, *from)},
 		reason:  fmt.Sprintf("zone %s has %d voters, zone %s %d", from.zone, inZone(now, from.zone), r.zone, inZone(now, r.zone)),
 	}
+}
+
+// spreadOverRacks is like spread for racks, and leaves the zones at least as even as they are.
+func spreadOverRacks(members []replica, l limits) plan {
+	now := voters(members)
+	if len(now) != l.target || slices.ContainsFunc(now, func(r replica) bool { return !r.inContact(l) }) {
+		return plan{}
+	}
+	for i, from := range now {
+		others := slices.Delete(slices.Clone(now), i, i+1)
+		r, ok := candidate(members, others, l)
+		if !ok || from.self || r.rack == "" || r.peer.GetNodeId() == from.peer.GetNodeId() {
+			continue
+		}
+		if inZone(others, r.zone) <= inZone(others, from.zone) && inRack(others, r) < inRack(others, from) {
+			return plan{
+				changes: []*consensus.Change{promotion(r), change(consensus.ChangeDemote, from)},
+				reason:  fmt.Sprintf("rack %s has %d voters, rack %s %d", from.rack, inRack(now, from), r.rack, inRack(now, r)),
+			}
+		}
+	}
+	return plan{}
 }

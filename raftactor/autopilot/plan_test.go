@@ -34,6 +34,7 @@ func silent(d time.Duration) func(*replica) {
 	return func(r *replica) { r.silent, r.stable = d, 0 }
 }
 func in(zone string) func(*replica) { return func(r *replica) { r.zone = zone } }
+func on(rack string) func(*replica) { return func(r *replica) { r.rack = rack } }
 func disk(id uint64) func(*replica) {
 	return func(r *replica) { r.peer = peer(r.peer.GetNodeId(), id) }
 }
@@ -74,6 +75,8 @@ func TestPlan(t *testing.T) {
 		"two and one is even enough where none is empty": {members: []replica{voter(1, in("a")), voter(2, in("a")), voter(3, in("b")), learner(4, in("b"))}},
 		"a vote moves to an empty zone":                  {members: []replica{voter(1, in("a")), voter(2, in("a")), voter(3, in("a")), learner(4, in("b"))}, want: "promote 40, demote 20"},
 		"not while a voter is silent":                    {members: []replica{voter(1, in("a")), voter(2, in("a")), voter(3, in("a"), silent(3*time.Second)), learner(4, in("b"))}},
+		"a vote moves to an empty rack":                  {members: []replica{voter(1, on("a")), voter(2, on("a")), voter(3, on("b")), learner(4, on("b")), learner(5, on("c"))}, want: "promote 50, demote 20"},
+		"but not into a fuller zone":                     {members: []replica{voter(1, in("a"), on("x")), voter(2, in("a"), on("x")), voter(3, in("b"), on("y")), voter(4, in("b"), on("z")), voter(5, in("c")), learner(6, in("b"), on("w"))}, limits: five},
 		"nor where zones are unknown":                    {members: []replica{voter(1), voter(2), voter(3), learner(4, in("b"))}},
 	} {
 		if c.limits == (limits{}) {

@@ -13,7 +13,7 @@
 //
 // Guarantees, which property tests check:
 //   - A new partition has as many replicas as its replication factor, on distinct eligible nodes. At most ⌈factor/zones⌉ of them are in one zone, or the smallest possible number
-//     if some zones have too few nodes.
+//     if some zones have too few nodes. Within that limit, they are spread over the racks in the same way.
 //   - Nodes of equal weight in zones of equal size have numbers of replicas that differ by at most one, if they did before. Assigning a new topic moves no other partition.
 //   - Among nodes of equal weight, leaders are spread as evenly as the in-sync sets allow: within one of each other if all partitions have the same replication factor.
 //   - After every move the leader is in the in-sync set, and the in-sync set is a subset of the replicas. A new leader was in the in-sync set before the move, unless the partition
@@ -21,7 +21,7 @@
 //   - The plan does not depend on the order of the input, and a second run on its result plans nothing.
 //   - All arithmetic uses integers, so every architecture computes the same plan.
 //
-// [PlanReplicas] moves replicas between nodes: from nodes that drain, have left or were down for too long, to nodes that joined, and between zones. It serves topics and replicated kinds.
+// [PlanReplicas] moves replicas between nodes: from nodes that drain, have left or were down for too long, to nodes that joined, and between zones and racks. It serves topics and replicated kinds.
 // Guarantees, which property tests compare with an exact solver:
 //   - The number of replicas of each node is its share, rounded up or down. The shares follow the weights, as far as the limits per zone allow.
 //   - No plan with fewer moves reaches this. Carrying out a plan step by step, with a new plan after each, takes no more moves than the first plan had.

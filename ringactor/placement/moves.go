@@ -100,8 +100,8 @@ func (s *replicaSolver) movesOf(i int32, all bool, add func(ReplicaMove)) {
 	}
 }
 
-// replacements returns the differences between the original and the present replicas of a partition, the most urgent first. Replicas are replaced in their own zone where possible, so that
-// no zone has too many in between.
+// replacements returns the differences between the original and the present replicas of a partition, the most urgent first. Replicas are replaced in their own rack or zone where possible, so that
+// none has too many in between.
 func (s *replicaSolver) replacements(i int32) []replacement {
 	var steps []replacement
 	originals, replicas := s.originals(i), s.replicas(i)
@@ -121,9 +121,9 @@ func (s *replicaSolver) replacements(i int32) []replacement {
 			to = append(to, n)
 		}
 	}
-	for _, sameZone := range [2]bool{true, false} {
+	for _, domain := range [3][]int32{s.rack, s.zone, nil} {
 		from = slices.DeleteFunc(from, func(f int32) bool {
-			at := slices.IndexFunc(to, func(t int32) bool { return !sameZone || s.zone[t] == s.zone[f] })
+			at := slices.IndexFunc(to, func(t int32) bool { return domain == nil || domain[t] == domain[f] })
 			if at < 0 {
 				return false
 			}
@@ -157,6 +157,8 @@ func (s *replicaSolver) reason(i, from, to int32) Reason {
 		return KindRemoved
 	case s.zone[from] != s.zone[to] && s.inZone(s.originals(i), s.zone[from]) > c.limit:
 		return ZoneSpread
+	case s.rack[from] != s.rack[to] && s.rackExcess(c, s.originals(i), from, from) > 0:
+		return RackSpread
 	case 2*s.before[to] < s.target[to]:
 		return NodeJoined
 	}
@@ -183,7 +185,7 @@ func (r Reason) replicaUrgency() int {
 		return 2
 	case KindRemoved, NodeDrained:
 		return 3
-	case ZoneSpread:
+	case ZoneSpread, RackSpread:
 		return 4
 	}
 	return leastUrgent

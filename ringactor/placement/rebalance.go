@@ -90,7 +90,8 @@ func (b *replicaBalancer) canMove(i, from, to int32) bool {
 	c := &s.classes[s.parts[i].class]
 	replicas := s.replicas(i)
 	return c.up[to] && !slices.Contains(replicas, to) && slices.Contains(replicas, from) &&
-		(s.zone[from] == s.zone[to] || c.limit >= c.factor || s.inZone(s.replicas(i), s.zone[to]) < c.limit)
+		(s.zone[from] == s.zone[to] || c.limit >= c.factor || s.inZone(s.replicas(i), s.zone[to]) < c.limit) &&
+		(s.rack[from] == s.rack[to] || s.rackExcess(c, replicas, from, to) == 0)
 }
 
 // replicaEdge moves the replica of a partition from one node to another.
@@ -216,17 +217,20 @@ func (b *replicaBalancer) retarget() bool {
 	if s.removed <= lostReplicas(s.before, s.target) {
 		return false
 	}
-	inZone := make([]int, s.zones)
+	inZone, inRack := make([]int, s.zones), make([]int, len(s.racks))
 	for n := range s.nodes {
 		if s.eligible(int32(n)) {
 			inZone[s.zone[n]] += s.loads[n]
+			inRack[s.rack[n]] += s.loads[n]
 		}
 	}
-	for from := range int32(s.zones) {
-		canGive := func(n int32) bool { return s.zone[n] == from && s.loads[n] > s.nodeBounds[n].low }
+	mayShift := func(loads []int, within []bounds, from, to int32) bool {
+		return to == from || loads[from] > within[from].low && loads[to] < within[to].high
+	}
+	for from := range int32(len(s.racks)) {
+		canGive := func(n int32) bool { return s.rack[n] == from && s.loads[n] > s.nodeBounds[n].low }
 		canGet := func(n int32) bool {
-			to := s.zone[n]
-			return s.loads[n] < s.nodeBounds[n].high && (to == from || inZone[from] > s.zoneBounds[from].low && inZone[to] < s.zoneBounds[to].high)
+			return s.loads[n] < s.nodeBounds[n].high && mayShift(inZone, s.zoneBounds, s.racks[from].zone, s.zone[n]) && mayShift(inRack, s.rackBounds, from, s.rack[n])
 		}
 		if path, length := b.shortestPath(replicaGoal{canGive, canGet}); length < 0 {
 			for _, e := range path {

@@ -63,6 +63,9 @@ type replicaSolver struct {
 	index map[uint64]int32
 	zone  []int32 // number of each node's zone
 	zones int
+	// rack is the number of each node's rack. The nodes of a zone that have none share a number, for which there is no limit.
+	rack  []int32
+	racks []rack
 
 	// current and original have the nodes of all replicas, those of a partition side by side.
 	current, original []int32
@@ -71,6 +74,7 @@ type replicaSolver struct {
 	target        []int // replicas that each node should have
 	nodeBounds    []bounds
 	zoneBounds    []bounds
+	rackBounds    []bounds
 	removed       int // original replicas that are not current
 	// neediest has nodes that lack most replicas, and mostNeed how many. Entries that lack fewer are outdated.
 	neediest []int32
@@ -91,6 +95,8 @@ type replicaClass struct {
 	factor int
 	// limit is the highest number of replicas of a partition in one zone.
 	limit int
+	// rackLimits has the same for each rack. It is nil if no rack is limited further.
+	rackLimits []int
 	// members have a share of the replicas. Those that are up can get some now.
 	members []bool
 	up      []bool
@@ -129,6 +135,7 @@ func newReplicaSolver(partitions []ReplicaSet, nodes []Node) (*replicaSolver, er
 	s.current, s.original = make([]int32, slots), make([]int32, slots)
 	s.addReplicas()
 	s.numberZones()
+	s.numberRacks()
 	s.addClasses()
 	return s, nil
 }
@@ -230,6 +237,7 @@ func (s *replicaSolver) newClass(kind string, factor int) replicaClass {
 		}
 	}
 	c.limit = zoneLimit(perZone, factor)
+	c.rackLimits = s.rackLimits(&c)
 	return c
 }
 
@@ -292,7 +300,7 @@ func (s *replicaSolver) replace(i, from, to int32) {
 	}
 }
 
-// complete gives a partition as many replicas as it should have, replaces those that must leave their nodes, and moves replicas out of zones that have too many. Where there is no other
+// complete gives a partition as many replicas as it should have, replaces those that must leave their nodes, and moves replicas out of zones and racks that have too many. Where there is no other
 // node, a replica stays.
 func (s *replicaSolver) complete(i int32) {
 	p := &s.parts[i]
@@ -316,18 +324,24 @@ func (s *replicaSolver) complete(i int32) {
 		p.changed = true
 		s.loads[to]++
 	}
-	if c.limit < c.factor {
+	if c.limit < c.factor || c.rackLimits != nil {
 		s.leaveFullZones(i, c)
 	}
 }
 
 func (s *replicaSolver) leaveFullZones(i int32, c *replicaClass) {
-	for _, from := range s.originals(i) {
-		if !c.up[from] || !slices.Contains(s.replicas(i), from) || s.inZone(s.replicas(i), s.zone[from]) <= c.limit {
-			continue
-		}
-		if to := s.candidate(i, from, true); to >= 0 {
-			s.replace(i, from, to)
+	for _, forRack := range [2]bool{true, false} { // leaving a full rack may also make room in its zone
+		for _, from := range s.originals(i) {
+			full := s.inZone(s.replicas(i), s.zone[from]) > c.limit
+			if forRack {
+				full = s.rackExcess(c, s.replicas(i), from, from) > 0
+			}
+			if !full || !c.up[from] || !slices.Contains(s.replicas(i), from) {
+				continue
+			}
+			if to := s.candidate(i, from, true); to >= 0 {
+				s.replace(i, from, to)
+			}
 		}
 	}
 }
@@ -335,7 +349,7 @@ func (s *replicaSolver) leaveFullZones(i int32, c *replicaClass) {
 // need returns how many replicas a node lacks.
 func (s *replicaSolver) need(n int32) int { return s.target[n] - s.loads[n] }
 
-// candidate returns the node that lacks most replicas among those that can get a replica of a partition, or -1. It prefers zones that have fewer replicas than the limit; with strict, it
+// candidate returns the node that lacks most replicas among those that can get a replica of a partition, or -1. It prefers zones, and then racks, that have fewer replicas than the limit; with strict, it
 // returns no others. The replica on the node from doesn't count, because it will be replaced.
 func (s *replicaSolver) candidate(i, from int32, strict bool) int32 {
 	c := &s.classes[s.parts[i].class]
@@ -347,14 +361,14 @@ func (s *replicaSolver) candidate(i, from int32, strict bool) int32 {
 			used[k] = -1
 		}
 	}
-	excess := func(n int32) int { // by how much the zone would exceed the limit
+	excess := func(n int32) int { // by how much the zone and the rack would exceed their limits
 		count := 1 - c.limit
 		for k := range replicas {
 			if used[k] == s.zone[n] {
 				count++
 			}
 		}
-		return max(count, 0)
+		return max(count, 0)*MaxReplicationFactor + s.rackExcess(c, replicas, from, n)
 	}
 	start := mix(uint64(i))
 	if n := s.fromNeediest(c, replicas, start, excess); n >= 0 {

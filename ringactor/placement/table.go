@@ -47,6 +47,7 @@ type Node struct {
 	Status Status
 	Drain  bool     // gets nothing new and gives its leadership and its replicas away
 	Kinds  []string // kinds that the node runs, see ReplicaSet.Kind
+	Rack   string   // a failure domain within the zone; a node without one shares its rack with nobody
 }
 
 func (n *Node) eligible() bool { return n.Status == Alive && !n.Drain && n.Weight > 0 }
@@ -123,6 +124,10 @@ const (
 	ReplicaSurplus
 	// Reassigned moves replicas to the nodes that an operator has chosen.
 	Reassigned
+	// ReplicaBroken replaces a replica that keeps failing or doesn't catch up, although its node runs.
+	ReplicaBroken
+	// RackSpread moves a replica out of a rack that has too many of the partition.
+	RackSpread
 )
 
 // String returns the reason in words.
@@ -150,6 +155,8 @@ func (r Reason) String() string {
 		return "too many replicas"
 	case Reassigned:
 		return "reassigned"
+	case ReplicaBroken:
+		return "replica is broken"
 	case NodeLeft:
 		return "node left"
 	case NewDirectory:
@@ -162,6 +169,8 @@ func (r Reason) String() string {
 		return "node does not run the kind"
 	case ZoneSpread:
 		return "spread over zones"
+	case RackSpread:
+		return "spread over racks"
 	case NodeJoined:
 		return "node joined"
 	case ReplicaBalance:

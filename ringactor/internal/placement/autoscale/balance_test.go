@@ -204,3 +204,20 @@ func TestTradesEvenOutTheSizesAndEnd(t *testing.T) {
 		t.Errorf("only %d trades", traded)
 	}
 }
+
+func TestTradeKeepsRacksApart(t *testing.T) {
+	nodes := []Node{{ID: 1, Rack: "a", Weight: 1, Kinds: []string{"k"}}, {ID: 2, Rack: "b", Weight: 1, Kinds: []string{"k"}}}
+	partitions := []Partition{
+		{Kind: "k", Index: 0, Replicas: []uint64{1, 3}, Bytes: 8 << 30, Quiet: true},
+		{Kind: "k", Index: 1, Replicas: []uint64{1, 3}, Bytes: 8 << 30, Quiet: true},
+		{Kind: "k", Index: 2, Replicas: []uint64{2, 4}, Quiet: true},
+	}
+	for otherRack, want := range map[string]bool{"b": false, "c": true} {
+		for i := range partitions[:2] {
+			partitions[i].Racks = []Rack{{Name: "a"}, {Name: otherRack}}
+		}
+		if trade, ok := PlanSize(nodes, partitions); ok != want {
+			t.Errorf("with node 3 in rack %s: %+v, %v", otherRack, trade, ok)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import "slices"
 type Node struct {
 	ID         uint64
 	Zone       string
+	Rack       string // within the zone, or ""
 	Weight     uint32 // above 0
 	Processors uint32 // above 0
 	Kinds      []string
@@ -21,6 +22,8 @@ type Partition struct {
 	Kind     string
 	Index    uint32
 	Replicas []uint64
+	// Racks lists the racks that have a replica, for the nodes that name theirs.
+	Racks []Rack
 	// Leader is the node that has reported the load, or 0 if no node has. Preferred is the node that should lead.
 	Leader    uint64
 	Preferred uint64
@@ -53,3 +56,11 @@ func (n *Node) mayLead(p *Partition) bool {
 
 // ID returns the name of the partition.
 func (p *Partition) ID() PartitionID { return PartitionID{p.Kind, p.Index} }
+
+// Rack is a failure domain within a zone.
+type Rack struct{ Zone, Name string }
+
+// keepsRacksApart reports whether a replica can move between two nodes without joining another in its rack.
+func (p *Partition) keepsRacksApart(from, to *Node) bool {
+	return to.Rack == from.Rack || !slices.Contains(p.Racks, Rack{to.Zone, to.Rack})
+}

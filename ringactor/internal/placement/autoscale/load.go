@@ -133,12 +133,12 @@ func (h *host) exchange(p *Partition, to *host, up map[uint64]*host) (best *Part
 		return slices.ContainsFunc(p.Replicas, func(id uint64) bool { return up[id] == nil })
 	}
 	// h may no longer have a replica of p: the load report that names h as the leader may be older than a move.
-	if to.Zone != h.Zone || !slices.Contains(p.Replicas, h.ID) || slices.Contains(p.Replicas, to.ID) || lacksNode(p) {
+	if to.Zone != h.Zone || !slices.Contains(p.Replicas, h.ID) || slices.Contains(p.Replicas, to.ID) || lacksNode(p) || !p.keepsRacksApart(h.Node, to.Node) {
 		return nil, false
 	}
 	distance := func(q *Partition) uint64 { return max(p.Bytes, q.Bytes) - min(p.Bytes, q.Bytes) }
 	for _, q := range to.follows {
-		if q.Quiet && h.runs(q) && !slices.Contains(q.Replicas, h.ID) && !lacksNode(q) && (best == nil || distance(q) < distance(best)) {
+		if q.Quiet && h.runs(q) && !slices.Contains(q.Replicas, h.ID) && !lacksNode(q) && q.keepsRacksApart(to.Node, h.Node) && (best == nil || distance(q) < distance(best)) {
 			best = q
 		}
 	}

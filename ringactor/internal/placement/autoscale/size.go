@@ -85,6 +85,6 @@ func (s *store) bestTrade(to *store, surplus uint64) (best Trade, ok bool) {
 // because balancing the load could move them back.
 func (s *store) movableTo(to *store) []*Partition {
 	return slices.DeleteFunc(slices.Clone(s.replicas), func(p *Partition) bool {
-		return !p.Quiet || p.Leader == s.ID && p.Busy >= leastMove || !to.runs(p) || slices.Contains(p.Replicas, to.ID)
+		return !p.Quiet || p.Leader == s.ID && p.Busy >= leastMove || !to.runs(p) || slices.Contains(p.Replicas, to.ID) || !p.keepsRacksApart(s.Node, to.Node)
 	})
 }
