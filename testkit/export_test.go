@@ -68,22 +68,25 @@ func Explain(t *testing.T, s Scenario, seed uint64) string {
 func (w *World) BackupEvery(mean time.Duration) (restore func(first *Node) (metadata.State, bool)) {
 	b := &backups{world: w, rand: w.SeededRand("backups")}
 	b.later(mean)
-	return func(first *Node) (metadata.State, bool) {
-		if len(b.taken) == 0 {
-			return metadata.State{}, false
-		}
-		from := b.taken[b.rand.IntN(len(b.taken))]
-		for _, n := range w.nodes {
-			n.Wipe()
-		}
-		w.Record(Event{Kind: "restore", Node: first.ID()})
-		err := first.restore(from)
-		w.Require("restore: it succeeds", err == nil, "%v", err)
-		for _, n := range w.nodes {
-			w.chaos.drain(n, false)
-		}
-		return from.table, true
+	return b.restoreAny
+}
+
+func (b *backups) restoreAny(first *Node) (metadata.State, bool) {
+	w := b.world
+	if len(b.taken) == 0 {
+		return metadata.State{}, false
 	}
+	from := b.taken[b.rand.IntN(len(b.taken))]
+	for _, n := range w.nodes {
+		n.Wipe()
+	}
+	w.Record(Event{Kind: "restore", Node: first.ID()})
+	err := first.restore(from)
+	w.Require("restore: it succeeds", err == nil, "%v", err)
+	for _, n := range w.nodes {
+		w.chaos.drain(n, false)
+	}
+	return from.table, true
 }
 
 // Drain starts or ends the draining of a node's replicas.
@@ -104,4 +107,26 @@ func (n *Node) GoWithin(timeout time.Duration, task func(context.Context)) {
 func (s *Scenario) MayBeDistant() bool {
 	s.distant = !s.nearby
 	return s.distant
+}
+
+// BackupNow begins a backup. restore is as for BackupEvery.
+func (w *World) BackupNow() (restore func(first *Node) (metadata.State, bool)) {
+	b := &backups{world: w, rand: w.SeededRand("backups")}
+	var take func()
+	take = func() {
+		if len(b.taken) == 0 {
+			b.take()
+			w.After(time.Second, take)
+		}
+	}
+	take()
+	return b.restoreAny
+}
+
+// ExcuseMembership gives the failure detectors more time. Where most nodes die at once, the survivors take themselves
+// for the sick ones, and probe slowly.
+func (w *World) ExcuseMembership() {
+	for _, n := range w.nodes {
+		w.observed.detector.Disturbed(n.ID(), w.Now())
+	}
 }

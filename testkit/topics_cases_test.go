@@ -1,6 +1,7 @@
 package testkit_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,12 +26,27 @@ type brokerCase struct {
 	undeclared bool // nodes start with a program that doesn't know topics
 }
 
+// brokerCluster changes the cluster of a brokerCase. Nodes 1 to 3 vote in the metadata, and the others join them. The
+// zero value has three nodes and a replacement delay of 20 s.
+type brokerCluster struct {
+	nodes, racks     int
+	replacementDelay time.Duration
+}
+
 func runBrokerCase(t *testing.T, cfg topic.Config, script func(*brokerCase, *testkit.World)) {
+	brokerCluster{}.run(t, cfg, script)
+}
+
+func (b brokerCluster) run(t *testing.T, cfg topic.Config, script func(*brokerCase, *testkit.World)) {
 	await.Medium(t)
 	testkit.Run(t, testkit.Scenario{For: time.Millisecond, Vary: func(_ *rand.Rand, s *testkit.Scenario) {
 		c := &brokerCase{}
-		s.Configure = func(_ int, cfg *node.Config) {
-			cfg.Raft.Profile, cfg.Partitioning.ReplacementDelay = "", 20*time.Second
+		c.replacementDelay = cmp.Or(b.replacementDelay, 20*time.Second)
+		s.Configure = func(id int, cfg *node.Config) {
+			cfg.Raft.Profile, cfg.Partitioning.ReplacementDelay = "", c.replacementDelay
+			if b.racks > 0 {
+				cfg.Rack = fmt.Sprint("r", (id-1)*b.racks/b.nodes)
+			}
 		}
 		s.KindsOf = func(int) []ringactor.Kind {
 			if c.undeclared {
@@ -40,6 +56,15 @@ func runBrokerCase(t *testing.T, cfg topic.Config, script func(*brokerCase, *tes
 		}
 		s.Setup = func(w *testkit.World) {
 			c.start(w)
+			for len(w.Nodes()) < b.nodes {
+				w.AddNode().Restart()
+			}
+			w.Await("all nodes are registered", time.Minute, func(v testkit.View) error {
+				if n := len(slices.DeleteFunc(slices.Collect(v.Table().Nodes()), func(n *metadata.Node) bool { return !n.Declares("orders") })); n < len(w.Nodes()) {
+					return fmt.Errorf("%d are", n)
+				}
+				return nil
+			})
 			c.do("the topic is created", func(ctx context.Context, n *node.Node) error { return n.Topics().Create(ctx, "orders", cfg) })
 			c.check()
 			script(c, w)
@@ -103,7 +128,8 @@ func TestTrackedTopicWaitsForItsOnlyReplica(t *testing.T) {
 		c.expect("it is offline, and stays on its node", c.first().Leader == 0 && slices.Equal(c.first().Replicas, []uint64{only.NodeID()}))
 
 		own := c.disk(only.NodeID())
-		c.disks[only.NodeID()] = &spiedDisk{AppDisk: w.NodesWithout(only)[0].AppDisk(), written: map[string][]byte{}, lostIn: c.first().Copies[0].Generation}
+		c.disks[only.NodeID()] = c.newDisk(only.NodeID(), w.NodesWithout(only)[0].AppDisk())
+		c.disk(only.NodeID()).lostIn = c.first().Copies[0].Generation
 		only.Restart()
 		w.RunFor(30 * time.Second)
 		c.expect("the wrong disk doesn't lead", c.first().Leader == 0 && len(c.first().Isr) == 0)

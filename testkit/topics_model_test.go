@@ -2,6 +2,7 @@ package testkit_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -9,9 +10,9 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
-
-	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/examples/broker/eventlog"
@@ -38,33 +39,29 @@ type brokerModel struct {
 	// deleted lists the ids of the topics whose deletion was committed.
 	deleted []string
 	checked metadata.State
+
+	// writers lists the nodes that have ever stored each event, and minimum the lowest minimum that a leader may
+	// still know, by the topic's id.
+	writers map[string][]uint64
+	minimum map[string]uint32
+	// led is the highest epoch in which each partition was led, and offlineSince when it lost its last leader.
+	led              map[topic.Key]uint64
+	offlineSince     map[topic.Key]time.Duration
+	replacementDelay time.Duration
+	// calm means that no fault is in force, so a leader has no excuse for being replaced before it has resigned.
+	calm bool
+	// isolated says what the last topic.Changed has told the actors on each node.
+	isolated map[uint64]bool
 }
 
 // seenLog contains the events of a partition that were acknowledged or consumed.
 type seenLog struct {
 	events map[uint64]string
 	end    uint64
-}
-
-// spiedDisk remembers what was ever written to the files that a node still has.
-type spiedDisk struct {
-	*testkit.AppDisk
-	written map[string][]byte
-	// lostIn is the last generation of the node that has used an earlier disk.
-	lostIn uint64
-}
-
-func (d *spiedDisk) Write(ctx context.Context, name string, offset int64, data []byte) error {
-	d.written[name] = append(d.written[name], data...)
-	return d.AppDisk.Write(ctx, name, offset, data)
-}
-
-func (d *spiedDisk) Remove(ctx context.Context, name string) error {
-	err := d.AppDisk.Remove(ctx, name)
-	if err == nil {
-		delete(d.written, name)
-	}
-	return err
+	// lostUpTo is the number of the last event that was sent before a loss which the promises allow.
+	lostUpTo int
+	// adrift means that the partition has gone on without its newest copies, and isn't checked until they are back.
+	adrift bool
 }
 
 func logName(k topic.Key) string { return fmt.Sprintf("%s/%s-%d.log", k.Topic, k.TopicID, k.Partition) }
@@ -76,9 +73,12 @@ func keyIn(table metadata.State, p *metadata.Partition) topic.Key {
 func (m *brokerModel) start(w *testkit.World) {
 	m.w, m.rand = w, w.Rand("topics")
 	m.logs, m.refused, m.disks = map[topic.Key]*seenLog{}, map[string]bool{}, map[uint64]*spiedDisk{}
+	m.writers, m.minimum, m.isolated = map[string][]uint64{}, map[string]uint32{}, map[uint64]bool{}
+	m.led, m.offlineSince = map[topic.Key]uint64{}, map[topic.Key]time.Duration{}
 	w.Invariant("topics: the metadata keeps its promises", func(v testkit.View) error {
 		if table := v.Table(); !table.SameTopics(m.checked) {
 			for p := range table.Partitions() {
+				m.noteChange(table, p)
 				m.checkInSync(keyIn(table, p))
 				m.checkChange(table, p)
 			}
@@ -91,35 +91,12 @@ func (m *brokerModel) start(w *testkit.World) {
 	})
 }
 
-func (m *brokerModel) disk(id uint64) *spiedDisk {
-	if m.disks[id] == nil {
-		m.disks[id] = &spiedDisk{AppDisk: m.w.Node(int(id)).AppDisk(), written: map[string][]byte{}}
-	}
-	return m.disks[id]
-}
-
-func (m *brokerModel) kinds() []ringactor.Kind {
-	broker := eventlog.Broker{Disk: func(h topic.Host) eventlog.Disk { return m.disk(h.Node) }}
-	return []ringactor.Kind{ringactor.Topics("*", func(r topic.Replica) *actor.Props {
-		return broker.Props(r).Configure(actor.WithReceiverMiddleware(func(next actor.ReceiverFunc) actor.ReceiverFunc {
-			return func(ctx actor.ReceiverContext, e *actor.MessageEnvelope) {
-				required, _ := r.Required()
-				if _, leads := e.Message.(*topic.Lead); leads && r.Host().Node == m.cannotLead && len(required) > 1 {
-					r.Fail(errors.New("a fault of the test"))
-					return
-				}
-				next(ctx, e)
-			}
-		}))
-	}, broker.Stored)}
-}
-
 // loseDisk kills a node and empties the app's disk.
 func (m *brokerModel) loseDisk(n *testkit.Node) {
 	d := m.disk(n.NodeID())
 	d.lostIn = max(d.lostIn, m.w.View().Table().Node(n.NodeID()).GetGeneration())
 	n.WipeAppDisk()
-	clear(d.written)
+	d.forget()
 }
 
 // isLost reports whether a copy is on a disk whose loss the cluster can't know of yet.
@@ -127,17 +104,57 @@ func (m *brokerModel) isLost(c *metadata.Copy) bool {
 	return c.Generation <= m.disk(c.NodeId).lostIn
 }
 
-// checkInSync checks that each replica that could be elected has the last event that anybody has seen.
-func (m *brokerModel) checkInSync(key topic.Key) {
-	table, log := m.w.View().Table(), m.logs[key]
-	p := table.Partition(key.Topic, key.Partition)
-	if log == nil || p == nil || keyIn(table, p) != key || !m.isCurrent(table.Topic(key.Topic)) {
+// noteChange follows the minimum of a partition, and allows the one loss that needs nobody's consent: a replica with a
+// shortened log may lead after ten seconds without an intact member of the in-sync set, if enough others are open.
+func (m *brokerModel) noteChange(table metadata.State, p *metadata.Partition) {
+	key, t := keyIn(table, p), table.Topic(p.Topic)
+	m.minimum[key.TopicID] = min(cmp.Or(m.minimum[key.TopicID], t.MinIsr), t.MinIsr)
+	since, wasOffline := m.offlineSince[key]
+	if p.Leader == 0 {
+		m.offlineSince[key] = cmp.Or(since, m.w.Now())
 		return
 	}
-	last := log.events[log.end-1]
+	delete(m.offlineSince, key)
+	old := m.checked.Partition(p.Topic, p.Partition)
+	isIntact := func(id uint64) bool { return m.holdsLast(id, key) }
+	isOpen := func(id uint64) bool { return table.IsOpen(p.CopyOn(id)) }
+	if wasOffline && m.w.Now()-since > 9*time.Second && !isIntact(p.Leader) && slices.ContainsFunc(old.GetIsr(), func(id uint64) bool { return m.disk(id).shortened }) &&
+		(len(nodesWhere(p.Replicas, isOpen)) >= int(t.MinIsr) || m.w.Now()-since > m.replacementDelay) {
+		m.w.Count("a loss beyond the protection")
+		m.goOnWith(p.Leader, key)
+	}
+}
+
+func nodesWhere(nodes []uint64, wanted func(uint64) bool) []uint64 {
+	return slices.DeleteFunc(slices.Clone(nodes), func(id uint64) bool { return !wanted(id) })
+}
+
+// goOnWith accepts the loss of all that a node lacks. All that the node has must survive, whether anybody has seen it or not.
+func (m *brokerModel) goOnWith(node uint64, key topic.Key) {
+	log := m.log(key)
+	*log = seenLog{events: map[uint64]string{}, lostUpTo: m.sent}
+	for _, event := range m.disk(node).content(key).events {
+		log.events[log.end] = event
+		log.end++
+	}
+}
+
+// holdsLast reports whether a node has synced the last event of a partition that anybody has seen.
+func (m *brokerModel) holdsLast(node uint64, key topic.Key) bool {
+	log := m.logs[key]
+	return log == nil || log.adrift || bytes.Contains(m.disk(node).synced[logName(key)], []byte(log.events[log.end-1]))
+}
+
+// checkInSync checks that each replica that could be elected at once has the last event that anybody has seen.
+func (m *brokerModel) checkInSync(key topic.Key) {
+	table := m.w.View().Table()
+	p := table.Partition(key.Topic, key.Partition)
+	if p == nil || keyIn(table, p) != key || !m.isCurrent(table.Topic(key.Topic)) {
+		return
+	}
 	for _, id := range p.Isr {
-		if !m.isLost(p.CopyOn(id)) && !bytes.Contains(m.disk(id).written[logName(key)], []byte(last)) {
-			m.w.Fail("topics: a replica in sync has the data", "node %d lacks event %s at offset %d: %v", id, last, log.end-1, p)
+		if !m.isLost(p.CopyOn(id)) && !slices.Contains(p.Unconfirmed, id) && !m.holdsLast(id, key) {
+			m.w.Fail("topics: a replica in sync has the data", "node %d lacks the event at offset %d: %v", id, m.end(key)-1, p)
 		}
 	}
 }
@@ -162,12 +179,20 @@ func (m *brokerModel) checkChange(table metadata.State, p *metadata.Partition) {
 	}
 }
 
-func (m *brokerModel) see(key topic.Key, offset uint64, event string) {
-	log := m.logs[key]
-	if log == nil {
-		log = &seenLog{events: map[uint64]string{}}
-		m.logs[key], m.keys = log, append(m.keys, key)
+func (m *brokerModel) log(key topic.Key) *seenLog {
+	if m.logs[key] == nil {
+		m.logs[key], m.keys = &seenLog{events: map[uint64]string{}}, append(m.keys, key)
 	}
+	return m.logs[key]
+}
+
+func (m *brokerModel) see(key topic.Key, offset uint64, event string) {
+	log := m.log(key)
+	if number, _ := strconv.Atoi(strings.Trim(event, "<>")); log.adrift || number <= log.lostUpTo && log.events[offset] == "" { // a late answer
+		return
+	}
+	m.w.Require("topics: a write is on the minimum of replicas", len(m.writers[event]) >= int(m.minimum[key.TopicID]),
+		"only the nodes %v have stored %s of %v", m.writers[event], event, key)
 	if before, ok := log.events[offset]; ok && before != event {
 		m.w.Fail("topics: no event vanishes", "%v has %s at offset %d, where it had %s", key, event, offset, before)
 	}
@@ -178,9 +203,13 @@ func (m *brokerModel) see(key topic.Key, offset uint64, event string) {
 	}
 }
 
-func (m *brokerModel) produce(ctx context.Context, n *node.Node, key topic.Key) error {
+func (m *brokerModel) nextEvent() string {
 	m.sent++
-	event := fmt.Sprintf("<%d>", m.sent)
+	return fmt.Sprintf("<%d>", m.sent)
+}
+
+func (m *brokerModel) produce(ctx context.Context, n *node.Node, key topic.Key) error {
+	event := m.nextEvent()
 	offset, err := eventlog.Produce(ctx, n, key, []byte(event))
 	if err == nil {
 		m.w.Count("event acknowledged")
@@ -207,8 +236,12 @@ func (m *brokerModel) end(key topic.Key) uint64 {
 
 // retry calls f with running nodes until it succeeds, and fails the seed if that takes minutes.
 func (m *brokerModel) retry(ctx context.Context, promise string, f func(*node.Node) error) {
+	m.retryFor(ctx, 3*time.Minute, promise, f)
+}
+
+func (m *brokerModel) retryFor(ctx context.Context, limit time.Duration, promise string, f func(*node.Node) error) {
 	err := errors.New("no node runs")
-	for until := m.w.Now() + 3*time.Minute; m.w.Now() < until; {
+	for until := m.w.Now() + limit; m.w.Now() < until; {
 		if n := m.w.Nodes()[m.rand.IntN(len(m.w.Nodes()))]; n.HasJoined() {
 			if err = f(n.Running()); err == nil {
 				return
@@ -225,23 +258,26 @@ func (m *brokerModel) retry(ctx context.Context, promise string, f func(*node.No
 func (m *brokerModel) audit(ctx context.Context) {
 	table := m.w.View().Table()
 	for p := range table.Partitions() {
-		key := keyIn(table, p)
-		explain := func(err error) error {
-			if err != nil {
-				err = fmt.Errorf("%w: %v", err, m.w.View().Table().Partition(key.Topic, key.Partition))
-			}
-			return err
-		}
-		m.retry(ctx, "topics: every partition acknowledges again", func(n *node.Node) error { return explain(m.produce(ctx, n, key)) })
-		m.retry(ctx, "topics: no event vanishes", func(n *node.Node) error {
-			want := m.end(key)
-			end, err := m.consume(ctx, n, key, 0)
-			if err == nil && end < want {
-				err = fmt.Errorf("the log ends at %d, want %d", end, want)
-			}
-			return explain(err)
-		})
+		m.auditPartition(ctx, keyIn(table, p))
 	}
+}
+
+func (m *brokerModel) auditPartition(ctx context.Context, key topic.Key) {
+	explain := func(err error) error {
+		if err != nil {
+			err = fmt.Errorf("%w: %v", err, m.w.View().Table().Partition(key.Topic, key.Partition))
+		}
+		return err
+	}
+	m.retry(ctx, "topics: every partition acknowledges again", func(n *node.Node) error { return explain(m.produce(ctx, n, key)) })
+	m.retry(ctx, "topics: no event vanishes", func(n *node.Node) error {
+		want := m.end(key)
+		end, err := m.consume(ctx, n, key, 0)
+		if err == nil && end < want {
+			err = fmt.Errorf("the log ends at %d, want %d", end, want)
+		}
+		return explain(err)
+	})
 }
 
 // settled returns an error until all moves have ended and all replicas are in sync.
@@ -249,8 +285,29 @@ func (m *brokerModel) settled(*node.Node) error {
 	table := m.w.View().Table()
 	for p := range table.Partitions() {
 		t := table.Topic(p.Topic)
-		if !m.isCurrent(t) || p.Leader == 0 || p.Move != nil || len(p.Isr) != int(t.ReplicationFactor) || slices.ContainsFunc(p.Copies, m.isLost) {
+		if !m.isCurrent(t) || p.Leader == 0 || p.Move != nil || len(p.Isr) != int(t.ReplicationFactor) || len(p.Unconfirmed)+len(p.Lagging)+len(p.Unreachable) > 0 ||
+			slices.ContainsFunc(p.Copies, m.isLost) {
 			return fmt.Errorf("%v, of %v", p, t)
+		}
+	}
+	return nil
+}
+
+// spreadOverRacks returns an error while a partition that isn't pinned could be in more racks than it is.
+func (m *brokerModel) spreadOverRacks(*node.Node) error {
+	table := m.w.View().Table()
+	racksOf := func(nodes []*metadata.Node) int {
+		racks := map[string]bool{}
+		for _, n := range nodes {
+			racks[cmp.Or(n.Rack, n.Address)] = true
+		}
+		return len(racks)
+	}
+	for p := range table.Partitions() {
+		able := slices.DeleteFunc(slices.Collect(table.Nodes()), func(n *metadata.Node) bool { return !n.Declares(p.Topic) })
+		used := slices.DeleteFunc(slices.Clone(able), func(n *metadata.Node) bool { return !slices.Contains(p.Replicas, n.NodeId) })
+		if !p.Pinned && len(used) <= racksOf(able) && racksOf(used) < len(used) {
+			return fmt.Errorf("two replicas share a rack: %v", p)
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package testkit_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -18,7 +19,8 @@ import (
 )
 
 // TestTopics runs the example broker through crashes, pauses, cuts, lost disks, joins, slow copies and drains,
-// while an operator moves, grows and deletes topics. Some seeds end with a restore of old metadata under load.
+// while an operator moves, grows and deletes topics. Some seeds go on with a restore of old metadata under load. Each
+// seed has only some sorts of faults, and ends with a few drills for the rare ones.
 func TestTopics(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{Parallel: true, Vary: varyTopics})
 }
@@ -26,13 +28,16 @@ func TestTopics(t *testing.T) {
 // topicWorld is one seed of TestTopics.
 type topicWorld struct {
 	brokerModel
-	nodes      int
-	faultsEnd  time.Duration
-	losesDisks bool // otherwise a topic has the minimum 1
-	restores   bool
-	restored   bool
-	operating  bool
-	over       bool // producers and consumers stop
+	nodes                        int
+	faultsEnd                    time.Duration
+	losesDisks                   bool // otherwise a topic has the minimum 1
+	shortensLogs, changesMinimum bool
+	// lateNodes means that the seed has no random faults, and restores a backup that doesn't know some nodes.
+	lateNodes bool
+	restores  bool
+	restored  bool
+	operating bool
+	over      bool // producers and consumers stop
 }
 
 func varyTopics(r *rand.Rand, s *testkit.Scenario) {
@@ -43,13 +48,28 @@ func varyTopics(r *rand.Rand, s *testkit.Scenario) {
 		s.Chaos = testkit.Plan{Pause: 3 * time.Second, Cut: 4 * time.Second, Leave: 8 * time.Second, Stall: 2 * time.Second}
 	}
 	s.Chaos.Join, s.Chaos.Drain = 12*time.Second, 10*time.Second
-	configure, replacement := s.Configure, time.Duration(1+r.IntN(30))*time.Second
+	configure, replacement, racks := s.Configure, time.Duration(1+r.IntN(30))*time.Second, r.IntN(2)*3
+	if r.IntN(3) == 0 {
+		replacement = 90 * time.Second
+	}
+	if r.IntN(3) == 0 {
+		s.Chaos.Link = 12 * time.Second
+	}
 	s.Configure = func(id int, cfg *node.Config) { // most turns would be ticks otherwise
 		configure(id, cfg)
 		cfg.Raft.ElectionTimeoutMin, cfg.Raft.Heartbeat = 600*time.Millisecond, 240*time.Millisecond
 		cfg.Gossip.ProtocolPeriod, cfg.Partitioning.ReplacementDelay = max(cfg.Gossip.ProtocolPeriod, 500*time.Millisecond), replacement
+		if racks > 0 {
+			cfg.Rack = fmt.Sprint("r", id%racks)
+		}
 	}
 	tw := &topicWorld{nodes: s.Nodes, faultsEnd: s.For, losesDisks: r.IntN(3) > 0, restores: r.IntN(3) == 0}
+	tw.replacementDelay, tw.shortensLogs, tw.changesMinimum = replacement, r.IntN(2) == 0, r.IntN(2) == 0
+	if tw.lateNodes = r.IntN(10) == 0; tw.lateNodes {
+		s.Nodes, s.For, s.Chaos, s.Limits.MetadataReplicas = 3, time.Second, testkit.Plan{}, 0
+		s.Setup, s.KindsOf = tw.setupLateNodes, func(int) []ringactor.Kind { return tw.kinds() }
+		return
+	}
 	if tw.losesDisks {
 		s.Chaos.Wipe = 8 * time.Second
 	}
@@ -101,16 +121,60 @@ func (tw *topicWorld) setup(w *testkit.World) {
 		tw.over = true
 		tw.retry(ctx, "topics: every move ends", tw.settled)
 		tw.audit(ctx)
+		// A node whose replica was given up gets no new one for five minutes.
+		tw.retryFor(ctx, 7*time.Minute, "topics: replicas spread over the racks", tw.spreadOverRacks)
+		tw.drills(ctx)
+		tw.audit(ctx)
 		if !tw.restored { // which leaves data that nobody knows
 			tw.retry(ctx, "topics: dropped data is deleted", tw.tidy)
 		}
 		w.Sometimes("a move ends", tw.moved)
-		for _, name := range []string{"topic deleted", "wipe app disk", "restore"} {
+		for _, name := range []string{"topic deleted", "wipe app disk", "restore", "log shortened", "loss accepted", "broken replica replaced"} {
 			w.Sometimes(name, w.Counts()[name] > 0)
 		}
 		unfinished = nil
 	})
-	w.Eventually("topics: the audit ends", 20*time.Minute, func(testkit.View) error { return unfinished })
+	w.Eventually("topics: the audit ends", 40*time.Minute, func(testkit.View) error { return unfinished })
+}
+
+func (tw *topicWorld) setupLateNodes(w *testkit.World) {
+	tw.start(w)
+	unfinished := errors.New("it is still running")
+	w.Go("drill", func(ctx context.Context) {
+		_ = testkit.Sleep(ctx, 2*time.Second)
+		tw.retry(ctx, "topics: a topic can be created", func(n *node.Node) error {
+			if err := n.Topics().Create(ctx, "orders", topic.Config{Partitions: 1}); !errors.Is(err, partition.ErrAlreadyExists) {
+				return err
+			}
+			return nil
+		})
+		tw.startDrill(ctx).lateNodes(1 + tw.rand.IntN(4))
+		unfinished = nil
+	})
+	w.Eventually("topics: the drill ends", 20*time.Minute, func(testkit.View) error { return unfinished })
+}
+
+// drills runs three of the drills that the cluster is fit for.
+func (tw *topicWorld) drills(ctx context.Context) {
+	tw.cannotLead = 0
+	tw.retry(ctx, "topics: a topic can be changed", func(n *node.Node) error {
+		return n.Topics().Update(ctx, "orders", topic.Update{ReplicationFactor: 3, MinInSync: 2})
+	})
+	_ = testkit.Sleep(ctx, 2*time.Second)
+	for range 3 {
+		d := tw.startDrill(ctx)
+		choices := []func(){d.randomBlackout, d.reopen, d.loseInSyncCopies, d.belowMinimum, d.randomTrouble, d.randomTrouble, d.handOver, d.isolation}
+		switch spares := d.spares(); {
+		case len(spares) == 0:
+		case tw.replacementDelay > time.Minute:
+			choices = append(choices, func() { d.absence(35 * time.Second) }, func() { d.absence(35 * time.Second) })
+		case len(spares) > 1 && tw.replacementDelay < 20*time.Second && d.coin():
+			choices = append(choices, d.poison, d.poison)
+		default:
+			choices = append(choices, func() { d.fullDisk(d.shuffled(d.roles())[0], 4) }, func() { d.fullDisk(d.roles()[1], 4) })
+		}
+		choices[tw.rand.IntN(len(choices))]()
+	}
 }
 
 // pick returns a node and a partition, or nil if the node is down or there is no topic.
@@ -165,7 +229,7 @@ func (tw *topicWorld) operator(ctx context.Context) {
 		for _, i := range tw.rand.Perm(len(tw.w.Nodes())) {
 			nodes = append(nodes, uint64(i+1))
 		}
-		switch topics, t := n.Topics(), tw.w.View().Table().Topic(p.Topic); tw.rand.IntN(10) {
+		switch topics, t := n.Topics(), tw.w.View().Table().Topic(p.Topic); tw.rand.IntN(11) {
 		case 0:
 			tw.create(ctx, n, "late", "")
 		case 1, 2:
@@ -183,6 +247,10 @@ func (tw *topicWorld) operator(ctx context.Context) {
 			if !tw.restores { // after which fewer copies than the backup knows look like a loss
 				topics.Update(ctx, t.Name, topic.Update{ReplicationFactor: 1 + tw.rand.IntN(tw.nodes)})
 			}
+		case 7:
+			if least := map[bool]int{false: 1, true: 2}[tw.losesDisks]; tw.changesMinimum && !tw.restores {
+				topics.Update(ctx, t.Name, topic.Update{MinInSync: least + tw.rand.IntN(4-least)})
+			}
 		default:
 			topics.Reassign(ctx, t.Name, p.Partition, nodes[:t.ReplicationFactor])
 		}
@@ -199,7 +267,7 @@ func (tw *topicWorld) troubleDisks() {
 		tw.troubleDisks()
 		n := w.Nodes()[tw.rand.IntN(len(w.Nodes()))]
 		if tw.rand.IntN(3) == 0 && n.Up() && tw.canLoseDisk() {
-			tw.loseDisk(n)
+			tw.loseData(n)
 			tw.startAfter(n, tw.upTo(2*time.Second))
 			return
 		}
@@ -207,6 +275,19 @@ func (tw *topicWorld) troubleDisks() {
 		n.AppDisk().SetModel([]testkit.AppDiskModel{slow, slow, {Stalled: true}, {Err: 0.1}}[tw.rand.IntN(4)])
 		w.After(tw.upTo(8*time.Second), func() { n.AppDisk().SetModel(testkit.AppDiskModel{}) })
 	})
+}
+
+// loseData kills a node, and empties the app's disk or takes the last records from its logs.
+func (tw *topicWorld) loseData(n *testkit.Node) {
+	if !tw.shortensLogs {
+		tw.loseDisk(n)
+		return
+	}
+	tw.w.Count("log shortened")
+	n.Crash(testkit.LoseUnsynced)
+	for _, key := range tw.keys {
+		tw.disk(n.NodeID()).shorten(key, 1+tw.rand.IntN(4))
+	}
 }
 
 func (tw *topicWorld) startAfter(n *testkit.Node, d time.Duration) {
@@ -220,7 +301,7 @@ func (tw *topicWorld) startAfter(n *testkit.Node, d time.Duration) {
 // canLoseDisk reports whether every partition has made up for the last lost disk.
 func (tw *topicWorld) canLoseDisk() bool {
 	for p := range tw.w.View().Table().Partitions() {
-		if len(p.Isr) < 2 || slices.ContainsFunc(p.Copies, tw.isLost) {
+		if len(p.Isr) < 2 || len(p.Unconfirmed) > 0 || slices.ContainsFunc(p.Copies, tw.isLost) {
 			return false
 		}
 	}
@@ -233,6 +314,12 @@ func (tw *topicWorld) restore(ctx context.Context, install func(*testkit.Node) (
 	w := tw.w
 	lagging, first := w.Node(1+tw.rand.IntN(tw.nodes)), w.Node(1+tw.rand.IntN(tw.nodes))
 	testkit.Sleep(ctx, 2*time.Second)
+	if tw.rand.IntN(2) == 0 {
+		tw.retry(ctx, "topics: a topic can be changed", func(n *node.Node) error {
+			return n.Topics().Update(ctx, "orders", topic.Update{MinInSync: 2})
+		})
+		tw.startDrill(ctx).diverge()
+	}
 	lagging.AppDisk().SetModel(testkit.AppDiskModel{Stalled: true})
 	w.After(tw.upTo(9*time.Second), func() {
 		var table metadata.State

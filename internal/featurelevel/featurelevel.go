@@ -114,3 +114,13 @@ const (
 	// Senders adds the writers of plain values, the inputs of request ids, and the principals of transactions.
 	Senders = 6
 )
+
+// Level 7.
+const (
+	// BestCopies makes tracked topics compare the ends of their logs whenever an election is in doubt.
+	BestCopies = 7
+	// Links makes nodes tell the controller to which nodes they have no connection.
+	Links = 7
+	// Racks adds the racks of nodes to the metadata.
+	Racks = 7
+)

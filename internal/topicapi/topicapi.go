@@ -27,7 +27,11 @@ type Write struct {
 
 // Await waits until the node's topics or nodes differ from those of a state. With nil, it waits until the node
 // has loaded the metadata.
-type Await[S any] struct{ Seen *S }
+type Await[S any] struct {
+	Seen *S
+	// MayBeStale is the value in the last answer. A change of it also ends the wait.
+	MayBeStale bool
+}
 
 // Answer answers all three.
 type Answer[S any] struct {
@@ -38,4 +42,6 @@ type Answer[S any] struct {
 	// State is the node's copy of the metadata, or nil if it has none yet.
 	State   *S
 	Cluster string
+	// MayBeStale means that the answer comes from this node's copy, and that the node is out of touch with the majority.
+	MayBeStale bool
 }

@@ -3534,7 +3534,7 @@ components:
     ElectLeader:
       properties:
         node: {type: integer, minimum: 0, description: '`node` should lead whenever it can. With 0 the cluster chooses.'}
-        accept_loss: {type: boolean, description: '`accept_loss` lets an offline partition go on with a node that is not in sync. Acknowledged writes that this node lacks are lost for good.'}
+        accept_loss: {type: boolean, description: '`accept_loss` lets an offline partition go on with a node that is not in sync. Acknowledged writes that this node lacks are lost for good. Without a node, the replica whose log ends highest goes on. A partition that has a leader loses writes only if you name a node whose copy is held.'}
       additionalProperties: false
       type: object
       description: ElectLeader chooses the leader of a topic's partition.
@@ -4394,6 +4394,19 @@ components:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
           description: Nodes that a recovery waits for.
+        lagging:
+          items: {$ref: '#/components/schemas/NodeID'}
+          type: array
+          description: Members of `isr` that writes have to wait for.
+        unreachable:
+          items: {$ref: '#/components/schemas/NodeID'}
+          type: array
+          description: Running replicas to which the leader has no connection.
+        copies:
+          items: {$ref: '#/components/schemas/ReplicaCopy'}
+          type: array
+          description: '`copies` says where the logs of the replicas end, while the partition is offline or a copy is held.'
+        best_copy: {$ref: '#/components/schemas/NodeID', description: '`best_copy` is the node with which an offline partition would go on if a loss were accepted now.'}
       type: object
       required: [partition, leader, leader_epoch, replicas, isr]
       description: Partition contains the replicas of one partition, by node id.
@@ -4880,6 +4893,15 @@ components:
       type: object
       required: [partitions, set_aside]
       description: Repair is the plan of a repair, or its result.
+    ReplicaCopy:
+      properties:
+        node: {$ref: '#/components/schemas/NodeID'}
+        epoch: {type: integer, minimum: 0, description: The leader epoch of the last record.}
+        offset: {type: integer, minimum: 0, description: Follows the last record.}
+        held: {type: boolean, description: '`held` is true if the copy has turned up after the recovery from a restore, and may have writes that the leader lacks.'}
+      type: object
+      required: [node, epoch, offset]
+      description: ReplicaCopy says where the log of one replica ends.
     ReplicaMove:
       properties:
         name: {type: string, description: Of the kind or topic.}
@@ -5036,6 +5058,8 @@ components:
         tracked: {type: boolean, description: '`tracked` is true if the app''s replicas report who has the data. Nothing is known about the data of other topics.'}
         min_in_sync: {type: integer, minimum: 1}
         unclean_election: {type: boolean, description: An offline partition may lose acknowledged writes in order to get a leader.}
+        may_be_stale: {type: boolean, description: '`may_be_stale` is true if this comes from a node''s own copy of the metadata, and that node hears nothing from a majority.'}
+        unknown_id: {type: boolean, description: '`unknown_id` is true if the topic was to adopt data, but all nodes have said that they store none under its id.'}
       type: object
       required: [name, id, replication_factor, partitions, tracked]
       description: Topic is one topic with its partitions.
@@ -5279,7 +5303,7 @@ components:
       description: WipingNode is a node that hasn't finished its part of a wipe.
     ZoneNote:
       properties:
-        reason: {type: string, description: '`reason` is "depends_on_zone", "zone_missing" or "preference_unmet".'}
+        reason: {type: string, description: '`reason` is "depends_on_zone", "zone_missing", "shares_rack" or "preference_unmet".'}
         zone: {type: string}
         kinds:
           items: {type: string}

@@ -213,7 +213,8 @@ func (s topicHandlers) elect(_ http.ResponseWriter, r *http.Request, decode func
 func topicOf(d topic.Description) client.Topic {
 	out := client.Topic{
 		Name: d.Name, ID: d.ID, ReplicationFactor: uint32(d.ReplicationFactor), Tracked: d.Tracked, MinInSync: uint32(d.MinInSync),
-		UncleanElection: d.UncleanElection, Partitions: make([]client.Partition, 0, len(d.Partitions)),
+		UncleanElection: d.UncleanElection, MayBeStale: d.MayBeStale, UnknownID: d.UnknownID,
+		Partitions: make([]client.Partition, 0, len(d.Partitions)),
 	}
 	for i := range d.Partitions {
 		out.Partitions = append(out.Partitions, partitionOf(&d.Partitions[i]))
@@ -225,6 +226,10 @@ func partitionOf(p *topic.Partition) client.Partition {
 	out := client.Partition{
 		Partition: p.Key.Partition, Leader: p.Leader, LeaderEpoch: p.Epoch, Replicas: append([]uint64{}, p.Replicas...), ISR: append([]uint64{}, p.Eligible...),
 		State: string(p.State), Move: (*client.TopicMove)(p.Move), Pinned: p.Pinned, PreferredLeader: p.PreferredLeader, Failing: p.Failing, Unanswered: p.Unanswered,
+		Lagging: p.Lagging, Unreachable: p.Unreachable, BestCopy: p.BestCopy,
+	}
+	for _, c := range p.Copies {
+		out.Copies = append(out.Copies, client.ReplicaCopy{Node: c.Node, Epoch: c.End.Epoch, Offset: c.End.Offset, Held: c.Held})
 	}
 	for _, progress := range p.CatchingUp {
 		out.CatchingUp = append(out.CatchingUp, client.ReplicaProgress(progress))

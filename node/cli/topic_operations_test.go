@@ -141,6 +141,30 @@ func TestTrackedTopicsThroughDeploymentAndRestore(t *testing.T) {
 
 	app.Wipe(1)
 	o.start("run", "--config", config)
-	o.follows(o.sees("status", client.CauseTopicOffline.ExitCode(), "offline  node 1 has lost the last copy"), "topics elect")
+	status := o.sees("status", client.CauseTopicOffline.ExitCode(), "offline  node 1 has lost the last copy")
+	o.sees("topics elect log --accept-loss --dry-run", 0, "0       would go on")
+	o.sees("topics describe log", 0, "offline")
+	o.follows(status, "topics elect")
+	o.sees("status", 0, "healthy")
+	o.sees("topics elect log --accept-loss", 4, "no partition of topic")
+	o.sees("topics elect log --node 1", 2, "PARTITION is missing")
+	o.sees("topics create late --replication-factor 1 --adopt "+strings.Repeat("ab", 16), 3, "no node stores data of topic")
+}
+
+func TestLossIsAcceptedForAWholeTopic(t *testing.T) {
+	await.Long(t)
+	app, p := &topictest.App{}, &program{t, t.TempDir()}
+	p.must("tls", "ca", "create", "--out", filepath.Join(p.dir, "ca"))
+	config, _ := p.config("node")
+	o := &operator{t: t, kind: app.Kind("log")}
+	stop := o.start("run", "--config", config)
+	for _, line := range []string{"wait", "topics create log --partitions 20 --replication-factor 1", "wait"} {
+		o.sees(line, 0, "")
+	}
+	stop()
+	app.Wipe(1)
+	o.start("run", "--config", config)
+	o.sees("topics elect log --accept-loss --dry-run", 0, "offline: 20 partitions")
+	o.sees("topics elect log --accept-loss", 0, "")
 	o.sees("status", 0, "healthy")
 }

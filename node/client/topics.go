@@ -25,6 +25,15 @@ type ReplicaProgress struct {
 	Advanced time.Time `json:"advanced,omitzero"` // when Offset last rose
 }
 
+// ReplicaCopy says where the log of one replica ends.
+type ReplicaCopy struct {
+	Node   uint64 `json:"node" openapi:"NodeID"`
+	Epoch  uint64 `json:"epoch"`  // the leader epoch of the last record
+	Offset uint64 `json:"offset"` // follows the last record
+	// Held is true if the copy has turned up after the recovery from a restore, and may have writes that the leader lacks.
+	Held bool `json:"held,omitempty"`
+}
+
 // UpdateTopic lists the settings of a topic to change. Nil keeps a setting.
 type UpdateTopic struct {
 	ReplicationFactor *uint32 `json:"replication_factor,omitempty" jsonschema:"minimum=1,maximum=16"`
@@ -69,7 +78,8 @@ type ElectLeader struct {
 	// Node should lead whenever it can. With 0 the cluster chooses.
 	Node uint64 `json:"node,omitempty"`
 	// AcceptLoss lets an offline partition go on with a node that is not in sync. Acknowledged writes that
-	// this node lacks are lost for good.
+	// this node lacks are lost for good. Without a node, the replica whose log ends highest goes on. A partition that
+	// has a leader loses writes only if you name a node whose copy is held.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 

@@ -58,6 +58,12 @@ type Partition struct {
 	PreferredLeader uint64            `json:"preferred_leader,omitempty" openapi:"NodeID"` // chosen by an operator
 	Failing         []uint64          `json:"failing,omitempty" openapi:"[]NodeID"`        // replicas whose actors keep failing
 	Unanswered      []uint64          `json:"unanswered,omitempty" openapi:"[]NodeID"`     // nodes that a recovery waits for
+	Lagging         []uint64          `json:"lagging,omitempty" openapi:"[]NodeID"`        // members of ISR that writes have to wait for
+	Unreachable     []uint64          `json:"unreachable,omitempty" openapi:"[]NodeID"`    // running replicas to which the leader has no connection
+	// Copies says where the logs of the replicas end, while the partition is offline or a copy is held.
+	Copies []ReplicaCopy `json:"copies,omitempty"`
+	// BestCopy is the node with which an offline partition would go on if a loss were accepted now.
+	BestCopy uint64 `json:"best_copy,omitempty" openapi:"NodeID"`
 }
 
 // State is the state of a member.
@@ -115,6 +121,10 @@ type Topic struct {
 	Tracked         bool   `json:"tracked"`
 	MinInSync       uint32 `json:"min_in_sync,omitempty" jsonschema:"minimum=1"`
 	UncleanElection bool   `json:"unclean_election,omitempty"` // an offline partition may lose acknowledged writes in order to get a leader
+	// MayBeStale is true if this comes from a node's own copy of the metadata, and that node hears nothing from a majority.
+	MayBeStale bool `json:"may_be_stale,omitempty"`
+	// UnknownID is true if the topic was to adopt data, but all nodes have said that they store none under its id.
+	UnknownID bool `json:"unknown_id,omitempty"`
 }
 
 // Topics is one page of the topics, by name.

@@ -17,7 +17,7 @@ type LeaderZone struct {
 
 // ZoneNote is advice about a zone. Unlike a [Finding], it also appears in a healthy cluster.
 type ZoneNote struct {
-	// Reason is "depends_on_zone", "zone_missing" or "preference_unmet".
+	// Reason is "depends_on_zone", "zone_missing", "shares_rack" or "preference_unmet".
 	Reason   string   `json:"reason"`
 	Zone     string   `json:"zone,omitempty"`
 	Kinds    []string `json:"kinds,omitempty"`  // names of the affected kinds

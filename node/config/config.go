@@ -46,8 +46,8 @@ type Config struct {
 	// empty means none. Members see it as the tag "zone". [zone]
 	Zone string
 
-	// Rack is a smaller failure domain within the zone, for information only; empty means none. Members
-	// see it as the tag "rack". [rack]
+	// Rack is a smaller failure domain within the zone, which replicas are spread over after the zones; empty
+	// means none. Members see it as the tag "rack". [rack]
 	Rack string
 
 	// Tags are names and values that all members see, at most 2 KiB together. The tag "version" is the build's version

@@ -31,7 +31,7 @@ var settings = []setting{
 	{"advertise_address", func(c *Config) any { return &c.Advertise }, "Where the other nodes reach this one. Default: bind_address where it names a host, else the\nhost's name where it resolves, else the first usable interface.", "\"node1:9093\""},
 	{"data_dir", func(c *Config) any { return &c.DataDir }, "The directory for the node's state. Default: rivven-data/node<id>.", "rivven-data/node1"},
 	{"zone", func(c *Config) any { return &c.Zone }, "The failure domain that replicas are spread over, such as an availability zone.", "eu-central-1a"},
-	{"rack", func(c *Config) any { return &c.Rack }, "A smaller failure domain within the zone. All members see it.", "r12"},
+	{"rack", func(c *Config) any { return &c.Rack }, "A smaller failure domain within the zone. Replicas spread over the zones, and then over the racks.", "r12"},
 	{"tags", func(c *Config) any { return &c.Tags }, "Names and values that all members see; at most 2 KiB.", "{disk: ssd}"},
 	{"hosts_file", func(c *Config) any { return &c.HostsFile }, "A file in the format of /etc/hosts that is asked before the system's resolver.", "/etc/rivven/hosts"},
 	{"wipe_within", func(c *Config) any { return (*period)(&c.WipeWithin) }, "The time within which erased data leaves the files of all nodes. A wipe begins after half of it. Default: 24h.", "7d"},

@@ -292,7 +292,8 @@ sort -o saved.jsonl saved.jsonl
 @ cluster/managing-topics.md topics create
 rivven-node topics reassign payments 0 --to 1,2,3
 prints '"partition": 0,[^}]*"isr": [^]]*2' topics describe payments -o json
-@ cluster/managing-topics.md topics elect
+@ cluster/managing-topics.md topics elect payments 0 --node
+@ cluster/managing-topics.md --dry-run
 @ cluster/managing-topics.md topics reassign
 @ cluster/managing-topics.md topics update
 rivven-node topics delete payments

@@ -51,10 +51,15 @@ type validator interface{ validate() error }
 
 // CommandLevel returns the feature level of a command, and false for any other message. A batch also needs the levels of its commands.
 func CommandLevel(command proto.Message) (uint32, bool) {
+	if c, ok := command.(*RegisterNode); ok && c.GetNode().GetRack() != "" {
+		return featurelevel.Racks, true
+	}
 	if needsTracking(command) {
 		return featurelevel.Tracking, true
 	}
 	switch c := command.(type) {
+	case *RankCopies:
+		return featurelevel.BestCopies, true
 	case *UpdateKind, *RepairKindPartition:
 		return LevelRepair, true
 	case *Txn, *BeginEpoch, *RaiseTokens, *GrantLease, *RevokeLease, *StartKeeper, *KeepLeases, *AcquireLock, *ReleaseLock, *IssueToken:

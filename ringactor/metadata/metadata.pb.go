@@ -158,6 +158,8 @@ type Node struct {
 	// partition actors. "*" among the latter means that there are too many to list.
 	TopicPatterns []string `protobuf:"bytes,14,rep,name=topic_patterns,json=topicPatterns,proto3" json:"topic_patterns,omitempty"`
 	ActorTopics   []string `protobuf:"bytes,15,rep,name=actor_topics,json=actorTopics,proto3" json:"actor_topics,omitempty"`
+	// Feature level 7. A failure domain within the zone.
+	Rack          string `protobuf:"bytes,16,opt,name=rack,proto3" json:"rack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -297,6 +299,13 @@ func (x *Node) GetActorTopics() []string {
 	return nil
 }
 
+func (x *Node) GetRack() string {
+	if x != nil {
+		return x.Rack
+	}
+	return ""
+}
+
 type Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -321,6 +330,10 @@ type Topic struct {
 	StoredPartitions uint32 `protobuf:"varint,13,opt,name=stored_partitions,json=storedPartitions,proto3" json:"stored_partitions,omitempty"`
 	// An operator has set the replication factor. Until then, an untracked partition keeps any further replicas that a program gave it.
 	FactorChanged bool `protobuf:"varint,14,opt,name=factor_changed,json=factorChanged,proto3" json:"factor_changed,omitempty"`
+	// This field and the next need feature level 7. RankCopies has switched on the rules of tracking_copies.go.
+	RanksCopies bool `protobuf:"varint,15,opt,name=ranks_copies,json=ranksCopies,proto3" json:"ranks_copies,omitempty"`
+	// The epochs up to this one are from before the topic's last restore. 0: it was never restored.
+	RestoredFloor uint64 `protobuf:"varint,16,opt,name=restored_floor,json=restoredFloor,proto3" json:"restored_floor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -453,6 +466,20 @@ func (x *Topic) GetFactorChanged() bool {
 	return false
 }
 
+func (x *Topic) GetRanksCopies() bool {
+	if x != nil {
+		return x.RanksCopies
+	}
+	return false
+}
+
+func (x *Topic) GetRestoredFloor() uint64 {
+	if x != nil {
+		return x.RestoredFloor
+	}
+	return 0
+}
+
 // Partition describes one partition. The leader is in the isr, and the isr is a subset of the replicas.
 // An offline partition of a tracked topic has the leader 0.
 type Partition struct {
@@ -486,7 +513,18 @@ type Partition struct {
 	Source   *CopyID   `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
 	Recovery *Recovery `protobuf:"bytes,17,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	// The former replicas that must still delete their data.
-	Dropping      []uint64 `protobuf:"varint,18,rep,packed,name=dropping,proto3" json:"dropping,omitempty"`
+	Dropping []uint64 `protobuf:"varint,18,rep,packed,name=dropping,proto3" json:"dropping,omitempty"`
+	// These exist only in topics that rank their copies.
+	// The members of the isr that have opened their data again, and may have lost the end of their logs. They stay
+	// in this list until a leader says that they have caught up, or an election finds that they have the highest end.
+	Unconfirmed []uint64 `protobuf:"varint,19,rep,packed,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	Search      *Search  `protobuf:"bytes,20,opt,name=search,proto3" json:"search,omitempty"`
+	// The highest end that was found after the last restore.
+	Found *LogEnd `protobuf:"bytes,21,opt,name=found,proto3" json:"found,omitempty"`
+	// What the leader has reported: the members of the isr that lag but can't leave it, and the replicas to whose
+	// nodes it has no connection.
+	Lagging       []uint64 `protobuf:"varint,22,rep,packed,name=lagging,proto3" json:"lagging,omitempty"`
+	Unreachable   []uint64 `protobuf:"varint,23,rep,packed,name=unreachable,proto3" json:"unreachable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -643,6 +681,41 @@ func (x *Partition) GetRecovery() *Recovery {
 func (x *Partition) GetDropping() []uint64 {
 	if x != nil {
 		return x.Dropping
+	}
+	return nil
+}
+
+func (x *Partition) GetUnconfirmed() []uint64 {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return nil
+}
+
+func (x *Partition) GetSearch() *Search {
+	if x != nil {
+		return x.Search
+	}
+	return nil
+}
+
+func (x *Partition) GetFound() *LogEnd {
+	if x != nil {
+		return x.Found
+	}
+	return nil
+}
+
+func (x *Partition) GetLagging() []uint64 {
+	if x != nil {
+		return x.Lagging
+	}
+	return nil
+}
+
+func (x *Partition) GetUnreachable() []uint64 {
+	if x != nil {
+		return x.Unreachable
 	}
 	return nil
 }
@@ -4463,7 +4536,7 @@ var File_ringactor_metadata_metadata_proto protoreflect.FileDescriptor
 
 const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\n" +
-	"!ringactor/metadata/metadata.proto\x12\x12rivven.metadata.v1\x1a\x19google/protobuf/any.proto\x1a%ringactor/metadata/coordination.proto\x1a!ringactor/metadata/tracking.proto\"\xc6\x03\n" +
+	"!ringactor/metadata/metadata.proto\x12\x12rivven.metadata.v1\x1a\x19google/protobuf/any.proto\x1a%ringactor/metadata/coordination.proto\x1a!ringactor/metadata/tracking.proto\"\xda\x03\n" +
 	"\x04Node\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x12\n" +
@@ -4482,7 +4555,8 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\brevision\x18\f \x01(\x04R\brevision\x12\x14\n" +
 	"\x05kinds\x18\r \x03(\tR\x05kinds\x12%\n" +
 	"\x0etopic_patterns\x18\x0e \x03(\tR\rtopicPatterns\x12!\n" +
-	"\factor_topics\x18\x0f \x03(\tR\vactorTopics\"\xae\x03\n" +
+	"\factor_topics\x18\x0f \x03(\tR\vactorTopics\x12\x12\n" +
+	"\x04rack\x18\x10 \x01(\tR\x04rack\"\xf8\x03\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x1e\n" +
@@ -4500,7 +4574,9 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\atracked\x18\v \x01(\bR\atracked\x12\x18\n" +
 	"\acluster\x18\f \x01(\tR\acluster\x12+\n" +
 	"\x11stored_partitions\x18\r \x01(\rR\x10storedPartitions\x12%\n" +
-	"\x0efactor_changed\x18\x0e \x01(\bR\rfactorChanged\"\xa0\x05\n" +
+	"\x0efactor_changed\x18\x0e \x01(\bR\rfactorChanged\x12!\n" +
+	"\franks_copies\x18\x0f \x01(\bR\vranksCopies\x12%\n" +
+	"\x0erestored_floor\x18\x10 \x01(\x04R\rrestoredFloor\"\xe4\x06\n" +
 	"\tPartition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x16\n" +
@@ -4520,7 +4596,12 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x06unused\x18\x0f \x01(\bR\x06unused\x122\n" +
 	"\x06source\x18\x10 \x01(\v2\x1a.rivven.metadata.v1.CopyIDR\x06source\x128\n" +
 	"\brecovery\x18\x11 \x01(\v2\x1c.rivven.metadata.v1.RecoveryR\brecovery\x12\x1a\n" +
-	"\bdropping\x18\x12 \x03(\x04R\bdropping\"\xa6\x02\n" +
+	"\bdropping\x18\x12 \x03(\x04R\bdropping\x12 \n" +
+	"\vunconfirmed\x18\x13 \x03(\x04R\vunconfirmed\x122\n" +
+	"\x06search\x18\x14 \x01(\v2\x1a.rivven.metadata.v1.SearchR\x06search\x120\n" +
+	"\x05found\x18\x15 \x01(\v2\x1a.rivven.metadata.v1.LogEndR\x05found\x12\x18\n" +
+	"\alagging\x18\x16 \x03(\x04R\alagging\x12 \n" +
+	"\vunreachable\x18\x17 \x03(\x04R\vunreachable\"\xa6\x02\n" +
 	"\x04Kind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x120\n" +
@@ -4938,11 +5019,13 @@ var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(*Copy)(nil),                  // 66: rivven.metadata.v1.Copy
 	(*CopyID)(nil),                // 67: rivven.metadata.v1.CopyID
 	(*Recovery)(nil),              // 68: rivven.metadata.v1.Recovery
-	(*anypb.Any)(nil),             // 69: google.protobuf.Any
-	(*Coordination)(nil),          // 70: rivven.metadata.v1.Coordination
-	(*Lease)(nil),                 // 71: rivven.metadata.v1.Lease
-	(*Claim)(nil),                 // 72: rivven.metadata.v1.Claim
-	(*DeletedTopic)(nil),          // 73: rivven.metadata.v1.DeletedTopic
+	(*Search)(nil),                // 69: rivven.metadata.v1.Search
+	(*LogEnd)(nil),                // 70: rivven.metadata.v1.LogEnd
+	(*anypb.Any)(nil),             // 71: google.protobuf.Any
+	(*Coordination)(nil),          // 72: rivven.metadata.v1.Coordination
+	(*Lease)(nil),                 // 73: rivven.metadata.v1.Lease
+	(*Claim)(nil),                 // 74: rivven.metadata.v1.Claim
+	(*DeletedTopic)(nil),          // 75: rivven.metadata.v1.DeletedTopic
 }
 var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	0,  // 0: rivven.metadata.v1.Node.state:type_name -> rivven.metadata.v1.NodeState
@@ -4951,51 +5034,53 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	66, // 3: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
 	67, // 4: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
 	68, // 5: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
-	1,  // 6: rivven.metadata.v1.Kind.type:type_name -> rivven.metadata.v1.KindType
-	7,  // 7: rivven.metadata.v1.KindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
-	2,  // 8: rivven.metadata.v1.RegisterNode.node:type_name -> rivven.metadata.v1.Node
-	0,  // 9: rivven.metadata.v1.UpdateNode.state:type_name -> rivven.metadata.v1.NodeState
-	11, // 10: rivven.metadata.v1.UpdateNode.kinds:type_name -> rivven.metadata.v1.KindNames
-	13, // 11: rivven.metadata.v1.CreateTopic.assignments:type_name -> rivven.metadata.v1.Assignment
-	13, // 12: rivven.metadata.v1.AddPartitions.assignments:type_name -> rivven.metadata.v1.Assignment
-	18, // 13: rivven.metadata.v1.UpdatePartitionLeader.leader:type_name -> rivven.metadata.v1.NodeGeneration
-	18, // 14: rivven.metadata.v1.UpdatePartitionISR.gained:type_name -> rivven.metadata.v1.NodeGeneration
-	18, // 15: rivven.metadata.v1.ReassignPartition.leader:type_name -> rivven.metadata.v1.NodeGeneration
-	1,  // 16: rivven.metadata.v1.CreateKind.type:type_name -> rivven.metadata.v1.KindType
-	23, // 17: rivven.metadata.v1.CreateKind.partitions:type_name -> rivven.metadata.v1.KindReplicas
-	7,  // 18: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
-	7,  // 19: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
-	7,  // 20: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
-	69, // 21: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
-	2,  // 22: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
-	46, // 23: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
-	4,  // 24: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
-	50, // 25: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
-	6,  // 26: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
-	69, // 27: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
-	3,  // 28: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
-	4,  // 29: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
-	46, // 30: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
-	5,  // 31: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
-	6,  // 32: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
-	50, // 33: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
-	2,  // 34: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
-	8,  // 35: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
-	2,  // 36: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
-	3,  // 37: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
-	4,  // 38: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
-	8,  // 39: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
-	5,  // 40: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
-	6,  // 41: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
-	70, // 42: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
-	71, // 43: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
-	72, // 44: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
-	73, // 45: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	69, // 6: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
+	70, // 7: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
+	1,  // 8: rivven.metadata.v1.Kind.type:type_name -> rivven.metadata.v1.KindType
+	7,  // 9: rivven.metadata.v1.KindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
+	2,  // 10: rivven.metadata.v1.RegisterNode.node:type_name -> rivven.metadata.v1.Node
+	0,  // 11: rivven.metadata.v1.UpdateNode.state:type_name -> rivven.metadata.v1.NodeState
+	11, // 12: rivven.metadata.v1.UpdateNode.kinds:type_name -> rivven.metadata.v1.KindNames
+	13, // 13: rivven.metadata.v1.CreateTopic.assignments:type_name -> rivven.metadata.v1.Assignment
+	13, // 14: rivven.metadata.v1.AddPartitions.assignments:type_name -> rivven.metadata.v1.Assignment
+	18, // 15: rivven.metadata.v1.UpdatePartitionLeader.leader:type_name -> rivven.metadata.v1.NodeGeneration
+	18, // 16: rivven.metadata.v1.UpdatePartitionISR.gained:type_name -> rivven.metadata.v1.NodeGeneration
+	18, // 17: rivven.metadata.v1.ReassignPartition.leader:type_name -> rivven.metadata.v1.NodeGeneration
+	1,  // 18: rivven.metadata.v1.CreateKind.type:type_name -> rivven.metadata.v1.KindType
+	23, // 19: rivven.metadata.v1.CreateKind.partitions:type_name -> rivven.metadata.v1.KindReplicas
+	7,  // 20: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
+	7,  // 21: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
+	7,  // 22: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
+	71, // 23: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
+	2,  // 24: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
+	46, // 25: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
+	4,  // 26: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
+	50, // 27: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
+	6,  // 28: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
+	71, // 29: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
+	3,  // 30: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
+	4,  // 31: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
+	46, // 32: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
+	5,  // 33: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
+	6,  // 34: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
+	50, // 35: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
+	2,  // 36: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
+	8,  // 37: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
+	2,  // 38: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
+	3,  // 39: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
+	4,  // 40: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
+	8,  // 41: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
+	5,  // 42: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
+	6,  // 43: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
+	72, // 44: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
+	73, // 45: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
+	74, // 46: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
+	75, // 47: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_metadata_metadata_proto_init() }

@@ -49,7 +49,7 @@ func checkNode(n *Node, manyKinds bool) error {
 	for _, field := range []struct {
 		what, text string
 		required   bool
-	}{{"node name", n.Name, false}, {"node address", n.Address, true}, {"gossip address", n.GossipAddress, false}, {"zone", n.Zone, false}} {
+	}{{"node name", n.Name, false}, {"node address", n.Address, true}, {"gossip address", n.GossipAddress, false}, {"zone", n.Zone, false}, {"rack", n.Rack, false}} {
 		if err := checkText(field.what, field.text, field.required); err != nil {
 			return err
 		}

@@ -41,6 +41,9 @@ func (s *transition) applyTracking(command proto.Message) (proto.Message, error)
 	case *RecoverTopics:
 		s.recoverTopics(c)
 		return &Noop{}, nil
+	case *RankCopies:
+		s.rankCopies(c)
+		return &Noop{}, nil
 	case *MovePartition:
 		return s.edit(c, func(e edit) error { return e.reassign(c.Replicas) })
 	case *CancelMove:
@@ -104,6 +107,7 @@ func (s *transition) edit(c partitionCommand, change func(edit) error) (proto.Me
 	if err := change(edit{s, t, p}); err != nil {
 		return nil, err
 	}
+	p.Unconfirmed, p.Lagging, p.Unreachable = inBoth(p.Unconfirmed, p.Isr), inBoth(p.Lagging, p.Isr), inBoth(p.Unreachable, p.Replicas)
 	if err := s.checkPartition(t, p); err != nil {
 		return nil, err
 	}

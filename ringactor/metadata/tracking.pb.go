@@ -40,21 +40,24 @@ const (
 	ReplicaReport_PROGRESS ReplicaReport_Type = 8
 	// The data is deleted. It needs both epochs.
 	ReplicaReport_DROPPED ReplicaReport_Type = 9
+	// Ranked. The leader says which replicas hold it up. It needs the leader epoch.
+	ReplicaReport_TROUBLE ReplicaReport_Type = 10
 )
 
 // Enum value maps for ReplicaReport_Type.
 var (
 	ReplicaReport_Type_name = map[int32]string{
-		0: "UNSPECIFIED",
-		1: "OPENED",
-		2: "CLOSED",
-		3: "ABSENT",
-		4: "FAILING",
-		5: "RECOVERED",
-		6: "IN_SYNC",
-		7: "RESIGNED",
-		8: "PROGRESS",
-		9: "DROPPED",
+		0:  "UNSPECIFIED",
+		1:  "OPENED",
+		2:  "CLOSED",
+		3:  "ABSENT",
+		4:  "FAILING",
+		5:  "RECOVERED",
+		6:  "IN_SYNC",
+		7:  "RESIGNED",
+		8:  "PROGRESS",
+		9:  "DROPPED",
+		10: "TROUBLE",
 	}
 	ReplicaReport_Type_value = map[string]int32{
 		"UNSPECIFIED": 0,
@@ -67,6 +70,7 @@ var (
 		"RESIGNED":    7,
 		"PROGRESS":    8,
 		"DROPPED":     9,
+		"TROUBLE":     10,
 	}
 )
 
@@ -94,7 +98,7 @@ func (x ReplicaReport_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReplicaReport_Type.Descriptor instead.
 func (ReplicaReport_Type) EnumDescriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{9, 0}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type PartitionStep_Type int32
@@ -111,8 +115,10 @@ const (
 	PartitionStep_MOVE            PartitionStep_Type = 4
 	PartitionStep_FINISH_MOVE     PartitionStep_Type = 5
 	PartitionStep_FINISH_RECOVERY PartitionStep_Type = 6
-	// The data of node_id becomes the partition's. Only for topics that allow unclean elections.
+	// The data of node_id becomes the partition's, if the topic allows unclean elections or the search accepts a loss.
 	PartitionStep_ACCEPT_LOSS PartitionStep_Type = 7
+	// Ranked. The partition is offline, and its replicas should say where their logs end.
+	PartitionStep_SEARCH PartitionStep_Type = 8
 )
 
 // Enum value maps for PartitionStep_Type.
@@ -126,6 +132,7 @@ var (
 		5: "FINISH_MOVE",
 		6: "FINISH_RECOVERY",
 		7: "ACCEPT_LOSS",
+		8: "SEARCH",
 	}
 	PartitionStep_Type_value = map[string]int32{
 		"UNSPECIFIED":     0,
@@ -136,6 +143,7 @@ var (
 		"FINISH_MOVE":     5,
 		"FINISH_RECOVERY": 6,
 		"ACCEPT_LOSS":     7,
+		"SEARCH":          8,
 	}
 )
 
@@ -163,7 +171,7 @@ func (x PartitionStep_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PartitionStep_Type.Descriptor instead.
 func (PartitionStep_Type) EnumDescriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{11, 0}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{12, 0}
 }
 
 // Copy describes the data that one node stores for a partition of a tracked topic.
@@ -179,10 +187,13 @@ type Copy struct {
 	Closed bool `protobuf:"varint,5,opt,name=closed,proto3" json:"closed,omitempty"`
 	// The partition epoch at which the copy last left the in-sync set, or 0.
 	LeftAt uint64 `protobuf:"varint,6,opt,name=left_at,json=leftAt,proto3" json:"left_at,omitempty"`
-	// The end of its log. Set only during a recovery.
+	// The end of its log. It is set during a recovery. In a ranked topic it is set whenever the replica has had no role
+	// since it opened its data, so that its log can't have changed.
 	End *LogEnd `protobuf:"bytes,7,opt,name=end,proto3" json:"end,omitempty"`
 	// Set only while the copy takes a while to catch up.
-	Progress      *CopyProgress `protobuf:"bytes,8,opt,name=progress,proto3" json:"progress,omitempty"`
+	Progress *CopyProgress `protobuf:"bytes,8,opt,name=progress,proto3" json:"progress,omitempty"`
+	// Ranked. The copy has turned up after a recovery, and may have records that the leader lacks. It gets no role.
+	Held          bool `protobuf:"varint,9,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -271,6 +282,13 @@ func (x *Copy) GetProgress() *CopyProgress {
 		return x.Progress
 	}
 	return nil
+}
+
+func (x *Copy) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
 }
 
 type LogEnd struct {
@@ -571,7 +589,9 @@ type Recovery struct {
 	// The nodes that have said whether they store a copy.
 	Answered []uint64 `protobuf:"varint,1,rep,packed,name=answered,proto3" json:"answered,omitempty"`
 	// With fewer copies than this, the acknowledged writes may all be on nodes that the metadata has forgotten.
-	Needed        uint32 `protobuf:"varint,2,opt,name=needed,proto3" json:"needed,omitempty"`
+	Needed uint32 `protobuf:"varint,2,opt,name=needed,proto3" json:"needed,omitempty"`
+	// Ranked. An operator has given the topic's id, so the search only ends if some node stores data under it.
+	Adopted       bool `protobuf:"varint,3,opt,name=adopted,proto3" json:"adopted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -620,6 +640,59 @@ func (x *Recovery) GetNeeded() uint32 {
 	return 0
 }
 
+func (x *Recovery) GetAdopted() bool {
+	if x != nil {
+		return x.Adopted
+	}
+	return false
+}
+
+// Search asks the replicas of an offline partition where their logs end. Ranked.
+type Search struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An operator wants the partition to go on with the best of them.
+	AcceptLoss    bool `protobuf:"varint,1,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Search) Reset() {
+	*x = Search{}
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Search) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Search) ProtoMessage() {}
+
+func (x *Search) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Search.ProtoReflect.Descriptor instead.
+func (*Search) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Search) GetAcceptLoss() bool {
+	if x != nil {
+		return x.AcceptLoss
+	}
+	return false
+}
+
 // DeletedTopic is the decision to drop the data of a tracked topic. It stays until all nodes have done so.
 type DeletedTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -634,7 +707,7 @@ type DeletedTopic struct {
 
 func (x *DeletedTopic) Reset() {
 	*x = DeletedTopic{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[7]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +719,7 @@ func (x *DeletedTopic) String() string {
 func (*DeletedTopic) ProtoMessage() {}
 
 func (x *DeletedTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[7]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +732,7 @@ func (x *DeletedTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedTopic.ProtoReflect.Descriptor instead.
 func (*DeletedTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeletedTopic) GetId() []byte {
@@ -704,7 +777,7 @@ type ReportReplicas struct {
 
 func (x *ReportReplicas) Reset() {
 	*x = ReportReplicas{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[8]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +789,7 @@ func (x *ReportReplicas) String() string {
 func (*ReportReplicas) ProtoMessage() {}
 
 func (x *ReportReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[8]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +802,7 @@ func (x *ReportReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReplicas.ProtoReflect.Descriptor instead.
 func (*ReportReplicas) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReportReplicas) GetNodeId() uint64 {
@@ -775,15 +848,18 @@ type ReplicaReport struct {
 	// During a recovery: one more than the highest partition of the topic that the node stores.
 	StoredPartitions uint32 `protobuf:"varint,10,opt,name=stored_partitions,json=storedPartitions,proto3" json:"stored_partitions,omitempty"`
 	// The new in-sync set, or the one follower whose progress is reported.
-	Copies        []*CopyID     `protobuf:"bytes,11,rep,name=copies,proto3" json:"copies,omitempty"`
-	Progress      *CopyProgress `protobuf:"bytes,12,opt,name=progress,proto3" json:"progress,omitempty"`
+	Copies   []*CopyID     `protobuf:"bytes,11,rep,name=copies,proto3" json:"copies,omitempty"`
+	Progress *CopyProgress `protobuf:"bytes,12,opt,name=progress,proto3" json:"progress,omitempty"`
+	// For TROUBLE. See Partition.
+	Lagging       []uint64 `protobuf:"varint,13,rep,packed,name=lagging,proto3" json:"lagging,omitempty"`
+	Unreachable   []uint64 `protobuf:"varint,14,rep,packed,name=unreachable,proto3" json:"unreachable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[9]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -795,7 +871,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[9]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -808,7 +884,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReplicaReport) GetType() ReplicaReport_Type {
@@ -895,6 +971,20 @@ func (x *ReplicaReport) GetProgress() *CopyProgress {
 	return nil
 }
 
+func (x *ReplicaReport) GetLagging() []uint64 {
+	if x != nil {
+		return x.Lagging
+	}
+	return nil
+}
+
+func (x *ReplicaReport) GetUnreachable() []uint64 {
+	if x != nil {
+		return x.Unreachable
+	}
+	return nil
+}
+
 // SteerPartitions carries the controller's decisions. Each is applied or refused on its own.
 type SteerPartitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -907,7 +997,7 @@ type SteerPartitions struct {
 
 func (x *SteerPartitions) Reset() {
 	*x = SteerPartitions{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[10]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +1009,7 @@ func (x *SteerPartitions) String() string {
 func (*SteerPartitions) ProtoMessage() {}
 
 func (x *SteerPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[10]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1022,7 @@ func (x *SteerPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerPartitions.ProtoReflect.Descriptor instead.
 func (*SteerPartitions) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SteerPartitions) GetSteps() []*PartitionStep {
@@ -966,7 +1056,7 @@ type PartitionStep struct {
 
 func (x *PartitionStep) Reset() {
 	*x = PartitionStep{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[11]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1068,7 @@ func (x *PartitionStep) String() string {
 func (*PartitionStep) ProtoMessage() {}
 
 func (x *PartitionStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[11]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1081,7 @@ func (x *PartitionStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStep.ProtoReflect.Descriptor instead.
 func (*PartitionStep) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PartitionStep) GetType() PartitionStep_Type {
@@ -1064,7 +1154,7 @@ type RecoverTopics struct {
 
 func (x *RecoverTopics) Reset() {
 	*x = RecoverTopics{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[12]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1076,7 +1166,7 @@ func (x *RecoverTopics) String() string {
 func (*RecoverTopics) ProtoMessage() {}
 
 func (x *RecoverTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[12]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1089,7 +1179,7 @@ func (x *RecoverTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverTopics.ProtoReflect.Descriptor instead.
 func (*RecoverTopics) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RecoverTopics) GetCluster() string {
@@ -1113,6 +1203,51 @@ func (x *RecoverTopics) GetTopics() []string {
 	return nil
 }
 
+// RankCopies makes tracked topics compare the ends of their logs whenever an election is in doubt. It needs feature level 7.
+type RankCopies struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topics        []string               `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RankCopies) Reset() {
+	*x = RankCopies{}
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RankCopies) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RankCopies) ProtoMessage() {}
+
+func (x *RankCopies) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RankCopies.ProtoReflect.Descriptor instead.
+func (*RankCopies) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *RankCopies) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
 // PartlyApplied is the result of ReportReplicas and SteerPartitions.
 type PartlyApplied struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1126,7 +1261,7 @@ type PartlyApplied struct {
 
 func (x *PartlyApplied) Reset() {
 	*x = PartlyApplied{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[13]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1138,7 +1273,7 @@ func (x *PartlyApplied) String() string {
 func (*PartlyApplied) ProtoMessage() {}
 
 func (x *PartlyApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[13]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1151,7 +1286,7 @@ func (x *PartlyApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartlyApplied.ProtoReflect.Descriptor instead.
 func (*PartlyApplied) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PartlyApplied) GetRefused() uint32 {
@@ -1189,7 +1324,7 @@ type MovePartition struct {
 
 func (x *MovePartition) Reset() {
 	*x = MovePartition{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[14]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1336,7 @@ func (x *MovePartition) String() string {
 func (*MovePartition) ProtoMessage() {}
 
 func (x *MovePartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[14]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1349,7 @@ func (x *MovePartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovePartition.ProtoReflect.Descriptor instead.
 func (*MovePartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MovePartition) GetTopic() string {
@@ -1258,7 +1393,7 @@ type CancelMove struct {
 
 func (x *CancelMove) Reset() {
 	*x = CancelMove{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[15]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1270,7 +1405,7 @@ func (x *CancelMove) String() string {
 func (*CancelMove) ProtoMessage() {}
 
 func (x *CancelMove) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[15]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1283,7 +1418,7 @@ func (x *CancelMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelMove.ProtoReflect.Descriptor instead.
 func (*CancelMove) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CancelMove) GetTopic() string {
@@ -1323,7 +1458,7 @@ type ElectLeader struct {
 
 func (x *ElectLeader) Reset() {
 	*x = ElectLeader{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[16]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1335,7 +1470,7 @@ func (x *ElectLeader) String() string {
 func (*ElectLeader) ProtoMessage() {}
 
 func (x *ElectLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[16]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1348,7 +1483,7 @@ func (x *ElectLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeader.ProtoReflect.Descriptor instead.
 func (*ElectLeader) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ElectLeader) GetTopic() string {
@@ -1403,7 +1538,7 @@ type TrackTopic struct {
 
 func (x *TrackTopic) Reset() {
 	*x = TrackTopic{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[17]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1550,7 @@ func (x *TrackTopic) String() string {
 func (*TrackTopic) ProtoMessage() {}
 
 func (x *TrackTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[17]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1563,7 @@ func (x *TrackTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackTopic.ProtoReflect.Descriptor instead.
 func (*TrackTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TrackTopic) GetTopic() string {
@@ -1470,7 +1605,7 @@ var File_ringactor_metadata_tracking_proto protoreflect.FileDescriptor
 
 const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\n" +
-	"!ringactor/metadata/tracking.proto\x12\x12rivven.metadata.v1\"\x88\x02\n" +
+	"!ringactor/metadata/tracking.proto\x12\x12rivven.metadata.v1\"\x9c\x02\n" +
 	"\x04Copy\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x1e\n" +
@@ -1481,7 +1616,8 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\x06closed\x18\x05 \x01(\bR\x06closed\x12\x17\n" +
 	"\aleft_at\x18\x06 \x01(\x04R\x06leftAt\x12,\n" +
 	"\x03end\x18\a \x01(\v2\x1a.rivven.metadata.v1.LogEndR\x03end\x12<\n" +
-	"\bprogress\x18\b \x01(\v2 .rivven.metadata.v1.CopyProgressR\bprogress\"6\n" +
+	"\bprogress\x18\b \x01(\v2 .rivven.metadata.v1.CopyProgressR\bprogress\x12\x12\n" +
+	"\x04held\x18\t \x01(\bR\x04held\"6\n" +
 	"\x06LogEnd\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\"O\n" +
@@ -1500,10 +1636,14 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"started_ms\x18\x04 \x01(\x03R\tstartedMs\"6\n" +
 	"\bHandover\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\x04R\x02to\x12\x1a\n" +
-	"\bresigned\x18\x02 \x01(\bR\bresigned\">\n" +
+	"\bresigned\x18\x02 \x01(\bR\bresigned\"X\n" +
 	"\bRecovery\x12\x1a\n" +
 	"\banswered\x18\x01 \x03(\x04R\banswered\x12\x16\n" +
-	"\x06needed\x18\x02 \x01(\rR\x06needed\"b\n" +
+	"\x06needed\x18\x02 \x01(\rR\x06needed\x12\x18\n" +
+	"\aadopted\x18\x03 \x01(\bR\aadopted\")\n" +
+	"\x06Search\x12\x1f\n" +
+	"\vaccept_loss\x18\x01 \x01(\bR\n" +
+	"acceptLoss\"b\n" +
 	"\fDeletedTopic\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1515,7 +1655,7 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12;\n" +
 	"\areports\x18\x03 \x03(\v2!.rivven.metadata.v1.ReplicaReportR\areports\x12%\n" +
-	"\x0edropped_topics\x18\x04 \x03(\fR\rdroppedTopics\"\xef\x04\n" +
+	"\x0edropped_topics\x18\x04 \x03(\fR\rdroppedTopics\"\xb8\x05\n" +
 	"\rReplicaReport\x12:\n" +
 	"\x04type\x18\x01 \x01(\x0e2&.rivven.metadata.v1.ReplicaReport.TypeR\x04type\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x19\n" +
@@ -1529,7 +1669,9 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\x11stored_partitions\x18\n" +
 	" \x01(\rR\x10storedPartitions\x122\n" +
 	"\x06copies\x18\v \x03(\v2\x1a.rivven.metadata.v1.CopyIDR\x06copies\x12<\n" +
-	"\bprogress\x18\f \x01(\v2 .rivven.metadata.v1.CopyProgressR\bprogress\"\x8d\x01\n" +
+	"\bprogress\x18\f \x01(\v2 .rivven.metadata.v1.CopyProgressR\bprogress\x12\x18\n" +
+	"\alagging\x18\r \x03(\x04R\alagging\x12 \n" +
+	"\vunreachable\x18\x0e \x03(\x04R\vunreachable\"\x9a\x01\n" +
 	"\x04Type\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -1543,10 +1685,12 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\aIN_SYNC\x10\x06\x12\f\n" +
 	"\bRESIGNED\x10\a\x12\f\n" +
 	"\bPROGRESS\x10\b\x12\v\n" +
-	"\aDROPPED\x10\t\"a\n" +
+	"\aDROPPED\x10\t\x12\v\n" +
+	"\aTROUBLE\x10\n" +
+	"\"a\n" +
 	"\x0fSteerPartitions\x127\n" +
 	"\x05steps\x18\x01 \x03(\v2!.rivven.metadata.v1.PartitionStepR\x05steps\x12\x15\n" +
-	"\x06now_ms\x18\x02 \x01(\x03R\x05nowMs\"\x8a\x03\n" +
+	"\x06now_ms\x18\x02 \x01(\x03R\x05nowMs\"\x97\x03\n" +
 	"\rPartitionStep\x12:\n" +
 	"\x04type\x18\x01 \x01(\x0e2&.rivven.metadata.v1.PartitionStep.TypeR\x04type\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x19\n" +
@@ -1555,7 +1699,7 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\x0fpartition_epoch\x18\x05 \x01(\x04R\x0epartitionEpoch\x12\x17\n" +
 	"\anode_id\x18\x06 \x01(\x04R\x06nodeId\x12\x14\n" +
 	"\x05nodes\x18\a \x03(\x04R\x05nodes\x12\x16\n" +
-	"\x06reason\x18\b \x01(\tR\x06reason\"~\n" +
+	"\x06reason\x18\b \x01(\tR\x06reason\"\x8a\x01\n" +
 	"\x04Type\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05ELECT\x10\x01\x12\n" +
@@ -1565,11 +1709,16 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\x04MOVE\x10\x04\x12\x0f\n" +
 	"\vFINISH_MOVE\x10\x05\x12\x13\n" +
 	"\x0fFINISH_RECOVERY\x10\x06\x12\x0f\n" +
-	"\vACCEPT_LOSS\x10\a\"W\n" +
+	"\vACCEPT_LOSS\x10\a\x12\n" +
+	"\n" +
+	"\x06SEARCH\x10\b\"W\n" +
 	"\rRecoverTopics\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05floor\x18\x02 \x01(\x04R\x05floor\x12\x16\n" +
-	"\x06topics\x18\x03 \x03(\tR\x06topics\"[\n" +
+	"\x06topics\x18\x03 \x03(\tR\x06topics\"$\n" +
+	"\n" +
+	"RankCopies\x12\x16\n" +
+	"\x06topics\x18\x01 \x03(\tR\x06topics\"[\n" +
 	"\rPartlyApplied\x12\x18\n" +
 	"\arefused\x18\x01 \x01(\rR\arefused\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
@@ -1612,7 +1761,7 @@ func file_ringactor_metadata_tracking_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_metadata_tracking_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ringactor_metadata_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_ringactor_metadata_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_ringactor_metadata_tracking_proto_goTypes = []any{
 	(ReplicaReport_Type)(0), // 0: rivven.metadata.v1.ReplicaReport.Type
 	(PartitionStep_Type)(0), // 1: rivven.metadata.v1.PartitionStep.Type
@@ -1623,27 +1772,29 @@ var file_ringactor_metadata_tracking_proto_goTypes = []any{
 	(*PartitionMove)(nil),   // 6: rivven.metadata.v1.PartitionMove
 	(*Handover)(nil),        // 7: rivven.metadata.v1.Handover
 	(*Recovery)(nil),        // 8: rivven.metadata.v1.Recovery
-	(*DeletedTopic)(nil),    // 9: rivven.metadata.v1.DeletedTopic
-	(*ReportReplicas)(nil),  // 10: rivven.metadata.v1.ReportReplicas
-	(*ReplicaReport)(nil),   // 11: rivven.metadata.v1.ReplicaReport
-	(*SteerPartitions)(nil), // 12: rivven.metadata.v1.SteerPartitions
-	(*PartitionStep)(nil),   // 13: rivven.metadata.v1.PartitionStep
-	(*RecoverTopics)(nil),   // 14: rivven.metadata.v1.RecoverTopics
-	(*PartlyApplied)(nil),   // 15: rivven.metadata.v1.PartlyApplied
-	(*MovePartition)(nil),   // 16: rivven.metadata.v1.MovePartition
-	(*CancelMove)(nil),      // 17: rivven.metadata.v1.CancelMove
-	(*ElectLeader)(nil),     // 18: rivven.metadata.v1.ElectLeader
-	(*TrackTopic)(nil),      // 19: rivven.metadata.v1.TrackTopic
+	(*Search)(nil),          // 9: rivven.metadata.v1.Search
+	(*DeletedTopic)(nil),    // 10: rivven.metadata.v1.DeletedTopic
+	(*ReportReplicas)(nil),  // 11: rivven.metadata.v1.ReportReplicas
+	(*ReplicaReport)(nil),   // 12: rivven.metadata.v1.ReplicaReport
+	(*SteerPartitions)(nil), // 13: rivven.metadata.v1.SteerPartitions
+	(*PartitionStep)(nil),   // 14: rivven.metadata.v1.PartitionStep
+	(*RecoverTopics)(nil),   // 15: rivven.metadata.v1.RecoverTopics
+	(*RankCopies)(nil),      // 16: rivven.metadata.v1.RankCopies
+	(*PartlyApplied)(nil),   // 17: rivven.metadata.v1.PartlyApplied
+	(*MovePartition)(nil),   // 18: rivven.metadata.v1.MovePartition
+	(*CancelMove)(nil),      // 19: rivven.metadata.v1.CancelMove
+	(*ElectLeader)(nil),     // 20: rivven.metadata.v1.ElectLeader
+	(*TrackTopic)(nil),      // 21: rivven.metadata.v1.TrackTopic
 }
 var file_ringactor_metadata_tracking_proto_depIdxs = []int32{
 	3,  // 0: rivven.metadata.v1.Copy.end:type_name -> rivven.metadata.v1.LogEnd
 	4,  // 1: rivven.metadata.v1.Copy.progress:type_name -> rivven.metadata.v1.CopyProgress
-	11, // 2: rivven.metadata.v1.ReportReplicas.reports:type_name -> rivven.metadata.v1.ReplicaReport
+	12, // 2: rivven.metadata.v1.ReportReplicas.reports:type_name -> rivven.metadata.v1.ReplicaReport
 	0,  // 3: rivven.metadata.v1.ReplicaReport.type:type_name -> rivven.metadata.v1.ReplicaReport.Type
 	3,  // 4: rivven.metadata.v1.ReplicaReport.end:type_name -> rivven.metadata.v1.LogEnd
 	5,  // 5: rivven.metadata.v1.ReplicaReport.copies:type_name -> rivven.metadata.v1.CopyID
 	4,  // 6: rivven.metadata.v1.ReplicaReport.progress:type_name -> rivven.metadata.v1.CopyProgress
-	13, // 7: rivven.metadata.v1.SteerPartitions.steps:type_name -> rivven.metadata.v1.PartitionStep
+	14, // 7: rivven.metadata.v1.SteerPartitions.steps:type_name -> rivven.metadata.v1.PartitionStep
 	1,  // 8: rivven.metadata.v1.PartitionStep.type:type_name -> rivven.metadata.v1.PartitionStep.Type
 	9,  // [9:9] is the sub-list for method output_type
 	9,  // [9:9] is the sub-list for method input_type
@@ -1663,7 +1814,7 @@ func file_ringactor_metadata_tracking_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_tracking_proto_rawDesc), len(file_ringactor_metadata_tracking_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -22,6 +22,9 @@ func (e edit) step(step *PartitionStep, nowMs int64) error {
 		if step.NodeId != 0 && !e.s.IsOpen(p.CopyOn(step.NodeId)) {
 			return e.refuse(ReasonNodeUnavailable, "node %d has not opened its replica", step.NodeId)
 		}
+		if err := e.confirmWinner(step.NodeId); err != nil {
+			return err
+		}
 		e.setLeader(step.NodeId)
 		return e.setInSync(without(p.Isr, step.Nodes...))
 	case PartitionStep_SHRINK:
@@ -36,10 +39,15 @@ func (e edit) step(step *PartitionStep, nowMs int64) error {
 	case PartitionStep_FINISH_RECOVERY:
 		return e.finishRecovery()
 	case PartitionStep_ACCEPT_LOSS:
-		if !e.t.UncleanElection || p.Leader != 0 {
+		if !e.t.UncleanElection && !p.Search.GetAcceptLoss() || p.Leader != 0 {
 			return e.refuse(ReasonNotInSync, "it has a leader, or the topic doesn't allow unclean elections")
 		}
 		return e.continueFrom(step.NodeId)
+	case PartitionStep_SEARCH:
+		if e.t.RanksCopies {
+			e.search(false)
+			return nil
+		}
 	}
 	return e.refuse(ReasonInvalid, "the step has the unknown type %d", step.Type)
 }
@@ -51,6 +59,10 @@ func (e edit) setLeader(node uint64) {
 	p.Unused = p.Unused && node == 0
 	p.LeaderEpoch++
 	p.PartitionEpoch = max(p.PartitionEpoch, p.LeaderEpoch)
+	p.Lagging, p.Unreachable = nil, nil
+	if node != 0 && e.t.RanksCopies {
+		e.forgetEnds()
+	}
 }
 
 func (e edit) electForOperator(c *ElectLeader) error {
@@ -66,6 +78,8 @@ func (e edit) electForOperator(c *ElectLeader) error {
 	p.PartitionEpoch++
 	online := e.s.Node(p.Leader).GetState() == NodeAlive
 	switch {
+	case c.AcceptLoss && (p.CopyOn(node).GetHeld() || !online && slices.Contains(p.Unconfirmed, node)):
+		return e.continueFrom(node)
 	case slices.Contains(p.Isr, node), node == 0 && online:
 		if n := e.s.Node(node); n != nil && (n.Drain || n.Weight == 0 || slices.Contains(p.Failing, node)) {
 			return e.refuse(ReasonNodeUnavailable, "node %d can't take the leadership: it drains, has no weight, or its actor keeps failing", node)
@@ -82,13 +96,16 @@ func (e edit) electForOperator(c *ElectLeader) error {
 
 // acceptLoss gives up the in-sync set of an offline partition. Node 0 stands for the best replica that is left.
 func (e edit) acceptLoss(node uint64) error {
-	p := e.p
-	if node == 0 {
+	p, named := e.p, node != 0
+	if !named {
 		node = e.s.BestLeft(p, func(id uint64) bool { return e.s.Node(id).GetState() == NodeAlive })
 	}
 	switch {
 	case node == 0:
 		return e.refuse(ReasonNodeUnavailable, "no node that is alive can take it")
+	case !named && e.t.RanksCopies && !p.Unused: // the controller chooses once the replicas have told their ends
+		e.search(true)
+		return nil
 	case slices.Contains(p.Isr, node) && !p.Unused:
 		return e.refuse(ReasonNotInSync, "node %d is in sync and has not been declared dead: try again shortly, or name another node", node)
 	case e.t.Tracked:
@@ -125,7 +142,7 @@ func (s State) BestLeft(p *Partition, isUp func(node uint64) bool) (best uint64)
 			continue
 		}
 		a, b := p.CopyOn(n.NodeId), p.CopyOn(best)
-		if best == 0 || cmp.Or(cmp.Compare(rank(n.NodeId), rank(best)), compareEnds(a, b), cmp.Compare(a.GetLeftAt(), b.GetLeftAt())) > 0 {
+		if best == 0 || cmp.Or(s.compareAnswers(t, a, b), cmp.Compare(rank(n.NodeId), rank(best)), compareEnds(a, b), cmp.Compare(a.GetLeftAt(), b.GetLeftAt())) > 0 {
 			best = n.NodeId
 		}
 	}
@@ -138,6 +155,9 @@ func (e edit) continueFrom(node uint64) error {
 		return err
 	}
 	p := e.p
+	if e.t.RanksCopies {
+		e.giveUpOtherCopies(node)
+	}
 	e.endRecovery()
 	e.setLeader(0)
 	e.addSurplus([]uint64{node}, "data is on another node")

@@ -60,7 +60,7 @@ func (e edit) startMove(target []uint64, reason string, nowMs int64) error {
 
 func (e edit) finishMove() error {
 	p := e.p
-	if !p.TargetIsInSync(e.t.MinIsr) || !slices.Contains(p.Move.Target, p.Leader) {
+	if !p.TargetIsInSync(e.t.MinIsr) || !slices.Contains(p.Move.Target, p.Leader) || len(inBoth(p.Unconfirmed, p.Move.Target)) > 0 {
 		return e.refuse(ReasonNotInSync, "the move to %v can't end with the in-sync set %v and leader %d", p.Target(), p.Isr, p.Leader)
 	}
 	e.drop(without(p.Replicas, p.Move.Target...))

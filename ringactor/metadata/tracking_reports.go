@@ -63,6 +63,11 @@ func (e edit) reportData(from *Node, r *ReplicaReport) error {
 	case ReplicaReport_DROPPED:
 		p.Dropping = without(p.Dropping, from.NodeId)
 		return e.checkEpoch("partition", p.PartitionEpoch, r.PartitionEpoch)
+	case ReplicaReport_TROUBLE:
+		if e.t.RanksCopies {
+			p.Lagging, p.Unreachable = inBoth(p.Isr, r.Lagging), inBoth(p.Replicas, r.Unreachable)
+			return e.checkLeader(from, r)
+		}
 	}
 	return e.refuse(ReasonInvalid, "the report has the unknown type %d", r.Type)
 }
@@ -94,7 +99,10 @@ func (e edit) reportInSync(from *Node, r *ReplicaReport) error {
 		isr = append(isr, c.NodeId)
 	}
 	p.PartitionEpoch++
-	return e.setInSync(isr)
+	// The leader lists only the replicas that it vouches for. The unconfirmed stay as far as the minimum needs them.
+	p.Unconfirmed = without(p.Unconfirmed, isr...)
+	missing := max(0, int(e.t.MinIsr)-len(isr))
+	return e.setInSync(append(isr, p.Unconfirmed[:min(missing, len(p.Unconfirmed))]...))
 }
 
 // setInSync changes the in-sync set unless that takes it below the minimum.
@@ -122,9 +130,11 @@ func (e edit) reportCopy(from *Node, r *ReplicaReport) error {
 		return e.refuse(ReasonInvalid, "the replica on node %d has no id", node)
 	}
 	p.PartitionEpoch++
-	if p.Leader == node {
-		// The next actor may lack records that this one has sent out, so they must not share an epoch.
+	switch {
+	case p.Leader == node: // the next actor may lack records that this one has sent out, so they must not share an epoch
 		e.setLeader(0)
+	case p.Leader != 0 && e.t.RanksCopies && e.s.Node(p.Leader).GetGeneration() != p.LeaderGeneration:
+		e.setLeader(0) // a replica that follows a leader which is gone would have to open again to tell its end
 	}
 	if r.Type == ReplicaReport_CLOSED {
 		old.Generation, old.Sequence, old.Closed = from.Generation, r.Sequence, true
@@ -161,16 +171,20 @@ func (e edit) open(from *Node, r *ReplicaReport) {
 		p.Copies = append(p.Copies, c)
 	}
 	c.Generation, c.Sequence, c.Closed = from.Generation, r.Sequence, false
+	c.Held = c.Held || e.t.IsBeyondRecovery(p, r.End)
 	if stored := min(r.End.GetEpoch(), MaxTokenFloor); stored > p.LeaderEpoch {
 		// The metadata has gone back in time, and so has the clock. The epochs in a log must never fall.
 		p.LeaderEpoch = stored
 		e.setLeader(0)
 	}
 	isSource := p.Source.GetNodeId() == c.NodeId && (p.Source.Id == 0 || p.Source.Id == c.Id)
+	if e.t.RanksCopies {
+		e.noteOpening(c, r.End, isSource)
+	}
 	switch {
 	case p.Recovery != nil:
 		c.End = proto.CloneOf(r.End)
-	case p.Unused, isSource:
+	case p.Unused && !c.Held, isSource:
 		p.Isr, p.Source = with(p.Isr, c.NodeId), nil
 	}
 }

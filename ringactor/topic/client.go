@@ -42,7 +42,7 @@ type Config struct {
 	// UncleanElection lets an offline partition lose acknowledged writes in order to get a leader.
 	UncleanElection bool
 	// Adopt is the id of a tracked topic with this name that a restore has forgotten. The new topic takes
-	// over the data that nodes still store under that id.
+	// over the data that nodes still store under that id. If there is none, see [Description.UnknownID].
 	Adopt string
 }
 
@@ -155,7 +155,8 @@ type Election struct {
 	// Node should lead whenever it can. With 0 the cluster chooses.
 	Node uint64
 	// AcceptLoss lets an offline partition go on with a node that is not in sync. Acknowledged writes that
-	// this node lacks are lost for good. A partition that has a leader never loses any.
+	// this node lacks are lost for good. Without a Node, the running replicas first say where their logs end, and
+	// the highest goes on. A partition that has a leader loses writes only if you name a node whose [Copy] is held.
 	AcceptLoss bool
 }
 

@@ -22,6 +22,12 @@ type Description struct {
 	UncleanElection   bool
 	// Partitions is indexed by the number of the partition.
 	Partitions []Partition
+	// MayBeStale is true if the description comes from this node's copy of the metadata, and the node hears nothing
+	// from a majority. The partitions may have other leaders by now.
+	MayBeStale bool
+	// UnknownID is true if the topic was created with [Config.Adopt], but all nodes have said that they store nothing
+	// under that id. Its partitions stay [Recovering]. Delete it, and adopt the right id.
+	UnknownID bool
 }
 
 // Partition says where a partition is, and whether it can serve.
@@ -51,6 +57,24 @@ type Partition struct {
 	Failing []uint64
 	// Unanswered lists the nodes that have not told a recovering partition what they store.
 	Unanswered []uint64
+	// Lagging lists the members of InSync that writes have to wait for: they lag, or have restarted and not caught up.
+	Lagging []uint64
+	// Unreachable lists the replicas on running nodes to which the leader has no connection.
+	Unreachable []uint64
+	// Copies lists the replicas that have said where their logs end. All running replicas do that while the partition
+	// is offline. Otherwise only held copies are listed.
+	Copies []Copy
+	// BestCopy is the node with which an offline partition would go on if you accepted a loss now, or 0.
+	BestCopy uint64
+}
+
+// Copy says where the log of one replica ends.
+type Copy struct {
+	Node uint64
+	End  Position
+	// Held is true if the copy has turned up after the recovery from a restore, and may have writes that the leader
+	// lacks. It is neither overwritten nor deleted. See [Election] for how to go on with it.
+	Held bool
 }
 
 // State sums up a partition. Later versions may add states.
@@ -60,7 +84,7 @@ type State string
 const (
 	Online          State = "online"           // it has a leader and, if tracked, as many in-sync replicas as the factor
 	UnderReplicated State = "under_replicated" // it takes writes, but fewer replicas than the factor are in sync and running
-	BelowMinimum    State = "below_minimum"    // it has a leader, but too few replicas to acknowledge a write
+	BelowMinimum    State = "below_minimum"    // it has a leader, but too few working replicas to acknowledge a write
 	Starting        State = "starting"         // it is new, and waits for its replicas to open
 	Recovering      State = "recovering"       // it looks for its best copy after the metadata was restored
 	Offline         State = "offline"          // it has no leader
@@ -88,12 +112,14 @@ func describe(a *topicapi.Answer[metadata.State], view *metadata.TopicView) Desc
 	d := Description{
 		Name: t.GetName(), ID: hex.EncodeToString(t.GetId()), Tracked: t.GetTracked(), ReplicationFactor: int(t.GetReplicationFactor()),
 		MinInSync: int(t.GetMinIsr()), UncleanElection: t.GetUncleanElection(), Partitions: make([]Partition, 0, len(view.GetPartitions())),
+		MayBeStale: a.MayBeStale,
 	}
 	for _, p := range view.GetPartitions() {
 		if t.Tracked && t.Cluster != a.Cluster { // the record is from before a restore, and its recovery is about to begin
 			p = &metadata.Partition{Topic: p.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Recovery: &metadata.Recovery{}}
 		}
 		d.Partitions = append(d.Partitions, describePartition(a.State, t, p, Key{d.Name, d.ID, p.Partition}))
+		d.UnknownID = d.UnknownID || p.Recovery.GetAdopted() && t.StoredPartitions == 0 && len(a.State.Unanswered(p)) == 0
 	}
 	return d
 }
@@ -113,7 +139,14 @@ func describePartition(s *metadata.State, t *metadata.Topic, p *metadata.Partiti
 	if leader := s.Node(p.Leader); leader != nil {
 		out.PID = key.PID(leader.Address)
 	}
+	out.Lagging, out.Unreachable = cloned(slices.Concat(p.Lagging, p.Unconfirmed)), cloned(p.Unreachable)
+	if p.Leader == 0 && !p.Unused {
+		out.BestCopy = s.BestLeft(p, func(node uint64) bool { return s.Node(node).GetState() == metadata.NodeAlive })
+	}
 	for _, c := range p.Copies {
+		if s.HasToldEnd(c) && (!p.Unused || c.Held) {
+			out.Copies = append(out.Copies, Copy{Node: c.NodeId, End: Position{Epoch: c.End.Epoch, Offset: c.End.Offset}, Held: c.Held})
+		}
 		if at := c.Progress; at != nil && !slices.Contains(p.Isr, c.NodeId) {
 			out.CatchingUp = append(out.CatchingUp, Progress{Node: c.NodeId, Offset: at.Offset, Goal: at.Goal, Advanced: timeOf(at.AtMs)})
 		}
@@ -124,7 +157,7 @@ func describePartition(s *metadata.State, t *metadata.Topic, p *metadata.Partiti
 func stateOf(s *metadata.State, t *metadata.Topic, p *metadata.Partition) State {
 	var running uint32 // the in-sync set keeps stopped replicas rather than shrink below the minimum
 	for _, node := range p.Isr {
-		if s.IsOpen(p.CopyOn(node)) {
+		if s.IsOpen(p.CopyOn(node)) && !slices.Contains(p.Lagging, node) && !slices.Contains(p.Unconfirmed, node) && !slices.Contains(p.Unreachable, node) {
 			running++
 		}
 	}

@@ -83,6 +83,9 @@ type Replica interface {
 	// Required lists the replicas, including this one, that must have synced a write before the leader
 	// acknowledges it or lets anybody read it. Don't change the list. If ok is false nothing may be
 	// acknowledged, because this replica doesn't lead or fewer than the topic's minimum are in sync.
+	//
+	// A follower that opens its data again leaves the list, because its log may have become shorter. Forget
+	// what a follower has said when it leaves, or when CaughtUp returns an error.
 	Required() (replicas []Peer, ok bool)
 	// CaughtUp proposes a follower for the in-sync set, and requires it from now on. The follower's truncated
 	// and synced log must reach both the high watermark and the start of this leader's epoch. Errors: [ErrStale].
@@ -105,6 +108,9 @@ type Open struct {
 // Lead makes the replica the leader. It begins by appending a record of the new epoch to its log, which may
 // be empty and needn't take up an offset. Followers copy that record like any other.
 //
+// Each Lead has a higher epoch than any earlier Lead of the partition. Store all 64 bits of it, because a restore
+// takes the next epoch from the clock.
+//
 // Lead, [Follow], [Wait] and [Drop] each end the previous role at once. The outcome of writes that are still
 // waiting for their acknowledgement is then unknown.
 type Lead struct{ Epoch uint64 }
@@ -121,7 +127,12 @@ type Wait struct{}
 
 // Changed tells a leader or a follower that its role is the same, but that [Replica.Required] or
 // [Replica.Peers] may be different. A leader may now be able to acknowledge more writes.
-type Changed struct{}
+type Changed struct {
+	// Isolated tells a leader that its node hears nothing from the metadata, and can't reach a required replica
+	// either. Another replica has probably taken over, so send clients elsewhere instead of letting them wait. A later
+	// message takes this back, or ends the role.
+	Isolated bool
+}
 
 // Resign tells the leader that another one is about to take over. It should refuse new writes, finish the open
 // ones, and call [Replica.Resigned]. After two seconds it is replaced anyway.

@@ -24,7 +24,8 @@ const awaitTimeout = topicapi.MaxWait + time.Second
 // created, changed or deleted. The pattern is a name in which "*" stands for any text.
 //
 // Nothing queues up for a slow reader, which skips to the latest assignments. They come from this node's copy of
-// the metadata, which stands still while the node is cut off. Don't change them, because the next list is compared with them.
+// the metadata, which stands still while the node is cut off; they come once more then, with [Description.MayBeStale].
+// Don't change them, because the next list is compared with them.
 //
 // The sequence ends with an error: that of ctx, [partition.ErrUnavailable] after the node has stopped, or
 // [partition.ErrBusy] if the node already has 4,096 watchers.
@@ -44,7 +45,7 @@ func (c *Client) Watch(ctx context.Context, pattern string) iter.Seq2[[]Descript
 func (c *Client) await(ctx context.Context, w *watch) (changed bool, err error) {
 	var failure error
 	err = c.retry(ctx, func(time.Duration) error {
-		a, err := ask[*topicapi.Answer[metadata.State]](ctx, c, &topicapi.Await[metadata.State]{Seen: w.seen}, awaitTimeout)
+		a, err := ask[*topicapi.Answer[metadata.State]](ctx, c, &topicapi.Await[metadata.State]{Seen: w.seen, MayBeStale: w.mayBeStale}, awaitTimeout)
 		switch {
 		case err == nil:
 			changed, failure = w.advance(a), a.Err
@@ -69,6 +70,8 @@ type watch struct {
 	pattern string
 	seen    *metadata.State
 	topics  []Description
+
+	mayBeStale bool
 }
 
 func newWatch(pattern string) (*watch, error) {
@@ -80,7 +83,7 @@ func newWatch(pattern string) (*watch, error) {
 
 // advance moves on to the state of an answer, and reports whether the watcher must be told.
 func (w *watch) advance(a *topicapi.Answer[metadata.State]) bool {
-	if a.Err != nil || a.State == nil || w.seen != nil && a.State.SameTopics(*w.seen) {
+	if a.Err != nil || a.State == nil || w.seen != nil && a.State.SameTopics(*w.seen) && a.MayBeStale == w.mayBeStale {
 		return false
 	}
 	var topics []Description
@@ -90,7 +93,7 @@ func (w *watch) advance(a *topicapi.Answer[metadata.State]) bool {
 		}
 	}
 	changed := w.seen == nil || !reflect.DeepEqual(topics, w.topics)
-	w.seen, w.topics = a.State, topics
+	w.seen, w.topics, w.mayBeStale = a.State, topics, a.MayBeStale
 	return changed
 }
 
@@ -141,7 +144,7 @@ func (s *subscription) ask(ctx actor.Context) {
 		return
 	}
 	s.asking = true
-	actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(actors.NameRing), &topicapi.Await[metadata.State]{Seen: s.seen}, awaitTimeout, func(res any, _ error) {
+	actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(actors.NameRing), &topicapi.Await[metadata.State]{Seen: s.seen, MayBeStale: s.mayBeStale}, awaitTimeout, func(res any, _ error) {
 		s.asking = false
 		switch a, ok := res.(*topicapi.Answer[metadata.State]); {
 		case s.stopped:

@@ -119,8 +119,12 @@ func (w *Watermark) judge(f *follower, now time.Duration) {
 		_ = w.replica.Lagging(f.Peer)
 	case w.reaches(f.end, w.high):
 		f.holdUntil = 0
-		if err := w.replica.CaughtUp(f.Peer); err == nil && !f.required {
+		switch err := w.replica.CaughtUp(f.Peer); {
+		case f.required:
+		case err == nil:
 			f.required, f.lapStart = true, now
+		default: // it may open again with a shorter log, so it has to say once more where that ends
+			f.end = Position{}
 		}
 	case !f.required:
 		w.replica.CatchingUp(f.Peer, f.end.Offset, w.own.Offset)

@@ -34,7 +34,10 @@ const (
 	copyUndeclared
 	copyFailing
 	copySilent
+	copyHeld
+	copyUnreachable // by the leader
 	copyUnopened
+	copyLagging // in the in-sync set only because the minimum needs it
 	copyBehind
 	copyLeaving // in sync, but its node is about to stop
 	copyInSync
@@ -92,6 +95,8 @@ func (p *trackedPartition) copyState(id uint64) copyState {
 	switch open := n.hasOpened(p.CopyOn(id)) && !p.topic.isRestored(); {
 	case n.meta == nil && !n.mayRun():
 		return copyDown
+	case !n.reported && slices.Contains(p.Unreachable, id): // this node may be the leader
+		return copyUnreachable
 	case !n.reported:
 		return copySilent
 	case n.isUnregistered():
@@ -102,7 +107,13 @@ func (p *trackedPartition) copyState(id uint64) copyState {
 		return copyFailing
 	case !open:
 		return copyUnopened
-	case !slices.Contains(p.Isr, id):
+	case p.CopyOn(id).Held:
+		return copyHeld
+	case slices.Contains(p.Unreachable, id):
+		return copyUnreachable
+	case slices.Contains(p.Lagging, id):
+		return copyLagging
+	case !slices.Contains(p.Isr, id), slices.Contains(p.Unconfirmed, id):
 		return copyBehind
 	case n.stopping:
 		return copyLeaving
@@ -172,6 +183,9 @@ func (p *trackedPartition) stalled() time.Duration {
 
 // isStuck doesn't count the time in the queue, unless the move's turn would not help.
 func (p *trackedPartition) isStuck() bool {
+	if len(p.among(p.awaited(), copyHeld)) > 0 {
+		return true
+	}
 	if p.Move.GetStartedMs() == 0 {
 		return len(p.among(p.awaited(), copyDown, copyUndeclared)) > 0
 	}

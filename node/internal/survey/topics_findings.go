@@ -16,7 +16,9 @@ var copyTexts = [...]string{
 	copyUndeclared: "doesn't declare the topic",
 	copyFailing:    "has a replica that keeps failing",
 	copySilent:     "does not answer",
+	copyHeld:       "has a copy from before the restore that may have writes which the leader lacks",
 	copyUnopened:   "has not opened its replica",
+	copyLagging:    "is connected, but doesn't sync what the leader writes",
 	copyBehind:     "is catching up",
 	copyLeaving:    "is about to stop",
 	copyInSync:     "is in sync",
@@ -36,6 +38,9 @@ func (p *trackedPartition) describe(nodes []uint64) string {
 		texts[i] = fmt.Sprintf("node %d %s", id, copyTexts[state])
 		if progress := p.CopyOn(id).GetProgress(); progress != nil && state == copyBehind {
 			texts[i] = fmt.Sprintf("node %d has reached offset %d of %d", id, progress.Offset, progress.Goal)
+		}
+		if state == copyUnreachable {
+			texts[i] = fmt.Sprintf("the link between the leader, node %d, and node %d is down", p.Leader, id)
 		}
 	}
 	return strings.Join(texts, ", ")
@@ -62,6 +67,8 @@ func (p *trackedPartition) detail() string {
 	}
 	move := "its move to " + plural.Nodes(p.Move.Target)
 	switch stuck := p.state == client.PartitionMoveStuck; {
+	case len(p.among(p.awaited(), copyHeld)) > 0:
+		return because(move+" waits", lacking)
 	case stuck && p.Move.StartedMs == 0:
 		return because(move+" can't start", p.describe(p.awaited()))
 	case stuck:
@@ -84,9 +91,17 @@ func (p *trackedPartition) outage() (reason, step string) {
 		return "the metadata was restored, and the search for the newest copy has not begun", patience
 	case len(unanswered) > 0:
 		return "the search for the newest copy waits for " + plural.Nodes(unanswered), cmp.Or(p.remedy(unanswered), patience) + orLose
+	case p.Recovery.GetAdopted() && p.topic.config.StoredPartitions == 0:
+		return fmt.Sprintf("no node stores data with the id %x that it was to adopt", p.topic.config.Id),
+			fmt.Sprintf(`run "rivven-node topics delete %s", and adopt the id that the status gives for the data`, p.Topic)
 	case len(p.Copies) < int(p.Recovery.GetNeeded()):
 		return fmt.Sprintf("the search for the newest copy has found %d of the %d that it needs", len(p.Copies), p.Recovery.Needed),
 			"start the nodes that have the data, also those that joined after the backup; if the topic was deleted since, delete it again" + orLose
+	case p.Search.GetAcceptLoss():
+		return "a loss is accepted, and the replicas are saying where their logs end", cmp.Or(p.remedy(p.Replicas), patience)
+	case len(p.serving()) == 0 && len(p.among(p.Unconfirmed, copyBehind)) > 0:
+		missing := slices.DeleteFunc(slices.Clone(p.Isr), func(id uint64) bool { return p.copyState(id) == copyBehind })
+		return because("its replicas have restarted, and their logs must be compared", p.describe(missing)), cmp.Or(p.remedy(missing), patience) + orLose
 	case p.Recovery != nil, len(p.serving()) > 0:
 		return because("a leader is being elected", p.describe(p.lacking(p.Isr))), patience
 	case p.Unused:
@@ -110,6 +125,12 @@ func (p *trackedPartition) remedy(nodes []uint64) string {
 	add("start %s", copyDown, copyLeaving)
 	add("deploy a program that declares the topic on %s", copyUndeclared)
 	add(`check the connections to %s with "rivven-node peers"`, copySilent)
+	add(`repair the network between the leader and %s; "rivven-node peers" shows the connections`, copyUnreachable)
+	add("look at the app's disk on %s", copyLagging)
+	if held := p.among(nodes, copyHeld); len(held) > 0 {
+		steps = append(steps, fmt.Sprintf(`save the files of the partition on node %d; then either stop that node and delete them, or give up the writes since the restore `+
+			`with "rivven-node topics elect %s %d --node %[1]d --accept-loss"`, held[0], p.Topic, p.GetPartition()))
+	}
 	add("if this lasts, look at the log of %s", copyFailing, copyUnopened, copyBehind)
 	return strings.Join(steps, "; ")
 }

@@ -20,6 +20,7 @@ const (
 	dependsOnZone   = "depends_on_zone"
 	zoneMissing     = "zone_missing"
 	preferenceUnmet = "preference_unmet"
+	sharesRack      = "shares_rack"
 )
 
 // maxNotedZones bounds the zones with a note for the same reason.
@@ -57,6 +58,7 @@ func (v *View) Zones() *client.Zones {
 	if len(v.nodesWhere(func(n *node) bool { return n.zone() != "" })) > 0 {
 		zones.Notes = slices.Concat(v.dependenceNotes(), v.missingZoneNotes())
 	}
+	zones.Notes = append(zones.Notes, v.rackNotes()...)
 	if len(zones.Preferred) > 0 {
 		zones.Notes = slices.Concat(zones.Notes, v.preferenceNotes(), v.unknownTargetNotes(zones.Preferred))
 	}

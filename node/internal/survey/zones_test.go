@@ -39,6 +39,13 @@ func TestZoneNotes(t *testing.T) {
 			}}
 		}
 	}
+	racks := func(names ...string) func(*View) {
+		return func(v *View) {
+			for i, name := range names {
+				v.nodes[i].record.Rack = name
+			}
+		}
+	}
 	all, onlyTopic := leaderzone.Cluster(), leaderzone.Topic("t")
 	for name, c := range map[string]struct {
 		zones   string
@@ -53,6 +60,8 @@ func TestZoneNotes(t *testing.T) {
 		"a node has no zone": {"a,b,", nil, "the zone of node 3 is unknown"},
 		"a preference holds": {"a,b,c", changes{prefer(all, "a")}, ""},
 		"a kind overrides":   {"a,b,c", changes{prefer(all, "a"), prefer(leaderzone.Kind("cart"), "b")}, "zone b should lead 2 groups (such as cart/0), but other zones still do"},
+		"three racks":        {",,", changes{racks("x", "y", "z"), topic(true, 1, 2, 3)}, ""},
+		"two racks":          {",,", changes{racks("x", "x", "y"), topic(true, 1, 2, 3)}, "such as x, has several replicas of 2 groups (such as cart/0) and 1 topic partition (such as t/0)"},
 		"no such zone":       {"a,b,c", changes{prefer(all, "x")}, "it has no nodes (zones with nodes: a, b, c)"},
 		"no such topic":      {"a,b,c", changes{prefer(onlyTopic, "a")}, "doesn't exist: topic t"},
 		"no replica there":   {"a,b,c", changes{topic(false, 1, 2), prefer(onlyTopic, "c")}, "lacks a voting replica of at least one"},

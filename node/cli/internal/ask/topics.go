@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
 type topicCommands struct{ program }
@@ -27,6 +31,9 @@ func (a topicCommands) create(o *command.Connection) *cobra.Command {
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			topic.Name = args[0]
 			created, err := c.CreateTopicWith(ctx, topic, options)
+			if err == nil && options.Adopt != "" {
+				created, err = awaitAdoption(ctx, c, created)
+			}
 			if err != nil {
 				return err
 			}
@@ -39,6 +46,27 @@ func (a topicCommands) create(o *command.Connection) *cobra.Command {
 	c.Flags().BoolVar(&options.UncleanElection, "unclean-election", false, uncleanHelp)
 	c.Flags().StringVar(&options.Adopt, "adopt", "", "id of a topic with this name that a restore has\nforgotten, whose data the new one takes over")
 	return c
+}
+
+// awaitAdoption gives the nodes a few seconds to say what they store, and fails if none of them knows the topic's id.
+func awaitAdoption(ctx context.Context, c *client.Client, t *client.Topic) (*client.Topic, error) {
+	const attempts, pause = 25, 200 * time.Millisecond
+	for range attempts {
+		if slices.ContainsFunc(t.Partitions, func(p client.Partition) bool { return p.State != string(topic.Recovering) || len(p.Copies) > 0 }) {
+			break
+		}
+		if t.UnknownID {
+			return nil, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf(
+				`no node stores data of topic %q with the id %s, so it serves nothing: run "rivven-node topics delete %[1]s", and take the id from "rivven-node status"`, t.Name, t.ID)}
+		}
+		if live.Sleep(ctx, nil, pause) != nil {
+			break
+		}
+		if now, err := c.Topic(ctx, t.Name); err == nil { // the topic was created even if it can't be read
+			t = now
+		}
+	}
+	return t, nil
 }
 
 func (a topicCommands) list(o *command.Connection) *cobra.Command {

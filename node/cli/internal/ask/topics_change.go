@@ -133,25 +133,6 @@ func (a topicCommands) cancelMove(o *command.Connection) *cobra.Command {
 	return a.changingPartition(o, c, (*client.Client).CancelMove)
 }
 
-func (a topicCommands) elect(o *command.Connection) *cobra.Command {
-	c := &cobra.Command{
-		Use: "elect NAME PARTITION", Short: "Choose the leader of a partition",
-		Long: `Make an in-sync replica the preferred leader of a partition. The present leader
-then hands over to it. Without --node the cluster chooses again.
-
-An offline partition waits for one of its in-sync replicas. If none will return,
---accept-loss lets it go on with the data of --node, or else with the best
-replica that is left. Acknowledged writes that this node lacks are lost for
-good, even if the other replicas return later.`,
-	}
-	var election client.ElectLeader
-	c.Flags().Uint64Var(&election.Node, "node", 0, "id of the node that should lead")
-	c.Flags().BoolVar(&election.AcceptLoss, "accept-loss", false, uncleanHelp)
-	return a.changingPartition(o, c, func(c *client.Client, ctx context.Context, name string, partition uint32) error {
-		return c.ElectLeader(ctx, name, partition, election)
-	})
-}
-
 func (a topicCommands) track(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
 		Use: "track NAME PARTITION=NODE...", Short: "Let the app's replicas report who has a topic's data", Args: cobra.MinimumNArgs(1),

@@ -46,6 +46,9 @@ func topicSettings(topic client.Topic) string {
 	if topic.UncleanElection {
 		text += ", elections may lose acknowledged writes"
 	}
+	if topic.MayBeStale {
+		text += "; this may be outdated, because the node hears nothing from the metadata"
+	}
 	return text
 }
 
@@ -66,6 +69,17 @@ func partitionNotes(p *client.Partition) string {
 	}
 	if len(p.Failing) > 0 {
 		notes = append(notes, "keeps failing on "+plural.Nodes(p.Failing))
+	}
+	if len(p.Unreachable) > 0 {
+		notes = append(notes, "the leader can't reach "+plural.Nodes(p.Unreachable))
+	}
+	if len(p.Lagging) > 0 && p.Leader != 0 {
+		notes = append(notes, "writes wait for "+plural.Nodes(p.Lagging))
+	}
+	for _, c := range p.Copies {
+		if c.Held {
+			notes = append(notes, fmt.Sprintf("the copy on node %d is held", c.Node))
+		}
 	}
 	if p.Pinned {
 		notes = append(notes, "pinned")

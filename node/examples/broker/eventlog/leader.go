@@ -44,6 +44,8 @@ type leader struct {
 	serving    map[uint64]bool   // the nodes whose answers are being read
 
 	resigning, resigned bool
+	// isolated means that another replica has probably taken over, and this one can't find out.
+	isolated bool
 }
 
 type write struct {
@@ -69,6 +71,9 @@ func lead(ctx actor.Context, r topic.Replica, disk *worker, epoch uint64) *leade
 // receive sees every message of the actor, and then does whatever has become possible.
 func (l *leader) receive(ctx actor.Context) {
 	now := actors.EnvOf(ctx).Boot()
+	if m, ok := ctx.Message().(*topic.Changed); ok {
+		l.isolated = m.Isolated
+	}
 	switch m := ctx.Message().(type) {
 	case *Append:
 		l.onAppend(ctx, m)
@@ -120,6 +125,8 @@ func (l *leader) onAppend(ctx actor.Context, m *Append) {
 		ctx.Respond(invalid)
 	case l.resigning:
 		ctx.Respond(failure(partition.CodeNoLeader, l.Key(), "its leader is handing over"))
+	case l.isolated:
+		ctx.Respond(failure(partition.CodeNoLeader, l.Key(), "its leader is cut off from the other nodes"))
 	case !enough:
 		ctx.Respond(failure(partition.CodeUnavailable, l.Key(), "fewer replicas than the minimum are in sync"))
 	case len(l.queued)+len(l.written) >= maxWrites || l.writeBytes+size > maxWriteBytes:
@@ -190,6 +197,8 @@ func (l *leader) onRead(ctx actor.Context, m *Read, now time.Duration) {
 	switch {
 	case !known || l.resigned:
 		ctx.Respond(failure(partition.CodeUnavailable, l.Key(), "its leader doesn't know the high watermark"))
+	case m.Offset >= high && l.isolated: // the log may go on elsewhere
+		ctx.Respond(failure(partition.CodeNoLeader, l.Key(), "its leader is cut off from the other nodes"))
 	case m.Offset >= high:
 		ctx.Respond(page)
 	case len(l.readers) >= maxReads:

@@ -48,7 +48,8 @@ func (c *controller) assign(t *metadata.Topic, first, end uint32) ([]*metadata.A
 
 // takers returns all nodes, weighted so that only suitable nodes get new replicas of a topic, and the ids of the nodes
 // that can lead at once. If the live nodes are fewer than the replication factor but reach the topic's MinIsr, nodes
-// that are down get the other replicas, because they may only be restarting.
+// that are down get the other replicas, because they may only be restarting. Nodes whose replicas keep failing get
+// none while there are enough others.
 func (c *controller) takers(cluster *topicelections.Cluster, t *metadata.Topic) (nodes []placement.Node, up []uint64) {
 	nodes = c.nodes(cluster.State)
 	var away, withoutActors []int
@@ -63,6 +64,12 @@ func (c *controller) takers(cluster *topicelections.Cluster, t *metadata.Topic) 
 			if nodes[i].Weight = 0; !t.Tracked && n.Status == placement.Alive {
 				withoutActors = append(withoutActors, i)
 			}
+		}
+	}
+	for _, id := range cluster.Avoided {
+		if at := slices.Index(up, id); at >= 0 && t.Tracked && len(up) > int(t.ReplicationFactor) {
+			up = slices.Delete(up, at, at+1)
+			nodes[slices.IndexFunc(nodes, func(n placement.Node) bool { return n.ID == id })].Weight = 0
 		}
 	}
 	if len(up)+len(withoutActors) < int(t.MinIsr) {

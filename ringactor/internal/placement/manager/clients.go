@@ -52,12 +52,16 @@ func (c *topicClients) receive(ctx actor.Context) {
 	switch msg := ctx.Message().(type) {
 	case *topicapi.Read:
 		query := &consensus.Query{Request: consensus.Pack(msg.Query), Stale: msg.Stale}
-		c.call(ctx, &clientsession.Call{Message: query}, c.m.env.Boot()+msg.Timeout, answer)
+		c.call(ctx, &clientsession.Call{Message: query}, c.m.env.Boot()+msg.Timeout, func(result proto.Message, err error) {
+			a := c.answer(result, err)
+			a.MayBeStale = a.MayBeStale && msg.Stale
+			ctx.Send(sender, a)
+		})
 	case *topicapi.Write:
 		c.write(ctx, msg, answer)
 	case *topicapi.Await[metadata.State]:
 		switch {
-		case c.differsFrom(msg.Seen):
+		case c.differsFrom(msg.Seen), c.m.cache.loaded && msg.MayBeStale != c.m.links.own.OutOfTouch:
 			answer(nil, nil)
 		case len(c.watchers) >= maxWatchers:
 			answer(nil, c.refuse(partition.CodeBusy, "node %d has %d watchers of topics, which is the limit", c.m.cfg.NodeID, maxWatchers))
@@ -72,7 +76,7 @@ func (c *topicClients) receive(ctx actor.Context) {
 }
 
 func (c *topicClients) answer(result proto.Message, err error) *topicapi.Answer[metadata.State] {
-	a := &topicapi.Answer[metadata.State]{Result: result, Err: err, Cluster: c.m.cfg.ClusterID}
+	a := &topicapi.Answer[metadata.State]{Result: result, Err: err, Cluster: c.m.cfg.ClusterID, MayBeStale: c.m.links.own.OutOfTouch}
 	if c.m.cache.loaded {
 		a.State = new(c.m.cache.state)
 	}

@@ -72,6 +72,9 @@ func (w *exitWatch) ping(ctx actor.Context, due *pingDue) {
 	m.env.After(pingInterval, ctx.Self(), w.timer)
 }
 
+// isWatching reports whether the manager pings the controller, and hears from the remote about its connections.
+func (w *exitWatch) isWatching() bool { return w.timer != nil }
+
 func (w *exitWatch) onPeerDown(ctx actor.Context, down *actors.PeerDown) {
 	if !down.Exited || down.Peer == nil || w.exits == nil {
 		return

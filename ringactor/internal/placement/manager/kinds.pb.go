@@ -116,6 +116,53 @@ func (*Ping) Descriptor() ([]byte, []int) {
 	return file_ringactor_internal_placement_manager_kinds_proto_rawDescGZIP(), []int{1}
 }
 
+// ReportLinks tells the controller to which running nodes the sender has no connection, among those that declare
+// tracked topics. It has no answer, and is repeated every two seconds. It needs feature level 7.
+type ReportLinks struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In ascending order.
+	Unreachable   []uint64 `protobuf:"varint,1,rep,packed,name=unreachable,proto3" json:"unreachable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportLinks) Reset() {
+	*x = ReportLinks{}
+	mi := &file_ringactor_internal_placement_manager_kinds_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportLinks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportLinks) ProtoMessage() {}
+
+func (x *ReportLinks) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_placement_manager_kinds_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportLinks.ProtoReflect.Descriptor instead.
+func (*ReportLinks) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_placement_manager_kinds_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReportLinks) GetUnreachable() []uint64 {
+	if x != nil {
+		return x.Unreachable
+	}
+	return nil
+}
+
 var File_ringactor_internal_placement_manager_kinds_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_placement_manager_kinds_proto_rawDesc = "" +
@@ -126,7 +173,9 @@ const file_ringactor_internal_placement_manager_kinds_proto_rawDesc = "" +
 	"generation\x18\x01 \x01(\x04R\n" +
 	"generation\x12.\n" +
 	"\x05kinds\x18\x02 \x03(\v2\x18.rivven.metadata.v1.KindR\x05kinds\"\x06\n" +
-	"\x04PingBIZGgithub.com/hupe1980/rivven-cluster/ringactor/internal/placement/managerb\x06proto3"
+	"\x04Ping\"/\n" +
+	"\vReportLinks\x12 \n" +
+	"\vunreachable\x18\x01 \x03(\x04R\vunreachableBIZGgithub.com/hupe1980/rivven-cluster/ringactor/internal/placement/managerb\x06proto3"
 
 var (
 	file_ringactor_internal_placement_manager_kinds_proto_rawDescOnce sync.Once
@@ -140,14 +189,15 @@ func file_ringactor_internal_placement_manager_kinds_proto_rawDescGZIP() []byte 
 	return file_ringactor_internal_placement_manager_kinds_proto_rawDescData
 }
 
-var file_ringactor_internal_placement_manager_kinds_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_ringactor_internal_placement_manager_kinds_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_ringactor_internal_placement_manager_kinds_proto_goTypes = []any{
 	(*ReportKinds)(nil),   // 0: rivven.manager.v1.ReportKinds
 	(*Ping)(nil),          // 1: rivven.manager.v1.Ping
-	(*metadata.Kind)(nil), // 2: rivven.metadata.v1.Kind
+	(*ReportLinks)(nil),   // 2: rivven.manager.v1.ReportLinks
+	(*metadata.Kind)(nil), // 3: rivven.metadata.v1.Kind
 }
 var file_ringactor_internal_placement_manager_kinds_proto_depIdxs = []int32{
-	2, // 0: rivven.manager.v1.ReportKinds.kinds:type_name -> rivven.metadata.v1.Kind
+	3, // 0: rivven.manager.v1.ReportKinds.kinds:type_name -> rivven.metadata.v1.Kind
 	1, // [1:1] is the sub-list for method output_type
 	1, // [1:1] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
@@ -166,7 +216,7 @@ func file_ringactor_internal_placement_manager_kinds_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_placement_manager_kinds_proto_rawDesc), len(file_ringactor_internal_placement_manager_kinds_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

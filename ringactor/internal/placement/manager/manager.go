@@ -62,6 +62,7 @@ type manager struct {
 	groups     kindGroups
 	actors     topicActors
 	exits      exitWatch
+	links      linkWatch
 }
 
 // tick is the manager's own timer. It isn't empty, so that the tick of an earlier incarnation has another address and is ignored.
@@ -78,6 +79,7 @@ func newManager(cfg Config, opened *openedReplicas) *manager {
 	m.groups = kindGroups{m: m, opened: opened, servers: map[string]*server{}, comparedKinds: map[string]uint64{}}
 	m.actors = topicActors{m: m, creating: map[string]bool{}}
 	m.exits = exitWatch{m: m}
+	m.links = newLinkWatch(m)
 	return m
 }
 
@@ -94,8 +96,10 @@ func (m *manager) Receive(ctx actor.Context) {
 		m.actors.onTerminated(msg.Who)
 	case *actors.PeerUp:
 		m.exits.onPeerUp(ctx, msg)
+		m.links.onPeerUp(msg)
 	case *actors.PeerDown:
 		m.exits.onPeerDown(ctx, msg)
+		m.links.onPeerDown(msg)
 	case *router.Drain:
 		m.groups.retire(ctx)
 
@@ -200,6 +204,7 @@ func (m *manager) onTick(ctx actor.Context) {
 	m.groups.retryServers(ctx)
 	m.groups.raiseReplicas(ctx)
 	m.reporter.announce(ctx)
+	m.links.onTick(ctx)
 	m.actors.onTick(ctx)
 	if m.ticks%loadTicks == 0 {
 		m.reportLoad(ctx)

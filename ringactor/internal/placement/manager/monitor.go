@@ -139,6 +139,9 @@ func (n *nodeMonitor) nodeOf(member *membership.Member) *metadata.Node {
 	if registered.FeatureLevel >= featurelevel.Tracking && state.MinFeatureLevel() >= featurelevel.Tracking {
 		registered.TopicPatterns, registered.ActorTopics = declaredIn(member, TagTopics), declaredIn(member, TagPartitionActors)
 	}
+	if registered.FeatureLevel >= featurelevel.Racks && state.MinFeatureLevel() >= featurelevel.Racks {
+		registered.Rack = member.GetTags()[membership.TagRack]
+	}
 	kinds, known := n.kindsOf(member)
 	switch before := state.Node(member.GetNodeId()); {
 	case state.MinFeatureLevel() < metadata.LevelKinds:

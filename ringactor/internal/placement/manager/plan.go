@@ -168,7 +168,7 @@ func (c *controller) nodes(s metadata.State) []placement.Node {
 		case metadata.NodeLeft:
 			status = placement.Left
 		}
-		nodes = append(nodes, placement.Node{ID: n.NodeId, Zone: n.Zone, Weight: n.Weight, Status: status, Drain: n.Drain})
+		nodes = append(nodes, placement.Node{ID: n.NodeId, Zone: n.Zone, Rack: n.Rack, Weight: n.Weight, Status: status, Drain: n.Drain})
 	}
 	return nodes
 }

@@ -215,7 +215,7 @@ func (k *kindPlanner) balanceNodes(state metadata.State, all []placement.Node) (
 		if n.Status == placement.Alive && !n.Drain && n.Weight > 0 {
 			report := k.loads.reports[n.ID].ReportLoad
 			nodes = append(nodes, autoscale.Node{
-				ID: n.ID, Zone: n.Zone, Weight: n.Weight, Processors: cmp.Or(report.GetProcessors(), fewest, 1), Kinds: n.Kinds,
+				ID: n.ID, Zone: n.Zone, Rack: n.Rack, Weight: n.Weight, Processors: cmp.Or(report.GetProcessors(), fewest, 1), Kinds: n.Kinds,
 				ProcessorUse: report.GetProcessorUse(), FreeBytes: freeBytesIn(report, state),
 			})
 		}
@@ -260,8 +260,18 @@ func (k *kindPlanner) balancePartitions(state metadata.State) (partitions []auto
 				Kind: p.Kind, Index: p.Partition, Replicas: nodeIDs(p.Replicas), Leader: l.leader, Preferred: preferred[p.Partition], Home: kind.Home,
 				Bytes: l.GetBytes(), Busy: min(l.GetBusy(), 1000), Sustained: min(l.GetSustained(), 1000), HotKey: l.GetHotKey(), Hops: l.GetHops(), Turns: l.GetTurns(),
 				MaySplit: kind.AutoSplit && steady && state.CanSplit(p) == nil, Quiet: quiet && steady, LeaderZone: bindingZone(state, zone, p),
+				Racks: racksOf(state, p),
 			})
 		}
 	}
 	return partitions
+}
+
+func racksOf(state metadata.State, p *metadata.KindPartition) (racks []autoscale.Rack) {
+	for _, r := range p.Replicas {
+		if n := state.Node(r.NodeId); n.GetRack() != "" {
+			racks = append(racks, autoscale.Rack{Zone: n.Zone, Name: n.Rack})
+		}
+	}
+	return racks
 }

@@ -56,7 +56,7 @@ func (c *controller) preview(drain []uint64) proto.Message {
 	sets := replicaSets(state, nodes, countRunners(nodes))
 	kinds, errKinds := placement.PlanReplicas(sets, nodes, placement.Unlimited)
 	topics, errTopics := placement.PlanReplicas(topicReplicaSets(cluster), nodes, placement.Unlimited)
-	tracked, errTracked := placement.PlanReplicas(cluster.ReplicaSets(), nodes, placement.Unlimited)
+	tracked, errTracked := cluster.AllMoves()
 	if err := errors.Join(errKinds, errTopics, errTracked); err != nil {
 		return failed(partition.CodeUnavailable, "planning failed: %v", err)
 	}

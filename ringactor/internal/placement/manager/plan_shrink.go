@@ -48,7 +48,7 @@ func countReplicas(state metadata.State) map[uint64]int {
 }
 
 // leastUseful returns the replica to remove first. It prefers a replica that is down, then one that can't lead, then
-// one in the zone with the most replicas, and finally one on the node with the most replicas for its weight.
+// one in the zone and the rack with the most replicas, and finally one on the node with the most replicas for its weight.
 func (k *kindPlanner) leastUseful(state metadata.State, kind string, replicas []*metadata.KindReplica, loads map[uint64]int) *metadata.KindReplica {
 	rank := func(r *metadata.KindReplica) int {
 		n := state.Node(r.NodeId)
@@ -66,8 +66,16 @@ func (k *kindPlanner) leastUseful(state metadata.State, kind string, replicas []
 		}
 		return inZone
 	}
+	inRack := func(r *metadata.KindReplica) (count int) {
+		for _, other := range replicas {
+			if a, b := state.Node(r.NodeId), state.Node(other.NodeId); other == r || a.Rack != "" && a.Rack == b.Rack && a.Zone == b.Zone {
+				count++
+			}
+		}
+		return count
+	}
 	return slices.MaxFunc(replicas, func(a, b *metadata.KindReplica) int {
 		weightA, weightB := int(state.Node(a.NodeId).Weight), int(state.Node(b.NodeId).Weight)
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(loads[a.NodeId]*weightB, loads[b.NodeId]*weightA))
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(inRack(a), inRack(b)), cmp.Compare(loads[a.NodeId]*weightB, loads[b.NodeId]*weightA))
 	})
 }

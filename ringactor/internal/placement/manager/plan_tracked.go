@@ -6,13 +6,17 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// cluster returns the input for planning topics: the metadata s, and which of its nodes are up or slow.
+// cluster returns the input for planning topics: the metadata s, and which of its nodes are up, slow, cut off or failing.
 func (c *controller) cluster(s metadata.State) *topicelections.Cluster {
-	cluster := &topicelections.Cluster{State: s, Nodes: c.kinds.nodes(s), Presence: make(map[uint64]topicelections.Presence, s.NodeCount()), Slow: c.m.monitor.slow.ids}
+	cluster := &topicelections.Cluster{
+		State: s, Nodes: c.kinds.nodes(s), Presence: make(map[uint64]topicelections.Presence, s.NodeCount()),
+		Slow: c.m.monitor.slow.ids, Links: c.m.links.all, Troubles: c.tracked.Troubles(),
+	}
 	for n := range s.Nodes() {
 		cluster.Presence[n.NodeId] = c.m.exits.presence(n)
 	}
@@ -22,6 +26,9 @@ func (c *controller) cluster(s metadata.State) *topicelections.Cluster {
 // planTracked adds the commands that tracked topics need now. It doesn't check the feature level: a tracked topic
 // proves that the cluster has reached that level, and an older node that tries to join must not hold up elections.
 func (c *controller) planTracked(t *commandBatch) {
+	if ranking := unranked(t.state); ranking != nil {
+		c.try(t, ranking)
+	}
 	if recovery := c.recovery(t.state); recovery != nil {
 		c.m.log.Info("searching for the data of tracked topics", zap.Int("topics", len(recovery.Topics)))
 		t.commands = append(t.commands, consensus.Pack(recovery))
@@ -55,6 +62,20 @@ func (c *controller) planTracked(t *commandBatch) {
 		c.m.log.Log(level, "planned a step", zap.String("step", name), zap.String("topic", step.Topic), zap.Uint32("partition", step.Partition),
 			zap.Uint64("node", step.NodeId), zap.Uint64s("nodes", step.Nodes))
 	}
+}
+
+// unranked returns the command that switches tracked topics to the rules of featurelevel.BestCopies, or nil.
+func unranked(s metadata.State) *metadata.RankCopies {
+	var names []string
+	for t := range s.Topics() {
+		if t.Tracked && !t.RanksCopies && len(names) < maxBatch {
+			names = append(names, t.Name)
+		}
+	}
+	if names == nil || s.MinFeatureLevel() < featurelevel.BestCopies {
+		return nil
+	}
+	return &metadata.RankCopies{Topics: names}
 }
 
 // recovery returns the command that starts the search for the data of restored or adopted topics, as many as fit in one

@@ -48,6 +48,10 @@ func (m *manager) onRequest(ctx actor.Context, request any, peer *actors.PeerInf
 		if peer != nil {
 			m.onKinds(ctx, peer.NodeID, request)
 		}
+	case *ReportLinks:
+		if peer != nil {
+			m.links.onReport(peer.NodeID, request)
+		}
 	case *partition.GetPlan:
 		m.previewPlan(ctx, request, done)
 	case *partition.ListTopics:

@@ -147,7 +147,7 @@ func (a *topicActors) sync(ctx actor.Context) {
 			Declarations: m.cfg.Topics, ActorKinds: m.cfg.TopicKinds, Paused: m.groups.opened.paused.Load(), Sequence: &m.groups.opened.reports,
 		}))
 	}
-	ctx.Send(a.host, &topichost.Table{State: m.cache.state, Index: m.cache.index, Generation: self.GetGeneration()})
+	ctx.Send(a.host, &topichost.Table{State: m.cache.state, Index: m.cache.index, Generation: self.GetGeneration(), Contacts: m.links.own})
 }
 
 func (a *topicActors) onTerminated(who *actor.PID) {

@@ -3,7 +3,6 @@ package topicelections
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
@@ -32,6 +31,10 @@ type Cluster struct {
 	Presence map[uint64]Presence
 	// Slow lists the nodes that should only lead where no other node can.
 	Slow []uint64
+	// Links says which running nodes can't reach each other.
+	Links Links
+	// Troubles says which replicas and nodes keep failing. See [Planner.Troubles].
+	Troubles
 }
 
 func (c *Cluster) node(id uint64) placement.Node {
@@ -92,6 +95,10 @@ func (c *Cluster) Shrink(p *metadata.Partition, set placement.ReplicaSet) (kept 
 		best = prefer(best, func(id uint64) bool {
 			return !slices.ContainsFunc(kept, func(other uint64) bool { return c.node(other).Zone == c.node(id).Zone })
 		})
+		best = prefer(best, func(id uint64) bool {
+			n := c.node(id)
+			return n.Rack == "" || !slices.ContainsFunc(kept, func(other uint64) bool { return c.node(other).Zone == n.Zone && c.node(other).Rack == n.Rack })
+		})
 		best = prefer(best, func(id uint64) bool { return id == p.Leader })
 		kept = append(kept, best[int(p.Partition)%len(best)])
 	}
@@ -123,53 +130,4 @@ func prefer(nodes []uint64, wanted func(uint64) bool) []uint64 {
 		return some
 	}
 	return nodes
-}
-
-// resignTimeout is how long a leader may take to resign.
-const resignTimeout = 2 * time.Second
-
-// Waits measures for how long partitions have been waiting within their present leader epoch. A wait begins when
-// a plan first asks about it, and is forgotten by a plan that doesn't. The zero value is ready for use.
-type Waits struct {
-	now, next     time.Duration
-	before, since map[wait]time.Duration
-}
-
-type wait struct {
-	topic       string
-	partition   uint32
-	leaderEpoch uint64
-}
-
-// Begin starts a new plan. Waits that this plan doesn't ask about are forgotten.
-func (w *Waits) Begin(now time.Duration) {
-	w.now, w.next, w.before, w.since = now, 0, w.since, map[wait]time.Duration{}
-}
-
-// Next returns the earliest deadline that the last plan was waiting for, or 0.
-func (w *Waits) Next() time.Duration { return w.next }
-
-// IsDue reports whether a deadline that the last plan was waiting for has passed.
-func (w *Waits) IsDue(now time.Duration) bool { return w.next != 0 && now >= w.next }
-
-func (w *Waits) reached(at time.Duration) bool {
-	if at > w.now && (w.next == 0 || at < w.next) {
-		w.next = at
-	}
-	return at <= w.now
-}
-
-func (w *Waits) lasted(p *metadata.Partition, d time.Duration) bool {
-	key := wait{p.Topic, p.Partition, p.LeaderEpoch}
-	since, ok := w.before[key]
-	if !ok {
-		since = w.now
-	}
-	w.since[key] = since
-	return w.reached(since + d)
-}
-
-// HandedOver reports whether the leader of a partition has resigned, or has had its time to do so.
-func (w *Waits) HandedOver(p *metadata.Partition) bool {
-	return p.Handover != nil && (p.Handover.Resigned || w.lasted(p, resignTimeout))
 }

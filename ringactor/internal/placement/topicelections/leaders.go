@@ -47,7 +47,7 @@ func (r *round) chooseLeaders() (map[*part]placement.Move, error) {
 }
 
 func (r *round) favourites(p *part) []uint64 {
-	candidates := p.electable
+	candidates := r.writers(p, p.electable)
 	switch {
 	case p.Unused && p.leaderZone == "": // keep the spread of leaders from the topic's creation
 		candidates = prefer(candidates, func(node uint64) bool { return node == p.Replicas[0] })
@@ -56,7 +56,13 @@ func (r *round) favourites(p *part) []uint64 {
 			return !slices.Contains(p.Failing, node) && (node == p.Leader && !p.vacant || slices.Contains(p.Move.Target, node))
 		})
 	}
-	return r.PreferZone(r.zoneFor(p), r.Favourites(p.Partition, candidates))
+	return r.rank(p, candidates, r.zoneFor(p))
+}
+
+// rank returns the best of the candidates for leading a partition. Who can write at all comes first, then who is healthy
+// and what an operator has asked for. The solver balances among the rest.
+func (r *round) rank(p *part, candidates []uint64, zone string) []uint64 {
+	return r.PreferZone(zone, r.bestConnected(p, r.Favourites(p.Partition, r.writers(p, candidates))))
 }
 
 // fill finds a leader for a partition that has none.
@@ -64,44 +70,38 @@ func (r *round) fill(p *part, choice uint64) {
 	if slices.Contains(p.electable, p.Handover.GetTo()) {
 		choice = p.Handover.To
 	}
-	patience := r.FailoverGrace
 	switch {
 	case r.State.HasRecovered(p.Partition):
-		if r.waits.reached(r.changedAt+joinTime) || r.waits.lasted(p.Partition, r.ReplacementDelay) {
+		if r.waits.reached(r.changedAt+joinTime) || r.waits.lasted(p.Partition, outage, r.ReplacementDelay) {
 			r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_FINISH_RECOVERY})
 		}
-		return
 	case p.Recovery != nil:
-		patience = r.ReplacementDelay // after a restore, operators start the nodes by hand
+		r.acceptLoss(p)
 	case p.Unused && !r.canBegin(p):
-		return
 	case choice != 0:
 		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_ELECT, NodeId: choice, Nodes: r.absentees(p, choice)})
-		return
+	case p.topic.RanksCopies && p.Search == nil:
+		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_SEARCH})
 	case p.Leader != 0:
 		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_ELECT})
-		return
-	}
-	if !p.topic.UncleanElection || !r.waits.lasted(p.Partition, patience) {
-		return
-	}
-	// Don't accept a loss of data if the best replica is in sync or was already chosen: it may just be slow to open.
-	best := r.State.BestLeft(p.Partition, r.IsUp)
-	if chosen := p.Source.GetNodeId() == best && p.Source.GetId() == 0; best != 0 && !chosen && !slices.Contains(p.Isr, best) {
-		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_ACCEPT_LOSS, NodeId: best})
+	default:
+		r.acceptLoss(p)
 	}
 }
 
 // canBegin reports whether a new partition is ready for its first leader.
 func (r *round) canBegin(p *part) bool {
-	opening := slices.ContainsFunc(p.Replicas, func(node uint64) bool { return r.IsUp(node) && !slices.Contains(p.electable, node) })
-	return len(p.electable) >= int(p.topic.MinIsr) && (!opening || r.waits.lasted(p.Partition, firstElectionDelay))
+	isOpening := func(node uint64) bool { return r.IsUp(node) && !slices.Contains(p.electable, node) }
+	return len(p.electable) >= int(p.topic.MinIsr) && (!slices.ContainsFunc(p.Replicas, isOpening) || r.waits.lasted(p.Partition, opening, firstElectionDelay))
 }
 
-// absentees returns the members to remove from the in-sync set because they can't take writes. At least MinIsr members stay.
+// absentees returns the members to remove from the in-sync set because they can't take writes, or are unconfirmed. At
+// least MinIsr members stay.
 func (r *round) absentees(p *part, leader uint64) []uint64 {
 	spare := len(p.Isr) - int(p.topic.MinIsr)
-	if spare <= 0 || len(p.electable) == len(p.Isr) {
+	if !slices.Contains(p.Isr, leader) {
+		spare++
+	} else if len(p.electable) == len(p.Isr) {
 		return nil
 	}
 	absent := filter(p.Isr, func(node uint64) bool {
@@ -109,7 +109,7 @@ func (r *round) absentees(p *part, leader uint64) []uint64 {
 	})
 	// Replicas whose nodes are up are likely to return first, so they are removed last.
 	slices.SortStableFunc(absent, func(a, b uint64) int { return int(r.Presence[a]) - int(r.Presence[b]) })
-	return absent[:min(spare, len(absent))]
+	return absent[:max(0, min(spare, len(absent)))]
 }
 
 // maintain plans the next step of a partition that has a leader: it shrinks the in-sync set, asks a stopping leader to

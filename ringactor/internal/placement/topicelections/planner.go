@@ -32,22 +32,27 @@ type Settings struct {
 }
 
 // Planner plans the elections and moves of tracked topics for one controller. Between plans it remembers only its last
-// input, and how long partitions have waited. The zero value is ready for use.
+// input, how long partitions have waited, and which replicas it has given up. The zero value is ready for use.
 type Planner struct {
 	Waits
 	last     Cluster
 	settings Settings
 	// idle means that the last plan had no steps.
 	idle bool
-	// changedAt is when the presence of a node last changed.
+	// changedAt is when the presence of a node or a link last changed.
 	changedAt time.Duration
+	repairs   repairs
+	troubles  Troubles
 }
+
+// Troubles returns what the last plan has found, for placing new partitions and for previews.
+func (pl *Planner) Troubles() Troubles { return pl.troubles }
 
 // Plan returns the next steps, at most one for each partition. Errors wrap placement.ErrInput; the steps are valid even then.
 func (pl *Planner) Plan(c Cluster, settings Settings, now time.Duration) ([]*metadata.PartitionStep, error) {
 	sameStatus := func(a, b placement.Node) bool { return a.Status == b.Status }
 	switch {
-	case !maps.Equal(c.Presence, pl.last.Presence):
+	case !maps.Equal(c.Presence, pl.last.Presence), !c.Links.Equal(pl.last.Links):
 		pl.changedAt = now
 	case !slices.Equal(c.Slow, pl.last.Slow):
 	case pl.idle && !pl.IsDue(now) && settings == pl.settings && c.State.SameTopics(pl.last.State) && slices.EqualFunc(c.Nodes, pl.last.Nodes, sameStatus):
@@ -61,9 +66,9 @@ func (pl *Planner) Plan(c Cluster, settings Settings, now time.Duration) ([]*met
 			n.Status = placement.Unreachable
 		}
 	}
-	r := &round{Cluster: c, Settings: settings, waits: &pl.Waits, changedAt: pl.changedAt, first: map[string]int{}}
+	r := &round{Cluster: c, Settings: settings, waits: &pl.Waits, changedAt: pl.changedAt, repairs: &pl.repairs, first: map[string]int{}}
 	err := r.plan()
-	pl.idle = len(r.steps) == 0
+	pl.idle, pl.troubles = len(r.steps) == 0, r.Troubles
 	return r.steps, err
 }
 
@@ -73,6 +78,7 @@ type round struct {
 	Settings
 	waits     *Waits
 	changedAt time.Duration
+	repairs   *repairs
 
 	parts []part
 	// first is, by topic, the index in parts of its first partition.
@@ -86,7 +92,8 @@ type part struct {
 	topic *metadata.Topic
 	// leaderZone is the zone that is preferred for the leader, or "".
 	leaderZone string
-	// electable lists the members of the in-sync set whose nodes are up and whose replicas have opened their data.
+	// electable lists the confirmed members of the in-sync set whose nodes are up and whose replicas have opened their
+	// data. If an offline partition has none, it lists the best copies, once enough replicas have told their ends.
 	electable []uint64
 	// vacant means that the partition needs an election.
 	vacant bool
@@ -104,6 +111,17 @@ func (r *round) add(p *part, step *metadata.PartitionStep) {
 	p.planned, r.steps, r.bytes = true, append(r.steps, step), r.bytes+step.SizeVT()
 }
 
+func (r *round) examine(t *metadata.Topic, record *metadata.Partition, zone string) part {
+	p := part{Partition: record, topic: t, leaderZone: zone, vacant: !r.LeaderRuns(record) || r.waits.HandedOver(record)}
+	p.electable = filter(p.Isr, func(node uint64) bool {
+		return r.IsUp(node) && r.State.IsOpen(p.CopyOn(node)) && !slices.Contains(p.Unconfirmed, node)
+	})
+	if len(p.electable) == 0 && p.Leader == 0 && len(p.Unconfirmed) > 0 {
+		p.electable = r.bestCopies(&p)
+	}
+	return p
+}
+
 // plan adds this round's steps, the most urgent first: elections, upkeep of led partitions, handovers, and then new moves.
 func (r *round) plan() error {
 	for t := range r.State.Topics() {
@@ -113,10 +131,10 @@ func (r *round) plan() error {
 		r.first[t.Name], r.parts = len(r.parts), slices.Grow(r.parts, int(t.Partitions))
 		zone := LeaderZone(r.State, leaderzone.Topic(t.Name))
 		for p := range r.State.PartitionsOf(t.Name) {
-			electable := filter(p.Isr, func(node uint64) bool { return r.IsUp(node) && r.State.IsOpen(p.CopyOn(node)) })
-			r.parts = append(r.parts, part{Partition: p, topic: t, leaderZone: zone, electable: electable, vacant: !r.LeaderRuns(p) || r.waits.HandedOver(p)})
+			r.parts = append(r.parts, r.examine(t, p, zone))
 		}
 	}
+	r.findTroubles()
 	if len(r.parts) == 0 {
 		return nil
 	}

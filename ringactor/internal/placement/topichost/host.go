@@ -7,6 +7,7 @@ package topichost
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,26 @@ type Table struct {
 	Index uint64
 	// Generation identifies the node's process.
 	Generation uint64
+	Contacts
+}
+
+// Contacts says whom this node can't reach.
+type Contacts struct {
+	// Unreachable lists the nodes that run, but to which this node has no connection. Gone lists those that don't run either.
+	Unreachable, Gone []uint64
+	// OutOfTouch means that the node hears nothing from a majority of the metadata, so its State may be outdated.
+	OutOfTouch bool
+}
+
+// Equal reports whether nothing has changed.
+func (c Contacts) Equal(other Contacts) bool {
+	return c.OutOfTouch == other.OutOfTouch && slices.Equal(c.Unreachable, other.Unreachable) && slices.Equal(c.Gone, other.Gone)
+}
+
+// isolates reports whether the leader of a partition may have been replaced without its knowledge. It can't
+// acknowledge anything either, because it needs the metadata to go on without the missing replica.
+func (c Contacts) isolates(p *metadata.Partition) bool {
+	return c.OutOfTouch && slices.ContainsFunc(p.Isr, func(node uint64) bool { return slices.Contains(c.Unreachable, node) || slices.Contains(c.Gone, node) })
 }
 
 // Props returns the props of a host.
@@ -94,7 +115,7 @@ func (h *host) Receive(ctx actor.Context) {
 		h.replicas.inventory.stop()
 		h.findings.publish(ctx, &pass{})
 	case *Table:
-		if h.table != nil && (m.Index < h.table.Index || m.Generation == h.table.Generation && m.State.SameTopics(h.table.State)) {
+		if h.table != nil && (m.Index < h.table.Index || m.Generation == h.table.Generation && m.State.SameTopics(h.table.State) && m.Equal(h.table.Contacts)) {
 			return
 		}
 		h.table = m

@@ -22,6 +22,8 @@ type view struct {
 	// the actor neither leads nor follows.
 	counts bool
 	drop   bool
+	// isolated is the value for [topic.Changed].
+	isolated bool
 }
 
 // nodeList contains the registered nodes in the order of their ids.
@@ -55,6 +57,12 @@ type statement struct {
 	inSync         []topic.Peer
 	partitionEpoch uint64
 	progress       []progress
+	// lagging lists the members of the in-sync set that lag, but that the minimum needs.
+	lagging []uint64
+}
+
+func (st *statement) logEnd() *metadata.LogEnd {
+	return &metadata.LogEnd{Epoch: st.end.Epoch, Offset: st.end.Offset}
 }
 
 // news is the message that carries a replica actor's latest statement to the host.
@@ -64,8 +72,8 @@ type news struct {
 	statement
 }
 
-// report adds reports for the leader's in-sync set, its resignation and its followers' progress, where the metadata
-// lacks them.
+// report adds reports for the leader's in-sync set, its resignation, its troubles and its followers' progress, where the
+// metadata lacks them.
 func (st *statement) report(s *pass, t *metadata.Topic, p *metadata.Partition) {
 	if st.leaderEpoch != p.LeaderEpoch {
 		return
@@ -76,6 +84,10 @@ func (st *statement) report(s *pass, t *metadata.Topic, p *metadata.Partition) {
 	if st.resigned && !p.Handover.GetResigned() {
 		s.report(t, p, &metadata.ReplicaReport{Type: metadata.ReplicaReport_RESIGNED})
 	}
+	lagging, unreachable := among(p.Isr, st.lagging), among(p.Replicas, s.Unreachable)
+	if t.RanksCopies && !(sameNodes(lagging, p.Lagging) && sameNodes(unreachable, p.Unreachable)) {
+		s.report(t, p, &metadata.ReplicaReport{Type: metadata.ReplicaReport_TROUBLE, Lagging: lagging, Unreachable: unreachable})
+	}
 	for _, f := range st.progress {
 		c := p.CopyOn(f.Node)
 		if f.shown != nil && peerOf(c) == f.Peer && !slices.Contains(p.Isr, f.Node) && c.GetProgress().GetAtMs() != f.shown.AtMs {
@@ -83,6 +95,18 @@ func (st *statement) report(s *pass, t *metadata.Topic, p *metadata.Partition) {
 		}
 	}
 }
+
+// among returns the nodes that are in both lists.
+func among(nodes, others []uint64) (both []uint64) {
+	for _, node := range nodes {
+		if slices.Contains(others, node) {
+			both = append(both, node)
+		}
+	}
+	return both
+}
+
+func sameNodes(a, b []uint64) bool { return len(a) == len(b) && len(among(a, b)) == len(a) }
 
 func copyIDs(peers ...topic.Peer) (ids []*metadata.CopyID) {
 	for _, p := range peers {
@@ -116,13 +140,20 @@ func (l *link) offer(ctx actor.Context, to *actor.PID, v view) {
 	}
 }
 
+// offerAgain makes the actor take its present view once more, unless a newer view is already waiting.
+func (l *link) offerAgain() {
+	if l.next.CompareAndSwap(nil, new(l.view)) {
+		l.sys.Root.Send(l.sys.NewLocalPID(l.key.PID("").Id), &actors.Deferred{Take: l.take})
+	}
+}
+
 // take adopts the latest view of the metadata. It returns the resulting message for the actor, such as topic.Lead, or nil.
 func (l *link) take() any {
 	v := *l.next.Swap(nil)
 	p, before := v.partition, l.epoch
 	l.view, l.peers, l.epoch = v, nil, 0
 	for _, c := range p.GetCopies() {
-		if c.NodeId != l.host.Node {
+		if c.NodeId != l.host.Node && !c.Held {
 			l.peers = append(l.peers, peerOf(c))
 		}
 	}
@@ -157,6 +188,9 @@ func (l *link) lead() any {
 		l.Resigned()
 		return &topic.Wait{}
 	}
+	if l.view.isolated { // only Changed can say so
+		l.offerAgain()
+	}
 	return &topic.Lead{Epoch: l.epoch}
 }
 
@@ -169,15 +203,16 @@ func (l *link) goOn() any {
 			return &topic.Resign{}
 		}
 	}
-	return &topic.Changed{}
+	return &topic.Changed{Isolated: l.view.isolated}
 }
 
 func (l *link) say() { l.sys.Root.Send(l.owner, &news{from: l, statement: l.said}) }
 
 func (l *link) propose() {
-	inSync, epoch := l.term.proposal(), l.view.partition.PartitionEpoch
-	if !slices.Equal(inSync, l.said.inSync) || inSync != nil && epoch != l.said.partitionEpoch {
-		l.said.inSync, l.said.partitionEpoch = inSync, epoch
+	inSync, lagging := l.term.proposal()
+	epoch := l.view.partition.PartitionEpoch
+	if !slices.Equal(inSync, l.said.inSync) || inSync != nil && epoch != l.said.partitionEpoch || !slices.Equal(lagging, l.said.lagging) {
+		l.said.inSync, l.said.partitionEpoch, l.said.lagging = inSync, epoch, lagging
 		l.say()
 	}
 }
@@ -230,7 +265,7 @@ func (l *link) Required() ([]topic.Peer, bool) {
 	if l.term == nil {
 		return nil, false
 	}
-	return slices.Clip(l.term.required), len(l.view.partition.Isr) >= int(l.view.topic.MinIsr)
+	return slices.Clip(l.term.required), l.term.mayAcknowledge()
 }
 
 func (l *link) CaughtUp(follower topic.Peer) error { return l.judge(follower, (*term).caughtUp) }

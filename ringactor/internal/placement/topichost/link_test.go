@@ -31,6 +31,10 @@ func leading(t *testing.T, isr ...uint64) (*link, *topic.Watermark) {
 }
 
 func (l *link) show(partitionEpoch uint64, isr ...uint64) {
+	l.showWith(func(*metadata.Partition) {}, partitionEpoch, isr...)
+}
+
+func (l *link) showWith(change func(*metadata.Partition), partitionEpoch uint64, isr ...uint64) {
 	v := view{
 		topic: &metadata.Topic{MinIsr: 2}, nodes: &nodeList{}, counts: true,
 		partition: &metadata.Partition{Leader: 1, LeaderEpoch: testEpoch, PartitionEpoch: partitionEpoch, Isr: isr},
@@ -39,6 +43,7 @@ func (l *link) show(partitionEpoch uint64, isr ...uint64) {
 		*v.nodes = append(*v.nodes, &metadata.Node{NodeId: id, Generation: 1, State: metadata.NodeAlive})
 		v.partition.Copies = append(v.partition.Copies, &metadata.Copy{NodeId: id, Id: uint64(peer(id).ID), Generation: 1})
 	}
+	change(v.partition)
 	l.next.Store(&v)
 	l.take()
 }
@@ -116,4 +121,34 @@ func TestDistantFollowerJoinsUnderSteadyLoadAndLeavesWhenItStops(t *testing.T) {
 	expectPeers(t, "proposed after a short pause", l.said.inSync)
 	run(testLag, false)
 	expectPeers(t, "proposed after a long pause", l.said.inSync, 1, 2)
+}
+
+func TestReopenedFollowerMustSayAgainWhatItHas(t *testing.T) {
+	l, w := leading(t, 1, 2)
+	w.Synced(peer(1), at(50))
+	w.Synced(peer(2), at(50))
+	w.Advance(0)
+	l.showWith(func(p *metadata.Partition) { p.Unconfirmed, p.Copies[1].Sequence = []uint64{2}, 1 }, 11, 1, 2)
+	w.Advance(0)
+	w.Synced(peer(2), at(45))
+	w.Advance(0)
+	expectPeers(t, "proposed with a shorter log", l.said.inSync)
+	if _, ok := l.Required(); ok {
+		t.Error("writes may be acknowledged without a member of the in-sync set")
+	}
+	w.Synced(peer(2), at(50))
+	w.Advance(0)
+	expectPeers(t, "proposed once it has caught up", l.said.inSync, 1, 2)
+}
+
+func TestWatermarkForgetsWhatAClosedFollowerHasSaid(t *testing.T) {
+	l, w := leading(t, 1, 2)
+	l.showWith(func(p *metadata.Partition) { p.Copies[2].Closed = true }, 11, 1, 2)
+	for node := uint64(1); node <= 3; node++ {
+		w.Synced(peer(node), at(50))
+	}
+	w.Advance(0)
+	l.show(12, 1, 2)
+	w.Advance(0)
+	expectPeers(t, "proposed from what its previous actor said", l.said.inSync)
 }

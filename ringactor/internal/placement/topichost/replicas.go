@@ -58,6 +58,8 @@ type replica struct {
 	key topic.Key
 	// stored means that the app may have data for this replica.
 	stored bool
+	// spared means that the data should have been dropped, but has turned out to be newer than a recovery knew.
+	spared bool
 	// knownIn is the number of the last pass in which the metadata told this node to keep, drop or look for the replica.
 	knownIn uint64
 	phase   phase
@@ -163,18 +165,19 @@ func (r *replicas) tendPartition(ctx actor.Context, s *pass, t *metadata.Topic, 
 	own.knownIn = r.passes
 	recorded := p.CopyOn(s.self)
 	status := func(typ metadata.ReplicaReport_Type) *metadata.ReplicaReport {
-		report := &metadata.ReplicaReport{Type: typ, Sequence: own.sequence, Id: uint64(own.said.id)}
-		report.End = &metadata.LogEnd{Epoch: own.said.end.Epoch, Offset: own.said.end.Offset}
+		report := &metadata.ReplicaReport{Type: typ, Sequence: own.sequence, Id: uint64(own.said.id), End: own.said.logEnd()}
 		if p.Recovery != nil {
 			report.StoredPartitions = r.storedPartitions[own.key.TopicID]
 		}
 		return report
 	}
 	s.reportFailing(t, p, own.failures.isFailing(s, own.key))
+	mustDrop := slices.Contains(p.Dropping, s.self)
+	own.spared = own.spared && mustDrop
 	switch {
-	case slices.Contains(p.Dropping, s.self) && own.stored:
-		r.drop(ctx, s, own)
-	case slices.Contains(p.Dropping, s.self):
+	case mustDrop && own.stored && !own.spared:
+		r.dropUnlessNewer(ctx, s, t, p, own)
+	case mustDrop:
 		s.report(t, p, &metadata.ReplicaReport{Type: metadata.ReplicaReport_DROPPED})
 	case p.Recovery != nil && !own.stored:
 		if recorded != nil || !slices.Contains(p.Recovery.Answered, s.self) {
@@ -184,19 +187,45 @@ func (r *replicas) tendPartition(ctx actor.Context, s *pass, t *metadata.Topic, 
 		counts := recorded.GetGeneration() == s.Generation && recorded.GetSequence() == own.sequence
 		if !counts {
 			s.report(t, p, status(metadata.ReplicaReport_OPENED))
+		} else if owesEnd(p, recorded) {
+			r.stop(ctx, own) // an actor tells its end only when it opens
+			return
 		}
-		own.tell(ctx, view{topic: t, partition: p, nodes: r.nodes, counts: counts})
+		own.tell(ctx, view{topic: t, partition: p, nodes: r.nodes, counts: counts && !recorded.Held, isolated: p.Leader == s.self && s.isolates(p)})
 		own.said.report(s, t, p)
 	default:
 		if recorded.GetGeneration() == s.Generation && !recorded.GetClosed() {
 			s.report(t, p, status(metadata.ReplicaReport_CLOSED))
 		}
-		if r.start(ctx, s, own); own.phase == idle && own.pid != nil {
-			own.stored = true
-			r.enter(own, opening)
-			id := r.sys.Env().NewID()
-			ctx.Send(own.pid, &topic.Open{NewID: topic.ID(binary.LittleEndian.Uint64(id[:]) | 1)})
-		}
+		r.open(ctx, s, own)
+	}
+}
+
+// owesEnd reports whether a search wants to know where a copy ends. A confirmed member of the in-sync set is elected without that.
+func owesEnd(p *metadata.Partition, c *metadata.Copy) bool {
+	return p.Search != nil && c.End == nil && (slices.Contains(p.Unconfirmed, c.NodeId) || !slices.Contains(p.Isr, c.NodeId))
+}
+
+func (r *replicas) open(ctx actor.Context, s *pass, own *replica) {
+	if r.start(ctx, s, own); own.phase == idle && own.pid != nil {
+		own.stored = true
+		r.enter(own, opening)
+		id := r.sys.Env().NewID()
+		ctx.Send(own.pid, &topic.Open{NewID: topic.ID(binary.LittleEndian.Uint64(id[:]) | 1)})
+	}
+}
+
+// dropUnlessNewer deletes the data of a former replica. After a restore, a move may have come to a node with a copy that
+// the metadata never knew, and have left again. So the data of a restored topic is opened first, to see where it ends.
+func (r *replicas) dropUnlessNewer(ctx actor.Context, s *pass, t *metadata.Topic, p *metadata.Partition, own *replica) {
+	switch {
+	case t.RestoredFloor != 0 && own.phase == idle:
+		r.open(ctx, s, own)
+	case own.phase == open && t.IsBeyondRecovery(p, own.said.logEnd()):
+		own.spared = true
+		r.stop(ctx, own)
+	default:
+		r.drop(ctx, s, own)
 	}
 }
 

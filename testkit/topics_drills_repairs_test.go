@@ -1,0 +1,208 @@
+package testkit_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/testkit"
+)
+
+// These drills are about partitions that can't write, and have to mend themselves.
+
+// cut breaks the link between two nodes, in one direction or in both.
+func (d drill) cut(a, b uint64) {
+	d.now(func() {
+		directions := 1 + d.rand.IntN(3)
+		if directions&1 != 0 {
+			d.w.Net().Cut(int(a), int(b))
+		}
+		if directions&2 != 0 {
+			d.w.Net().Cut(int(b), int(a))
+		}
+	})
+}
+
+// randomTrouble cuts links between the replicas, and breaks their disks.
+func (d drill) randomTrouble() {
+	d.mustWrite(1)
+	roles := d.roles()
+	broken := map[uint64]bool{}
+	breakDisk := func(id uint64) {
+		broken[id] = true
+		d.disk(id).SetModel([]testkit.AppDiskModel{{Stalled: true}, {Err: 1}}[d.rand.IntN(2)])
+	}
+	switch d.rand.IntN(6) {
+	case 0, 1:
+		d.cut(roles[0], roles[1])
+		d.cut(roles[0], roles[2])
+	case 2:
+		d.cut(roles[0], roles[1])
+		breakDisk(roles[2])
+	case 3:
+		breakDisk(roles[1])
+		breakDisk(roles[2])
+	case 4:
+		breakDisk(roles[0])
+	default:
+		d.cut(roles[0], roles[1])
+		d.cut(roles[d.rand.IntN(2)], roles[2])
+	}
+	d.endure(roles, broken)
+}
+
+// endure checks a partition whose links and disks stay broken. If the minimum of its replicas have working disks, and
+// reach each other and the metadata, it writes within 30 s. Either way, its leadership comes to rest.
+func (d drill) endure(roles []uint64, broken map[uint64]bool) {
+	wrote := d.write(1, 30*time.Second)
+	able := nodesWhere(roles, func(id uint64) bool { return !broken[id] && id != d.cannotLead && d.reachesMetadata(id) })
+	couldWrite := slices.ContainsFunc(able, func(a uint64) bool {
+		return len(nodesWhere(able, func(b uint64) bool { return a == b || d.w.Net().Connected(int(a), int(b)) })) >= int(d.minimum[d.key.TopicID])
+	})
+	d.expect("topics: a partition that can write does so within 30 s", wrote || !couldWrite)
+	d.w.Sometimes("a leader gives way", wrote && d.p().Leader != roles[0] && !broken[roles[0]])
+
+	leader, elections := d.p().Leader, 0
+	for until := d.w.Now() + 40*time.Second; d.w.Now() < until && d.ctx.Err() == nil; d.sleep(time.Second) {
+		if wrote = d.write(1, time.Second); d.p().Leader != leader {
+			leader, elections = d.p().Leader, elections+1
+		}
+	}
+	d.expect("topics: leaderships come to rest", elections <= 3 || d.cannotLead != 0)
+	if leader == roles[0] && !wrote && !broken[leader] && slices.Contains(able, leader) && elections == 0 {
+		_, err := d.consume(d.ctx, d.node(leader).Running(), d.key, d.end(d.key)-1)
+		d.w.Require("topics: reads go on while nobody can write", err == nil, "%v: %v", err, d.p())
+		d.expect("topics: a partition that can't write says so", d.describe().State == topic.BelowMinimum)
+	}
+	d.mend()
+}
+
+// isolation cuts the leader's node off from all others. Its actor and its descriptions must say so.
+func (d drill) isolation() {
+	d.mustWrite(1)
+	leader := d.p().Leader
+	n := d.node(leader).Running()
+	clear(d.isolated)
+	d.now(func() { d.w.Net().Isolate(int(leader)) })
+	d.sleep(20 * time.Second)
+	if !d.reachesMetadata(leader) { // it may be the only voter
+		t, err := n.Topics().Stale().Describe(d.ctx, d.key.Topic)
+		d.w.Require("topics: a description says that it may be stale", t.MayBeStale, "%+v, %v", t, err)
+		if t.Partitions[d.key.Partition].Leader == leader {
+			d.expect("topics: an isolated leader is told", d.isolated[leader])
+			_, err = d.consume(d.ctx, n, d.key, d.end(d.key))
+			d.w.Require("topics: an isolated leader sends its readers away", errors.Is(err, partition.ErrNoLeader), "%v", err)
+		}
+	}
+	d.mend()
+	d.retry(d.ctx, "topics: a description is current again", func(*node.Node) error {
+		if t, err := n.Topics().Stale().Describe(d.ctx, d.key.Topic); err != nil || t.MayBeStale {
+			return errors.Join(errors.New("it may still be stale"), err)
+		}
+		return nil
+	})
+}
+
+// keepWriting writes to all partitions of the topic for a while.
+func (d drill) keepWriting(duration time.Duration) {
+	for until := d.w.Now() + duration; d.w.Now() < until && d.ctx.Err() == nil; d.sleep(3 * time.Second) {
+		for p := range d.w.View().Table().PartitionsOf(d.key.Topic) {
+			other := d
+			other.key.Partition = p.Partition
+			other.write(1, time.Second)
+		}
+	}
+}
+
+// fullDisk fills the disk of a node. Its replicas must be replaced, and a new topic must avoid it.
+func (d drill) fullDisk(victim uint64, newPartitions int) {
+	d.disk(victim).full = func(string) bool { return true }
+	d.keepWriting(10 * time.Second)
+	const name = "fresh"
+	d.operate("a topic can be created", func(c *topic.Client) error {
+		if err := c.Create(d.ctx, name, topic.Config{Partitions: newPartitions, ReplicationFactor: 3}); !errors.Is(err, partition.ErrAlreadyExists) {
+			return err
+		}
+		return nil
+	})
+	for p := range d.w.View().Table().PartitionsOf(name) {
+		d.w.Require("topics: a new topic avoids a failing disk", !slices.Contains(p.Replicas, victim), "%v", p)
+	}
+	d.keepWriting(max(d.replacementDelay, 15*time.Second) + 20*time.Second)
+	for p := range d.w.View().Table().PartitionsOf(d.key.Topic) {
+		d.w.Require("topics: a broken replica is replaced", len(p.Isr) >= 3 && !slices.Contains(p.Target(), victim), "%v", p)
+	}
+	d.w.Count("broken replica replaced")
+	d.operate("a topic can be deleted", func(c *topic.Client) error {
+		if err := c.Delete(d.ctx, name); !errors.Is(err, partition.ErrNotFound) {
+			return err
+		}
+		return nil
+	})
+	d.mend()
+}
+
+// poison makes the partition fail on every node but the leader's. It must not wander, nor lose its old copies.
+func (d drill) poison() {
+	roles := d.roles()
+	d.operate("a leader can be chosen", func(c *topic.Client) error {
+		return c.Elect(d.ctx, d.key.Topic, d.key.Partition, topic.Election{Node: roles[0]})
+	})
+	for _, id := range d.allNodes() {
+		d.disk(id).full = func(name string) bool { return id != roles[0] && strings.HasSuffix(name, logName(d.key)) }
+	}
+	target, moves := d.p().Target(), 0
+	for until := d.w.Now() + 6*max(d.replacementDelay, 15*time.Second); d.w.Now() < until && d.ctx.Err() == nil; d.sleep(3 * time.Second) {
+		if d.write(1, time.Second); !slices.Equal(d.p().Target(), target) {
+			target, moves = d.p().Target(), moves+1
+		}
+		d.expect("topics: an old copy stays until its successor is in sync", len(nodesWhere(roles, func(id uint64) bool { return slices.Contains(d.p().Replicas, id) })) == len(roles))
+	}
+	d.expect("topics: a partition that fails everywhere doesn't wander", moves <= 3)
+	d.mend()
+}
+
+// handOver moves the leadership while slow writes are open. Each leader must get the time to finish them.
+func (d drill) handOver() {
+	for _, id := range d.p().Replicas {
+		d.disk(id).SetModel(testkit.AppDiskModel{Latency: testkit.Dist{Min: 40 * time.Millisecond}})
+	}
+	writes := true
+	for range 2 {
+		d.w.Go("write", func(context.Context) {
+			for writes && d.write(1, 10*time.Second) {
+			}
+		})
+	}
+	d.sleep(3 * time.Second) // the faults before have passed
+	d.calm = true
+	for _, next := range d.roles()[1:] {
+		d.operate("a leader can be chosen", func(c *topic.Client) error {
+			if slices.Contains(d.p().Failing, next) || !slices.Contains(d.p().Replicas, next) {
+				return nil
+			}
+			return c.Elect(d.ctx, d.key.Topic, d.key.Partition, topic.Election{Node: next})
+		})
+		d.expect("topics: the chosen leader leads", d.within(10*time.Second, func() bool { return d.p().Leader == next || d.p().PreferredLeader != next }))
+		d.sleep(time.Second)
+	}
+	writes, d.calm = false, false
+	d.mend()
+}
+
+// plannedMoves returns the moves that "partitions plan" would list.
+func (d drill) plannedMoves() []*partition.ReplicaMove {
+	var plan *partition.Plan
+	d.retry(d.ctx, "topics: there is a plan", func(n *node.Node) (err error) {
+		plan, err = partition.Reply[*partition.Plan](live.Ask(d.ctx, n.System(), n.System().NewLocalPID(actors.NameRing), &partition.GetPlan{}))
+		return err
+	})
+	return plan.GetMoves()
+}
