@@ -123,4 +123,6 @@ const (
 	Links = 7
 	// Racks adds the racks of nodes to the metadata.
 	Racks = 7
+	// BalancePauses makes the controller obey an operator's pause of the moves for balance.
+	BalancePauses = 7
 )

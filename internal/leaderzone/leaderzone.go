@@ -12,6 +12,10 @@ import (
 // Prefix begins the key of every preference. The keys are a stored format.
 const Prefix = "cluster$leader-zone/"
 
+// PauseKey exists while an operator has paused the moves of replicas for balance. It is no preference, but shares
+// their prefix, because the controller plans again whenever such a key changes.
+const PauseKey = Prefix + "balance-paused"
+
 // The scopes of preferences, as they appear in keys.
 const (
 	ScopeCluster = "cluster"

@@ -1,0 +1,14 @@
+package topicelections
+
+import (
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// BalancePaused reports whether an operator has paused the moves of replicas that only improve their spread. Repairs,
+// drains and changes of leaders go on. The pause doesn't count while the cluster has an older node, which would
+// ignore it as the controller. [metadata.State.SameLeaderZones] notices when its key changes.
+func BalancePaused(s metadata.State) bool {
+	return s.Config(leaderzone.PauseKey) != nil && s.MinFeatureLevel() >= featurelevel.BalancePauses
+}
