@@ -1,4 +1,4 @@
-//go:build linux || darwin
+//go:build linux || darwin || freebsd
 
 package filesystem
 
@@ -13,14 +13,19 @@ func Free(f *os.File) (int64, bool) {
 	if err := syscall.Fstatfs(int(f.Fd()), &s); err != nil {
 		return 0, false
 	}
-	return int64(s.Bavail) * int64(s.Bsize), true //nolint:unconvert // Bsize is a uint32 on macOS
+	return available(&s), true
 }
 
-// FreeAt does the same for the disk of a path.
+// FreeAt does the same for the disk of a directory.
 func FreeAt(path string) (int64, bool) {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(path, &s); err != nil {
 		return 0, false
 	}
-	return int64(s.Bavail) * int64(s.Bsize), true //nolint:unconvert // Bsize is a uint32 on macOS
+	return available(&s), true
+}
+
+// available is never negative, although FreeBSD says so once root has used its reserve.
+func available(s *syscall.Statfs_t) int64 {
+	return max(int64(s.Bavail), 0) * int64(s.Bsize) //nolint:unconvert // the types differ between systems
 }
