@@ -47,8 +47,9 @@ type BoltOptions struct {
 	WriteBackLag int
 
 	openJournalFile func(path string) (journal.File, error)
-	opened          func(*bolt)   // called by tests before the first write
-	shrinkInterval  time.Duration // shortened by a test
+	opened          func(*bolt)     // called by tests before the first write
+	shrinkInterval  time.Duration   // shortened by a test
+	growth          boltfile.Growth // that of Windows in some tests
 }
 
 func (o BoltOptions) withDefaults() BoltOptions {
@@ -167,15 +168,15 @@ func (s *bolt) closeFiles() error {
 	return err
 }
 
-func boltOptions() *bbolt.Options {
+func boltOptions(growth boltfile.Growth) *bbolt.Options {
 	return &bbolt.Options{
-		PageSize: boltfile.PageSize, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, InitialMmapSize: 64 << 20, NoStatistics: true,
+		PageSize: boltfile.PageSize, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, InitialMmapSize: growth.InitialMap(64 << 20), NoStatistics: true,
 		OpenFile: filesystem.OpenFile,
 	}
 }
 
 func (s *bolt) openDB(path string) (err error) {
-	if s.db, err = bbolt.Open(path, 0o600, boltOptions()); err != nil {
+	if s.db, err = bbolt.Open(path, 0o600, boltOptions(s.opts.growth)); err != nil {
 		return err
 	}
 	if err := s.w.open(s, path); err != nil {
@@ -228,7 +229,7 @@ func createBolt(dir string, opts BoltOptions) error {
 	if err := os.RemoveAll(temp); err != nil {
 		return err
 	}
-	db, err := bbolt.Open(temp, 0o600, boltOptions())
+	db, err := bbolt.Open(temp, 0o600, boltOptions(opts.growth))
 	if err != nil {
 		return err
 	}

@@ -55,7 +55,7 @@ type boltWriter struct {
 }
 
 func (w *boltWriter) open(s *bolt, path string) error {
-	w.commit = (*bbolt.Tx).Commit
+	w.commit, w.space.Growth = (*bbolt.Tx).Commit, s.opts.growth
 	if err := w.space.Open(path, s.opts.PreallocateBytes); err != nil {
 		return err
 	}

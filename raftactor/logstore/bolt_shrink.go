@@ -82,8 +82,8 @@ type shrinking struct {
 func (s *bolt) shrinkIfWasteful() error {
 	size, w := s.Size(), &s.w.shrinking
 	w.peak = max(w.peak, size.Live)
-	reserved := uint64(s.journalPages()*boltfile.PageSize+s.opts.PreallocateBytes) + 2*s.opts.SegmentBytes
-	if size.File <= reserved+uint64(max(2, 1.25*w.needs)*float64(w.peak)) || w.peak > maxShrinkCopy/2 {
+	reserved := uint64((s.journalPages()+boltfile.ReservedPages)*boltfile.PageSize+s.opts.PreallocateBytes) + 2*s.opts.SegmentBytes
+	if size.File <= s.opts.growth.FileSize(reserved+uint64(max(2, 1.25*w.needs)*float64(w.peak))) || w.peak > maxShrinkCopy/2 {
 		w.peak, w.checks = 0, 0
 		return nil
 	}
@@ -115,7 +115,7 @@ func (s *bolt) shrink() (postponed bool, err error) {
 	}
 	temp := filepath.Join(s.dir, shrinkingFile)
 	defer func() { _ = filesystem.Remove(temp) }()
-	if err := copyDatabase(temp, s.db); err != nil {
+	if err := copyDatabase(temp, s.db, s.opts.growth); err != nil {
 		return filesystem.IsShortage(err), nil
 	}
 	if postponed, err = s.replaceDatabase(temp); err != nil {
@@ -130,7 +130,8 @@ func (s *bolt) shrink() (postponed bool, err error) {
 // planShrinking decides at the start whether the database is too large.
 func (s *bolt) planShrinking() error {
 	const attempts = 16
-	if s.opts.BudgetBytes > 0 && uint64(s.w.space.Size())/filePerBudget > s.opts.BudgetBytes {
+	size, budget := uint64(s.w.space.Size()), s.opts.BudgetBytes
+	if budget > 0 && size > budget && size > s.opts.growth.FileSize(filePerBudget*budget) { // a huge budget would overflow
 		s.w.shrinks.Store(attempts)
 	}
 	return os.RemoveAll(filepath.Join(s.dir, shrinkingFile))
@@ -161,7 +162,7 @@ func (s *bolt) cleaningUnit() uint64 {
 
 func (s *bolt) hasRoomForCopy(bytes uint64) bool {
 	free, known := s.w.space.FreeBytes()
-	return !known || free >= int64(bytes+bytes/4)+boltfile.PagesPerTransaction*boltfile.PageSize
+	return !known || free >= int64(s.opts.growth.FileSize(bytes+bytes/4+boltfile.PagesPerTransaction*boltfile.PageSize))
 }
 
 // sizes returns the bytes of all records, and of the entries that are still in a log.
@@ -174,12 +175,12 @@ func (x *index) sizes() (stored, live uint64) {
 }
 
 // copyDatabase writes a synced file with the same content and no free pages.
-func copyDatabase(path string, from *bbolt.DB) error {
+func copyDatabase(path string, from *bbolt.DB, growth boltfile.Growth) error {
 	const transactionBytes = 16 << 20
 	if err := filesystem.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) { // an earlier attempt may have left it
 		return err
 	}
-	to, err := bbolt.Open(path, 0o600, boltOptions())
+	to, err := bbolt.Open(path, 0o600, boltOptions(growth))
 	if err != nil {
 		return err
 	}
@@ -230,7 +231,7 @@ func (s *bolt) reopenAs(temp string) (postponed bool, err error) {
 }
 
 func (s *bolt) openAgain(path string) error {
-	db, err := bbolt.Open(path, 0o600, boltOptions())
+	db, err := bbolt.Open(path, 0o600, boltOptions(s.opts.growth))
 	if err != nil {
 		return err
 	}

@@ -119,7 +119,7 @@ func TestBoltDoesNotCopyAFileAgainThatCannotShrink(t *testing.T) {
 	r := openRig(t, opts)
 	for i := range uint64(60) {
 		r.write(GroupWrite{Group: "kept", Entries: sizedEntries(40*i+1, 1, 40, size), HardState: testHard(1, 1, 1)},
-			GroupWrite{Group: "removed", Entries: sizedEntries(30*i+1, 1, 30, size), HardState: testHard(1, 1, 1)})
+			GroupWrite{Group: "removed", Entries: sizedEntries(60*i+1, 1, 60, size), HardState: testHard(1, 1, 1)})
 	}
 	r.write(GroupWrite{Group: "removed", Remove: true})
 	// The checks belong to the writer, so the test ends its goroutine and takes its place.

@@ -128,7 +128,7 @@ func TestBoltRefusesWhatIsNotItsOwn(t *testing.T) {
 		t.Fatalf("identity %+v", id)
 	}
 	_ = r.Close()
-	db, err := bbolt.Open(filepath.Join(r.dir, DatabaseFile), 0o600, boltOptions())
+	db, err := bbolt.Open(filepath.Join(r.dir, DatabaseFile), 0o600, boltOptions(r.opts.growth))
 	if err != nil {
 		t.Fatal(err)
 	}

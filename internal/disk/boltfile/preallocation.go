@@ -14,6 +14,8 @@ import (
 type Preallocation struct {
 	// Full is true if the file could not grow at the last Reserve.
 	Full bool
+	// Growth says which sizes the file can have.
+	Growth Growth
 	// Extend, Write, Sync and Free are the calls of the operating system. Tests replace them after Open.
 	Extend func(file *os.File, zeros []byte, at int64) error
 	Write  func(file *os.File, data []byte, at int64) (int, error)
@@ -77,7 +79,7 @@ func (p *Preallocation) Reserve(db *bbolt.DB, pages int64, shrinks bool, snapsho
 		return nil
 	}
 	p.size = max(p.size, used)
-	err := p.grow(p.leaveRoom(need+kept+p.ahead, snapshot()))
+	err := p.grow(p.leaveRoom(int64(p.Growth.FileSize(uint64(need+kept+p.ahead))), snapshot()))
 	if need+kept <= p.size && (err == nil || filesystem.IsShortage(err)) {
 		return nil
 	}
@@ -113,12 +115,27 @@ func (p *Preallocation) leaveRoom(to, snapshot int64) int64 {
 }
 
 func (p *Preallocation) grow(to int64) error {
+	if p.Growth.hasSteps() {
+		return p.step(stepWithin(to))
+	}
 	for p.size < to {
 		n := min(int64(len(p.zeros)), to-p.size)
 		if err := p.Extend(p.file, p.zeros[:n], p.size); err != nil {
 			return err
 		}
 		p.size += n
+	}
+	return p.Sync(p.file)
+}
+
+// step takes all of the space or none, because bbolt would complete half a step. NTFS reserves the blocks of a file
+// whose size is set.
+func (p *Preallocation) step(to int64) error {
+	if to > p.size {
+		if err := filesystem.Truncate(p.file.Name(), to); err != nil {
+			return err
+		}
+		p.size = to
 	}
 	return p.Sync(p.file)
 }

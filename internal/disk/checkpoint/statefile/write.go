@@ -3,7 +3,6 @@ package statefile
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"runtime/debug"
 	"strconv"
 	"time"
@@ -60,13 +59,13 @@ func (f *file) openDB() error {
 }
 
 // mapSize returns how much of the file to map, or 0 for as much as it has. When a transaction
-// outgrows the map, bbolt copies all that it has changed so far. Windows would make the file as large
-// as the map, and 32-bit systems have no addresses to spare.
+// outgrows the map, bbolt copies all that it has changed so far. 32-bit systems have no addresses
+// to spare.
 func (f *file) mapSize() int {
-	if f.tree == nil || runtime.GOOS == "windows" || strconv.IntSize < 64 {
+	if f.tree == nil || strconv.IntSize < 64 {
 		return 0
 	}
-	return int(f.tree.commit.Bytes() + mappedAhead)
+	return boltfile.Native.InitialMap(int(f.tree.commit.Bytes() + mappedAhead))
 }
 
 // mustSync reports whether the next commit is synced. A large file is synced in parts before it is
