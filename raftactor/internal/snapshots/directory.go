@@ -9,6 +9,7 @@ import (
 	"hash/crc64"
 	"io"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -52,16 +53,40 @@ func OpenDirectory(dir string) (Files, error) {
 			return nil, fmt.Errorf("open the snapshots: %w", err)
 		}
 	}
-	return &directory{dir: dir, intact: make(map[string]bool), damaged: make(map[string]string)}, nil
+	d, err := readDirectory(dir)
+	if err != nil {
+		return nil, fmt.Errorf("open the snapshots: %w", err)
+	}
+	return d, nil
+}
+
+// readDirectory notes which folders of groups that are named like devices exist already.
+func readDirectory(dir string) (*directory, error) {
+	entries, err := filesystem.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	d := &directory{dir: dir, devices: make(map[string]string), intact: make(map[string]bool), damaged: make(map[string]string)}
+	for _, e := range entries {
+		name, err := url.PathUnescape(e.Name())
+		if err == nil && e.IsDir() && (filesystem.IsDevice(e.Name()) || isPlain(name[0]) && escapeDevice(name) == e.Name()) {
+			d.devices[name] = e.Name()
+		}
+	}
+	return d, nil
 }
 
 // RemoveOrphans removes the snapshots in dir of all groups but the given ones, and returns their number. Orphans remain if the node stopped
 // after it removed a group's log and before it removed the files, or before the group installed a received snapshot. Call it before
 // OpenDirectory.
 func RemoveOrphans(dir string, groups []string) (int, error) {
+	d, err := readDirectory(dir)
+	if err != nil {
+		return 0, fmt.Errorf("look for orphaned snapshots: %w", err)
+	}
 	known := make(map[string]bool, len(groups))
 	for _, group := range groups {
-		known[(&directory{dir: dir}).groupDir(group)] = true
+		known[d.groupDir(group)] = true
 	}
 	paths, err := filepath.Glob(filepath.Join(globEscape(dir), "*", "*"+fileSuffix))
 	if err != nil {
@@ -81,12 +106,15 @@ func RemoveOrphans(dir string, groups []string) (int, error) {
 	return removed, nil
 }
 
+// globEscape uses classes of one character, because a backslash escapes nothing on Windows.
 func globEscape(path string) string {
-	return strings.NewReplacer(`*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(path)
+	volume := filepath.VolumeName(path)
+	return volume + strings.NewReplacer(`*`, `[*]`, `?`, `[?]`, `[`, `[[]`, `\`, `\\`).Replace(filepath.ToSlash(path[len(volume):]))
 }
 
 type directory struct {
-	dir string
+	dir     string
+	devices map[string]string // by group that is named like a device: the folder that it had at the start
 
 	mu      sync.Mutex
 	intact  map[string]bool   // paths whose data this process wrote or verified
@@ -94,14 +122,16 @@ type directory struct {
 }
 
 // groupDir escapes all characters but lower-case letters, digits, '-' and '_', because file systems may ignore case and a group may be named
-// "..".
+// "..". The first letter of a device's name is escaped only on Windows, because releases up to 0.6 would take those snapshots for orphans.
 func (d *directory) groupDir(group string) string {
+	if folder, exists := d.devices[group]; exists {
+		return filepath.Join(d.dir, folder)
+	}
 	var b strings.Builder
 	for i := range len(group) {
-		switch c := group[i]; {
-		case c >= 'a' && c <= 'z', c >= '0' && c <= '9', c == '-', c == '_':
+		if c := group[i]; isPlain(c) {
 			b.WriteByte(c)
-		default:
+		} else {
 			fmt.Fprintf(&b, "%%%02x", c)
 		}
 	}
@@ -109,8 +139,17 @@ func (d *directory) groupDir(group string) string {
 	if len(name) > 200 {
 		name = fmt.Sprintf("%s%%-%016x", name[:150], crc64.Checksum([]byte(group), dataTable))
 	}
+	if filesystem.IsDevice(name) {
+		name = escapeDevice(name)
+	}
 	return filepath.Join(d.dir, name)
 }
+
+func isPlain(c byte) bool {
+	return c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '-' || c == '_'
+}
+
+func escapeDevice(name string) string { return fmt.Sprintf("%%%02x%s", name[0], name[1:]) }
 
 func (d *directory) path(ref *logbase.SnapshotRef) string {
 	return filepath.Join(d.groupDir(ref.Group), fmt.Sprintf("%016x-%016x%s", ref.Index, ref.Term, fileSuffix))

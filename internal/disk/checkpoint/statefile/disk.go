@@ -24,8 +24,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 )
 
-// Stored format: a paged file is named GROUP.NUMBER.db, with a decimal number. Of several files of a
-// group, a sorted one counts, or else the one with the highest number.
+// Stored format: a paged file is named STEM.NUMBER.db, with the group's stem and a decimal number. Of
+// several files of a group, a sorted one counts, or else the one with the highest number.
 const fileSuffix = ".db"
 
 // Disk is the [checkpoint.Disk] of a directory, which only one process may use.
@@ -59,12 +59,13 @@ func OpenDisk(dir string, groups []string, cacheBytes uint64, m actors.Metrics) 
 		return nil, fmt.Errorf("open the state files: %w", err)
 	}
 	for _, e := range entries {
-		if group, number, ok := sorted.ParseName(e.Name(), fileSuffix); ok && isKnown(group) && !d.sorted.Has(group) {
-			d.numbers[group] = max(d.numbers[group], number)
+		if n, ok := sorted.ParseName(e.Name(), fileSuffix); ok && isKnown(n.Group) && !d.sorted.Has(n.Group) && n.Number > d.numbers[n.Group] {
+			d.numbers[n.Group] = n.Number
+			d.sorted.KeepStem(n.Group, n.Stem)
 		}
 	}
 	for _, e := range entries {
-		if group, number, ok := sorted.ParseName(e.Name(), fileSuffix); ok && number != d.numbers[group] {
+		if n, ok := sorted.ParseName(e.Name(), fileSuffix); ok && n.Number != d.numbers[n.Group] {
 			if err := filesystem.Remove(filepath.Join(dir, e.Name())); err != nil {
 				return nil, fmt.Errorf("remove a state file that is no longer needed: %w", err)
 			}
@@ -74,7 +75,7 @@ func OpenDisk(dir string, groups []string, cacheBytes uint64, m actors.Metrics) 
 }
 
 func (d *Disk) path(group string, number uint64) string {
-	return filepath.Join(d.dir, fmt.Sprintf("%s.%d%s", group, number, fileSuffix))
+	return filepath.Join(d.dir, fmt.Sprintf("%s.%d%s", d.sorted.Stem(group), number, fileSuffix))
 }
 
 func (d *Disk) number(group string) uint64 {
@@ -161,8 +162,8 @@ func (d *Disk) Unlisted() (names []string, err error) {
 		return nil, err
 	}
 	for _, e := range entries {
-		group, number, isPaged := sorted.ParseName(e.Name(), fileSuffix)
-		if isPaged && number != d.number(group) || d.sorted.IsUnlisted(e.Name()) {
+		n, isPaged := sorted.ParseName(e.Name(), fileSuffix)
+		if isPaged && n.Number != d.number(n.Group) || d.sorted.IsUnlisted(e.Name()) {
 			names = append(names, e.Name())
 		}
 	}

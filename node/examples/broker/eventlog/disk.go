@@ -40,7 +40,7 @@ func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 
 func (d Dir) with(name string, flag int, use func(*os.File) error) error {
 	return limited(func() error {
-		f, err := os.OpenFile(d.path(name), flag, 0o600)
+		f, err := os.OpenFile(d.path(d.find(name)), flag, 0o600)
 		if err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func unlessMissing(err error) error {
 func (d Dir) List(context.Context) (names []string, err error) {
 	err = fs.WalkDir(os.DirFS(string(d)), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
-			names = append(names, name)
+			names = append(names, inOwnFolder(name))
 		}
 		return unlessMissing(err)
 	})
@@ -75,17 +75,16 @@ func (d Dir) List(context.Context) (names []string, err error) {
 
 // Create implements [Disk].
 func (d Dir) Create(_ context.Context, name string) error {
-	folder := filepath.Dir(name)
-	if err := limited(func() error { return os.MkdirAll(d.path(folder), 0o700) }); err != nil {
+	if err := limited(func() (err error) { name, err = d.place(name); return err }); err != nil {
 		return err
 	}
 	err := d.with(name, os.O_WRONLY|os.O_CREATE, func(*os.File) error { return nil })
-	return errors.Join(err, d.syncFolder(folder), d.syncFolder("."), d.syncFolder(".."))
+	return errors.Join(err, d.syncFolder(filepath.Dir(name)), d.syncFolder("."), d.syncFolder(".."))
 }
 
 // Remove implements [Disk].
 func (d Dir) Remove(_ context.Context, name string) error {
-	err := limited(func() error { return os.Remove(d.path(name)) })
+	err := limited(func() error { name = d.find(name); return os.Remove(d.path(name)) })
 	return errors.Join(unlessMissing(err), unlessMissing(d.syncFolder(filepath.Dir(name))))
 }
 

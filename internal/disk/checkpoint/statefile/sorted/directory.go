@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 )
 
-// Stored format: a manifest is named GROUP.state, and a segment GROUP.NUMBER.seg.
+// Stored format: a manifest is named STEM.state, and a segment STEM.NUMBER.seg. See [Directory.Stem].
 const (
 	manifestSuffix = ".state"
 	segmentSuffix  = ".seg"
@@ -54,6 +53,8 @@ type Directory struct {
 	inDoubt  atomic.Bool   // a manifest may have a name that a power failure would undo
 	promised atomic.Uint64 // the room that the merges in progress may need, which no other may count on
 
+	stems stems
+
 	mu     sync.Mutex
 	listed map[string][]*segmentFile // by group: the files that its manifest may refer to
 	opened list.List                 // of *segmentFile
@@ -65,6 +66,7 @@ type Directory struct {
 func OpenDirectory(path string, isKnown func(group string) bool, cache *Cache, m actors.Metrics) (*Directory, error) {
 	d := &Directory{
 		path: path, cache: cache, sizes: usualSizes, synced: func(string) {}, listed: map[string][]*segmentFile{},
+		stems:     stems{byGroup: map[string]string{}, users: map[string]int{}},
 		openFiles: m.Gauge("rivven_state_open_files", "Segments of state files that are open."),
 		merged:    m.Counter("rivven_state_merged_bytes_total", "Bytes that merges of state files have written."),
 		merges:    m.Counter("rivven_state_compactions_total", "Merges of state files that have ended."),
@@ -77,18 +79,19 @@ func OpenDirectory(path string, isKnown func(group string) bool, cache *Cache, m
 	}
 	var unused []string
 	for _, e := range entries {
-		group, isManifest := strings.CutSuffix(e.Name(), manifestSuffix)
-		if isManifest && isKnown(group) {
+		stem, isManifest := strings.CutSuffix(e.Name(), manifestSuffix)
+		if group := groupOf(stem); isManifest && isKnown(group) {
+			d.KeepStem(group, stem)
 			d.listed[group] = nil
 		} else if isManifest || strings.HasSuffix(e.Name(), tempSuffix) {
 			unused = append(unused, e.Name())
 		}
 	}
 	for _, e := range entries {
-		group, number, isSegment := ParseName(e.Name(), segmentSuffix)
-		if isSegment && d.Has(group) {
-			d.number.Store(max(d.number.Load(), number))
-			d.listed[group] = append(d.listed[group], d.heldFile(group, number))
+		name, isSegment := ParseName(e.Name(), segmentSuffix)
+		if isSegment && d.Has(name.Group) {
+			d.number.Store(max(d.number.Load(), name.Number))
+			d.listed[name.Group] = append(d.listed[name.Group], d.heldFile(name.Stem, name.Number))
 		} else if isSegment {
 			unused = append(unused, e.Name())
 		}
@@ -99,14 +102,6 @@ func OpenDirectory(path string, isKnown func(group string) bool, cache *Cache, m
 		err = filesystem.Remove(filepath.Join(path, unused[i]))
 	}
 	return d, err
-}
-
-// ParseName reads a name of the form GROUP.NUMBER with a suffix.
-func ParseName(name, suffix string) (group string, number uint64, ok bool) {
-	name, ok = strings.CutSuffix(name, suffix)
-	dot := strings.LastIndexByte(name, '.')
-	number, err := strconv.ParseUint(name[dot+1:], 10, 64)
-	return name[:max(dot, 0)], number, ok && dot > 0 && err == nil && number > 0
 }
 
 // endDoubt makes the names durable that were read from the directory.
@@ -140,11 +135,13 @@ func (d *Directory) Has(group string) bool {
 // Remove removes the files of a group that isn't open. Segments stay for as long as they are pinned.
 func (d *Directory) Remove(group string) error {
 	if !d.Has(group) {
+		d.stems.release(group)
 		return nil
 	}
 	if err := d.RemoveDurably(d.manifestPath(group)); err != nil {
 		return err
 	}
+	d.stems.release(group)
 	d.list(group, nil)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -153,7 +150,7 @@ func (d *Directory) Remove(group string) error {
 }
 
 func (d *Directory) manifestPath(group string) string {
-	return filepath.Join(d.path, group+manifestSuffix)
+	return filepath.Join(d.path, d.Stem(group)+manifestSuffix)
 }
 
 func (d *Directory) filesOf(group string) []*segmentFile {
@@ -176,8 +173,8 @@ func (d *Directory) list(group string, files []*segmentFile) {
 	}
 }
 
-func (d *Directory) heldFile(group string, number uint64) *segmentFile {
-	f := &segmentFile{dir: d, group: group, number: number}
+func (d *Directory) heldFile(stem string, number uint64) *segmentFile {
+	f := &segmentFile{dir: d, stem: stem, number: number}
 	f.hold()
 	return f
 }
@@ -186,7 +183,7 @@ func (d *Directory) createSegment(group string) (*segmentFile, *os.File, error) 
 	if err := filesystem.MkdirAll(d.path, 0o700); err != nil {
 		return nil, nil, err
 	}
-	f := d.heldFile(group, d.number.Add(1))
+	f := d.heldFile(d.Stem(group), d.number.Add(1))
 	f.unsynced.Store(true)
 	file, err := filesystem.OpenFile(f.path(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	return f, file, err

@@ -14,7 +14,7 @@ import (
 // A segmentFile is removed once nothing holds it: no manifest, no layout and no writer.
 type segmentFile struct {
 	dir    *Directory
-	group  string
+	stem   string
 	number uint64
 
 	holders  atomic.Int32
@@ -23,7 +23,7 @@ type segmentFile struct {
 	place    *list.Element // in dir.opened, under dir.mu
 }
 
-func (f *segmentFile) name() string { return fmt.Sprintf("%s.%d%s", f.group, f.number, segmentSuffix) }
+func (f *segmentFile) name() string { return fmt.Sprintf("%s.%d%s", f.stem, f.number, segmentSuffix) }
 
 func (f *segmentFile) path() string { return filepath.Join(f.dir.path, f.name()) }
 

@@ -68,8 +68,8 @@ func (f *File) planWipe(c checkpoint.Conditions) (decided bool) {
 
 // IsUnlisted reports whether a name belongs to a temporary file, or to a segment that no manifest refers to.
 func (d *Directory) IsUnlisted(name string) bool {
-	if group, number, ok := ParseName(name, segmentSuffix); ok {
-		return !slices.ContainsFunc(d.filesOf(group), func(f *segmentFile) bool { return f.number == number })
+	if parsed, ok := ParseName(name, segmentSuffix); ok {
+		return !slices.ContainsFunc(d.filesOf(parsed.Group), func(f *segmentFile) bool { return f.number == parsed.Number })
 	}
 	return strings.HasSuffix(name, tempSuffix)
 }
