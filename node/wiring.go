@@ -85,7 +85,7 @@ func (r *root) startRemote(actor.Context) (err error) {
 	if n.opts.transport != nil {
 		opts = append(opts, remote.WithTransport(n.opts.transport))
 	} else {
-		opts = append(opts, remote.WithTLS(*r.certificates))
+		opts = append(opts, remote.WithTLS(*r.certificates), remote.WithFailureHandler(n.fail))
 	}
 	r.refusals = r.group().WatchRefusals(n.fail)
 	router.Register(n.system.ActorSystem)

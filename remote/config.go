@@ -45,6 +45,7 @@ type Config struct {
 	serializers   []wire.NamedSerializer
 	limits        Limits
 	log           *zap.Logger
+	onFailure     func(error)
 	resetKey      *[32]byte
 	bulkRate      int
 	connAge       time.Duration
@@ -182,6 +183,11 @@ func WithLimits(l Limits) ConfigOption { return func(c *Config) { c.limits = l }
 
 // WithLogger sets the logger; the default is the actor system's.
 func WithLogger(log *zap.Logger) ConfigOption { return func(c *Config) { c.log = log } }
+
+// WithFailureHandler sets a function that is called when one of the remote's sockets has failed for good. The remote logs
+// that in any case, and receives nothing more on that socket, so the program should shut it down or exit. The function runs on a
+// goroutine of the remote, once for each socket. It must not block, and so must not call [Remote.Shutdown] itself.
+func WithFailureHandler(f func(error)) ConfigOption { return func(c *Config) { c.onFailure = f } }
 
 // WithStatelessResetKey sets a key that stays the same when the process restarts. With it a restarted node tells its peers at their first
 // packet that it has lost their connections; without it they wait for a timeout.

@@ -28,6 +28,7 @@ type core struct {
 	peerMetrics peerMetrics
 	unusable    delivery.LogLimit
 	notSpawned  delivery.LogLimit
+	unread      delivery.LogLimit
 }
 
 func newCore(system *actor.ActorSystem, config *Config, blockList *BlockList) (*core, error) {

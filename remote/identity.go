@@ -61,6 +61,12 @@ func (cfg *Config) identify(c *core, port int) (Identity, transport.Transport, e
 		Host: cfg.Host, Port: port, Gossip: cfg.gossip, LoopbackOnly: cfg.dev, Resolver: cfg.resolver, Listen: cfg.listen,
 		Certificates: *source, TrustDomain: domain, ResetKey: cfg.resetKey, BulkRate: cfg.bulkRate,
 		DatagramIdle: cfg.datagramIdle(c.limits.Peers), Handshakes: c.limits.Handshakes, Metrics: c.metrics.quic, OnCertificateFault: c.onCertificateFault,
+		OnReadError: c.onReadError, OnFailure: func(err error) {
+			c.Log.Error("the remote can't receive any more: restart the process", zap.Error(err))
+			if cfg.onFailure != nil {
+				cfg.onFailure(err)
+			}
+		},
 	}), nil
 }
 
@@ -68,6 +74,10 @@ func (cfg *Config) identify(c *core, port int) (Identity, transport.Transport, e
 func (c *core) onCertificateFault(err error) {
 	c.metrics.certificateFaults.Add(1)
 	c.WarnLimited(&c.unusable, "new certificates are invalid and not used: correct the files; no restart is needed", zap.Error(err))
+}
+
+func (c *core) onReadError(err error) {
+	c.WarnLimited(&c.unread, "a read of the socket has failed, and is repeated", zap.Error(err))
 }
 
 // advertise sets the addresses of this node once the transport listens.

@@ -92,7 +92,7 @@ func (n *Node) openLogs() {
 
 // Listen starts the remote, as [wiring.StartRemote] does, and returns how peers see this node.
 func (n *Node) Listen(accepted map[string][]proto.Message, opts ...remote.ConfigOption) (self *actors.PeerInfo, err error) {
-	n.remote, err = wiring.StartRemote(n.System, n.Config, accepted, append(opts, remote.WithTLS(*n.Certificates))...)
+	n.remote, err = wiring.StartRemote(n.System, n.Config, accepted, append(opts, remote.WithTLS(*n.Certificates), remote.WithFailureHandler(n.Fail))...)
 	if err != nil {
 		return nil, err
 	}

@@ -5,14 +5,21 @@ import (
 	"net"
 	"syscall"
 
+	"golang.org/x/net/ipv4"
+
 	"github.com/hupe1980/rivven-cluster/actors"
 )
 
 // The error numbers of Windows sockets, which package syscall doesn't name.
 const (
+	wsaMessageSize syscall.Errno = 10040
 	wsaNetDown     syscall.Errno = 10050
 	wsaNetUnreach  syscall.Errno = 10051
+	wsaNetReset    syscall.Errno = 10052
+	wsaConnReset   syscall.Errno = 10054
 	wsaNoBuffers   syscall.Errno = 10055
+	wsaConnRefused syscall.Errno = 10061
+	wsaHostDown    syscall.Errno = 10064
 	wsaHostUnreach syscall.Errno = 10065
 )
 
@@ -45,11 +52,11 @@ func (l *losses) isLoss(packet []byte, err error) bool {
 	return true
 }
 
-// tolerateLosses returns a socket that reports no send errors that may pass.
-func tolerateLosses(packets net.PacketConn, unsent actors.Counter) net.PacketConn {
+// tolerateLosses returns a socket that returns no errors that may pass. It tells onReadError about those of reads.
+func tolerateLosses(packets net.PacketConn, unsent actors.Counter, onReadError func(error)) net.PacketConn {
 	switch c := packets.(type) {
 	case *net.UDPConn:
-		return &plainConn{c, losses{unsent}}
+		return &plainConn{c, losses{unsent}, ipv4.NewPacketConn(c), onReadError}
 	case interface{ countLosses(actors.Counter) }:
 		c.countLosses(unsent)
 	}
@@ -60,6 +67,8 @@ func tolerateLosses(packets net.PacketConn, unsent actors.Counter) net.PacketCon
 type plainConn struct {
 	*net.UDPConn
 	losses
+	batch       *ipv4.PacketConn
+	onReadError func(error)
 }
 
 // WriteMsgUDP sends a packet.

@@ -75,6 +75,9 @@ type Config struct {
 	Metrics      Metrics
 	// OnCertificateFault is called at handshakes that use the previous certificates because the newest files are invalid.
 	OnCertificateFault func(error)
+	// OnReadError is called when a read of a socket has failed and is repeated. OnFailure is called when a socket that
+	// listens has failed for good, which ends its connections. Both are optional, and must not block.
+	OnReadError, OnFailure func(error)
 }
 
 // HostPort is an address to listen on.
@@ -105,6 +108,7 @@ type Transport struct {
 	cancel     context.CancelFunc
 	work       sync.WaitGroup
 	sequence   atomic.Uint64
+	aborted    atomic.Bool // CloseSockets was called
 	Handshakes *HandshakeLimiter
 	names      names
 
@@ -128,6 +132,11 @@ func New(config Config) transport.Transport {
 	for _, c := range []*actors.Counter{&t.config.Metrics.UnsentPackets, &t.config.Metrics.StaleLookups} {
 		if *c == nil {
 			*c = actors.NoMetrics.Counter("", "")
+		}
+	}
+	for _, f := range []*func(error){&t.config.OnReadError, &t.config.OnFailure} {
+		if *f == nil {
+			*f = func(error) {}
 		}
 	}
 	if t.config.Resolver == nil {
@@ -209,7 +218,7 @@ func (t *Transport) bind(host string, port int) (net.PacketConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return tolerateLosses(packets, t.config.Metrics.UnsentPackets), nil
+	return tolerateLosses(packets, t.config.Metrics.UnsentPackets, t.config.OnReadError), nil
 }
 
 func (s *quicSocket) Close() {
@@ -330,6 +339,9 @@ func (t *Transport) serve(s *quicSocket) {
 		for {
 			conn, err := s.listener.Accept(t.ctx)
 			if err != nil {
+				if t.ctx.Err() == nil && !t.aborted.Load() {
+					t.config.OnFailure(fmt.Errorf("the UDP socket on %s has failed: %w", s.packets.LocalAddr(), err))
+				}
 				return
 			}
 			if done, ok := conn.Context().Value(handshakeKey{}).(func()); ok {
@@ -371,6 +383,7 @@ func (t *Transport) adopt(conn *quic.Conn, dialed bool) *Connection {
 
 // CloseSockets ends all connections without another packet, as the end of the process would. Close must follow.
 func (t *Transport) CloseSockets() {
+	t.aborted.Store(true)
 	_ = t.main.packets.Close()
 	_ = t.data.packets.Close() // it may be the same one
 }

@@ -17,7 +17,6 @@ const (
 
 	refusalsAtOnce   = 64 // reports that one call reads
 	pendingErrorsMax = 4  // of earlier packets, which a call that sends may get
-	quickRetries     = 3
 )
 
 // refusals reads the reports of a socket about packets that another machine has refused (ICMP). The kernel also returns such a report as the error of the
