@@ -110,6 +110,18 @@ func TestBoltTellsStepsFromWaste(t *testing.T) {
 	}
 }
 
+// A step is so large that the entries which fill it count for the size of the next snapshot.
+func TestBoltStepsLeaveRoomForTheNextSnapshot(t *testing.T) {
+	r := openRig(t, asOnWindows(t, testOptions(), 24<<20))
+	last := uint64(0)
+	for last < 1000 && r.submit(GroupWrite{Group: "g", Entries: sizedEntries(last+1, 1, 1, 60_000)}).Err == nil {
+		last++
+	}
+	if free, _ := r.w.space.FreeBytes(); uint64(free) < last*60_000 || last*60_000 < 4<<20 {
+		t.Errorf("%d bytes are free for a snapshot of %d bytes of entries", free, last*60_000)
+	}
+}
+
 // bbolt must never be the one that notices a full disk, because its error would be final.
 func TestBoltTakesOnlyStepsThatFitTheDisk(t *testing.T) {
 	opts := testOptions()

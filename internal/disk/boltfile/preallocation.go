@@ -111,7 +111,11 @@ func (p *Preallocation) leaveRoom(to, snapshot int64) int64 {
 	if !known {
 		return to
 	}
-	return min(to, p.size+max(free-snapshot, 0))
+	room := max(free-snapshot, 0)
+	if p.Growth.hasSteps() {
+		room /= 2 // a step is large, and the entries that fill it make the snapshot grow by as much
+	}
+	return min(to, p.size+room)
 }
 
 func (p *Preallocation) grow(to int64) error {
