@@ -142,7 +142,15 @@ func (r *result) appendTo(t *testing.T, path string) {
 	}
 }
 
-func planName(test string) string { return strings.ReplaceAll(test, "/", "_") }
+// planName replaces what the name of a file can't contain.
+func planName(test string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '/' || filepath.Separator == '\\' && strings.ContainsRune(`\:*?"<>|`, r) {
+			return '_'
+		}
+		return r
+	}, test)
+}
 
 // save writes the plan, and the log of the run beside it.
 func save(t *testing.T, p savedPlan, log string) string {
