@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -33,7 +34,7 @@ func TestResetKeyOutlivesTheProcess(t *testing.T) {
 	if again, err := datadir.ResetKey(path, env); err != nil || again != first {
 		t.Errorf("read %x, %v, want %x", again, err, first)
 	}
-	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 && runtime.GOOS != "windows" { // Windows has no such modes
 		t.Errorf("%v, %v: the key is a secret", info, err)
 	}
 	if err := os.WriteFile(path, first[:31], 0o600); err != nil {

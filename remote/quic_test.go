@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -289,7 +290,7 @@ func TestIdentityMustFitTheCertificate(t *testing.T) {
 		"another trust domain": {[]ConfigOption{WithTLS(testTLS(t, testCA, 1)), WithTrustDomain("x")}, `for trust domain "test", not "x"`},
 		"none":                 {nil, "exactly one of WithTLS and WithDevTLS"},
 		"both":                 {[]ConfigOption{WithTLS(testTLS(t, testCA, 1)), WithDevTLS()}, "exactly one of WithTLS and WithDevTLS"},
-		"no files":             {[]ConfigOption{WithTLS(certs.FromFiles("no", "no", "no"))}, "no such file"},
+		"no files":             {[]ConfigOption{WithTLS(certs.FromFiles("no", "no", "no"))}, syscall.ENOENT.Error()},
 	} {
 		r := NewRemote(actor.NewActorSystem(), Configure("127.0.0.1", 0, append([]ConfigOption{WithTrustDomain("test")}, c.opts...)...))
 		if err := r.Start(); err == nil || !strings.Contains(err.Error(), c.want) {

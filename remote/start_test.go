@@ -2,7 +2,9 @@ package remote
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -24,7 +26,8 @@ func TestStartLogsWhyItFailed(t *testing.T) {
 	second := NewRemote(system, Configure("127.0.0.1", port, WithDevTLS()))
 	err = second.Start()
 	system.Shutdown()
-	if err == nil || !strings.Contains(log.String(), "remote not started") || !strings.Contains(log.String(), "address already in use") {
+	reason, isBind := errors.AsType[*os.SyscallError](err) // each system has its own words for a port that is in use
+	if !isBind || reason.Syscall != "bind" || !strings.Contains(log.String(), "remote not started") || !strings.Contains(log.String(), reason.Error()) {
 		t.Fatalf("Start returned %v and logged %q", err, log.String())
 	}
 }

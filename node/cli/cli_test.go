@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -312,7 +313,7 @@ func TestCertificatesAreNotOverwritten(t *testing.T) {
 	if again, err := os.ReadFile(filepath.Join(out, "node.key")); err != nil || !bytes.Equal(key, again) {
 		t.Fatal("the key changed", err)
 	}
-	if info, err := os.Stat(filepath.Join(out, "node.key")); err != nil || info.Mode().Perm()&0o077 != 0 {
+	if info, err := os.Stat(filepath.Join(out, "node.key")); err != nil || info.Mode().Perm()&0o077 != 0 && runtime.GOOS != "windows" { // Windows has no such modes
 		t.Fatal("others may read the key", info.Mode(), err)
 	}
 }

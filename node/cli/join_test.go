@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -42,7 +43,7 @@ func TestJoinWithAToken(t *testing.T) {
 	if err := json.Unmarshal([]byte(stdout), &joined); exit != 0 || err != nil || joined.NodeID != 2 || len(joined.Peers) != 1 {
 		t.Fatal(exit, stdout, stderr)
 	}
-	if info, err := os.Stat(filepath.Join(certificates, "node.key")); err != nil || info.Mode().Perm()&0o077 != 0 {
+	if info, err := os.Stat(filepath.Join(certificates, "node.key")); err != nil || info.Mode().Perm()&0o077 != 0 && runtime.GOOS != "windows" { // Windows has no such modes
 		t.Error("others may read the key", info, err)
 	}
 	second := startNodeWith(t, machine, fmt.Sprintf("node_id: 2\n  raft: {peers: [%q]}", joined.Peers[0]), `bind_address: "127.0.0.1:0"`)

@@ -3,6 +3,7 @@ package cli_test
 import (
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -164,6 +165,9 @@ func TestWaitEndsAtOnceWhereWaitingCannotHelp(t *testing.T) {
 }
 
 func TestWaitForANodeThatDoesNotRun(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows tries a closed port for longer than this test waits, and has other words for it")
+	}
 	_, stderr, exit := run(t, "wait", "--server", "127.0.0.1:1", "--timeout", "300ms")
 	if exit != cli.ExitUnavailable || stderr != "waiting: the node doesn't answer yet\n"+
 		"error: the cluster is not ready after 300ms: dial tcp 127.0.0.1:1: connect: connection refused\n" {

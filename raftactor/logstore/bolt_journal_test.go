@@ -67,6 +67,7 @@ func TestBoltNeedsItsJournal(t *testing.T) {
 	r.dir = copyStore(t, r.dir)
 	_ = r.Close()
 	r.open()
+	defer func() { _ = r.Close() }() // before its directory is removed
 	if s := r.State("g"); s.LastIndex != 6 {
 		t.Fatalf("with its own journal: %+v", s)
 	}

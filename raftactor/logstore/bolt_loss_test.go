@@ -10,11 +10,16 @@ import (
 
 func changeFile(t *testing.T, path string, change func([]byte) []byte) {
 	t.Helper()
-	content, err := os.ReadFile(path)
-	if err == nil {
-		err = os.WriteFile(path, change(content), 0o600)
+	content, errRead := os.ReadFile(path)
+	file, err := os.OpenFile(path, os.O_WRONLY, 0) // Windows doesn't let a mapped file be emptied
+	if err = errors.Join(errRead, err); err != nil {
+		t.Fatal(err)
 	}
-	if err != nil {
+	changed := change(content)
+	if _, err = file.Write(changed); err == nil && len(changed) < len(content) {
+		err = file.Truncate(int64(len(changed)))
+	}
+	if err = errors.Join(err, file.Close()); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -51,7 +51,7 @@ func TestBoltCompactsInterleavedLogsOnAFullDisk(t *testing.T) {
 }
 
 func TestBoltShrinksAFileThatExceedsItsBudget(t *testing.T) {
-	const last, budget = 60, 8 << 20
+	const last, budget = 60, 5 << 20
 	r := openRig(t, testOptions())
 	for i := range uint64(last) {
 		interleave(r, i+1)
@@ -69,10 +69,7 @@ func TestBoltShrinksAFileThatExceedsItsBudget(t *testing.T) {
 		t.Errorf("the store has %+v after its logs were compacted", r.Size())
 	}
 	interleave(r, last+1)
-	killed := &boltRig{t: t, dir: memoryDir(t), opts: r.opts}
-	if err := os.CopyFS(killed.dir, os.DirFS(r.dir)); err != nil {
-		t.Fatal(err)
-	}
+	killed := &boltRig{t: t, dir: copyStore(t, r.dir), opts: r.opts}
 	killed.open()
 	defer func() { _ = killed.Close() }()
 	for _, store := range []*boltRig{r, killed} {

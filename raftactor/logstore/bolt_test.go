@@ -244,7 +244,7 @@ func TestBoltDiskFullAndBack(t *testing.T) {
 		return write(f, zeros, at)
 	}
 	if runtime.GOOS == "windows" {
-		t.Skip("another error number")
+		t.Skip("the file grows in steps there, and not through Extend")
 	}
 	next := uint64(11)
 	for {
@@ -273,7 +273,7 @@ func TestBoltDiskFullAndBack(t *testing.T) {
 // TestBoltReusesItsSpaceOnAFullDisk fills a disk, drops the log behind a snapshot, and goes on writing: the file itself has room again.
 func TestBoltReusesItsSpaceOnAFullDisk(t *testing.T) {
 	if runtime.GOOS == "windows" {
-		t.Skip("another error number")
+		t.Skip("the file grows in steps there, and not through Extend")
 	}
 	opts := testOptions()
 	opts.SegmentBytes = 1 << 20

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"syscall"
 	"testing"
 
@@ -163,6 +164,9 @@ func TestWipeEndsWhileLogsAreWrittenAndRead(t *testing.T) {
 }
 
 func TestWipeWaitsForRoomOnAFullDisk(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the file grows in steps there, and not through Extend")
+	}
 	r := openRig(t, testOptions())
 	r.write(GroupWrite{Group: "long", Entries: sizedEntries(1, 1, 30, 100_000)})
 	r.bury()

@@ -166,6 +166,7 @@ func TestSnapshotDirRemovesWhatACrashLeft(t *testing.T) {
 	if _, err := w.Write(testData(1000)); err != nil {
 		t.Fatal(err)
 	}
+	_ = w.(*fileWriter).file.Close() // as the end of the process would
 	if _, err := OpenDirectory(dir); err != nil {
 		t.Fatal(err)
 	}

@@ -58,7 +58,7 @@ func TestFoldersHaveTheNamesOfTheirGroupsWhereThatWorks(t *testing.T) {
 }
 
 func TestDirectoryMayLookLikeAPattern(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), `data [old] \x`)
+	dir := filepath.Join(t.TempDir(), `data\x [old]`)
 	addSnapshots(t, dir, 1)
 	if removed, err := RemoveOrphans(dir, nil); removed != len(awkwardGroups) || err != nil {
 		t.Errorf("%d of %d snapshots were removed: %v", removed, len(awkwardGroups), err)

@@ -3,6 +3,7 @@ package faults
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -51,7 +52,7 @@ func (f *Fault) Synced(path string, write func() error) error {
 func (f *Fault) intercept(op, path string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.dir == "" || !strings.HasPrefix(path, f.dir) {
+	if f.dir == "" || !strings.HasPrefix(filepath.ToSlash(path), filepath.ToSlash(f.dir)) {
 		return nil
 	}
 	f.count++

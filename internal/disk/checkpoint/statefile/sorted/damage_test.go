@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"os"
+	"runtime"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
@@ -25,6 +26,9 @@ func (s *subject) damage() {
 	for bytes.Equal(data, sound) {
 		switch at := r.IntN(len(data)); r.IntN(8) {
 		case 0:
+			if runtime.GOOS == "windows" { // it removes no open file
+				continue
+			}
 			check(s.t, os.Remove(path))
 			return
 		case 1:
