@@ -36,8 +36,8 @@ var exempt = []string{
 	"ringactor/typed_schema.go",                                                   // a helper for tests, which keeps a file
 	"testkit/await/**",                                                            // tests of goroutines wait with it
 	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file*.go", // the door to goroutines of app actors; their wall clock is the bubble's
-	"node/examples/broker/eventlog/disk.go", // behind eventlog.Disk
-	"node/coord/context.go",                 // a context has a channel; it waits for none
+	"node/examples/broker/eventlog/disk.go", "node/examples/broker/eventlog/folders.go", // behind eventlog.Disk
+	"node/coord/context.go", // a context has a channel; it waits for none
 	// They schedule the goroutines of tasks.
 	"testkit/world/task.go", "testkit/world/wait.go", "testkit/world/context.go", "testkit/world/content.go",
 }
