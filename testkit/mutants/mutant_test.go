@@ -135,7 +135,7 @@ func main() {
 	if err != nil || len(rest) != 1 || rest[0].Name != "other-limit" {
 		t.Fatalf("%v need a build of their own, %v; want the one that edits a constant", rest, err)
 	}
-	binary := filepath.Join(dir, "sum")
+	binary := filepath.Join(dir, "sum.exe")                                                          // Windows needs the suffix
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "-overlay", overlay, ".") //nolint:gosec // arguments of the test's own
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {

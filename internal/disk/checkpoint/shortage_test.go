@@ -41,7 +41,8 @@ func (p *patient) do(what string, step func() error) {
 		case err == nil:
 			return
 		case errors.Is(err, checkpoint.ErrPostponed) && attempt < 5:
-		case p.fault.SyncFailed():
+		case p.fault.SyncFailed(),
+			runtime.GOOS == "windows" && errors.Is(err, filesystem.ErrInDoubt): // it opens a paged file again after its rename
 			p.halted = true
 		default:
 			p.node.t.Fatalf("%s: %v", what, err)
