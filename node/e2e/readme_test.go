@@ -56,7 +56,7 @@ go() {
 	"mod tidy") # what this repository's own build has fetched is enough
 		GOPROXY=off command go "$@" || command go "$@"
 		GOWORK=off command go list -deps -test ./... > /dev/null
-		[ -e go.work ] || [ "$PWD" = "$tree" ] || command go work init . "$tree"
+		[ -n "$(command go env GOWORK)" ] || [ "$PWD" = "$tree" ] || command go work init . "$tree"
 		;;
 	*) command go "$@" ;;
 	esac
