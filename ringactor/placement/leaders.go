@@ -69,14 +69,34 @@ func (s *solver) spreadLeaders(movable func(*part) bool) {
 
 // leadersAreEven reports whether no node could lead one partition more in place of another node, whatever the in-sync sets are.
 func (s *solver) leadersAreEven() bool {
-	for from := range s.nodes {
-		for to := range s.nodes {
-			if s.nodes[from].eligible() && s.nodes[to].eligible() && s.improves(from, to) {
-				return false
-			}
+	most, least := -1, -1
+	for n := range s.nodes {
+		if !s.nodes[n].eligible() {
+			continue
+		}
+		if most < 0 || s.compareLeaders(n, s.leaders[n], most, s.leaders[most]) > 0 {
+			most = n
+		}
+		if least < 0 || s.compareNext(n, least) < 0 {
+			least = n
 		}
 	}
-	return true
+	return most < 0 || !s.improves(most, least)
+}
+
+// compareLeaders compares the loads of two nodes with the given numbers of leaders, relative to their weights. While one topic is assigned, its shares come first.
+func (s *solver) compareLeaders(a int, leadersA uint64, b int, leadersB uint64) int {
+	if s.quotas != nil {
+		if c := cmp.Compare(s.quotas[a].rank(leadersA), s.quotas[b].rank(leadersB)); c != 0 {
+			return c
+		}
+	}
+	return cmp.Compare(leadersA*uint64(max(s.nodes[b].Weight, 1)), leadersB*uint64(max(s.nodes[a].Weight, 1)))
+}
+
+// compareNext compares the loads that two nodes would have with one more leader.
+func (s *solver) compareNext(a, b int) int {
+	return s.compareLeaders(a, s.leaders[a]+1, b, s.leaders[b]+1)
 }
 
 // leaderGraph has an edge from node a to node b for every movable partition that a leads and b could lead.
@@ -163,7 +183,7 @@ func (g *leaderGraph) byLoad() []int {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int {
-		return compareLoad(g.s.leaders[b], g.s.nodes[b].Weight, g.s.leaders[a], g.s.nodes[a].Weight)
+		return g.s.compareNext(b, a)
 	})
 	return order
 }
@@ -188,7 +208,7 @@ func (g *leaderGraph) path(from int) []int {
 				}
 				previous[b] = a
 				next = append(next, b)
-				if s.improves(from, b) && (best < 0 || compareLoad(s.leaders[b], s.nodes[b].Weight, s.leaders[best], s.nodes[best].Weight) < 0) {
+				if s.improves(from, b) && (best < 0 || s.compareNext(b, best) < 0) {
 					best = b
 				}
 			}
@@ -203,8 +223,7 @@ func (g *leaderGraph) path(from int) []int {
 
 // improves reports whether to would have a lower load with one more leader than from has now, relative to their weights.
 func (s *solver) improves(from, to int) bool {
-	a, b := &s.nodes[from], &s.nodes[to]
-	return (s.leaders[to]+1)*uint64(a.Weight) < s.leaders[from]*uint64(b.Weight)
+	return s.compareLeaders(to, s.leaders[to]+1, from, s.leaders[from]) < 0
 }
 
 func pathTo(previous []int, from, to int) []int {

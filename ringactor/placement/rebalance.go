@@ -69,6 +69,9 @@ func gcd(a, b int) int {
 
 func (b *replicaBalancer) add(i int32) {
 	originals := b.s.originals(i)
+	if b.s.onlyNew && len(originals) > 0 {
+		return
+	}
 	for _, n := range b.s.replicas(i) {
 		if !b.s.eligible(n) {
 			continue

@@ -73,7 +73,7 @@ func (s *solver) preferLeader(p *part, a, b int) bool {
 	if na.eligible() != nb.eligible() {
 		return na.eligible()
 	}
-	if c := compareLoad(s.leaders[a], max(na.Weight, 1), s.leaders[b], max(nb.Weight, 1)); c != 0 {
+	if c := s.compareNext(a, b); c != 0 {
 		return c < 0
 	}
 	if c := cmp.Compare(s.topicLeaders[topicNode{p.topic, a}], s.topicLeaders[topicNode{p.topic, b}]); c != 0 {

@@ -46,6 +46,7 @@ func PlanReplicas(partitions []ReplicaSet, nodes []Node, limit int) ([]ReplicaMo
 		return nil, err
 	}
 	s.computeShares()
+	s.chooseTargets(s.bySurplus)
 	for i := range s.parts {
 		s.complete(int32(i))
 	}
@@ -72,6 +73,7 @@ type replicaSolver struct {
 
 	loads, before []int // replicas of each node now, and before any change
 	target        []int // replicas that each node should have
+	shares        []share
 	nodeBounds    []bounds
 	zoneBounds    []bounds
 	rackBounds    []bounds
@@ -79,6 +81,7 @@ type replicaSolver struct {
 	// neediest has nodes that lack most replicas, and mostNeed how many. Entries that lack fewer are outdated.
 	neediest []int32
 	mostNeed int
+	onlyNew  bool // partitions that have replicas keep them
 }
 
 type replicaPart struct {
@@ -103,7 +106,8 @@ type replicaClass struct {
 	size    int // number of members
 
 	partitions int
-	replicas   int // replicas that the members share
+	replicas   int     // replicas that the members share
+	shares     []share // of each node
 }
 
 func newReplicaSolver(partitions []ReplicaSet, nodes []Node) (*replicaSolver, error) {
@@ -284,6 +288,15 @@ func (s *replicaSolver) inZone(replicas []int32, zone int32) int {
 	return count
 }
 
+// addReplica gives a partition one more replica.
+func (s *replicaSolver) addReplica(i, to int32) {
+	p := &s.parts[i]
+	s.current[p.offset+int32(p.count)] = to
+	p.count++
+	p.changed = true
+	s.loads[to]++
+}
+
 // replace moves a replica from one node to another.
 func (s *replicaSolver) replace(i, from, to int32) {
 	replicas := s.replicas(i)
@@ -319,10 +332,7 @@ func (s *replicaSolver) complete(i int32) {
 		if to < 0 {
 			break
 		}
-		s.current[p.offset+int32(p.count)] = to
-		p.count++
-		p.changed = true
-		s.loads[to]++
+		s.addReplica(i, to)
 	}
 	if c.limit < c.factor || c.rackLimits != nil {
 		s.leaveFullZones(i, c)

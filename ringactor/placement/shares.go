@@ -3,52 +3,84 @@ package placement
 import (
 	"cmp"
 	"math"
-	"math/big"
+	"math/bits"
 	"slices"
 )
 
 // bounds are the lowest and the highest number of replicas that a node, a rack or a zone should have: its share, rounded down and up.
 type bounds struct{ low, high int }
 
-func boundsOf(share *big.Rat) bounds {
-	low := int(new(big.Int).Quo(share.Num(), share.Denom()).Int64())
-	if share.IsInt() {
-		return bounds{low, low}
-	}
-	return bounds{low, low + 1}
+// share is a number of replicas or leaders in fixed point, with shareBits bits after the point.
+type share uint64
+
+const (
+	shareBits = 32
+	// shareNoise is the most that rounding adds to a sum of shares. A share this close to an integer is that integer.
+	shareNoise = 1 << 12
+)
+
+func whole(count int) share { return share(count) << shareBits }
+
+// times returns the share multiplied by a fraction, rounded up.
+func (s share) times(numerator, denominator uint64) share {
+	high, low := bits.Mul64(uint64(s), numerator)
+	quotient, rest := bits.Div64(high, low, denominator)
+	return share(quotient + min(rest, 1))
+}
+
+func (s share) bounds() bounds {
+	return bounds{int(s >> shareBits), int((s + whole(1) - shareNoise) >> shareBits)}
 }
 
 // computeShares sets the bounds of each node, rack and zone. A node's share follows its weight, but it can't have two replicas of a partition, and a rack or a zone no more than its limit; what exceeds
 // this is shared by the other nodes. Partitions with the same constraints are shared evenly on their own, so there is always an assignment within the bounds. The shares depend on numbers
 // only, not on where the replicas are now: a plan that was partly carried out leads to the same shares.
 func (s *replicaSolver) computeShares() {
-	shares := make([]big.Rat, len(s.nodes))
+	s.shares = make([]share, len(s.nodes))
 	for i := range s.classes {
-		s.addShares(&s.classes[i], shares)
+		c := &s.classes[i]
+		c.shares = s.sharesOf(c)
+		for n := range c.shares {
+			s.shares[n] += c.shares[n]
+		}
 	}
 	s.nodeBounds = make([]bounds, len(s.nodes))
-	for n := range shares {
-		s.nodeBounds[n] = boundsOf(&shares[n])
+	for n := range s.shares {
+		s.nodeBounds[n] = s.shares[n].bounds()
 	}
-	s.zoneBounds, s.rackBounds = boundsOfDomains(shares, s.zone, s.zones), boundsOfDomains(shares, s.rack, len(s.racks))
-	s.chooseTargets()
+	s.zoneBounds, s.rackBounds = boundsOfDomains(s.shares, s.zone, s.zones), boundsOfDomains(s.shares, s.rack, len(s.racks))
 }
 
 // boundsOfDomains adds up the shares of the nodes in each zone or rack. domain has the number of each node's zone or rack.
-func boundsOfDomains(shares []big.Rat, domain []int32, count int) []bounds {
-	sums, result := make([]big.Rat, count), make([]bounds, count)
+func boundsOfDomains(shares []share, domain []int32, count int) []bounds {
+	sums, result := make([]share, count), make([]bounds, count)
 	for n := range shares {
-		sums[domain[n]].Add(&sums[domain[n]], &shares[n])
+		sums[domain[n]] += shares[n]
 	}
 	for d := range sums {
-		result[d] = boundsOf(&sums[d])
+		result[d] = sums[d].bounds()
 	}
 	return result
 }
 
-// chooseTargets decides which nodes have their share rounded up. It prefers those that have more replicas already, because this saves moves. Nodes that are down come first if they have more,
-// and last if they don't, because they can neither give nor get replicas.
-func (s *replicaSolver) chooseTargets() {
+// bySurplus puts the nodes first that have more replicas already, because rounding their shares up saves moves. Nodes that are down come first if they have more, and last if they don't,
+// because they can neither give nor get replicas.
+func (s *replicaSolver) bySurplus(a, b int) int {
+	surplus := func(n int) int {
+		more := s.loads[n] - s.nodeBounds[n].low
+		switch {
+		case s.eligible(int32(n)):
+			return more
+		case more > 0:
+			return math.MaxInt
+		}
+		return math.MinInt
+	}
+	return cmp.Or(cmp.Compare(surplus(b), surplus(a)), cmp.Compare(a, b))
+}
+
+// chooseTargets decides which nodes have their share rounded up: the first in the given order, as far as the bounds of their zones and racks allow.
+func (s *replicaSolver) chooseTargets(order func(a, b int) int) {
 	total := 0
 	for i := range s.classes {
 		total += s.classes[i].replicas
@@ -65,17 +97,7 @@ func (s *replicaSolver) chooseTargets() {
 			rounded = append(rounded, n)
 		}
 	}
-	surplus := func(n int) int {
-		more := s.loads[n] - s.nodeBounds[n].low
-		switch {
-		case s.eligible(int32(n)):
-			return more
-		case more > 0:
-			return math.MaxInt
-		}
-		return math.MinInt
-	}
-	slices.SortStableFunc(rounded, func(a, b int) int { return cmp.Compare(surplus(b), surplus(a)) })
+	slices.SortFunc(rounded, order)
 	roundUp := func(mayGrow func(zone, rack int32) bool) {
 		rounded = slices.DeleteFunc(rounded, func(n int) bool {
 			if total == 0 || !mayGrow(s.zone[n], s.rack[n]) {
@@ -100,11 +122,11 @@ func (s *replicaSolver) chooseTargets() {
 // shareGroup is a set of nodes that can have at most a number of replicas.
 type shareGroup struct {
 	nodes []int
-	limit *big.Rat
+	limit int
 }
 
-// addShares adds the shares of one class. It raises the shares of all nodes in proportion to their weights. The group whose limit is reached first gets its final shares, then the rest go on.
-func (s *replicaSolver) addShares(c *replicaClass, shares []big.Rat) {
+// sharesOf returns the shares of one class. It raises the shares of all nodes in proportion to their weights. The group whose limit is reached first gets its final shares, then the rest go on.
+func (s *replicaSolver) sharesOf(c *replicaClass) []share {
 	var members []int
 	perZone, perRack := make([][]int, s.zones), make([][]int, len(s.racks))
 	for n, member := range c.members {
@@ -114,52 +136,59 @@ func (s *replicaSolver) addShares(c *replicaClass, shares []big.Rat) {
 			perRack[s.rack[n]] = append(perRack[s.rack[n]], n)
 		}
 	}
-	groups := []shareGroup{{members, big.NewRat(int64(c.replicas), 1)}}
+	groups := append(make([]shareGroup, 0, 1+s.zones+len(members)), shareGroup{members, c.replicas})
 	for _, nodes := range perZone {
 		if c.limit < c.factor && len(nodes) > 0 {
-			groups = append(groups, shareGroup{nodes, big.NewRat(int64(c.partitions*min(c.limit, len(nodes))), 1)})
+			groups = append(groups, shareGroup{nodes, c.partitions * min(c.limit, len(nodes))})
 		}
 	}
 	for r, limit := range c.rackLimits {
 		if limit < min(c.limit, len(perRack[r])) {
-			groups = append(groups, shareGroup{perRack[r], big.NewRat(int64(c.partitions*limit), 1)})
+			groups = append(groups, shareGroup{perRack[r], c.partitions * limit})
 		}
 	}
-	for _, n := range members {
-		groups = append(groups, shareGroup{[]int{n}, big.NewRat(int64(c.partitions), 1)})
+	for k := range members {
+		groups = append(groups, shareGroup{members[k : k+1], c.partitions})
 	}
-	final := make([]*big.Rat, len(s.nodes))
+	shares, final := make([]share, len(s.nodes)), make([]bool, len(s.nodes))
 	for left := len(members); left > 0; {
 		var first *shareGroup
-		var level *big.Rat // share per weight
+		var rest, weight uint64
 		for g := range groups {
-			if at := s.levelOf(&groups[g], final); at != nil && (level == nil || at.Cmp(level) < 0) {
-				first, level = &groups[g], at
+			if r, w := s.roomOf(&groups[g], shares, final); w > 0 && (first == nil || compareProducts(r, weight, rest, w) < 0) {
+				first, rest, weight = &groups[g], r, w
 			}
 		}
 		for _, n := range first.nodes {
-			if final[n] == nil {
-				final[n] = new(big.Rat).Mul(level, big.NewRat(int64(s.nodes[n].Weight), 1))
-				shares[n].Add(&shares[n], final[n])
+			if !final[n] {
+				shares[n], final[n] = whole(int(rest)).times(uint64(s.nodes[n].Weight), weight), true
 				left--
 			}
 		}
 	}
+	return shares
 }
 
-// levelOf returns the share per weight with which a group reaches its limit, nil if all its nodes have their final shares.
-func (s *replicaSolver) levelOf(g *shareGroup, final []*big.Rat) *big.Rat {
-	weight := int64(0)
-	rest := new(big.Rat).Set(g.limit)
+// roomOf returns how many replicas a group has left for its nodes without a final share, and the weight of these nodes. The number is whole, because the other nodes belong to smaller groups that
+// have reached their limits.
+func (s *replicaSolver) roomOf(g *shareGroup, shares []share, final []bool) (rest, weight uint64) {
+	var taken share
 	for _, n := range g.nodes {
-		if final[n] != nil {
-			rest.Sub(rest, final[n])
+		if final[n] {
+			taken += shares[n]
 		} else {
-			weight += int64(s.nodes[n].Weight)
+			weight += uint64(s.nodes[n].Weight)
 		}
 	}
-	if weight == 0 {
-		return nil
+	return uint64(max(0, g.limit-taken.bounds().low)), weight
+}
+
+// compareProducts compares a·b with c·d.
+func compareProducts(a, b, c, d uint64) int {
+	leftHigh, leftLow := bits.Mul64(a, b)
+	rightHigh, rightLow := bits.Mul64(c, d)
+	if leftHigh != rightHigh {
+		return cmp.Compare(leftHigh, rightHigh)
 	}
-	return rest.Quo(rest, big.NewRat(weight, 1))
+	return cmp.Compare(leftLow, rightLow)
 }

@@ -62,6 +62,7 @@ type solver struct {
 	leaders []uint64 // leaders per node
 	// topicLeaders counts the leaders of each topic on each node.
 	topicLeaders map[topicNode]int
+	quotas       []leaderQuota // of each node, only in AssignTopic
 	moves        []Move
 	stuck        []Stuck
 }
