@@ -21,13 +21,23 @@ type Journal struct {
 
 // Items are the collections for the entries that don't fit into the state.
 type Items struct {
-	steps    ringactor.TypedItems[uint64, stored.Step]
-	arrivals ringactor.TypedItems[uint64, stored.Arrival]
+	steps    collection[stored.Step]
+	arrivals collection[stored.Arrival]
+}
+
+// collection is a TypedItems without its methods, which every package that uses a Journal would compile again.
+type collection[T any] ringactor.TypedItems[uint64, T]
+
+func itemsOf[T any](c collection[T]) ringactor.TypedItems[uint64, T] {
+	return ringactor.TypedItems[uint64, T](c)
 }
 
 // DefineItems declares the collections in a workflow's kind.
 func DefineItems(k *ringactor.Typed[stored.State]) Items {
-	return Items{ringactor.DefineItems[uint64, stored.Step](k, stored.StepsName), ringactor.DefineItems[uint64, stored.Arrival](k, stored.ArrivalsName)}
+	return Items{
+		collection[stored.Step](ringactor.DefineItems[uint64, stored.Step](k, stored.StepsName)),
+		collection[stored.Arrival](ringactor.DefineItems[uint64, stored.Arrival](k, stored.ArrivalsName)),
+	}
 }
 
 // Open returns the journal of a turn's key, and reads no entry yet.
@@ -40,20 +50,20 @@ func Open(t *ringactor.Turn, workflow string, run *stored.State, items Items) *J
 // Load reads both lists, unless the turn has done so.
 func (j *Journal) Load() {
 	if j.AllArrivals == nil {
-		j.AllSteps, j.AllArrivals = entries(j.Turn, j.FirstSteps, j.items.steps, j.Steps), entries(j.Turn, j.FirstArrivals, j.items.arrivals, j.Arrivals)
+		j.AllSteps, j.AllArrivals = entries(j.Turn, j.FirstSteps, itemsOf(j.items.steps), j.Steps), entries(j.Turn, j.FirstArrivals, itemsOf(j.items.arrivals), j.Arrivals)
 	}
 }
 
 // PutStep stores a step. The list must have a place for it already.
 func (j *Journal) PutStep(number int, s stored.Step) {
 	j.AllSteps[number] = s
-	put(j.Turn, &j.FirstSteps, j.items.steps, number, s, len(s.Name)+len(s.Key))
+	put(j.Turn, &j.FirstSteps, itemsOf(j.items.steps), number, s, len(s.Name)+len(s.Key))
 }
 
 // PutArrival replaces an arrival, and changes no counter.
 func (j *Journal) PutArrival(number int, a stored.Arrival) {
 	j.AllArrivals[number] = a
-	put(j.Turn, &j.FirstArrivals, j.items.arrivals, number, a, a.Size()-stored.ArrivalBytes)
+	put(j.Turn, &j.FirstArrivals, itemsOf(j.items.arrivals), number, a, a.Size()-stored.ArrivalBytes)
 }
 
 // Add appends an arrival with the time of the turn, and counts it towards the limits.
@@ -84,16 +94,16 @@ func (j *Journal) CountUnread(a stored.Arrival) {
 // Clear removes the reminders, and the part of the journal that is not in the state.
 func (j *Journal) Clear() {
 	j.Turn.CancelReminders()
-	j.items.steps.Clear(j.Turn)
-	j.items.arrivals.Clear(j.Turn)
+	itemsOf(j.items.steps).Clear(j.Turn)
+	itemsOf(j.items.arrivals).Clear(j.Turn)
 }
 
 // Replace stores a rewound copy of the history. Among the arrivals before the cut, only the field Dropped may differ.
 func (j *Journal) Replace(h *History, cut int) {
 	steps, arrivals := j.AllSteps, j.AllArrivals
 	*j.State, j.AllSteps, j.AllArrivals = *h.State, h.AllSteps, h.AllArrivals
-	truncate(j.Turn, &j.FirstSteps, j.items.steps, len(h.AllSteps), len(steps))
-	truncate(j.Turn, &j.FirstArrivals, j.items.arrivals, cut, len(arrivals))
+	truncate(j.Turn, &j.FirstSteps, itemsOf(j.items.steps), len(h.AllSteps), len(steps))
+	truncate(j.Turn, &j.FirstArrivals, itemsOf(j.items.arrivals), cut, len(arrivals))
 	for number, s := range h.AllSteps {
 		if s != steps[number] {
 			j.PutStep(number, s)
