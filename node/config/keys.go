@@ -62,7 +62,7 @@ var settings = []setting{
 	{"partitioning.virtual_nodes", func(c *Config) any { return &c.Partitioning.VirtualNodes }, "The number of points of each member on the hash ring.", ""},
 	{"partitioning.replication_factor", func(c *Config) any { return &c.Partitioning.ReplicationFactor }, "The number of replicas of a partition, if its topic does not set it.", ""},
 	{"partitioning.failover_grace_ms", func(c *Config) any { return &c.Partitioning.FailoverGrace }, "How long a dead member may take to come back before its partitions move.", ""},
-	{"partitioning.replacement_delay_ms", func(c *Config) any { return &c.Partitioning.ReplacementDelay }, "How long a member may be away before its replicas of kinds are created on others. Longer than a restart.", ""},
+	{"partitioning.replacement_delay_ms", func(c *Config) any { return &c.Partitioning.ReplacementDelay }, "How long a member may be away before its replicas are created on others, and before an unclean election gives up its data. Longer than a restart.", ""},
 
 	{"tls.ca", func(c *Config) any { return &c.TLS.CA }, "The cluster's CA certificate. Default: <data_dir>/tls/ca.pem.", "rivven-data/node1/tls/ca.pem"},
 	{"tls.cert", func(c *Config) any { return &c.TLS.Cert }, "The node's certificate. Default: <data_dir>/tls/node.pem.", "rivven-data/node1/tls/node.pem"},
