@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -10,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/topicapi"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/checkup"
 	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
@@ -29,7 +30,8 @@ import (
 //  2. Other replicas take over the leadership of every Raft group that this node leads. Its running activities
 //     have until five seconds before Timeout to finish. Once there are none, new requests of this node to kinds
 //     are refused, and open ones have five seconds.
-//  3. The node leaves the membership, and other nodes take over the partitions that it leads.
+//  3. The node leaves the membership, and other nodes take over the partitions that it leads. It waits for as long
+//     as that makes progress, until two seconds before Timeout.
 //  4. The partition manager, the membership, bootstrap and all Raft groups stop, including an app's own.
 //  5. The remote sends what is queued and closes its connections. Then the storage closes.
 //
@@ -44,6 +46,8 @@ const (
 	defaultDrainTimeout = 30 * time.Second
 	// drainReserve is the part of the timeout that activities don't get, unless that is more than half of it.
 	drainReserve = 5 * time.Second
+	// stopReserve is the part of the timeout that is kept for stopping the actors and closing the storage.
+	stopReserve = 2 * time.Second
 	// attemptsInterval is the time between two looks at the activities.
 	attemptsInterval = 100 * time.Millisecond
 	// transferInterval is the time after which a node that waits for activities gives away the groups that it has got back.
@@ -57,13 +61,19 @@ type attemptsCheck struct{}
 type requestsDone struct{}
 
 // handOverCheck checks again whether the node still leads a partition.
-type handOverCheck struct{ until time.Duration }
+type handOverCheck struct {
+	until time.Duration
+	// left is the lowest number of partitions that the node was seen to lead.
+	left int
+}
 
 // drainer carries out a [Drain]. Its methods run in the root actor.
 type drainer struct {
 	root *root
 	// attemptsUntil ends the wait for activities, during which transferAt is the time of the next transfers. Both are on Env.Boot.
 	attemptsUntil, transferAt time.Duration
+	// handOverUntil ends the wait for the partitions of topics, however well it goes.
+	handOverUntil time.Duration
 	// notTransferred counts the groups whose leadership no other replica took over, and transferErr is the error of the last one.
 	notTransferred int
 	transferErr    error
@@ -80,6 +90,7 @@ func (d *drainer) begin(ctx actor.Context, timeout time.Duration) {
 	d.root.draining = true
 	timeout = cmp.Or(timeout, defaultDrainTimeout)
 	d.attemptsUntil = actors.EnvOf(ctx).Boot() + timeout - min(drainReserve, timeout/2)
+	d.handOverUntil = actors.EnvOf(ctx).Boot() + timeout - stopReserve
 	d.root.publish(func(f *nodeState) { f.draining = true })
 	d.root.log.Info("draining")
 	if d.root.isRunning(actors.NameGroups) {
@@ -185,7 +196,7 @@ func (d *drainer) leave(ctx actor.Context) {
 		return
 	}
 	swimwiring.Leave(ctx, func() {
-		ctx.Send(ctx.Self(), &handOverCheck{until: actors.EnvOf(ctx).Boot() + handOverTimeout})
+		ctx.Send(ctx.Self(), &handOverCheck{until: actors.EnvOf(ctx).Boot() + handOverTimeout, left: math.MaxInt})
 	})
 }
 
@@ -194,14 +205,17 @@ func (d *drainer) checkHandOver(ctx actor.Context, m *handOverCheck) {
 		d.stopActors(ctx)
 		return
 	}
-	actors.Ask(ctx, d.root.node.PartitionManager(), &partition.ListTopics{}, time.Second, func(res any, err error) {
-		topics, err := partition.Reply[*partition.Topics](res, err)
+	actors.Ask(ctx, d.root.node.PartitionManager(), &topicapi.CountLed{}, time.Second, func(res any, _ error) {
+		led, answered := res.(*topicapi.Led)
 		env := actors.EnvOf(ctx)
-		if err == nil && leads(topics, d.root.node.cfg.ID) && env.Boot() < m.until {
+		if answered && led.Transferable < m.left {
+			m.left, m.until = led.Transferable, max(m.until, min(env.Boot()+handOverTimeout, d.handOverUntil))
+		}
+		if answered && led.Transferable > 0 && env.Boot() < m.until {
 			env.After(50*time.Millisecond, ctx.Self(), m)
 			return
 		}
-		d.root.log.Info("drained", zap.Bool("leads_partitions", err != nil || leads(topics, d.root.node.cfg.ID)))
+		d.root.log.Info("drained", zap.Bool("leads_partitions", !answered || led.Transferable > 0))
 		d.stopActors(ctx)
 	})
 }
@@ -235,16 +249,4 @@ func (d *drainer) stopRemote(ctx actor.Context) {
 	}
 	d.stopping = nil
 	wiring.DrainAndStop(ctx)
-}
-
-// leads reports whether the node leads a partition that another replica could lead.
-func leads(topics *partition.Topics, id uint64) bool {
-	for _, t := range topics.GetTopics() {
-		for _, p := range t.GetPartitions() {
-			if p.GetLeader() == id && len(p.GetIsr()) > 1 {
-				return true
-			}
-		}
-	}
-	return false
 }

@@ -61,6 +61,7 @@ func (w *World) newTest(n *Node, system *actors.System) *boundary.Test {
 		Go: func(timeout time.Duration, work func(context.Context)) {
 			system.Env().(taskStarter).Go("overlapping attempt", timeout, work)
 		},
+		Broken:      func(invariant string, err error) { w.Fail(invariant, "%v", err) },
 		OnPanic:     w.onAppPanic,
 		OnPartition: func(group string, p boundary.Partition) { running[group] = p },
 	}

@@ -45,3 +45,12 @@ type Answer[S any] struct {
 	// MayBeStale means that the answer comes from this node's copy, and that the node is out of touch with the majority.
 	MayBeStale bool
 }
+
+// CountLed asks how many partitions of topics this node leads. The answer is a *Led, and takes no time.
+type CountLed struct{}
+
+// Led answers [CountLed].
+type Led struct {
+	// Transferable counts those of the partitions that another replica could lead.
+	All, Transferable int
+}

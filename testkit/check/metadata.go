@@ -79,7 +79,7 @@ func partitionsError(before, after metadata.State) error {
 	if before.SameTable(after) {
 		return nil
 	}
-	for p := range after.Partitions() {
+	for old, p := range after.ChangedPartitions(before) {
 		if p.GetLeader() != 0 && !slices.Contains(p.GetIsr(), p.GetLeader()) {
 			return fmt.Errorf("%s/%d: leader %d is not in sync %v", p.GetTopic(), p.GetPartition(), p.GetLeader(), p.GetIsr())
 		}
@@ -88,8 +88,7 @@ func partitionsError(before, after metadata.State) error {
 				return fmt.Errorf("%s/%d: %d is in sync and no replica %v", p.GetTopic(), p.GetPartition(), id, p.GetReplicas())
 			}
 		}
-		old, topic := before.Partition(p.GetTopic(), p.GetPartition()), before.Topic(p.GetTopic())
-		if old == nil || topic == nil || string(topic.GetId()) != string(after.Topic(p.GetTopic()).GetId()) {
+		if old == nil || p == nil {
 			continue
 		}
 		if p.GetLeaderEpoch() < old.GetLeaderEpoch() || p.GetPartitionEpoch() < old.GetPartitionEpoch() {

@@ -22,6 +22,7 @@ type mailbox struct {
 	suspended bool
 	ready     bool          // it has a turn to come
 	spentAt   time.Duration // the end of its last turn that took time, see World.Spend
+	busyUntil time.Duration // see World.ChargeTurns
 
 	lastType     reflect.Type // of the last message, for the trace
 	lastTypeHash uint64
@@ -59,6 +60,10 @@ func (m *mailbox) schedule() {
 	}
 	m.ready = true
 	w := m.host.world
+	if m.busyUntil > w.now {
+		w.Post(m.busyUntil-w.now, m)
+		return
+	}
 	if w.config.TurnTime != nil {
 		if d := w.config.TurnTime(m.host, m.id); d > 0 {
 			w.Post(d, m)
@@ -86,6 +91,9 @@ func (m *mailbox) turn() {
 		return
 	}
 	defer m.schedule()
+	if m.busyUntil > m.host.world.now { // it has sent itself a message during its last turn
+		return
+	}
 	if m.system.len() > 0 {
 		message := m.system.pop()
 		switch message.(type) {
@@ -109,9 +117,20 @@ func (m *mailbox) handle(message any, invoke func(any)) {
 	w.beforeTurn(m, message)
 	if m.life == m.host.life { // a fault may have ended it just now
 		w.inTurn = m.host
-		m.invoke(message, invoke)
+		if w.charge == nil {
+			m.invoke(message, invoke)
+		} else {
+			m.busyUntil = w.now + w.charge(m.host, m.id, func() { m.invoke(message, invoke) })
+		}
 		m.host.endTurn(m)
 	}
+}
+
+// ChargeTurns lets turns take the time that a benchmark measures for them. charge must call turn, and returns how long
+// the actor is then busy, while the other actors of its host go on. It is also called for the work of actors.Go, whose
+// time delays nothing. A world that reads a real clock in this way doesn't replay.
+func (w *World) ChargeTurns(charge func(h *Host, actor string, turn func()) time.Duration) {
+	w.charge = charge
 }
 
 // invoke hands a panic to the actor's supervisor.

@@ -97,6 +97,9 @@ func (w *World) Go(name string, work func(context.Context)) {
 // Go implements actors.Go.
 func (e *env) Go(name string, timeout time.Duration, work func(context.Context)) (cancel func()) {
 	w, t := e.host.world, e.newTask(name, timeout)
+	if uncharged := work; w.charge != nil {
+		work = func(ctx context.Context) { w.charge(e.host, name, func() { uncharged(ctx) }) }
+	}
 	w.do(name, func() { e.start(t, timeout, work, true) })
 	end := func() { t.endContext(context.Canceled) }
 	return func() { w.do(name, func() { w.After(0, end) }) }

@@ -37,7 +37,8 @@ type World struct {
 	seq      uint64
 	queue    queue
 	ready    []*mailbox
-	inTurn   *Host // nil between two turns
+	inTurn   *Host                                                  // nil between two turns
+	charge   func(h *Host, actor string, turn func()) time.Duration // see ChargeTurns
 	pick     *rand.Rand
 	hosts    []*Host
 	outside  *Host // runs the tasks of World.Go; nil until the first

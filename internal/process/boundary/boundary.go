@@ -25,7 +25,8 @@ type Test struct {
 	// Go runs work beside the attempt that calls it, and may outlive that attempt.
 	Go func(timeout time.Duration, work func(context.Context))
 
-	// The rest is optional.
+	// The rest is optional. Broken fails the test because the runtime has found that it broke one of its own invariants.
+	Broken      func(invariant string, err error)
 	OnPanic     func(Panic)
 	OnLine      func(*Line)
 	OnPartition func(group string, p Partition)

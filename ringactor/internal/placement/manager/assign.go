@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -13,27 +14,31 @@ import (
 func (c *controller) assign(t *metadata.Topic, first, end uint32) ([]*metadata.Assignment, *partition.Failed) {
 	cluster := c.cluster(c.m.cache.state)
 	nodes, up := c.takers(cluster, t)
-	table := partitionTable(cluster.State)
-	if t.Tracked {
-		table = trackedTable(cluster.State)
+	others := maps.Clone(c.tracked.Loads(cluster.State, t.Tracked))
+	table := make([]placement.Partition, 0, end)
+	for p := range cluster.State.PartitionsOf(t.Name) { // with the replicas that it will have after its move
+		replicas := p.Target()
+		leader := replicas[max(0, slices.Index(replicas, p.Leader))]
+		table = append(table, placement.Partition{Topic: t.Name, Index: p.Partition, Leader: leader, Replicas: replicas, ISR: replicas})
+		for _, node := range replicas {
+			load := others[node]
+			if load.Replicas--; node == leader {
+				load.Leaders = max(0, load.Leaders-1)
+			}
+			others[node] = load
+		}
 	}
 	for i := first; i < end; i++ {
 		table = append(table, placement.Partition{Topic: t.Name, Index: i, ReplicationFactor: int(t.ReplicationFactor), MinISR: int(t.MinIsr), ImmediateSync: true})
 	}
-	isNew := func(topic string, index uint32) bool { return topic == t.Name && index >= first }
-	plan, err := placement.SolveFavouring(table, nodes, placement.Config{}, func(topic string, index uint32) []uint64 {
-		if isNew(topic, index) {
-			return up
-		}
-		return nil
-	})
+	plan, err := placement.AssignTopic(table, nodes, others, up)
 	if err != nil {
 		return nil, failed(partition.CodeUnavailable, "%v", err)
 	}
 	for _, s := range plan.Stuck {
-		if isNew(s.Topic, s.Index) && t.Tracked {
+		if s.Index >= first && t.Tracked {
 			return nil, failed(partition.CodeNotEnoughNodes, "topic %q: %s that declare it", t.Name, s.Cause)
-		} else if isNew(s.Topic, s.Index) {
+		} else if s.Index >= first {
 			return nil, failed(partition.CodeNotEnoughNodes, "topic %q: %s", t.Name, s.Cause)
 		}
 	}
@@ -66,7 +71,7 @@ func (c *controller) takers(cluster *topicelections.Cluster, t *metadata.Topic) 
 			}
 		}
 	}
-	for _, id := range cluster.Avoided {
+	for _, id := range c.tracked.Avoided {
 		if at := slices.Index(up, id); at >= 0 && t.Tracked && len(up) > int(t.ReplicationFactor) {
 			up = slices.Delete(up, at, at+1)
 			nodes[slices.IndexFunc(nodes, func(n placement.Node) bool { return n.ID == id })].Weight = 0
@@ -82,19 +87,4 @@ func (c *controller) takers(cluster *topicelections.Cluster, t *metadata.Topic) 
 		}
 	}
 	return nodes, up
-}
-
-// trackedTable returns the partitions of tracked topics, with the replicas that they will have after their current moves.
-func trackedTable(s metadata.State) (table []placement.Partition) {
-	for t := range s.Topics() {
-		if !t.Tracked {
-			continue
-		}
-		for p := range s.PartitionsOf(t.Name) {
-			nodes := p.Target()
-			leader := nodes[max(0, slices.Index(nodes, p.Leader))]
-			table = append(table, placement.Partition{Topic: t.Name, Index: p.Partition, Leader: leader, Replicas: nodes, ISR: nodes})
-		}
-	}
-	return table
 }

@@ -41,7 +41,7 @@ type controller struct {
 	unchangedInput topicInput
 
 	kinds   kindPlanner
-	tracked topicelections.Planner
+	tracked *topicelections.Planner
 	// resignations measures how long the leaders of untracked topics have had to stop their partition actors.
 	resignations topicelections.Waits
 	// alarm starts a plan when a timeout in the fields tracked or resignations expires.
@@ -61,7 +61,7 @@ type planRetry struct{ _ byte }
 func (c *controller) start() {
 	c.planNeeded, c.retry, c.retryDelay, c.proposedIndex, c.caughtUp = true, nil, planRetries.Min, 0, false
 	c.unchangedInput = topicInput{}
-	c.tracked, c.resignations = topicelections.Planner{}, topicelections.Waits{}
+	c.tracked, c.resignations = topicelections.NewPlanner(), topicelections.Waits{}
 	c.activation++
 	c.kinds = newKindPlanner(c.m)
 }
@@ -69,7 +69,7 @@ func (c *controller) start() {
 // stepDown refuses the requests that wait. A request that was proposed is answered with the outcome of its proposal.
 func (c *controller) stepDown(ctx actor.Context) {
 	queue := c.queue
-	c.queue = nil
+	c.queue, c.tracked = nil, topicelections.NewPlanner() // it would keep an old state alive
 	for _, q := range queue {
 		q.done(ctx, c.m.notController())
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -63,6 +64,9 @@ type manager struct {
 	actors     topicActors
 	exits      exitWatch
 	links      linkWatch
+	own        ownPartitions
+	// previews counts the answers to GetPlan that are being computed.
+	previews int
 }
 
 // tick is the manager's own timer. It isn't empty, so that the tick of an earlier incarnation has another address and is ignored.
@@ -74,7 +78,7 @@ func newManager(cfg Config, opened *openedReplicas) *manager {
 	m.clients = topicClients{m: m}
 	m.monitor = nodeMonitor{m: m, downSince: map[uint64]time.Duration{}, deadOrLeftSince: map[uint64]time.Duration{}, reports: map[uint64]*ReportKinds{}}
 	m.reporter = newKindReporter(m)
-	m.controller = controller{m: m, retryDelay: planRetries.Min, kinds: newKindPlanner(m)}
+	m.controller = controller{m: m, retryDelay: planRetries.Min, kinds: newKindPlanner(m), tracked: topicelections.NewPlanner()}
 	m.requests = topicRequests{m: m}
 	m.groups = kindGroups{m: m, opened: opened, servers: map[string]*server{}, comparedKinds: map[string]uint64{}}
 	m.actors = topicActors{m: m, creating: map[string]bool{}}
@@ -113,6 +117,10 @@ func (m *manager) Receive(ctx actor.Context) {
 	case *planDue:
 		m.controller.alarm.Stop()
 		m.controller.schedulePlan(ctx)
+	case *backgroundDone:
+		m.onBackgroundDone(ctx, msg)
+	case *topicapi.CountLed:
+		ctx.Respond(m.own.count(m))
 	case *planRetry:
 		m.controller.onRetry(ctx, msg)
 	case *loadAttempt:

@@ -46,23 +46,19 @@ func (i *instruments) countFailure(code partition.Code) {
 	i.source.Counter("rivven_ring_refusals_total", "Requests that failed, by code.", "code", name).Add(1)
 }
 
-// observe sets the gauges that describe the metadata. It iterates over all partitions, so it is called once a tick and does nothing while the metadata is the same.
+// observe sets the gauges that describe the metadata. It is called once a tick, and does nothing while the metadata is the same.
 func (i *instruments) observe(m *manager) {
 	state := m.cache.state
 	if i.observed != nil && state.SameTable(*i.observed) {
 		return
 	}
-	i.observed = &state
-	led := 0
-	for p := range state.Partitions() {
-		if p.Leader == m.cfg.NodeID {
-			led++
-		}
+	if i.observed == nil || !state.SameKinds(*i.observed) {
+		i.observeKinds(state)
 	}
+	i.observed = &state
 	i.topics.Set(float64(state.TopicCount()))
 	i.partitions.Set(float64(state.PartitionCount()))
-	i.led.Set(float64(led))
-	i.observeKinds(state)
+	i.led.Set(float64(m.own.count(m).All))
 	counts := map[metadata.NodeState]int{}
 	for n := range state.Nodes() {
 		counts[n.State]++

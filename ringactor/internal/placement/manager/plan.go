@@ -39,14 +39,16 @@ func (c *controller) plan(ctx actor.Context) bool {
 		c.moveTopicReplicas(t)
 		c.reinstate(t)
 	}
-	c.planTracked(t)
+	if len(t.commands) == 0 {
+		c.unchangedInput = topics
+	}
+	c.planTracked(ctx, t)
 	for _, at := range []time.Duration{c.resignations.Next(), c.tracked.Next()} {
 		if at != 0 {
 			c.alarm.Set(ctx, at, &planDue{})
 		}
 	}
 	if len(t.commands) == 0 {
-		c.unchangedInput = topics
 		return false
 	}
 	c.m.log.Info("proposing a plan", zap.Int("commands", len(t.commands)), zap.Int("nodes", t.state.NodeCount()))
@@ -86,7 +88,7 @@ func (c *controller) planLeaders(t *commandBatch) bool {
 	return true
 }
 
-// topicInput is all that the plan for topics depends on.
+// topicInput is all that the plan for untracked topics depends on.
 type topicInput struct {
 	state    metadata.State
 	nodes    []placement.Status
@@ -104,7 +106,24 @@ func (c *controller) topicInput(s metadata.State) topicInput {
 }
 
 func (i topicInput) equal(o topicInput) bool {
-	return i.state.SameTopics(o.state) && slices.Equal(i.nodes, o.nodes) && slices.Equal(i.presence, o.presence) && slices.Equal(i.slow, o.slow)
+	return slices.Equal(i.nodes, o.nodes) && slices.Equal(i.presence, o.presence) && slices.Equal(i.slow, o.slow) &&
+		i.state.SameNodes(o.state) && i.state.SameLeaderZones(o.state) && sameUntracked(i.state, o.state)
+}
+
+// sameUntracked reports whether only tracked topics have changed between two states.
+func sameUntracked(s, before metadata.State) bool {
+	isUntracked := func(t *metadata.Topic) bool { return t != nil && !t.Tracked }
+	for old, now := range s.ChangedTopics(before) {
+		if isUntracked(old) || isUntracked(now) {
+			return false
+		}
+	}
+	for _, now := range s.ChangedPartitions(before) {
+		if isUntracked(s.Topic(now.GetTopic())) {
+			return false
+		}
+	}
+	return true
 }
 
 // commandBatch collects commands for one proposal. Each is tried on a copy of the state.

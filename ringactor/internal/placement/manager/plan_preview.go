@@ -9,17 +9,22 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
 
-// maxPreviewed bounds the moves in an answer to GetPlan.
-const maxPreviewed = 1_000
+const (
+	// maxPreviewed bounds the moves in an answer to GetPlan.
+	maxPreviewed = 1_000
+	// maxPreviews bounds the answers that are computed at the same time, because each takes memory for all partitions.
+	maxPreviews = 8
+)
 
 // previewPlan answers GetPlan. Only the controller knows for how long nodes have been down, so other nodes ask it.
 func (m *manager) previewPlan(ctx actor.Context, request *partition.GetPlan, done respond) {
 	switch {
 	case m.isController() && m.cache.loaded && m.monitor.view != nil:
-		done(ctx, m.controller.preview(request.GetDrain()))
+		m.computePreview(ctx, request.GetDrain(), done)
 	case m.isController():
 		done(ctx, m.notLoaded())
 	case m.leader == nil || request.GetForwarded():
@@ -41,11 +46,24 @@ func (m *manager) previewPlan(ctx actor.Context, request *partition.GetPlan, don
 	}
 }
 
+func (m *manager) computePreview(ctx actor.Context, drain []uint64, done respond) {
+	if m.previews >= maxPreviews {
+		done(ctx, failed(partition.CodeBusy, "%d plans are being computed: try again", maxPreviews))
+		return
+	}
+	m.previews++
+	cluster := m.controller.cluster(m.cache.state)
+	cluster.Troubles = m.controller.tracked.CurrentTroubles()
+	var answer proto.Message = failed(partition.CodeUnavailable, "planning failed: see the log of node %d", m.cfg.NodeID)
+	m.inBackground(ctx, func() { answer = preview(cluster, drain) }, func(ctx actor.Context) {
+		m.previews--
+		done(ctx, answer)
+	})
+}
+
 // preview plans all moves of replicas as if some nodes were draining.
-func (c *controller) preview(drain []uint64) proto.Message {
-	state := c.m.cache.state
-	cluster := c.cluster(state)
-	nodes := cluster.Nodes
+func preview(cluster *topicelections.Cluster, drain []uint64) proto.Message {
+	state, nodes := cluster.State, cluster.Nodes
 	for _, id := range drain {
 		i := slices.IndexFunc(nodes, func(n placement.Node) bool { return n.ID == id })
 		if i < 0 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/topicapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topichost"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -98,6 +99,29 @@ func validateTopicKinds(kinds []topichost.ActorKind) []error {
 
 // topicCluster returns the cluster id that tracked topics record, to tell them from topics restored from another cluster.
 func (c *Config) topicCluster() string { return cmp.Or(c.ClusterID, "unnamed") }
+
+// ownPartitions counts the partitions of topics that this node leads.
+type ownPartitions struct {
+	seen metadata.State
+	led  topicapi.Led
+}
+
+func (o *ownPartitions) count(m *manager) *topicapi.Led {
+	add := func(p *metadata.Partition, by int) {
+		if p.GetLeader() != m.cfg.NodeID {
+			return
+		}
+		if o.led.All += by; len(p.Isr) > 1 {
+			o.led.Transferable += by
+		}
+	}
+	for old, now := range m.cache.state.ChangedPartitions(o.seen) {
+		add(old, -1)
+		add(now, 1)
+	}
+	o.seen = m.cache.state
+	return new(o.led)
+}
 
 // topicActors runs the actor of package topichost and sends it the metadata. It also creates the topics that this
 // node's partition actors need.

@@ -33,7 +33,7 @@ type Cluster struct {
 	Slow []uint64
 	// Links says which running nodes can't reach each other.
 	Links Links
-	// Troubles says which replicas and nodes keep failing. See [Planner.Troubles].
+	// Troubles says which replicas and nodes keep failing. See [Planner.CurrentTroubles].
 	Troubles
 }
 
@@ -120,8 +120,13 @@ func (c *Cluster) Favourites(p *metadata.Partition, candidates []uint64) []uint6
 	return prefer(best, func(id uint64) bool { return id == p.PreferredLeader && !c.node(id).Drain })
 }
 
+// filter returns the wanted nodes. Mostly all are, and then the result is the argument itself.
 func filter(nodes []uint64, wanted func(uint64) bool) []uint64 {
-	return slices.DeleteFunc(slices.Clone(nodes), func(id uint64) bool { return !wanted(id) })
+	unwanted := func(id uint64) bool { return !wanted(id) }
+	if !slices.ContainsFunc(nodes, unwanted) {
+		return slices.Clip(nodes)
+	}
+	return slices.DeleteFunc(slices.Clone(nodes), unwanted)
 }
 
 // prefer returns the wanted nodes, or all if none is wanted.

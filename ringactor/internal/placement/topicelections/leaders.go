@@ -1,49 +1,29 @@
 package topicelections
 
 import (
-	"math"
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
 
-// maxBalanced bounds the leaders that are handed over at the same time for the sake of balance.
-const maxBalanced = 256
-
-// nobody stands in for a missing leader, because placement requires a leader. It treats an unknown node as dead.
-const nobody = math.MaxUint64
-
-// chooseLeaders returns the best leader for each partition that has none, or should have another.
-func (r *round) chooseLeaders() (map[*part]placement.Move, error) {
-	table := make([]placement.Partition, 0, len(r.parts))
-	balance := r.waits.reached(r.changedAt + calmTime)
-	for i := range r.parts {
-		p := &r.parts[i]
-		if len(p.electable) == 0 {
-			continue
-		}
-		leader, nodes := p.Leader, p.electable
-		switch {
-		case slices.Contains(nodes, p.Handover.GetTo()):
-			leader = p.Handover.To
-		case p.vacant:
-			leader = nobody
-		}
-		if !slices.Contains(nodes, leader) {
-			nodes = append(slices.Clip(nodes), leader)
-		}
-		balance = balance && p.Handover == nil && (!p.vacant || p.Unused)
-		table = append(table, placement.Partition{Topic: p.Topic, Index: p.GetPartition(), Leader: leader, Replicas: nodes, ISR: nodes, MinISR: len(nodes)})
+// choose returns the favourite that leads least for its weight, or 0. Nodes that drain or have no weight come last.
+func (r *round) choose(p *part, favourites []uint64) (best uint64) {
+	load := func(node, perWeightOf uint64) int {
+		return (r.tally.tracked[node].Leaders + r.gained[node] + 1) * int(max(r.node(perWeightOf).Weight, 1))
 	}
-	plan, err := placement.SolveFavouring(table, r.Nodes, placement.Config{BalanceLeaders: balance}, func(topic string, index uint32) []uint64 {
-		return r.favourites(r.part(topic, index))
-	})
-	choices := make(map[*part]placement.Move, len(plan.Moves))
-	for _, move := range plan.Moves {
-		choices[r.part(move.Topic, move.Index)] = move
+	favourites = prefer(favourites, r.isEligible)
+	for i := range favourites { // among equals, each partition begins with another node
+		if node := favourites[(i+int(p.GetPartition()))%len(favourites)]; best == 0 || load(node, best) < load(best, node) {
+			best = node
+		}
 	}
-	return choices, err
+	return best
+}
+
+func (c *Cluster) isEligible(node uint64) bool {
+	n := c.node(node)
+	return n.Status == placement.Alive && !n.Drain && n.Weight > 0
 }
 
 func (r *round) favourites(p *part) []uint64 {
@@ -66,9 +46,10 @@ func (r *round) rank(p *part, candidates []uint64, zone string) []uint64 {
 }
 
 // fill finds a leader for a partition that has none.
-func (r *round) fill(p *part, choice uint64) {
-	if slices.Contains(p.electable, p.Handover.GetTo()) {
-		choice = p.Handover.To
+func (r *round) fill(p *part) {
+	choice := p.Handover.GetTo()
+	if !slices.Contains(p.electable, choice) {
+		choice = r.choose(p, r.favourites(p))
 	}
 	switch {
 	case r.State.HasRecovered(p.Partition):
@@ -104,7 +85,7 @@ func (r *round) absentees(p *part, leader uint64) []uint64 {
 	} else if len(p.electable) == len(p.Isr) {
 		return nil
 	}
-	absent := filter(p.Isr, func(node uint64) bool {
+	absent := filter(slices.Clone(p.Isr), func(node uint64) bool {
 		return node != leader && !slices.Contains(p.electable, node) && r.Presence[node] != Unheard
 	})
 	// Replicas whose nodes are up are likely to return first, so they are removed last.
@@ -112,8 +93,8 @@ func (r *round) absentees(p *part, leader uint64) []uint64 {
 	return absent[:max(0, min(spare, len(absent)))]
 }
 
-// maintain plans the next step of a partition that has a leader: it shrinks the in-sync set, asks a stopping leader to
-// resign, or finishes a move.
+// maintain plans the next step of a partition that has a leader: it shrinks the in-sync set, finishes a move, or asks
+// the leader to resign because it is stopping or another replica should lead.
 func (r *round) maintain(p *part) {
 	switch absent := r.absentees(p, p.Leader); {
 	case len(absent) > 0:
@@ -121,25 +102,28 @@ func (r *round) maintain(p *part) {
 	case p.Handover != nil:
 	case r.Presence[p.Leader] == Leaving:
 		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_HAND_OVER})
-	case p.TargetIsInSync(p.topic.MinIsr):
-		r.finishMove(p)
+	default:
+		if p.TargetIsInSync(p.topic.MinIsr) {
+			r.finishMove(p)
+		}
+		if better := r.successor(p); better != 0 {
+			r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_HAND_OVER, NodeId: better})
+		}
 	}
 }
 
-// handOver asks leaders to resign in favour of better ones.
-func (r *round) handOver(choices map[*part]placement.Move) {
-	balanced := 0
-	for i := range r.parts {
-		p := &r.parts[i]
-		choice, ok := choices[p]
-		if !ok || p.vacant || p.Handover != nil || choice.Leader == p.Leader {
-			continue
-		}
-		if choice.Reason == placement.LeaderBalance {
-			if balanced++; balanced > maxBalanced {
-				continue
-			}
-		}
-		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_HAND_OVER, NodeId: choice.Leader})
+// successor returns a replica that should take over from a running leader for another reason than balance, or 0.
+func (r *round) successor(p *part) uint64 {
+	if !r.IsUp(p.Leader) || len(p.electable) == 0 {
+		return 0
 	}
+	favourites := r.favourites(p)
+	isFavourite := slices.Contains(favourites, p.Leader)
+	if isFavourite && r.isEligible(p.Leader) {
+		return 0
+	}
+	if next := r.choose(p, favourites); !isFavourite || r.isEligible(next) {
+		return next
+	}
+	return 0
 }

@@ -1,14 +1,15 @@
 // Package topicelections makes the controller's decisions about tracked topics: who leads, who leaves an in-sync set, and
 // when moves and recoveries begin and end. It is pure, and the metadata checks each decision again, so a wrong or late
 // decision can cost time but no data.
+//
+// A plan looks only at the partitions that have changed, whose nodes have changed, or whose waits have ended, and at a
+// limited number of those. Only balancing needs all partitions. It runs beside the controller, as a [Job].
 package topicelections
 
 import (
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -23,6 +24,10 @@ const (
 	joinTime = 5 * time.Second
 	// maxStepBytes keeps a command well below the largest that the metadata takes.
 	maxStepBytes = 256 << 10
+	// maxReviewed bounds the partitions that one plan looks at.
+	maxReviewed = 2 * metadata.PartitionsPerCommand
+	// refusalPause is the time after which a partition is looked at again, if its step has had no effect.
+	refusalPause = 250 * time.Millisecond
 )
 
 // Settings are the parts of the node's configuration that a plan depends on.
@@ -31,60 +36,88 @@ type Settings struct {
 	FailoverGrace, ReplacementDelay time.Duration
 }
 
-// Planner plans the elections and moves of tracked topics for one controller. Between plans it remembers only its last
-// input, how long partitions have waited, and which replicas it has given up. The zero value is ready for use.
+// Planner plans the elections and moves of tracked topics for one controller.
 type Planner struct {
-	Waits
-	last     Cluster
-	settings Settings
-	// idle means that the last plan had no steps.
-	idle bool
-	// changedAt is when the presence of a node or a link last changed.
+	// Cluster and Settings are the input of the last plan. Nodes that aren't up are unreachable in it.
+	Cluster
+	Settings
+	// changedAt is when the presence of a node or a link last changed, and calm means that calmTime has passed since.
 	changedAt time.Duration
-	repairs   repairs
-	troubles  Troubles
+	calm      bool
+
+	agenda  agenda
+	waits   Waits
+	tally   tally
+	repairs repairs
+	balance balance
+	// stepped has the records for which the last plan has made steps.
+	stepped []part
 }
 
-// Troubles returns what the last plan has found, for placing new partitions and for previews.
-func (pl *Planner) Troubles() Troubles { return pl.troubles }
+// NewPlanner returns a planner that has yet to look at all partitions.
+func NewPlanner() *Planner {
+	return &Planner{agenda: newAgenda(), waits: Waits{before: map[partitionKey][]wait{}, since: map[partitionKey][]wait{}}, repairs: newRepairs()}
+}
 
-// Plan returns the next steps, at most one for each partition. Errors wrap placement.ErrInput; the steps are valid even then.
-func (pl *Planner) Plan(c Cluster, settings Settings, now time.Duration) ([]*metadata.PartitionStep, error) {
-	sameStatus := func(a, b placement.Node) bool { return a.Status == b.Status }
-	switch {
-	case !maps.Equal(c.Presence, pl.last.Presence), !c.Links.Equal(pl.last.Links):
-		pl.changedAt = now
-	case !slices.Equal(c.Slow, pl.last.Slow):
-	case pl.idle && !pl.IsDue(now) && settings == pl.settings && c.State.SameTopics(pl.last.State) && slices.EqualFunc(c.Nodes, pl.last.Nodes, sameStatus):
-		return nil, nil
-	}
-	pl.last, pl.settings = c, settings
-	pl.Begin(now)
-	c.Nodes = slices.Clone(c.Nodes)
-	for i := range c.Nodes {
-		if n := &c.Nodes[i]; n.Status == placement.Alive && !c.IsUp(n.ID) {
-			n.Status = placement.Unreachable
+// Plan returns the next steps, at most one for each partition. Call it again once they are applied or have failed, after
+// any other change, and at the time of [Planner.Next].
+func (pl *Planner) Plan(c Cluster, settings Settings, now time.Duration) []*metadata.PartitionStep {
+	pl.waits.now = now
+	pl.catchUp(c, settings)
+	r := pl.newRound()
+	for range maxReviewed {
+		next, ok := pl.agenda.next()
+		if !ok {
+			break
+		}
+		if r.review(next); r.isFull() {
+			break
 		}
 	}
-	r := &round{Cluster: c, Settings: settings, waits: &pl.Waits, changedAt: pl.changedAt, repairs: &pl.repairs, first: map[string]int{}}
-	err := r.plan()
-	pl.idle, pl.troubles = len(r.steps) == 0, r.Troubles
-	return r.steps, err
+	pl.noteAvoided()
+	r.balanceLeaders()
+	r.startMoves()
+	return r.steps
+}
+
+// Next returns when to plan again even if nothing changes, or 0.
+func (pl *Planner) Next() time.Duration {
+	if !pl.agenda.isEmpty() {
+		return max(pl.waits.now, 1)
+	}
+	next := earliest(pl.agenda.timers.First(), pl.repairs.nextEnd(pl.waits.now), pl.nextJob())
+	if !pl.calm && len(pl.agenda.topics) > 0 {
+		next = earliest(next, pl.changedAt+calmTime)
+	}
+	return next
+}
+
+// earliest returns the lowest of the times that aren't 0, or else 0.
+func earliest(times ...time.Duration) (first time.Duration) {
+	for _, at := range times {
+		if at != 0 && (first == 0 || at < first) {
+			first = at
+		}
+	}
+	return first
 }
 
 // round holds the working state of one call of [Planner.Plan].
 type round struct {
-	Cluster
-	Settings
-	waits     *Waits
-	changedAt time.Duration
-	repairs   *repairs
-
-	parts []part
-	// first is, by topic, the index in parts of its first partition.
-	first map[string]int
+	*Planner
 	steps []*metadata.PartitionStep
 	bytes int
+	// planned contains the partitions that have a step, and gained counts the leaderships that those steps give to each node.
+	planned map[partitionKey]bool
+	gained  map[uint64]int
+	// busy counts the moves of each node. It is nil until a move is about to start.
+	busy map[uint64]int
+	// zones remembers the preferred zone of each topic.
+	zones map[*metadata.Topic]string
+}
+
+func (pl *Planner) newRound() *round {
+	return &round{Planner: pl, planned: map[partitionKey]bool{}, gained: map[uint64]int{}, zones: map[*metadata.Topic]string{}}
 }
 
 type part struct {
@@ -97,64 +130,73 @@ type part struct {
 	electable []uint64
 	// vacant means that the partition needs an election.
 	vacant bool
-	// planned means that this round already has a step for the partition.
-	planned bool
 }
 
-func (r *round) part(topic string, index uint32) *part { return &r.parts[r.first[topic]+int(index)] }
+func (r *round) isFull() bool {
+	return len(r.steps) == metadata.PartitionsPerCommand || r.bytes > maxStepBytes
+}
 
+// add adds a step, unless its partition already has one.
 func (r *round) add(p *part, step *metadata.PartitionStep) {
-	if p.planned || len(r.steps) == metadata.PartitionsPerCommand || r.bytes > maxStepBytes {
+	if r.planned[keyOf(p.Partition)] {
 		return
 	}
 	step.Topic, step.TopicId, step.Partition, step.PartitionEpoch = p.Topic, p.topic.Id, p.GetPartition(), p.PartitionEpoch
-	p.planned, r.steps, r.bytes = true, append(r.steps, step), r.bytes+step.SizeVT()
+	r.steps, r.bytes, r.stepped = append(r.steps, step), r.bytes+step.SizeVT(), append(r.stepped, *p)
+	r.planned[keyOf(p.Partition)] = true
+	if step.NodeId != 0 {
+		r.gained[intendedLeader(p.Partition)]--
+		r.gained[step.NodeId]++
+	}
 }
 
-func (r *round) examine(t *metadata.Topic, record *metadata.Partition, zone string) part {
-	p := part{Partition: record, topic: t, leaderZone: zone, vacant: !r.LeaderRuns(record) || r.waits.HandedOver(record)}
-	p.electable = filter(p.Isr, func(node uint64) bool {
-		return r.IsUp(node) && r.State.IsOpen(p.CopyOn(node)) && !slices.Contains(p.Unconfirmed, node)
-	})
-	if len(p.electable) == 0 && p.Leader == 0 && len(p.Unconfirmed) > 0 {
-		p.electable = r.bestCopies(&p)
+// look returns a partition as it is, without regard to how long it has waited. ok is false if it isn't the planner's.
+func (r *round) look(key partitionKey) (_ *part, ok bool) {
+	known := r.agenda.topics[key.topic]
+	record := r.State.Partition(key.topic, key.index)
+	if known == nil || record == nil {
+		return nil, false
 	}
+	return new(r.partOf(known.config, record)), true
+}
+
+func (r *round) partOf(t *metadata.Topic, record *metadata.Partition) part {
+	p := part{Partition: record, topic: t, leaderZone: r.leaderZoneOf(t), vacant: !r.LeaderRuns(record)}
+	p.electable = filter(p.Isr, func(node uint64) bool {
+		return r.IsUp(node) && r.State.IsOpen(record.CopyOn(node)) && !slices.Contains(record.Unconfirmed, node)
+	})
 	return p
 }
 
-// plan adds this round's steps, the most urgent first: elections, upkeep of led partitions, handovers, and then new moves.
-func (r *round) plan() error {
-	for t := range r.State.Topics() {
-		if !t.Tracked || t.Cluster != r.ClusterID {
-			continue
+// review plans the next step of one partition, and notes when to look at it again.
+func (r *round) review(key partitionKey) {
+	r.waits.restart(key)
+	p, ok := r.look(key)
+	if !ok {
+		r.forgetTroubles(key)
+		return
+	}
+	p.vacant = p.vacant || r.waits.HandedOver(p.Partition)
+	if len(p.electable) == 0 && p.Leader == 0 && len(p.Unconfirmed) > 0 {
+		p.electable = r.bestCopies(p)
+	}
+	r.findTroubles(p)
+	if p.vacant {
+		r.fill(p)
+	} else {
+		r.maintain(p)
+	}
+	r.noteMove(p)
+	r.agenda.timers.Set(key, r.waits.next)
+}
+
+// unreachableUnlessUp returns the nodes as placement should see them. A node that is down keeps its replicas, and gets no new ones.
+func unreachableUnlessUp(c *Cluster) []placement.Node {
+	nodes := slices.Clone(c.Nodes)
+	for i := range nodes {
+		if n := &nodes[i]; n.Status == placement.Alive && !c.IsUp(n.ID) {
+			n.Status = placement.Unreachable
 		}
-		r.first[t.Name], r.parts = len(r.parts), slices.Grow(r.parts, int(t.Partitions))
-		zone := LeaderZone(r.State, leaderzone.Topic(t.Name))
-		for p := range r.State.PartitionsOf(t.Name) {
-			r.parts = append(r.parts, r.examine(t, p, zone))
-		}
 	}
-	r.findTroubles()
-	if len(r.parts) == 0 {
-		return nil
-	}
-	choices, err := r.chooseLeaders()
-	if err != nil {
-		return err
-	}
-	for i := range r.parts {
-		if p := &r.parts[i]; p.vacant {
-			r.fill(p, choices[p].Leader)
-		}
-	}
-	for i := range r.parts {
-		if p := &r.parts[i]; !p.vacant {
-			r.maintain(p)
-		}
-	}
-	r.handOver(choices)
-	if len(r.steps) > 0 { // placing replicas takes long, and another plan follows
-		return nil
-	}
-	return r.startMoves()
+	return nodes
 }

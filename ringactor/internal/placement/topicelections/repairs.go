@@ -30,11 +30,15 @@ type Troubles struct {
 	unfit map[partitionKey][]uint64
 }
 
-// repairs is what a planner remembers about the replicas that it has given up.
+// repairs is what a planner knows about broken replicas.
 type repairs struct {
-	// givenUp lists their nodes, until the partition is whole again.
+	unfit map[partitionKey][]uint64
+	// givenUp lists the nodes of the replicas that a partition has given up, until it is whole again.
 	givenUp map[partitionKey][]uint64
-	shunned map[uint64]shun
+	// blamed has the node of each replica that keeps failing while its partition works elsewhere, and evidence counts them.
+	blamed   map[partitionKey]uint64
+	evidence map[uint64]int
+	shunned  map[uint64]shun
 }
 
 type shun struct {
@@ -42,39 +46,83 @@ type shun struct {
 	pause, ends time.Duration
 }
 
-// findTroubles looks for the replicas that have been broken for the replacement delay, and for nodes with failing disks.
-func (r *round) findTroubles() {
-	evidence, givenUp := map[uint64]int{}, map[partitionKey][]uint64{}
-	r.unfit = map[partitionKey][]uint64{}
-	for i := range r.parts {
-		p := &r.parts[i]
-		if len(p.electable) == len(p.Replicas) && p.Move == nil && len(p.Lagging) == 0 {
-			continue
-		}
-		if before := r.repairs.givenUp[keyOf(p.Partition)]; before != nil {
-			givenUp[keyOf(p.Partition)] = before
-		}
-		// Without a working leader there is nothing to copy from, and nothing says that the nodes are to blame.
-		if p.vacant || slices.Contains(p.Failing, p.Leader) {
-			continue
-		}
+func newRepairs() repairs {
+	return repairs{
+		unfit: map[partitionKey][]uint64{}, givenUp: map[partitionKey][]uint64{},
+		blamed: map[partitionKey]uint64{}, evidence: map[uint64]int{}, shunned: map[uint64]shun{},
+	}
+}
+
+// findTroubles looks for the replicas of a partition that have been broken for the replacement delay.
+func (r *round) findTroubles(p *part) {
+	key := keyOf(p.Partition)
+	switch {
+	case len(p.electable) == len(p.Replicas) && p.Move == nil && len(p.Lagging) == 0:
+		r.forgetTroubles(key)
+	case p.vacant || slices.Contains(p.Failing, p.Leader): // there is nothing to copy from, and nothing says that the nodes are to blame
+		r.setTroubles(key, 0, nil)
+	default:
+		var blamed uint64
 		broken := filter(p.Replicas, func(node uint64) bool { return r.isBroken(p, node) })
 		if len(broken) == 1 && slices.Contains(p.Failing, broken[0]) {
-			evidence[broken[0]]++
+			blamed = broken[0]
 		}
-		r.noteUnfit(p, broken)
+		r.setTroubles(key, blamed, r.unfitFor(p, broken))
 	}
-	r.repairs.givenUp = givenUp
-	maps.DeleteFunc(r.repairs.shunned, func(node uint64, s shun) bool { return r.State.Node(node).GetGeneration() != s.generation })
-	for node, s := range r.repairs.shunned {
-		if s.ends > r.waits.now {
-			evidence[node]++
+}
+
+func (pl *Planner) forgetTroubles(key partitionKey) {
+	pl.setTroubles(key, 0, nil)
+	delete(pl.repairs.givenUp, key)
+}
+
+func (pl *Planner) setTroubles(key partitionKey, blamed uint64, unfit []uint64) {
+	r := &pl.repairs
+	if before, ok := r.blamed[key]; ok {
+		delete(r.blamed, key)
+		if r.evidence[before]--; r.evidence[before] == 0 {
+			delete(r.evidence, before)
 		}
 	}
-	r.Avoided = slices.SortedFunc(maps.Keys(evidence), func(a, b uint64) int { return cmp.Or(cmp.Compare(evidence[b], evidence[a]), cmp.Compare(a, b)) })
-	for _, node := range r.Avoided {
-		r.waits.reached(r.repairs.shunned[node].ends)
+	if blamed != 0 {
+		r.blamed[key] = blamed
+		r.evidence[blamed]++
 	}
+	if slices.Equal(unfit, r.unfit[key]) {
+		return
+	}
+	if delete(r.unfit, key); len(unfit) > 0 {
+		r.unfit[key] = unfit
+	}
+	pl.wantReplicas(afterBacklog)
+}
+
+// noteAvoided finds the nodes that should get no new replicas.
+func (pl *Planner) noteAvoided() {
+	evidence := maps.Clone(pl.repairs.evidence)
+	maps.DeleteFunc(pl.repairs.shunned, func(node uint64, s shun) bool { return pl.State.Node(node).GetGeneration() != s.generation })
+	for node, s := range pl.repairs.shunned {
+		if _, fails := evidence[node]; !fails && s.ends > pl.waits.now {
+			evidence[node] = 0 // it comes after the nodes that fail right now
+		}
+	}
+	avoided := slices.SortedFunc(maps.Keys(evidence), func(a, b uint64) int { return cmp.Or(cmp.Compare(evidence[b], evidence[a]), cmp.Compare(a, b)) })
+	if len(avoided) != len(pl.Avoided) || slices.ContainsFunc(pl.Avoided, func(node uint64) bool { return !slices.Contains(avoided, node) }) {
+		pl.balance.outdate()
+		pl.wantReplicas(soon)
+		pl.wantLeaders(soon)
+	}
+	pl.Avoided = avoided
+}
+
+// nextEnd returns when the next node stops being shunned, or 0.
+func (r *repairs) nextEnd(now time.Duration) (next time.Duration) {
+	for _, node := range slices.Sorted(maps.Keys(r.shunned)) {
+		if ends := r.shunned[node].ends; ends > now {
+			next = earliest(next, ends)
+		}
+	}
+	return next
 }
 
 // isBroken reports whether a running node's replica is of no use, and shows no sign of getting better.
@@ -89,33 +137,29 @@ func (r *round) isBroken(p *part, node uint64) bool {
 	}
 }
 
-func (r *round) noteUnfit(p *part, broken []uint64) {
+// unfitFor returns the nodes that a partition must leave, or stay away from.
+func (r *round) unfitFor(p *part, broken []uint64) []uint64 {
 	key := keyOf(p.Partition)
 	before := r.repairs.givenUp[key]
 	unfit := filter(before, func(node uint64) bool { return !slices.Contains(p.Target(), node) })
 	room := max(maxGivenUp, int(p.topic.ReplicationFactor)) - len(before)
 	for _, node := range broken {
-		stage := wait{partitionKey: key, cause: repair, node: node, stage: p.CopyOn(node).GetProgress().GetOffset()}
-		if slices.Contains(p.Target(), node) && r.waits.isOver(stage, max(r.ReplacementDelay, leastRepairDelay)) && room > 0 {
+		stage := goal{cause: repair, node: node, stage: p.CopyOn(node).GetProgress().GetOffset()}
+		if slices.Contains(p.Target(), node) && r.waits.isOver(key, stage, max(r.ReplacementDelay, leastRepairDelay)) && room > 0 {
 			unfit, room = append(unfit, node), room-1
 		}
 	}
-	if len(unfit) > 0 {
-		r.unfit[key] = unfit
-	}
+	return unfit
 }
 
-// noteMove remembers the broken replicas that a move gives up.
-func (r *round) noteMove(p *part, target []uint64) {
+// giveUp remembers the broken replicas that a move leaves.
+func (r *round) giveUp(p *part, target []uint64) {
 	key := keyOf(p.Partition)
-	for _, node := range r.unfit[key] {
+	for _, node := range r.repairs.unfit[key] {
 		if slices.Contains(target, node) || slices.Contains(r.repairs.givenUp[key], node) {
 			continue
 		}
 		r.repairs.givenUp[key] = append(r.repairs.givenUp[key], node)
-		if r.repairs.shunned == nil {
-			r.repairs.shunned = map[uint64]shun{}
-		}
 		if s := r.repairs.shunned[node]; s.ends <= r.waits.now {
 			pause := shunTimes.After(s.pause)
 			r.repairs.shunned[node] = shun{r.State.Node(node).GetGeneration(), pause, r.waits.now + pause}

@@ -1,6 +1,8 @@
 package topicelections
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -13,12 +15,16 @@ const resignTimeout = 2 * time.Second
 // forgotten by a plan that doesn't. The zero value is ready for use.
 type Waits struct {
 	now, next     time.Duration
-	before, since map[wait]time.Duration
+	before, since map[partitionKey][]wait
 }
 
-// wait identifies what a partition waits for. If any of its fields changes, the wait begins again.
 type wait struct {
-	partitionKey
+	goal
+	began time.Duration
+}
+
+// goal identifies what a partition waits for. If any of its fields changes, the wait begins again.
+type goal struct {
 	cause cause
 	// node and stage are the replica and its progress for the cause repair. Otherwise stage is the leader epoch.
 	node, stage uint64
@@ -27,6 +33,10 @@ type wait struct {
 type partitionKey struct {
 	topic string
 	index uint32
+}
+
+func (k partitionKey) compare(other partitionKey) int {
+	return cmp.Or(cmp.Compare(k.topic, other.topic), cmp.Compare(k.index, other.index))
 }
 
 func keyOf(p *metadata.Partition) partitionKey { return partitionKey{p.Topic, p.Partition} }
@@ -45,14 +55,23 @@ const (
 
 // Begin starts a new plan. Waits that this plan doesn't ask about are forgotten.
 func (w *Waits) Begin(now time.Duration) {
-	w.now, w.next, w.before, w.since = now, 0, w.since, map[wait]time.Duration{}
+	w.now, w.next, w.before, w.since = now, 0, w.since, map[partitionKey][]wait{}
 }
+
+// restart is like Begin for one partition. The waits of all others go on.
+func (w *Waits) restart(key partitionKey) {
+	clear(w.before)
+	if waits, ok := w.since[key]; ok {
+		w.before[key] = waits
+		w.forget(key)
+	}
+	w.next = 0
+}
+
+func (w *Waits) forget(key partitionKey) { delete(w.since, key) }
 
 // Next returns the earliest deadline that the last plan was waiting for, or 0.
 func (w *Waits) Next() time.Duration { return w.next }
-
-// IsDue reports whether a deadline that the last plan was waiting for has passed.
-func (w *Waits) IsDue(now time.Duration) bool { return w.next != 0 && now >= w.next }
 
 func (w *Waits) reached(at time.Duration) bool {
 	if at > w.now && (w.next == 0 || at < w.next) {
@@ -63,16 +82,20 @@ func (w *Waits) reached(at time.Duration) bool {
 
 // lasted reports whether a partition has waited for d within its present leader epoch.
 func (w *Waits) lasted(p *metadata.Partition, why cause, d time.Duration) bool {
-	return w.isOver(wait{partitionKey: keyOf(p), cause: why, stage: p.LeaderEpoch}, d)
+	return w.isOver(keyOf(p), goal{cause: why, stage: p.LeaderEpoch}, d)
 }
 
-func (w *Waits) isOver(key wait, d time.Duration) bool {
-	since, ok := w.before[key]
-	if !ok {
-		since = w.now
+func (w *Waits) isOver(key partitionKey, g goal, d time.Duration) bool {
+	this := wait{g, w.now}
+	for _, earlier := range w.before[key] {
+		if earlier.goal == g {
+			this = earlier
+		}
 	}
-	w.since[key] = since
-	return w.reached(since + d)
+	if !slices.Contains(w.since[key], this) {
+		w.since[key] = append(w.since[key], this)
+	}
+	return w.reached(this.began + d)
 }
 
 // HandedOver reports whether the leader of a partition has resigned, or has had its time to do so.

@@ -32,8 +32,21 @@ func (c *Cluster) PreferZone(zone string, candidates []uint64) []uint64 {
 // zoneFor returns the zone from which a partition should get its leader now. While nodes come and go, a working
 // leader stays. Otherwise a node that keeps crashing would get all leaderships after each start.
 func (r *round) zoneFor(p *part) string {
-	if p.vacant || r.waits.reached(r.changedAt+calmTime) {
+	if p.vacant || r.calm {
 		return p.leaderZone
 	}
 	return ""
+}
+
+func topicZone(s metadata.State, t *metadata.Topic) string {
+	return LeaderZone(s, leaderzone.Topic(t.Name))
+}
+
+func (r *round) leaderZoneOf(t *metadata.Topic) string {
+	zone, known := r.zones[t]
+	if !known {
+		zone = topicZone(r.State, t)
+		r.zones[t] = zone
+	}
+	return zone
 }

@@ -50,14 +50,8 @@ func (f *streak) add(now time.Duration, why string) {
 	f.why, f.until = why, now+f.probation
 }
 
-// isFailing reports whether the actor still counts as failing. If so, it notes the partition in s for the node's status.
-func (f *streak) isFailing(s *pass, key topic.Key) bool {
-	failing := s.waitsUntil(f.until)
-	if failing {
-		s.noteFailing("the actor of "+key.String(), f.why)
-	}
-	return failing
-}
+// isFailing reports whether the actor still counts as failing.
+func (f *streak) isFailing(s *pass) bool { return s.waitsUntil(f.until) }
 
 // reportFailing adds a report that puts this node on a partition's list of failing nodes, or takes it off, if necessary.
 func (s *pass) reportFailing(t *metadata.Topic, p *metadata.Partition, failing bool) {
@@ -69,20 +63,47 @@ func (s *pass) reportFailing(t *metadata.Topic, p *metadata.Partition, failing b
 	}
 }
 
+// failures counts the actors or listings that keep failing, and describes the first of them.
+type failures struct {
+	count     int
+	what, why string
+}
+
+func (f *failures) add(count int, what, why string) {
+	if f.count == 0 {
+		f.what, f.why = what, why
+	}
+	f.count += count
+}
+
+// summary is what the status should say about the topics on this node.
+type summary struct {
+	failing failures
+	// unknown counts the partitions that the app stores although they aren't assigned to this node. stored is the first
+	// of them, and namesake the present topic with its name.
+	unknown  int
+	stored   topic.Key
+	namesake *metadata.Topic
+}
+
+func (s summary) with(more failures) summary {
+	s.failing.add(more.count, more.what, more.why)
+	return s
+}
+
 // findings remembers the problems that the host has reported for the status.
 type findings struct{ failing, unknown, nextStep string }
 
-func (f *findings) publish(ctx actor.Context, s *pass) {
+func (f *findings) publish(ctx actor.Context, s summary) {
 	failing, unknown := actors.Problem{Cause: finding.TopicReplicaFailing.Cause}, actors.Problem{Cause: finding.UnknownTopicData.Cause}
-	if len(s.failing) > 0 {
-		failing.Message, failing.Private = s.failing[0]+" keeps failing"+andMore(len(s.failing)), s.firstError
+	if s.failing.count > 0 {
+		failing.Message, failing.Private = s.failing.what+" keeps failing"+andMore(s.failing.count), s.failing.why
 		failing.NextStep = "read the errors in the node's log, and repair what they name; other replicas lead meanwhile if they can"
 	}
-	if len(s.unknown) > 0 {
-		key := s.unknown[0]
+	if key := s.stored; s.unknown > 0 {
 		unknown.Message = fmt.Sprintf("the app stores data that the metadata doesn't assign to this node: partition %d of topic %.249q with id %.32q%s",
-			key.Partition, key.Topic, key.TopicID, andMore(len(s.unknown)))
-		unknown.NextStep = "the data is kept; " + wayBack(s.State.Topic(key.Topic), key)
+			key.Partition, key.Topic, key.TopicID, andMore(s.unknown))
+		unknown.NextStep = "the data is kept; " + wayBack(s.namesake, key)
 	}
 	if failing.Message != f.failing {
 		actors.ReportProblem(ctx.ActorSystem(), failing)

@@ -1,8 +1,9 @@
 // Package topichost runs an app's actors for the topics of one node: an actor for each replica of a tracked
 // topic, and one for each partition that the node leads in a topic with partition actors.
 //
-// The host keeps no queue of reports. In each pass it compares the metadata with what is true on this node, and
-// proposes the differences as one command. So a report that was lost, refused or overtaken needs no handling.
+// The host keeps no queue of reports. It compares the metadata with what is true on this node, and proposes the
+// differences as one command. Afterwards it compares those replicas again, so a report that was lost, refused or overtaken
+// needs no handling. Each pass looks only at the replicas for which something has changed, and at a limited number of them.
 package topichost
 
 import (
@@ -14,6 +15,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
@@ -73,9 +75,8 @@ func Props(cfg Config) *actor.Props {
 	return actor.PropsFromProducer(func() actor.Actor { return &host{cfg: cfg} })
 }
 
-// pausePerPartition, times the number of partitions, is the least time between two passes over the metadata. A pass
-// looks at every partition, so this keeps its share of the processor constant.
-const pausePerPartition = 5 * time.Microsecond
+// MaxVerified is the number of partitions up to which a simulation checks the incremental work against the full computation.
+const MaxVerified = 200
 
 // host is the actor that supervises the app's actors for topics on one node. Its messages only update what it knows,
 // and schedule a pass that compares this with the metadata.
@@ -84,7 +85,6 @@ type host struct {
 	env      actors.Env
 	table    *Table
 	alarm    actors.Alarm
-	nextPass time.Duration
 	stopping bool
 
 	reporter reporter
@@ -113,7 +113,7 @@ func (h *host) Receive(ctx actor.Context) {
 		h.stopping = true
 		h.alarm.Stop()
 		h.replicas.inventory.stop()
-		h.findings.publish(ctx, &pass{})
+		h.findings.publish(ctx, summary{})
 	case *Table:
 		if h.table != nil && (m.Index < h.table.Index || m.Generation == h.table.Generation && m.State.SameTopics(h.table.State) && m.Equal(h.table.Contacts)) {
 			return
@@ -152,7 +152,7 @@ func (h *host) HandleFailure(system *actor.ActorSystem, supervisor actor.Supervi
 
 func (h *host) wake(ctx actor.Context, at time.Duration) {
 	if !h.stopping && h.table != nil {
-		h.alarm.Set(ctx, max(at, h.nextPass), &passDue{})
+		h.alarm.Set(ctx, at, &passDue{})
 	}
 }
 
@@ -161,11 +161,16 @@ func (h *host) pass(ctx actor.Context) {
 		return
 	}
 	p := &pass{Table: h.table, self: h.cfg.Host.Node, now: h.env.Boot()}
-	h.nextPass = p.now + time.Duration(p.State.PartitionCount())*pausePerPartition
+	p.mayReport = h.reporter.isFree(p)
 	h.leaders.tend(ctx, p)
 	h.replicas.tend(ctx, p)
-	h.findings.publish(ctx, p)
+	h.findings.publish(ctx, h.replicas.summary(p).with(h.leaders.failing))
 	h.reporter.send(ctx, p, func() { h.wake(ctx, 0) })
+	if test := boundary.TestOf(ctx.ActorSystem()); test != nil && test.Broken != nil && p.State.PartitionCount() <= MaxVerified {
+		if err := h.replicas.verify(ctx, p); err != nil {
+			test.Broken("topics: a host misses no change", err)
+		}
+	}
 	if p.wakeAt != 0 {
 		h.wake(ctx, p.wakeAt)
 	}

@@ -36,9 +36,6 @@ type listed struct {
 
 // refresh asks the app in the background for its stored partitions, unless a listing is running or has just finished.
 func (i *inventory) refresh(ctx actor.Context, s *pass, cfg *Config) {
-	if i.err != nil {
-		s.noteFailing("listing the stored partitions", describe(i.err))
-	}
 	if i.awaited != nil || s.waitsUntil(i.nextAt) {
 		return
 	}

@@ -123,6 +123,8 @@ type link struct {
 	sys   *actors.System
 	owner *actor.PID
 	next  atomic.Pointer[view]
+	// replica belongs to the host, which finds it here when the actor has news.
+	replica *replica
 
 	view  view
 	peers []topic.Peer

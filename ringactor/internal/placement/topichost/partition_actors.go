@@ -38,8 +38,16 @@ type partitionActors struct {
 	sys         *actors.System
 	supervision actor.SupervisorStrategy
 	// byID contains every partition with a replica on this node, so that failure counts survive a change of leader.
-	byID map[string]*partitionActor
+	byID    map[string]*partitionActor
+	failing failures
+	// seen is the table of the last pass. The next is due when that changes, or at dueAt, but not before restUntil.
+	seen             *Table
+	dueAt, restUntil time.Duration
 }
+
+// pausePerPartition, times the number of partitions with actors, is the least time between two passes over them. That
+// keeps the share of the processor constant.
+const pausePerPartition = 5 * time.Microsecond
 
 type partitionActor struct {
 	pid         *actor.PID // nil while no actor runs
@@ -55,6 +63,43 @@ func newPartitionActors(cfg *Config, sys *actors.System) *partitionActors {
 
 // tend starts and stops actors until they match the partitions that this node leads according to the metadata.
 func (a *partitionActors) tend(ctx actor.Context, s *pass) {
+	if len(a.cfg.ActorKinds) == 0 {
+		return
+	}
+	if a.seen == nil || a.seen != s.Table && a.isConcerned(s.State) || a.seen.Generation != s.Generation {
+		a.dueAt = 1
+	}
+	if a.seen = s.Table; a.dueAt == 0 || s.waitsUntil(max(a.dueAt, a.restUntil)) {
+		return
+	}
+	wanted, wakeAt := s.wanted, s.wakeAt
+	s.wakeAt, a.failing = 0, failures{}
+	a.tendAll(ctx, s)
+	a.dueAt, a.restUntil = s.wakeAt, s.now+time.Duration(len(a.byID))*pausePerPartition
+	if s.waitsUntil(wakeAt); s.wanted > wanted { // the end of the command starts another pass
+		a.dueAt = 1
+	}
+}
+
+// isConcerned reports whether a node or a topic with partition actors has changed since the last pass.
+func (a *partitionActors) isConcerned(s metadata.State) bool {
+	hasActors := func(name string) bool {
+		return slices.ContainsFunc(a.cfg.ActorKinds, func(k ActorKind) bool { return k.Name == name })
+	}
+	for old, now := range s.ChangedTopics(a.seen.State) {
+		if hasActors(old.GetName()) || hasActors(now.GetName()) {
+			return true
+		}
+	}
+	for _, now := range s.ChangedPartitions(a.seen.State) {
+		if hasActors(now.GetTopic()) {
+			return true
+		}
+	}
+	return !s.SameNodes(a.seen.State)
+}
+
+func (a *partitionActors) tendAll(ctx actor.Context, s *pass) {
 	left := maps.Clone(a.byID)
 	reports := s.State.MinFeatureLevel() >= featurelevel.Tracking
 	for _, k := range a.cfg.ActorKinds {
@@ -80,7 +125,11 @@ func (a *partitionActors) tend(ctx actor.Context, s *pass) {
 			case own.pid == nil && !a.cfg.Paused && !s.waitsUntil(own.startAt):
 				a.start(ctx, s, k, p, own)
 			}
-			if failing := own.failures.isFailing(s, key); reports {
+			failing := own.failures.isFailing(s)
+			if failing {
+				a.failing.add(1, "the actor of "+key.String(), own.failures.why)
+			}
+			if reports {
 				s.reportFailing(t, p, failing || a.cfg.Paused)
 			}
 			if leads && own.pid == nil && p.Handover != nil && !p.Handover.Resigned {
@@ -119,6 +168,7 @@ func (p *partitionActor) stop(ctx actor.Context) {
 func (a *partitionActors) onFailure(who *actor.PID, why string) {
 	if own := a.byID[who.GetId()]; own != nil {
 		own.failures.add(a.sys.Env().Boot(), why)
+		a.dueAt = 1
 	}
 }
 
@@ -130,5 +180,5 @@ func (a *partitionActors) onTerminated(who *actor.PID) {
 	if !own.stopping {
 		own.startAt = a.sys.Env().Boot() + respawnPause
 	}
-	own.pid, own.stopping = nil, false
+	own.pid, own.stopping, a.dueAt = nil, false, 1
 }

@@ -1,10 +1,8 @@
 package topichost
 
 import (
-	"cmp"
 	"encoding/binary"
 	"encoding/hex"
-	"maps"
 	"slices"
 	"time"
 
@@ -31,15 +29,17 @@ type replicas struct {
 	supervision actor.SupervisorStrategy
 	inventory   inventory
 	// byKey contains all replicas that the app stores or should store, and byActor the replicas with a running actor.
-	byKey   map[topic.Key]*replica
+	byKey   replicaSet
 	byActor map[string]*replica
+	// failing and unknown contain the replicas that the status reports.
+	failing, unknown replicaSet
 	// storedPartitions is, by topic id, one more than the highest partition that the app stored at the start.
 	storedPartitions map[string]uint32
 	nodes            *nodeList
 	busy             int
-	passes           uint64
+	agenda           agenda
 
-	running, working, unknown actors.Gauge
+	running, working, unassigned actors.Gauge
 }
 
 // phase is what a replica's actor is doing.
@@ -60,9 +60,10 @@ type replica struct {
 	stored bool
 	// spared means that the data should have been dropped, but has turned out to be newer than a recovery knew.
 	spared bool
-	// knownIn is the number of the last pass in which the metadata told this node to keep, drop or look for the replica.
-	knownIn uint64
-	phase   phase
+	// known means that the metadata tells this node to keep, drop or look for the replica.
+	known bool
+	lists list // of the agenda that it is in
+	phase phase
 	// sequence rises whenever the phase changes, so it orders the reports about this replica.
 	sequence uint64
 	failures streak
@@ -79,10 +80,10 @@ func newReplicas(cfg *Config, sys *actors.System) *replicas {
 	m := sys.Metrics()
 	return &replicas{
 		cfg: cfg, sys: sys, supervision: actors.Supervise(actors.Supervision{MaxRestarts: -1, GiveUp: stopChild}),
-		byKey: map[topic.Key]*replica{}, byActor: map[string]*replica{}, storedPartitions: map[string]uint32{}, nodes: &nodeList{},
-		running: m.Gauge("rivven_topic_replicas", "Actors for the replicas of tracked topics that run on this node."),
-		working: m.Gauge("rivven_topic_replicas_busy", "Replicas of tracked topics that are opening or deleting their data. Others wait while there are 256."),
-		unknown: m.Gauge("rivven_topic_replicas_unknown", "Partitions that the app stores on this node, although the metadata doesn't assign them to it."),
+		byActor: map[string]*replica{}, storedPartitions: map[string]uint32{}, nodes: &nodeList{},
+		running:    m.Gauge("rivven_topic_replicas", "Actors for the replicas of tracked topics that run on this node."),
+		working:    m.Gauge("rivven_topic_replicas_busy", "Replicas of tracked topics that are opening or deleting their data. Others wait while there are 256."),
+		unassigned: m.Gauge("rivven_topic_replicas_unknown", "Partitions that the app stores on this node, although the metadata doesn't assign them to it."),
 	}
 }
 
@@ -93,13 +94,21 @@ func (r *replicas) declaration(name string) *Declaration {
 	return nil
 }
 
+// replica returns the replica with a key, which it adds if necessary.
 func (r *replicas) replica(key topic.Key) *replica {
-	own := r.byKey[key]
+	own, _ := r.byKey.Get(orderedKey(key))
 	if own == nil {
 		own = &replica{key: key, sequence: r.cfg.Sequence.Add(1)}
-		r.byKey[key] = own
+		r.byKey = r.byKey.With(orderedKey(key), own)
 	}
 	return own
+}
+
+func (r *replicas) forget(own *replica) {
+	key := orderedKey(own.key)
+	r.byKey, r.failing, r.unknown = r.byKey.Without(key), include(r.failing, own, false), include(r.unknown, own, false)
+	r.agenda.timers.Set(own, 0)
+	own.lists = forgotten
 }
 
 func (r *replicas) onListed(m *listed) {
@@ -115,18 +124,23 @@ func (r *replicas) onListed(m *listed) {
 	found := make(map[topic.Key]bool, len(m.keys))
 	for _, key := range m.keys {
 		if found[key] = true; !i.complete {
-			r.replica(key).stored = true
+			own := r.replica(key)
+			own.stored = true
+			r.agenda.add(own, changed)
 			r.storedPartitions[key.TopicID] = max(r.storedPartitions[key.TopicID], key.Partition+1)
 		}
 	}
 	// Any listing after the first races with the actors, so it is only used to forget unassigned data that has been deleted.
-	maps.DeleteFunc(r.byKey, func(key topic.Key, own *replica) bool {
-		return !found[key] && own.phase == idle && own.knownIn != r.passes
-	})
+	for _, own := range r.unknown.All() {
+		if !found[own.key] && own.phase == idle {
+			own.stored = false
+			r.agenda.add(own, changed)
+		}
+	}
 	i.complete = true
 }
 
-// tend gives each replica the actor and the role that the metadata wants, and collects its reports.
+// tend gives the replicas on the agenda the actors and the roles that the metadata wants, and collects their reports.
 func (r *replicas) tend(ctx actor.Context, s *pass) {
 	if len(r.cfg.Declarations) == 0 || r.cfg.Paused {
 		return
@@ -135,34 +149,69 @@ func (r *replicas) tend(ctx actor.Context, s *pass) {
 		r.inventory.refresh(ctx, s, r.cfg)
 		return
 	}
-	r.passes++
-	if nodes := nodeList(slices.Collect(s.State.Nodes())); !slices.Equal(nodes, *r.nodes) {
-		r.nodes = &nodes
-	}
-	known := 0
-	for t := range s.State.Topics() {
-		if !t.Tracked || t.Cluster != r.cfg.Cluster || r.declaration(t.Name) == nil {
-			continue
+	r.catchUp(s)
+	for visits := 0; ; visits++ {
+		own := r.agenda.next(s.hasRoom(), r.busy < maxBusy)
+		if own == nil {
+			break
 		}
-		id := hex.EncodeToString(t.Id)
-		for p := range s.State.PartitionsOf(t.Name) {
-			if p.Recovery != nil || slices.Contains(p.Replicas, s.self) || slices.Contains(p.Dropping, s.self) {
-				known++
-				r.tendPartition(ctx, s, t, p, r.replica(topic.Key{Topic: t.Name, TopicID: id, Partition: p.Partition}))
-			}
+		if r.visit(ctx, s, own); visits == maxVisits {
+			s.wakeAt = max(s.now, 1)
+			break
 		}
 	}
-	r.tendRest(ctx, s, known)
-	if len(s.unknown) > 0 {
+	r.agenda.endPass()
+	s.waitsUntil(r.agenda.timers.First())
+	r.reportDroppedTopics(s)
+	if r.unknown.Len() > 0 {
 		r.inventory.refresh(ctx, s, r.cfg)
 	}
 	r.running.Set(float64(len(r.byActor)))
 	r.working.Set(float64(r.busy))
-	r.unknown.Set(float64(len(s.unknown)))
+	r.unassigned.Set(float64(r.unknown.Len()))
+}
+
+// visit tends one replica, and notes when it needs another look.
+func (r *replicas) visit(ctx actor.Context, s *pass, own *replica) {
+	wakeAt, wanted := s.wakeAt, s.wanted
+	s.wakeAt, s.blocked = 0, false
+	t, p := s.State.Topic(own.key.Topic), s.State.Partition(own.key.Topic, own.key.Partition)
+	if own.known = r.concerns(s, t, p) && r.agenda.idOf(t) == own.key.TopicID; own.known {
+		r.failing, r.unknown = include(r.failing, own, own.failures.isFailing(s)), include(r.unknown, own, false)
+		r.tendPartition(ctx, s, t, p, own)
+	} else {
+		r.tendOther(ctx, s, own)
+	}
+	if s.wanted > wanted {
+		r.agenda.add(own, reporting)
+	}
+	if s.blocked {
+		r.agenda.add(own, blocked)
+	}
+	r.agenda.timers.Set(own, s.wakeAt)
+	s.wakeAt = wakeAt
+}
+
+// concerns reports whether the metadata tells this node to keep, drop or look for a partition.
+func (r *replicas) concerns(s *pass, t *metadata.Topic, p *metadata.Partition) bool {
+	return p != nil && (p.Recovery != nil || slices.Contains(p.Replicas, s.self) || slices.Contains(p.Dropping, s.self)) &&
+		t.Tracked && t.Cluster == r.cfg.Cluster && r.declaration(t.Name) != nil
+}
+
+func (r *replicas) summary(s *pass) (sum summary) {
+	if err := r.inventory.err; err != nil && (!r.inventory.complete || r.unknown.Len() > 0) {
+		sum.failing.add(1, "listing the stored partitions", describe(err))
+	}
+	if _, first, ok := r.failing.Ceiling(orderedKey{}); ok {
+		sum.failing.add(r.failing.Len(), "the actor of "+first.key.String(), first.failures.why)
+	}
+	if _, first, ok := r.unknown.Ceiling(orderedKey{}); ok {
+		sum.unknown, sum.stored, sum.namesake = r.unknown.Len(), first.key, s.State.Topic(first.key.Topic)
+	}
+	return sum
 }
 
 func (r *replicas) tendPartition(ctx actor.Context, s *pass, t *metadata.Topic, p *metadata.Partition, own *replica) {
-	own.knownIn = r.passes
 	recorded := p.CopyOn(s.self)
 	status := func(typ metadata.ReplicaReport_Type) *metadata.ReplicaReport {
 		report := &metadata.ReplicaReport{Type: typ, Sequence: own.sequence, Id: uint64(own.said.id), End: own.said.logEnd()}
@@ -171,7 +220,7 @@ func (r *replicas) tendPartition(ctx actor.Context, s *pass, t *metadata.Topic, 
 		}
 		return report
 	}
-	s.reportFailing(t, p, own.failures.isFailing(s, own.key))
+	s.reportFailing(t, p, own.failures.isFailing(s))
 	mustDrop := slices.Contains(p.Dropping, s.self)
 	own.spared = own.spared && mustDrop
 	switch {
@@ -229,39 +278,37 @@ func (r *replicas) dropUnlessNewer(ctx actor.Context, s *pass, t *metadata.Topic
 	}
 }
 
-// tendRest drops the data of deleted topics, and notes other stored data that the metadata doesn't assign to this node.
-func (r *replicas) tendRest(ctx actor.Context, s *pass, known int) {
-	var rest []*replica
-	if len(r.byKey) > known {
-		others := maps.Clone(r.byKey)
-		maps.DeleteFunc(others, func(_ topic.Key, own *replica) bool { return own.knownIn == r.passes })
-		rest = slices.SortedFunc(maps.Values(others), func(a, b *replica) int {
-			return cmp.Or(cmp.Compare(a.key.Topic, b.key.Topic), cmp.Compare(a.key.TopicID, b.key.TopicID), cmp.Compare(a.key.Partition, b.key.Partition))
-		})
+// tendOther drops the data of a deleted topic, and notes other stored data that the metadata doesn't assign to this node.
+func (r *replicas) tendOther(ctx actor.Context, s *pass, own *replica) {
+	var failing, unknown bool
+	id, _ := hex.DecodeString(own.key.TopicID)
+	switch d := s.State.DeletedTopic(id); {
+	case !own.stored && own.phase == idle:
+		r.forget(own)
+	case !own.stored:
+	case r.mustDrop(s, d) && d.Name == own.key.Topic:
+		failing = own.failures.isFailing(s)
+		r.drop(ctx, s, own)
+	default:
+		r.stop(ctx, own)
+		t := s.State.Topic(own.key.Topic)
+		unknown = !t.GetTracked() || t.Cluster == r.cfg.Cluster // else its recovery is about to begin
 	}
-	mustDrop := func(d *metadata.DeletedTopic) bool {
-		return d.GetCluster() == r.cfg.Cluster && slices.Contains(d.Nodes, s.self) && r.declaration(d.Name) != nil
-	}
-	remains := map[*metadata.DeletedTopic]bool{}
-	for _, own := range rest {
-		id, _ := hex.DecodeString(own.key.TopicID)
-		switch d := s.State.DeletedTopic(id); {
-		case !own.stored && own.phase == idle:
-			delete(r.byKey, own.key)
-		case !own.stored:
-		case mustDrop(d) && d.Name == own.key.Topic:
-			remains[d] = true
-			own.failures.isFailing(s, own.key)
-			r.drop(ctx, s, own)
-		default:
-			r.stop(ctx, own)
-			if t := s.State.Topic(own.key.Topic); !t.GetTracked() || t.Cluster == r.cfg.Cluster { // else its recovery is about to begin
-				s.unknown = append(s.unknown, own.key)
-			}
-		}
-	}
+	r.failing, r.unknown = include(r.failing, own, failing), include(r.unknown, own, unknown)
+}
+
+func (r *replicas) mustDrop(s *pass, d *metadata.DeletedTopic) bool {
+	return d.GetCluster() == r.cfg.Cluster && slices.Contains(d.Nodes, s.self) && r.declaration(d.Name) != nil
+}
+
+// reportDroppedTopics reports the deleted topics of which this node has no replica left.
+func (r *replicas) reportDroppedTopics(s *pass) {
 	for d := range s.State.DeletedTopics() {
-		if mustDrop(d) && !remains[d] && len(s.droppedTopics) < metadata.PartitionsPerCommand {
+		if !r.mustDrop(s, d) {
+			continue
+		}
+		first := orderedKey{Topic: d.Name, TopicID: hex.EncodeToString(d.Id)}
+		if key, _, ok := r.byKey.Ceiling(first); (!ok || key.Topic != first.Topic || key.TopicID != first.TopicID) && s.mayReport && len(s.droppedTopics) < metadata.PartitionsPerCommand {
 			s.droppedTopics = append(s.droppedTopics, d.Id)
 		}
 	}
@@ -281,14 +328,17 @@ func (r *replicas) enter(own *replica, next phase) {
 // start spawns an actor for a replica that has none, unless it is backing off or maxBusy actors are busy. The caller
 // then tells the actor to open or drop its data.
 func (r *replicas) start(ctx actor.Context, s *pass, own *replica) {
-	if own.phase != idle || r.busy >= maxBusy || s.waitsUntil(own.startAt) {
+	if own.phase != idle || s.waitsUntil(own.startAt) {
 		return
 	}
-	l := &link{key: own.key, host: r.cfg.Host, sys: r.sys, owner: ctx.Self()}
+	if s.blocked = r.busy >= maxBusy; s.blocked {
+		return
+	}
+	l := &link{replica: own, key: own.key, host: r.cfg.Host, sys: r.sys, owner: ctx.Self()}
 	pid, err := spawn(ctx, own.key.PID("").Id, own.key, func() *actor.Props { return r.declaration(own.key.Topic).Props(l) })
 	if err != nil {
 		r.fail(own, describe(err))
-		s.waitsUntil(own.startAt)
+		r.agenda.add(own, changed)
 		return
 	}
 	own.pid, own.link, r.byActor[pid.Id] = pid, l, own
@@ -299,7 +349,7 @@ func (r *replicas) drop(ctx actor.Context, s *pass, own *replica) {
 	if own.pid == nil || own.phase != idle && own.phase != open {
 		return
 	}
-	if r.busy < maxBusy {
+	if s.blocked = r.busy >= maxBusy; !s.blocked {
 		r.enter(own, dropping)
 	}
 	own.tell(ctx, view{drop: own.phase == dropping}) // the actor stops leading or following now, even if the drop must wait
@@ -308,6 +358,7 @@ func (r *replicas) drop(ctx actor.Context, s *pass, own *replica) {
 func (r *replicas) stop(ctx actor.Context, own *replica) {
 	if own.phase != idle && own.phase != stopping {
 		r.enter(own, stopping)
+		r.agenda.add(own, changed)
 		ctx.Stop(own.pid)
 	}
 }
@@ -329,10 +380,11 @@ func (own *replica) tell(ctx actor.Context, v view) {
 }
 
 func (r *replicas) onNews(ctx actor.Context, m *news) {
-	own := r.byKey[m.from.key]
-	if own == nil || own.link != m.from || own.phase == stopping {
+	own := m.from.replica
+	if own.link != m.from || own.phase == stopping {
 		return
 	}
+	r.agenda.add(own, changed)
 	switch own.said = m.statement; {
 	case m.err != nil:
 		r.fail(own, describe(m.err))
@@ -351,6 +403,7 @@ func (r *replicas) onFailure(who *actor.PID, why string) bool {
 	if own != nil && own.phase != stopping {
 		r.fail(own, why)
 		r.enter(own, stopping)
+		r.agenda.add(own, changed)
 	}
 	return own != nil
 }
@@ -365,5 +418,6 @@ func (r *replicas) onTerminated(who *actor.PID) {
 	}
 	delete(r.byActor, who.GetId())
 	r.enter(own, idle)
+	r.agenda.add(own, changed)
 	own.pid, own.link, own.said, own.told = nil, nil, statement{}, view{}
 }

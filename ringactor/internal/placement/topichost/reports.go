@@ -9,7 +9,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
 const (
@@ -26,20 +25,26 @@ type pass struct {
 	self uint64
 	now  time.Duration
 
+	// mayReport is false while the previous command is on its way.
+	mayReport     bool
 	reports       []*metadata.ReplicaReport
 	bytes         int
 	droppedTopics [][]byte
-	// failing names the actors or listings that keep failing, and firstError is the error of the first of them.
-	failing    []string
-	firstError string
-	unknown    []topic.Key
+	// wanted counts the calls of report, whether they were added to the command or not.
+	wanted int
+	// blocked means that the replica which is being visited has to wait, because too many others are busy.
+	blocked bool
 	// wakeAt is when another pass is due even if nothing happens, or 0.
 	wakeAt time.Duration
 }
 
-// report adds a report about a partition at its present epochs. If the command is full, a later pass makes the report again.
+func (s *pass) hasRoom() bool {
+	return s.mayReport && len(s.reports) < metadata.PartitionsPerCommand && s.bytes <= maxReportBytes
+}
+
+// report adds a report about a partition at its present epochs. If there is no room, a later pass makes the report again.
 func (s *pass) report(t *metadata.Topic, p *metadata.Partition, r *metadata.ReplicaReport) {
-	if len(s.reports) == metadata.PartitionsPerCommand || s.bytes > maxReportBytes {
+	if s.wanted++; !s.hasRoom() {
 		return
 	}
 	r.Topic, r.TopicId, r.Partition, r.LeaderEpoch, r.PartitionEpoch = t.Name, t.Id, p.Partition, p.LeaderEpoch, p.PartitionEpoch
@@ -52,12 +57,6 @@ func (s *pass) waitsUntil(at time.Duration) bool {
 		s.wakeAt = at
 	}
 	return at > s.now
-}
-
-func (s *pass) noteFailing(what, why string) {
-	if s.failing = append(s.failing, what); len(s.failing) == 1 {
-		s.firstError = why
-	}
 }
 
 // reporter proposes the reports of a pass. It has one command in flight, so reports gather while it waits.
@@ -81,11 +80,17 @@ func newReporter(meta *actor.PID, sys *actors.System) reporter {
 	}
 }
 
+// isFree reports whether the next command may be made.
+func (r *reporter) isFree(s *pass) bool {
+	seen := r.index != 0 && s.Index >= r.index
+	return !r.inFlight && s.State.Node(s.self).GetGeneration() == s.Generation && (seen || s.now >= r.resumeAt)
+}
+
 func (r *reporter) send(ctx actor.Context, s *pass, done func()) {
-	if r.inFlight || len(s.reports)+len(s.droppedTopics) == 0 || s.State.Node(s.self).GetGeneration() != s.Generation {
-		return
+	if !s.mayReport && !r.inFlight {
+		s.waitsUntil(r.resumeAt)
 	}
-	if seen := r.index != 0 && s.Index >= r.index; !seen && s.waitsUntil(r.resumeAt) {
+	if len(s.reports)+len(s.droppedTopics) == 0 {
 		return
 	}
 	r.inFlight = true

@@ -1,0 +1,72 @@
+package topicelections
+
+import (
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// agenda lists the partitions that a plan has to look at. Each is in each list at most once.
+type agenda struct {
+	// topics has the tracked topics whose records belong to this cluster.
+	topics map[string]*knownTopic
+	// urgent lists the partitions whose leaders are gone or about to go. They come before all that is routine.
+	urgent, routine []partitionKey
+	timers          backoff.Timers[partitionKey]
+}
+
+type knownTopic struct {
+	config *metadata.Topic
+	marks  []mark // by partition
+}
+
+// mark says in which lists a partition is.
+type mark uint8
+
+const (
+	isUrgent mark = 1 << iota
+	isRoutine
+	hasQueuedMove // in balance.queued
+	wasSkipped    // a planned move couldn't start, and is planned again when the partition changes
+)
+
+func newAgenda() agenda {
+	return agenda{topics: map[string]*knownTopic{}}
+}
+
+// setMark sets or clears a mark, and reports whether that has changed it.
+func (a *agenda) setMark(key partitionKey, m mark, on bool) bool {
+	t := a.topics[key.topic]
+	if t == nil || int(key.index) >= len(t.marks) || (t.marks[key.index]&m != 0) == on {
+		return false
+	}
+	t.marks[key.index] ^= m
+	return true
+}
+
+func (a *agenda) add(key partitionKey, urgent bool) {
+	switch {
+	case urgent && a.setMark(key, isUrgent, true):
+		a.urgent = append(a.urgent, key)
+	case !urgent && a.setMark(key, isRoutine, true):
+		a.routine = append(a.routine, key)
+	}
+}
+
+func (a *agenda) isEmpty() bool { return len(a.urgent)+len(a.routine) == 0 }
+
+func (a *agenda) next() (key partitionKey, ok bool) {
+	for !a.isEmpty() {
+		list, m := &a.urgent, isUrgent
+		if len(a.urgent) == 0 {
+			list, m = &a.routine, isRoutine
+		}
+		if key, *list = (*list)[0], (*list)[1:]; len(*list) == 0 {
+			*list = nil
+		}
+		if a.setMark(key, m, false) {
+			a.setMark(key, isRoutine, false) // one look serves both lists
+			return key, true
+		}
+	}
+	return key, false
+}
