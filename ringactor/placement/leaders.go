@@ -44,14 +44,16 @@ func (s *solver) leaveDrainingNode(p *part) {
 
 // spreadLeaders balances the leaders of the movable partitions. It looks for a path from a loaded node to a less loaded one, in which each node leads a partition that the next could
 // lead, and moves these partitions. When no path improves the balance, it is optimal (Harvey et al., Semi-matchings for bipartite graphs and load balancing, theorem 3.1).
+// The ceilings of the topics come first: no path adds to their excess.
 func (s *solver) spreadLeaders(movable func(*part) bool) {
+	s.spreadTopics(movable)
 	if s.leadersAreEven() {
 		return
 	}
 	g := newLeaderGraph(s, movable)
-	for {
-		moved := false
-		for _, from := range g.byLoad() {
+	for moved := true; moved; {
+		moved = false
+		for _, from := range s.byLoad() {
 			for {
 				path := g.path(from)
 				if path == nil {
@@ -61,9 +63,9 @@ func (s *solver) spreadLeaders(movable func(*part) bool) {
 				moved = true
 			}
 		}
-		if !moved {
-			return
-		}
+	}
+	if g.blocked {
+		s.balanceThroughFullNodes(movable)
 	}
 }
 
@@ -102,22 +104,17 @@ func (s *solver) compareNext(a, b int) int {
 // leaderGraph has an edge from node a to node b for every movable partition that a leads and b could lead.
 type leaderGraph struct {
 	s *solver
-	// edges[a*len(nodes)+b] has the partitions of an edge by topic. Partitions that a no longer leads are removed when they are found.
-	edges [][]topicEdge
-}
-
-type topicEdge struct {
-	topic int
-	parts []int32
+	// edges[a*len(nodes)+b] has the partitions of an edge. Those that can't move along it are removed when they are found.
+	edges   [][]int32
+	blocked bool   // a ceiling has removed a partition from an edge
+	choices uint64 // calls of choosePartition
 }
 
 func newLeaderGraph(s *solver, movable func(*part) bool) *leaderGraph {
-	g := &leaderGraph{s: s, edges: make([][]topicEdge, len(s.nodes)*len(s.nodes))}
+	g := &leaderGraph{s: s, edges: make([][]int32, len(s.nodes)*len(s.nodes))}
 	for i := range s.parts {
-		if p := &s.parts[i]; movable(p) && len(p.Replicas) > 0 {
-			if leader, ok := s.find(p.Leader); ok && s.nodes[leader].eligible() {
-				g.add(int32(i), leader)
-			}
+		if leader, ok := s.movableLeader(&s.parts[i], movable); ok {
+			g.add(int32(i), leader)
 		}
 	}
 	return g
@@ -126,65 +123,67 @@ func newLeaderGraph(s *solver, movable func(*part) bool) *leaderGraph {
 func (g *leaderGraph) add(i int32, leader int) {
 	p := &g.s.parts[i]
 	for _, id := range p.ISR {
-		to, ok := g.s.find(id)
-		if !ok || to == leader || !g.s.nodes[to].eligible() || !p.favours(id) {
-			continue
+		if to, ok := g.s.successor(p, id); ok {
+			edge := &g.edges[leader*len(g.s.nodes)+to]
+			*edge = append(*edge, i)
 		}
-		edge := &g.edges[leader*len(g.s.nodes)+to]
-		// The search only matters for partitions that are added again. At first they are added in the order of their topics.
-		at, found := slices.BinarySearchFunc(*edge, p.topic, func(e topicEdge, topic int) int { return cmp.Compare(e.topic, topic) })
-		if !found {
-			*edge = slices.Insert(*edge, at, topicEdge{topic: p.topic})
-		}
-		(*edge)[at].parts = append((*edge)[at].parts, i)
 	}
 }
 
-// trim removes partitions that from no longer leads from the front, and reports whether one is left.
-func (e *topicEdge) trim(s *solver, from int) bool {
-	for len(e.parts) > 0 && s.parts[e.parts[0]].Leader != s.nodes[from].ID {
-		e.parts = e.parts[1:]
+// canMove reports whether from still leads a partition, and can give it away without adding to its topic's excess over the ceilings.
+func (g *leaderGraph) canMove(i int32, from, to int) bool {
+	p := &g.s.parts[i]
+	if p.Leader != g.s.nodes[from].ID {
+		return false
 	}
-	return len(e.parts) > 0
+	fits := g.s.room(p, to) > 0 || g.s.room(p, from) < 0
+	g.blocked = g.blocked || !fits
+	return fits
 }
 
-// hasEdge reports whether from leads a partition that to could lead.
+// hasEdge reports whether from leads a partition that to could lead. That partition is then the first of the edge.
 func (g *leaderGraph) hasEdge(from, to int) bool {
 	edge := &g.edges[from*len(g.s.nodes)+to]
-	for len(*edge) > 0 && !(*edge)[0].trim(g.s, from) {
+	for len(*edge) > 0 && !g.canMove((*edge)[0], from, to) {
 		*edge = (*edge)[1:]
 	}
 	return len(*edge) > 0
 }
 
+// sampleSize is how many partitions of an edge choosePartition compares at most.
+const sampleSize = 32
+
 // choosePartition returns a partition of an edge. It prefers the topic with the largest difference between the leaders on from and on to, so that the leaders of one topic are also
-// spread over the nodes.
+// spread over the nodes. Of a long edge it compares an evenly spaced sample.
 func (g *leaderGraph) choosePartition(from, to int) int32 {
-	best, bestGap := int32(-1), 0
+	gapOf := func(i int32) int {
+		return g.s.topicLeaders(&g.s.parts[i], from) - g.s.topicLeaders(&g.s.parts[i], to)
+	}
 	edge := g.edges[from*len(g.s.nodes)+to]
-	for i := range edge {
-		if !edge[i].trim(g.s, from) {
+	best, bestGap := edge[0], gapOf(edge[0])
+	step := (len(edge) + sampleSize - 1) / sampleSize
+	g.choices++
+	for at := int(mix(g.choices) % uint64(step)); at < len(edge); at += step {
+		i := edge[at]
+		if !g.canMove(i, from, to) {
 			continue
 		}
-		topic := edge[i].topic
-		gap := g.s.topicLeaders[topicNode{topic, from}] - g.s.topicLeaders[topicNode{topic, to}]
-		if best < 0 || gap > bestGap {
-			best, bestGap = edge[i].parts[0], gap
+		if gap := gapOf(i); gap > bestGap || gap == bestGap && g.s.parts[i].topic < g.s.parts[best].topic {
+			best, bestGap = i, gap
 		}
 	}
 	return best
 }
 
-func (g *leaderGraph) byLoad() []int {
-	order := make([]int, 0, len(g.s.nodes))
-	for n := range g.s.nodes {
-		if g.s.nodes[n].eligible() {
+// byLoad returns the eligible nodes, the most loaded first.
+func (s *solver) byLoad() []int {
+	order := make([]int, 0, len(s.nodes))
+	for n := range s.nodes {
+		if s.nodes[n].eligible() {
 			order = append(order, n)
 		}
 	}
-	slices.SortStableFunc(order, func(a, b int) int {
-		return g.s.compareNext(b, a)
-	})
+	slices.SortStableFunc(order, func(a, b int) int { return s.compareLeaders(b, s.leaders[b], a, s.leaders[a]) })
 	return order
 }
 

@@ -7,7 +7,8 @@ import (
 
 // moves returns the changes as moves.
 func (s *replicaSolver) moves(limit int) []ReplicaMove {
-	var byUrgency [leastUrgent + 1][]ReplicaMove
+	var byUrgency [leastUrgent + 3][]ReplicaMove
+	order := balanceOrder{s: s, topic: -1}
 	inFlight, changed := 0, 0
 	for i := range s.parts {
 		if s.parts[i].changed {
@@ -23,6 +24,9 @@ func (s *replicaSolver) moves(limit int) []ReplicaMove {
 		if (s.parts[i].changed || len(set.Wiped) > 0) && !set.Pinned {
 			s.movesOf(int32(i), limit == Unlimited, func(m ReplicaMove) {
 				urgency := m.Reason.replicaUrgency()
+				if urgency == leastUrgent {
+					urgency += order.rank(int32(i))
+				}
 				byUrgency[urgency] = append(byUrgency[urgency], m)
 			})
 		}

@@ -8,6 +8,8 @@ import (
 // balance brings the nodes to their targets, as far as possible, with the fewest moves. This is a minimum-cost flow: a unit of flow is a replica, the nodes are its sources and sinks, and
 // the cost counts the replicas that are not where they were before. Each step moves one replica along each edge of a shortest path (successive shortest paths; Ahuja, Magnanti and Orlin,
 // Network Flows, section 9.7). Usually all paths have one edge, and no search is needed.
+//
+// No step adds to a topic's excess over the ceilings. The flow doesn't model them, so where they get in the way, the result can have more moves than necessary.
 func (s *replicaSolver) balance() {
 	if !s.unbalanced() {
 		return
@@ -15,9 +17,16 @@ func (s *replicaSolver) balance() {
 	b := newReplicaBalancer(s)
 	above := func(n int32) bool { return s.loads[n] > s.target[n] }
 	below := func(n int32) bool { return s.loads[n] < s.target[n] }
-	for b.improve(replicaGoal{above, below}, math.MaxInt) {
+	for again := true; again; {
+		again = false
+		for b.improve(replicaGoal{above, below}) {
+			again = true
+		}
+		// Moves may have made room for partitions that were skipped.
+		again = again && s.topics != nil && s.unbalanced()
+		b.next[twiceTheShare] = nil
 	}
-	for b.retarget() {
+	for !s.spreading && b.retarget() {
 	}
 }
 
@@ -40,14 +49,16 @@ type replicaBalancer struct {
 	s *replicaSolver
 	// home and away have, for each node, the partitions with a replica on it that was there before, and that was not. A partition is added again with each change. Entries can be outdated.
 	home, away [][]int32
-	// homeNext and awayNext have, for each pair of nodes, the first entry that may be able to move.
-	homeNext, awayNext []int32
-	changed            []int32 // partitions that balance has changed, or that were changed before
+	// next has, for each ceiling and each pair of nodes, the first entries that may be able to move.
+	next    [twiceTheShare + 1][]cursors
+	changed []int32 // partitions that balance has changed, or that were changed before
 }
+
+type cursors struct{ home, away int32 }
 
 func newReplicaBalancer(s *replicaSolver) *replicaBalancer {
 	n := len(s.nodes)
-	b := &replicaBalancer{s: s, home: make([][]int32, n), away: make([][]int32, n), homeNext: make([]int32, n*n), awayNext: make([]int32, n*n)}
+	b := &replicaBalancer{s: s, home: make([][]int32, n), away: make([][]int32, n)}
 	// Steps of the golden ratio visit the partitions so that each part of the list has a similar mix of topics.
 	count := len(s.parts)
 	step := max(1, int(uint64(count)*618_034/1_000_000))
@@ -104,21 +115,24 @@ type replicaEdge struct {
 }
 
 // edge returns a cheap way to move some replica between two nodes. It doesn't return moves back to a node that had the replica before, which returns has.
-func (b *replicaBalancer) edge(from, to int32) (replicaEdge, bool) {
-	at := int(from)*len(b.s.nodes) + int(to)
-	if i, ok := b.first(b.away[from], &b.awayNext[at], from, to, false); ok {
+func (b *replicaBalancer) edge(from, to int32, c ceiling) (replicaEdge, bool) {
+	if b.next[c] == nil {
+		b.next[c] = make([]cursors, len(b.s.nodes)*len(b.s.nodes))
+	}
+	next := &b.next[c][int(from)*len(b.s.nodes)+int(to)]
+	if i, ok := b.first(b.away[from], &next.away, from, to, false, c); ok {
 		return replicaEdge{from, to, i, 0}, true
 	}
-	i, ok := b.first(b.home[from], &b.homeNext[at], from, to, true)
+	i, ok := b.first(b.home[from], &next.home, from, to, true, c)
 	return replicaEdge{from, to, i, 1}, ok
 }
 
-// first returns the first partition of a list that can move. Those before it are skipped from now on: until they change and are added again, they still can't.
-func (b *replicaBalancer) first(list []int32, next *int32, from, to int32, home bool) (int32, bool) {
+// first returns the first partition of a list that can move. Those before it are skipped from now on: until they change and are added again, they still can't, unless a ceiling was the cause.
+func (b *replicaBalancer) first(list []int32, next *int32, from, to int32, home bool, c ceiling) (int32, bool) {
 	for ; int(*next) < len(list); *next++ {
 		i := list[*next]
 		originals := b.s.originals(i)
-		if slices.Contains(originals, from) == home && !slices.Contains(originals, to) && b.canMove(i, from, to) {
+		if slices.Contains(originals, from) == home && !slices.Contains(originals, to) && b.canMove(i, from, to) && b.s.room(i, to, c) > 0 {
 			return i, true
 		}
 	}
@@ -126,7 +140,7 @@ func (b *replicaBalancer) first(list []int32, next *int32, from, to int32, home 
 }
 
 // returns calls f for each move of a replica to a node that had one of the partition before.
-func (b *replicaBalancer) returns(f func(replicaEdge)) {
+func (b *replicaBalancer) returns(c ceiling, f func(replicaEdge)) {
 	for _, i := range b.changed {
 		originals := b.s.originals(i)
 		for _, to := range originals {
@@ -134,7 +148,7 @@ func (b *replicaBalancer) returns(f func(replicaEdge)) {
 				continue
 			}
 			for _, from := range b.s.replicas(i) {
-				if b.s.eligible(from) && b.canMove(i, from, to) {
+				if b.s.eligible(from) && b.canMove(i, from, to) && b.s.room(i, to, c) > 0 {
 					cost := -1
 					if slices.Contains(originals, from) {
 						cost = 0
@@ -151,25 +165,65 @@ func (b *replicaBalancer) move(e replicaEdge) {
 	b.add(e.partition)
 }
 
-// improve moves replicas from a source to a sink, if there is a path with at most the given cost.
-func (b *replicaBalancer) improve(goal replicaGoal, maxCost int) bool {
-	least := b.leastCost(goal)
-	if least > maxCost {
-		return false
+// follow makes the moves of a path and reports true, unless they conflict with each other or add to the excess over the ceilings.
+func (b *replicaBalancer) follow(path []replicaEdge) bool {
+	s := b.s
+	made, excess := 0, 0
+	for ; made < len(path) && b.canMove(path[made].partition, path[made].from, path[made].to); made++ {
+		e := path[made]
+		if s.room(e.partition, e.to, twiceTheShare) <= 0 && !s.sets[e.partition].Pinned {
+			excess++
+		}
+		if s.room(e.partition, e.from, twiceTheShare) < 0 && !s.sets[e.partition].Pinned {
+			excess--
+		}
+		s.replace(e.partition, e.from, e.to)
 	}
-	if least >= 1 && b.moveDirectly(goal, 1) {
-		return true
-	}
-	path, length := b.shortestPath(goal)
-	cost := length >> hopBits
-	if path == nil || cost > maxCost {
+	if made < len(path) || made == 0 || excess > 0 {
+		for _, e := range slices.Backward(path[:made]) {
+			s.replace(e.partition, e.to, e.from)
+		}
 		return false
 	}
 	for _, e := range path {
-		b.move(e)
+		b.add(e.partition)
 	}
-	b.moveDirectly(goal, cost) // the next paths cost at least as much
 	return true
+}
+
+// pathSearch says which edges a search for a path uses.
+type pathSearch struct {
+	ceiling ceiling
+	returns bool // also those back to a node that had the replica before, which take long to list
+}
+
+// searches returns the searches to try, in order. One that ignores the ceilings finds the cheapest path, and also paths on which a full node both gets and gives a replica of a topic. After
+// topics were spread, it would mostly find ways to undo that.
+func (b *replicaBalancer) searches() []pathSearch {
+	switch {
+	case b.s.topics == nil:
+		return []pathSearch{{twiceTheShare, true}}
+	case b.s.spreading:
+		return []pathSearch{{twiceTheShare, false}, {twiceTheShare, true}, {noCeiling, false}}
+	}
+	return []pathSearch{{noCeiling, true}, {twiceTheShare, true}, {twiceTheShare, false}}
+}
+
+// improve moves replicas from a source to a sink, and reports whether it has changed anything.
+func (b *replicaBalancer) improve(goal replicaGoal) bool {
+	if b.s.spreading && b.moveDirectly(goal, 0) {
+		return true
+	}
+	if (b.s.spreading || b.leastCost(goal) >= 1) && b.moveDirectly(goal, 1) {
+		return true
+	}
+	for _, search := range b.searches() {
+		if path, length := b.shortestPath(goal, search); b.follow(path) {
+			b.moveDirectly(goal, length>>hopBits) // the next paths cost at least as much
+			return true
+		}
+	}
+	return false
 }
 
 // leastCost returns a lower bound of the cost of a path. All paths together cost at least as many moves as the nodes have lost replicas.
@@ -196,13 +250,18 @@ func lostReplicas(before, after []int) int {
 	return lost
 }
 
-// moveDirectly moves replicas from sources to sinks as long as one move with at most the given cost is enough.
+// moveDirectly moves replicas from sources to sinks as long as one move with at most the given cost is enough. It prefers topics of which the sink has less than its share.
 func (b *replicaBalancer) moveDirectly(goal replicaGoal, cost int) bool {
+	moved := b.s.topics != nil && b.moveBelow(onceTheShare, goal, cost)
+	return b.moveBelow(twiceTheShare, goal, cost) || moved
+}
+
+func (b *replicaBalancer) moveBelow(c ceiling, goal replicaGoal, cost int) bool {
 	moved := false
 	for from := range int32(len(b.s.nodes)) {
 		for to := range int32(len(b.s.nodes)) {
 			for b.s.eligible(from) && b.s.eligible(to) && from != to && goal.source(from) && goal.sink(to) {
-				e, ok := b.edge(from, to)
+				e, ok := b.edge(from, to, c)
 				if !ok || e.cost > cost {
 					break
 				}
@@ -235,11 +294,14 @@ func (b *replicaBalancer) retarget() bool {
 		canGet := func(n int32) bool {
 			return s.loads[n] < s.nodeBounds[n].high && mayShift(inZone, s.zoneBounds, s.racks[from].zone, s.zone[n]) && mayShift(inRack, s.rackBounds, from, s.rack[n])
 		}
-		if path, length := b.shortestPath(replicaGoal{canGive, canGet}); length < 0 {
-			for _, e := range path {
-				b.move(e)
+		for _, search := range b.searches() {
+			path, length := b.shortestPath(replicaGoal{canGive, canGet}, search)
+			if length >= 0 {
+				break
 			}
-			return true
+			if b.follow(path) {
+				return true
+			}
 		}
 	}
 	return false
@@ -249,8 +311,8 @@ func (b *replicaBalancer) retarget() bool {
 // conflict.
 const hopBits = 20
 
-// shortestPath returns the path with the lowest cost from any source to any sink (Bellman and Ford).
-func (b *replicaBalancer) shortestPath(g replicaGoal) ([]replicaEdge, int) {
+// shortestPath returns the path with the lowest cost from any source to any sink (Bellman and Ford). If it runs into a cycle that saves moves, which only ceilings leave behind, it returns that.
+func (b *replicaBalancer) shortestPath(g replicaGoal, search pathSearch) ([]replicaEdge, int) {
 	s := b.s
 	count := int32(len(s.nodes))
 	distance := make([]int, count)
@@ -262,7 +324,9 @@ func (b *replicaBalancer) shortestPath(g replicaGoal) ([]replicaEdge, int) {
 		}
 	}
 	var back []replicaEdge
-	b.returns(func(e replicaEdge) { back = append(back, e) })
+	if search.returns {
+		b.returns(search.ceiling, func(e replicaEdge) { back = append(back, e) })
+	}
 	relaxed := true
 	relax := func(e replicaEdge) {
 		if d := distance[e.from] + e.cost<<hopBits + 1; d < distance[e.to] {
@@ -281,7 +345,7 @@ func (b *replicaBalancer) shortestPath(g replicaGoal) ([]replicaEdge, int) {
 				if from == to || distance[from] == math.MaxInt || !s.eligible(to) || distance[to] <= distance[from] {
 					continue
 				}
-				if e, ok := b.edge(from, to); ok {
+				if e, ok := b.edge(from, to, search.ceiling); ok {
 					relax(e)
 				}
 			}
@@ -296,10 +360,21 @@ func (b *replicaBalancer) shortestPath(g replicaGoal) ([]replicaEdge, int) {
 	if best < 0 {
 		return nil, 0
 	}
-	var path []replicaEdge
-	for n := best; distance[n] != 0 && len(path) <= int(count); n = last[n].from {
+	return tracePath(last, best)
+}
+
+// tracePath follows the last edges of the shortest paths back from a node. It returns the path, or the cycle that it ends in, and the length.
+func tracePath(last []replicaEdge, n int32) (path []replicaEdge, length int) {
+	for ; last[n].from != last[n].to; n = last[n].from {
+		if at := slices.IndexFunc(path, func(e replicaEdge) bool { return e.to == n }); at >= 0 {
+			path = path[at:]
+			break
+		}
 		path = append(path, last[n])
 	}
 	slices.Reverse(path)
-	return path, distance[best]
+	for _, e := range path {
+		length += e.cost<<hopBits + 1
+	}
+	return path, length
 }

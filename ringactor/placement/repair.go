@@ -50,7 +50,7 @@ func (s *solver) failover(p *part) {
 	s.recordMove(p, reason)
 }
 
-// elect returns the live candidate with the lowest number of leaders for its weight, or -1. Draining nodes and nodes with weight 0 are only elected if there is no other candidate.
+// elect returns the live candidate with the lowest number of leaders for its weight, or -1. It prefers nodes below their ceiling of the topic. Draining nodes and nodes with weight 0 are only elected if there is no other candidate.
 func (s *solver) elect(p *part, candidates []uint64) int {
 	best := -1
 	for _, id := range candidates {
@@ -73,10 +73,13 @@ func (s *solver) preferLeader(p *part, a, b int) bool {
 	if na.eligible() != nb.eligible() {
 		return na.eligible()
 	}
+	if c := trueFirst(s.room(p, a) > 0, s.room(p, b) > 0); c != 0 {
+		return c < 0
+	}
 	if c := s.compareNext(a, b); c != 0 {
 		return c < 0
 	}
-	if c := cmp.Compare(s.topicLeaders[topicNode{p.topic, a}], s.topicLeaders[topicNode{p.topic, b}]); c != 0 {
+	if c := cmp.Compare(s.topicLeaders(p, a), s.topicLeaders(p, b)); c != 0 {
 		return c < 0
 	}
 	return tieBreaker(p, na.ID) > tieBreaker(p, nb.ID)

@@ -36,7 +36,7 @@ type ReplicaMove struct {
 	Added, Removed []uint64
 }
 
-// PlanReplicas plans on which nodes partitions have their replicas. It returns moves that spread the replicas over the nodes and zones with the fewest changes, the most urgent first.
+// PlanReplicas plans on which nodes partitions have their replicas. It returns moves that spread the replicas over the nodes and zones with few changes, the most urgent first. Each topic is spread too: see the package comment.
 //
 // Moves are limited to those that can start now: at most one for a partition, and so many that no more than limit are in flight. The assignment of a new partition does not count. With
 // [Unlimited], the result is the complete plan: later moves of a partition follow its earlier ones. All errors wrap [ErrInput].
@@ -47,10 +47,15 @@ func PlanReplicas(partitions []ReplicaSet, nodes []Node, limit int) ([]ReplicaMo
 	}
 	s.computeShares()
 	s.chooseTargets(s.bySurplus)
+	s.addTopics()
 	for i := range s.parts {
 		s.complete(int32(i))
 	}
+	s.spreadTopics()
 	s.balance()
+	for s.spreadTopics() { // the balance may have made room
+		s.balance()
+	}
 	return s.moves(limit), nil
 }
 
@@ -59,6 +64,7 @@ type replicaSolver struct {
 	sets    []ReplicaSet
 	parts   []replicaPart
 	classes []replicaClass
+	topics  []replicaTopic
 
 	nodes []Node
 	index map[uint64]int32
@@ -79,17 +85,20 @@ type replicaSolver struct {
 	rackBounds    []bounds
 	removed       int // original replicas that are not current
 	// neediest has nodes that lack most replicas, and mostNeed how many. Entries that lack fewer are outdated.
-	neediest []int32
-	mostNeed int
-	onlyNew  bool // partitions that have replicas keep them
+	neediest  []int32
+	mostNeed  int
+	spreading bool // a replica has moved because its node exceeded a ceiling
+	onlyNew   bool // partitions that have replicas keep them
 }
 
 type replicaPart struct {
 	class   int32
+	topic   int32
 	offset  int32 // of its replicas in current and original
 	count   uint8 // current replicas
 	had     uint8 // original replicas
 	changed bool
+	spreads bool // it has changed because a node exceeded its ceiling
 }
 
 // replicaClass has the partitions with the same constraints.
@@ -295,6 +304,7 @@ func (s *replicaSolver) addReplica(i, to int32) {
 	p.count++
 	p.changed = true
 	s.loads[to]++
+	s.countReplica(i, to, 1)
 }
 
 // replace moves a replica from one node to another.
@@ -304,6 +314,8 @@ func (s *replicaSolver) replace(i, from, to int32) {
 	s.parts[i].changed = true
 	s.loads[from]--
 	s.loads[to]++
+	s.countReplica(i, from, -1)
+	s.countReplica(i, to, 1)
 	s.neediest = s.neediest[:0]
 	if slices.Contains(s.originals(i), from) {
 		s.removed++
@@ -360,7 +372,7 @@ func (s *replicaSolver) leaveFullZones(i int32, c *replicaClass) {
 func (s *replicaSolver) need(n int32) int { return s.target[n] - s.loads[n] }
 
 // candidate returns the node that lacks most replicas among those that can get a replica of a partition, or -1. It prefers zones, and then racks, that have fewer replicas than the limit; with strict, it
-// returns no others. The replica on the node from doesn't count, because it will be replaced.
+// returns no others. Then it prefers nodes below their ceiling of the topic. The replica on the node from doesn't count, because it will be replaced.
 func (s *replicaSolver) candidate(i, from int32, strict bool) int32 {
 	c := &s.classes[s.parts[i].class]
 	replicas := s.replicas(i)
@@ -371,14 +383,18 @@ func (s *replicaSolver) candidate(i, from int32, strict bool) int32 {
 			used[k] = -1
 		}
 	}
-	excess := func(n int32) int { // by how much the zone and the rack would exceed their limits
+	excess := func(n int32) int { // by how much the zone and the rack would exceed their limits, doubled, plus 1 if the node has no room for the topic
 		count := 1 - c.limit
 		for k := range replicas {
 			if used[k] == s.zone[n] {
 				count++
 			}
 		}
-		return max(count, 0)*MaxReplicationFactor + s.rackExcess(c, replicas, from, n)
+		over := 2 * (max(count, 0)*MaxReplicationFactor + s.rackExcess(c, replicas, from, n))
+		if s.room(i, n, twiceTheShare) <= 0 {
+			over++
+		}
+		return over
 	}
 	start := mix(uint64(i))
 	if n := s.fromNeediest(c, replicas, start, excess); n >= 0 {
@@ -387,11 +403,11 @@ func (s *replicaSolver) candidate(i, from int32, strict bool) int32 {
 	best, bestExcess := int32(-1), 0
 	for k := range len(s.nodes) {
 		n := int32((start + uint64(k)) % uint64(len(s.nodes)))
-		if !c.up[n] || slices.Contains(replicas, n) {
+		if !c.up[n] || best >= 0 && bestExcess == 0 && s.need(n) <= s.need(best) || slices.Contains(replicas, n) {
 			continue
 		}
 		over := excess(n)
-		if strict && over > 0 {
+		if strict && over > 1 {
 			continue
 		}
 		if best < 0 || over < bestExcess || over == bestExcess && s.need(n) > s.need(best) {

@@ -216,18 +216,19 @@ func TestReplicasFollowWeightsWithTheFewestMoves(t *testing.T) {
 	})
 }
 
-// TestReplicaMovesConverge carries out plans a few moves at a time, which finish in any order.
+// TestReplicaMovesConverge carries out plans a few moves at a time, which finish in any order. With a second topic the ceilings apply, and the first plan no longer has the exact
+// number of moves.
 func TestReplicaMovesConverge(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		sets, nodes, _ := drawReplicas(rt, 3, 3)
-		rest := 0
+		rest, more := 0, rapid.SampledFrom([]string{"t", "more"}).Draw(rt, "topic")
 		for i := range rapid.IntRange(0, 20).Draw(rt, "more") {
-			sets = append(sets, ReplicaSet{Name: "more", Index: uint32(i), Factor: 2, Replicas: []uint64{uint64(i%3 + 1), 4}})
+			sets = append(sets, ReplicaSet{Name: more, Index: uint32(100 + i), Factor: 2, Replicas: []uint64{uint64(i%3 + 1), 4}})
 		}
 		for _, m := range plan(t, sets, nodes, Unlimited) {
 			rest += len(m.Added)
 		}
-		first := slices.Clone(sets)
+		first, spare := slices.Clone(sets), 3+rest/2
 		limit := rapid.IntRange(1, 4).Draw(rt, "limit")
 		for {
 			moves := plan(t, sets, nodes, limit)
@@ -236,6 +237,9 @@ func TestReplicaMovesConverge(t *testing.T) {
 				rest -= len(m.Added)
 				i := slices.IndexFunc(sets, func(s ReplicaSet) bool { return s.Name == m.Name && s.Index == m.Index })
 				sets[i].InFlight = true
+			}
+			if rest < -spare {
+				rt.Fatalf("the plans keep moving replicas\nbefore %+v\nnodes %+v", first, nodes)
 			}
 			var inFlight []int
 			for i := range sets {
@@ -250,7 +254,7 @@ func TestReplicaMovesConverge(t *testing.T) {
 				sets[i].InFlight = false
 			}
 		}
-		if rest != 0 {
+		if rest != 0 && more == "t" {
 			rt.Fatalf("the complete plan has %d more replicas to add than the plans that were carried out\nbefore %+v\nplan %+v\nafter %+v\nnodes %+v",
 				rest, first, plan(t, first, nodes, Unlimited), sets, nodes)
 		}

@@ -60,22 +60,18 @@ type solver struct {
 	index   map[uint64]int
 	parts   []part
 	leaders []uint64 // leaders per node
-	// topicLeaders counts the leaders of each topic on each node.
-	topicLeaders map[topicNode]int
-	quotas       []leaderQuota // of each node, only in AssignTopic
-	moves        []Move
-	stuck        []Stuck
+	weight  uint64   // of all eligible nodes
+	topics  []leaderTopic
+	quotas  []leaderQuota // of each node, only in AssignTopic
+	moves   []Move
+	stuck   []Stuck
 }
-
-type topicNode struct{ topic, node int }
 
 func newSolver(partitions []Partition, nodes []Node) (*solver, error) {
 	s := &solver{
 		nodes:   slices.Clone(nodes),
 		parts:   make([]part, len(partitions)),
 		leaders: make([]uint64, len(nodes)),
-
-		topicLeaders: make(map[topicNode]int),
 	}
 	slices.SortFunc(s.nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	if err := checkNodes(s.nodes); err != nil {
@@ -84,6 +80,9 @@ func newSolver(partitions []Partition, nodes []Node) (*solver, error) {
 	s.index = make(map[uint64]int, len(nodes))
 	for i := range s.nodes {
 		s.index[s.nodes[i].ID] = i
+		if s.nodes[i].eligible() {
+			s.weight += uint64(s.nodes[i].Weight)
+		}
 	}
 	for i := range partitions {
 		s.parts[i] = part{Partition: partitions[i], placed: len(partitions[i].Replicas) > 0}
@@ -97,16 +96,8 @@ func newSolver(partitions []Partition, nodes []Node) (*solver, error) {
 		if err := checkPartition(p); err != nil {
 			return nil, err
 		}
-		if i > 0 {
-			p.topic = s.parts[i-1].topic
-			if s.parts[i-1].Topic != p.Topic {
-				p.topic++
-			}
-		}
-		if n, ok := s.find(p.Leader); ok {
-			s.countLeader(p, n, 1)
-		}
 	}
+	s.addTopics()
 	return s, nil
 }
 
@@ -176,7 +167,9 @@ func (s *solver) setLeader(p *part, to int) {
 
 func (s *solver) countLeader(p *part, n, by int) {
 	s.leaders[n] += uint64(by)
-	s.topicLeaders[topicNode{p.topic, n}] += by
+	if counts := s.topics[p.topic].counts; counts != nil {
+		counts[n] += int32(by)
+	}
 }
 
 func (s *solver) recordMove(p *part, reason Reason) {
