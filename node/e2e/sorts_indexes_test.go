@@ -40,9 +40,16 @@ func writeExpiring(ctx context.Context, c *appCluster, i item) error {
 }
 
 func checkExpiring(ctx context.Context, c *appCluster, i item) error {
-	key, err := c.api.Durable("counter").Key(ctx, i.key)
-	if err == nil && (key.Expires == nil || key.Expires.Before(time.Now().AddDate(50, 0, 0))) {
-		return fmt.Errorf("it expires at %v, want a century after its write", key.Expires)
+	var expires *time.Time
+	err := eventually(ctx, func() error { // on a busy machine, the client's timeout can pass
+		key, err := c.api.Durable("counter").Key(ctx, i.key)
+		if err == nil {
+			expires = key.Expires
+		}
+		return err
+	})
+	if err == nil && (expires == nil || expires.Before(time.Now().AddDate(50, 0, 0))) {
+		return fmt.Errorf("it expires at %v, want a century after its write", expires)
 	}
 	return err
 }
