@@ -25,8 +25,8 @@ const (
 )
 
 // linkWatch finds the links that have failed between the nodes that declare tracked topics. The membership can't,
-// because it calls a node alive as long as anybody reaches it. Each node pings the others, only so that its remote
-// notices a connection that has ended. A node that is merely busy therefore doesn't look cut off.
+// because it calls a node alive as long as anybody reaches it. Each node pings those with which it shares a partition, only so
+// that its remote notices a connection that has ended. A node that is merely busy therefore doesn't look cut off.
 type linkWatch struct {
 	m *manager
 	// connected has the generation of each node with which the remote has a session.
@@ -92,9 +92,10 @@ func (w *linkWatch) probe(ctx actor.Context) (own topichost.Contacts) {
 	if len(m.cfg.Topics) == 0 && !m.isController() {
 		return own
 	}
+	m.own.count(m)
 	for n := range m.cache.state.Nodes() {
 		id, member := n.NodeId, m.monitor.view[n.NodeId]
-		if len(n.TopicPatterns) == 0 || id == m.cfg.NodeID {
+		if len(n.TopicPatterns) == 0 || id == m.cfg.NodeID || m.own.shared[id] == 0 && !m.isController() {
 			continue
 		}
 		if member.Up() && (uint64(m.ticks)+id)%linkTicks == 0 {

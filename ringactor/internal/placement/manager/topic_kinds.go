@@ -100,15 +100,26 @@ func validateTopicKinds(kinds []topichost.ActorKind) []error {
 // topicCluster returns the cluster id that tracked topics record, to tell them from topics restored from another cluster.
 func (c *Config) topicCluster() string { return cmp.Or(c.ClusterID, "unnamed") }
 
-// ownPartitions counts the partitions of topics that this node leads.
+// ownPartitions counts the partitions of topics that this node leads, and those that it shares with each other node.
 type ownPartitions struct {
-	seen metadata.State
-	led  topicapi.Led
+	seen   metadata.State
+	led    topicapi.Led
+	shared map[uint64]int
 }
 
+// count catches up with the metadata.
 func (o *ownPartitions) count(m *manager) *topicapi.Led {
+	if o.shared == nil {
+		o.shared = map[uint64]int{}
+	}
 	add := func(p *metadata.Partition, by int) {
-		if p.GetLeader() != m.cfg.NodeID {
+		if !slices.Contains(p.GetReplicas(), m.cfg.NodeID) {
+			return
+		}
+		for _, node := range p.Replicas {
+			o.shared[node] += by
+		}
+		if p.Leader != m.cfg.NodeID {
 			return
 		}
 		if o.led.All += by; len(p.Isr) > 1 {
