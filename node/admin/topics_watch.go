@@ -2,10 +2,9 @@ package admin
 
 import (
 	"context"
+	"iter"
 	"net/http"
-	"reflect"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/streams"
@@ -13,13 +12,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// watchedTopics is one value of topic.Client.Watch.
+// watchedTopics is one value of topic.Client.WatchDeltas.
 type watchedTopics struct {
-	topics []topic.Description
+	deltas []topic.Delta
 	err    error
 }
 
-// watchTopics streams the assignments of topics. Only the latest ones are kept while the client is slow.
+// watchTopics streams the assignments of topics. The watch stands still until the client has taken its last changes,
+// so nothing queues up for a slow client.
 func (s topicHandlers) watchTopics(w http.ResponseWriter, r *http.Request) error {
 	if err := s.checkCurrent(); err != nil {
 		return err
@@ -27,69 +27,71 @@ func (s topicHandlers) watchTopics(w http.ResponseWriter, r *http.Request) error
 	return eventHandlers(s).serveStream(w, r, func(out *streams.Stream) error {
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
-		var latest atomic.Pointer[watchedTopics]
-		changed := make(chan struct{}, 1)
-		go func() {
-			for topics, err := range s.topics().Watch(ctx, r.PathValue("name")) {
-				latest.Store(&watchedTopics{topics, err})
-				select {
-				case changed <- struct{}{}:
-				default:
-				}
-			}
-		}()
+		feed := topicFeed{next: make(chan watchedTopics, 1), changed: make(chan struct{}, 1), sent: make(chan struct{}, 1)}
+		go feed.fill(ctx, s.topics().WatchDeltas(ctx, r.PathValue("name")))
 		select {
-		case <-changed:
-			return streamTopics(out, changed, latest.Load)
+		case <-feed.changed:
+			return feed.stream(out, <-feed.next)
 		case <-time.After(s.cfg.RequestTimeout):
 			return &client.Error{Code: client.CodeUnavailable, Message: "this node has not loaded the metadata: ask another node"}
 		}
 	})
 }
 
-func streamTopics(out *streams.Stream, changed <-chan struct{}, latest func() *watchedTopics) error {
-	now := latest()
-	events := slices.Concat([]client.TopicEvent{{Type: client.TopicsReset}}, topicChanges(nil, now.topics), []client.TopicEvent{{Type: client.TopicsCurrent}})
-	for now.err == nil {
+// topicFeed hands the values of a watch to a stream, one at a time.
+type topicFeed struct {
+	next    chan watchedTopics
+	changed chan struct{} // next may have a value
+	sent    chan struct{} // the stream has written the last value
+}
+
+func (f topicFeed) fill(ctx context.Context, watch iter.Seq2[[]topic.Delta, error]) {
+	for deltas, err := range watch {
+		f.next <- watchedTopics{deltas, err}
+		select {
+		case f.changed <- struct{}{}:
+		default:
+		}
+		select {
+		case <-f.sent:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (f topicFeed) stream(out *streams.Stream, now watchedTopics) error {
+	events := slices.Concat([]client.TopicEvent{{Type: client.TopicsReset}}, topicEvents(now.deltas), []client.TopicEvent{{Type: client.TopicsCurrent}})
+	for taken := true; now.err == nil; {
 		for _, event := range events {
 			if err := out.Send("", event); err != nil {
 				return err
 			}
 		}
-		if !out.Wait(changed, "") {
+		if taken {
+			f.sent <- struct{}{}
+		}
+		if !out.Wait(f.changed, "") {
 			return nil
 		}
-		sent := now
-		now = latest()
-		events = topicChanges(sent.topics, now.topics)
+		select {
+		case now = <-f.next:
+			events, taken = topicEvents(now.deltas), true
+		default:
+			events, taken = nil, false
+		}
 	}
 	return now.err
 }
 
-// topicChanges lists deletions first, because a new topic may have the name of a deleted one.
-func topicChanges(before, after []topic.Description) []client.TopicEvent {
-	left := make(map[topic.Key]topic.Description, len(before))
-	keyOf := func(d topic.Description) topic.Key { return topic.Key{Topic: d.Name, TopicID: d.ID} }
-	for _, d := range before {
-		left[keyOf(d)] = d
-	}
-	var deleted, changed []client.TopicEvent
-	for _, d := range after {
-		old := left[keyOf(d)]
-		delete(left, keyOf(d))
-		if reflect.DeepEqual(d, old) {
-			continue
-		}
-		d.Partitions = slices.DeleteFunc(slices.Clone(d.Partitions), func(p topic.Partition) bool {
-			return int(p.Key.Partition) < len(old.Partitions) && reflect.DeepEqual(p, old.Partitions[p.Key.Partition])
-		})
-		changed = append(changed, client.TopicEvent{Type: client.TopicChanged, Topic: new(topicOf(d))})
-	}
-	for _, d := range before {
-		if _, ok := left[keyOf(d)]; ok {
-			d.Partitions = nil
-			deleted = append(deleted, client.TopicEvent{Type: client.TopicDeleted, Topic: new(topicOf(d))})
+func topicEvents(deltas []topic.Delta) []client.TopicEvent {
+	events := make([]client.TopicEvent, len(deltas))
+	for i, d := range deltas {
+		d.Topic.Partitions = d.Partitions
+		events[i] = client.TopicEvent{Type: client.TopicChanged, Topic: new(topicOf(d.Topic))}
+		if d.Deleted {
+			events[i].Type = client.TopicDeleted
 		}
 	}
-	return append(deleted, changed...)
+	return events
 }

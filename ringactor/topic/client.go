@@ -75,6 +75,37 @@ func (c *Client) Describe(ctx context.Context, name string) (Description, error)
 	return describe(a, view), nil
 }
 
+// Locate returns one partition with its leader, at a cost that doesn't depend on the size of its topic. If the key has
+// no TopicID, it stands for the present topic with that name.
+//
+// The answer comes from this node's copy of the metadata, so it needs no majority, but may miss the latest election.
+// Only if that copy lacks the partition does Locate read like [Client.Describe], because the partition may be new.
+func (c *Client) Locate(ctx context.Context, key Key) (Partition, error) {
+	if err := checkName(key.Topic); err != nil {
+		return Partition{}, err
+	}
+	a, err := c.read(ctx, nil)
+	if err != nil {
+		return Partition{}, err
+	}
+	t, p := a.State.Topic(key.Topic), a.State.Partition(key.Topic, key.Partition)
+	if id := hex.EncodeToString(t.GetId()); p != nil && cmp.Or(key.TopicID, id) == id {
+		return describePartition(a, t, p, Key{key.Topic, id, key.Partition}), nil
+	}
+	if a, err = c.read(ctx, &metadata.GetTopic{Name: key.Topic}); err != nil {
+		return Partition{}, err
+	}
+	view, _ := a.Result.(*metadata.TopicView)
+	id := hex.EncodeToString(view.GetTopic().GetId())
+	switch {
+	case cmp.Or(key.TopicID, id) != id:
+		return Partition{}, notFound("topic %q has the id %s, not %.50q", key.Topic, id, key.TopicID)
+	case uint64(key.Partition) >= uint64(len(view.GetPartitions())):
+		return Partition{}, notFound("partition %v does not exist: the topic has %d", key, len(view.GetPartitions()))
+	}
+	return describePartition(a, view.Topic, view.Partitions[key.Partition], Key{key.Topic, id, key.Partition}), nil
+}
+
 // Page selects the topics whose names begin with Prefix and sort after After.
 type Page struct {
 	Prefix, After string

@@ -262,3 +262,34 @@ func TestSlowSubscriberSkipsToTheLatestTopics(t *testing.T) {
 		}
 	})
 }
+
+func TestSubscriberOfDeltasGetsOnlyTheChanges(t *testing.T) {
+	operate(t, false, func(o *operator) {
+		var got []string
+		o.Node(2).System().Root.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
+			switch m := ctx.Message().(type) {
+			case *actor.Started:
+				_, err := topic.SubscribeDeltas(ctx, "t")
+				o.expect(nil, err)
+			case *topic.Deltas:
+				for _, d := range m.Topics {
+					got = append(got, fmt.Sprint(len(d.Partitions), d.Deleted))
+				}
+				m.Next(ctx)
+			}
+		}))
+		for _, change := range []func(context.Context, *topic.Client) error{
+			func(ctx context.Context, c *topic.Client) error {
+				return c.Create(ctx, "t", topic.Config{Partitions: 3})
+			},
+			func(ctx context.Context, c *topic.Client) error { return c.Reassign(ctx, "t", 1, []uint64{1, 2, 3}) },
+			func(ctx context.Context, c *topic.Client) error { return c.Delete(ctx, "t") },
+		} {
+			o.do(fmt.Sprint("change after ", got), func(ctx context.Context, c *topic.Client) { o.expect(nil, change(ctx, c)) })
+			o.RunFor(10 * time.Second)
+		}
+		if want := []string{"3 false", "1 false", "0 true"}; !slices.Equal(got, want) {
+			t.Errorf("the deltas are %q, want %q", got, want)
+		}
+	})
+}

@@ -106,25 +106,46 @@ type Progress struct {
 	Advanced time.Time
 }
 
-// describe copies all lists, because the records belong to the replicated state.
 func describe(a *topicapi.Answer[metadata.State], view *metadata.TopicView) Description {
 	t := view.GetTopic()
-	d := Description{
-		Name: t.GetName(), ID: hex.EncodeToString(t.GetId()), Tracked: t.GetTracked(), ReplicationFactor: int(t.GetReplicationFactor()),
-		MinInSync: int(t.GetMinIsr()), UncleanElection: t.GetUncleanElection(), Partitions: make([]Partition, 0, len(view.GetPartitions())),
-		MayBeStale: a.MayBeStale,
-	}
+	d := describeTopic(a, t, false)
+	d.Partitions = make([]Partition, 0, len(view.GetPartitions()))
 	for _, p := range view.GetPartitions() {
-		if t.Tracked && t.Cluster != a.Cluster { // the record is from before a restore, and its recovery is about to begin
-			p = &metadata.Partition{Topic: p.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Recovery: &metadata.Recovery{}}
-		}
-		d.Partitions = append(d.Partitions, describePartition(a.State, t, p, Key{d.Name, d.ID, p.Partition}))
-		d.UnknownID = d.UnknownID || p.Recovery.GetAdopted() && t.StoredPartitions == 0 && len(a.State.Unanswered(p)) == 0
+		d.Partitions = append(d.Partitions, describePartition(a, t, p, Key{d.Name, d.ID, p.Partition}))
+		d.UnknownID = d.UnknownID || hasUnknownID(a, t, p)
 	}
 	return d
 }
 
-func describePartition(s *metadata.State, t *metadata.Topic, p *metadata.Partition, key Key) Partition {
+// describeTopic leaves out the partitions.
+func describeTopic(a *topicapi.Answer[metadata.State], t *metadata.Topic, unknownID bool) Description {
+	return Description{
+		Name: t.GetName(), ID: hex.EncodeToString(t.GetId()), Tracked: t.GetTracked(), ReplicationFactor: int(t.GetReplicationFactor()),
+		MinInSync: int(t.GetMinIsr()), UncleanElection: t.GetUncleanElection(), MayBeStale: a.MayBeStale, UnknownID: unknownID,
+	}
+}
+
+// isRestored reports whether a topic's records are from before a restore, so that its recovery is about to begin.
+func isRestored(a *topicapi.Answer[metadata.State], t *metadata.Topic) bool {
+	return t.Tracked && t.Cluster != a.Cluster
+}
+
+func hasUnknownID(a *topicapi.Answer[metadata.State], t *metadata.Topic, p *metadata.Partition) bool {
+	return p.Recovery.GetAdopted() && !isRestored(a, t) && t.StoredPartitions == 0 && len(a.State.Unanswered(p)) == 0
+}
+
+// dependsOn reports whether describePartition reads the record of one of the given nodes. For a partition that recovers
+// or has no leader, it reads them all.
+func dependsOn(p *metadata.Partition, nodes map[uint64]bool) bool {
+	return p.Leader == 0 || p.Recovery != nil || nodes[p.Leader] || slices.ContainsFunc(p.Copies, func(c *metadata.Copy) bool { return nodes[c.NodeId] })
+}
+
+// describePartition copies all lists, because the records belong to the replicated state.
+func describePartition(a *topicapi.Answer[metadata.State], t *metadata.Topic, p *metadata.Partition, key Key) Partition {
+	s := a.State
+	if isRestored(a, t) {
+		p = &metadata.Partition{Topic: p.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Recovery: &metadata.Recovery{}}
+	}
 	out := Partition{
 		Key: key, State: stateOf(s, t, p), Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: cloned(p.Replicas), Eligible: cloned(p.Isr),
 		Pinned: p.Pinned, PreferredLeader: p.PreferredLeader, Failing: cloned(p.Failing), Unanswered: cloned(s.Unanswered(p)),

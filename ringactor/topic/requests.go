@@ -97,9 +97,14 @@ func (c *Client) write(ctx context.Context, name string, command proto.Message) 
 	})
 }
 
+// read sends a query to the metadata. Without a query it only gets the node's copy, which costs nothing.
 func (c *Client) read(ctx context.Context, query proto.Message) (a *topicapi.Answer[metadata.State], err error) {
 	err = c.retry(ctx, func(left time.Duration) (err error) {
-		a, err = ask[*topicapi.Answer[metadata.State]](ctx, c, &topicapi.Read{Query: query, Stale: c.stale, Timeout: managerTimeout(left)}, left)
+		if query == nil {
+			a, err = ask[*topicapi.Answer[metadata.State]](ctx, c, &topicapi.Await[metadata.State]{}, left)
+		} else {
+			a, err = ask[*topicapi.Answer[metadata.State]](ctx, c, &topicapi.Read{Query: query, Stale: c.stale, Timeout: managerTimeout(left)}, left)
+		}
 		switch {
 		case errors.Is(err, partition.ErrUnknownOutcome): // a read has no effect
 			return fmt.Errorf("%w: the topics could not be read: %w", partition.ErrUnavailable, cmp.Or(ctx.Err(), context.DeadlineExceeded))
@@ -120,6 +125,10 @@ func managerTimeout(left time.Duration) time.Duration {
 
 func invalid(format string, args ...any) error {
 	return &partition.Error{Code: partition.CodeInvalid, Message: fmt.Sprintf(format, args...)}
+}
+
+func notFound(format string, args ...any) error {
+	return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf(format, args...)}
 }
 
 func checkName(name string) error {

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"reflect"
-	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -25,16 +23,39 @@ const awaitTimeout = topicapi.MaxWait + time.Second
 //
 // Nothing queues up for a slow reader, which skips to the latest assignments. They come from this node's copy of
 // the metadata, which stands still while the node is cut off; they come once more then, with [Description.MayBeStale].
-// Don't change them, because the next list is compared with them.
+// Don't change them, because the next list shares all that has stayed the same. Each list still has its own copy of
+// the slice of a changed topic's partitions, so use [Client.WatchDeltas] for large topics.
 //
 // The sequence ends with an error: that of ctx, [partition.ErrUnavailable] after the node has stopped, or
 // [partition.ErrBusy] if the node already has 4,096 watchers.
 func (c *Client) Watch(ctx context.Context, pattern string) iter.Seq2[[]Description, error] {
 	return func(yield func([]Description, error) bool) {
+		var topics []Description
+		for deltas, err := range c.WatchDeltas(ctx, pattern) {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if topics = applied(topics, deltas); !yield(topics, nil) {
+				return
+			}
+		}
+	}
+}
+
+// WatchDeltas is like [Client.Watch], but yields only what has changed since its last list, at a cost that doesn't
+// depend on the size of a topic. The first list has all matching topics with all their partitions, and may be empty.
+//
+// A list has the deleted topics first, because a new topic may have the name of a deleted one. Otherwise it is sorted
+// by name. A slow reader misses nothing: it gets one list that leads to the latest assignments. You may keep and
+// change the lists.
+func (c *Client) WatchDeltas(ctx context.Context, pattern string) iter.Seq2[[]Delta, error] {
+	return func(yield func([]Delta, error) bool) {
 		w, err := newWatch(pattern)
 		for err == nil {
+			var deltas []Delta
 			var changed bool
-			if changed, err = c.await(ctx, w); changed && !yield(w.topics, nil) {
+			if deltas, changed, err = c.await(ctx, w); changed && !yield(deltas, nil) {
 				return
 			}
 		}
@@ -42,13 +63,14 @@ func (c *Client) Watch(ctx context.Context, pattern string) iter.Seq2[[]Descript
 	}
 }
 
-func (c *Client) await(ctx context.Context, w *watch) (changed bool, err error) {
+func (c *Client) await(ctx context.Context, w *watch) (deltas []Delta, changed bool, err error) {
 	var failure error
 	err = c.retry(ctx, func(time.Duration) error {
-		a, err := ask[*topicapi.Answer[metadata.State]](ctx, c, &topicapi.Await[metadata.State]{Seen: w.seen, MayBeStale: w.mayBeStale}, awaitTimeout)
+		a, err := ask[*topicapi.Answer[metadata.State]](ctx, c, w.request(), awaitTimeout)
 		switch {
 		case err == nil:
-			changed, failure = w.advance(a), a.Err
+			deltas, changed = w.advance(a)
+			failure = a.Err
 		case w.seen == nil: // the node may still be starting
 			return err
 		default:
@@ -58,43 +80,11 @@ func (c *Client) await(ctx context.Context, w *watch) (changed bool, err error) 
 	})
 	switch err = cmp.Or(err, failure); {
 	case ctx.Err() != nil:
-		return false, ctx.Err()
+		return nil, false, ctx.Err()
 	case errors.Is(err, partition.ErrUnknownOutcome):
-		return false, nil
+		return nil, false, nil
 	}
-	return changed, err
-}
-
-// watch remembers what a watcher was told last.
-type watch struct {
-	pattern string
-	seen    *metadata.State
-	topics  []Description
-
-	mayBeStale bool
-}
-
-func newWatch(pattern string) (*watch, error) {
-	if err := metadata.ValidTopicPattern(pattern); err != nil {
-		return nil, invalid("%.50q is not a pattern of topics: %v", pattern, err)
-	}
-	return &watch{pattern: pattern}, nil
-}
-
-// advance moves on to the state of an answer, and reports whether the watcher must be told.
-func (w *watch) advance(a *topicapi.Answer[metadata.State]) bool {
-	if a.Err != nil || a.State == nil || w.seen != nil && a.State.SameTopics(*w.seen) && a.MayBeStale == w.mayBeStale {
-		return false
-	}
-	var topics []Description
-	for t := range a.State.Topics() {
-		if metadata.MatchTopic(w.pattern, t.Name) {
-			topics = append(topics, describe(a, &metadata.TopicView{Topic: t, Partitions: slices.Collect(a.State.PartitionsOf(t.Name))}))
-		}
-	}
-	changed := w.seen == nil || !reflect.DeepEqual(topics, w.topics)
-	w.seen, w.topics, w.mayBeStale = a.State, topics, a.MayBeStale
-	return changed
+	return deltas, changed, err
 }
 
 // Assignments is the message that an actor receives after [Subscribe].
@@ -113,6 +103,33 @@ func (a *Assignments) Next(ctx actor.Context) { ctx.Send(a.subscription, &nextAs
 // another after each call of [Assignments.Next]. The subscription is a child of the actor, so it ends when you
 // stop the returned PID, or when the actor stops or restarts. At the node's limit of watchers it polls.
 func Subscribe(ctx actor.Context, pattern string) (*actor.PID, error) {
+	var topics []Description
+	return subscribe(ctx, pattern, func(ctx actor.Context, deltas []Delta) {
+		topics = applied(topics, deltas)
+		ctx.Send(ctx.Parent(), &Assignments{Topics: topics, subscription: ctx.Self()})
+	})
+}
+
+// Deltas is the message that an actor receives after [SubscribeDeltas].
+type Deltas struct {
+	// Topics is what [Client.WatchDeltas] would yield.
+	Topics []Delta
+
+	subscription *actor.PID
+}
+
+// Next is like [Assignments.Next].
+func (d *Deltas) Next(ctx actor.Context) { ctx.Send(d.subscription, &nextAssignments{}) }
+
+// SubscribeDeltas is [Client.WatchDeltas] for actors. It works like [Subscribe], but the actor receives *[Deltas].
+func SubscribeDeltas(ctx actor.Context, pattern string) (*actor.PID, error) {
+	return subscribe(ctx, pattern, func(ctx actor.Context, deltas []Delta) {
+		ctx.Send(ctx.Parent(), &Deltas{Topics: deltas, subscription: ctx.Self()})
+	})
+}
+
+// subscribe starts a subscription, in which tell runs.
+func subscribe(ctx actor.Context, pattern string, tell func(actor.Context, []Delta)) (*actor.PID, error) {
 	if _, ok := actors.From(ctx.ActorSystem()); !ok {
 		return nil, errNoNode
 	}
@@ -120,13 +137,14 @@ func Subscribe(ctx actor.Context, pattern string) (*actor.PID, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ctx.Spawn(actor.PropsFromProducer(func() actor.Actor { return &subscription{watch: w} })), nil
+	return ctx.Spawn(actor.PropsFromProducer(func() actor.Actor { return &subscription{watch: w, tell: tell} })), nil
 }
 
 type nextAssignments struct{}
 
 type subscription struct {
 	*watch
+	tell            func(actor.Context, []Delta)
 	asking, stopped bool
 }
 
@@ -144,16 +162,18 @@ func (s *subscription) ask(ctx actor.Context) {
 		return
 	}
 	s.asking = true
-	actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(actors.NameRing), &topicapi.Await[metadata.State]{Seen: s.seen, MayBeStale: s.mayBeStale}, awaitTimeout, func(res any, _ error) {
+	actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(actors.NameRing), s.request(), awaitTimeout, func(res any, _ error) {
 		s.asking = false
 		switch a, ok := res.(*topicapi.Answer[metadata.State]); {
 		case s.stopped:
 		case !ok || a.Err != nil:
 			actors.EnvOf(ctx).After(5*retryPause, ctx.Self(), &nextAssignments{})
-		case s.advance(a):
-			ctx.Send(ctx.Parent(), &Assignments{Topics: s.topics, subscription: ctx.Self()})
 		default:
-			s.ask(ctx)
+			if deltas, changed := s.advance(a); changed {
+				s.tell(ctx, deltas)
+			} else {
+				s.ask(ctx)
+			}
 		}
 	})
 }

@@ -131,15 +131,15 @@ func describe(ctx context.Context, n *node.Node, name string) (topic.Description
 }
 
 func leaderOf(ctx context.Context, n *node.Node, key topic.Key) (leader *actor.PID, epoch uint64, err error) {
-	t, err := describe(ctx, n, key.Topic)
-	if err != nil {
+	p, err := n.Topics().Locate(ctx, key)
+	switch {
+	case err != nil:
 		return nil, 0, err
-	}
-	if t.ID != key.TopicID || int(key.Partition) >= len(t.Partitions) {
+	case p.Key != key:
 		return nil, 0, failure(partition.CodeNotFound, key, "it does not exist").AsError()
-	}
-	p := t.Partitions[key.Partition]
-	if p.PID == nil {
+	case p.PID == nil && p.Leader != 0:
+		return nil, 0, fmt.Errorf("%w: topic %q is untracked", partition.ErrInvalid, key.Topic)
+	case p.PID == nil:
 		err = failure(partition.CodeNoLeader, key, "it is "+string(p.State)).AsError()
 	}
 	return p.PID, p.Epoch, err

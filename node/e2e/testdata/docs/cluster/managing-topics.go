@@ -14,3 +14,8 @@ func followLeaders(ctx context.Context, n *node.Node) error {
 	// insert: topics := n.Topics()
 	return nil
 }
+
+func followChanges(ctx context.Context, n *node.Node) error {
+	// insert: for deltas, err := range
+	return nil
+}
