@@ -40,11 +40,16 @@ type Answer[S any] struct {
 	// Result is the result of the query or the command.
 	Result proto.Message
 	// State is the node's copy of the metadata, or nil if it has none yet.
-	State   *S
+	State *S
+	// Index is a log index up to which State contains all commands.
+	Index   uint64
 	Cluster string
 	// MayBeStale means that the answer comes from this node's copy, and that the node is out of touch with the majority.
 	MayBeStale bool
 }
+
+// IgnoreDeadLetterLogging keeps an answer that came too late out of the log.
+func (*Answer[S]) IgnoreDeadLetterLogging() {}
 
 // CountLed asks how many partitions of topics this node leads. The answer is a *Led, and takes no time.
 type CountLed struct{}

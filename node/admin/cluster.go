@@ -31,7 +31,6 @@ type overview struct {
 	members []*membership.Member // by id
 	view    *survey.View         // nil only with an error
 	nodes   []*metadata.Node
-	topics  []*metadata.TopicView
 	kinds   []*metadata.KindView
 	// err says why the metadata could not be read.
 	err error
@@ -66,7 +65,7 @@ func (c *cluster) overview(ctx context.Context) *overview {
 	if !ok {
 		return &overview{err: &client.Error{Code: client.CodeTimeout, Message: "the replicas did not answer in time: try again", Cause: err}}
 	}
-	return &overview{members: c.withSelf(v.Members), view: v, nodes: v.Records, topics: v.Topics, kinds: v.Kinds, err: v.Err}
+	return &overview{members: c.withSelf(v.Members), view: v, nodes: v.Records, kinds: v.Kinds, err: v.Err}
 }
 
 // members returns the members that the membership knows. This node is always among them, even before it belongs to a cluster.

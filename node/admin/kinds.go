@@ -124,6 +124,9 @@ func (s kindHandlers) getPlan(_ http.ResponseWriter, r *http.Request) (*client.P
 		return nil, err
 	}
 	out := client.Plan{Moves: []client.ReplicaMove{}, More: plan.GetMore()}
+	if out.BalancePaused, err = s.isBalancePaused(r); err != nil {
+		return nil, err
+	}
 	for _, m := range plan.GetMoves() {
 		out.Moves = append(out.Moves, client.ReplicaMove{
 			Name: m.GetName(), Topic: m.GetTopic(), Partition: m.GetPartition(), Before: append([]uint64{}, m.GetBefore()...), After: append([]uint64{}, m.GetAfter()...), Reason: m.GetReason(),

@@ -133,6 +133,28 @@ paths:
         '409': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
+  /v1/balance/pause:
+    put:
+      operationId: pauseBalance
+      summary: Start no moves of replicas that only improve their spread. Repairs, drains and changes of leaders go on.
+      responses:
+        '204': {description: The moves for balance are paused.}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: resumeBalance
+      summary: End a pause of the moves for balance.
+      responses:
+        '204': {description: The moves for balance are not paused.}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/blocked:
     get:
       operationId: listBlocked
@@ -2834,6 +2856,19 @@ paths:
     get:
       operationId: getStatus
       summary: The cluster as this node sees it. It asks the other nodes for their Raft status, for at most a second.
+      parameters:
+      - name: summary
+        in: query
+        description: Count the partitions of topics in topic_summary instead of listing them. topic_health then has only the 20 partitions in the worst states, and a finding or a note names at most 20 topics.
+        schema: {type: boolean}
+      - name: limit
+        in: query
+        description: 'With summary: the most topics in topic_summary. Default 20.'
+        schema: {type: integer, minimum: 0}
+      - name: topic
+        in: query
+        description: 'With summary: topics and topic_health describe this topic in full, and no other.'
+        schema: {$ref: '#/components/schemas/TopicName'}
       responses:
         '200':
           description: The status.
@@ -4629,6 +4664,7 @@ components:
           items: {$ref: '#/components/schemas/Split'}
           type: array
           description: '`splits` are under way, or begin next because an operator has asked.'
+        balance_paused: {type: boolean, description: '`balance_paused` is true while an operator has paused the moves for balance. `moves` leaves them out then.'}
       type: object
       required: [moves, more]
       description: Plan has the moves of replicas that the cluster would make now, the most urgent first.
@@ -5020,6 +5056,8 @@ components:
           type: object
           required: [to, every_ms, point, age_ms, overdue]
           description: '`backup` is absent unless the node has the setting backup.to.'
+        topic_summary: {$ref: '#/components/schemas/TopicSummary', description: '`topic_summary` is present only in a summary. There `topics` is empty, and `topic_health` has only the 20 partitions that are in the worst states.'}
+        balance_paused: {type: boolean, description: '`balance_paused` is true while an operator has paused the moves for balance.'}
       type: object
       required: [cluster_id, leader, term, nodes, topics, kinds, diagnosis]
       description: Status is the state of a cluster as one node sees it.
@@ -5063,6 +5101,15 @@ components:
       type: object
       required: [name, id, replication_factor, partitions, tracked]
       description: Topic is one topic with its partitions.
+    TopicCounts:
+      properties:
+        name: {$ref: '#/components/schemas/TopicName'}
+        partitions: {type: integer}
+        tracked: {type: boolean}
+        states: {$ref: '#/components/schemas/PartitionCounts', description: '`states` is absent for an untracked topic.'}
+      type: object
+      required: [name, partitions, tracked]
+      description: TopicCounts sums up one topic.
     TopicEvent:
       properties:
         type:
@@ -5106,6 +5153,17 @@ components:
       type: object
       required: [name, partitions]
       description: TopicStatus is one topic in a Status.
+    TopicSummary:
+      properties:
+        topics: {type: integer}
+        partitions: {type: integer}
+        listed:
+          items: {$ref: '#/components/schemas/TopicCounts'}
+          type: array
+          description: '`listed` has the first topics: those with a partition in the worst state come first, and otherwise they are sorted by name.'
+      type: object
+      required: [topics, partitions, listed]
+      description: TopicSummary counts the topics and their partitions.
     Topics:
       properties:
         topics:

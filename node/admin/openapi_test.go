@@ -301,6 +301,14 @@ var exchanges = []exchange{
 	{operation: "DELETE /v1/topics/{name}", path: "/v1/topics/demo", want: 204},
 	{operation: "DELETE /v1/topics/{name}", path: "/v1/topics/demo", want: 404, code: client.CodeNotFound},
 
+	{operation: "GET /v1/status", path: "/v1/status?summary&limit=1&topic=demo", want: 200},
+	{operation: "GET /v1/status", path: "/v1/status?topic=demo", want: 400, code: client.CodeInvalid},
+	{operation: "GET /v1/status", path: "/v1/status?summary&topic=a/b", want: 400, code: client.CodeInvalid},
+	{operation: "GET /v1/status", path: "/v1/status?summary&limit=-1", want: 400, code: client.CodeInvalid},
+	{operation: "PUT /v1/balance/pause", want: 409, code: client.CodeRefused},
+	{operation: "PUT /v1/balance/pause", fault: muteChanges, want: 504, code: client.CodeTimeout},
+	{operation: "DELETE /v1/balance/pause", want: 204},
+	{operation: "DELETE /v1/balance/pause", fault: muteChanges, want: 504, code: client.CodeUnknownOutcome},
 	{operation: "GET /v1/plan", want: 200},
 	{operation: "GET /v1/plan", path: "/v1/plan?drain=3&drain=4", want: 200},
 	{operation: "GET /v1/plan", path: "/v1/plan?drain=three", want: 400, code: client.CodeInvalid},
@@ -547,9 +555,10 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	judge("POST /v1/backup/accept", w.url, request{method: "POST", path: "/v1/backup/accept"}, 204, "")
 	upgraded := newWorld(t)
 	for id := uint64(1); id <= 3; id++ {
-		upgraded.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, FeatureLevel: new(uint32(featurelevel.Wipes))})
+		upgraded.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, FeatureLevel: new(uint32(featurelevel.BalancePauses))})
 	}
 	judge("POST /v1/wipe", upgraded.url, request{method: "POST", path: "/v1/wipe"}, 200, "")
+	judge("PUT /v1/balance/pause", upgraded.url, request{method: "PUT", path: "/v1/balance/pause"}, 204, "")
 	draining := newWorld(t)
 	for _, id := range []uint64{1, 2} {
 		draining.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, Drain: new(true)})

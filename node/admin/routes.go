@@ -55,6 +55,8 @@ func (s *Server) routeTable() []route {
 		answers(api.TakeJoinBundle(), certificates.takeBundle),
 		answers(api.GetKeyOwner(), status.getKeyOwner),
 		answers(api.GetPlan(), kinds.getPlan),
+		answers(api.PauseBalance(), kinds.pauseBalance),
+		answers(api.ResumeBalance(), kinds.resumeBalance),
 		answers(api.Explain(), kinds.getExplanation),
 		answers(api.ListKinds(), kinds.listKinds),
 		answers(api.GetKind(), kinds.getKind),

@@ -10,11 +10,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // getStatus also answers if the node has not joined a cluster, or has lost its quorum or its leader: the diagnosis says so.
 func (s statusHandlers) getStatus(_ http.ResponseWriter, r *http.Request) (*client.Status, error) {
+	detail, err := statusDetailOf(r)
+	if err != nil {
+		return nil, err
+	}
 	o := s.cluster.overview(r.Context())
 	if o.view == nil {
 		return nil, o.err
@@ -27,7 +30,7 @@ func (s statusHandlers) getStatus(_ http.ResponseWriter, r *http.Request) (*clie
 	status := client.Status{
 		ClusterID: s.cfg.Self.ClusterID(), Leader: own.GetLeader().GetNodeId(), Term: own.GetTerm(), Diagnosis: diagnosis,
 		Nodes: []client.Node{}, Topics: []client.TopicStatus{}, Kinds: []client.KindStatus{}, Redundancy: o.view.Redundancy(),
-		TopicHealth: o.view.TopicHealth(), Zones: o.view.Zones(),
+		Zones: o.view.Zones(), BalancePaused: o.view.BalancePaused(),
 	}
 	status.Backup, _ = backend.AskReplica[*client.BackupStatus](r.Context(), s.backend, backupHandlers(s).backupActor(), &backup.GetStatus{}) // the status is wanted most when parts fail
 	draining := map[uint64]bool{}
@@ -41,9 +44,7 @@ func (s statusHandlers) getStatus(_ http.ResponseWriter, r *http.Request) (*clie
 			State: survey.StateName(m.GetState()), RaftRole: roleName(raft.GetRole()), AppliedIndex: raft.GetApplied(),
 		})
 	}
-	for _, t := range o.topics {
-		status.Topics = append(status.Topics, topicStatus(t))
-	}
+	detail.addTopics(&status, o.view)
 	for _, k := range o.kinds {
 		kind := kindStatusOf(k)
 		kind.Groups, kind.SplitProblem = survey.Count(o.view.Partitions(kind.Name)), o.view.SplitProblem(k)
@@ -115,15 +116,4 @@ func roleName(r consensus.Role) client.Role {
 		return client.RoleObserver
 	}
 	return client.RoleUnknown
-}
-
-func topicStatus(v *metadata.TopicView) client.TopicStatus {
-	out := client.TopicStatus{Name: v.GetTopic().GetName(), Partitions: make([]client.Partition, 0, len(v.GetPartitions()))}
-	for _, p := range v.GetPartitions() {
-		out.Partitions = append(out.Partitions, client.Partition{
-			Partition: p.GetPartition(), Leader: p.GetLeader(), LeaderEpoch: p.GetLeaderEpoch(),
-			Replicas: append([]uint64{}, p.GetReplicas()...), ISR: append([]uint64{}, p.GetIsr()...),
-		})
-	}
-	return out
 }

@@ -258,7 +258,8 @@ func TestRunWithoutAConfigurationNamesTheFlag(t *testing.T) {
 func TestEveryCommandHasHelpAndTheShellsHaveCompletion(t *testing.T) {
 	for _, command := range []string{
 		"dev", "dev kill", "run", "config check", "config print", "tls ca create", "tls cert create", "wait", "status", "members", "members drain", "members undrain", "members remove", "peers", "ring owner",
-		"partitions explain", "partitions plan", "partitions prefer-zone", "log level", "check perf", "debug bundle", "topics create", "topics list", "topics describe", "topics delete",
+		"partitions explain", "partitions plan", "partitions prefer-zone", "partitions pause-balance", "partitions resume-balance",
+		"log level", "check perf", "debug bundle", "topics create", "topics list", "topics describe", "topics delete",
 		"topics watch", "topics update", "topics add-partitions", "topics reassign", "topics cancel-move", "topics unpin", "topics elect", "topics track",
 		"kv get", "kv put", "kv cas", "kv delete", "kv list", "kv watch", "events",
 	} {

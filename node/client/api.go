@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/url"
 	"strconv"
 
@@ -11,6 +12,16 @@ import (
 // Status returns the state of the cluster as seen by the node that answers.
 func (c *Client) Status(ctx context.Context) (*Status, error) {
 	return Invoke(ctx, c, Operations.GetStatus(), nil, nil)
+}
+
+// StatusSummary is like [Client.Status], but counts the partitions of topics instead of listing them, so its size
+// doesn't depend on their number. A node of an earlier version returns its whole status, whose TopicSummary is nil.
+func (c *Client) StatusSummary(ctx context.Context) (*Status, error) {
+	status, err := Invoke(ctx, c, Operations.GetStatus(), nil, url.Values{"summary": {"true"}})
+	if errors.Is(err, CodeInvalid) { // the node doesn't know the parameter
+		return c.Status(ctx)
+	}
+	return status, err
 }
 
 // Members returns the members as seen by the node that answers.
@@ -59,6 +70,17 @@ func (c *Client) Plan(ctx context.Context, draining ...uint64) (*Plan, error) {
 		query.Add("drain", strconv.FormatUint(id, 10))
 	}
 	return Invoke(ctx, c, Operations.GetPlan(), nil, query)
+}
+
+// PauseBalance keeps the cluster from starting moves of replicas that only improve their spread. Repairs, drains,
+// reassignments and changes of leaders go on. It fails with CodeRefused until all nodes have feature level 7.
+func (c *Client) PauseBalance(ctx context.Context) error {
+	return errorOf(Invoke(ctx, c, Operations.PauseBalance(), nil, nil))
+}
+
+// ResumeBalance undoes [Client.PauseBalance]. Both are safe to repeat.
+func (c *Client) ResumeBalance(ctx context.Context) error {
+	return errorOf(Invoke(ctx, c, Operations.ResumeBalance(), nil, nil))
 }
 
 // Kinds returns one page of the kinds of replicated actors.

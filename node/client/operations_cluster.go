@@ -10,8 +10,17 @@ func (operations) GetStatus() (op operation.Of[none, *Status]) {
 		Route:   "GET /v1/status",
 		Needs:   operation.ReadOnly,
 		Summary: "The cluster as this node sees it. It asks the other nodes for their Raft status, for at most a second.",
-		Answer:  "The status.",
-		Errors:  []int{504},
+		Parameters: []parameter{
+			{
+				Name: "summary", Type: operation.Flag,
+				Description: "Count the partitions of topics in topic_summary instead of listing them. topic_health then has only the " +
+					"20 partitions in the worst states, and a finding or a note names at most 20 topics.",
+			},
+			{Name: "limit", Type: operation.Number, Description: "With summary: the most topics in topic_summary. Default 20."},
+			{Name: "topic", Schema: "TopicName", NotEmpty: true, Description: "With summary: topics and topic_health describe this topic in full, and no other."},
+		},
+		Answer: "The status.",
+		Errors: []int{504},
 	})
 	return op
 }
@@ -172,6 +181,28 @@ func (operations) UnblockNode() (op operation.Of[none, none]) {
 		Parameters: []parameter{nodeParam},
 		Answer:     "The node may join again.",
 		Errors:     []int{404, 504},
+	})
+	return op
+}
+
+func (operations) PauseBalance() (op operation.Of[none, none]) {
+	op.Spec = declare(spec{
+		Route:   "PUT /v1/balance/pause",
+		Needs:   operation.Admin,
+		Summary: "Start no moves of replicas that only improve their spread. Repairs, drains and changes of leaders go on.",
+		Answer:  "The moves for balance are paused.",
+		Errors:  []int{409, 504},
+	})
+	return op
+}
+
+func (operations) ResumeBalance() (op operation.Of[none, none]) {
+	op.Spec = declare(spec{
+		Route:   "DELETE /v1/balance/pause",
+		Needs:   operation.Admin,
+		Summary: "End a pause of the moves for balance.",
+		Answer:  "The moves for balance are not paused.",
+		Errors:  []int{504},
 	})
 	return op
 }

@@ -43,3 +43,20 @@ type PartitionHealth struct {
 	// Detail gives the reason for the state, and the progress of replicas that are catching up.
 	Detail string `json:"detail"`
 }
+
+// TopicSummary counts the topics and their partitions.
+type TopicSummary struct {
+	Topics     int `json:"topics"`
+	Partitions int `json:"partitions"`
+	// Listed has the first topics: those with a partition in the worst state come first, and otherwise they are sorted by name.
+	Listed []TopicCounts `json:"listed"`
+}
+
+// TopicCounts sums up one topic.
+type TopicCounts struct {
+	Name       string `json:"name" openapi:"TopicName"`
+	Partitions int    `json:"partitions"`
+	Tracked    bool   `json:"tracked"`
+	// States is absent for an untracked topic.
+	States PartitionCounts `json:"states,omitzero"`
+}

@@ -19,6 +19,11 @@ type Status struct {
 	Zones *Zones `json:"zones,omitempty"`
 	// Backup is nil unless the node has the setting backup.to.
 	Backup *BackupStatus `json:"backup,omitempty"`
+	// TopicSummary is present only in a summary. There Topics is empty, and TopicHealth has only the 20 partitions
+	// that are in the worst states.
+	TopicSummary *TopicSummary `json:"topic_summary,omitempty"`
+	// BalancePaused is true while an operator has paused the moves for balance.
+	BalancePaused bool `json:"balance_paused,omitempty"`
 }
 
 // Node is one member in a Status.
@@ -207,6 +212,8 @@ type Plan struct {
 	More  uint32        `json:"more"` // number of further moves
 	// Splits are under way, or begin next because an operator has asked.
 	Splits []Split `json:"splits,omitempty"`
+	// BalancePaused is true while an operator has paused the moves for balance. Moves leaves them out then.
+	BalancePaused bool `json:"balance_paused,omitempty"`
 }
 
 // Split gives half of the keys of a partition to a new one.

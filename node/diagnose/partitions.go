@@ -23,12 +23,15 @@ func checkPartitions(f Facts) []client.Finding {
 	count := 0
 	for i := range f.Partitions {
 		p := &f.Partitions[i]
+		if p.Founding || p.Observed {
+			continue
+		}
 		down := slices.DeleteFunc(slices.Clone(p.Replicas), func(id uint64) bool { return up[id] })
 		lost := 2*len(down) >= len(p.Replicas)
 		if !p.Kind {
 			lost = len(down) == len(p.Replicas) || p.Leader == 0
 		}
-		if !lost || p.Founding || p.Observed {
+		if !lost {
 			continue
 		}
 		if count++; first == nil {
@@ -62,9 +65,11 @@ func checkMoves(f Facts) []client.Finding {
 	var leaving []uint64
 	for i := range f.Partitions {
 		p := &f.Partitions[i]
+		if able[p.Name] >= p.Factor {
+			continue
+		}
 		away := slices.DeleteFunc(slices.Clone(p.Replicas), func(id uint64) bool { return !drains[id] })
 		switch {
-		case able[p.Name] >= p.Factor:
 		case len(away) > 0:
 			held, leaving = append(held, p), append(leaving, away...)
 		case len(p.Replicas) < p.Factor:

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -38,5 +39,18 @@ func TestOfflineTopicInBrowser(t *testing.T) {
 	u.Eval(`location.hash = "#/cluster?topic=plain"`)
 	u.shows(".topic-health", "This topic is untracked")
 	u.lacks(".partitions", "in sync")
+
+	for i := range 21 { // more than the summary lists
+		if _, err := shop.Admin.CreateTopic(t.Context(), client.CreateTopic{Name: fmt.Sprintf("z%02d", i), Partitions: 3, ReplicationFactor: 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := shop.Admin.PauseBalance(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	u.shows(".facts", "23 topics", "paused")
+	u.Eval(`location.hash = "#/cluster?topic=z20"`)
+	u.shows(".legend", "leads 3")
+	u.shows(".partitions select", "z19")
 	u.checkErrors()
 }

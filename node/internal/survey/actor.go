@@ -17,6 +17,8 @@ const (
 	// pausePerReplica is the pause after a collection for each replica in it. It limits the share
 	// of the processors that views take, however many clients ask.
 	pausePerReplica = 50 * time.Microsecond
+	// pausePerPartition is the same for each partition of a topic, which costs no messages.
+	pausePerPartition = 2 * time.Microsecond
 	// metricsInterval, and metricsPauses pauses, pass between two views for the metrics.
 	metricsInterval = 10 * time.Second
 	metricsPauses   = 10
@@ -147,7 +149,7 @@ func (s *surveyor) collect(ctx actor.Context) {
 	s.waiting = nil
 	s.busy = true
 	collect(ctx, s.cfg, &s.reporter, func(v *View) {
-		s.pause = time.Duration(v.replicaCount) * pausePerReplica
+		s.pause = time.Duration(v.replicaCount)*pausePerReplica + time.Duration(v.topicPartitions())*pausePerPartition
 		actors.EnvOf(ctx).After(s.pause, ctx.Self(), &pauseOver{s})
 		s.meters.show(v)
 		for _, then := range waiting {

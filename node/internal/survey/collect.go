@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/topicapi"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/remote"
@@ -26,6 +27,8 @@ const (
 	collectTime = 5 * time.Second
 	// pageTimeout is for one page of a report or of the metadata.
 	pageTimeout = 2 * time.Second
+	// copyTimeout is for the partition manager's copy of the metadata.
+	copyTimeout = 500 * time.Millisecond
 	// A collection waits up to catchUpTries pauses until this node has applied the metadata.
 	catchUpTries = 20
 	catchUpPause = 25 * time.Millisecond
@@ -211,11 +214,35 @@ func (c *collection) readBlocked(next func()) {
 	})
 }
 
+// readTopics takes the topics from the partition manager's copy of the metadata, whose records it can share. A query
+// would make the metadata's actor encode them all. It is needed only if that copy is missing or behind.
 func (c *collection) readTopics(next func()) {
+	read(c, &metadata.GetDigest{}, func(digest *metadata.StateDigest, index uint64) {
+		if c.view.Err != nil {
+			next()
+			return
+		}
+		ask(c.ctx, c.ctx.ActorSystem().NewLocalPID(actors.NameRing), &topicapi.Await[metadata.State]{}, copyTimeout, func(res any, _ error) {
+			// An entry without a command raises only the group's index, and leaves the digest as it is.
+			a, ok := res.(*topicapi.Answer[metadata.State])
+			if !ok || a.State == nil || a.Index < index && a.State.Digest() != digest.GetDigest() {
+				c.queryTopics(next)
+				return
+			}
+			for t := range a.State.Topics() {
+				partitions := slices.AppendSeq(make([]*metadata.Partition, 0, t.Partitions), a.State.PartitionsOf(t.Name))
+				c.view.Topics = append(c.view.Topics, &metadata.TopicView{Topic: t, Partitions: partitions})
+			}
+			next()
+		})
+	})
+}
+
+func (c *collection) queryTopics(next func()) {
 	read(c, &metadata.ListTopics{After: last(c.view.Topics).GetTopic().GetName()}, func(list *metadata.TopicList, _ uint64) {
 		c.view.Topics = append(c.view.Topics, list.GetTopics()...)
 		if list.GetMore() && len(list.GetTopics()) > 0 {
-			c.readTopics(next)
+			c.queryTopics(next)
 			return
 		}
 		next()

@@ -95,7 +95,7 @@ func (n *node) facts(voters []*consensus.Peer) diagnose.Node {
 }
 
 func (v *View) partitionFacts() []diagnose.Partition {
-	var out []diagnose.Partition
+	out := make([]diagnose.Partition, 0, v.topicPartitions()+len(v.Groups))
 	for _, t := range v.Topics {
 		hosts := v.hostsOf(t.GetTopic())
 		for _, p := range t.GetPartitions() {

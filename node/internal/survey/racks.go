@@ -34,6 +34,9 @@ func (v *View) rackNotes() []client.ZoneNote {
 			racks++
 		}
 	}
+	if !slices.ContainsFunc(v.nodes, func(n *node) bool { return n.rack().name != "" }) {
+		return nil
+	}
 	crowded, example, mostReplicas := zoneTallies{}, map[string]string{}, 0
 	note := func(nodes []uint64) *zoneTally {
 		r, shared := v.sharedRack(nodes)
@@ -54,6 +57,9 @@ func (v *View) rackNotes() []client.ZoneNote {
 		}
 	}
 	step := `wait for the moves that "rivven-node partitions plan" lists; if there are none, unpin the partitions or add a rack to the zone`
+	if v.BalancePaused() {
+		step = `run "rivven-node partitions resume-balance", which lets them move apart`
+	}
 	if racks < mostReplicas {
 		step = fmt.Sprintf("%d replicas can't be kept apart in %s: run nodes in more racks", mostReplicas, plural.Of(racks, "rack"))
 	}

@@ -110,7 +110,7 @@ func (v *View) Redundancy() *client.Redundancy {
 	}
 	return &client.Redundancy{
 		Groups:          Count(v.Groups),
-		TopicPartitions: v.partitionCounts(),
+		TopicPartitions: partitionCounts(v.tracked...),
 		Missing:         cmp.Or(missing((*Group).isIncomplete), v.missingOfTopics((*trackedPartition).isIncomplete)),
 		MissingOnRunningNodes: cmp.Or(
 			missing(func(g *Group) bool { return g.isIncomplete() && !g.lacksOnlyAbsentNodes() }),

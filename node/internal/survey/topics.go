@@ -14,7 +14,8 @@ type trackedTopic struct {
 	config     *metadata.Topic
 	declaring  []uint64 // the nodes whose programs can run its replicas
 	takers     int      // how many of them can take new replicas
-	partitions []*trackedPartition
+	partitions []trackedPartition
+	unhealthy  []*trackedPartition // the partitions in any other state than healthy
 }
 
 // trackedPartition compares a partition's record with the nodes that have answered. The record alone is too
@@ -51,10 +52,13 @@ func (v *View) judgeTopics() {
 		}
 		t := &trackedTopic{view: v, config: view.Topic, declaring: v.hostsOf(view.Topic)}
 		t.takers = count(t.declaring, func(id uint64) bool { return v.node(id).takesReplicas() })
-		for _, record := range view.Partitions {
-			p := &trackedPartition{Partition: record, topic: t}
-			p.state = p.judge()
-			t.partitions = append(t.partitions, p)
+		t.partitions = make([]trackedPartition, len(view.Partitions))
+		for i, record := range view.Partitions {
+			p := &t.partitions[i]
+			*p = trackedPartition{Partition: record, topic: t}
+			if p.state = p.judge(); p.state != client.PartitionHealthy {
+				t.unhealthy = append(t.unhealthy, p)
+			}
 		}
 		v.tracked = append(v.tracked, t)
 	}
@@ -143,8 +147,11 @@ func (p *trackedPartition) canAcknowledge() bool {
 
 func (p *trackedPartition) judge() client.PartitionState {
 	t := p.topic
-	serving, silent := p.serving(), p.among(p.Isr, copySilent)
 	wanted := min(t.factor(), max(t.takers, len(p.Target())))
+	if p.isComplete(wanted) {
+		return client.PartitionHealthy
+	}
+	serving, silent := p.serving(), p.among(p.Isr, copySilent)
 	switch {
 	case !t.view.current:
 		return client.PartitionUnknown
@@ -158,10 +165,14 @@ func (p *trackedPartition) judge() client.PartitionState {
 		return client.PartitionMoveStuck
 	case len(p.Isr) < wanted, len(p.lacking(p.Isr)) > 0:
 		return client.PartitionUnderReplicated
-	case p.Move != nil, len(p.Replicas) != wanted:
-		return client.PartitionMoving
 	}
-	return client.PartitionHealthy
+	return client.PartitionMoving
+}
+
+// isComplete reports whether the partition is healthy. Nearly all are, so it allocates nothing.
+func (p *trackedPartition) isComplete(wanted int) bool {
+	return p.topic.view.current && !p.recovers() && p.Move == nil && len(p.Replicas) == wanted && len(p.Isr) >= max(wanted, p.topic.minimum()) &&
+		slices.Contains(p.Isr, p.Leader) && !slices.ContainsFunc(p.Isr, func(id uint64) bool { return p.copyState(id) != copyInSync })
 }
 
 // awaited returns the replicas that must catch up before the move can end.
@@ -214,44 +225,11 @@ func (p *trackedPartition) unanswered() []uint64 {
 
 func (v *View) trackedWhere(matches func(*trackedPartition) bool) (out []*trackedPartition) {
 	for _, t := range v.tracked {
-		for _, p := range t.partitions {
-			if matches(p) {
+		for i := range t.partitions {
+			if p := &t.partitions[i]; matches(p) {
 				out = append(out, p)
 			}
 		}
-	}
-	return out
-}
-
-func countPartitions(topics []*trackedTopic, state client.PartitionState) (sum int) {
-	for _, t := range topics {
-		sum += count(t.partitions, func(p *trackedPartition) bool { return p.state == state })
-	}
-	return sum
-}
-
-func (v *View) partitionCounts() client.PartitionCounts {
-	return client.PartitionCounts{
-		Healthy:         countPartitions(v.tracked, client.PartitionHealthy),
-		Moving:          countPartitions(v.tracked, client.PartitionMoving),
-		UnderReplicated: countPartitions(v.tracked, client.PartitionUnderReplicated),
-		MoveStuck:       countPartitions(v.tracked, client.PartitionMoveStuck),
-		BelowMinimum:    countPartitions(v.tracked, client.PartitionBelowMinimum),
-		Offline:         countPartitions(v.tracked, client.PartitionOffline),
-		Unknown:         countPartitions(v.tracked, client.PartitionUnknown),
-	}
-}
-
-// TopicHealth describes the tracked topics as the API shows them.
-func (v *View) TopicHealth() (out []client.TopicHealth) {
-	for _, t := range v.tracked {
-		health := client.TopicHealth{Name: t.config.Name, Undeclared: t.isUndeclared()}
-		for _, p := range t.partitions {
-			if p.state != client.PartitionHealthy {
-				health.Unhealthy = append(health.Unhealthy, client.PartitionHealth{Partition: p.GetPartition(), State: p.state, InSync: p.serving(), Detail: p.detail()})
-			}
-		}
-		out = append(out, health)
 	}
 	return out
 }

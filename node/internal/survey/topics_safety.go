@@ -34,7 +34,7 @@ func (p *trackedPartition) lacksOnlyAbsentNodes() bool {
 func mostTelling(partitions []*trackedPartition) *trackedPartition {
 	return slices.MaxFunc(partitions, func(a, b *trackedPartition) int {
 		return cmp.Or(
-			cmp.Compare(slices.Index(partitionStates, a.state), slices.Index(partitionStates, b.state)),
+			cmp.Compare(severity(a.state), severity(b.state)),
 			cmp.Compare(len(a.among(a.Replicas, copyBehind)), len(b.among(b.Replicas, copyBehind))),
 		)
 	})
@@ -53,7 +53,7 @@ func (v *View) missingOfTopics(lacks func(*trackedPartition) bool) string {
 // count, because the cluster is as redundant without them as it was before.
 func (v *View) topicsCatchingUp() string {
 	return v.missingOfTopics(func(p *trackedPartition) bool {
-		return slices.Contains(p.Replicas, v.self) && !slices.Contains(p.Incoming(), v.self) && p.isCatchingUp(v.self)
+		return slices.Contains(p.Replicas, v.self) && p.isCatchingUp(v.self) && !slices.Contains(p.Incoming(), v.self)
 	})
 }
 

@@ -109,7 +109,7 @@ func TestJudgementOfTopics(t *testing.T) {
 			c.change(f)
 			f.judge()
 			p, findings := f.tracked[0].partitions[0], f.Diagnosis("").Findings
-			needed, said := "", fmt.Sprint(f.TopicHealth(), findings)
+			needed, said := "", fmt.Sprint(f.TopicHealth(""), findings)
 			for _, n := range f.nodes {
 				if reason := p.needs(n.id); reason != "" && f.CanStop(n.id).Answer != client.StopSafe {
 					needed, said = needed+fmt.Sprint(n.id), said+reason
@@ -148,8 +148,8 @@ func TestNothingIsClaimedOfAnUntrackedTopic(t *testing.T) {
 	f := newTopicFixture()
 	f.t.Tracked, f.p.Copies, f.p.Isr = false, nil, []uint64{1}
 	f.judge()
-	if f.TopicHealth() != nil || f.Redundancy().Missing != "" || len(f.Diagnosis("").Findings) > 0 {
-		t.Error(f.TopicHealth(), f.Redundancy(), f.Diagnosis(""))
+	if f.TopicHealth("") != nil || f.Redundancy().Missing != "" || len(f.Diagnosis("").Findings) > 0 {
+		t.Error(f.TopicHealth(""), f.Redundancy(), f.Diagnosis(""))
 	}
 	if got := f.CanStop(1).Reasons; !slices.Equal(got, []string{"topic log/0 has no other replica that could lead"}) {
 		t.Error(got)

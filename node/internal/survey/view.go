@@ -111,6 +111,13 @@ func (v *View) addReplica(n *node, r *Replica) {
 	v.replicaCount++
 }
 
+func (v *View) topicPartitions() (sum int) {
+	for _, t := range v.Topics {
+		sum += len(t.GetPartitions())
+	}
+	return sum
+}
+
 // Meta returns the status of a node's replica of the metadata, or nil if it did not answer.
 func (v *View) Meta(node uint64) *consensus.Status { return v.node(node).meta }
 

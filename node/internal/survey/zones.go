@@ -44,6 +44,12 @@ func (c *collection) readLeaderZones(next func()) {
 	readAfter("")
 }
 
+// BalancePaused reports whether an operator has paused the moves for balance, and all nodes obey that.
+func (v *View) BalancePaused() bool {
+	_, paused := v.leaderZones[leaderzone.PauseKey]
+	return paused && !slices.ContainsFunc(v.Records, func(n *metadata.Node) bool { return n.GetFeatureLevel() < featurelevel.BalancePauses })
+}
+
 // Zones returns the preferred zones and the notes about zones, or nil if there are neither.
 func (v *View) Zones() *client.Zones {
 	if v.Err != nil {
@@ -81,7 +87,9 @@ func (v *View) nodesWhere(matches func(*node) bool) (ids []uint64) {
 }
 
 // zonesOf returns the zones of some nodes, each once.
-func (v *View) zonesOf(nodes []uint64) (zones []string) {
+func (v *View) zonesOf(nodes []uint64) []string { return v.appendZones(nil, nodes) }
+
+func (v *View) appendZones(zones []string, nodes []uint64) []string {
 	for _, id := range nodes {
 		if zone := v.node(id).zone(); zone != "" && !slices.Contains(zones, zone) {
 			zones = append(zones, zone)
@@ -146,13 +154,15 @@ func (v *View) dependenceNotes() []client.ZoneNote {
 			}
 		}
 	}
+	var zones []string
 	for _, t := range v.Topics {
 		minimum := 1
 		if t.GetTopic().GetTracked() {
 			minimum = max(1, int(t.GetTopic().GetMinIsr()))
 		}
 		for _, p := range t.GetPartitions() {
-			for _, zone := range v.zonesOf(p.GetReplicas()) {
+			zones = v.appendZones(zones[:0], p.GetReplicas())
+			for _, zone := range zones {
 				if count(p.GetReplicas(), func(id uint64) bool { return v.node(id).zone() != zone }) < minimum {
 					needed.of(zone).addPartition(p)
 				}

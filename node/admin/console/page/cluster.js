@@ -1,6 +1,6 @@
 // The page about the cluster: its nodes, the partitions of one kind or topic, and what has happened.
 
-import { kindPath } from "./api.js";
+import { kindPath, withQuery } from "./api.js";
 import { devSection } from "./dev.js";
 import { h, s } from "./dom.js";
 import { backupFact, nodesFact, verdictSection } from "./findings.js";
@@ -13,6 +13,7 @@ import { clusterUrl, go } from "./routes.js";
 import { state } from "./state.js";
 
 const partitionsInterval = 5_000;
+const allTopics = 100_000; // the most that a cluster can have
 
 function facts() {
   const { status } = state;
@@ -22,9 +23,10 @@ function facts() {
   return [
     nodesFact(),
     fact("Leader", leader ? leader.name || `node ${leader.id}` : "none", `term ${status.term}`),
-    fact("Partitions", count(collectionsOf(status).reduce((sum, { size }) => sum + size, 0)), `in ${plural(status.kinds.length, "kind")}, ${plural(status.topics.length, "topic")}`),
+    fact("Partitions", count(status.kinds.reduce((sum, kind) => sum + kind.partitions, status.topic_summary.partitions)), `in ${plural(status.kinds.length, "kind")}, ${plural(status.topic_summary.topics, "topic")}`),
     fact("Groups", `${count(groups.healthy)} of ${count(groups.total)}`, ["healthy", ...groups.others].join(", ")),
     tracked.total > 0 && fact("Tracked partitions", `${count(tracked.healthy)} of ${count(tracked.total)}`, ["healthy", ...tracked.others].join(", ")),
+    status.balance_paused && fact("Balance", "paused", "repairs and drains go on"),
     backupFact(),
   ];
 }
@@ -107,13 +109,22 @@ function topicHealth({ name }, partitions) {
 }
 
 function select({ target }) {
-  const { type, name } = collectionsOf(state.status).find(({ id }) => id === target.value);
+  const [type, name] = target.value.split("/");
   state.partition = null;
   go(clusterUrl({ [type]: name }));
 }
 
+// topicNames reads the names that the summary leaves out. The topic in the address counts as one of them until they have come.
+function topicNames() {
+  const { topics, listed } = state.status.topic_summary;
+  const names = (list) => list.map(({ name }) => name);
+  if (listed.length === topics) return names(listed);
+  const all = readPath(withQuery("v1/status", { summary: true, limit: allTopics }), partitionsInterval).answer;
+  return [...names(listed), ...(all ? names(all.topic_summary.listed) : state.route.query.getAll("topic"))];
+}
+
 function partitions() {
-  const collections = collectionsOf(state.status);
+  const collections = collectionsOf(state.status, topicNames());
   const heading = h("h2", { id: "partitions" }, "Partitions");
   if (!collections.length) {
     return h(
@@ -130,8 +141,8 @@ function partitions() {
     const options = collections.filter((collection) => collection.type === type).map(option);
     return options.length > 0 && h("optgroup", { label }, options);
   };
-  const kind = selected.type === "kind" ? readPath(kindPath(selected.name, [], { stale: true }), partitionsInterval) : null;
-  const list = partitionsOf(selected, state.status, kind?.answer);
+  const path = selected.type === "kind" ? kindPath(selected.name, [], { stale: true }) : withQuery("v1/status", { summary: true, topic: selected.name });
+  const list = partitionsOf(selected, readPath(path, partitionsInterval).answer);
   const nameOf = (id) => state.status.nodes.find((node) => node.id === id)?.name || `node ${id}`;
   const shares = list && sharesOf(list, state.status.nodes);
   return h(

@@ -37,7 +37,7 @@ export async function refresh() {
   reading = true;
   outdated = false;
   const usedToken = token.get();
-  const answers = await Promise.all(["status", "whoami", "members"].map((name) => attempt(() => get(`v1/${name}`))));
+  const answers = await Promise.all(["status?summary", "whoami", "members"].map((name) => attempt(() => get(`v1/${name}`))));
   reading = false;
   if (token.get() !== usedToken) return refresh(); // the answers say nothing about the new one
   accept(...answers);

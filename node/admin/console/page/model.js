@@ -45,22 +45,23 @@ export function tally({ healthy = 0, ...others } = {}) {
   return { healthy, total: states.reduce((sum, [, n]) => sum + n, healthy), others: states.map(([state, n]) => `${n} ${stateName(state)}`) };
 }
 
-// collectionsOf lists the kinds and topics.
-export const collectionsOf = (status) => [
-  ...status.kinds.map((kind) => ({ id: `kind/${kind.name}`, type: "kind", name: kind.name, size: kind.partitions })),
-  ...status.topics.map((topic) => ({ id: `topic/${topic.name}`, type: "topic", name: topic.name, size: topic.partitions.length })),
+// collectionsOf lists the kinds, and the topics with the given names.
+export const collectionsOf = (status, topics) => [
+  ...status.kinds.map(({ name }) => ({ id: `kind/${name}`, type: "kind", name })),
+  ...[...new Set(topics)].sort().map((name) => ({ id: `topic/${name}`, type: "topic", name })),
 ];
 
-// partitionsOf returns the partitions of a kind or a topic in the same form. stored lists the nodes that have a replica, the leader first;
-// missing lists those that should have one, or whose replica is not in sync.
-export function partitionsOf(collection, status, kind) {
+// partitionsOf returns the partitions of a kind or a topic in the same form. answer is the kind, or a status that describes the topic; without
+// one there is no result. stored lists the nodes that have a replica, the leader first; missing lists those that should have one, or whose
+// replica is not in sync.
+export function partitionsOf(collection, answer) {
   if (collection.type === "topic") {
-    const topic = status.topics.find(({ name }) => name === collection.name);
-    const health = status.topic_health?.find(({ name }) => name === collection.name);
+    const topic = answer?.topics.find(({ name }) => name === collection.name);
+    const health = answer?.topic_health?.find(({ name }) => name === collection.name);
     const problems = new Map(health?.unhealthy?.map((problem) => [problem.partition, problem]));
-    return topic.partitions.map((p) => ({ ...topicPartition(p, problems.get(p.partition)), untracked: !health }));
+    return topic?.partitions.map((p) => ({ ...topicPartition(p, problems.get(p.partition)), untracked: !health }));
   }
-  return kind?.partition_list.map((p) => ({ ...partition(p.partition, p.leader, p.caught_up ?? [], p.replicas, p.moving), detail: p.detail, split: splitOf(p) }));
+  return answer?.partition_list.map((p) => ({ ...partition(p.partition, p.leader, p.caught_up ?? [], p.replicas, p.moving), detail: p.detail, split: splitOf(p) }));
 }
 
 // topicPartition prefers what the node has observed to the partition's record, whose in-sync set may have dead members.

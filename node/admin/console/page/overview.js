@@ -65,13 +65,13 @@ function kindList(all) {
 }
 
 export function overviewPage() {
-  const { topics } = state.status;
+  const { topics, listed } = state.status.topic_summary;
   const kinds = state.status.kinds.filter((kind) => !isRuntime(kind)).sort((a, b) => (a.name < b.name ? -1 : 1));
   const none = () => empty("There are no kinds yet. A program that runs on the nodes brings its own. To try one, run ", command("go run ./node/examples/checkout dev --ephemeral"));
   return h(
     "div",
     {},
-    verdictSection([nodesFact(), topics.length > 0 && fact("Topics", link(clusterUrl({ topic: topics[0].name }), count(topics.length))), backupFact()]),
+    verdictSection([nodesFact(), topics > 0 && fact("Topics", link(clusterUrl({ topic: listed[0].name }), count(topics))), backupFact()]),
     h("section", { class: "kinds", tabindex: -1, "aria-labelledby": "kinds" }, h("h2", { id: "kinds" }, "Kinds and workflows"), kinds.length ? kindList(kinds) : none()),
   );
 }

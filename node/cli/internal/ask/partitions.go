@@ -14,7 +14,8 @@ import (
 
 func (a program) partitions() *cobra.Command {
 	var o command.Connection
-	return o.Group("partitions", "Show why replicas are where they are, and which would move", a.explain(&o), a.plan(&o), a.preferZone(&o))
+	return o.Group("partitions", "Show why replicas are where they are, and which would move", a.explain(&o), a.plan(&o), a.preferZone(&o),
+		a.pauseBalance(&o), a.resumeBalance(&o))
 }
 
 func (a program) explain(o *command.Connection) *cobra.Command {
@@ -84,8 +85,13 @@ drained. The cluster makes a few moves at a time.`,
 			}
 			return a.Print(plan, func(b *bytes.Buffer) {
 				defer a.splitTable(b, plan.Splits)
-				if len(plan.Moves) == 0 {
+				switch {
+				case plan.BalancePaused:
+					b.WriteString(balancePaused + "\n")
+				case len(plan.Moves) == 0:
 					b.WriteString("all replicas are where they should be\n")
+				}
+				if len(plan.Moves) == 0 {
 					return
 				}
 				t := command.Table{Header: []string{"NAME", "PARTITION", "BEFORE", "AFTER", "REASON"}}

@@ -17,26 +17,37 @@ import (
 
 func (a program) status() *cobra.Command {
 	var o command.Connection
+	var all bool
 	c := &cobra.Command{
 		Use: "status", Short: "Show the cluster as one node sees it, and what is wrong with it", Args: cobra.NoArgs,
 		Long: `Show the cluster as one node sees it: nodes, leader, kinds and topics. The last
 lines say whether the cluster works and, for each problem, its cause and what
 to do about it, the most urgent first.
 
+It counts the partitions of topics, and lists at most 20 topics and the 20
+partitions in the worst states. --all and -o json list every partition.
+
 The exit code is 0 if the cluster is healthy. Otherwise it is that of the most
 urgent problem:
 ` + causesHelp() + `
 1 to 7 mean that no node could be asked: see "rivven-node --help".`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, _ []string) error {
-			status, err := c.Status(ctx)
+			read := c.StatusSummary
+			if all || a.Output == command.FormatJSON {
+				read = c.Status
+			}
+			status, err := read(ctx)
 			if err != nil {
 				return err
 			}
 			err = a.Print(status, func(b *bytes.Buffer) {
 				StatusTables(b, status, nil, 0, a.Color)
 				b.WriteByte('\n')
-				writeTopicHealth(b, status.TopicHealth, a.Color)
+				writeTopicHealth(b, status, a.Color)
 				writeZones(b, status.Zones)
+				if status.BalancePaused {
+					b.WriteString(balancePaused + "\n\n")
+				}
 				writeDiagnosis(b, &status.Diagnosis, a.Color)
 			})
 			if err == nil && len(status.Diagnosis.Findings) > 0 {
@@ -45,6 +56,7 @@ urgent problem:
 			return err
 		}),
 	}
+	c.Flags().BoolVar(&all, "all", false, "list every partition of every topic")
 	o.Flags(c)
 	return c
 }
@@ -58,9 +70,9 @@ func causesHelp() string {
 }
 
 // writeTopicHealth lists the partitions of tracked topics that are not healthy, if there are any.
-func writeTopicHealth(b *bytes.Buffer, topics []client.TopicHealth, color bool) {
+func writeTopicHealth(b *bytes.Buffer, s *client.Status, color bool) {
 	table, rows := command.Table{Header: []string{"TOPIC", "PARTITION", "STATE", "DETAIL"}}, 0
-	for _, t := range topics {
+	for _, t := range s.TopicHealth {
 		for _, p := range t.Unhealthy {
 			state := command.Cell{Text: string(p.State), Color: command.Yellow}
 			if p.State == client.PartitionOffline || p.State == client.PartitionBelowMinimum {
@@ -72,6 +84,9 @@ func writeTopicHealth(b *bytes.Buffer, topics []client.TopicHealth, color bool) 
 	}
 	if rows > 0 {
 		table.Write(b, color)
+		if more := unhealthyPartitions(s.Redundancy) - rows; more > 0 {
+			fmt.Fprintf(b, "and %d more; --all lists them\n", more)
+		}
 		b.WriteByte('\n')
 	}
 }
@@ -120,6 +135,7 @@ func StatusTables(b *bytes.Buffer, s *client.Status, admin map[uint64]string, wi
 		b.WriteByte('\n')
 		kindTable(b, s.Kinds, color)
 	}
+	writeTopicSummary(b, s, color)
 	if len(s.Topics) == 0 {
 		return
 	}

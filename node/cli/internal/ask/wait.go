@@ -117,7 +117,7 @@ func (w *waiter) check(ctx context.Context) (*waitResult, error) {
 	if _, err := w.client.Ready(ctx); err != nil {
 		return nil, notServing(err)
 	}
-	status, err := w.client.Status(ctx)
+	status, err := w.client.StatusSummary(ctx)
 	if err != nil {
 		return nil, notServing(err)
 	}

@@ -78,7 +78,7 @@ func (c *topicClients) receive(ctx actor.Context) {
 func (c *topicClients) answer(result proto.Message, err error) *topicapi.Answer[metadata.State] {
 	a := &topicapi.Answer[metadata.State]{Result: result, Err: err, Cluster: c.m.cfg.ClusterID, MayBeStale: c.m.links.own.OutOfTouch}
 	if c.m.cache.loaded {
-		a.State = new(c.m.cache.state)
+		a.State, a.Index = new(c.m.cache.state), c.m.cache.index
 	}
 	return a
 }

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -114,7 +115,7 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 		k.m.log.Error("planning the replicas of kinds failed", zap.Error(err))
 		return
 	}
-	moves = slices.DeleteFunc(moves, func(m placement.ReplicaMove) bool { // a move could depose a leader mid-split
+	moves = slices.DeleteFunc(topicelections.Unpaused(t.state, moves), func(m placement.ReplicaMove) bool { // a move could depose a leader mid-split
 		return m.Reason == placement.ReplicaBalance && isSplitting(t.state, t.state.KindPartition(m.Name, m.Index))
 	})
 	k.create(t, created, moves)

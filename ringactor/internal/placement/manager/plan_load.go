@@ -111,6 +111,8 @@ func (k *kindPlanner) planByLoad(t *commandBatch, all []placement.Node) {
 		return // the loads are about to change
 	}
 	moves, splits := autoscale.PlanLoad(nodes, partitions)
+	paused := topicelections.BalancePaused(t.state)
+	moves = slices.DeleteFunc(moves, func(m autoscale.LeaderMove) bool { return paused && m.Exchange != nil })
 	k.keepLeaders(t, partitions, moves, splits)
 	for _, move := range moves {
 		k.moveLeader(t, move)
@@ -119,7 +121,7 @@ func (k *kindPlanner) planByLoad(t *commandBatch, all []placement.Node) {
 		k.split(t, t.state.KindPartition(split.Partition.Kind, split.Partition.Index), split.Reason, len(all))
 	}
 	trade, ok := autoscale.PlanSize(nodes, partitions)
-	if !ok || trade != k.loads.trade || len(moves)+len(splits) > 0 || slices.ContainsFunc(all, isDown) {
+	if !ok || paused || trade != k.loads.trade || len(moves)+len(splits) > 0 || slices.ContainsFunc(all, isDown) {
 		k.loads.trade, k.loads.planned = trade, 0
 	}
 	if k.loads.planned++; ok && k.loads.planned == tradePlans && len(t.commands)+2 <= maxBatch {

@@ -80,6 +80,7 @@ func preview(cluster *topicelections.Cluster, drain []uint64) proto.Message {
 	}
 	plan := &partition.Plan{Splits: previewSplits(state)}
 	add := func(moves []placement.ReplicaMove, topic bool) {
+		moves = topicelections.Unpaused(state, moves)
 		for i := range moves {
 			if len(plan.Moves) == maxPreviewed {
 				plan.More += uint32(len(moves) - i)

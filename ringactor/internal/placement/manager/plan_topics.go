@@ -28,6 +28,7 @@ func (c *controller) moveTopicReplicas(t *commandBatch) {
 			c.m.log.Error("planning the replicas of topics failed", zap.Error(err))
 			return
 		}
+		moves = topicelections.Unpaused(t.state, moves)
 	}
 	for i := range moves[:min(len(moves), room)] {
 		move := &moves[i]

@@ -1,0 +1,48 @@
+package admin
+
+import (
+	"errors"
+	"net/http"
+
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+func (s kindHandlers) pauseBalance(_ http.ResponseWriter, r *http.Request) (none, error) {
+	if err := s.requireLevel(r, featurelevel.BalancePauses); err != nil {
+		return nil, err
+	}
+	return nil, s.setBalancePaused(r, true)
+}
+
+func (s kindHandlers) resumeBalance(_ http.ResponseWriter, r *http.Request) (none, error) {
+	return nil, s.setBalancePaused(r, false)
+}
+
+func (s kindHandlers) setBalancePaused(r *http.Request, paused bool) error {
+	_, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: leaderzone.PauseKey, Delete: !paused})
+	if err == nil {
+		s.log.Info("pause of the moves for balance changed", zap.Bool("paused", paused), zap.String("client", r.RemoteAddr))
+	}
+	return err
+}
+
+// isBalancePaused reports whether there is a pause, and all nodes obey it.
+func (s kindHandlers) isBalancePaused(r *http.Request) (bool, error) {
+	_, err := backend.Query[*metadata.ConfigEntry](r.Context(), s.backend, &metadata.GetConfig{Key: leaderzone.PauseKey}, false)
+	if err != nil && backend.APIError(err).Code == client.CodeNotFound {
+		return false, nil
+	}
+	if err == nil {
+		err = s.requireLevel(r, featurelevel.BalancePauses)
+	}
+	if errors.Is(err, client.CodeRefused) {
+		return false, nil
+	}
+	return err == nil, err
+}
