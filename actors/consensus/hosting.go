@@ -16,6 +16,9 @@ type HostGroups struct {
 	OnDisk bool
 	// SortedFiles says the same of the sorted format of state files.
 	SortedFiles bool
+	// Changed, unless it is nil, names the only groups of which Groups and Locate say something else than in the sender's
+	// last message. The actor then looks only at those.
+	Changed []string
 }
 
 // HostedGroup is what is wanted of a group.

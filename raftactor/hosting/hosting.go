@@ -124,8 +124,13 @@ func (h *host) Receive(ctx actor.Context) {
 			}
 			store.Enable()
 		}
+		first := h.last.list == nil
 		h.last.list, h.last.from, h.inZone = m, ctx.Sender(), nil
-		h.update(ctx)
+		if first || m.Changed == nil {
+			h.update(ctx)
+		} else {
+			h.updateChanged(ctx)
+		}
 	case leaderzone.Candidates:
 		h.inZone = m
 	case *work:
@@ -198,15 +203,39 @@ func (h *host) update(ctx actor.Context) {
 		h.want(ctx, h.replica(g.Group), g)
 	}
 	for _, r := range h.replicas {
-		if g, exists := h.last.list.Locate(r.group); !exists {
-			r.deleted = true
-			r.due = min(r.due, h.env.Boot())
-		} else {
-			h.want(ctx, r, g)
-		}
+		h.locate(ctx, r)
 	}
 	h.scheduleWork(ctx)
 	h.scheduleCheck(ctx)
+}
+
+// updateChanged is update for the groups that the last list names as changed.
+func (h *host) updateChanged(ctx actor.Context) {
+	list := h.last.list
+	for _, group := range list.Changed {
+		at, listed := slices.BinarySearchFunc(list.Groups, group, func(g consensus.HostedGroup, group string) int { return strings.Compare(g.Group, group) })
+		if _, known := h.find(group); listed && !known {
+			h.update(ctx) // only the store may know the replica
+			return
+		}
+		if listed {
+			h.want(ctx, h.replica(group), list.Groups[at])
+		}
+		if i, known := h.find(group); known {
+			h.locate(ctx, h.replicas[i])
+			h.scheduleWork(ctx)
+		}
+	}
+}
+
+// locate looks up what the last list wants of a replica's group, which may have been deleted.
+func (h *host) locate(ctx actor.Context, r *replica) {
+	if g, exists := h.last.list.Locate(r.group); exists {
+		h.want(ctx, r, g)
+		return
+	}
+	r.deleted = true
+	r.due = min(r.due, h.env.Boot())
 }
 
 // want notes which replicas of a group are wanted. Older versions than the newest one are ignored, and so is version 0, which means that the metadata don't know the

@@ -64,6 +64,18 @@ func (s State) ChangedPartitions(before State) iter.Seq2[*Partition, *Partition]
 	}
 }
 
+// ChangedKindPartitions is like [State.ChangedTopics] for the partitions of kinds.
+//
+//go:noinline
+func (s State) ChangedKindPartitions(before State) iter.Seq2[*KindPartition, *KindPartition] {
+	return func(yield func(old, now *KindPartition) bool) {
+		tree.Diff(treeOf(before.kindPartitions), treeOf(s.kindPartitions), func(_ partitionKey, old, now *KindPartition) bool { return yield(old, now) })
+	}
+}
+
+// SameKindRecords is like [State.SameNodes] for the records of kinds, without their partitions.
+func (s State) SameKindRecords(before State) bool { return s.kinds == before.kinds }
+
 // SameNodes reports whether no command has changed a node since an earlier state. It takes no time.
 func (s State) SameNodes(before State) bool { return s.nodes == before.nodes }
 

@@ -88,7 +88,11 @@ func WireTypes() []proto.Message {
 }
 
 // Table tells the router where kinds are. The partition manager sends it after each change. Local message.
-type Table struct{ State Metadata }
+type Table struct {
+	State Metadata
+	// SameGroups says that the kinds, their partitions and the names of their groups are those of the last Table.
+	SameGroups bool
+}
 
 // Drain makes the router refuse new requests with [partition.ErrUnavailable]. It sends Drain back
 // when all earlier ones are answered. The partition manager does the same with the ordinary

@@ -203,13 +203,17 @@ func nodeList(replicas []*metadata.KindReplica) string {
 }
 
 // onTable compares the kinds that have requests with a new state of the metadata.
-func (r *router) onTable(ctx actor.Context, table Metadata) {
-	if r.table == nil {
+func (r *router) onTable(ctx actor.Context, m *Table) {
+	first := r.table == nil
+	if first {
 		r.env.After(unknownKindGrace, ctx.Self(), &graceEnded{})
 	}
-	r.table = table
+	r.table = m.State
+	if m.SameGroups && !first { // routes look up the replicas when they need them
+		return
+	}
 	for _, name := range slices.Sorted(maps.Keys(r.kinds)) {
-		r.kinds[name].update(ctx, table.Kind(name))
+		r.kinds[name].update(ctx, r.table.Kind(name))
 	}
 }
 

@@ -111,7 +111,7 @@ func (r *router) Receive(ctx actor.Context) {
 			ctx.Send(r.broker, m)
 		}
 	case *Table:
-		r.onTable(ctx, m.State)
+		r.onTable(ctx, m)
 
 	case *flush:
 		if m == r.flush {

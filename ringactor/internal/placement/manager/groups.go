@@ -30,7 +30,7 @@ type kindGroups struct {
 	sentIndex  uint64
 	sentGroups *consensus.HostGroups
 	sentZones  leaderzone.Candidates
-	sentSlow   slowNodes
+	wanted     wantedGroups // what sentGroups was made from
 	// directory is the view of the metadata that the servers were last given.
 	directory *directory
 	// servers holds the running servers by the name of the group.
@@ -62,59 +62,79 @@ type reportDue struct{}
 // update sends the wanted groups to the hosting actor and to the router if they have changed. With again it sends them in any case, because a receiver may have restarted.
 func (g *kindGroups) update(ctx actor.Context, again bool) {
 	cache := &g.m.cache
-	level := cache.state.MinFeatureLevel()
-	onDisk, sorted := level >= metadata.LevelRepair, level >= featurelevel.SortedFiles
-	changed := g.sentState == nil || !cache.state.SameKinds(*g.sentState) || onDisk != g.sentGroups.OnDisk || sorted != g.sentGroups.SortedFiles
-	changed = changed || !g.sentSlow.equal(g.m.monitor.slow)
 	if !g.m.freshness.confirmed {
 		return
 	}
-	g.opened.setFeatureLevel(level)
-	g.setDirectory(ctx, changed)
-	if g.sentIndex = cache.index; !changed && !again {
+	state, slow := cache.state, g.m.monitor.slow
+	g.sentIndex = cache.index
+	var moved []*metadata.KindPartition
+	sameGroups := g.sentState != nil && g.wanted.slow.equal(slow)
+	if sameGroups {
+		moved, sameGroups = movedPartitions(*g.sentState, state)
+	}
+	if !sameGroups {
+		g.opened.setFeatureLevel(state.MinFeatureLevel())
+	}
+	g.setDirectory(ctx, !sameGroups)
+	var changed []string
+	switch {
+	case !sameGroups:
+		g.rebuild(ctx)
+	case len(moved) > 0:
+		changed = g.patch(ctx, moved)
+	case !again:
 		return
 	}
-	if changed {
-		state := cache.state
-		wanted := wantedGroups{state: state, index: cache.index, node: g.m.cfg.NodeID, opened: g.opened, leaders: map[string]map[uint32]uint64{}}
-		wanted.slow, g.sentSlow = g.m.monitor.slow, g.m.monitor.slow
-		for k := range state.Kinds() {
-			if canLead(state.Node(wanted.node), k.Name) { // otherwise this node gives up its leaderships anyway
-				wanted.leaders[k.Name] = preferredLeaders(state, k)
-			}
-		}
-		g.sentState, g.sentGroups = &state, &consensus.HostGroups{Groups: wanted.onThisNode(), Locate: wanted.locate, OnDisk: onDisk, SortedFiles: sorted}
-		g.sentZones = zoneCandidates(state)
-		g.compareSettings()
-		g.syncServers(ctx)
+	list := *g.sentGroups
+	if !again {
+		list.Changed = changed
 	}
-	ctx.Request(g.m.cfg.Groups, g.sentGroups)
+	ctx.Request(g.m.cfg.Groups, &list)
 	if len(g.sentZones) > 0 {
 		ctx.Send(g.m.cfg.Groups, g.sentZones)
 	}
-	ctx.Send(g.m.cfg.Router, &router.Table{State: g.m.reporter.routerTable(*g.sentState)})
+	ctx.Send(g.m.cfg.Router, &router.Table{State: g.m.reporter.routerTable(*g.sentState), SameGroups: sameGroups && !again})
 }
 
-// wantedGroups derives from one state of the metadata which groups should exist, and with which replicas. It is immutable.
-type wantedGroups struct {
-	state   metadata.State
-	index   uint64 // the log index of the state
-	node    uint64
-	opened  *openedReplicas
-	leaders map[string]map[uint32]uint64 // the preferred leaders, by kind and partition
-	slow    slowNodes
+// rebuild derives all groups and servers from the present state.
+func (g *kindGroups) rebuild(ctx actor.Context) {
+	state := g.m.cache.state
+	level := state.MinFeatureLevel()
+	g.wanted = newWantedGroups(state, g.m.cache.index, g.m.cfg.NodeID, g.opened, g.m.monitor.slow)
+	g.sentState, g.sentZones = &state, zoneCandidates(state)
+	g.sentGroups = &consensus.HostGroups{
+		Groups: g.wanted.onThisNode(), Locate: g.wanted.locate, OnDisk: level >= metadata.LevelRepair, SortedFiles: level >= featurelevel.SortedFiles,
+	}
+	g.compareSettings()
+	g.syncServers(ctx)
 }
 
-// onThisNode returns the groups with a wanted replica on this node, in the order of their names.
-func (w wantedGroups) onThisNode() []consensus.HostedGroup {
-	var groups []consensus.HostedGroup
-	for p := range w.state.KindPartitions() {
-		if isWantedOn(w.state.Node(w.node), p) {
-			groups = append(groups, w.hostedGroup(w.state.Kind(p.Kind), p))
+// patch has the result of rebuild if only some partitions have moved. It returns the names of the groups that have changed.
+func (g *kindGroups) patch(ctx actor.Context, moved []*metadata.KindPartition) (names []string) {
+	before, state, list := *g.sentState, g.m.cache.state, *g.sentGroups
+	var changed []*metadata.KindPartition
+	g.wanted, changed = g.wanted.next(state, g.m.cache.index, moved)
+	list.Groups, list.Locate = g.wanted.patched(list.Groups, changed), g.wanted.locate
+	g.sentState, g.sentGroups = &state, &list
+	if slices.ContainsFunc(moved, func(p *metadata.KindPartition) bool {
+		return p.Version != before.KindPartition(p.Kind, p.Partition).Version
+	}) {
+		g.sentZones = zoneCandidates(state)
+	}
+	for _, p := range changed {
+		names = append(names, state.Kind(p.Kind).Group(p).Name())
+	}
+	for _, p := range moved {
+		k := state.Kind(p.Kind)
+		switch id := k.Group(p); {
+		case g.opened.runs(k) && isWantedOn(state.Node(g.m.cfg.NodeID), p):
+			g.startServer(ctx, k, id)
+		case g.opened.has(id.Name()):
+			g.syncOpened(ctx, id.Name())
 		}
 	}
-	slices.SortFunc(groups, func(a, b consensus.HostedGroup) int { return strings.Compare(a.Group, b.Group) })
-	return groups
+	g.m.metrics.servers.Set(float64(len(g.servers)))
+	return names
 }
 
 // isWantedOn reports whether a partition should have a replica on a node, in its present data directory.
@@ -142,12 +162,12 @@ func (w wantedGroups) locate(group string) (consensus.HostedGroup, bool) {
 func (w wantedGroups) hostedGroup(k *metadata.Kind, p *metadata.KindPartition) consensus.HostedGroup {
 	id := k.Group(p)
 	hosted := consensus.HostedGroup{Group: id.Name(), Version: p.Version, SettledVersion: p.SettledVersion, Machine: w.opened.machine(k, id)}
-	leaders := w.leaders[k.Name]
+	leader := w.preferredLeader(k, p)
 	for _, r := range p.Replicas {
 		n := w.state.Node(r.NodeId)
 		hosted.Replicas = append(hosted.Replicas, consensus.HostedReplica{
 			Peer:    &consensus.Peer{NodeId: r.NodeId, Replica: r.Replica, Address: n.GetAddress()},
-			CanLead: canLead(n, k.Name), Preferred: leaders[p.Partition] == r.NodeId,
+			CanLead: canLead(n, k.Name), Preferred: leader == r.NodeId,
 		})
 	}
 	w.slow.relieve(w.state, p.Partition, hosted.Replicas)
@@ -235,28 +255,33 @@ func (g *kindGroups) syncServers(ctx actor.Context) {
 	opened := g.opened.groups()
 	g.openedCount = len(opened) // replicas open on other goroutines
 	for _, group := range opened {
-		if wanted[group] {
-			continue
-		}
-		id, _ := partition.ParseGroup(group)
-		if id.KindID > g.sentIndex { // this node's metadata still lags after a restart
-			continue
-		}
-		k, p := state.Kind(id.Kind), state.KindPartition(id.Kind, id.Partition)
-		switch deleted := k.Group(p) != id; {
-		case deleted:
-			g.opened.forget(group)
-			g.openedCount--
-			g.stopServer(ctx, group)
-		case g.opened.standsIn(k) && hasRunner(state, p): // a node with the kind's code will take over
-			g.stopServer(ctx, group)
-		case isWantedOn(self, p), p.GetSettledVersion() < p.GetVersion(): // the replica may lead until others have replaced it
-			g.startServer(ctx, k, id)
-		default:
-			g.stopServer(ctx, group)
+		if !wanted[group] {
+			g.syncOpened(ctx, group)
 		}
 	}
 	g.m.metrics.servers.Set(float64(len(g.servers)))
+}
+
+// syncOpened starts or stops the server of an opened replica that isn't wanted here, or whose kind this node doesn't run.
+func (g *kindGroups) syncOpened(ctx actor.Context, group string) {
+	id, _ := partition.ParseGroup(group)
+	if id.KindID > g.sentIndex { // this node's metadata still lags after a restart
+		return
+	}
+	state := *g.sentState
+	k, p := state.Kind(id.Kind), state.KindPartition(id.Kind, id.Partition)
+	switch deleted := k.Group(p) != id; {
+	case deleted:
+		g.opened.forget(group)
+		g.openedCount--
+		g.stopServer(ctx, group)
+	case g.opened.standsIn(k) && hasRunner(state, p): // a node with the kind's code will take over
+		g.stopServer(ctx, group)
+	case isWantedOn(state.Node(g.m.cfg.NodeID), p), p.GetSettledVersion() < p.GetVersion(): // the replica may lead until others have replaced it
+		g.startServer(ctx, k, id)
+	default:
+		g.stopServer(ctx, group)
+	}
 }
 
 // hasRunner reports whether a partition has a replica on a live node that can lead it with the kind's handler.

@@ -105,6 +105,13 @@ func (o *openedReplicas) groups() []string {
 	return slices.Sorted(maps.Keys(o.byGroup))
 }
 
+func (o *openedReplicas) has(group string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	_, ok := o.byGroup[group]
+	return ok
+}
+
 func (o *openedReplicas) count() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
