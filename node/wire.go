@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/internal/checkup"
@@ -48,6 +49,8 @@ func WireTypes() map[string][]proto.Message {
 		actors.RaftPrefix:       raftactor.WireTypes(),
 		actors.DurablePrefix:    durable.WireTypes(),
 		actors.NameActivator:    {&remote.ActorPidRequest{}},
+
+		nodeview.Name(actors.NameSwim): nil,
 	}
 }
 

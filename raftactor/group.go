@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
@@ -190,15 +191,19 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.serve(ctx, r, func() { g.snapshots.request(ctx, r) })
 
 	default:
-		g.handleMemberEvent(ctx, r)
+		g.handleNodeView(ctx, r)
 	}
 }
 
-// handleMemberEvent takes the events of the membership actor, and ignores any other message.
-func (g *group) handleMemberEvent(ctx actor.Context, r request) {
-	if g.peers.Update(r.message) {
-		g.quiescence.memberChanged(ctx, r.message)
+// handleNodeView takes the news of the members and the question for the state, and ignores any other message. That
+// question doesn't resume a quiesced group.
+func (g *group) handleNodeView(ctx actor.Context, r request) {
+	if _, ok := r.message.(*nodeview.GetState); ok && g.phase == running {
+		ctx.Forward(g.applier)
+		return
 	}
+	g.peers.Update(r.message)
+	g.quiescence.memberChanged(ctx, r.message)
 }
 
 func (g *group) flushArrived(ctx actor.Context) {

@@ -13,6 +13,7 @@ type leadership struct {
 	forwarder *forwarder
 
 	transfer *pendingTransfer
+	address  string // of the leader, as subscribers know it
 }
 
 // pendingTransfer waits until another leader is known.
@@ -97,6 +98,18 @@ func (l *leadership) abandonTransfer(ctx actor.Context) {
 	if l.transfer != nil {
 		l.fail(ctx, l.transfer.from, consensus.CodeUnknownOutcome, "this replica stopped during the transfer")
 		l.transfer = nil
+	}
+}
+
+// publishNewAddress repeats the leader's event for those who follow the state, if the membership has announced another
+// address for it after its election.
+func (l *leadership) publishNewAddress(ctx actor.Context) {
+	if len(l.events.ofState) == 0 || l.lead.leader == raft.None || l.lead.leader == l.cfg.Replica {
+		return
+	}
+	if address := l.peers.Address(l.lead.leader); address != l.address {
+		l.address = address
+		l.events.publish(ctx, l.leaderChanged())
 	}
 }
 

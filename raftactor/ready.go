@@ -37,6 +37,7 @@ func (g *group) tick(ctx actor.Context, m *ticker.Tick) {
 	g.reads.expire(ctx)
 	g.proposals.expire(ctx)
 	g.leadership.expireTransfer(ctx)
+	g.leadership.publishNewAddress(ctx)
 	g.changes.check(ctx)
 	g.changes.complete(ctx)
 	g.changes.checkHandover(ctx)
@@ -218,7 +219,7 @@ func (g *group) updateLeader(ctx actor.Context) {
 		return
 	}
 	before := g.lead
-	g.lead = now
+	g.lead, g.leadership.address = now, g.peers.Address(now.leader)
 	g.logLeader(before)
 	g.meter.Leader.Set(0)
 	if now.leader == g.cfg.Replica {

@@ -11,10 +11,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/backups/logretention"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/text/groupname"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/guard"
@@ -42,6 +42,9 @@ func (g *group) start(ctx actor.Context) {
 	g.random = g.env.Rand("raft/" + g.cfg.Group)
 	if g.cfg.Ticks == nil {
 		g.cfg.Ticks = ctx.ActorSystem().NewLocalPID(actors.NameTicks)
+	}
+	if g.cfg.Membership != nil {
+		nodeview.FollowAddresses(ctx, g.cfg.Membership)
 	}
 	machine := g.cfg.Machine()
 	g.proposals.checker, _ = machine.(consensus.Checker)
@@ -162,9 +165,6 @@ func (g *group) run(ctx actor.Context, state logstore.GroupState) {
 		ctx.Send(g.cfg.Store.Snapshots, &snapshots.Prune{Ref: *ref})
 	}
 	ctx.Request(g.cfg.Ticks, &ticker.Register{Interval: g.cfg.tick()})
-	if g.cfg.Membership != nil {
-		ctx.Request(g.cfg.Membership, &membership.Subscribe{})
-	}
 	if v := g.config.Voters(); len(v) == 1 || g.view.Last == initialIndex && g.view.Term == initialTerm {
 		g.failover.planCampaign(raft.None) // no leader can be disturbed
 		g.failover.campaignInTurn(ctx)

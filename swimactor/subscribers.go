@@ -8,8 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 )
 
-// subscribersMax bounds the subscriptions. Further ones are refused, logged and counted. Each Raft replica of the node needs a
-// subscription, so the limit lies above the 100,000 partitions that all kinds may have.
+// subscribersMax bounds the subscriptions. Further ones are refused, logged and counted.
 const subscribersMax = 1 << 17
 
 // eventWindow is the time over which EventsPerSecondMax is counted.

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -26,12 +27,8 @@ type Config struct {
 	Replayed uint64
 }
 
-const (
-	renewalInterval = 5 * time.Second
-	// membershipRenewals is the number of intervals after which the subscription to the membership is renewed, because the membership
-	// forgets its subscribers when it restarts.
-	membershipRenewals = 6
-)
+// subscribeInterval is the time between two attempts to subscribe to the metadata.
+const subscribeInterval = 5 * time.Second
 
 // Props returns the actor that records events. It restarts without losing events, except those that happen meanwhile.
 func Props(h *History, cfg Config) *actor.Props {
@@ -45,12 +42,11 @@ type recorder struct {
 	members    membership.View
 	subscribed bool   // to the metadata group
 	leader     uint64 // of the metadata group, by replica id; 0: none
-	renewals   int
 	// state is the metadata after the last command. It is empty at the start, and after a snapshot.
 	state metadata.State
 }
 
-type renewal struct{}
+type subscriptionDue struct{}
 
 // groupLeader is the event of any Raft group of this node. The metadata group also sends it to its subscribers.
 type groupLeader struct{ *consensus.LeaderChanged }
@@ -59,13 +55,17 @@ func (r *recorder) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		r.followStream(ctx)
-		r.renew(ctx)
+		r.subscribe(ctx)
+		if r.cfg.Membership != nil {
+			nodeview.FollowMembers(ctx, r.cfg.Membership)
+		}
 	case *actor.Stopping, *actor.Restarting:
 		ctx.ActorSystem().EventStream.Unsubscribe(r.stream)
-	case *renewal:
-		r.renew(ctx)
+	case *subscriptionDue:
+		r.subscribe(ctx)
 	case *actor.Terminated: // another actor takes the place of the group's
-		r.subscribed = r.subscribed && m.Who.GetId() != r.cfg.Meta.GetId()
+		r.subscribed = false
+		actors.EnvOf(ctx).After(subscribeInterval, ctx.Self(), &subscriptionDue{})
 	case *consensus.Subscribed:
 		r.subscribed = true
 		ctx.Watch(r.cfg.Meta)
@@ -88,8 +88,8 @@ func (r *recorder) Receive(ctx actor.Context) {
 			Type: client.EventMemberConflict, Node: m.GetNodeId(), Reason: "two data directories use this node id",
 			Message: fmt.Sprintf("node %d at %s is refused: %s has the same node id", m.GetNodeId(), m.GetRefusedAddress(), m.GetKeptAddress()),
 		})
-	default:
-		r.onMembership(m)
+	case *nodeview.Members:
+		r.onMembers(m)
 	}
 }
 
@@ -113,15 +113,12 @@ func (r *recorder) isSubscribedTo(group string) bool {
 	return id == actors.RaftName(group) || id == actors.NameMetadata && group == actors.GroupMeta
 }
 
-func (r *recorder) renew(ctx actor.Context) {
+// subscribe asks until the group has answered.
+func (r *recorder) subscribe(ctx actor.Context) {
 	if r.cfg.Meta != nil && !r.subscribed {
 		ctx.Request(r.cfg.Meta, &consensus.Subscribe{})
+		actors.EnvOf(ctx).After(subscribeInterval, ctx.Self(), &subscriptionDue{})
 	}
-	if r.cfg.Membership != nil && (r.members == nil || r.renewals%membershipRenewals == 0) {
-		ctx.Request(r.cfg.Membership, &membership.Subscribe{})
-	}
-	r.renewals++
-	actors.EnvOf(ctx).After(renewalInterval, ctx.Self(), &renewal{})
 }
 
 // onRestored handles a snapshot that replaced the metadata. If it is newer than what was applied here, changes are missing.
@@ -171,23 +168,16 @@ func (r *recorder) onPeerRefused(m *remote.PeerRefusedEvent) {
 	r.history.Record(e)
 }
 
-// onMembership records what a membership event changes. A snapshot may contain several changes.
-func (r *recorder) onMembership(event any) {
-	switch event := event.(type) {
-	case *membership.Snapshot:
-		before := r.members
-		r.members = make(membership.View)
-		r.members.Apply(event)
-		for _, m := range r.members.Sorted() {
-			r.memberChanged(before[m.GetNodeId()], m)
-		}
-	case interface{ GetMember() *membership.Member }:
-		if m := event.GetMember(); m != nil && r.members != nil {
-			before := r.members[m.GetNodeId()]
-			r.members.Apply(event)
-			r.memberChanged(before, m)
-		}
+// onMembers records what has changed. A snapshot may contain several changes.
+func (r *recorder) onMembers(now *nodeview.Members) {
+	changed := []*membership.Member{now.Changed}
+	if now.Changed == nil {
+		changed = now.View.Sorted()
 	}
+	for _, m := range changed {
+		r.memberChanged(r.members[m.GetNodeId()], m)
+	}
+	r.members = now.View
 }
 
 func (r *recorder) memberChanged(before, m *membership.Member) {

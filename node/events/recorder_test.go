@@ -28,6 +28,7 @@ type lab struct {
 	system   *actors.System
 	history  *events.History
 	recorder *actor.PID
+	follower *actor.PID // who has subscribed to the membership
 	machine  consensus.Machine
 	index    uint64
 	read     uint64 // position in the history
@@ -44,14 +45,24 @@ func newLab(t *testing.T, replayed uint64) *lab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.recorder = system.Root.Spawn(events.Props(l.history, events.Config{NodeID: 1, Meta: meta, Membership: system.Root.Spawn(silent), Replayed: replayed}))
+	swim := actor.PropsFromFunc(func(ctx actor.Context) {
+		if _, ok := ctx.Message().(*membership.Subscribe); ok {
+			l.follower = ctx.Sender()
+		}
+	})
+	l.recorder = system.Root.Spawn(events.Props(l.history, events.Config{NodeID: 1, Meta: meta, Membership: system.Root.Spawn(swim), Replayed: replayed}))
 	l.w.RunFor(time.Millisecond)
 	return l
 }
 
 func (l *lab) send(messages ...any) {
 	for _, m := range messages {
-		l.system.Root.Send(l.recorder, m)
+		switch m.(type) {
+		case *membership.Snapshot, *membership.Conflict, interface{ GetMember() *membership.Member }:
+			l.system.Root.Send(l.follower, m)
+		default:
+			l.system.Root.Send(l.recorder, m)
+		}
 	}
 	l.w.RunFor(time.Millisecond)
 }

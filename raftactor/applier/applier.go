@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/prefetch"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/answers"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -74,6 +75,11 @@ func (a *applier) Receive(ctx actor.Context) {
 		a.ahead.pool.Finish(ctx, m)
 	case *Begin, *Restore, *Batch, *AnswerQueries, *Capture, *Settle, *Verify:
 		a.queue = append(a.queue, m)
+	case *nodeview.GetState:
+		if v, ok := a.machine.(consensus.Viewer); ok && a.reason == "" {
+			ctx.Respond(&nodeview.State{Index: a.index, View: v.View()})
+		}
+		return
 	default:
 		return
 	}

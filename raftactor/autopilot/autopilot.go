@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 )
 
 // Config is the configuration for one group. It should be the same on all nodes.
@@ -100,20 +101,19 @@ func (a *autopilot) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		s := actors.Of(ctx)
-		a.log, a.members = s.Log().Named("autopilot").With(zap.String("group", a.cfg.Name)), membership.View{}
+		a.log = s.Log().Named("autopilot").With(zap.String("group", a.cfg.Name))
 		a.changes = s.Metrics().Counter("rivven_raft_autopilot_changes_total", "Membership changes that the autopilot made.", "group", a.cfg.Name)
 		a.refused = s.Metrics().Counter("rivven_raft_autopilot_refused_total", "Membership changes of the autopilot that were refused.", "group", a.cfg.Name)
 		a.stuck = s.Metrics().Gauge("rivven_raft_autopilot_voters_missing", "Voters that are missing or dead, and can't be replaced.", "group", a.cfg.Name)
 		a.seen, a.since = make(map[uint64]time.Duration), make(map[uint64]time.Duration)
 		if a.cfg.Membership != nil {
-			ctx.Request(a.cfg.Membership, &membership.Subscribe{})
+			nodeview.FollowMembers(ctx, a.cfg.Membership)
 		}
 		a.schedule(ctx)
 	case *check:
 		a.check(ctx)
-	case *actors.Inbound: // other nodes have nothing to say here
-	default:
-		a.members.Apply(m)
+	case *nodeview.Members:
+		a.members = m.View
 	}
 }
 

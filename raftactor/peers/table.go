@@ -5,27 +5,29 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 )
 
 // Max is how many replicas are remembered. Members of the group are remembered beyond it; they are few.
 const Max = 1024
 
-// Table has the addresses of replicas, and what was last heard from them. Reset it before use.
+// Table has the addresses of replicas, and what was last heard from them. An address that the membership has announced
+// comes before any other. Reset the table before use.
 type Table struct {
 	Full actors.Counter // counts replicas that are not remembered
 
+	announced            *nodeview.Addresses
+	shared               bool // announced is the node's, and only read here
 	replicas             map[uint64]*replica
 	addresses, instances int // how many replicas have one
 }
 
 type replica struct {
-	address   string
-	node      uint64
-	announced bool   // the membership announced the address; no other source replaces it
-	instance  uint64 // of the peer's group actor
-	wasHeard  bool
-	heard     time.Duration
+	address  string
+	node     uint64
+	instance uint64 // of the peer's group actor
+	wasHeard bool
+	heard    time.Duration
 }
 
 // get returns what is known about a replica.
@@ -47,31 +49,40 @@ func (t *Table) entry(id uint64) *replica {
 }
 
 // Reset forgets instances and when replicas were heard. Addresses stay valid.
-func (t *Table) Reset() { t.keepAddresses(false) }
-
-// ForgetUnannounced is Reset, and also forgets all replicas that the membership did not announce.
-func (t *Table) ForgetUnannounced() { t.keepAddresses(true) }
-
-func (t *Table) keepAddresses(onlyAnnounced bool) {
+func (t *Table) Reset() {
 	kept := make(map[uint64]*replica)
 	for id, r := range t.replicas {
-		if r.announced || r.address != "" && !onlyAnnounced {
-			kept[id] = &replica{address: r.address, node: r.node, announced: r.announced}
+		if r.address != "" {
+			kept[id] = &replica{address: r.address, node: r.node}
 		}
 	}
 	t.replicas, t.addresses, t.instances = kept, len(kept), 0
 }
 
+// ForgetUnannounced is Reset, and also forgets all replicas that the membership did not announce.
+func (t *Table) ForgetUnannounced() {
+	t.replicas = nil
+	t.Reset()
+}
+
 // Address returns the address of a replica's node, "" if it is unknown.
-func (t *Table) Address(replica uint64) string { return t.get(replica).address }
+func (t *Table) Address(replica uint64) string { return t.locate(replica).Address }
 
 // Node returns the node id of a replica, 0 if it is unknown.
-func (t *Table) Node(replica uint64) uint64 { return t.get(replica).node }
+func (t *Table) Node(replica uint64) uint64 { return t.locate(replica).Node }
+
+func (t *Table) locate(replica uint64) nodeview.Address {
+	if at, ok := t.announced.Of(replica); ok {
+		return at
+	}
+	r := t.get(replica)
+	return nodeview.Address{Node: r.node, Address: r.address}
+}
 
 // Announced reports whether the membership announced that a replica runs on a node.
 func (t *Table) Announced(replica, node uint64) bool {
-	r := t.get(replica)
-	return r.announced && r.node == node
+	at, ok := t.announced.Of(replica)
+	return ok && at.Node == node
 }
 
 // Instance returns the last instance of a replica that was heard, 0 if there is none.
@@ -93,7 +104,7 @@ func (t *Table) SetInstance(replica, instance uint64) {
 func (t *Table) Hear(replica, node uint64, address string, now time.Duration) {
 	r := t.entry(replica)
 	r.wasHeard, r.heard = true, now
-	if !r.announced && t.hasSpace(replica) {
+	if t.hasSpace(replica) {
 		t.setAddress(r, node, address)
 	}
 }
@@ -116,9 +127,7 @@ func (t *Table) RestartSilence(replicas []uint64, now time.Duration) {
 // SetMembers sets the addresses of members of the group.
 func (t *Table) SetMembers(peers []*consensus.Peer) {
 	for _, p := range peers {
-		if r := t.entry(p.GetReplica()); !r.announced {
-			t.setAddress(r, p.GetNodeId(), p.GetAddress())
-		}
+		t.setAddress(t.entry(p.GetReplica()), p.GetNodeId(), p.GetAddress())
 	}
 }
 
@@ -140,31 +149,18 @@ func (t *Table) hasSpace(replica uint64) bool {
 	return false
 }
 
-// Update takes addresses from an event of the membership actor. It reports whether the message was one.
+// Update takes addresses from an event of the membership actor. It reports whether it has used the message. A replica
+// with a membership actor gets the addresses of its whole node instead, and then needs no events.
 func (t *Table) Update(m any) bool {
-	switch e := m.(type) {
-	case *membership.Snapshot:
-		for _, member := range e.GetMembers() {
-			t.announce(member)
-		}
-	case interface{ GetMember() *membership.Member }:
-		t.announce(e.GetMember())
-	case *membership.Isolated, *membership.Conflict:
-	default:
+	if addresses, ok := m.(*nodeview.Addresses); ok { // from now on, the table reads the node's
+		t.announced, t.shared = addresses, true
+		return true
+	}
+	if t.shared {
 		return false
 	}
-	return true
-}
-
-func (t *Table) announce(m *membership.Member) {
-	directory, ok := actors.IDFromBytes(m.GetDirectoryId())
-	if !ok || m.GetAddress() == "" {
-		return
+	if t.announced == nil {
+		t.announced = new(nodeview.Addresses)
 	}
-	replica := actors.ReplicaID(directory)
-	if t.hasSpace(replica) {
-		r := t.entry(replica)
-		t.setAddress(r, m.GetNodeId(), m.GetAddress())
-		r.announced = true
-	}
+	return t.announced.Apply(m)
 }

@@ -14,8 +14,6 @@ import (
 const (
 	// followWait is how long a feed waits for a command before it answers an observer.
 	followWait = 500 * time.Millisecond
-	// subscriptionRenewal is the time between two subscriptions to the replica, which may have been replaced.
-	subscriptionRenewal = 5 * time.Second
 	// The newest commands that a feed keeps. An observer that is further behind loads the state.
 	commandsMax      = 4_096
 	commandBytesMax  = 8 << 20
@@ -80,9 +78,9 @@ type encodedState struct {
 
 // Timers.
 type (
-	renewal    struct{}
-	followOver struct{}
-	stateOver  struct{}
+	subscriptionDue struct{}
+	followOver      struct{}
+	stateOver       struct{}
 )
 
 func (f *feed) Receive(ctx actor.Context) {
@@ -91,9 +89,9 @@ func (f *feed) Receive(ctx actor.Context) {
 		sys := actors.Of(ctx)
 		f.env = sys.Env()
 		f.busy = sys.Metrics().Counter("rivven_ring_feed_busy_total", "Observers that this node refused because too many follow the metadata through it.")
-		f.renew(ctx)
-	case *renewal:
-		f.renew(ctx)
+		f.subscribe(ctx)
+	case *subscriptionDue, *actor.Terminated: // another replica may take the place of one that has stopped
+		f.subscribe(ctx)
 	case *followOver:
 		f.waiting, f.asking = false, false // the replica may have restarted before it answered
 		f.answerAll(ctx)
@@ -120,9 +118,11 @@ func (f *feed) Receive(ctx actor.Context) {
 	}
 }
 
-func (f *feed) renew(ctx actor.Context) {
-	ctx.Request(f.group, &consensus.Subscribe{})
-	f.env.After(subscriptionRenewal, ctx.Self(), &renewal{})
+func (f *feed) subscribe(ctx actor.Context) {
+	f.subscribed = false
+	if !subscribeTo(ctx, f.group) {
+		f.env.After(subscribeInterval, ctx.Self(), &subscriptionDue{})
+	}
 }
 
 // restart discards all commands, because some up to index are missing.

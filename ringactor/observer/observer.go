@@ -13,6 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -59,10 +60,9 @@ func Props(cfg Config) (*actor.Props, error) {
 	if cfg.NodeID == 0 || cfg.Replica == 0 || cfg.Address == "" || len(cfg.Replicas) == 0 || cfg.Report == nil {
 		return nil, errors.New("observer of the metadata: set NodeID, Replica, Address, Replicas and Report")
 	}
+	subscribed := new(subscribers) // they outlive a restart, as those of a replica do
 	return actor.PropsFromProducer(func() actor.Actor {
-		o := &observer{cfg: cfg.withDefaults()}
-		o.publish = o.subscribers.publish
-		return o
+		return &observer{cfg: cfg.withDefaults(), subscribers: subscribed, publish: subscribed.publish}
 	}, actors.Named(actors.RaftName(actors.GroupMeta))), nil
 }
 
@@ -88,7 +88,7 @@ type observer struct {
 	loaded bool   // false until the first load has ended, and while a wrong state is replaced
 	halted string // why no more commands can be applied
 
-	subscribers subscribers
+	subscribers *subscribers // nil in a detour
 	promoted    bool
 	stopped     bool
 	forwarder   forwarder
@@ -107,6 +107,8 @@ func (o *observer) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		o.start(ctx)
+		o.publish(ctx, o.route) // after a restart, the subscribers still know a route and a leader
+		o.publish(ctx, o.leaderChanged())
 	case *actor.Stopping, *actor.Restarting:
 		o.stop(ctx)
 	case *actor.Terminated:
@@ -117,6 +119,8 @@ func (o *observer) Receive(ctx actor.Context) {
 		}
 	case *consensus.Subscribe:
 		o.subscribe(ctx, ctx.Sender())
+	case *nodeview.GetState:
+		o.shareState(ctx)
 	case *actors.Inbound:
 		o.serveRemote(ctx, m.Message)
 	case proto.Message:
@@ -287,8 +291,8 @@ func (o *observer) noteStatus(ctx actor.Context, status *consensus.Status) (curr
 	}
 	o.status, o.silent = status, false
 	o.publishRoute(ctx)
-	if status.GetTerm() != before.GetTerm() || status.GetLeader().GetReplica() != before.GetLeader().GetReplica() {
-		o.publish(ctx, o.leaderChanged())
+	if now := o.leaderChanged(); !proto.Equal(now, before) {
+		o.publish(ctx, now)
 	}
 	if o.cfg.Report != nil && !o.promoted && hasReplica(status, o.cfg.Replica) {
 		o.promoted = true

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -114,6 +115,12 @@ func (p *proxy) Receive(ctx actor.Context) {
 		}
 	case *consensus.Subscribe:
 		p.subscribers.add(ctx, ctx.Sender(), p.greeting()...)
+	case *nodeview.GetState:
+		if p.detourIsAhead() {
+			p.detour.shareState(ctx)
+		} else {
+			ctx.Forward(p.cfg.Group)
+		}
 	case *consensus.GetStatus:
 		p.serveStatus(ctx, m)
 	case *consensus.Query:
@@ -133,7 +140,6 @@ func (p *proxy) start(ctx actor.Context) {
 	p.leader = &consensus.LeaderChanged{Group: actors.GroupMeta}
 	p.lostAt = p.env.Boot() - detourAfter + checkInterval // a leader finds a node that starts at once
 	p.subscribe(ctx)
-	p.renew(ctx)
 }
 
 func (p *proxy) after(ctx actor.Context, d time.Duration, run func()) {
@@ -142,20 +148,9 @@ func (p *proxy) after(ctx actor.Context, d time.Duration, run func()) {
 
 // subscribe waits for the group's actor, which is missing while a replica replaces an observer.
 func (p *proxy) subscribe(ctx actor.Context) {
-	if _, runs := ctx.ActorSystem().ProcessRegistry.GetLocal(p.cfg.Group.GetId()); !runs {
-		p.after(ctx, checkInterval/5, func() { p.subscribe(ctx) })
-		return
+	if !subscribeTo(ctx, p.cfg.Group) {
+		p.after(ctx, subscribeInterval, func() { p.subscribe(ctx) })
 	}
-	ctx.Watch(p.cfg.Group)
-	ctx.Request(p.cfg.Group, &consensus.Subscribe{})
-}
-
-// renew subscribes again, because an observer that restarts forgets its subscribers.
-func (p *proxy) renew(ctx actor.Context) {
-	if p.self != nil {
-		ctx.Request(p.cfg.Group, &consensus.Subscribe{})
-	}
-	p.after(ctx, subscriptionRenewal, func() { p.renew(ctx) })
 }
 
 func (p *proxy) onTerminated(ctx actor.Context, who *actor.PID) {
@@ -169,7 +164,7 @@ func (p *proxy) onTerminated(ctx actor.Context, who *actor.PID) {
 	p.subscribe(ctx)
 }
 
-// onSubscribed begins the events of the replica. A renewal skips none of them.
+// onSubscribed begins the events of the replica.
 func (p *proxy) onSubscribed(ctx actor.Context, m *consensus.Subscribed) {
 	if p.self != nil {
 		return

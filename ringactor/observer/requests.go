@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 )
 
 func (o *observer) subscribe(ctx actor.Context, subscriber *actor.PID) {
@@ -19,6 +20,12 @@ func (o *observer) subscribe(ctx actor.Context, subscriber *actor.PID) {
 		first = append(first, o.route)
 	}
 	o.subscribers.add(ctx, subscriber, first...)
+}
+
+func (o *observer) shareState(ctx actor.Context) {
+	if o.loaded {
+		ctx.Respond(&nodeview.State{Index: o.index, View: o.state})
+	}
 }
 
 func (o *observer) self() *consensus.Peer {

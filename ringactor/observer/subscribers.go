@@ -3,13 +3,29 @@ package observer
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
-const subscribersMax = 1_024
+const (
+	subscribersMax = 1_024
+	// subscribeInterval is the time between two looks for the group's actor, which is missing while it is replaced.
+	subscribeInterval = 50 * time.Millisecond
+)
+
+// subscribeTo subscribes to the group's actor and watches it. It returns false if that actor doesn't run. A
+// subscription lasts until the actor stops, also across its restarts.
+func subscribeTo(ctx actor.Context, group *actor.PID) bool {
+	_, runs := ctx.ActorSystem().ProcessRegistry.GetLocal(group.GetId())
+	if runs {
+		ctx.Watch(group)
+		ctx.Request(group, &consensus.Subscribe{})
+	}
+	return runs
+}
 
 // subscribers receive events until they stop.
 type subscribers []*actor.PID

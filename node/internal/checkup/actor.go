@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
@@ -35,7 +36,7 @@ func WireTypes() []proto.Message { return []proto.Message{&Inquiry{}, &Testimony
 
 // Props returns the Props of the actor. It must stop before the membership, the log store and the remote.
 func Props(nodeID uint64) *actor.Props {
-	return actor.PropsFromProducer(func() actor.Actor { return &checkup{self: nodeID, members: membership.View{}} }, actors.Named(Name))
+	return actor.PropsFromProducer(func() actor.Actor { return &checkup{self: nodeID} }, actors.Named(Name))
 }
 
 type checkup struct {
@@ -67,7 +68,7 @@ func (c *checkup) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		c.env = actors.EnvOf(ctx)
-		ctx.Request(ctx.ActorSystem().NewLocalPID(actors.NameSwim), &membership.Subscribe{})
+		nodeview.FollowMembers(ctx, ctx.ActorSystem().NewLocalPID(actors.NameSwim))
 		c.show(ctx)
 		c.beginRound(ctx)
 	case *actor.Stopping, *actor.Restarting:
@@ -82,8 +83,8 @@ func (c *checkup) Receive(ctx actor.Context) {
 		if m.Peer != nil {
 			c.receive(ctx, m)
 		}
-	default:
-		c.members.Apply(m)
+	case *nodeview.Members:
+		c.members = m.View
 	}
 }
 

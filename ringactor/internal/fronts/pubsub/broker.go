@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -23,9 +24,6 @@ const (
 	// confirmWithin is the time after which a subscription is confirmed even if some members haven't acknowledged it.
 	confirmWithin = 2 * time.Second
 	retryDelay    = 250 * time.Millisecond
-	// renewInterval is the time between two subscriptions to the membership, which forgets its
-	// subscribers when it restarts.
-	renewInterval = 30 * time.Second
 )
 
 // broker is the actor that keeps a node's subscriptions, delivers publications to them, and forwards publications to
@@ -36,7 +34,6 @@ type broker struct {
 	node, generation uint64
 	env              actors.Env
 	metrics          instruments
-	renewal          *renew
 
 	subscribers   map[string]*subscriber  // by actor id
 	subjects      map[string]*subscribers // by name
@@ -76,7 +73,6 @@ type unconfirmed struct {
 
 // The broker's timer messages. The structs aren't empty, so that each timer has its own address.
 type (
-	renew      struct{ _ byte }
 	confirmDue struct{ _ byte }
 	watchAgain struct{ subscriber *subscriber }
 )
@@ -121,19 +117,14 @@ func (b *broker) Receive(ctx actor.Context) {
 		b.onCommand(ctx, m)
 	case *actors.SetGeneration:
 		b.generation = m.Generation
-	case *renew:
-		if m == b.renewal {
-			b.followMembership(ctx)
-		}
 	case *confirmDue:
 		b.confirmAlarm.Stop()
 		b.confirm(ctx)
 	case *retryDue:
 		m.peer.syncing = false
 		b.sync(ctx, m.peer)
-	case *membership.Snapshot, *membership.Joined, *membership.Updated, *membership.Suspected,
-		*membership.Died, *membership.Left, *membership.Recovered:
-		b.onMembership(ctx, m)
+	case *nodeview.Members:
+		b.onMembers(ctx, m)
 	case *actors.Inbound:
 		b.onInbound(ctx, m)
 	}
@@ -142,7 +133,7 @@ func (b *broker) Receive(ctx actor.Context) {
 func (b *broker) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
 	b.env, b.metrics = sys.Env(), newInstruments(sys.Metrics())
-	b.followMembership(ctx)
+	nodeview.FollowMembers(ctx, sys.NewLocalPID(actors.NameSwim))
 	// If the actor has restarted, its watches, timers and open requests are gone, so set them up again.
 	for _, id := range slices.Sorted(maps.Keys(b.subscribers)) {
 		ctx.Watch(b.subscribers[id].pid)
@@ -154,16 +145,6 @@ func (b *broker) start(ctx actor.Context) {
 		b.sendQueued(ctx, p)
 	}
 	b.confirm(ctx)
-}
-
-func (b *broker) followMembership(ctx actor.Context) {
-	pause := retryDelay / 5
-	if _, runs := ctx.ActorSystem().ProcessRegistry.GetLocal(actors.NameSwim); runs {
-		ctx.Request(ctx.ActorSystem().NewLocalPID(actors.NameSwim), &membership.Subscribe{})
-		pause = renewInterval
-	}
-	b.renewal = &renew{}
-	b.env.After(pause, ctx.Self(), b.renewal)
 }
 
 func (b *broker) onCommand(ctx actor.Context, c *Command) {

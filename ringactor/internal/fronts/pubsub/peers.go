@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 )
 
 const (
@@ -118,12 +119,9 @@ func (b *broker) setUnreachable(p *peer) {
 	p.reachable, p.queue, p.bytes = false, nil, 0
 }
 
-func (b *broker) onMembership(ctx actor.Context, event any) {
-	if b.members == nil {
-		b.members = membership.View{}
-	}
-	if m := b.members.Apply(event); m != nil {
-		b.onMember(ctx, m)
+func (b *broker) onMembers(ctx actor.Context, now *nodeview.Members) {
+	if b.members = now.View; now.Changed != nil {
+		b.onMember(ctx, now.Changed)
 	} else {
 		for _, m := range b.members.Sorted() {
 			b.onMember(ctx, m)

@@ -7,7 +7,7 @@
 // Partitions are placed by the metadata, a replicated table that all nodes agree on, and not by a hash ring. For sharding that needs no consensus, package node
 // offers a consistent-hash ring over the alive members, (*Node).HashRing().
 //
-//	swim ────── Joined, Died, Left, … ───────▶ ring ── Propose(plan) ──▶ raft/meta     on the controller
+//	swim ────── the shared view of members ──▶ ring ── Propose(plan) ──▶ raft/meta     on the controller
 //	raft/meta ─ Applied, LeaderChanged ──────▶ ring ── HostGroups ─────▶ groups        which runs the replicas of kinds
 //	groups ──── GroupSettled ────────────────▶ ring ── ReportSettled ──▶ ring of the controller
 //	ring ────── ReportKinds, if tags have no room for them ────────────▶ ring of the controller

@@ -9,9 +9,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/topicapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
@@ -23,9 +23,8 @@ import (
 
 const (
 	tickInterval = time.Second
-	// Ticks between two renewals of a subscription. Renewals are necessary because a publisher forgets its subscribers when it restarts.
-	metadataRenewalTicks   = 5
-	membershipRenewalTicks = 30
+	// indexTicks is the number of ticks between two questions for the log index of the metadata.
+	indexTicks = 5
 	// groupsRenewalTicks is the number of ticks after which the wanted groups are sent again, because their receiver may have restarted.
 	groupsRenewalTicks = 5
 )
@@ -98,6 +97,7 @@ func (m *manager) Receive(ctx actor.Context) {
 	case *actor.Terminated:
 		m.groups.onTerminated(ctx, msg.Who)
 		m.actors.onTerminated(msg.Who)
+		m.subscribed = m.subscribed && msg.Who.GetId() != m.cfg.Meta.GetId()
 	case *actors.PeerUp:
 		m.exits.onPeerUp(ctx, msg)
 		m.links.onPeerUp(msg)
@@ -123,8 +123,6 @@ func (m *manager) Receive(ctx actor.Context) {
 		ctx.Respond(m.own.count(m))
 	case *planRetry:
 		m.controller.onRetry(ctx, msg)
-	case *loadAttempt:
-		m.cache.retryLoad(ctx, msg)
 	case Reconfigure:
 		m.reconfigure(ctx, msg)
 	case *requestRetry:
@@ -146,20 +144,21 @@ func (m *manager) Receive(ctx actor.Context) {
 	// Events of the metadata group.
 	case *consensus.Subscribed:
 		m.subscribed = true
-		m.cache.onSubscribed(ctx, msg)
+		ctx.Watch(m.cfg.Meta)
+		m.cache.load(ctx, msg.GetApplied())
 	case *consensus.LeaderChanged:
 		m.onLeaderChanged(ctx, msg)
 	case observer.Route:
 		m.route = msg
 	case *consensus.Applied:
-		m.cache.onApplied(ctx, msg)
-		m.confirmFreshness(ctx)
+		m.cache.onState(ctx, msg.Entry.Index, msg.State)
+	case *nodeview.State:
+		m.cache.onState(ctx, msg.Index, msg.View)
 	case *consensus.Restored:
 		m.cache.load(ctx, msg.Index)
 
-	case *membership.Snapshot, *membership.Joined, *membership.Updated, *membership.Suspected,
-		*membership.Died, *membership.Left, *membership.Recovered:
-		m.onMembership(ctx, msg)
+	case *nodeview.Members:
+		m.onMembers(ctx, msg)
 
 	// Requests of this node, and of others.
 	case *partition.CreateTopic, *partition.DeleteTopic, *partition.GrowTopic, *partition.ListTopics, *partition.DescribeTopic, *partition.GetPlan:
@@ -189,6 +188,7 @@ func (m *manager) start(ctx actor.Context) {
 		ctx.Spawn(activityrunner.KeeperProps(&m.groups.opened.cluster.Attempts))
 	}
 	m.startAgents(ctx)
+	nodeview.FollowMembers(ctx, m.cfg.Membership)
 	m.onTick(ctx)
 }
 
@@ -201,12 +201,7 @@ func (m *manager) reconfigure(ctx actor.Context, changed Reconfigure) {
 }
 
 func (m *manager) onTick(ctx actor.Context) {
-	if m.ticks%metadataRenewalTicks == 0 || !m.subscribed {
-		ctx.Request(m.cfg.Meta, &consensus.Subscribe{})
-	}
-	if m.ticks%membershipRenewalTicks == 0 || m.monitor.view == nil {
-		ctx.Request(m.cfg.Membership, &membership.Subscribe{})
-	}
+	m.cache.onTick(ctx)
 	m.confirmFreshness(ctx)
 	m.groups.update(ctx, m.ticks%groupsRenewalTicks == 0)
 	m.groups.retryServers(ctx)
@@ -227,10 +222,8 @@ func (m *manager) onTick(ctx actor.Context) {
 	m.env.After(tickInterval, ctx.Self(), m.tick)
 }
 
-func (m *manager) onMembership(ctx actor.Context, event any) {
-	if !m.monitor.apply(event) {
-		return
-	}
+func (m *manager) onMembers(ctx actor.Context, now *nodeview.Members) {
+	m.monitor.view, m.monitor.slow = now.View, slowNodesOf(now.View)
 	m.onTableChanged(ctx)
 	m.controller.advance(ctx)
 }

@@ -189,36 +189,39 @@ func TestPlanWithLostAnswerIsPlannedAgain(t *testing.T) {
 	}
 }
 
-func TestMissedCommandsCauseALoad(t *testing.T) {
+func TestManagerSharesTheStateOfItsReplica(t *testing.T) {
 	w := formed(t, 3, Config{})
-	w.dropEvents = true
-	w.node(1).group(fakePropose{n: w.node(1), command: &metadata.SetConfig{Key: "k", Value: []byte("v")}})
-	w.run(time.Second)
-	w.dropEvents = false
-	before := w.node(2).queries
-	w.run(12 * time.Second)
-	if w.node(2).queries != before+1 {
-		t.Errorf("the state was read %d times after one missed command, want once", w.node(2).queries-before)
+	n := w.node(2)
+	// Neither of these entries has an event, and the second one changes nothing but the index.
+	for _, command := range []proto.Message{&metadata.UpdateNode{NodeId: 3, Generation: 1, Drain: new(true)}, &metadata.Noop{}} {
+		w.dropEvents = true
+		w.node(1).group(fakePropose{n: w.node(1), command: command})
+		w.run(latency)
+		w.dropEvents = false
+		w.run(indexTicks * tickInterval)
+		if list, _ := w.ask(2, &partition.ListTopics{}, time.Second).(*partition.Topics); list.GetIndex() != uint64(len(w.log)) {
+			t.Errorf("after %T, the manager is at index %d of %d", command, list.GetIndex(), len(w.log))
+		}
 	}
-	w.run(30 * time.Second)
-	if w.node(2).queries != before+1 {
-		t.Errorf("the state was read %d times although no further command was missed", w.node(2).queries-before-1)
+	if got, want := n.routes.Node(3), n.machine.State().Node(3); got != want || !got.GetDrain() || n.exports > 0 {
+		t.Errorf("the router has %v, which is not the replica's own record %v, after %d exports", got, want, n.exports)
+	}
+	if created, ok := w.ask(1, &partition.CreateTopic{Name: "t", Partitions: 1, ReplicationFactor: 2}, time.Second).(*partition.TopicCreated); !ok {
+		t.Errorf("the controller does not continue: %v", created)
 	}
 }
 
-func TestEntriesWithoutCommandCauseNoLoad(t *testing.T) {
+func TestManagerFollowsTheSuccessorOfItsReplica(t *testing.T) {
 	w := formed(t, 3, Config{})
-	before := w.node(2).queries
-	w.dropEvents = true // an entry without an event, that leaves the state as it is
-	w.node(1).group(fakePropose{n: w.node(1), command: &metadata.Noop{}})
-	w.run(time.Second)
-	w.dropEvents = false
-	w.run(30 * time.Second)
-	if w.node(2).queries != before {
-		t.Errorf("the state was read %d times because of an entry without a command", w.node(2).queries-before)
-	}
-	if created, ok := w.ask(1, create("t", 1), time.Second).(*partition.TopicCreated); !ok {
-		t.Errorf("the controller does not continue after the entry: %v", created)
+	n := w.node(2)
+	n.system.Root.Stop(n.meta)
+	w.run(2 * time.Second)
+	n.subscribers = nil
+	n.meta = n.spawn(actor.PropsFromFunc(n.group, actors.Named(actors.RaftName(actors.GroupMeta))))
+	w.run(tickInterval)
+	w.ask(1, create("t", 1), time.Second)
+	if list, _ := w.ask(2, &partition.ListTopics{}, time.Second).(*partition.Topics); len(list.GetTopics()) != 1 {
+		t.Errorf("got %v, want the topic", list)
 	}
 }
 

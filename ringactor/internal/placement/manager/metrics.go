@@ -12,11 +12,11 @@ import (
 )
 
 type instruments struct {
-	source                                     actors.Metrics
-	topics, partitions, led, servers, stuck    actors.Gauge
-	loads, overflows, withheld, invalidMembers actors.Counter
-	observed                                   *metadata.State // the state that the gauges show
-	kinds                                      []string        // the kinds that the gauges show
+	source                                  actors.Metrics
+	topics, partitions, led, servers, stuck actors.Gauge
+	loads, withheld, invalidMembers         actors.Counter
+	observed                                *metadata.State // the state that the gauges show
+	kinds                                   []string        // the kinds that the gauges show
 }
 
 func newInstruments(m actors.Metrics) instruments {
@@ -28,7 +28,6 @@ func newInstruments(m actors.Metrics) instruments {
 		servers:        m.Gauge("rivven_ring_servers", "Servers of kinds' partitions that run on this node."),
 		stuck:          m.Gauge("rivven_ring_partitions_stuck", "Partitions without an electable replica, or with fewer eligible nodes than replicas. Only the controller reports them."),
 		loads:          m.Counter("rivven_ring_metadata_reads_total", "Times the whole metadata was loaded from the local replica."),
-		overflows:      m.Counter("rivven_ring_metadata_overflows_total", "Loads of the metadata that were started again because more commands arrived than are buffered."),
 		withheld:       m.Counter("rivven_ring_commands_held_total", "Planned commands that were not proposed, because the metadata would refuse them or a node does not support them."),
 		invalidMembers: m.Counter("rivven_ring_members_invalid_total", "Members that were not registered because their directory id is invalid."),
 	}

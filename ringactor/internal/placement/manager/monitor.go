@@ -17,7 +17,7 @@ import (
 // knows since when a node has been down.
 type nodeMonitor struct {
 	m    *manager
-	view membership.View // nil until the first snapshot
+	view membership.View // shared with the node's other parts; nil until the first snapshot
 	// downSince holds the nodes that are registered as alive but are not up in the membership, and when that was first
 	// noticed on the boot clock.
 	downSince map[uint64]time.Duration
@@ -30,20 +30,6 @@ type nodeMonitor struct {
 
 // planDue is the timer that starts a plan when a grace period or another delay ends.
 type planDue struct{}
-
-// apply updates the view with a membership event. It ignores an event before the first snapshot, and returns false for
-// it: the snapshot will include the event's effect.
-func (n *nodeMonitor) apply(event any) bool {
-	if _, ok := event.(*membership.Snapshot); ok && n.view == nil {
-		n.view = membership.View{}
-	}
-	if n.view == nil {
-		return false
-	}
-	n.view.Apply(event)
-	n.slow = slowNodesOf(n.view)
-	return true
-}
 
 // updateDownNodes starts FailoverGrace for each node that went down, and ReplacementDelay for each node that is registered as dead or left. A node that is up again
 // leaves both tables.

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
@@ -49,7 +50,7 @@ type node struct {
 	props       *actor.Props
 	machine     *metadata.Machine
 	applied     int
-	queries     int // number of loads of the whole state
+	exports     int // number of copies of the whole state
 	unreachable bool
 	// paused stops the replica from applying commands.
 	paused      bool
@@ -219,6 +220,8 @@ func (n *node) group(c actor.Context) {
 		}
 		c.Respond(&consensus.Subscribed{Applied: uint64(n.applied)})
 		c.Respond(n.w.leaderChanged())
+	case *nodeview.GetState:
+		c.Respond(&nodeview.State{Index: uint64(n.applied), View: n.machine.View()})
 	case *consensus.Query:
 		request, err := consensus.Unpack(msg.GetRequest())
 		if err != nil {
@@ -226,7 +229,7 @@ func (n *node) group(c actor.Context) {
 			return
 		}
 		if _, whole := request.(*metadata.GetExport); whole {
-			n.queries++
+			n.exports++
 		}
 		result, err := n.machine.Query(request)
 		if err != nil {
