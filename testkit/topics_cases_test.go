@@ -29,8 +29,8 @@ type brokerCase struct {
 // brokerCluster changes the cluster of a brokerCase. Nodes 1 to 3 vote in the metadata, and the others join them. The
 // zero value has three nodes and a replacement delay of 20 s.
 type brokerCluster struct {
-	nodes, racks     int
-	replacementDelay time.Duration
+	nodes, racks, metadataReplicas int
+	replacementDelay               time.Duration
 }
 
 func runBrokerCase(t *testing.T, cfg topic.Config, script func(*brokerCase, *testkit.World)) {
@@ -41,6 +41,7 @@ func (b brokerCluster) run(t *testing.T, cfg topic.Config, script func(*brokerCa
 	await.Medium(t)
 	testkit.Run(t, testkit.Scenario{For: time.Millisecond, Vary: func(_ *rand.Rand, s *testkit.Scenario) {
 		c := &brokerCase{}
+		s.Limits.MetadataReplicas = b.metadataReplicas
 		c.replacementDelay = cmp.Or(b.replacementDelay, 20*time.Second)
 		s.Configure = func(id int, cfg *node.Config) {
 			cfg.Raft.Profile, cfg.Partitioning.ReplacementDelay = "", c.replacementDelay

@@ -39,7 +39,7 @@ func (d drill) randomTrouble() {
 		broken[id] = true
 		d.disk(id).SetModel([]testkit.AppDiskModel{{Stalled: true}, {Err: 1}}[d.rand.IntN(2)])
 	}
-	switch d.rand.IntN(6) {
+	switch d.rand.IntN(8) {
 	case 0, 1:
 		d.cut(roles[0], roles[1])
 		d.cut(roles[0], roles[2])
@@ -51,11 +51,24 @@ func (d drill) randomTrouble() {
 		breakDisk(roles[2])
 	case 4:
 		breakDisk(roles[0])
+	case 5, 6:
+		d.strand(slices.Max(roles[1:])) // a node that joined late is the least likely to relay to the metadata
 	default:
 		d.cut(roles[0], roles[1])
 		d.cut(roles[d.rand.IntN(2)], roles[2])
 	}
+	d.sleep(time.Duration(d.rand.IntN(2)) * 20 * time.Second) // the first write may come late
 	d.endure(roles, broken)
+}
+
+// strand cuts the leader off from all nodes but one follower, which keeps it alive in the membership.
+func (d drill) strand(friend uint64) {
+	leader := d.p().Leader
+	for _, id := range d.allNodes() {
+		if id != leader && id != friend {
+			d.cut(leader, id)
+		}
+	}
 }
 
 // endure checks a partition whose links and disks stay broken. If the minimum of its replicas have working disks, and
@@ -146,6 +159,66 @@ func (d drill) fullDisk(victim uint64, newPartitions int) {
 		}
 		return nil
 	})
+	d.mend()
+}
+
+// hungDisk stalls the disk of a follower, whose actor neither fails nor advances. It must be replaced too.
+func (d drill) hungDisk() {
+	victim := d.roles()[1]
+	if d.leaveBehind(victim) {
+		d.keepWriting(max(d.replacementDelay, 15*time.Second) + 25*time.Second)
+		d.expect("topics: a broken replica is replaced", len(d.p().Isr) >= 3 && !slices.Contains(d.p().Target(), victim))
+	}
+	d.mend()
+}
+
+// death kills the leader's process for good. Another replica takes over at once, and the lost one is replaced only after the delay.
+func (d drill) death() {
+	d.mustWrite(1)
+	roles, spare := d.roles(), len(d.spares()) > 0
+	victim := roles[0]
+	d.pin(roles...) // so that only a repair can move it
+	controller, _ := d.w.Leader()
+	d.now(func() { d.node(victim).Crash(testkit.KeepPageCache) })
+	quick, survives := d.write(1, 4*time.Second), d.reachesMetadata(roles[1])
+	d.expect("topics: a failover is quick", quick || !survives || controller == nil || controller.NodeID() == victim)
+	if survives && spare && d.replacementDelay < time.Minute {
+		isReplaced := func() bool { return !slices.Contains(d.p().Replicas, victim) && len(d.p().Isr) == 3 }
+		d.expect("topics: a dead replica is replaced", d.within(d.replacementDelay+time.Minute, isReplaced) || !d.reachesMetadata(roles[1]))
+	} else if d.replacementDelay > time.Minute {
+		d.sleep(40 * time.Second)
+		d.expect("topics: a replica isn't replaced before the delay", slices.Contains(d.p().Target(), victim))
+	}
+	d.mend()
+}
+
+// drain empties the leader's node, as far as other nodes have room.
+func (d drill) drain() {
+	victim, spare := d.p().Leader, len(d.spares()) > 0
+	d.now(func() { d.node(victim).Drain(true) })
+	d.expect("topics: a drain ends", d.within(time.Minute, func() bool {
+		return d.p().Leader != victim && (!spare || !slices.Contains(d.p().Replicas, victim))
+	}))
+	d.now(func() { d.node(victim).Drain(false) })
+	d.mend()
+}
+
+// cancelMove takes a move back when one of its new replicas is in sync, and the other never will be.
+func (d drill) cancelMove() {
+	spares, roles := d.spares(), d.roles()
+	d.disk(spares[0]).mute = true
+	d.operate("a partition can be moved", func(c *topic.Client) error {
+		return c.Reassign(d.ctx, d.key.Topic, d.key.Partition, []uint64{roles[0], spares[0], spares[1]})
+	})
+	d.within(20*time.Second, func() bool { return slices.Contains(d.p().Isr, spares[1]) })
+	d.mustWrite(1)
+	d.operate("a move can be cancelled", func(c *topic.Client) error {
+		if d.p().Move.GetReason() != "reassigned" {
+			return nil
+		}
+		return c.CancelMove(d.ctx, d.key.Topic, d.key.Partition)
+	})
+	d.disk(spares[0]).mute = false
 	d.mend()
 }
 

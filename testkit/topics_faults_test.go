@@ -118,6 +118,30 @@ func TestLeaderStaysIfNobodyCouldDoBetter(t *testing.T) {
 	})
 }
 
+func TestLeaderOutOfTouchWithTheControllerGivesWay(t *testing.T) {
+	brokerCluster{nodes: 6, metadataReplicas: 3, replacementDelay: 5 * time.Minute}.drill(t, topic.Config{Partitions: 1}, func(d drill) {
+		d.pin(4, 5, 6)
+		d.choose(4)
+		d.strand(5)
+		d.expect("it writes again", d.write(1, 30*time.Second))
+		d.mend()
+	})
+}
+
+func TestIdleLeaderKeepsItsReadersBesideAHungDisk(t *testing.T) {
+	brokerCluster{nodes: 5, replacementDelay: 5 * time.Minute}.drill(t, topic.Config{Partitions: 1}, func(d drill) {
+		d.pinBesideTheMetadata()
+		d.operate("the choice can be ended", func(c *topic.Client) error { return c.Elect(d.ctx, d.key.Topic, d.key.Partition, topic.Election{}) })
+		d.cut(3, 4)
+		d.disk(5).SetModel(testkit.AppDiskModel{Stalled: true})
+		d.sleep(25 * time.Second)
+		d.write(1, 50*time.Second)
+		_, err := d.consume(d.ctx, d.viaLeader(), d.key, 0)
+		d.w.Require("reads go on", err == nil, "%v: %v", err, d.p())
+		d.mend()
+	})
+}
+
 func TestReplicasOnAFullDiskAreReplaced(t *testing.T) {
 	brokerCluster{nodes: 4}.drill(t, topic.Config{Partitions: 8}, func(d drill) { d.fullDisk(2, 8) })
 }

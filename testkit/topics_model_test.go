@@ -172,7 +172,13 @@ func (m *brokerModel) checkChange(table metadata.State, p *metadata.Partition) {
 	for _, id := range p.Replicas {
 		m.w.Require("topics: work goes only where it runs", slices.Contains(old.Replicas, id) || table.Node(id).Declares(p.Topic), "node %d gets a replica: %v", id, p)
 	}
-	if slices.ContainsFunc(old.Isr, func(id uint64) bool { return !slices.Contains(p.Replicas, id) }) {
+	m.w.Require("topics: each Lead has a new epoch", p.Leader == 0 || p.LeaderEpoch >= m.led[keyIn(table, p)], "%v after epoch %d", p, m.led[keyIn(table, p)])
+	if reason := p.Move.GetReason(); old.Pinned && p.Pinned && old.Move == nil {
+		m.w.Require("topics: a pinned partition doesn't move for balance", !strings.Contains(reason, "balance") && !strings.Contains(reason, "spread") && reason != "node joined", "%v", p)
+	}
+	if dropped := nodesWhere(old.Isr, func(id uint64) bool { return !slices.Contains(p.Replicas, id) }); len(dropped) > 0 {
+		isWanted := func(id uint64) bool { return slices.Contains(old.Target(), id) }
+		m.w.Require("topics: a move never reduces redundancy", !slices.ContainsFunc(dropped, isWanted), "%v after %v", p, old)
 		before := len(slices.DeleteFunc(slices.Clone(old.Isr), func(id uint64) bool { return !slices.Contains(old.Move.GetOrigin(), id) }))
 		m.w.Require("topics: a move never reduces redundancy", len(p.Isr) >= min(before, len(p.Replicas)), "%v after %v", p, old)
 		m.moved = true

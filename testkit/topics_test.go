@@ -154,24 +154,28 @@ func (tw *topicWorld) setupLateNodes(w *testkit.World) {
 	w.Eventually("topics: the drill ends", 20*time.Minute, func(testkit.View) error { return unfinished })
 }
 
-// drills runs three of the drills that the cluster is fit for.
+// drills runs four of the drills that the cluster is fit for.
 func (tw *topicWorld) drills(ctx context.Context) {
 	tw.cannotLead = 0
 	tw.retry(ctx, "topics: a topic can be changed", func(n *node.Node) error {
 		return n.Topics().Update(ctx, "orders", topic.Update{ReplicationFactor: 3, MinInSync: 2})
 	})
 	_ = testkit.Sleep(ctx, 2*time.Second)
-	for range 3 {
+	for range 4 {
 		d := tw.startDrill(ctx)
-		choices := []func(){d.randomBlackout, d.reopen, d.loseInSyncCopies, d.belowMinimum, d.randomTrouble, d.randomTrouble, d.handOver, d.isolation}
-		switch spares := d.spares(); {
-		case len(spares) == 0:
+		choices := []func(){d.randomBlackout, d.reopen, d.loseInSyncCopies, d.belowMinimum, d.randomTrouble, d.randomTrouble, d.handOver, d.isolation, d.death, d.drain}
+		spares := len(d.spares())
+		if spares > 1 {
+			choices = append(choices, d.cancelMove, d.cancelMove)
+		}
+		switch {
+		case spares == 0:
 		case tw.replacementDelay > time.Minute:
 			choices = append(choices, func() { d.absence(35 * time.Second) }, func() { d.absence(35 * time.Second) })
-		case len(spares) > 1 && tw.replacementDelay < 20*time.Second && d.coin():
+		case spares > 1 && tw.replacementDelay < 20*time.Second && d.coin():
 			choices = append(choices, d.poison, d.poison)
 		default:
-			choices = append(choices, func() { d.fullDisk(d.shuffled(d.roles())[0], 4) }, func() { d.fullDisk(d.roles()[1], 4) })
+			choices = append(choices, func() { d.fullDisk(d.shuffled(d.roles())[0], 4) }, func() { d.fullDisk(d.roles()[1], 4) }, d.hungDisk, d.hungDisk)
 		}
 		choices[tw.rand.IntN(len(choices))]()
 	}

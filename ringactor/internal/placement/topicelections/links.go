@@ -58,10 +58,15 @@ func (r *round) writers(p *part, candidates []uint64) []uint64 {
 	return prefer(candidates, func(node uint64) bool { return node == p.Leader && !p.vacant })
 }
 
-// bestConnected returns the candidates that would keep most replicas in sync.
+// bestConnected returns the candidates that would keep most replicas in sync. But a leader that could write stays until
+// it has done so, and has gone on without the followers that it can't reach. Only that shows that the disks of the others work.
 func (r *round) bestConnected(p *part, candidates []uint64) []uint64 {
 	if r.Links.allWork() {
 		return candidates
+	}
+	isCutOff := func(node uint64) bool { return r.Links.isCut(p.Leader, node) }
+	if !p.vacant && slices.Contains(candidates, p.Leader) && slices.ContainsFunc(p.Isr, isCutOff) {
+		return []uint64{p.Leader}
 	}
 	most := 0
 	for _, node := range candidates {
