@@ -33,7 +33,7 @@ func (d drill) cut(a, b uint64) {
 // randomTrouble cuts links between the replicas, and breaks their disks.
 func (d drill) randomTrouble() {
 	d.mustWrite(1)
-	roles := d.roles()
+	roles, epoch := d.roles(), d.p().LeaderEpoch
 	broken := map[uint64]bool{}
 	breakDisk := func(id uint64) {
 		broken[id] = true
@@ -58,7 +58,7 @@ func (d drill) randomTrouble() {
 		d.cut(roles[d.rand.IntN(2)], roles[2])
 	}
 	d.sleep(time.Duration(d.rand.IntN(2)) * 20 * time.Second) // the first write may come late
-	d.endure(roles, broken)
+	d.endure(roles, epoch, broken)
 }
 
 // strand cuts the leader off from all nodes but one follower, which keeps it alive in the membership.
@@ -72,8 +72,9 @@ func (d drill) strand(friend uint64) {
 }
 
 // endure checks a partition whose links and disks stay broken. If the minimum of its replicas have working disks, and
-// reach each other and the metadata, it writes within 30 s. Either way, its leadership comes to rest.
-func (d drill) endure(roles []uint64, broken map[uint64]bool) {
+// reach each other and the metadata, it writes within 30 s. Either way, its leadership comes to rest. epoch is the
+// leader epoch from before the faults.
+func (d drill) endure(roles []uint64, epoch uint64, broken map[uint64]bool) {
 	wrote := d.write(1, 30*time.Second)
 	able := nodesWhere(roles, func(id uint64) bool { return !broken[id] && id != d.cannotLead && d.reachesMetadata(id) })
 	couldWrite := slices.ContainsFunc(able, func(a uint64) bool {
@@ -89,7 +90,7 @@ func (d drill) endure(roles []uint64, broken map[uint64]bool) {
 		}
 	}
 	d.expect("topics: leaderships come to rest", elections <= 3 || d.cannotLead != 0)
-	if leader == roles[0] && !wrote && !broken[leader] && slices.Contains(able, leader) && elections == 0 {
+	if d.p().LeaderEpoch == epoch && !wrote && slices.Contains(able, leader) {
 		_, err := d.consume(d.ctx, d.node(leader).Running(), d.key, d.end(d.key)-1)
 		d.w.Require("topics: reads go on while nobody can write", err == nil, "%v: %v", err, d.p())
 		d.expect("topics: a partition that can't write says so", d.describe().State == topic.BelowMinimum)
@@ -176,8 +177,10 @@ func (d drill) hungDisk() {
 func (d drill) death() {
 	d.mustWrite(1)
 	roles, spare := d.roles(), len(d.spares()) > 0
+	d.pin(roles...)           // so that only a repair can move it
+	d.sleep(12 * time.Second) // the connections that the last drill has cut are back
+	roles = d.roles()
 	victim := roles[0]
-	d.pin(roles...) // so that only a repair can move it
 	controller, _ := d.w.Leader()
 	d.now(func() { d.node(victim).Crash(testkit.KeepPageCache) })
 	quick, survives := d.write(1, 4*time.Second), d.reachesMetadata(roles[1])

@@ -101,7 +101,7 @@ func TestLeaderWithoutItsFollowersGivesWay(t *testing.T) {
 		d.expect("it writes again", d.write(1, 30*time.Second))
 		d.sleep(10 * time.Second)
 		d.expect("the description names the link", slices.Equal(d.describe().Unreachable, roles[:1]))
-		d.endure(roles, nil)
+		d.endure(roles, 0, nil)
 	})
 }
 
@@ -114,7 +114,7 @@ func TestLeaderStaysIfNobodyCouldDoBetter(t *testing.T) {
 		d.write(1, 10*time.Second)
 		p := d.describe()
 		d.expect("it stays, and says that it can't write", p.Leader == roles[0] && p.State == topic.BelowMinimum && len(p.Lagging) == 1)
-		d.endure(roles, map[uint64]bool{roles[1]: true, roles[2]: true})
+		d.endure(roles, p.Epoch, map[uint64]bool{roles[1]: true, roles[2]: true})
 	})
 }
 

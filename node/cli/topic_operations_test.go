@@ -149,6 +149,7 @@ func TestTrackedTopicsThroughDeploymentAndRestore(t *testing.T) {
 	o.sees("topics elect log --accept-loss", 4, "no partition of topic")
 	o.sees("topics elect log --node 1", 2, "PARTITION is missing")
 	o.sees("topics create late --replication-factor 1 --adopt "+strings.Repeat("ab", 16), 3, "no node stores data of topic")
+	o.sees("topics describe late", 3, "")
 }
 
 func TestLossIsAcceptedForAWholeTopic(t *testing.T) {

@@ -64,7 +64,7 @@ type Partition struct {
 	// Copies lists the replicas that have said where their logs end. All running replicas do that while the partition
 	// is offline. Otherwise only held copies are listed.
 	Copies []Copy
-	// BestCopy is the node with which an offline partition would go on if you accepted a loss now, or 0.
+	// BestCopy is the node with which an offline partition would go on if you accepted a loss now, or 0 if that is unknown.
 	BestCopy uint64
 }
 
@@ -161,7 +161,7 @@ func describePartition(a *topicapi.Answer[metadata.State], t *metadata.Topic, p 
 		out.PID = key.PID(leader.Address)
 	}
 	out.Lagging, out.Unreachable = cloned(slices.Concat(p.Lagging, p.Unconfirmed)), cloned(p.Unreachable)
-	if p.Leader == 0 && !p.Unused {
+	if p.Leader == 0 && !p.Unused && (t.RanksCopies || p.Recovery != nil) {
 		out.BestCopy = s.BestLeft(p, func(node uint64) bool { return s.Node(node).GetState() == metadata.NodeAlive })
 	}
 	for _, c := range p.Copies {

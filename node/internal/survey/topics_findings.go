@@ -18,7 +18,7 @@ var copyTexts = [...]string{
 	copySilent:     "does not answer",
 	copyHeld:       "has a copy from before the restore that may have writes which the leader lacks",
 	copyUnopened:   "has not opened its replica",
-	copyLagging:    "is connected, but doesn't sync what the leader writes",
+	copyLagging:    "doesn't confirm what the leader writes",
 	copyBehind:     "is catching up",
 	copyLeaving:    "is about to stop",
 	copyInSync:     "is in sync",
@@ -126,7 +126,7 @@ func (p *trackedPartition) remedy(nodes []uint64) string {
 	add("deploy a program that declares the topic on %s", copyUndeclared)
 	add(`check the connections to %s with "rivven-node peers"`, copySilent)
 	add(`repair the network between the leader and %s; "rivven-node peers" shows the connections`, copyUnreachable)
-	add("look at the app's disk on %s", copyLagging)
+	add("if this lasts for more than 30 seconds, look at the app's disk on %s", copyLagging)
 	if held := p.among(nodes, copyHeld); len(held) > 0 {
 		steps = append(steps, fmt.Sprintf(`save the files of the partition on node %d; then either stop that node and delete them, or give up the writes since the restore `+
 			`with "rivven-node topics elect %s %d --node %[1]d --accept-loss"`, held[0], p.Topic, p.GetPartition()))

@@ -3,6 +3,7 @@ package ask
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -55,9 +56,9 @@ func awaitAdoption(ctx context.Context, c *client.Client, t *client.Topic) (*cli
 		if slices.ContainsFunc(t.Partitions, func(p client.Partition) bool { return p.State != string(topic.Recovering) || len(p.Copies) > 0 }) {
 			break
 		}
-		if t.UnknownID {
-			return nil, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf(
-				`no node stores data of topic %q with the id %s, so it serves nothing: run "rivven-node topics delete %[1]s", and take the id from "rivven-node status"`, t.Name, t.ID)}
+		if t.UnknownID { // so deleting it drops nothing, and frees the name for the right id
+			return nil, errors.Join(&client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf(
+				`no node stores data of topic %q with the id %s: take the id from "rivven-node status"`, t.Name, t.ID)}, c.DeleteTopic(ctx, t.Name))
 		}
 		if live.Sleep(ctx, nil, pause) != nil {
 			break

@@ -127,6 +127,8 @@ func addCopies(table *command.Table, name string, p *client.Partition, named uin
 			epoch, offset = fmt.Sprint(p.Copies[i].Epoch), fmt.Sprint(p.Copies[i].Offset)
 		}
 		switch {
+		case node == choice && offset == "unknown":
+			verdict = "would go on, but may have no data"
 		case node == choice:
 			verdict = "would go on"
 		case node == p.Leader:

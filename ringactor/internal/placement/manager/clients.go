@@ -3,6 +3,7 @@ package manager
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -122,6 +123,11 @@ func (c *topicClients) write(ctx actor.Context, w *topicapi.Write, done func(pro
 		track = proto.CloneOf(track)
 		track.Cluster, track.Floor, command = epoch.Cluster, epoch.Floor, track
 	}
+	if election, ok := command.(*metadata.ElectLeader); ok && election.AcceptLoss && election.NodeId == 0 && mustGuess(c.m.cache.state, election) {
+		done(nil, c.refuse(partition.CodeInvalid, "the copies of %s/%d can't be compared until all nodes have feature level %d: look at the app's data, and name the node with the best copy",
+			election.Topic, election.Partition, featurelevel.BestCopies))
+		return
+	}
 	c.call(ctx, &clientsession.Call{Message: consensus.NewQuery(&metadata.ListNodes{})}, deadline, func(result proto.Message, err error) {
 		if err == nil {
 			list, _ := result.(*metadata.NodeList)
@@ -133,6 +139,16 @@ func (c *topicClients) write(ctx actor.Context, w *topicapi.Write, done func(pro
 		}
 		c.call(ctx, &clientsession.Call{Command: consensus.Pack(command)}, deadline, done)
 	})
+}
+
+// mustGuess reports whether an offline partition has several copies that are out of sync, and can't tell which is best.
+func mustGuess(s metadata.State, e *metadata.ElectLeader) bool {
+	t, p := s.Topic(e.Topic), s.Partition(e.Topic, e.Partition)
+	if !t.GetTracked() || t.RanksCopies || p == nil || p.Leader != 0 || p.Recovery != nil || p.Unused {
+		return false
+	}
+	open := slices.DeleteFunc(slices.Clone(p.Copies), func(c *metadata.Copy) bool { return !s.IsOpen(c) })
+	return len(open) > 1 && !slices.ContainsFunc(open, func(c *metadata.Copy) bool { return slices.Contains(p.Isr, c.NodeId) })
 }
 
 func (c *topicClients) checkLevels(nodes []*metadata.Node) error {

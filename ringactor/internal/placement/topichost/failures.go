@@ -129,7 +129,7 @@ func wayBack(t *metadata.Topic, stored topic.Key) string {
 		return fmt.Sprintf(forgotten, "add-partitions NAME --total COUNT")
 	}
 	if t.RestoredFloor != 0 {
-		return `after a restore this copy may be newer than the leader's; "rivven-node topics reassign" to this node compares them, and overwrites no newer copy`
+		return `after a restore this copy may be newer than the leader's; "rivven-node topics reassign NAME PARTITION --to NODES" with this node compares them, and overwrites no newer copy`
 	}
 	return "the partition has gone on without this copy, so save what you need from it, and delete it yourself"
 }

@@ -135,7 +135,10 @@ func (t *term) advance(env actors.Env, follower topic.Peer, offset, goal uint64)
 		return false
 	}
 	f := &t.progress[i]
-	if now < f.nextAt || offset == f.shown.GetOffset() {
+	// A new replica may take long for its first offset, but one that has just been in sync shouldn't stay silent.
+	c := t.view.partition.CopyOn(follower.Node)
+	isSilent := f.shown == nil && c.GetLeftAt() != 0 && t.isOpen(c)
+	if now < f.nextAt || offset == f.shown.GetOffset() && !isSilent {
 		return false
 	}
 	f.shown, f.nextAt = &metadata.CopyProgress{Offset: offset, Goal: goal, AtMs: env.Now().UnixMilli()}, now+progressInterval
