@@ -15,7 +15,7 @@ cluster:
   # data_dir: rivven-data/node1
   # The failure domain that replicas are spread over, such as an availability zone.
   # zone: eu-central-1a
-  # A smaller failure domain within the zone. All members see it.
+  # A smaller failure domain within the zone. Replicas spread over the zones, and then over the racks.
   # rack: r12
   # Names and values that all members see; at most 2 KiB.
   # tags: {disk: ssd}
@@ -88,7 +88,7 @@ cluster:
     replication_factor: 3
     # How long a dead member may take to come back before its partitions move.
     failover_grace_ms: 15000
-    # How long a member may be away before its replicas of kinds are created on others. Longer than a restart.
+    # How long a member may be away before its replicas are created on others, and before an unclean election gives up its data. Longer than a restart.
     replacement_delay_ms: 300000
 
   tls:

@@ -60,10 +60,9 @@ func awaitAdoption(ctx context.Context, c *client.Client, t *client.Topic) (*cli
 			return nil, errors.Join(&client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf(
 				`no node stores data of topic %q with the id %s: take the id from "rivven-node status"`, t.Name, t.ID)}, c.DeleteTopic(ctx, t.Name))
 		}
-		if live.Sleep(ctx, nil, pause) != nil {
-			break
-		}
-		if now, err := c.Topic(ctx, t.Name); err == nil { // the topic was created even if it can't be read
+		// The topic was created, even if the time runs out or it can't be read.
+		_ = live.Sleep(ctx, nil, pause)
+		if now, err := c.Topic(ctx, t.Name); err == nil {
 			t = now
 		}
 	}

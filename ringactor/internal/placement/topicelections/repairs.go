@@ -100,9 +100,11 @@ func (pl *Planner) setTroubles(key partitionKey, blamed uint64, unfit []uint64) 
 // noteAvoided finds the nodes that should get no new replicas.
 func (pl *Planner) noteAvoided() {
 	evidence := maps.Clone(pl.repairs.evidence)
-	maps.DeleteFunc(pl.repairs.shunned, func(node uint64, s shun) bool { return pl.State.Node(node).GetGeneration() != s.generation })
-	for node, s := range pl.repairs.shunned {
-		if _, fails := evidence[node]; !fails && s.ends > pl.waits.now {
+	for _, node := range slices.Sorted(maps.Keys(pl.repairs.shunned)) {
+		s := pl.repairs.shunned[node]
+		if pl.State.Node(node).GetGeneration() != s.generation {
+			delete(pl.repairs.shunned, node)
+		} else if _, fails := evidence[node]; !fails && s.ends > pl.waits.now {
 			evidence[node] = 0 // it comes after the nodes that fail right now
 		}
 	}
