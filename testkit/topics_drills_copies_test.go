@@ -204,3 +204,52 @@ func (d drill) lateNodes(events int) {
 	d.w.Count("held copy chosen")
 	d.mend()
 }
+
+// lateReport delays the report that a follower has caught up, until that follower has restarted with a shorter log.
+func (d drill) lateReport() {
+	controller, _ := d.w.Leader()
+	others := nodesWhere(d.roles(), func(id uint64) bool { return controller != nil && id != controller.NodeID() })
+	if len(others) < 2 {
+		return
+	}
+	leader, victim := others[0], others[1]
+	d.operate("a leader can be chosen", func(c *topic.Client) error {
+		return c.Elect(d.ctx, d.key.Topic, d.key.Partition, topic.Election{Node: leader})
+	})
+	if d.within(10*time.Second, func() bool { return d.p().Leader == leader }) && d.leaveBehind(victim) {
+		var release func()
+		d.now(func() { release = d.w.Net().Hold(int(leader), controller.ID()) })
+		d.disk(victim).SetModel(testkit.AppDiskModel{})
+		d.within(5*time.Second, func() bool { return d.holdsLast(victim, d.key) })
+		d.sleep(300 * time.Millisecond)
+		d.crash(victim)
+		d.disk(victim).shorten(d.key, 2)
+		d.disk(victim).mute = true
+		d.restart(0, victim)
+		d.within(5*time.Second, func() bool { return !d.isLost(d.p().CopyOn(victim)) })
+		d.now(release)
+		d.sleep(time.Second)
+		d.disk(victim).mute = false
+	}
+	d.mend()
+}
+
+// deleteWhileAway deletes a topic while one of its nodes is down. That node may return before its disk does.
+func (d drill) deleteWhileAway() {
+	const name = "brief"
+	d.create(name, 1)
+	brief := d
+	d.within(time.Minute, func() bool { return d.w.View().Table().Partition(name, 0) != nil })
+	brief.key = keyIn(d.w.View().Table(), d.w.View().Table().Partition(name, 0))
+	brief.mustWrite(1)
+	victim := d.shuffled(brief.p().Isr)[0]
+	d.crash(victim)
+	if !d.within(20*time.Second, func() bool { return slices.ContainsFunc(d.allNodes(), d.reachesMetadata) }) {
+		d.restart(0, victim)
+	}
+	d.delete(name)
+	d.disk(victim).failedListings = d.rand.IntN(3)
+	d.restart(0, victim)
+	d.expect("topics: dropped data is deleted", d.within(time.Minute, func() bool { return !slices.Contains(d.disk(victim).Names(), logName(brief.key)) }))
+	d.mend()
+}

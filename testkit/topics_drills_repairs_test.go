@@ -140,12 +140,7 @@ func (d drill) fullDisk(victim uint64, newPartitions int) {
 	d.disk(victim).full = func(string) bool { return true }
 	d.keepWriting(10 * time.Second)
 	const name = "fresh"
-	d.operate("a topic can be created", func(c *topic.Client) error {
-		if err := c.Create(d.ctx, name, topic.Config{Partitions: newPartitions, ReplicationFactor: 3}); !errors.Is(err, partition.ErrAlreadyExists) {
-			return err
-		}
-		return nil
-	})
+	d.create(name, newPartitions)
 	for p := range d.w.View().Table().PartitionsOf(name) {
 		d.w.Require("topics: a new topic avoids a failing disk", !slices.Contains(p.Replicas, victim), "%v", p)
 	}
@@ -154,12 +149,24 @@ func (d drill) fullDisk(victim uint64, newPartitions int) {
 		d.w.Require("topics: a broken replica is replaced", len(p.Isr) >= 3 && !slices.Contains(p.Target(), victim), "%v", p)
 	}
 	d.w.Count("broken replica replaced")
-	d.operate("a topic can be deleted", func(c *topic.Client) error {
-		if err := c.Delete(d.ctx, name); !errors.Is(err, partition.ErrNotFound) {
-			return err
+	d.delete(name)
+	d.mend()
+}
+
+// stallUnderLoad stalls the disk of a follower, while producers keep sending without waiting for their answers.
+func (d drill) stallUnderLoad() {
+	d.mustWrite(1)
+	sends, pause := true, time.Duration(200+d.rand.IntN(2000))*time.Millisecond
+	d.w.Go("load", func(ctx context.Context) {
+		for sends && testkit.Sleep(ctx, pause) == nil {
+			if n := d.viaLeader(); n != nil {
+				d.w.Go("write", func(ctx context.Context) { _ = d.produce(ctx, n, d.key) })
+			}
 		}
-		return nil
 	})
+	d.disk(d.roles()[1]).SetModel(testkit.AppDiskModel{Stalled: true})
+	d.expect("topics: a partition that can write does so within 30 s", d.write(1, 30*time.Second))
+	sends = false
 	d.mend()
 }
 

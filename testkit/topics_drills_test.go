@@ -124,6 +124,24 @@ func (d drill) operate(what string, request func(*topic.Client) error) {
 	d.retry(d.ctx, "topics: "+what, func(n *node.Node) error { return request(n.Topics()) })
 }
 
+func (d drill) create(name string, partitions int) {
+	d.operate("a topic can be created", func(c *topic.Client) error {
+		if err := c.Create(d.ctx, name, topic.Config{Partitions: partitions, ReplicationFactor: 3}); !errors.Is(err, partition.ErrAlreadyExists) {
+			return err
+		}
+		return nil
+	})
+}
+
+func (d drill) delete(name string) {
+	d.operate("a topic can be deleted", func(c *topic.Client) error {
+		if err := c.Delete(d.ctx, name); !errors.Is(err, partition.ErrNotFound) {
+			return err
+		}
+		return nil
+	})
+}
+
 // reachesMetadata reports whether a node can read the metadata.
 func (d drill) reachesMetadata(id uint64) bool {
 	if !d.node(id).HasJoined() {

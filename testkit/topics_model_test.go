@@ -176,6 +176,11 @@ func (m *brokerModel) checkChange(table metadata.State, p *metadata.Partition) {
 	if reason := p.Move.GetReason(); old.Pinned && p.Pinned && old.Move == nil {
 		m.w.Require("topics: a pinned partition doesn't move for balance", !strings.Contains(reason, "balance") && !strings.Contains(reason, "spread") && reason != "node joined", "%v", p)
 	}
+	if old.Move != nil && p.Move == nil && slices.Equal(slices.Sorted(slices.Values(old.Move.Target)), slices.Sorted(slices.Values(p.Replicas))) {
+		for _, id := range old.Incoming() {
+			m.w.Require("topics: an old copy stays until its successor is in sync", slices.Contains(p.Isr, id) || p.CopyOn(id).GetLeftAt() > old.PartitionEpoch, "%v after %v", p, old)
+		}
+	}
 	if dropped := nodesWhere(old.Isr, func(id uint64) bool { return !slices.Contains(p.Replicas, id) }); len(dropped) > 0 {
 		isWanted := func(id uint64) bool { return slices.Contains(old.Target(), id) }
 		m.w.Require("topics: a move never reduces redundancy", !slices.ContainsFunc(dropped, isWanted), "%v after %v", p, old)

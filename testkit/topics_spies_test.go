@@ -42,6 +42,8 @@ type spiedDisk struct {
 	keepsFiles bool
 	// mute makes the writes of records wait, while a file can still be opened or created.
 	mute bool
+	// failedListings is how many of the next listings fail, as if the disk weren't mounted yet.
+	failedListings int
 }
 
 func (m *brokerModel) disk(id uint64) *spiedDisk {
@@ -114,6 +116,10 @@ func (d *spiedDisk) Remove(ctx context.Context, name string) error {
 
 // List is the first call of each process, so it brings the replaced files up to date.
 func (d *spiedDisk) List(ctx context.Context) ([]string, error) {
+	if d.failedListings > 0 {
+		d.failedListings--
+		return nil, syscall.EIO
+	}
 	for _, name := range slices.Sorted(maps.Keys(d.replaced)) {
 		err := d.AppDisk.Remove(ctx, name)
 		if content := d.synced[name]; len(content) > 0 {

@@ -154,16 +154,19 @@ func (tw *topicWorld) setupLateNodes(w *testkit.World) {
 	w.Eventually("topics: the drill ends", 20*time.Minute, func(testkit.View) error { return unfinished })
 }
 
-// drills runs four of the drills that the cluster is fit for.
+// drills runs five of the drills that the cluster is fit for.
 func (tw *topicWorld) drills(ctx context.Context) {
 	tw.cannotLead = 0
 	tw.retry(ctx, "topics: a topic can be changed", func(n *node.Node) error {
 		return n.Topics().Update(ctx, "orders", topic.Update{ReplicationFactor: 3, MinInSync: 2})
 	})
 	_ = testkit.Sleep(ctx, 2*time.Second)
-	for range 4 {
+	for range 5 {
 		d := tw.startDrill(ctx)
-		choices := []func(){d.randomBlackout, d.reopen, d.loseInSyncCopies, d.belowMinimum, d.randomTrouble, d.randomTrouble, d.handOver, d.isolation, d.death, d.drain}
+		choices := []func(){
+			d.randomBlackout, d.reopen, d.loseInSyncCopies, d.belowMinimum, d.lateReport, d.deleteWhileAway,
+			d.randomTrouble, d.randomTrouble, d.stallUnderLoad, d.handOver, d.isolation, d.death, d.drain,
+		}
 		spares := len(d.spares())
 		if spares > 1 {
 			choices = append(choices, d.cancelMove, d.cancelMove)
