@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
@@ -29,6 +30,8 @@ import (
 // For each event it reports the virtual time until all partitions are well (-s), the controller's processor time including
 // its work in the background (-ms), and what the controller has allocated for each partition that changed (-B).
 func BenchmarkManyPartitions(b *testing.B) {
+	// With 100,000 partitions, ten nodes and their earlier lives keep up to 10 GB, and the heap would grow to three times that.
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(16 << 30))
 	for _, total := range []int{1_000, 10_000, 100_000} {
 		for _, shape := range []struct {
 			name     string

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -63,5 +64,51 @@ func TestClientsOfTopics(t *testing.T) {
 	w.dropAnswers = true
 	if err := elect(3); !errors.Is(err, partition.ErrUnknownOutcome) {
 		t.Errorf("with a lost answer: %v", err)
+	}
+}
+
+func TestLossIsNotAcceptedByGuessing(t *testing.T) {
+	var state metadata.State
+	index := uint64(0)
+	apply := func(command proto.Message) {
+		t.Helper()
+		var err error
+		index++
+		if state, _, err = state.Apply(index, command); err != nil {
+			t.Fatal(err)
+		}
+	}
+	open := func(node, id uint64) {
+		report := &metadata.ReplicaReport{Type: metadata.ReplicaReport_OPENED, Topic: "t", Id: id, Sequence: index}
+		apply(&metadata.ReportReplicas{NodeId: node, Generation: 1, Reports: []*metadata.ReplicaReport{report}})
+	}
+	nodes := []uint64{1, 2, 3}
+	for _, id := range nodes {
+		apply(&metadata.RegisterNode{Node: &metadata.Node{
+			NodeId: id, Replica: id, Address: "n:1", Weight: 1, Generation: 1, FeatureLevel: metadata.FeatureLevel, TopicPatterns: []string{"*"},
+		}})
+	}
+	apply(&metadata.CreateTopic{
+		Name: "t", Id: make([]byte, metadata.TopicIDSize), Cluster: "c", ReplicationFactor: 3, MinIsr: 2,
+		Assignments: []*metadata.Assignment{{Replicas: nodes, Leader: 1}},
+	})
+	for _, id := range nodes {
+		open(id, id)
+	}
+	apply(&metadata.SteerPartitions{Steps: []*metadata.PartitionStep{
+		{Type: metadata.PartitionStep_ELECT, Topic: "t", NodeId: 1, PartitionEpoch: state.Partition("t", 0).PartitionEpoch},
+	}})
+	election := &metadata.ElectLeader{Topic: "t", AcceptLoss: true}
+	for _, id := range nodes {
+		if mustGuess(state, election) {
+			t.Errorf("it would guess, although a copy is in sync: %v", state.Partition("t", 0))
+		}
+		open(id, 10*id)
+	}
+	if !mustGuess(state, election) {
+		t.Errorf("it would choose among copies whose ends are unknown: %v", state.Partition("t", 0))
+	}
+	if apply(&metadata.RankCopies{Topics: []string{"t"}}); mustGuess(state, election) {
+		t.Error("it would guess, although the copies can be compared")
 	}
 }
