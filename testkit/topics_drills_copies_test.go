@@ -34,6 +34,13 @@ func (d drill) randomBlackout() {
 	d.blackout(d.shuffled(d.p().Isr)[0], 1+d.rand.IntN(4), d.replacementDelay > time.Minute && d.coin())
 }
 
+// shortLogReturnsFirst brings back the replica that has lost records long before the others. If that replica votes in
+// the metadata, the cluster is more likely to work meanwhile.
+func (d drill) shortLogReturnsFirst() {
+	d.mustWrite(2)
+	d.blackout(slices.Min(d.p().Isr), 1, true)
+}
+
 // reopen restarts a follower with a shorter log that it can't complete, and then kills the leader.
 func (d drill) reopen() {
 	d.mustWrite(4)
@@ -51,6 +58,20 @@ func (d drill) reopen() {
 	d.crash(leader)
 	d.sleep(time.Duration(1+d.rand.IntN(7)) * time.Second)
 	d.disk(victim).mute = false
+	d.mend()
+}
+
+// reopenUnconfirmed restarts both followers, and kills the leader for good before it can confirm them.
+func (d drill) reopenUnconfirmed() {
+	d.mustWrite(1)
+	roles := d.roles()
+	d.crash(roles[1:]...)
+	d.now(func() { d.w.Net().Isolate(int(roles[0])) })
+	d.restart(0, roles[1:]...)
+	d.within(20*time.Second, func() bool { return len(d.p().Unconfirmed) == 2 })
+	d.crash(roles[0])
+	d.now(d.w.Net().ClearFaults)
+	d.expect("topics: a partition that can write does so within 30 s", d.write(1, 30*time.Second) || !d.reachesMetadata(roles[1]))
 	d.mend()
 }
 

@@ -120,7 +120,6 @@ func (m *brokerModel) noteChange(table metadata.State, p *metadata.Partition) {
 	isOpen := func(id uint64) bool { return table.IsOpen(p.CopyOn(id)) }
 	if wasOffline && m.w.Now()-since > 9*time.Second && !isIntact(p.Leader) && slices.ContainsFunc(old.GetIsr(), func(id uint64) bool { return m.disk(id).shortened }) &&
 		(len(nodesWhere(p.Replicas, isOpen)) >= int(t.MinIsr) || m.w.Now()-since > m.replacementDelay) {
-		m.w.Count("a loss beyond the protection")
 		m.goOnWith(p.Leader, key)
 	}
 }

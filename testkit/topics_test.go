@@ -164,7 +164,7 @@ func (tw *topicWorld) drills(ctx context.Context) {
 	for range 5 {
 		d := tw.startDrill(ctx)
 		choices := []func(){
-			d.randomBlackout, d.reopen, d.loseInSyncCopies, d.belowMinimum, d.lateReport, d.deleteWhileAway,
+			d.randomBlackout, d.reopen, d.reopenUnconfirmed, d.loseInSyncCopies, d.belowMinimum, d.lateReport, d.deleteWhileAway,
 			d.randomTrouble, d.randomTrouble, d.stallUnderLoad, d.handOver, d.isolation, d.death, d.drain,
 		}
 		spares := len(d.spares())
@@ -174,7 +174,7 @@ func (tw *topicWorld) drills(ctx context.Context) {
 		switch {
 		case spares == 0:
 		case tw.replacementDelay > time.Minute:
-			choices = append(choices, func() { d.absence(35 * time.Second) }, func() { d.absence(35 * time.Second) })
+			choices = append(choices, func() { d.absence(35 * time.Second) }, func() { d.absence(35 * time.Second) }, d.shortLogReturnsFirst, d.shortLogReturnsFirst)
 		case spares > 1 && tw.replacementDelay < 20*time.Second && d.coin():
 			choices = append(choices, d.poison, d.poison)
 		default:
