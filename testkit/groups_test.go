@@ -1,7 +1,6 @@
 package testkit_test
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -16,23 +15,23 @@ func TestGroupIsRemovedWhileTheStoreIsBusy(t *testing.T) {
 		Workload: testkit.Workload{Groups: 6, Clients: 10, Rate: 100},
 	}
 	s.Limits.Store.MaxQueueBytes = 1
-	removals := map[string]int{}
+	repeated := 0
 	s.Setup = func(w *testkit.World) {
+		removed := map[string]bool{}
 		w.On(testkit.Match{Message: (*logstore.Write)(nil)}, func(e testkit.Event) {
 			if write := e.Message.(*logstore.Write); write.Remove {
-				removals[write.Group]++
-			}
-		})
-		w.Eventually("the store was busy", time.Second, func(testkit.View) error {
-			for _, attempts := range removals {
-				if attempts > 1 {
-					return nil
+				if removed[write.Group] {
+					repeated++
 				}
+				removed[write.Group] = true
 			}
-			return errors.New("no removal was repeated")
 		})
 	}
-	if err := testkit.Find(s, 1); err != nil {
+	// Whether a removal meets a busy store depends on the seed.
+	if err := testkit.Find(s, 5); err != nil {
 		t.Fatal(err)
+	}
+	if repeated == 0 {
+		t.Error("no removal was repeated")
 	}
 }
