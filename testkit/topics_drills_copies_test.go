@@ -112,11 +112,17 @@ func (d drill) acceptLoss(unclean bool) {
 		}
 		d.disk(id).SetModel(testkit.AppDiskModel{Latency: testkit.Dist{Min: latency}})
 	}
+	before := d.w.View().Table()
+	isUnregistered := func(id uint64) bool {
+		return d.w.View().Table().Node(id).GetGeneration() == before.Node(id).GetGeneration()
+	}
 	d.restart(0, d.allNodes()...)
 	d.within(time.Minute, func() bool {
 		return !slices.ContainsFunc(d.p().Copies, d.isLost) || !unclean && d.coin() && len(d.p().Isr) == 0
 	})
 	if !unclean {
+		// The operator may be quicker than the replicas, but the cluster can't wait for a node whose return it doesn't know of.
+		d.within(time.Minute, func() bool { return !slices.ContainsFunc(replicas, isUnregistered) })
 		if d.coin() {
 			d.sleep(20 * time.Second)
 			choice := d.describe().BestCopy
