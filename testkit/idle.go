@@ -173,7 +173,8 @@ func checkLog(n *Node) error {
 	if s.Snapshot != nil {
 		since -= s.Snapshot.Index
 	}
-	if since > 3*n.threshold {
+	// The disk may fail any number of times in a row.
+	if since > 3*n.threshold && s.LastIndex > n.snapshotFailed+3*n.threshold {
 		return fmt.Errorf("node %d has %d entries since its last snapshot, and should take one every %d", n.ID(), since, n.threshold)
 	}
 	return nil

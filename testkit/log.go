@@ -5,9 +5,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"syscall"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/hupe1980/rivven-cluster/actors"
 )
 
 // logLines is how many warnings and errors of the product a failure shows at most.
@@ -49,6 +52,9 @@ func (l *productLog) add(n *Node, e zapcore.Entry, fields []zapcore.Field) {
 	case replicaHalted:
 		n.halted(fmt.Sprint(encoder.Fields["reason"]))
 	case notSent, notTaken:
+		if encoder.Fields["group"] == actors.GroupMeta && strings.Contains(text.String(), syscall.EIO.Error()) {
+			n.snapshotFailed = l.world.observed.group(actors.GroupMeta).Last()
+		}
 		unencodable := e.Message == notSent || strings.Contains(text.String(), "invalid UTF-8")
 		if load := l.world.scenario.Workload; unencodable && load.Callers+load.Accounts+load.Groups > 0 {
 			l.world.Fail("everything can be encoded", "%s", text.String())

@@ -36,10 +36,14 @@ type Node struct {
 	stalledTo   time.Duration
 	budgeted    bool   // it may compact as on a full disk
 	threshold   uint64 // of snapshots
-	drains      bool   // the cluster should drain it
-	drained     bool   // a fault has drained it at some time
-	drainAsked  bool   // until the metadata says so
-	planned     bool   // it joined as a plan's fault, and is started again like the scenario's own
+
+	// snapshotFailed is the metadata's index when a fault of the disk last prevented a snapshot.
+	snapshotFailed uint64
+
+	drains     bool // the cluster should drain it
+	drained    bool // a fault has drained it at some time
+	drainAsked bool // until the metadata says so
+	planned    bool // it joined as a plan's fault, and is started again like the scenario's own
 }
 
 func (w *World) add(nodeID int) *Node {
