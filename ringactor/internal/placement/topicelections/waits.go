@@ -74,8 +74,8 @@ func (w *Waits) forget(key partitionKey) { delete(w.since, key) }
 func (w *Waits) Next() time.Duration { return w.next }
 
 func (w *Waits) reached(at time.Duration) bool {
-	if at > w.now && (w.next == 0 || at < w.next) {
-		w.next = at
+	if at > w.now {
+		w.next = earliest(w.next, at)
 	}
 	return at <= w.now
 }
