@@ -112,8 +112,8 @@ func (r release) buildIn(t *testing.T, bin string, kills ...killPoint) programs 
 	return built
 }
 
-// goIn runs "go build" or "go run" in the tree of a release, and returns its output. The flags are those of CI, which so
-// compiles the dependencies once. With -trimpath the cache also works for another directory.
+// goIn runs "go build" or "go run" in the tree of a release, and returns its output. It uses the same flags as CI, so
+// the dependencies are compiled only once. With -trimpath the cache also works for another directory.
 func goIn(t *testing.T, dir, command string, args ...string) []byte {
 	t.Helper()
 	var stderr bytes.Buffer

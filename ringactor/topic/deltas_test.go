@@ -151,7 +151,7 @@ func (h *history) changePartition(t *metadata.Topic, p *metadata.Partition, id u
 	return &metadata.ReportReplicas{NodeId: id, Generation: h.state.Node(id).GetGeneration(), Reports: []*metadata.ReplicaReport{r}}
 }
 
-// answers returns what a watcher gets who skips some states. Now and then the state is loaded anew.
+// answers returns what a watcher gets if it skips some states. Now and then the state is loaded again.
 func (h *history) answers(t *testing.T, count int) (out []*answer) {
 	for range count {
 		for range []int{1, 1, 1, 3, 30}[h.IntN(5)] {

@@ -25,7 +25,7 @@ func inBothFormats(t *testing.T, test func(t *testing.T, dir string, format chec
 	}
 }
 
-// writeGroups starts anew, and adds a checkpoint to each group. Those that exist must have their last one.
+// writeGroups opens the directory again, and adds a checkpoint to each group. Groups that exist must still have their last checkpoint.
 func writeGroups(t *testing.T, dir string, format checkpoint.Format, groups []string, exist bool) *Disk {
 	t.Helper()
 	d, err := OpenDisk(dir, groups, 64<<10, actors.NoMetrics)
