@@ -143,9 +143,7 @@ func (j *Job) Run() {
 	if j.replicas {
 		sets := j.cluster.replicaSets(func(t *metadata.Topic) bool { return t.Cluster == j.clusterID })
 		moves, err := j.cluster.planReplicas(sets, len(sets))
-		if j.moves, j.err = moves, cmp.Or(j.err, err); BalancePaused(j.cluster.State) {
-			j.moves = slices.DeleteFunc(moves, isOptional)
-		}
+		j.moves, j.err = Unpaused(j.cluster.State, moves), cmp.Or(j.err, err)
 	}
 }
 
