@@ -288,7 +288,9 @@ type CreateTopic struct {
 	// An offline partition may lose acknowledged writes in order to get a leader.
 	UncleanElection bool `protobuf:"varint,8,opt,name=unclean_election,json=uncleanElection,proto3" json:"unclean_election,omitempty"`
 	// Nodes already store data for a tracked topic with this name and id, which a restore has forgotten.
-	Adopt         bool `protobuf:"varint,9,opt,name=adopt,proto3" json:"adopt,omitempty"`
+	Adopt bool `protobuf:"varint,9,opt,name=adopt,proto3" json:"adopt,omitempty"`
+	// Feature level 7.
+	Settings      []*Setting `protobuf:"bytes,10,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -386,6 +388,66 @@ func (x *CreateTopic) GetAdopt() bool {
 	return false
 }
 
+func (x *CreateTopic) GetSettings() []*Setting {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+// Setting is one entry of a topic's settings.
+type Setting struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value         string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Setting) Reset() {
+	*x = Setting{}
+	mi := &file_actors_partition_partition_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Setting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Setting) ProtoMessage() {}
+
+func (x *Setting) ProtoReflect() protoreflect.Message {
+	mi := &file_actors_partition_partition_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Setting.ProtoReflect.Descriptor instead.
+func (*Setting) Descriptor() ([]byte, []int) {
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Setting) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Setting) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
 // GrowTopic adds partitions to a topic until it has the given number, so it is safe to repeat. The answer is
 // a Topic without its partitions. It needs feature level 6.
 type GrowTopic struct {
@@ -399,7 +461,7 @@ type GrowTopic struct {
 
 func (x *GrowTopic) Reset() {
 	*x = GrowTopic{}
-	mi := &file_actors_partition_partition_proto_msgTypes[3]
+	mi := &file_actors_partition_partition_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -411,7 +473,7 @@ func (x *GrowTopic) String() string {
 func (*GrowTopic) ProtoMessage() {}
 
 func (x *GrowTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[3]
+	mi := &file_actors_partition_partition_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -424,7 +486,7 @@ func (x *GrowTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowTopic.ProtoReflect.Descriptor instead.
 func (*GrowTopic) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{3}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GrowTopic) GetName() string {
@@ -458,7 +520,7 @@ type TopicCreated struct {
 
 func (x *TopicCreated) Reset() {
 	*x = TopicCreated{}
-	mi := &file_actors_partition_partition_proto_msgTypes[4]
+	mi := &file_actors_partition_partition_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -470,7 +532,7 @@ func (x *TopicCreated) String() string {
 func (*TopicCreated) ProtoMessage() {}
 
 func (x *TopicCreated) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[4]
+	mi := &file_actors_partition_partition_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -483,7 +545,7 @@ func (x *TopicCreated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicCreated.ProtoReflect.Descriptor instead.
 func (*TopicCreated) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{4}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TopicCreated) GetTopic() *Topic {
@@ -505,7 +567,7 @@ type DeleteTopic struct {
 
 func (x *DeleteTopic) Reset() {
 	*x = DeleteTopic{}
-	mi := &file_actors_partition_partition_proto_msgTypes[5]
+	mi := &file_actors_partition_partition_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -517,7 +579,7 @@ func (x *DeleteTopic) String() string {
 func (*DeleteTopic) ProtoMessage() {}
 
 func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[5]
+	mi := &file_actors_partition_partition_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -530,7 +592,7 @@ func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopic.ProtoReflect.Descriptor instead.
 func (*DeleteTopic) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{5}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DeleteTopic) GetName() string {
@@ -563,7 +625,7 @@ type TopicDeleted struct {
 
 func (x *TopicDeleted) Reset() {
 	*x = TopicDeleted{}
-	mi := &file_actors_partition_partition_proto_msgTypes[6]
+	mi := &file_actors_partition_partition_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +637,7 @@ func (x *TopicDeleted) String() string {
 func (*TopicDeleted) ProtoMessage() {}
 
 func (x *TopicDeleted) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[6]
+	mi := &file_actors_partition_partition_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +650,7 @@ func (x *TopicDeleted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicDeleted.ProtoReflect.Descriptor instead.
 func (*TopicDeleted) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{6}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TopicDeleted) GetName() string {
@@ -607,7 +669,7 @@ type ListTopics struct {
 
 func (x *ListTopics) Reset() {
 	*x = ListTopics{}
-	mi := &file_actors_partition_partition_proto_msgTypes[7]
+	mi := &file_actors_partition_partition_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +681,7 @@ func (x *ListTopics) String() string {
 func (*ListTopics) ProtoMessage() {}
 
 func (x *ListTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[7]
+	mi := &file_actors_partition_partition_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +694,7 @@ func (x *ListTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopics.ProtoReflect.Descriptor instead.
 func (*ListTopics) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{7}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{8}
 }
 
 type Topics struct {
@@ -645,7 +707,7 @@ type Topics struct {
 
 func (x *Topics) Reset() {
 	*x = Topics{}
-	mi := &file_actors_partition_partition_proto_msgTypes[8]
+	mi := &file_actors_partition_partition_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +719,7 @@ func (x *Topics) String() string {
 func (*Topics) ProtoMessage() {}
 
 func (x *Topics) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[8]
+	mi := &file_actors_partition_partition_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +732,7 @@ func (x *Topics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Topics.ProtoReflect.Descriptor instead.
 func (*Topics) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{8}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Topics) GetIndex() uint64 {
@@ -696,7 +758,7 @@ type DescribeTopic struct {
 
 func (x *DescribeTopic) Reset() {
 	*x = DescribeTopic{}
-	mi := &file_actors_partition_partition_proto_msgTypes[9]
+	mi := &file_actors_partition_partition_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -708,7 +770,7 @@ func (x *DescribeTopic) String() string {
 func (*DescribeTopic) ProtoMessage() {}
 
 func (x *DescribeTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[9]
+	mi := &file_actors_partition_partition_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -721,7 +783,7 @@ func (x *DescribeTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTopic.ProtoReflect.Descriptor instead.
 func (*DescribeTopic) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{9}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DescribeTopic) GetName() string {
@@ -745,7 +807,7 @@ type ReportSettled struct {
 
 func (x *ReportSettled) Reset() {
 	*x = ReportSettled{}
-	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	mi := &file_actors_partition_partition_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +819,7 @@ func (x *ReportSettled) String() string {
 func (*ReportSettled) ProtoMessage() {}
 
 func (x *ReportSettled) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	mi := &file_actors_partition_partition_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +832,7 @@ func (x *ReportSettled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSettled.ProtoReflect.Descriptor instead.
 func (*ReportSettled) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{10}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReportSettled) GetGroups() []*SettledGroup {
@@ -806,7 +868,7 @@ type ReportLoad struct {
 
 func (x *ReportLoad) Reset() {
 	*x = ReportLoad{}
-	mi := &file_actors_partition_partition_proto_msgTypes[11]
+	mi := &file_actors_partition_partition_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -818,7 +880,7 @@ func (x *ReportLoad) String() string {
 func (*ReportLoad) ProtoMessage() {}
 
 func (x *ReportLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[11]
+	mi := &file_actors_partition_partition_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -831,7 +893,7 @@ func (x *ReportLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportLoad.ProtoReflect.Descriptor instead.
 func (*ReportLoad) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{11}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReportLoad) GetProcessors() uint32 {
@@ -888,7 +950,7 @@ type GroupLoad struct {
 
 func (x *GroupLoad) Reset() {
 	*x = GroupLoad{}
-	mi := &file_actors_partition_partition_proto_msgTypes[12]
+	mi := &file_actors_partition_partition_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +962,7 @@ func (x *GroupLoad) String() string {
 func (*GroupLoad) ProtoMessage() {}
 
 func (x *GroupLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[12]
+	mi := &file_actors_partition_partition_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +975,7 @@ func (x *GroupLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupLoad.ProtoReflect.Descriptor instead.
 func (*GroupLoad) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{12}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GroupLoad) GetGroup() string {
@@ -993,7 +1055,7 @@ type UnsettledGroup struct {
 
 func (x *UnsettledGroup) Reset() {
 	*x = UnsettledGroup{}
-	mi := &file_actors_partition_partition_proto_msgTypes[13]
+	mi := &file_actors_partition_partition_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1005,7 +1067,7 @@ func (x *UnsettledGroup) String() string {
 func (*UnsettledGroup) ProtoMessage() {}
 
 func (x *UnsettledGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[13]
+	mi := &file_actors_partition_partition_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1018,7 +1080,7 @@ func (x *UnsettledGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsettledGroup.ProtoReflect.Descriptor instead.
 func (*UnsettledGroup) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{13}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UnsettledGroup) GetGroup() string {
@@ -1054,7 +1116,7 @@ type SettledGroup struct {
 
 func (x *SettledGroup) Reset() {
 	*x = SettledGroup{}
-	mi := &file_actors_partition_partition_proto_msgTypes[14]
+	mi := &file_actors_partition_partition_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1128,7 @@ func (x *SettledGroup) String() string {
 func (*SettledGroup) ProtoMessage() {}
 
 func (x *SettledGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[14]
+	mi := &file_actors_partition_partition_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1141,7 @@ func (x *SettledGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettledGroup.ProtoReflect.Descriptor instead.
 func (*SettledGroup) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{14}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SettledGroup) GetGroup() string {
@@ -1108,7 +1170,7 @@ type GetPlan struct {
 
 func (x *GetPlan) Reset() {
 	*x = GetPlan{}
-	mi := &file_actors_partition_partition_proto_msgTypes[15]
+	mi := &file_actors_partition_partition_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1182,7 @@ func (x *GetPlan) String() string {
 func (*GetPlan) ProtoMessage() {}
 
 func (x *GetPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[15]
+	mi := &file_actors_partition_partition_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1195,7 @@ func (x *GetPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlan.ProtoReflect.Descriptor instead.
 func (*GetPlan) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{15}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetPlan) GetDrain() []uint64 {
@@ -1164,7 +1226,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_actors_partition_partition_proto_msgTypes[16]
+	mi := &file_actors_partition_partition_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1176,7 +1238,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[16]
+	mi := &file_actors_partition_partition_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1189,7 +1251,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{16}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Plan) GetMoves() []*ReplicaMove {
@@ -1227,7 +1289,7 @@ type Split struct {
 
 func (x *Split) Reset() {
 	*x = Split{}
-	mi := &file_actors_partition_partition_proto_msgTypes[17]
+	mi := &file_actors_partition_partition_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1239,7 +1301,7 @@ func (x *Split) String() string {
 func (*Split) ProtoMessage() {}
 
 func (x *Split) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[17]
+	mi := &file_actors_partition_partition_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1252,7 +1314,7 @@ func (x *Split) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Split.ProtoReflect.Descriptor instead.
 func (*Split) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{17}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Split) GetKind() string {
@@ -1306,7 +1368,7 @@ type ReplicaMove struct {
 
 func (x *ReplicaMove) Reset() {
 	*x = ReplicaMove{}
-	mi := &file_actors_partition_partition_proto_msgTypes[18]
+	mi := &file_actors_partition_partition_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1318,7 +1380,7 @@ func (x *ReplicaMove) String() string {
 func (*ReplicaMove) ProtoMessage() {}
 
 func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[18]
+	mi := &file_actors_partition_partition_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1331,7 +1393,7 @@ func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaMove.ProtoReflect.Descriptor instead.
 func (*ReplicaMove) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{18}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReplicaMove) GetName() string {
@@ -1390,7 +1452,7 @@ type Failed struct {
 
 func (x *Failed) Reset() {
 	*x = Failed{}
-	mi := &file_actors_partition_partition_proto_msgTypes[19]
+	mi := &file_actors_partition_partition_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1464,7 @@ func (x *Failed) String() string {
 func (*Failed) ProtoMessage() {}
 
 func (x *Failed) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[19]
+	mi := &file_actors_partition_partition_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1477,7 @@ func (x *Failed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failed.ProtoReflect.Descriptor instead.
 func (*Failed) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{19}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Failed) GetCode() Code {
@@ -1465,7 +1527,7 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2\x1e.rivven.partition.v1.PartitionR\n" +
 	"partitions\x12\x18\n" +
-	"\atracked\x18\x05 \x01(\bR\atracked\"\xae\x02\n" +
+	"\atracked\x18\x05 \x01(\bR\atracked\"\xe8\x02\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -1478,8 +1540,13 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"epochFloor\x88\x01\x01\x12\x17\n" +
 	"\amin_isr\x18\a \x01(\rR\x06minIsr\x12)\n" +
 	"\x10unclean_election\x18\b \x01(\bR\x0funcleanElection\x12\x14\n" +
-	"\x05adopt\x18\t \x01(\bR\x05adoptB\x0e\n" +
-	"\f_epoch_floor\"]\n" +
+	"\x05adopt\x18\t \x01(\bR\x05adopt\x128\n" +
+	"\bsettings\x18\n" +
+	" \x03(\v2\x1c.rivven.partition.v1.SettingR\bsettingsB\x0e\n" +
+	"\f_epoch_floor\"1\n" +
+	"\aSetting\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"]\n" +
 	"\tGrowTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -1584,45 +1651,47 @@ func file_actors_partition_partition_proto_rawDescGZIP() []byte {
 }
 
 var file_actors_partition_partition_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_actors_partition_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_actors_partition_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_actors_partition_partition_proto_goTypes = []any{
 	(Code)(0),              // 0: rivven.partition.v1.Code
 	(*Partition)(nil),      // 1: rivven.partition.v1.Partition
 	(*Topic)(nil),          // 2: rivven.partition.v1.Topic
 	(*CreateTopic)(nil),    // 3: rivven.partition.v1.CreateTopic
-	(*GrowTopic)(nil),      // 4: rivven.partition.v1.GrowTopic
-	(*TopicCreated)(nil),   // 5: rivven.partition.v1.TopicCreated
-	(*DeleteTopic)(nil),    // 6: rivven.partition.v1.DeleteTopic
-	(*TopicDeleted)(nil),   // 7: rivven.partition.v1.TopicDeleted
-	(*ListTopics)(nil),     // 8: rivven.partition.v1.ListTopics
-	(*Topics)(nil),         // 9: rivven.partition.v1.Topics
-	(*DescribeTopic)(nil),  // 10: rivven.partition.v1.DescribeTopic
-	(*ReportSettled)(nil),  // 11: rivven.partition.v1.ReportSettled
-	(*ReportLoad)(nil),     // 12: rivven.partition.v1.ReportLoad
-	(*GroupLoad)(nil),      // 13: rivven.partition.v1.GroupLoad
-	(*UnsettledGroup)(nil), // 14: rivven.partition.v1.UnsettledGroup
-	(*SettledGroup)(nil),   // 15: rivven.partition.v1.SettledGroup
-	(*GetPlan)(nil),        // 16: rivven.partition.v1.GetPlan
-	(*Plan)(nil),           // 17: rivven.partition.v1.Plan
-	(*Split)(nil),          // 18: rivven.partition.v1.Split
-	(*ReplicaMove)(nil),    // 19: rivven.partition.v1.ReplicaMove
-	(*Failed)(nil),         // 20: rivven.partition.v1.Failed
+	(*Setting)(nil),        // 4: rivven.partition.v1.Setting
+	(*GrowTopic)(nil),      // 5: rivven.partition.v1.GrowTopic
+	(*TopicCreated)(nil),   // 6: rivven.partition.v1.TopicCreated
+	(*DeleteTopic)(nil),    // 7: rivven.partition.v1.DeleteTopic
+	(*TopicDeleted)(nil),   // 8: rivven.partition.v1.TopicDeleted
+	(*ListTopics)(nil),     // 9: rivven.partition.v1.ListTopics
+	(*Topics)(nil),         // 10: rivven.partition.v1.Topics
+	(*DescribeTopic)(nil),  // 11: rivven.partition.v1.DescribeTopic
+	(*ReportSettled)(nil),  // 12: rivven.partition.v1.ReportSettled
+	(*ReportLoad)(nil),     // 13: rivven.partition.v1.ReportLoad
+	(*GroupLoad)(nil),      // 14: rivven.partition.v1.GroupLoad
+	(*UnsettledGroup)(nil), // 15: rivven.partition.v1.UnsettledGroup
+	(*SettledGroup)(nil),   // 16: rivven.partition.v1.SettledGroup
+	(*GetPlan)(nil),        // 17: rivven.partition.v1.GetPlan
+	(*Plan)(nil),           // 18: rivven.partition.v1.Plan
+	(*Split)(nil),          // 19: rivven.partition.v1.Split
+	(*ReplicaMove)(nil),    // 20: rivven.partition.v1.ReplicaMove
+	(*Failed)(nil),         // 21: rivven.partition.v1.Failed
 }
 var file_actors_partition_partition_proto_depIdxs = []int32{
 	1,  // 0: rivven.partition.v1.Topic.partitions:type_name -> rivven.partition.v1.Partition
-	2,  // 1: rivven.partition.v1.TopicCreated.topic:type_name -> rivven.partition.v1.Topic
-	2,  // 2: rivven.partition.v1.Topics.topics:type_name -> rivven.partition.v1.Topic
-	15, // 3: rivven.partition.v1.ReportSettled.groups:type_name -> rivven.partition.v1.SettledGroup
-	14, // 4: rivven.partition.v1.ReportSettled.unsettled:type_name -> rivven.partition.v1.UnsettledGroup
-	13, // 5: rivven.partition.v1.ReportLoad.groups:type_name -> rivven.partition.v1.GroupLoad
-	19, // 6: rivven.partition.v1.Plan.moves:type_name -> rivven.partition.v1.ReplicaMove
-	18, // 7: rivven.partition.v1.Plan.splits:type_name -> rivven.partition.v1.Split
-	0,  // 8: rivven.partition.v1.Failed.code:type_name -> rivven.partition.v1.Code
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	4,  // 1: rivven.partition.v1.CreateTopic.settings:type_name -> rivven.partition.v1.Setting
+	2,  // 2: rivven.partition.v1.TopicCreated.topic:type_name -> rivven.partition.v1.Topic
+	2,  // 3: rivven.partition.v1.Topics.topics:type_name -> rivven.partition.v1.Topic
+	16, // 4: rivven.partition.v1.ReportSettled.groups:type_name -> rivven.partition.v1.SettledGroup
+	15, // 5: rivven.partition.v1.ReportSettled.unsettled:type_name -> rivven.partition.v1.UnsettledGroup
+	14, // 6: rivven.partition.v1.ReportLoad.groups:type_name -> rivven.partition.v1.GroupLoad
+	20, // 7: rivven.partition.v1.Plan.moves:type_name -> rivven.partition.v1.ReplicaMove
+	19, // 8: rivven.partition.v1.Plan.splits:type_name -> rivven.partition.v1.Split
+	0,  // 9: rivven.partition.v1.Failed.code:type_name -> rivven.partition.v1.Code
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_actors_partition_partition_proto_init() }
@@ -1631,14 +1700,14 @@ func file_actors_partition_partition_proto_init() {
 		return
 	}
 	file_actors_partition_partition_proto_msgTypes[2].OneofWrappers = []any{}
-	file_actors_partition_partition_proto_msgTypes[11].OneofWrappers = []any{}
+	file_actors_partition_partition_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_actors_partition_partition_proto_rawDesc), len(file_actors_partition_partition_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -125,4 +125,6 @@ const (
 	Racks = 7
 	// BalancePauses makes the controller obey an operator's pause of the moves for balance.
 	BalancePauses = 7
+	// TopicSettings adds a map of settings to each topic.
+	TopicSettings = 7
 )

@@ -19,7 +19,7 @@ type Read struct {
 	Timeout time.Duration
 }
 
-// Write applies a command to the metadata at most once, provided that all nodes have feature level 6.
+// Write applies a command to the metadata at most once, provided that all nodes have its feature level, and at least level 6.
 type Write struct {
 	Command proto.Message
 	Timeout time.Duration

@@ -54,6 +54,9 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 	if c, ok := command.(*RegisterNode); ok && c.GetNode().GetRack() != "" {
 		return featurelevel.Racks, true
 	}
+	if hasSettings(command) {
+		return featurelevel.TopicSettings, true
+	}
 	if needsTracking(command) {
 		return featurelevel.Tracking, true
 	}

@@ -30,13 +30,15 @@ func memoryOf(r record) int64 { return recordOverhead + records.HeapBytes(r.Size
 // StateBytes estimates the memory of the state.
 func (m *Machine) StateBytes() uint64 { return uint64(m.state.memory) }
 
-// Grows reports whether a command adds data of users: a topic, a key, a longer value, a lease or
+// Grows reports whether a command adds data of users: a topic, a setting, a key, a longer value, a lease or
 // a claim. Commands that operate the cluster, complete a topic or keep and end leases never count,
 // so that they work at a node's budget.
 func (s State) Grows(command proto.Message) bool {
 	switch c := command.(type) {
 	case *CreateTopic:
 		return s.topicRecord(c.GetName()) == nil
+	case *UpdateTopicConfig:
+		return s.settingsGrow(c)
 	case *AddPartitions:
 		return s.Topic(c.GetName()) != nil
 	case *SetConfig:

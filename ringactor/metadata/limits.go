@@ -29,6 +29,11 @@ const (
 	MaxPage              = 1_000  // records in one answer to a list
 	TopicIDSize          = 16     // bytes
 
+	MaxTopicSettings     = 32      // of one topic
+	MaxTopicSettingKey   = 128     // bytes
+	MaxTopicSettingValue = 1 << 10 // bytes
+	MaxTopicSettingBytes = 4 << 10 // of all keys and values of one topic
+
 	MaxKindName            = 64    // bytes; the name of a partition's group is that of the kind and two numbers
 	MaxKinds               = 1_000 // of apps; the runtime may have as many of its own
 	MaxAllKinds            = 2 * MaxKinds

@@ -334,6 +334,8 @@ type Topic struct {
 	RanksCopies bool `protobuf:"varint,15,opt,name=ranks_copies,json=ranksCopies,proto3" json:"ranks_copies,omitempty"`
 	// The epochs up to this one are from before the topic's last restore. 0: it was never restored.
 	RestoredFloor uint64 `protobuf:"varint,16,opt,name=restored_floor,json=restoredFloor,proto3" json:"restored_floor,omitempty"`
+	// Feature level 7. Sorted by key.
+	Settings      []*TopicSetting `protobuf:"bytes,17,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -480,6 +482,66 @@ func (x *Topic) GetRestoredFloor() uint64 {
 	return 0
 }
 
+func (x *Topic) GetSettings() []*TopicSetting {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+// TopicSetting is one entry of a topic's settings. They mean nothing to the metadata, which only bounds them.
+type TopicSetting struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value         string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicSetting) Reset() {
+	*x = TopicSetting{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicSetting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicSetting) ProtoMessage() {}
+
+func (x *TopicSetting) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicSetting.ProtoReflect.Descriptor instead.
+func (*TopicSetting) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *TopicSetting) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *TopicSetting) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
 // Partition describes one partition. The leader is in the isr, and the isr is a subset of the replicas.
 // An offline partition of a tracked topic has the leader 0.
 type Partition struct {
@@ -531,7 +593,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[2]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -543,7 +605,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[2]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -556,7 +618,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{2}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Partition) GetTopic() string {
@@ -744,7 +806,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[3]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +818,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[3]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +831,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Kind) GetName() string {
@@ -871,7 +933,7 @@ type KindPartition struct {
 
 func (x *KindPartition) Reset() {
 	*x = KindPartition{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[4]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -883,7 +945,7 @@ func (x *KindPartition) String() string {
 func (*KindPartition) ProtoMessage() {}
 
 func (x *KindPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[4]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -896,7 +958,7 @@ func (x *KindPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindPartition.ProtoReflect.Descriptor instead.
 func (*KindPartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *KindPartition) GetKind() string {
@@ -1001,7 +1063,7 @@ type KindReplica struct {
 
 func (x *KindReplica) Reset() {
 	*x = KindReplica{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[5]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1013,7 +1075,7 @@ func (x *KindReplica) String() string {
 func (*KindReplica) ProtoMessage() {}
 
 func (x *KindReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[5]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1026,7 +1088,7 @@ func (x *KindReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindReplica.ProtoReflect.Descriptor instead.
 func (*KindReplica) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *KindReplica) GetNodeId() uint64 {
@@ -1057,7 +1119,7 @@ type ConfigEntry struct {
 
 func (x *ConfigEntry) Reset() {
 	*x = ConfigEntry{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[6]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1131,7 @@ func (x *ConfigEntry) String() string {
 func (*ConfigEntry) ProtoMessage() {}
 
 func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[6]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1144,7 @@ func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigEntry.ProtoReflect.Descriptor instead.
 func (*ConfigEntry) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ConfigEntry) GetKey() string {
@@ -1125,7 +1187,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[7]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1199,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[7]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1212,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RegisterNode) GetNode() *Node {
@@ -1187,7 +1249,7 @@ type UpdateNode struct {
 
 func (x *UpdateNode) Reset() {
 	*x = UpdateNode{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[8]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1199,7 +1261,7 @@ func (x *UpdateNode) String() string {
 func (*UpdateNode) ProtoMessage() {}
 
 func (x *UpdateNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[8]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1212,7 +1274,7 @@ func (x *UpdateNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNode.ProtoReflect.Descriptor instead.
 func (*UpdateNode) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UpdateNode) GetNodeId() uint64 {
@@ -1302,7 +1364,7 @@ type KindNames struct {
 
 func (x *KindNames) Reset() {
 	*x = KindNames{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[9]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1314,7 +1376,7 @@ func (x *KindNames) String() string {
 func (*KindNames) ProtoMessage() {}
 
 func (x *KindNames) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[9]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1327,7 +1389,7 @@ func (x *KindNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindNames.ProtoReflect.Descriptor instead.
 func (*KindNames) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KindNames) GetNames() []string {
@@ -1348,7 +1410,7 @@ type DeregisterNode struct {
 
 func (x *DeregisterNode) Reset() {
 	*x = DeregisterNode{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[10]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1422,7 @@ func (x *DeregisterNode) String() string {
 func (*DeregisterNode) ProtoMessage() {}
 
 func (x *DeregisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[10]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1435,7 @@ func (x *DeregisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeregisterNode.ProtoReflect.Descriptor instead.
 func (*DeregisterNode) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeregisterNode) GetNodeId() uint64 {
@@ -1401,7 +1463,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[11]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1475,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[11]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1488,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Assignment) GetPartition() uint32 {
@@ -1466,14 +1528,16 @@ type CreateTopic struct {
 	Partitions uint32 `protobuf:"varint,9,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	// Feature level 6. The topic is tracked if a node has a pattern for its name, and this becomes Topic.cluster.
 	// Without it, such a topic begins with a recovery, which finds any data that nodes store under its id.
-	Cluster       string `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster string `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// Feature level 7. In any order.
+	Settings      []*TopicSetting `protobuf:"bytes,11,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateTopic) Reset() {
 	*x = CreateTopic{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[12]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1485,7 +1549,7 @@ func (x *CreateTopic) String() string {
 func (*CreateTopic) ProtoMessage() {}
 
 func (x *CreateTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[12]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1498,7 +1562,7 @@ func (x *CreateTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopic.ProtoReflect.Descriptor instead.
 func (*CreateTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CreateTopic) GetName() string {
@@ -1571,6 +1635,13 @@ func (x *CreateTopic) GetCluster() string {
 	return ""
 }
 
+func (x *CreateTopic) GetSettings() []*TopicSetting {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
 // DeleteTopic hides a topic from queries and removes up to 2,000 of its partitions. The same command, with the topic's id, removes the rest.
 type DeleteTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1583,7 +1654,7 @@ type DeleteTopic struct {
 
 func (x *DeleteTopic) Reset() {
 	*x = DeleteTopic{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[13]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1666,7 @@ func (x *DeleteTopic) String() string {
 func (*DeleteTopic) ProtoMessage() {}
 
 func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[13]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1679,7 @@ func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopic.ProtoReflect.Descriptor instead.
 func (*DeleteTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DeleteTopic) GetName() string {
@@ -1633,13 +1704,17 @@ type UpdateTopicConfig struct {
 	UncleanElection *bool                  `protobuf:"varint,4,opt,name=unclean_election,json=uncleanElection,proto3,oneof" json:"unclean_election,omitempty"`
 	// Feature level 6. The controller then adds or removes replicas.
 	ReplicationFactor *uint32 `protobuf:"varint,5,opt,name=replication_factor,json=replicationFactor,proto3,oneof" json:"replication_factor,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// This field and the next need feature level 7. Each key may appear once in the two. Other settings stay as they are.
+	SetSettings []*TopicSetting `protobuf:"bytes,6,rep,name=set_settings,json=setSettings,proto3" json:"set_settings,omitempty"`
+	// Keys that the topic lacks are ignored.
+	RemoveSettings []string `protobuf:"bytes,7,rep,name=remove_settings,json=removeSettings,proto3" json:"remove_settings,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *UpdateTopicConfig) Reset() {
 	*x = UpdateTopicConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[14]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1726,7 @@ func (x *UpdateTopicConfig) String() string {
 func (*UpdateTopicConfig) ProtoMessage() {}
 
 func (x *UpdateTopicConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[14]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1739,7 @@ func (x *UpdateTopicConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTopicConfig.ProtoReflect.Descriptor instead.
 func (*UpdateTopicConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UpdateTopicConfig) GetName() string {
@@ -1702,6 +1777,20 @@ func (x *UpdateTopicConfig) GetReplicationFactor() uint32 {
 	return 0
 }
 
+func (x *UpdateTopicConfig) GetSetSettings() []*TopicSetting {
+	if x != nil {
+		return x.SetSettings
+	}
+	return nil
+}
+
+func (x *UpdateTopicConfig) GetRemoveSettings() []string {
+	if x != nil {
+		return x.RemoveSettings
+	}
+	return nil
+}
+
 // AddPartitions adds partitions to a complete topic, or those that CreateTopic left out.
 type AddPartitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1715,7 +1804,7 @@ type AddPartitions struct {
 
 func (x *AddPartitions) Reset() {
 	*x = AddPartitions{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[15]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +1816,7 @@ func (x *AddPartitions) String() string {
 func (*AddPartitions) ProtoMessage() {}
 
 func (x *AddPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[15]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +1829,7 @@ func (x *AddPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitions.ProtoReflect.Descriptor instead.
 func (*AddPartitions) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AddPartitions) GetName() string {
@@ -1774,7 +1863,7 @@ type NodeGeneration struct {
 
 func (x *NodeGeneration) Reset() {
 	*x = NodeGeneration{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[16]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1786,7 +1875,7 @@ func (x *NodeGeneration) String() string {
 func (*NodeGeneration) ProtoMessage() {}
 
 func (x *NodeGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[16]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1799,7 +1888,7 @@ func (x *NodeGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeGeneration.ProtoReflect.Descriptor instead.
 func (*NodeGeneration) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NodeGeneration) GetNodeId() uint64 {
@@ -1835,7 +1924,7 @@ type UpdatePartitionLeader struct {
 
 func (x *UpdatePartitionLeader) Reset() {
 	*x = UpdatePartitionLeader{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[17]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1936,7 @@ func (x *UpdatePartitionLeader) String() string {
 func (*UpdatePartitionLeader) ProtoMessage() {}
 
 func (x *UpdatePartitionLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[17]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1949,7 @@ func (x *UpdatePartitionLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePartitionLeader.ProtoReflect.Descriptor instead.
 func (*UpdatePartitionLeader) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UpdatePartitionLeader) GetTopic() string {
@@ -1927,7 +2016,7 @@ type UpdatePartitionISR struct {
 
 func (x *UpdatePartitionISR) Reset() {
 	*x = UpdatePartitionISR{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[18]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1939,7 +2028,7 @@ func (x *UpdatePartitionISR) String() string {
 func (*UpdatePartitionISR) ProtoMessage() {}
 
 func (x *UpdatePartitionISR) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[18]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1952,7 +2041,7 @@ func (x *UpdatePartitionISR) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePartitionISR.ProtoReflect.Descriptor instead.
 func (*UpdatePartitionISR) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UpdatePartitionISR) GetTopic() string {
@@ -2012,7 +2101,7 @@ type ReassignPartition struct {
 
 func (x *ReassignPartition) Reset() {
 	*x = ReassignPartition{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[19]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2024,7 +2113,7 @@ func (x *ReassignPartition) String() string {
 func (*ReassignPartition) ProtoMessage() {}
 
 func (x *ReassignPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[19]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2037,7 +2126,7 @@ func (x *ReassignPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignPartition.ProtoReflect.Descriptor instead.
 func (*ReassignPartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{19}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReassignPartition) GetTopic() string {
@@ -2099,7 +2188,7 @@ type CreateKind struct {
 
 func (x *CreateKind) Reset() {
 	*x = CreateKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[20]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2111,7 +2200,7 @@ func (x *CreateKind) String() string {
 func (*CreateKind) ProtoMessage() {}
 
 func (x *CreateKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[20]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2124,7 +2213,7 @@ func (x *CreateKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKind.ProtoReflect.Descriptor instead.
 func (*CreateKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{20}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CreateKind) GetName() string {
@@ -2178,7 +2267,7 @@ type KindReplicas struct {
 
 func (x *KindReplicas) Reset() {
 	*x = KindReplicas{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[21]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2190,7 +2279,7 @@ func (x *KindReplicas) String() string {
 func (*KindReplicas) ProtoMessage() {}
 
 func (x *KindReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[21]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2203,7 +2292,7 @@ func (x *KindReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindReplicas.ProtoReflect.Descriptor instead.
 func (*KindReplicas) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{21}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *KindReplicas) GetReplicas() []*KindReplica {
@@ -2224,7 +2313,7 @@ type DeleteKind struct {
 
 func (x *DeleteKind) Reset() {
 	*x = DeleteKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[22]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2236,7 +2325,7 @@ func (x *DeleteKind) String() string {
 func (*DeleteKind) ProtoMessage() {}
 
 func (x *DeleteKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[22]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2249,7 +2338,7 @@ func (x *DeleteKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKind.ProtoReflect.Descriptor instead.
 func (*DeleteKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{22}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteKind) GetName() string {
@@ -2285,7 +2374,7 @@ type MoveKindPartition struct {
 
 func (x *MoveKindPartition) Reset() {
 	*x = MoveKindPartition{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[23]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2386,7 @@ func (x *MoveKindPartition) String() string {
 func (*MoveKindPartition) ProtoMessage() {}
 
 func (x *MoveKindPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[23]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2399,7 @@ func (x *MoveKindPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveKindPartition.ProtoReflect.Descriptor instead.
 func (*MoveKindPartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{23}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MoveKindPartition) GetKind() string {
@@ -2378,7 +2467,7 @@ type SettleKindPartition struct {
 
 func (x *SettleKindPartition) Reset() {
 	*x = SettleKindPartition{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[24]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +2479,7 @@ func (x *SettleKindPartition) String() string {
 func (*SettleKindPartition) ProtoMessage() {}
 
 func (x *SettleKindPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[24]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +2492,7 @@ func (x *SettleKindPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleKindPartition.ProtoReflect.Descriptor instead.
 func (*SettleKindPartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{24}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SettleKindPartition) GetKind() string {
@@ -2454,7 +2543,7 @@ type UpdateKind struct {
 
 func (x *UpdateKind) Reset() {
 	*x = UpdateKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2466,7 +2555,7 @@ func (x *UpdateKind) String() string {
 func (*UpdateKind) ProtoMessage() {}
 
 func (x *UpdateKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2479,7 +2568,7 @@ func (x *UpdateKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateKind.ProtoReflect.Descriptor instead.
 func (*UpdateKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{25}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UpdateKind) GetName() string {
@@ -2521,7 +2610,7 @@ type RepairKindPartition struct {
 
 func (x *RepairKindPartition) Reset() {
 	*x = RepairKindPartition{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +2622,7 @@ func (x *RepairKindPartition) String() string {
 func (*RepairKindPartition) ProtoMessage() {}
 
 func (x *RepairKindPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +2635,7 @@ func (x *RepairKindPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairKindPartition.ProtoReflect.Descriptor instead.
 func (*RepairKindPartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{26}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RepairKindPartition) GetKind() string {
@@ -2604,7 +2693,7 @@ type SetKindSplits struct {
 
 func (x *SetKindSplits) Reset() {
 	*x = SetKindSplits{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2616,7 +2705,7 @@ func (x *SetKindSplits) String() string {
 func (*SetKindSplits) ProtoMessage() {}
 
 func (x *SetKindSplits) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2629,7 +2718,7 @@ func (x *SetKindSplits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKindSplits.ProtoReflect.Descriptor instead.
 func (*SetKindSplits) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{27}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SetKindSplits) GetName() string {
@@ -2675,7 +2764,7 @@ type BeginSplit struct {
 
 func (x *BeginSplit) Reset() {
 	*x = BeginSplit{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2687,7 +2776,7 @@ func (x *BeginSplit) String() string {
 func (*BeginSplit) ProtoMessage() {}
 
 func (x *BeginSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2700,7 +2789,7 @@ func (x *BeginSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSplit.ProtoReflect.Descriptor instead.
 func (*BeginSplit) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{28}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BeginSplit) GetKind() string {
@@ -2753,7 +2842,7 @@ type FinishSplit struct {
 
 func (x *FinishSplit) Reset() {
 	*x = FinishSplit{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2765,7 +2854,7 @@ func (x *FinishSplit) String() string {
 func (*FinishSplit) ProtoMessage() {}
 
 func (x *FinishSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2778,7 +2867,7 @@ func (x *FinishSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishSplit.ProtoReflect.Descriptor instead.
 func (*FinishSplit) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{29}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FinishSplit) GetGroup() string {
@@ -2813,7 +2902,7 @@ type StopSplits struct {
 
 func (x *StopSplits) Reset() {
 	*x = StopSplits{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2825,7 +2914,7 @@ func (x *StopSplits) String() string {
 func (*StopSplits) ProtoMessage() {}
 
 func (x *StopSplits) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2838,7 +2927,7 @@ func (x *StopSplits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopSplits.ProtoReflect.Descriptor instead.
 func (*StopSplits) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{30}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StopSplits) GetName() string {
@@ -2867,7 +2956,7 @@ type CancelSplit struct {
 
 func (x *CancelSplit) Reset() {
 	*x = CancelSplit{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2879,7 +2968,7 @@ func (x *CancelSplit) String() string {
 func (*CancelSplit) ProtoMessage() {}
 
 func (x *CancelSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2892,7 +2981,7 @@ func (x *CancelSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelSplit.ProtoReflect.Descriptor instead.
 func (*CancelSplit) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{31}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CancelSplit) GetGroup() string {
@@ -2922,7 +3011,7 @@ type PreferLeader struct {
 
 func (x *PreferLeader) Reset() {
 	*x = PreferLeader{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3023,7 @@ func (x *PreferLeader) String() string {
 func (*PreferLeader) ProtoMessage() {}
 
 func (x *PreferLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3036,7 @@ func (x *PreferLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreferLeader.ProtoReflect.Descriptor instead.
 func (*PreferLeader) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{32}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PreferLeader) GetKind() string {
@@ -2990,7 +3079,7 @@ type SetKindHome struct {
 
 func (x *SetKindHome) Reset() {
 	*x = SetKindHome{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3002,7 +3091,7 @@ func (x *SetKindHome) String() string {
 func (*SetKindHome) ProtoMessage() {}
 
 func (x *SetKindHome) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3015,7 +3104,7 @@ func (x *SetKindHome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKindHome.ProtoReflect.Descriptor instead.
 func (*SetKindHome) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{33}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SetKindHome) GetName() string {
@@ -3053,7 +3142,7 @@ type SetConfig struct {
 
 func (x *SetConfig) Reset() {
 	*x = SetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3065,7 +3154,7 @@ func (x *SetConfig) String() string {
 func (*SetConfig) ProtoMessage() {}
 
 func (x *SetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3078,7 +3167,7 @@ func (x *SetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetConfig.ProtoReflect.Descriptor instead.
 func (*SetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{34}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SetConfig) GetKey() string {
@@ -3119,7 +3208,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3131,7 +3220,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3144,7 +3233,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Batch) GetCommands() []*anypb.Any {
@@ -3162,7 +3251,7 @@ type Noop struct {
 
 func (x *Noop) Reset() {
 	*x = Noop{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3174,7 +3263,7 @@ func (x *Noop) String() string {
 func (*Noop) ProtoMessage() {}
 
 func (x *Noop) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3187,7 +3276,7 @@ func (x *Noop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Noop.ProtoReflect.Descriptor instead.
 func (*Noop) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
 }
 
 type NodeChanged struct {
@@ -3199,7 +3288,7 @@ type NodeChanged struct {
 
 func (x *NodeChanged) Reset() {
 	*x = NodeChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3211,7 +3300,7 @@ func (x *NodeChanged) String() string {
 func (*NodeChanged) ProtoMessage() {}
 
 func (x *NodeChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3224,7 +3313,7 @@ func (x *NodeChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChanged.ProtoReflect.Descriptor instead.
 func (*NodeChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *NodeChanged) GetNode() *Node {
@@ -3243,7 +3332,7 @@ type TopicChanged struct {
 
 func (x *TopicChanged) Reset() {
 	*x = TopicChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3255,7 +3344,7 @@ func (x *TopicChanged) String() string {
 func (*TopicChanged) ProtoMessage() {}
 
 func (x *TopicChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3268,7 +3357,7 @@ func (x *TopicChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicChanged.ProtoReflect.Descriptor instead.
 func (*TopicChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TopicChanged) GetTopic() *TopicView {
@@ -3287,7 +3376,7 @@ type PartitionChanged struct {
 
 func (x *PartitionChanged) Reset() {
 	*x = PartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3299,7 +3388,7 @@ func (x *PartitionChanged) String() string {
 func (*PartitionChanged) ProtoMessage() {}
 
 func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3312,7 +3401,7 @@ func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChanged.ProtoReflect.Descriptor instead.
 func (*PartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PartitionChanged) GetPartition() *Partition {
@@ -3331,7 +3420,7 @@ type KindChanged struct {
 
 func (x *KindChanged) Reset() {
 	*x = KindChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3343,7 +3432,7 @@ func (x *KindChanged) String() string {
 func (*KindChanged) ProtoMessage() {}
 
 func (x *KindChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3356,7 +3445,7 @@ func (x *KindChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindChanged.ProtoReflect.Descriptor instead.
 func (*KindChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KindChanged) GetKind() *KindView {
@@ -3375,7 +3464,7 @@ type KindPartitionChanged struct {
 
 func (x *KindPartitionChanged) Reset() {
 	*x = KindPartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3387,7 +3476,7 @@ func (x *KindPartitionChanged) String() string {
 func (*KindPartitionChanged) ProtoMessage() {}
 
 func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3400,7 +3489,7 @@ func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindPartitionChanged.ProtoReflect.Descriptor instead.
 func (*KindPartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KindPartitionChanged) GetPartition() *KindPartition {
@@ -3421,7 +3510,7 @@ type ConfigChanged struct {
 
 func (x *ConfigChanged) Reset() {
 	*x = ConfigChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3433,7 +3522,7 @@ func (x *ConfigChanged) String() string {
 func (*ConfigChanged) ProtoMessage() {}
 
 func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3446,7 +3535,7 @@ func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigChanged.ProtoReflect.Descriptor instead.
 func (*ConfigChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ConfigChanged) GetKey() string {
@@ -3472,7 +3561,7 @@ type BatchApplied struct {
 
 func (x *BatchApplied) Reset() {
 	*x = BatchApplied{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3484,7 +3573,7 @@ func (x *BatchApplied) String() string {
 func (*BatchApplied) ProtoMessage() {}
 
 func (x *BatchApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3497,7 +3586,7 @@ func (x *BatchApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchApplied.ProtoReflect.Descriptor instead.
 func (*BatchApplied) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *BatchApplied) GetResults() []*anypb.Any {
@@ -3517,7 +3606,7 @@ type TopicView struct {
 
 func (x *TopicView) Reset() {
 	*x = TopicView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3618,7 @@ func (x *TopicView) String() string {
 func (*TopicView) ProtoMessage() {}
 
 func (x *TopicView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3631,7 @@ func (x *TopicView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicView.ProtoReflect.Descriptor instead.
 func (*TopicView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TopicView) GetTopic() *Topic {
@@ -3568,7 +3657,7 @@ type GetTopic struct {
 
 func (x *GetTopic) Reset() {
 	*x = GetTopic{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3580,7 +3669,7 @@ func (x *GetTopic) String() string {
 func (*GetTopic) ProtoMessage() {}
 
 func (x *GetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3593,7 +3682,7 @@ func (x *GetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTopic.ProtoReflect.Descriptor instead.
 func (*GetTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetTopic) GetName() string {
@@ -3616,7 +3705,7 @@ type ListTopics struct {
 
 func (x *ListTopics) Reset() {
 	*x = ListTopics{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3628,7 +3717,7 @@ func (x *ListTopics) String() string {
 func (*ListTopics) ProtoMessage() {}
 
 func (x *ListTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3641,7 +3730,7 @@ func (x *ListTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopics.ProtoReflect.Descriptor instead.
 func (*ListTopics) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListTopics) GetPrefix() string {
@@ -3675,7 +3764,7 @@ type TopicList struct {
 
 func (x *TopicList) Reset() {
 	*x = TopicList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3687,7 +3776,7 @@ func (x *TopicList) String() string {
 func (*TopicList) ProtoMessage() {}
 
 func (x *TopicList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3700,7 +3789,7 @@ func (x *TopicList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicList.ProtoReflect.Descriptor instead.
 func (*TopicList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TopicList) GetTopics() []*TopicView {
@@ -3727,7 +3816,7 @@ type KindView struct {
 
 func (x *KindView) Reset() {
 	*x = KindView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3739,7 +3828,7 @@ func (x *KindView) String() string {
 func (*KindView) ProtoMessage() {}
 
 func (x *KindView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3752,7 +3841,7 @@ func (x *KindView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindView.ProtoReflect.Descriptor instead.
 func (*KindView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *KindView) GetKind() *Kind {
@@ -3778,7 +3867,7 @@ type GetKind struct {
 
 func (x *GetKind) Reset() {
 	*x = GetKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3790,7 +3879,7 @@ func (x *GetKind) String() string {
 func (*GetKind) ProtoMessage() {}
 
 func (x *GetKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3803,7 +3892,7 @@ func (x *GetKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKind.ProtoReflect.Descriptor instead.
 func (*GetKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GetKind) GetName() string {
@@ -3825,7 +3914,7 @@ type ListKinds struct {
 
 func (x *ListKinds) Reset() {
 	*x = ListKinds{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3837,7 +3926,7 @@ func (x *ListKinds) String() string {
 func (*ListKinds) ProtoMessage() {}
 
 func (x *ListKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3850,7 +3939,7 @@ func (x *ListKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKinds.ProtoReflect.Descriptor instead.
 func (*ListKinds) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListKinds) GetAfter() string {
@@ -3877,7 +3966,7 @@ type KindList struct {
 
 func (x *KindList) Reset() {
 	*x = KindList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3889,7 +3978,7 @@ func (x *KindList) String() string {
 func (*KindList) ProtoMessage() {}
 
 func (x *KindList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3902,7 +3991,7 @@ func (x *KindList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindList.ProtoReflect.Descriptor instead.
 func (*KindList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *KindList) GetKinds() []*KindView {
@@ -3927,7 +4016,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3939,7 +4028,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3952,7 +4041,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 type NodeList struct {
@@ -3964,7 +4053,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3976,7 +4065,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3989,7 +4078,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *NodeList) GetNodes() []*Node {
@@ -4008,7 +4097,7 @@ type GetConfig struct {
 
 func (x *GetConfig) Reset() {
 	*x = GetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4020,7 +4109,7 @@ func (x *GetConfig) String() string {
 func (*GetConfig) ProtoMessage() {}
 
 func (x *GetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4033,7 +4122,7 @@ func (x *GetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfig.ProtoReflect.Descriptor instead.
 func (*GetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GetConfig) GetKey() string {
@@ -4054,7 +4143,7 @@ type ListConfig struct {
 
 func (x *ListConfig) Reset() {
 	*x = ListConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4066,7 +4155,7 @@ func (x *ListConfig) String() string {
 func (*ListConfig) ProtoMessage() {}
 
 func (x *ListConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4079,7 +4168,7 @@ func (x *ListConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfig.ProtoReflect.Descriptor instead.
 func (*ListConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{55}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListConfig) GetPrefix() string {
@@ -4113,7 +4202,7 @@ type ConfigList struct {
 
 func (x *ConfigList) Reset() {
 	*x = ConfigList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4125,7 +4214,7 @@ func (x *ConfigList) String() string {
 func (*ConfigList) ProtoMessage() {}
 
 func (x *ConfigList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4138,7 +4227,7 @@ func (x *ConfigList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigList.ProtoReflect.Descriptor instead.
 func (*ConfigList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{56}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ConfigList) GetEntries() []*ConfigEntry {
@@ -4164,7 +4253,7 @@ type GetDigest struct {
 
 func (x *GetDigest) Reset() {
 	*x = GetDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4176,7 +4265,7 @@ func (x *GetDigest) String() string {
 func (*GetDigest) ProtoMessage() {}
 
 func (x *GetDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4189,7 +4278,7 @@ func (x *GetDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDigest.ProtoReflect.Descriptor instead.
 func (*GetDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{57}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 type StateDigest struct {
@@ -4201,7 +4290,7 @@ type StateDigest struct {
 
 func (x *StateDigest) Reset() {
 	*x = StateDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4213,7 +4302,7 @@ func (x *StateDigest) String() string {
 func (*StateDigest) ProtoMessage() {}
 
 func (x *StateDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4226,7 +4315,7 @@ func (x *StateDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateDigest.ProtoReflect.Descriptor instead.
 func (*StateDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{58}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *StateDigest) GetDigest() uint64 {
@@ -4245,7 +4334,7 @@ type GetExport struct {
 
 func (x *GetExport) Reset() {
 	*x = GetExport{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4257,7 +4346,7 @@ func (x *GetExport) String() string {
 func (*GetExport) ProtoMessage() {}
 
 func (x *GetExport) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4270,7 +4359,7 @@ func (x *GetExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExport.ProtoReflect.Descriptor instead.
 func (*GetExport) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{59}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 type Export struct {
@@ -4294,7 +4383,7 @@ type Export struct {
 
 func (x *Export) Reset() {
 	*x = Export{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4306,7 +4395,7 @@ func (x *Export) String() string {
 func (*Export) ProtoMessage() {}
 
 func (x *Export) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4319,7 +4408,7 @@ func (x *Export) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Export.ProtoReflect.Descriptor instead.
 func (*Export) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{60}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Export) GetNodes() []*Node {
@@ -4427,7 +4516,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4439,7 +4528,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4452,7 +4541,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{61}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SnapshotEnd) GetNodes() uint64 {
@@ -4556,7 +4645,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x05kinds\x18\r \x03(\tR\x05kinds\x12%\n" +
 	"\x0etopic_patterns\x18\x0e \x03(\tR\rtopicPatterns\x12!\n" +
 	"\factor_topics\x18\x0f \x03(\tR\vactorTopics\x12\x12\n" +
-	"\x04rack\x18\x10 \x01(\tR\x04rack\"\xf8\x03\n" +
+	"\x04rack\x18\x10 \x01(\tR\x04rack\"\xb6\x04\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x1e\n" +
@@ -4576,7 +4665,11 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x11stored_partitions\x18\r \x01(\rR\x10storedPartitions\x12%\n" +
 	"\x0efactor_changed\x18\x0e \x01(\bR\rfactorChanged\x12!\n" +
 	"\franks_copies\x18\x0f \x01(\bR\vranksCopies\x12%\n" +
-	"\x0erestored_floor\x18\x10 \x01(\x04R\rrestoredFloor\"\xe4\x06\n" +
+	"\x0erestored_floor\x18\x10 \x01(\x04R\rrestoredFloor\x12<\n" +
+	"\bsettings\x18\x11 \x03(\v2 .rivven.metadata.v1.TopicSettingR\bsettings\"6\n" +
+	"\fTopicSetting\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xe4\x06\n" +
 	"\tPartition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x16\n" +
@@ -4679,7 +4772,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"Assignment\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x1a\n" +
 	"\breplicas\x18\x02 \x03(\x04R\breplicas\x12\x16\n" +
-	"\x06leader\x18\x03 \x01(\x04R\x06leader\"\xea\x02\n" +
+	"\x06leader\x18\x03 \x01(\x04R\x06leader\"\xa8\x03\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12-\n" +
@@ -4694,17 +4787,20 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"partitions\x18\t \x01(\rR\n" +
 	"partitions\x12\x18\n" +
 	"\acluster\x18\n" +
-	" \x01(\tR\aclusterB\x0e\n" +
+	" \x01(\tR\acluster\x12<\n" +
+	"\bsettings\x18\v \x03(\v2 .rivven.metadata.v1.TopicSettingR\bsettingsB\x0e\n" +
 	"\f_epoch_floor\"1\n" +
 	"\vDeleteTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\fR\x02id\"\xf1\x01\n" +
+	"\x02id\x18\x02 \x01(\fR\x02id\"\xdf\x02\n" +
 	"\x11UpdateTopicConfig\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x1c\n" +
 	"\amin_isr\x18\x03 \x01(\rH\x00R\x06minIsr\x88\x01\x01\x12.\n" +
 	"\x10unclean_election\x18\x04 \x01(\bH\x01R\x0funcleanElection\x88\x01\x01\x122\n" +
-	"\x12replication_factor\x18\x05 \x01(\rH\x02R\x11replicationFactor\x88\x01\x01B\n" +
+	"\x12replication_factor\x18\x05 \x01(\rH\x02R\x11replicationFactor\x88\x01\x01\x12C\n" +
+	"\fset_settings\x18\x06 \x03(\v2 .rivven.metadata.v1.TopicSettingR\vsetSettings\x12'\n" +
+	"\x0fremove_settings\x18\a \x03(\tR\x0eremoveSettingsB\n" +
 	"\n" +
 	"\b_min_isrB\x13\n" +
 	"\x11_unclean_electionB\x15\n" +
@@ -4948,139 +5044,143 @@ func file_ringactor_metadata_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_metadata_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(NodeState)(0),                // 0: rivven.metadata.v1.NodeState
 	(KindType)(0),                 // 1: rivven.metadata.v1.KindType
 	(*Node)(nil),                  // 2: rivven.metadata.v1.Node
 	(*Topic)(nil),                 // 3: rivven.metadata.v1.Topic
-	(*Partition)(nil),             // 4: rivven.metadata.v1.Partition
-	(*Kind)(nil),                  // 5: rivven.metadata.v1.Kind
-	(*KindPartition)(nil),         // 6: rivven.metadata.v1.KindPartition
-	(*KindReplica)(nil),           // 7: rivven.metadata.v1.KindReplica
-	(*ConfigEntry)(nil),           // 8: rivven.metadata.v1.ConfigEntry
-	(*RegisterNode)(nil),          // 9: rivven.metadata.v1.RegisterNode
-	(*UpdateNode)(nil),            // 10: rivven.metadata.v1.UpdateNode
-	(*KindNames)(nil),             // 11: rivven.metadata.v1.KindNames
-	(*DeregisterNode)(nil),        // 12: rivven.metadata.v1.DeregisterNode
-	(*Assignment)(nil),            // 13: rivven.metadata.v1.Assignment
-	(*CreateTopic)(nil),           // 14: rivven.metadata.v1.CreateTopic
-	(*DeleteTopic)(nil),           // 15: rivven.metadata.v1.DeleteTopic
-	(*UpdateTopicConfig)(nil),     // 16: rivven.metadata.v1.UpdateTopicConfig
-	(*AddPartitions)(nil),         // 17: rivven.metadata.v1.AddPartitions
-	(*NodeGeneration)(nil),        // 18: rivven.metadata.v1.NodeGeneration
-	(*UpdatePartitionLeader)(nil), // 19: rivven.metadata.v1.UpdatePartitionLeader
-	(*UpdatePartitionISR)(nil),    // 20: rivven.metadata.v1.UpdatePartitionISR
-	(*ReassignPartition)(nil),     // 21: rivven.metadata.v1.ReassignPartition
-	(*CreateKind)(nil),            // 22: rivven.metadata.v1.CreateKind
-	(*KindReplicas)(nil),          // 23: rivven.metadata.v1.KindReplicas
-	(*DeleteKind)(nil),            // 24: rivven.metadata.v1.DeleteKind
-	(*MoveKindPartition)(nil),     // 25: rivven.metadata.v1.MoveKindPartition
-	(*SettleKindPartition)(nil),   // 26: rivven.metadata.v1.SettleKindPartition
-	(*UpdateKind)(nil),            // 27: rivven.metadata.v1.UpdateKind
-	(*RepairKindPartition)(nil),   // 28: rivven.metadata.v1.RepairKindPartition
-	(*SetKindSplits)(nil),         // 29: rivven.metadata.v1.SetKindSplits
-	(*BeginSplit)(nil),            // 30: rivven.metadata.v1.BeginSplit
-	(*FinishSplit)(nil),           // 31: rivven.metadata.v1.FinishSplit
-	(*StopSplits)(nil),            // 32: rivven.metadata.v1.StopSplits
-	(*CancelSplit)(nil),           // 33: rivven.metadata.v1.CancelSplit
-	(*PreferLeader)(nil),          // 34: rivven.metadata.v1.PreferLeader
-	(*SetKindHome)(nil),           // 35: rivven.metadata.v1.SetKindHome
-	(*SetConfig)(nil),             // 36: rivven.metadata.v1.SetConfig
-	(*Batch)(nil),                 // 37: rivven.metadata.v1.Batch
-	(*Noop)(nil),                  // 38: rivven.metadata.v1.Noop
-	(*NodeChanged)(nil),           // 39: rivven.metadata.v1.NodeChanged
-	(*TopicChanged)(nil),          // 40: rivven.metadata.v1.TopicChanged
-	(*PartitionChanged)(nil),      // 41: rivven.metadata.v1.PartitionChanged
-	(*KindChanged)(nil),           // 42: rivven.metadata.v1.KindChanged
-	(*KindPartitionChanged)(nil),  // 43: rivven.metadata.v1.KindPartitionChanged
-	(*ConfigChanged)(nil),         // 44: rivven.metadata.v1.ConfigChanged
-	(*BatchApplied)(nil),          // 45: rivven.metadata.v1.BatchApplied
-	(*TopicView)(nil),             // 46: rivven.metadata.v1.TopicView
-	(*GetTopic)(nil),              // 47: rivven.metadata.v1.GetTopic
-	(*ListTopics)(nil),            // 48: rivven.metadata.v1.ListTopics
-	(*TopicList)(nil),             // 49: rivven.metadata.v1.TopicList
-	(*KindView)(nil),              // 50: rivven.metadata.v1.KindView
-	(*GetKind)(nil),               // 51: rivven.metadata.v1.GetKind
-	(*ListKinds)(nil),             // 52: rivven.metadata.v1.ListKinds
-	(*KindList)(nil),              // 53: rivven.metadata.v1.KindList
-	(*ListNodes)(nil),             // 54: rivven.metadata.v1.ListNodes
-	(*NodeList)(nil),              // 55: rivven.metadata.v1.NodeList
-	(*GetConfig)(nil),             // 56: rivven.metadata.v1.GetConfig
-	(*ListConfig)(nil),            // 57: rivven.metadata.v1.ListConfig
-	(*ConfigList)(nil),            // 58: rivven.metadata.v1.ConfigList
-	(*GetDigest)(nil),             // 59: rivven.metadata.v1.GetDigest
-	(*StateDigest)(nil),           // 60: rivven.metadata.v1.StateDigest
-	(*GetExport)(nil),             // 61: rivven.metadata.v1.GetExport
-	(*Export)(nil),                // 62: rivven.metadata.v1.Export
-	(*SnapshotEnd)(nil),           // 63: rivven.metadata.v1.SnapshotEnd
-	(*PartitionMove)(nil),         // 64: rivven.metadata.v1.PartitionMove
-	(*Handover)(nil),              // 65: rivven.metadata.v1.Handover
-	(*Copy)(nil),                  // 66: rivven.metadata.v1.Copy
-	(*CopyID)(nil),                // 67: rivven.metadata.v1.CopyID
-	(*Recovery)(nil),              // 68: rivven.metadata.v1.Recovery
-	(*Search)(nil),                // 69: rivven.metadata.v1.Search
-	(*LogEnd)(nil),                // 70: rivven.metadata.v1.LogEnd
-	(*anypb.Any)(nil),             // 71: google.protobuf.Any
-	(*Coordination)(nil),          // 72: rivven.metadata.v1.Coordination
-	(*Lease)(nil),                 // 73: rivven.metadata.v1.Lease
-	(*Claim)(nil),                 // 74: rivven.metadata.v1.Claim
-	(*DeletedTopic)(nil),          // 75: rivven.metadata.v1.DeletedTopic
+	(*TopicSetting)(nil),          // 4: rivven.metadata.v1.TopicSetting
+	(*Partition)(nil),             // 5: rivven.metadata.v1.Partition
+	(*Kind)(nil),                  // 6: rivven.metadata.v1.Kind
+	(*KindPartition)(nil),         // 7: rivven.metadata.v1.KindPartition
+	(*KindReplica)(nil),           // 8: rivven.metadata.v1.KindReplica
+	(*ConfigEntry)(nil),           // 9: rivven.metadata.v1.ConfigEntry
+	(*RegisterNode)(nil),          // 10: rivven.metadata.v1.RegisterNode
+	(*UpdateNode)(nil),            // 11: rivven.metadata.v1.UpdateNode
+	(*KindNames)(nil),             // 12: rivven.metadata.v1.KindNames
+	(*DeregisterNode)(nil),        // 13: rivven.metadata.v1.DeregisterNode
+	(*Assignment)(nil),            // 14: rivven.metadata.v1.Assignment
+	(*CreateTopic)(nil),           // 15: rivven.metadata.v1.CreateTopic
+	(*DeleteTopic)(nil),           // 16: rivven.metadata.v1.DeleteTopic
+	(*UpdateTopicConfig)(nil),     // 17: rivven.metadata.v1.UpdateTopicConfig
+	(*AddPartitions)(nil),         // 18: rivven.metadata.v1.AddPartitions
+	(*NodeGeneration)(nil),        // 19: rivven.metadata.v1.NodeGeneration
+	(*UpdatePartitionLeader)(nil), // 20: rivven.metadata.v1.UpdatePartitionLeader
+	(*UpdatePartitionISR)(nil),    // 21: rivven.metadata.v1.UpdatePartitionISR
+	(*ReassignPartition)(nil),     // 22: rivven.metadata.v1.ReassignPartition
+	(*CreateKind)(nil),            // 23: rivven.metadata.v1.CreateKind
+	(*KindReplicas)(nil),          // 24: rivven.metadata.v1.KindReplicas
+	(*DeleteKind)(nil),            // 25: rivven.metadata.v1.DeleteKind
+	(*MoveKindPartition)(nil),     // 26: rivven.metadata.v1.MoveKindPartition
+	(*SettleKindPartition)(nil),   // 27: rivven.metadata.v1.SettleKindPartition
+	(*UpdateKind)(nil),            // 28: rivven.metadata.v1.UpdateKind
+	(*RepairKindPartition)(nil),   // 29: rivven.metadata.v1.RepairKindPartition
+	(*SetKindSplits)(nil),         // 30: rivven.metadata.v1.SetKindSplits
+	(*BeginSplit)(nil),            // 31: rivven.metadata.v1.BeginSplit
+	(*FinishSplit)(nil),           // 32: rivven.metadata.v1.FinishSplit
+	(*StopSplits)(nil),            // 33: rivven.metadata.v1.StopSplits
+	(*CancelSplit)(nil),           // 34: rivven.metadata.v1.CancelSplit
+	(*PreferLeader)(nil),          // 35: rivven.metadata.v1.PreferLeader
+	(*SetKindHome)(nil),           // 36: rivven.metadata.v1.SetKindHome
+	(*SetConfig)(nil),             // 37: rivven.metadata.v1.SetConfig
+	(*Batch)(nil),                 // 38: rivven.metadata.v1.Batch
+	(*Noop)(nil),                  // 39: rivven.metadata.v1.Noop
+	(*NodeChanged)(nil),           // 40: rivven.metadata.v1.NodeChanged
+	(*TopicChanged)(nil),          // 41: rivven.metadata.v1.TopicChanged
+	(*PartitionChanged)(nil),      // 42: rivven.metadata.v1.PartitionChanged
+	(*KindChanged)(nil),           // 43: rivven.metadata.v1.KindChanged
+	(*KindPartitionChanged)(nil),  // 44: rivven.metadata.v1.KindPartitionChanged
+	(*ConfigChanged)(nil),         // 45: rivven.metadata.v1.ConfigChanged
+	(*BatchApplied)(nil),          // 46: rivven.metadata.v1.BatchApplied
+	(*TopicView)(nil),             // 47: rivven.metadata.v1.TopicView
+	(*GetTopic)(nil),              // 48: rivven.metadata.v1.GetTopic
+	(*ListTopics)(nil),            // 49: rivven.metadata.v1.ListTopics
+	(*TopicList)(nil),             // 50: rivven.metadata.v1.TopicList
+	(*KindView)(nil),              // 51: rivven.metadata.v1.KindView
+	(*GetKind)(nil),               // 52: rivven.metadata.v1.GetKind
+	(*ListKinds)(nil),             // 53: rivven.metadata.v1.ListKinds
+	(*KindList)(nil),              // 54: rivven.metadata.v1.KindList
+	(*ListNodes)(nil),             // 55: rivven.metadata.v1.ListNodes
+	(*NodeList)(nil),              // 56: rivven.metadata.v1.NodeList
+	(*GetConfig)(nil),             // 57: rivven.metadata.v1.GetConfig
+	(*ListConfig)(nil),            // 58: rivven.metadata.v1.ListConfig
+	(*ConfigList)(nil),            // 59: rivven.metadata.v1.ConfigList
+	(*GetDigest)(nil),             // 60: rivven.metadata.v1.GetDigest
+	(*StateDigest)(nil),           // 61: rivven.metadata.v1.StateDigest
+	(*GetExport)(nil),             // 62: rivven.metadata.v1.GetExport
+	(*Export)(nil),                // 63: rivven.metadata.v1.Export
+	(*SnapshotEnd)(nil),           // 64: rivven.metadata.v1.SnapshotEnd
+	(*PartitionMove)(nil),         // 65: rivven.metadata.v1.PartitionMove
+	(*Handover)(nil),              // 66: rivven.metadata.v1.Handover
+	(*Copy)(nil),                  // 67: rivven.metadata.v1.Copy
+	(*CopyID)(nil),                // 68: rivven.metadata.v1.CopyID
+	(*Recovery)(nil),              // 69: rivven.metadata.v1.Recovery
+	(*Search)(nil),                // 70: rivven.metadata.v1.Search
+	(*LogEnd)(nil),                // 71: rivven.metadata.v1.LogEnd
+	(*anypb.Any)(nil),             // 72: google.protobuf.Any
+	(*Coordination)(nil),          // 73: rivven.metadata.v1.Coordination
+	(*Lease)(nil),                 // 74: rivven.metadata.v1.Lease
+	(*Claim)(nil),                 // 75: rivven.metadata.v1.Claim
+	(*DeletedTopic)(nil),          // 76: rivven.metadata.v1.DeletedTopic
 }
 var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	0,  // 0: rivven.metadata.v1.Node.state:type_name -> rivven.metadata.v1.NodeState
-	64, // 1: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
-	65, // 2: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
-	66, // 3: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
-	67, // 4: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
-	68, // 5: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
-	69, // 6: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
-	70, // 7: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
-	1,  // 8: rivven.metadata.v1.Kind.type:type_name -> rivven.metadata.v1.KindType
-	7,  // 9: rivven.metadata.v1.KindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
-	2,  // 10: rivven.metadata.v1.RegisterNode.node:type_name -> rivven.metadata.v1.Node
-	0,  // 11: rivven.metadata.v1.UpdateNode.state:type_name -> rivven.metadata.v1.NodeState
-	11, // 12: rivven.metadata.v1.UpdateNode.kinds:type_name -> rivven.metadata.v1.KindNames
-	13, // 13: rivven.metadata.v1.CreateTopic.assignments:type_name -> rivven.metadata.v1.Assignment
-	13, // 14: rivven.metadata.v1.AddPartitions.assignments:type_name -> rivven.metadata.v1.Assignment
-	18, // 15: rivven.metadata.v1.UpdatePartitionLeader.leader:type_name -> rivven.metadata.v1.NodeGeneration
-	18, // 16: rivven.metadata.v1.UpdatePartitionISR.gained:type_name -> rivven.metadata.v1.NodeGeneration
-	18, // 17: rivven.metadata.v1.ReassignPartition.leader:type_name -> rivven.metadata.v1.NodeGeneration
-	1,  // 18: rivven.metadata.v1.CreateKind.type:type_name -> rivven.metadata.v1.KindType
-	23, // 19: rivven.metadata.v1.CreateKind.partitions:type_name -> rivven.metadata.v1.KindReplicas
-	7,  // 20: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
-	7,  // 21: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
-	7,  // 22: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
-	71, // 23: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
-	2,  // 24: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
-	46, // 25: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
-	4,  // 26: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
-	50, // 27: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
-	6,  // 28: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
-	71, // 29: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
-	3,  // 30: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
-	4,  // 31: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
-	46, // 32: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
-	5,  // 33: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
-	6,  // 34: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
-	50, // 35: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
-	2,  // 36: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
-	8,  // 37: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
-	2,  // 38: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
-	3,  // 39: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
-	4,  // 40: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
-	8,  // 41: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
-	5,  // 42: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
-	6,  // 43: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
-	72, // 44: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
-	73, // 45: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
-	74, // 46: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
-	75, // 47: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	4,  // 1: rivven.metadata.v1.Topic.settings:type_name -> rivven.metadata.v1.TopicSetting
+	65, // 2: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
+	66, // 3: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
+	67, // 4: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
+	68, // 5: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
+	69, // 6: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
+	70, // 7: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
+	71, // 8: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
+	1,  // 9: rivven.metadata.v1.Kind.type:type_name -> rivven.metadata.v1.KindType
+	8,  // 10: rivven.metadata.v1.KindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
+	2,  // 11: rivven.metadata.v1.RegisterNode.node:type_name -> rivven.metadata.v1.Node
+	0,  // 12: rivven.metadata.v1.UpdateNode.state:type_name -> rivven.metadata.v1.NodeState
+	12, // 13: rivven.metadata.v1.UpdateNode.kinds:type_name -> rivven.metadata.v1.KindNames
+	14, // 14: rivven.metadata.v1.CreateTopic.assignments:type_name -> rivven.metadata.v1.Assignment
+	4,  // 15: rivven.metadata.v1.CreateTopic.settings:type_name -> rivven.metadata.v1.TopicSetting
+	4,  // 16: rivven.metadata.v1.UpdateTopicConfig.set_settings:type_name -> rivven.metadata.v1.TopicSetting
+	14, // 17: rivven.metadata.v1.AddPartitions.assignments:type_name -> rivven.metadata.v1.Assignment
+	19, // 18: rivven.metadata.v1.UpdatePartitionLeader.leader:type_name -> rivven.metadata.v1.NodeGeneration
+	19, // 19: rivven.metadata.v1.UpdatePartitionISR.gained:type_name -> rivven.metadata.v1.NodeGeneration
+	19, // 20: rivven.metadata.v1.ReassignPartition.leader:type_name -> rivven.metadata.v1.NodeGeneration
+	1,  // 21: rivven.metadata.v1.CreateKind.type:type_name -> rivven.metadata.v1.KindType
+	24, // 22: rivven.metadata.v1.CreateKind.partitions:type_name -> rivven.metadata.v1.KindReplicas
+	8,  // 23: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
+	8,  // 24: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
+	8,  // 25: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
+	72, // 26: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
+	2,  // 27: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
+	47, // 28: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
+	5,  // 29: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
+	51, // 30: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
+	7,  // 31: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
+	72, // 32: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
+	3,  // 33: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
+	5,  // 34: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
+	47, // 35: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
+	6,  // 36: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
+	7,  // 37: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
+	51, // 38: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
+	2,  // 39: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
+	9,  // 40: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
+	2,  // 41: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
+	3,  // 42: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
+	5,  // 43: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
+	9,  // 44: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
+	6,  // 45: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
+	7,  // 46: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
+	73, // 47: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
+	74, // 48: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
+	75, // 49: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
+	76, // 50: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
+	51, // [51:51] is the sub-list for method output_type
+	51, // [51:51] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_metadata_metadata_proto_init() }
@@ -5090,18 +5190,18 @@ func file_ringactor_metadata_metadata_proto_init() {
 	}
 	file_ringactor_metadata_coordination_proto_init()
 	file_ringactor_metadata_tracking_proto_init()
-	file_ringactor_metadata_metadata_proto_msgTypes[8].OneofWrappers = []any{}
-	file_ringactor_metadata_metadata_proto_msgTypes[12].OneofWrappers = []any{}
-	file_ringactor_metadata_metadata_proto_msgTypes[14].OneofWrappers = []any{}
-	file_ringactor_metadata_metadata_proto_msgTypes[27].OneofWrappers = []any{}
-	file_ringactor_metadata_metadata_proto_msgTypes[34].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[9].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[13].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[15].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[28].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_metadata_proto_rawDesc), len(file_ringactor_metadata_metadata_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   62,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

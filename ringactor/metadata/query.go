@@ -60,6 +60,7 @@ func (s State) Query(request proto.Message) (proto.Message, error) {
 const (
 	maxPagePartitions = 20_000
 	maxPageBytes      = 1 << 20
+	maxPageSettings   = 256 << 10 // bytes
 )
 
 func pageSize(limit uint32) int {
@@ -70,19 +71,20 @@ func pageSize(limit uint32) int {
 }
 
 func (s State) listTopics(q *ListTopics) *TopicList {
-	list, partitions := &TopicList{}, 0
+	list, partitions, settings := &TopicList{}, 0, 0
 	for key, t := range treeOf(s.topics).From(name(max(q.Prefix, q.After))) {
 		switch {
 		case !strings.HasPrefix(string(key), q.Prefix):
 			return list
 		case string(key) <= q.After, !t.isComplete():
 			continue
-		case len(list.Topics) == pageSize(q.Limit), partitions >= maxPagePartitions:
+		case len(list.Topics) == pageSize(q.Limit), partitions >= maxPagePartitions, settings >= maxPageSettings:
 			list.More = true
 			return list
 		}
 		list.Topics = append(list.Topics, s.topicView(t))
 		partitions += int(t.Partitions)
+		settings += settingBytes(t.Settings)
 	}
 	return list
 }

@@ -26,7 +26,7 @@ func (s *transition) createTopic(c *CreateTopic) (proto.Message, error) {
 	given := uint32(len(c.Assignments))
 	t := &Topic{
 		Name: c.Name, Id: bytes.Clone(c.Id), Partitions: cmp.Or(c.Partitions, given), ReplicationFactor: c.ReplicationFactor,
-		MinIsr: c.MinIsr, UncleanElection: c.UncleanElection, Kind: c.Kind, Revision: s.index,
+		MinIsr: c.MinIsr, UncleanElection: c.UncleanElection, Kind: c.Kind, Revision: s.index, Settings: changedSettings(nil, c.Settings, nil),
 	}
 	if t.Tracked = s.WouldTrack(c.Name); t.Tracked {
 		t.Cluster = c.Cluster
@@ -62,8 +62,10 @@ func checkTopic(t *Topic) error {
 		return refuse(ReasonInvalid, "topic %q has replication factor %d, want 1 to %d", t.Name, t.ReplicationFactor, MaxReplicationFactor)
 	case t.MinIsr == 0 || t.MinIsr > t.ReplicationFactor:
 		return refuse(ReasonInvalid, "topic %q has min ISR %d, want 1 to its replication factor %d", t.Name, t.MinIsr, t.ReplicationFactor)
+	case !slices.IsSortedFunc(t.Settings, bySettingKey):
+		return refuse(ReasonInvalid, "the settings of topic %q are out of order", t.Name)
 	}
-	return cmp.Or(checkText("kind", t.Kind, false), checkText("cluster id", t.Cluster, false))
+	return cmp.Or(checkText("kind", t.Kind, false), checkText("cluster id", t.Cluster, false), checkSettings(t.Settings, nil))
 }
 
 // assign adds partitions to a topic. The first one has the number first.
@@ -171,6 +173,7 @@ func (s *transition) updateTopicConfig(c *UpdateTopicConfig) (proto.Message, err
 	setIfGiven(&t.ReplicationFactor, c.ReplicationFactor)
 	setIfGiven(&t.MinIsr, c.MinIsr)
 	setIfGiven(&t.UncleanElection, c.UncleanElection)
+	t.Settings = changedSettings(t.Settings, c.SetSettings, c.RemoveSettings)
 	if err := checkTopic(t); err != nil {
 		return nil, err
 	}

@@ -44,6 +44,8 @@ type Config struct {
 	// Adopt is the id of a tracked topic with this name that a restore has forgotten. The new topic takes
 	// over the data that nodes still store under that id. If there is none, see [Description.UnknownID].
 	Adopt string
+	// Settings are the topic's first settings, such as &topic.Settings{"log.max_age": "7d"}.
+	Settings *Settings
 }
 
 // Create creates a topic, which is tracked if a node declares replicas for its name. The partitions of a tracked
@@ -58,7 +60,7 @@ func (c *Client) Create(ctx context.Context, name string, cfg Config) error {
 	}
 	return c.control(ctx, &partition.CreateTopic{
 		Name: name, Partitions: uint32(cfg.Partitions), ReplicationFactor: uint32(cfg.ReplicationFactor),
-		MinIsr: uint32(cfg.MinInSync), UncleanElection: cfg.UncleanElection, Id: id, Adopt: len(id) > 0,
+		MinIsr: uint32(cfg.MinInSync), UncleanElection: cfg.UncleanElection, Id: id, Adopt: len(id) > 0, Settings: cfg.Settings.request(),
 	})
 }
 
@@ -143,13 +145,17 @@ type Update struct {
 	ReplicationFactor int
 	MinInSync         int
 	UncleanElection   *bool
+	Settings          *SettingsChange
 }
 
 // Update changes all the given settings or none. After a change of the factor, moves add or remove replicas.
 // A partition with fewer in-sync replicas than a new minimum acknowledges nothing until enough have caught up.
 func (c *Client) Update(ctx context.Context, name string, u Update) error {
+	if u.Settings.isEmpty() {
+		u.Settings = nil
+	}
 	if u == (Update{}) {
-		return invalid("the update of topic %.50q is empty: give a replication factor, a minimum or a rule for unclean elections", name)
+		return invalid("the update of topic %.50q is empty: give a replication factor, a minimum, a rule for unclean elections or settings", name)
 	}
 	if err := checkReplication(u.ReplicationFactor, u.MinInSync); err != nil {
 		return err
@@ -163,6 +169,9 @@ func (c *Client) Update(ctx context.Context, name string, u Update) error {
 	}
 	if u.UncleanElection != nil {
 		command.UncleanElection = new(*u.UncleanElection)
+	}
+	if u.Settings != nil {
+		u.Settings.addTo(command)
 	}
 	return c.write(ctx, name, command)
 }

@@ -167,7 +167,7 @@ func (s *step) compare(old, now *metadata.Topic, rewritten []*metadata.Partition
 func (s *step) suspects(old, now *metadata.Topic, rewritten []*metadata.Partition) iter.Seq[*metadata.Partition] {
 	all := s.after.State.PartitionsOf(now.Name)
 	switch {
-	case old == nil, !sameSettings(old, now), s.before.Cluster != s.after.Cluster, len(s.nodes) > 0 && isRestored(s.after, now):
+	case old == nil, !sameRules(old, now), s.before.Cluster != s.after.Cluster, len(s.nodes) > 0 && isRestored(s.after, now):
 		return all
 	case len(s.nodes) == 0:
 		return slices.Values(rewritten)
@@ -185,13 +185,13 @@ func (s *step) suspects(old, now *metadata.Topic, rewritten []*metadata.Partitio
 	}
 }
 
-// sameSettings reports whether a topic has at most got more partitions.
-func sameSettings(old, now *metadata.Topic) bool {
+// sameRules reports whether a topic has at most got more partitions or other settings, neither of which changes a partition.
+func sameRules(old, now *metadata.Topic) bool {
 	if old == now {
 		return true
 	}
 	grown := proto.CloneOf(old)
-	grown.Partitions, grown.Revision = now.Partitions, now.Revision
+	grown.Partitions, grown.Revision, grown.Settings = now.Partitions, now.Revision, now.Settings
 	return proto.Equal(grown, now)
 }
 

@@ -118,6 +118,8 @@ func (h *history) command() proto.Message {
 		return &metadata.AddPartitions{Name: name, Assignments: h.assign(t.GetPartitions(), 1)}
 	case t == nil:
 		return h.create(name, []string{"c", "c", "", "restored"}[h.IntN(4)], 1+h.Uint32N(3))
+	case dice < 12:
+		return &metadata.UpdateTopicConfig{Name: name, SetSettings: []*metadata.TopicSetting{{Key: "k", Value: fmt.Sprint(h.IntN(2))}}}
 	case dice < 14:
 		return &metadata.UpdateTopicConfig{Name: name, MinIsr: new(1 + h.Uint32N(3)), UncleanElection: new(h.IntN(2) == 0)}
 	case dice < 17:

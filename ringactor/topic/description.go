@@ -20,6 +20,8 @@ type Description struct {
 	ReplicationFactor int
 	MinInSync         int
 	UncleanElection   bool
+	// Settings is nil if the topic has no [Settings].
+	Settings map[string]string
 	// Partitions is indexed by the number of the partition.
 	Partitions []Partition
 	// MayBeStale is true if the description comes from this node's copy of the metadata, and the node hears nothing
@@ -121,7 +123,7 @@ func describe(a *topicapi.Answer[metadata.State], view *metadata.TopicView) Desc
 func describeTopic(a *topicapi.Answer[metadata.State], t *metadata.Topic, unknownID bool) Description {
 	return Description{
 		Name: t.GetName(), ID: hex.EncodeToString(t.GetId()), Tracked: t.GetTracked(), ReplicationFactor: int(t.GetReplicationFactor()),
-		MinInSync: int(t.GetMinIsr()), UncleanElection: t.GetUncleanElection(), MayBeStale: a.MayBeStale, UnknownID: unknownID,
+		MinInSync: int(t.GetMinIsr()), UncleanElection: t.GetUncleanElection(), Settings: t.SettingsMap(), MayBeStale: a.MayBeStale, UnknownID: unknownID,
 	}
 }
 

@@ -69,6 +69,10 @@ type Replica interface {
 	// PID returns the partition's actor on a node, or nil if the node is unknown. Messages to it are
 	// protobuf messages, and arrive at most once.
 	PID(node uint64) *actor.PID
+	// Settings returns the topic's [Settings], or nil if it has none. The call is cheap. Don't change the map; the
+	// runtime doesn't either, so you may keep it. It is current from the first [Lead] or [Follow] on. Read it again with
+	// each of those, and with [Changed].
+	Settings() map[string]string
 
 	// Opened answers [Open]. The id and the log up to end must be synced.
 	Opened(id ID, end Position)
@@ -125,8 +129,8 @@ type Follow struct {
 // Wait tells the replica that the partition has no leader. Its log must stay as it is.
 type Wait struct{}
 
-// Changed tells a leader or a follower that its role is the same, but that [Replica.Required] or
-// [Replica.Peers] may be different. A leader may now be able to acknowledge more writes.
+// Changed tells a leader or a follower that its role is the same, but that [Replica.Required], [Replica.Peers] or
+// [Replica.Settings] may be different. A leader may now be able to acknowledge more writes.
 type Changed struct {
 	// Isolated tells a leader that its node hears nothing from the metadata, and can't reach a required replica
 	// either. Another replica has probably taken over, so send clients elsewhere instead of letting them wait. A later

@@ -1,10 +1,11 @@
-// Package spelling reads the times and durations that people type, so that all flags, settings and queries take the same ones.
+// Package spelling reads the times, durations and sizes that people type, so that all flags, settings and queries take the same ones.
 package spelling
 
 import (
 	"errors"
 	"math"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -14,7 +15,13 @@ var (
 	// ErrTime is the error of [Time].
 	ErrTime = errors.New("want a time with its zone such as 2026-03-01T12:00:00Z, a day in UTC such as 2026-03-01, or how long ago it was, such as 2h or 7d")
 
+	errSize = errors.New("want a size with the unit B, kB, MB, GB, TB, KiB, MiB, GiB or TiB, such as 500MiB or 10GB")
+	errHuge = errors.New("want a size of less than 8,388,608 TiB")
+
 	withDays = regexp.MustCompile(`^([-+]?)([0-9.]+)d([0-9.].*)?$`)
+	withUnit = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?) ?([A-Za-z]*)$`)
+
+	sizeUnits = map[string]float64{"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40}
 )
 
 // Duration is time.ParseDuration with a leading number of days, each of 24 hours.
@@ -46,4 +53,21 @@ func Time(text string, now time.Time) (time.Time, error) {
 		}
 	}
 	return time.Time{}, ErrTime
+}
+
+// Size reads a number of bytes, which may have a unit such as MB or MiB. It refuses M and G, which could mean either.
+func Size(text string) (int64, error) {
+	parts := withUnit.FindStringSubmatch(strings.TrimSpace(text))
+	if parts == nil {
+		return 0, errSize
+	}
+	unit, known := sizeUnits[strings.ToLower(parts[2])]
+	if !known {
+		return 0, errSize
+	}
+	number, err := strconv.ParseFloat(parts[1], 64)
+	if err != nil || number*unit >= math.MaxInt64 {
+		return 0, errHuge
+	}
+	return int64(math.Round(number * unit)), nil
 }

@@ -128,10 +128,17 @@ func (c *topicClients) write(ctx actor.Context, w *topicapi.Write, done func(pro
 			election.Topic, election.Partition, featurelevel.BestCopies))
 		return
 	}
+	if update, ok := command.(*metadata.UpdateTopicConfig); ok {
+		if err := checkSettings(c.m.cache.state.Topic(update.Name), update.SetSettings, update.RemoveSettings); err != nil {
+			done(nil, c.refuse(partition.CodeInvalid, "topic %q: %v", update.Name, err))
+			return
+		}
+	}
+	level, _ := metadata.CommandLevel(command)
 	c.call(ctx, &clientsession.Call{Message: consensus.NewQuery(&metadata.ListNodes{})}, deadline, func(result proto.Message, err error) {
 		if err == nil {
 			list, _ := result.(*metadata.NodeList)
-			err = c.checkLevels(list.GetNodes())
+			err = c.checkLevels(list.GetNodes(), max(level, featurelevel.Tracking))
 		}
 		if err != nil {
 			done(nil, err)
@@ -151,14 +158,14 @@ func mustGuess(s metadata.State, e *metadata.ElectLeader) bool {
 	return len(open) > 1 && !slices.ContainsFunc(open, func(c *metadata.Copy) bool { return slices.Contains(p.Isr, c.NodeId) })
 }
 
-func (c *topicClients) checkLevels(nodes []*metadata.Node) error {
+func (c *topicClients) checkLevels(nodes []*metadata.Node, needed uint32) error {
 	if len(nodes) == 0 {
 		return c.refuse(partition.CodeUnavailable, "no node has registered yet, nothing was changed: try again")
 	}
 	for _, n := range nodes {
-		if n.FeatureLevel < featurelevel.Tracking {
+		if n.FeatureLevel < needed {
 			return c.refuse(partition.CodeInvalid, "this change of a topic needs feature level %d, but node %d has level %d: upgrade or remove that node first",
-				featurelevel.Tracking, n.NodeId, n.FeatureLevel)
+				needed, n.NodeId, n.FeatureLevel)
 		}
 	}
 	return nil

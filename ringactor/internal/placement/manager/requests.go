@@ -55,9 +55,15 @@ func (r *topicRequests) accept(ctx actor.Context, change topicChange, done respo
 		done(ctx, failed(partition.CodeInvalid, "%v", err))
 		return
 	}
-	if c, ok := change.(*partition.CreateTopic); ok && c.GetAdopt() && len(c.GetId()) != metadata.TopicIDSize {
-		done(ctx, failed(partition.CodeInvalid, "adopting the data of topic %q needs its id, which has %d bytes", c.GetName(), metadata.TopicIDSize))
-		return
+	if c, ok := change.(*partition.CreateTopic); ok {
+		if c.GetAdopt() && len(c.GetId()) != metadata.TopicIDSize {
+			done(ctx, failed(partition.CodeInvalid, "adopting the data of topic %q needs its id, which has %d bytes", c.GetName(), metadata.TopicIDSize))
+			return
+		}
+		if err := checkSettings(nil, settingsOf(c), nil); err != nil {
+			done(ctx, failed(partition.CodeInvalid, "topic %q: %v", c.GetName(), err))
+			return
+		}
 	}
 	if change.GetForwarded() {
 		r.route(ctx, change, true, r.m.cfg.RequestTimeout, done)
@@ -88,29 +94,30 @@ func (r *topicRequests) accept(ctx actor.Context, change topicChange, done respo
 	}
 }
 
-// checkLevel refuses a request that needs featurelevel.Tracking while some node is below that level.
+// checkLevel refuses a request that needs a feature level which some node lacks.
 func (r *topicRequests) checkLevel(change topicChange) *partition.Failed {
-	level, what := r.m.cache.state.MinFeatureLevel(), ""
-	if level >= featurelevel.Tracking {
-		return nil
-	}
+	level, needed, what := r.m.cache.state.MinFeatureLevel(), uint32(featurelevel.Tracking), ""
 	switch c := change.(type) {
 	case *partition.GrowTopic:
 		what = "adding partitions"
 	case *partition.CreateTopic:
-		if r.m.monitor.isDeclared(c.GetName()) {
+		switch {
+		case len(c.GetSettings()) > 0:
+			needed, what = featurelevel.TopicSettings, "giving it settings"
+		case level >= needed:
+		case r.m.monitor.isDeclared(c.GetName()):
 			what = "the app declares replicas for it, and tracking them"
-		} else if c.GetMinIsr() != 0 || c.GetUncleanElection() || c.GetAdopt() {
+		case c.GetMinIsr() != 0 || c.GetUncleanElection() || c.GetAdopt():
 			what = "choosing more than its partitions and its replication factor"
 		}
 	}
 	switch {
-	case what == "":
+	case what == "", level >= needed:
 		return nil
 	case level == 0:
 		return r.m.notLoaded()
 	}
-	return failed(partition.CodeInvalid, "topic %q: %s needs feature level %d, but the cluster has %d: upgrade all nodes first", change.GetName(), what, featurelevel.Tracking, level)
+	return failed(partition.CodeInvalid, "topic %q: %s needs feature level %d, but the cluster has %d: upgrade all nodes first", change.GetName(), what, needed, level)
 }
 
 // makeCreationRepeatable prepares the request's second attempt. It carries the id of the new topic and the epoch floor, which rises with each deletion. So the

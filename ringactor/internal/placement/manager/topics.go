@@ -99,7 +99,10 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 		return
 	}
 	t = &metadata.Topic{Name: request.GetName(), ReplicationFactor: factor, MinIsr: cmp.Or(request.GetMinIsr(), factor/2+1), Tracked: state.WouldTrack(request.GetName())}
-	command := &metadata.CreateTopic{Name: t.Name, ReplicationFactor: factor, MinIsr: t.MinIsr, UncleanElection: request.GetUncleanElection(), Id: request.GetId(), EpochFloor: &floor}
+	command := &metadata.CreateTopic{
+		Name: t.Name, ReplicationFactor: factor, MinIsr: t.MinIsr, UncleanElection: request.GetUncleanElection(), Id: request.GetId(), EpochFloor: &floor,
+		Settings: settingsOf(request),
+	}
 	if t.Tracked && !request.GetAdopt() {
 		command.Cluster = r.m.cfg.topicCluster()
 	}

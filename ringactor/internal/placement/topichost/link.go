@@ -128,6 +128,8 @@ type link struct {
 
 	view  view
 	peers []topic.Peer
+	// settings has those of view.topic. It is nil until the actor asks for them.
+	settings map[string]string
 	// epoch is the leader epoch in which the actor leads or follows, or 0.
 	epoch uint64
 	// term is nil unless the actor leads.
@@ -153,6 +155,9 @@ func (l *link) offerAgain() {
 func (l *link) take() any {
 	v := *l.next.Swap(nil)
 	p, before := v.partition, l.epoch
+	if v.topic != l.view.topic {
+		l.settings = nil
+	}
 	l.view, l.peers, l.epoch = v, nil, 0
 	for _, c := range p.GetCopies() {
 		if c.NodeId != l.host.Node && !c.Held {
@@ -223,6 +228,13 @@ func (l *link) Key() topic.Key      { return l.key }
 func (l *link) Host() topic.Host    { return l.host }
 func (l *link) Self() topic.Peer    { return topic.Peer{Node: l.host.Node, ID: l.said.id} }
 func (l *link) Peers() []topic.Peer { return slices.Clip(l.peers) }
+
+func (l *link) Settings() map[string]string {
+	if l.settings == nil {
+		l.settings = l.view.topic.SettingsMap()
+	}
+	return l.settings
+}
 
 func (l *link) PID(node uint64) *actor.PID {
 	if n := l.view.nodes.find(node); n != nil {

@@ -1,0 +1,34 @@
+package manager
+
+import (
+	"cmp"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/logsettings"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// settingsOf returns the settings of a request as the metadata stores them.
+func settingsOf(request *partition.CreateTopic) (settings []*metadata.TopicSetting) {
+	for _, s := range request.GetSettings() {
+		settings = append(settings, &metadata.TopicSetting{Key: s.GetKey(), Value: s.GetValue()})
+	}
+	return settings
+}
+
+// checkSettings refuses settings that exceed the bounds of the metadata, or that the library wouldn't understand. Every
+// creation and every change of a topic passes here. A key to remove must be known too, unless the topic has it, because
+// a typo would otherwise look as if it had ended the retention. t is nil for a new topic.
+func checkSettings(t *metadata.Topic, set []*metadata.TopicSetting, remove []string) error {
+	if err := metadata.Check(&metadata.UpdateTopicConfig{SetSettings: set, RemoveSettings: remove}); err != nil {
+		return err
+	}
+	_, err := logsettings.Parse((&metadata.Topic{Settings: set}).SettingsMap())
+	present := t.SettingsMap()
+	for _, key := range remove {
+		if _, has := present[key]; !has {
+			err = cmp.Or(err, logsettings.CheckKey(key))
+		}
+	}
+	return err
+}

@@ -1,0 +1,85 @@
+// Package logsettings reads those settings of a topic that belong to the library: the ones whose keys begin with "log.".
+package logsettings
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
+)
+
+// These keys are stored in the metadata, so they never change.
+const (
+	prefix   = "log."
+	MaxAge   = prefix + "max_age"
+	MaxBytes = prefix + "max_bytes"
+)
+
+// A smaller limit is more likely a slip than a wish, and it would delete nearly everything.
+const (
+	leastAge   = time.Second
+	leastBytes = 1 << 10
+	// leastWithoutUnit applies to a plain number, whose author may have thought of megabytes.
+	leastWithoutUnit = 1 << 20
+)
+
+// Retention says how much of its log a partition keeps. A field that is 0 sets no limit.
+type Retention struct {
+	MaxAge   time.Duration
+	MaxBytes int64
+}
+
+// Parse returns the retention that a topic's settings ask for. It ignores the app's own keys. After a bad value or an
+// unknown key that begins with "log.", it returns the zero Retention, which deletes nothing.
+func Parse(settings map[string]string) (Retention, error) {
+	var r Retention
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		err := CheckKey(key)
+		if err != nil {
+			return Retention{}, err
+		}
+		switch key {
+		case MaxAge:
+			r.MaxAge, err = parseAge(settings[key])
+		case MaxBytes:
+			r.MaxBytes, err = parseBytes(settings[key])
+		}
+		if err != nil {
+			return Retention{}, fmt.Errorf("the setting %s is %.50q: %w; for no limit, leave it out or remove it", key, settings[key], err)
+		}
+	}
+	return r, nil
+}
+
+// CheckKey refuses a key that begins with "log.", in upper or lower case, unless this version knows it.
+func CheckKey(key string) error {
+	if key != MaxAge && key != MaxBytes && strings.HasPrefix(strings.ToLower(key), prefix) {
+		return fmt.Errorf("the setting %.50q is unknown: keys that begin with %q belong to the library, which has %s and %s", key, prefix, MaxAge, MaxBytes)
+	}
+	return nil
+}
+
+func parseAge(text string) (time.Duration, error) {
+	age, err := spelling.Duration(text)
+	if err == nil && age < leastAge {
+		err = fmt.Errorf("want at least %v", leastAge)
+	}
+	return age, err
+}
+
+func parseBytes(text string) (int64, error) {
+	size, err := spelling.Size(text)
+	switch {
+	case err != nil:
+		return 0, err
+	case size < leastBytes:
+		return 0, errors.New("want at least 1KiB")
+	case size < leastWithoutUnit && !strings.ContainsAny(text, "bB"):
+		return 0, errors.New("a size below 1MiB needs its unit, as in 64KiB")
+	}
+	return size, nil
+}

@@ -1,0 +1,104 @@
+package metadata
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// SettingsMap returns the topic's settings in a new map, or nil if it has none.
+func (x *Topic) SettingsMap() map[string]string {
+	if len(x.GetSettings()) == 0 {
+		return nil
+	}
+	settings := make(map[string]string, len(x.Settings))
+	for _, s := range x.Settings {
+		settings[s.GetKey()] = s.GetValue()
+	}
+	return settings
+}
+
+// hasSettings reports whether a command gives or changes the settings of a topic.
+func hasSettings(command proto.Message) bool {
+	switch c := command.(type) {
+	case *CreateTopic:
+		return len(c.GetSettings()) > 0
+	case *UpdateTopicConfig:
+		return len(c.GetSetSettings())+len(c.GetRemoveSettings()) > 0
+	}
+	return false
+}
+
+func (x *CreateTopic) validate() error { return checkSettings(x.GetSettings(), nil) }
+
+func (x *UpdateTopicConfig) validate() error {
+	return checkSettings(x.GetSetSettings(), x.GetRemoveSettings())
+}
+
+// checkSettings checks the bounds of some settings, and of the keys to remove beside them. It must not look at what a
+// key or a value means, because that may differ between versions.
+func checkSettings(settings []*TopicSetting, remove []string) error {
+	if count := max(len(settings), len(remove)); count > MaxTopicSettings {
+		return refuse(ReasonLimit, "a topic can't have %d settings, want at most %d", count, MaxTopicSettings)
+	}
+	keys := slices.Clone(remove)
+	for _, s := range settings {
+		keys = append(keys, s.GetKey())
+	}
+	for i, key := range keys {
+		if len(key) == 0 || len(key) > MaxTopicSettingKey {
+			return refuse(ReasonInvalid, "the key of the setting %.50q has %d bytes, want 1 to %d", key, len(key), MaxTopicSettingKey)
+		}
+		if checkCharacters("setting", key, ".") != nil {
+			return refuse(ReasonInvalid, "%.50q can't be the key of a setting, want only a-z A-Z 0-9 . _ -", key)
+		}
+		if slices.Contains(keys[:i], key) {
+			return refuse(ReasonInvalid, "the setting %s is given twice", key)
+		}
+	}
+	for _, s := range settings {
+		if len(s.Value) > MaxTopicSettingValue {
+			return refuse(ReasonLimit, "the value of the setting %s has %d bytes, want at most %d", s.Key, len(s.Value), MaxTopicSettingValue)
+		}
+		if checkPrintable("value", s.Value) != nil {
+			return refuse(ReasonInvalid, "the value %.50q of the setting %s has control characters or invalid UTF-8", s.Value, s.Key)
+		}
+	}
+	if size := settingBytes(settings); size > MaxTopicSettingBytes {
+		return refuse(ReasonLimit, "the settings of a topic can't have %d bytes, want at most %d", size, MaxTopicSettingBytes)
+	}
+	return nil
+}
+
+func settingBytes(settings []*TopicSetting) (size int) {
+	for _, s := range settings {
+		size += len(s.GetKey()) + len(s.GetValue())
+	}
+	return size
+}
+
+func bySettingKey(a, b *TopicSetting) int { return cmp.Compare(a.GetKey(), b.GetKey()) }
+
+// changedSettings returns the sorted settings after a change. It shares nothing with set, which belongs to a command.
+func changedSettings(old, set []*TopicSetting, remove []string) (settings []*TopicSetting) {
+	for _, s := range old {
+		if !slices.Contains(remove, s.Key) && !slices.ContainsFunc(set, func(other *TopicSetting) bool { return other.GetKey() == s.Key }) {
+			settings = append(settings, s)
+		}
+	}
+	for _, s := range set {
+		settings = append(settings, &TopicSetting{Key: s.GetKey(), Value: s.GetValue()})
+	}
+	slices.SortFunc(settings, bySettingKey)
+	return settings
+}
+
+// settingsGrow reports whether a command makes the settings of a topic larger.
+func (s State) settingsGrow(c *UpdateTopicConfig) bool {
+	if len(c.GetSetSettings()) == 0 || c.validate() != nil {
+		return false
+	}
+	old := s.Topic(c.Name).GetSettings()
+	return settingBytes(changedSettings(old, c.SetSettings, c.RemoveSettings)) > settingBytes(old)
+}
