@@ -1,0 +1,89 @@
+package topiclog
+
+import (
+	"encoding/hex"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+)
+
+// Cursor is a place between two events of a partition. It stays valid through failovers, moves and restarts, so you can store it.
+//
+// The zero value stands for the oldest event that the log still has. If you know only an offset, leave Epoch at 0. You then
+// aren't told if an accepted loss has given that offset to another event, and without TopicID you aren't told of a new topic either.
+type Cursor struct {
+	// TopicID tells a topic from an earlier one with the same name.
+	TopicID string
+	// Epoch is a leader epoch that the log had reached at this place.
+	Epoch uint64
+	// Offset is the offset of the next event. The events of a partition are numbered from 0, without gaps.
+	Offset uint64
+}
+
+func cursorAt(key topic.Key, m *logpb.Mark) Cursor {
+	return Cursor{TopicID: key.TopicID, Epoch: m.GetEpoch(), Offset: m.GetOffset()}
+}
+
+func (c Cursor) mark() *logpb.Mark { return &logpb.Mark{Epoch: c.Epoch, Offset: c.Offset} }
+
+// String returns the three fields with dashes between them, the offset first. It returns "" for the zero value.
+func (c Cursor) String() string {
+	if c == (Cursor{}) {
+		return ""
+	}
+	return fmt.Sprintf("%d-%d-%s", c.Offset, c.Epoch, c.TopicID)
+}
+
+// ParseCursor reads what [Cursor.String] returns, or a bare offset. Errors: [partition.ErrInvalid].
+func ParseCursor(text string) (Cursor, error) {
+	if text == "" {
+		return Cursor{}, nil
+	}
+	fields := strings.Split(text, "-")
+	if len(fields) == 1 {
+		fields = append(fields, "0", "")
+	}
+	if len(fields) == 3 {
+		offset, badOffset := strconv.ParseUint(fields[0], 10, 64)
+		epoch, badEpoch := strconv.ParseUint(fields[1], 10, 64)
+		id, badID := hex.DecodeString(fields[2])
+		if badOffset == nil && badEpoch == nil && badID == nil && (len(id) == 0 || len(id) == 16) {
+			return Cursor{TopicID: hex.EncodeToString(id), Epoch: epoch, Offset: offset}, nil
+		}
+	}
+	return Cursor{}, fmt.Errorf("%w: the cursor is %.80q, want an offset, or a text that an append or a read has returned", partition.ErrInvalid, text)
+}
+
+// Event is one event that was read.
+type Event struct {
+	// Data is what was appended. You may keep it, but must not change it.
+	Data   []byte
+	Offset uint64
+	// Time is when the leader stored the event, to the millisecond.
+	Time time.Time
+	// Next is the cursor after this event. Store it once you have handled the event.
+	Next Cursor
+	// Behind is the number of events that followed this one when it was read. At 0 the reader has caught up.
+	Behind uint64
+}
+
+// LostError says that a cursor's place is gone: its events have expired, a loss was accepted, or the topic was deleted
+// and created again. It matches [partition.ErrCursorLost].
+type LostError struct {
+	// Why says which of these has happened.
+	Why string
+	// Next is where a reader can go on, if it accepts that it misses events or has seen some that no longer exist.
+	Next Cursor
+}
+
+func (e *LostError) Error() string { return "the cursor can't be continued: " + e.Why }
+
+// Is reports whether target is [partition.ErrCursorLost], or [partition.ErrInvalid], of which that is a case.
+func (e *LostError) Is(target error) bool {
+	return target == partition.ErrCursorLost || target == partition.ErrInvalid
+}

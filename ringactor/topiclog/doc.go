@@ -1,0 +1,38 @@
+// Package topiclog replicates a log of events for each partition of a topic, as Kafka's brokers do. An app appends and
+// reads through any node, and needs no code about leaders, followers or watermarks.
+//
+// Give [Topics] to your nodes as a kind, and use a [Client]:
+//
+//	n, err := node.Start(ctx, system, cfg, node.WithKinds(topiclog.Topics("*", topiclog.Files("events"))))
+//
+//	logs := topiclog.NewClient(n)
+//	cursor, err := logs.Append(ctx, "orders", 3, []byte("tea"))
+//	for event, err := range logs.Read(ctx, "orders", 3, cursor) { … }
+//
+// An append is acknowledged once all in-sync replicas have synced it, and is stored once even if it has to be repeated
+// after a failover. A reader sees only what is acknowledged, and never skips an event without being told.
+//
+// To keep the events in a format of your own, implement the interfaces of package storage. If your data isn't a log,
+// use package topic directly. node/examples/events is a complete app.
+package topiclog
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+// Topics declares that the topics whose names match a pattern are logs, which each node keeps in a storage. The pattern
+// works as in [ringactor.Topics].
+//
+// A log keeps its events for ever, unless its topic has the settings log.max_age or log.max_bytes, or you call [Client.Trim].
+func Topics(pattern string, s storage.Storage) ringactor.Kind {
+	return ringactor.Topics(pattern, func(r topic.Replica) *actor.Props { return Props(r, s) }, s.List)
+}
+
+// Props returns the actor that [Topics] runs for a replica. You need it only to add middleware, and then
+// call [ringactor.Topics] yourself.
+func Props(r topic.Replica, s storage.Storage) *actor.Props { return replica.Props(r, s) }

@@ -1,0 +1,166 @@
+// Package exchange carries the notes of all replicas on a node to the other nodes, and hands the requests of clients to
+// the replicas.
+//
+// It never sends anything twice. It numbers its frames, and finds out which of them were lost by sending a probe after
+// them. Then it tells the replicas, which know what is still needed. A link on which nothing is open has no timer.
+package exchange
+
+import (
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+)
+
+// Name is the id of the exchange on every node.
+const Name = "topiclog"
+
+// Props returns the actor. It is restarted whenever it fails, and keeps only its list of replicas.
+func Props() *actor.Props {
+	e := &exchange{ports: map[partitionID]*Port{}}
+	return actor.PropsFromProducer(func() actor.Actor { return e }, actors.Named(Name),
+		actor.WithGuardian(actors.Supervise(actors.Supervision{MaxRestarts: math.MaxInt})))
+}
+
+type partitionID struct {
+	topicID   string
+	partition uint32
+}
+
+func compareIDs(a, b partitionID) int {
+	return cmp.Or(cmp.Compare(a.topicID, b.topicID), cmp.Compare(a.partition, b.partition))
+}
+
+func (p *Port) id() partitionID { return partitionID{p.Key.TopicID, p.Key.Partition} }
+
+type exchange struct {
+	node    uint64
+	session uint64
+	env     actors.Env
+	ports   map[partitionID]*Port
+	links   []*link
+	// flushing means that a flush is in the mailbox. All that arrives before it shares its frames.
+	flushing bool
+	alarm    actors.Alarm
+
+	sentBytes [lanes]actors.Counter
+	losses    actors.Counter
+}
+
+type (
+	flush struct{}
+	tick  struct{}
+)
+
+// Receive handles one message.
+func (e *exchange) Receive(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
+	case *actor.Started:
+		e.start(ctx)
+	case *Attach:
+		e.node, e.ports[m.id()] = m.Node, m.Port
+	case *Detach:
+		e.detach(ctx, m.Port)
+	case *Tell:
+		e.share(ctx, m.Port, m.To).tell(m.Note)
+	case *Send:
+		e.share(ctx, m.Port, m.To).send(ctx, m)
+	case *Want:
+		e.share(ctx, m.Port, m.To).want(m)
+	case *Released:
+		e.share(ctx, m.Port, m.From).release(m.Held)
+	case *logpb.Frame:
+		if sender := ctx.Sender(); sender != nil && m.Node != 0 {
+			e.link(ctx, Peer{m.Node, sender.Address}).receive(ctx, m)
+		}
+	case *logpb.Request:
+		e.forward(ctx, m)
+	case tick:
+		e.alarm.Stop()
+		e.flush(ctx)
+	case flush:
+		e.flushing = false
+		e.flush(ctx)
+	}
+}
+
+func (e *exchange) start(ctx actor.Context) {
+	system := actors.Of(ctx)
+	id, metrics := system.Env().NewID(), system.Metrics()
+	e.env, e.session, e.links, e.flushing = system.Env(), binary.LittleEndian.Uint64(id[:])|1, nil, false
+	for lane, name := range [lanes]string{"live", "bulk"} {
+		e.sentBytes[lane] = metrics.Counter("rivven_topiclog_sent_bytes_total", "Bytes that the replicas of logs have sent to other nodes. The lane bulk is for catching up.", "lane", name)
+	}
+	e.losses = metrics.Counter("rivven_topiclog_losses_total", "Times that messages between the replicas of logs were lost, or that more than 64 MiB waited for one node. The leaders send them again.")
+	for _, id := range slices.SortedFunc(maps.Keys(e.ports), compareIDs) {
+		p := e.ports[id]
+		p.shares = nil
+		ctx.Send(p.PID, &Lost{Port: p})
+	}
+}
+
+// forward answers for a replica that doesn't run. A dead letter couldn't tell the client that its request had no effect.
+func (e *exchange) forward(ctx actor.Context, m *logpb.Request) {
+	switch p := e.ports[partitionID{m.TopicId, m.Partition}]; {
+	case ctx.Sender() == nil:
+	case p == nil:
+		ctx.Respond(&partition.Failed{Code: partition.CodeNoLeader, Message: "its leader's node runs no log for it"})
+	default:
+		ctx.RequestWithCustomSender(p.PID, m, ctx.Sender())
+	}
+}
+
+func (e *exchange) detach(ctx actor.Context, p *Port) {
+	if e.ports[p.id()] == p {
+		delete(e.ports, p.id())
+	}
+	for _, s := range p.shares {
+		s.close()
+		e.flushSoon(ctx)
+	}
+}
+
+// link returns the link to a peer, which is about to have something to do.
+func (e *exchange) link(ctx actor.Context, to Peer) *link {
+	e.flushSoon(ctx)
+	i := slices.IndexFunc(e.links, func(l *link) bool { return l.Node == to.Node })
+	if i < 0 {
+		i, e.links = len(e.links), append(e.links, newLink(e))
+	}
+	l := e.links[i]
+	if l.Peer != to {
+		l.Peer, l.pid = to, actor.NewPID(to.Address, Name)
+	}
+	return l
+}
+
+func (e *exchange) share(ctx actor.Context, p *Port, to Peer) *share {
+	return e.link(ctx, to).shareOf(p)
+}
+
+func (e *exchange) flushSoon(ctx actor.Context) {
+	if !e.flushing {
+		e.flushing = true
+		ctx.Send(ctx.Self(), flush{})
+	}
+}
+
+func (e *exchange) flush(ctx actor.Context) {
+	now, wakeAt := e.env.Boot(), never
+	for _, l := range e.links {
+		wakeAt = min(wakeAt, l.flush(ctx, now))
+	}
+	if wakeAt != never {
+		e.alarm.Set(ctx, wakeAt, tick{})
+	}
+}
+
+const never = time.Duration(math.MaxInt64)

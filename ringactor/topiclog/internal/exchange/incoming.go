@@ -1,0 +1,103 @@
+package exchange
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+)
+
+const (
+	// A receipt for the live lane waits so long for a frame to take it along, unless it is for so many notes.
+	receiptDelay, receiptNotes = 100 * time.Millisecond, 1024
+	// maxPieces limits the bytes of the pieces that are put together. No leader sends as much at once.
+	maxPieces = 8 << 20
+)
+
+// incoming is the receiver's side of a lane.
+type incoming struct {
+	session, intactFrom, through uint64
+	held                         int
+	// pieces is nil unless all pieces since a first one have arrived.
+	pieces []byte
+}
+
+func (in *incoming) receipt() *logpb.Receipt {
+	if in.session == 0 {
+		return nil
+	}
+	return &logpb.Receipt{Session: in.session, IntactFrom: in.intactFrom, Through: in.through, Held: uint64(in.held)}
+}
+
+func (l *link) receive(ctx actor.Context, frame *logpb.Frame) {
+	now := l.exchange.env.Boot()
+	l.onReceipt(ctx, Live, frame.LiveReceipt, now)
+	l.onReceipt(ctx, Bulk, frame.BulkReceipt, now)
+	lane := Live
+	if frame.Bulk {
+		lane = Bulk
+	}
+	in := &l.in[lane]
+	if in.session != frame.Session {
+		*in = incoming{session: frame.Session, intactFrom: 1, held: in.held}
+		for lane := range l.out { // the peer has restarted, so don't wait to find out what it has missed
+			l.out[lane].probeAt = min(l.out[lane].probeAt, now)
+		}
+	}
+	if frame.Number == 0 {
+		return
+	}
+	notes := in.take(frame)
+	if l.receiptAt = min(l.receiptAt, now+receiptDelay); frame.Probe || frame.Bulk || len(notes) >= receiptNotes {
+		l.receiptAt = now
+	}
+	for _, note := range notes {
+		l.deliver(ctx, lane, note)
+	}
+}
+
+// take notes the number of a frame, and returns the notes that are complete with it.
+func (in *incoming) take(frame *logpb.Frame) []*logpb.Note {
+	previous := frame.Number - 1
+	if frame.Probe {
+		previous = frame.Number
+	}
+	if previous > in.through {
+		in.intactFrom, in.pieces = previous+1, nil
+	}
+	in.through = max(in.through, frame.Number)
+	switch {
+	case frame.FirstPiece:
+		in.pieces = frame.Piece
+	case in.pieces == nil || len(frame.Piece) == 0:
+		return frame.Notes
+	case len(in.pieces) > maxPieces:
+		in.pieces = nil
+	default:
+		in.pieces = append(in.pieces, frame.Piece...)
+	}
+	var whole logpb.Frame
+	if frame.LastPiece {
+		if whole.UnmarshalVT(in.pieces) != nil {
+			in.intactFrom, whole.Notes = frame.Number+1, nil
+		}
+		in.pieces = nil
+	}
+	return whole.Notes
+}
+
+// deliver drops a note for a replica that doesn't run. That replica speaks first once it has a role.
+func (l *link) deliver(ctx actor.Context, lane Lane, note *logpb.Note) {
+	port := l.exchange.ports[partitionID{note.GetTopicId(), note.GetPartition()}]
+	if port == nil {
+		return
+	}
+	held := 0
+	if len(note.Order.GetBatches()) > 0 {
+		held = note.SizeVT()
+		l.shareOf(port).held[lane] += held
+		l.in[lane].held += held
+	}
+	ctx.Send(port.PID, &Received{Port: port, From: l.Peer, Lane: lane, Note: note, Held: held})
+}

@@ -1,0 +1,108 @@
+package exchange
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+)
+
+// Lane is one of the two ways to another node. Within a lane, the notes of [Send] arrive in order.
+type Lane uint8
+
+// The lanes.
+const (
+	// Live carries what writes are waiting for, and all small notes.
+	Live Lane = iota
+	// Bulk carries the batches of followers that catch up.
+	Bulk
+	lanes
+)
+
+// Peer is another node.
+type Peer struct {
+	Node    uint64
+	Address string
+}
+
+// Port stands for one actor of a replica. Each local message names it, because the actor's successor has the same PID.
+type Port struct {
+	PID *actor.PID
+	Key topic.Key
+
+	// shares belongs to the exchange.
+	shares []*share
+}
+
+// IsFor reports whether a message names a port.
+func (p *Port) IsFor(own *Port) bool { return p == own }
+
+// IgnoreDeadLetterLogging keeps the messages for an actor that has stopped out of protoactor's log.
+func (*Port) IgnoreDeadLetterLogging() {}
+
+// Attach is a replica's first message to the exchange.
+type Attach struct {
+	*Port
+	Node uint64 // its own
+}
+
+// Detach is a replica's last message. It gives back all that the replica holds.
+type Detach struct{ *Port }
+
+// Tell sends a small note that states all that the peer should know. It replaces an earlier one that hasn't left yet.
+type Tell struct {
+	*Port
+	To   Peer
+	Note *logpb.Note
+}
+
+// Send sends a note with batches, and gives back the bytes of a [Granted]. It may do only one of the two.
+type Send struct {
+	*Port
+	To      Peer
+	Lane    Lane
+	Note    *logpb.Note
+	Granted int
+}
+
+// Want asks for a [Granted], in place of any earlier wish for the same peer.
+type Want struct {
+	*Port
+	To   Peer
+	Lane Lane
+	// Urgent means that the partition takes no writes until the peer has caught up.
+	Urgent bool
+	// Gap is the number of events that the peer lacks.
+	Gap uint64
+}
+
+// Granted lets a replica read about so many bytes for a peer. It must answer with a [Send].
+type Granted struct {
+	*Port
+	To    Peer
+	Lane  Lane
+	Bytes int
+}
+
+// Received gives a replica a note. Unless Held is 0, the replica must answer with a [Released].
+type Received struct {
+	*Port
+	From Peer
+	Lane Lane
+	Note *logpb.Note
+	Held int
+}
+
+// Released says that the batches of some received notes are stored or discarded, so the peer may send more.
+type Released struct {
+	*Port
+	From Peer
+	Held [lanes]int
+}
+
+// Lost tells a replica that a note to a node may not have arrived. If Node is 0, the exchange has restarted, and
+// has forgotten all notes and wishes.
+type Lost struct {
+	*Port
+	Node uint64
+}

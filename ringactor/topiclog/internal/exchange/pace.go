@@ -1,0 +1,47 @@
+package exchange
+
+import "time"
+
+const (
+	minPace, maxPace = 64 << 10, window
+	// queueTarget is the delay that catching up may add to a link, and so to the writes of other partitions.
+	queueTarget = 15 * time.Millisecond
+	// If even the smallest window is too slow for so long, the path itself has probably become longer.
+	rebaseAfter = 30 * time.Second
+)
+
+// pace sizes the window of the bulk lane by delay, in the manner of LEDBAT (RFC 6817). QUIC alone slows down only when
+// packets are lost, by which time the queue of the narrowest link is full.
+type pace struct {
+	window int
+	// base is the shortest round trip that was seen, or 0.
+	base time.Duration
+	// cutAt is when the window last shrank, and easyAt when it was last above its minimum or the link had room.
+	cutAt, easyAt time.Duration
+}
+
+func newPace() pace { return pace{window: minPace} }
+
+// measure takes the round trip of one frame. A window that isn't full says nothing about a larger one.
+func (p *pace) measure(sentAt, now time.Duration, bytes int, isFull bool) {
+	took := now - sentAt
+	if p.base == 0 || took < p.base || sentAt-p.easyAt > rebaseAfter {
+		p.base = max(took, 1)
+	}
+	isCrowded := took > p.base+queueTarget
+	if !isCrowded || p.window > minPace {
+		p.easyAt = now
+	}
+	switch {
+	case !isCrowded && isFull:
+		p.window = min(p.window+bytes/4, maxPace)
+	case isCrowded && sentAt >= p.cutAt: // once in each round trip
+		p.window, p.cutAt = max(p.window*3/4, minPace), now
+	}
+}
+
+// piece returns the size of a frame.
+func (p *pace) piece() int { return min(p.window/4, 192<<10) }
+
+// grant returns how much a replica reads at once.
+func (p *pace) grant() int { return min(p.window, 1<<20) }

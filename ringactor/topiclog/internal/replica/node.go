@@ -1,0 +1,105 @@
+package replica
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/asynkron/protoactor-go/extensions"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
+)
+
+// The numbers of storage calls that run at once on a node. Each may block a thread, and each read holds a megabyte or two.
+const maxWriting, maxReading = 64, 16
+
+// node is what all replicas in one actor system share. It is safe for concurrent use.
+type node struct {
+	exchange *actor.PID
+	log      *zap.Logger
+
+	writing, reading pool
+	// waitingBytes is the size of all appends that wait for their answers, and writers that of all tables of writers.
+	waitingBytes, writers atomic.Int64
+
+	mu sync.Mutex
+	// inUse has the partitions whose storage an actor has open, or a job that has outlived its actor.
+	inUse map[topic.Key]bool
+	// damaged has the logs that are dropped as soon as they have a leader to copy from.
+	damaged     map[topic.Key]bool
+	lastWarning string
+
+	appendedBytes, repeats, unknowns, refusals, damage actors.Counter
+	waiting                                            actors.Gauge
+}
+
+var (
+	extensionID = extensions.NextExtensionID()
+	// registering guards the first use in each actor system.
+	registering sync.Mutex
+)
+
+// ExtensionID implements protoactor's extensions.Extension.
+func (*node) ExtensionID() extensions.ExtensionID { return extensionID }
+
+// nodeOf starts the exchange when it is first called in an actor system.
+func nodeOf(ctx actor.Context) (*node, error) {
+	registering.Lock()
+	defer registering.Unlock()
+	system := actors.Of(ctx)
+	if n, ok := system.Extensions.Get(extensionID).(*node); ok {
+		return n, nil
+	}
+	pid, err := system.Root.SpawnNamed(exchange.Props(), exchange.Name)
+	if err != nil {
+		return nil, err
+	}
+	m := system.Metrics()
+	const waitingJobs = "Calls of the logs' storage that wait for their turn. A node runs 64 that write and 16 that read."
+	n := &node{
+		exchange: pid, log: system.Log().Named("topiclog"), inUse: map[topic.Key]bool{}, damaged: map[topic.Key]bool{},
+		writing:       pool{free: maxWriting, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "write")},
+		reading:       pool{free: maxReading, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "read")},
+		appendedBytes: m.Counter("rivven_topiclog_appended_bytes_total", "Bytes of the events that this node has appended as a leader."),
+		repeats:       m.Counter("rivven_topiclog_repeats_total", "Appends that were recognized as repeats, and not stored again."),
+		unknowns:      m.Counter("rivven_topiclog_unknown_outcomes_total", "Appends that were answered with an unknown outcome."),
+		refusals:      m.Counter("rivven_topiclog_refusals_total", "Requests that were refused because too many appends or readers were waiting."),
+		damage:        m.Counter("rivven_topiclog_damage_total", "Times that a replica has found its log damaged."),
+		waiting:       m.Gauge("rivven_topiclog_waiting_bytes", "Memory of the appends that wait for their answers. Appends are refused at 64 MiB."),
+	}
+	system.Extensions.Register(n)
+	return n, nil
+}
+
+// mark sets or clears a key in one of the node's sets, and reports whether it was set.
+func (n *node) mark(set map[topic.Key]bool, key topic.Key, value bool) (was bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if was = set[key]; value {
+		set[key] = true
+	} else {
+		delete(set, key)
+	}
+	return was
+}
+
+func (n *node) isDamaged(key topic.Key) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.damaged[key]
+}
+
+// warn logs a problem of a topic once, although all its partitions have it.
+func (n *node) warn(message, name string, err error) {
+	text := message + name + err.Error()
+	n.mu.Lock()
+	isNew := text != n.lastWarning
+	n.lastWarning = text
+	n.mu.Unlock()
+	if isNew {
+		n.log.Warn(message, zap.String("topic", name), zap.Error(err))
+	}
+}
