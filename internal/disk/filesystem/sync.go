@@ -14,6 +14,18 @@ func Sync(f *os.File) error {
 	return nil
 }
 
+// SyncData is [Sync] without the file's times, which saves a write on Linux.
+func SyncData(f *os.File) error {
+	err := intercepted("sync", f.Name())
+	if err == nil {
+		err = syncData(f)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrInDoubt, err)
+	}
+	return nil
+}
+
 // SyncNew is [Sync] for a file that nothing refers to yet, and that the caller throws away after an
 // error. That error may be a [Shortage], because some file systems notice a full disk only now.
 func SyncNew(f *os.File) error {

@@ -105,6 +105,7 @@ type Log interface {
 type Expirer interface {
 	// Expired returns the offset below which events may go: those that were written before a time, and the oldest beyond the
 	// newest keepBytes. A zero time or size sets no limit. The offset may be too low by a bounded amount, but never too high.
+	// keepBytes counts the events together with what the storage adds to them, up to 128 bytes for a batch and 4 for an event.
 	//
 	// next is the time that before has to pass until the offset rises again, or zero if no event would be left.
 	Expired(ctx context.Context, before time.Time, keepBytes int64) (offset uint64, next time.Time, err error)

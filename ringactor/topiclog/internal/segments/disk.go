@@ -1,0 +1,58 @@
+package segments
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+// OnDisk returns a storage for simulations. It has small segments, and no goroutine, timer or randomness.
+func OnDisk(disk func(topic.Host) storage.Disk) storage.Storage {
+	o := options{
+		segmentBytes: 4 << 10, checkpointBytes: 2 << 10, slackBytes: 512, places: 256,
+		salt: func(id topic.ID) uint64 { return uint64(id) * 0x9e3779b97f4a7c15 },
+	}
+	return newStore(o, func(host topic.Host) (volume, error) { return onDisk{Disk: disk(host)}, nil })
+}
+
+// onDisk makes a volume of a disk, and with a prefix the files of one log.
+type onDisk struct {
+	storage.Disk
+	prefix string
+}
+
+func (d onDisk) claim(_ context.Context, prefix string) (files, error) {
+	return onDisk{d.Disk, prefix}, nil
+}
+
+func (onDisk) describe(name string) string { return name }
+
+func (d onDisk) list(ctx context.Context) ([]string, error) {
+	names, err := d.List(ctx)
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasPrefix(name, d.prefix) }), err
+}
+
+func (d onDisk) note(ctx context.Context, name string, offset int64, data []byte) error {
+	return d.Write(ctx, name, offset, data)
+}
+
+func (d onDisk) readAt(ctx context.Context, name string, offset int64, buffer []byte) (int, error) {
+	data, err := d.Read(ctx, name, offset, len(buffer))
+	return copy(buffer, data), err
+}
+
+// size has to read the file, which is small.
+func (d onDisk) size(ctx context.Context, name string) (size int64, _ error) {
+	const step = 256 << 10
+	for {
+		data, err := d.Read(ctx, name, size, step)
+		if size += int64(len(data)); err != nil || len(data) < step {
+			return size, err
+		}
+	}
+}
+
+func (onDisk) close() error { return nil }

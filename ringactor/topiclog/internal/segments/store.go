@@ -1,0 +1,170 @@
+package segments
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+// volume is where one node keeps its logs.
+type volume interface {
+	// list returns the names of all files.
+	list(ctx context.Context) ([]string, error)
+	// claim gives access to the files whose names begin with a prefix.
+	claim(ctx context.Context, prefix string) (files, error)
+	// describe returns how an operator finds a file.
+	describe(name string) string
+}
+
+// files is the access to the files of one log. The methods that storage.Disk also has work as they do there.
+type files interface {
+	Create(ctx context.Context, name string) error
+	Remove(ctx context.Context, name string) error
+	Write(ctx context.Context, name string, offset int64, data []byte) error
+	Truncate(ctx context.Context, name string, size int64) error
+	Sync(ctx context.Context, name string) error
+	// note is a Write that may be lost without harm.
+	note(ctx context.Context, name string, offset int64, data []byte) error
+	// readAt fills less than buffer only at the end of the file.
+	readAt(ctx context.Context, name string, offset int64, buffer []byte) (int, error)
+	size(ctx context.Context, name string) (int64, error)
+	// list returns the names of the log's files. It may have to look at those of all logs.
+	list(ctx context.Context) ([]string, error)
+	close() error
+}
+
+type options struct {
+	// segmentBytes is the size from which a segment takes no further batch.
+	segmentBytes int64
+	// checkpointBytes is how much Open may have to read after a power failure, apart from the last write.
+	checkpointBytes int64
+	// slackBytes of removed batches may stay on the disk however small the log is.
+	slackBytes int64
+	// places is the size of the cache of that name.
+	places int
+	// salt returns the salt of a new log.
+	salt func(topic.ID) uint64
+	// later runs a function soon, on another goroutine. If it is nil, a log is sealed at once after each sync.
+	later func(func())
+}
+
+// store is a storage.Storage.
+type store struct {
+	options
+	volume func(topic.Host) (volume, error)
+	cache  placeCache
+
+	mu sync.Mutex
+	// headless has the logs of which List has seen segments, but no head. A wrong entry only costs a listing.
+	headless map[topic.Host]map[topic.Key]bool
+}
+
+func newStore(o options, v func(topic.Host) (volume, error)) *store {
+	return &store{options: o, volume: v, cache: placeCache{size: o.places}, headless: map[topic.Host]map[topic.Key]bool{}}
+}
+
+// List implements [storage.Storage].
+func (s *store) List(ctx context.Context, host topic.Host) ([]topic.Key, error) {
+	v, err := s.volume(host)
+	if err != nil {
+		return nil, err
+	}
+	names, err := v.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var keys []topic.Key
+	hasHead := map[topic.Key]bool{}
+	for _, name := range names {
+		key, suffix, ok := parseName(name)
+		if !ok {
+			continue
+		}
+		if suffix == brokerSuffix {
+			return nil, brokersFile(v.describe(name))
+		}
+		seen, known := hasHead[key]
+		if hasHead[key] = seen || suffix == headSuffix; !known {
+			keys = append(keys, key)
+		}
+	}
+	headless := map[topic.Key]bool{}
+	for _, key := range keys {
+		if !hasHead[key] {
+			headless[key] = true
+		}
+	}
+	s.mu.Lock()
+	s.headless[host] = headless
+	s.mu.Unlock()
+	slices.SortFunc(keys, func(a, b topic.Key) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.TopicID, b.TopicID), cmp.Compare(a.Partition, b.Partition))
+	})
+	return keys, nil
+}
+
+func brokersFile(name string) error {
+	return fmt.Errorf("%s is a log of the example broker (format events1), which topiclog.Files can't read: "+
+		"go on running that broker, or give Files another directory and copy the events with consume and produce", name)
+}
+
+func (s *store) isHeadless(host topic.Host, key topic.Key) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.headless[host][key]
+}
+
+func (s *store) claim(ctx context.Context, host topic.Host, key topic.Key) (*log, error) {
+	prefix, err := prefixOf(key)
+	if err != nil {
+		return nil, err
+	}
+	v, err := s.volume(host)
+	if err != nil {
+		return nil, err
+	}
+	f, err := v.claim(ctx, prefix)
+	if err != nil {
+		return nil, err
+	}
+	head := segmentName(prefix, 0)
+	return &log{store: s, volume: v, files: f, head: head, prefix: head[:len(prefix)], token: s.cache.newToken()}, nil
+}
+
+// Open implements [storage.Storage].
+func (s *store) Open(ctx context.Context, host topic.Host, key topic.Key, newID topic.ID) (storage.Log, error) {
+	if newID == 0 {
+		return nil, errors.New("the id of a log can't be 0")
+	}
+	l, err := s.claim(ctx, host, key)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.open(ctx, key, newID, s.isHeadless(host, key)); err != nil {
+		return nil, errors.Join(err, l.files.close())
+	}
+	return l, nil
+}
+
+// Drop implements [storage.Storage].
+func (s *store) Drop(ctx context.Context, host topic.Host, key topic.Key) error {
+	l, err := s.claim(ctx, host, key)
+	if err != nil {
+		return err
+	}
+	return errors.Join(l.drop(ctx, s.isHeadless(host, key)), l.files.close())
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
