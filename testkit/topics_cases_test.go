@@ -31,6 +31,8 @@ type brokerCase struct {
 type brokerCluster struct {
 	nodes, racks, metadataReplicas int
 	replacementDelay               time.Duration
+	// logs runs package topiclog in place of the example broker.
+	logs bool
 }
 
 func runBrokerCase(t *testing.T, cfg topic.Config, script func(*brokerCase, *testkit.World)) {
@@ -41,6 +43,7 @@ func (b brokerCluster) run(t *testing.T, cfg topic.Config, script func(*brokerCa
 	await.Medium(t)
 	testkit.Run(t, testkit.Scenario{For: time.Millisecond, Vary: func(_ *rand.Rand, s *testkit.Scenario) {
 		c := &brokerCase{}
+		c.useLogs(b.logs)
 		s.Limits.MetadataReplicas = b.metadataReplicas
 		c.replacementDelay = cmp.Or(b.replacementDelay, 20*time.Second)
 		s.Configure = func(id int, cfg *node.Config) {

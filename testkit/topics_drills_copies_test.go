@@ -277,6 +277,6 @@ func (d drill) deleteWhileAway() {
 	d.delete(name)
 	d.disk(victim).failedListings = d.rand.IntN(3)
 	d.restart(0, victim)
-	d.expect("topics: dropped data is deleted", d.within(time.Minute, func() bool { return !slices.Contains(d.disk(victim).Names(), logName(brief.key)) }))
+	d.expect("topics: dropped data is deleted", d.within(time.Minute, func() bool { return len(d.disk(victim).namesOf(brief.key)) == 0 }))
 	d.mend()
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -239,7 +238,7 @@ func (d drill) poison() {
 		return c.Elect(d.ctx, d.key.Topic, d.key.Partition, topic.Election{Node: roles[0]})
 	})
 	for _, id := range d.allNodes() {
-		d.disk(id).full = func(name string) bool { return id != roles[0] && strings.HasSuffix(name, logName(d.key)) }
+		d.disk(id).full = func(name string) bool { return id != roles[0] && isFileOf(d.key, name) }
 	}
 	target, moves := d.p().Target(), 0
 	for until := d.w.Now() + 6*max(d.replacementDelay, 15*time.Second); d.w.Now() < until && d.ctx.Err() == nil; d.sleep(3 * time.Second) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/examples/broker/eventlog"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/testkit"
@@ -31,7 +30,7 @@ func (d drill) fill(total uint64) {
 		for range min(100, total-d.end(d.key)) {
 			events = append(events, []byte(d.nextEvent()))
 		}
-		offset, err := eventlog.Produce(d.ctx, d.viaLeader(), d.key, events...)
+		offset, err := d.broker.produce(d.ctx, d.viaLeader(), d.key, events...)
 		if d.w.Require("the events are stored", err == nil, "%v", err); err != nil {
 			return
 		}

@@ -15,20 +15,20 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/examples/broker/eventlog"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
-// brokerModel runs the example broker, and checks what its producers and consumers were promised.
+// brokerModel runs a broker, and checks what its producers and consumers were promised.
 type brokerModel struct {
-	w    *testkit.World
-	rand *rand.Rand
-	logs map[topic.Key]*seenLog
-	keys []topic.Key // of logs, in the order of their first use
-	sent int
+	broker broker
+	w      *testkit.World
+	rand   *rand.Rand
+	logs   map[topic.Key]*seenLog
+	keys   []topic.Key // of logs, in the order of their first use
+	sent   int
 	// refused contains the events whose producers were told that they had no effect.
 	refused map[string]bool
 	disks   map[uint64]*spiedDisk
@@ -58,13 +58,17 @@ type brokerModel struct {
 type seenLog struct {
 	events map[uint64]string
 	end    uint64
+	// offsets has the offset of each event.
+	offsets map[string]uint64
+	// removableUpTo is the offset before which the events may be gone, because somebody has asked for that.
+	removableUpTo uint64
+	// losses counts the losses that the promises have allowed.
+	losses int
 	// lostUpTo is the number of the last event that was sent before a loss which the promises allow.
 	lostUpTo int
 	// adrift means that the partition has gone on without its newest copies, and isn't checked until they are back.
 	adrift bool
 }
-
-func logName(k topic.Key) string { return fmt.Sprintf("%s/%s-%d.log", k.Topic, k.TopicID, k.Partition) }
 
 func keyIn(table metadata.State, p *metadata.Partition) topic.Key {
 	return topic.Key{Topic: p.Topic, TopicID: hex.EncodeToString(table.Topic(p.Topic).Id), Partition: p.Partition}
@@ -96,7 +100,6 @@ func (m *brokerModel) loseDisk(n *testkit.Node) {
 	d := m.disk(n.NodeID())
 	d.lostIn = max(d.lostIn, m.w.View().Table().Node(n.NodeID()).GetGeneration())
 	n.WipeAppDisk()
-	d.forget()
 }
 
 // isLost reports whether a copy is on a disk whose loss the cluster can't know of yet.
@@ -131,17 +134,30 @@ func nodesWhere(nodes []uint64, wanted func(uint64) bool) []uint64 {
 // goOnWith accepts the loss of all that a node lacks. All that the node has must survive, whether anybody has seen it or not.
 func (m *brokerModel) goOnWith(node uint64, key topic.Key) {
 	log := m.log(key)
-	*log = seenLog{events: map[uint64]string{}, lostUpTo: m.sent}
-	for _, event := range m.disk(node).content(key).events {
-		log.events[log.end] = event
+	content := m.disk(node).content(key)
+	*log = seenLog{
+		events: map[uint64]string{}, offsets: map[string]uint64{}, end: content.start, lostUpTo: m.sent,
+		removableUpTo: log.removableUpTo, losses: log.losses + 1,
+	}
+	for _, event := range content.events {
+		log.events[log.end], log.offsets[event] = event, log.end
 		log.end++
 	}
 }
 
 // holdsLast reports whether a node has synced the last event of a partition that anybody has seen.
 func (m *brokerModel) holdsLast(node uint64, key topic.Key) bool {
-	log := m.logs[key]
-	return log == nil || log.adrift || bytes.Contains(m.disk(node).synced[logName(key)], []byte(log.events[log.end-1]))
+	log, d := m.logs[key], m.disk(node)
+	if log == nil || log.adrift {
+		return true
+	}
+	hasLast := func(name string) bool { return bytes.Contains(d.Content(name), []byte(log.events[log.end-1])) }
+	return log.end == 0 || slices.ContainsFunc(d.namesOf(key), hasLast) || m.mayBeRemoved(key, log.end) && d.content(key).start >= log.end
+}
+
+// mayBeRemoved reports whether the events before an offset may be gone.
+func (m *brokerModel) mayBeRemoved(key topic.Key, offset uint64) bool {
+	return offset <= m.log(key).removableUpTo || retentionOf(key.Topic) != nil
 }
 
 // checkInSync checks that each replica that could be elected at once has the last event that anybody has seen.
@@ -191,7 +207,7 @@ func (m *brokerModel) checkChange(table metadata.State, p *metadata.Partition) {
 
 func (m *brokerModel) log(key topic.Key) *seenLog {
 	if m.logs[key] == nil {
-		m.logs[key], m.keys = &seenLog{events: map[uint64]string{}}, append(m.keys, key)
+		m.logs[key], m.keys = &seenLog{events: map[uint64]string{}, offsets: map[string]uint64{}}, append(m.keys, key)
 	}
 	return m.logs[key]
 }
@@ -207,7 +223,10 @@ func (m *brokerModel) see(key topic.Key, offset uint64, event string) {
 		m.w.Fail("topics: no event vanishes", "%v has %s at offset %d, where it had %s", key, event, offset, before)
 	}
 	m.w.Require("topics: a refused event is not stored", !m.refused[event], "%v has %s at offset %d", key, event, offset)
-	if log.events[offset] = event; offset >= log.end {
+	if before, ok := log.offsets[event]; ok && before != offset {
+		m.w.Fail("topics: an event is stored once", "%v has %s at the offsets %d and %d", key, event, before, offset)
+	}
+	if log.events[offset], log.offsets[event] = event, offset; offset >= log.end {
 		log.end = offset + 1
 		m.checkInSync(key)
 	}
@@ -220,7 +239,7 @@ func (m *brokerModel) nextEvent() string {
 
 func (m *brokerModel) produce(ctx context.Context, n *node.Node, key topic.Key) error {
 	event := m.nextEvent()
-	offset, err := eventlog.Produce(ctx, n, key, []byte(event))
+	offset, err := m.broker.produce(ctx, n, key, []byte(event))
 	if err == nil {
 		m.w.Count("event acknowledged")
 		m.see(key, offset, event)
@@ -230,11 +249,12 @@ func (m *brokerModel) produce(ctx context.Context, n *node.Node, key topic.Key) 
 }
 
 func (m *brokerModel) consume(ctx context.Context, n *node.Node, key topic.Key, from uint64) (end uint64, err error) {
-	events, _, err := eventlog.Consume(ctx, n, key, from)
+	first, events, err := m.broker.consume(ctx, n, key, from)
+	m.w.Require("topics: no event is removed unasked", first == from || m.mayBeRemoved(key, first), "%v starts at offset %d", key, first)
 	for i, event := range events {
-		m.see(key, from+uint64(i), string(event))
+		m.see(key, first+uint64(i), string(event))
 	}
-	return from + uint64(len(events)), err
+	return first + uint64(len(events)), err
 }
 
 func (m *brokerModel) end(key topic.Key) uint64 {
@@ -329,7 +349,7 @@ func (m *brokerModel) tidy(*node.Node) error {
 	for _, id := range slices.Sorted(maps.Keys(m.disks)) {
 		left := m.disks[id].Names()
 		for p := range table.Partitions() {
-			left = slices.DeleteFunc(left, func(name string) bool { return name == logName(keyIn(table, p)) && slices.Contains(p.Replicas, id) })
+			left = slices.DeleteFunc(left, func(name string) bool { return isFileOf(keyIn(table, p), name) && slices.Contains(p.Replicas, id) })
 		}
 		if len(left) > 0 {
 			return fmt.Errorf("node %d still stores %v", id, left)

@@ -18,7 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
-// TestTopics runs the example broker through crashes, pauses, cuts, lost disks, joins, slow copies and drains,
+// TestTopics runs package topiclog with its files, and in one of five seeds the example broker, through crashes, pauses, cuts, lost disks, joins, slow copies and drains,
 // while an operator moves, grows and deletes topics. Some seeds go on with a restore of old metadata under load. Each
 // seed has only some sorts of faults, and ends with a few drills for the rare ones.
 func TestTopics(t *testing.T) {
@@ -38,6 +38,7 @@ type topicWorld struct {
 	restored  bool
 	operating bool
 	over      bool // producers and consumers stop
+	audited   bool // readers stop
 }
 
 func varyTopics(r *rand.Rand, s *testkit.Scenario) {
@@ -64,6 +65,7 @@ func varyTopics(r *rand.Rand, s *testkit.Scenario) {
 		}
 	}
 	tw := &topicWorld{nodes: s.Nodes, faultsEnd: s.For, losesDisks: r.IntN(3) > 0, restores: r.IntN(3) == 0}
+	tw.useLogs(r.IntN(5) > 0)
 	tw.replacementDelay, tw.shortensLogs, tw.changesMinimum = replacement, r.IntN(2) == 0, r.IntN(2) == 0
 	if tw.lateNodes = r.IntN(10) == 0; tw.lateNodes {
 		s.Nodes, s.For, s.Chaos, s.Limits.MetadataReplicas = 3, time.Second, testkit.Plan{}, 0
@@ -91,6 +93,11 @@ func (tw *topicWorld) setup(w *testkit.World) {
 		w.Go("client", tw.client)
 	}
 	w.Go("operator", tw.operator)
+	if tw.hasLogs() {
+		w.Go("reader", tw.reader)
+		w.Go("reader", tw.reader)
+		w.Go("trimmer", tw.trimmer)
+	}
 	tw.troubleDisks()
 	w.On(testkit.Match{Kind: "wipe"}, func(e testkit.Event) {
 		if w.Now() < tw.faultsEnd && tw.rand.IntN(3) > 0 && tw.canLoseDisk() {
@@ -132,7 +139,7 @@ func (tw *topicWorld) setup(w *testkit.World) {
 		for _, name := range []string{"topic deleted", "wipe app disk", "restore", "log shortened", "loss accepted", "broken replica replaced"} {
 			w.Sometimes(name, w.Counts()[name] > 0)
 		}
-		unfinished = nil
+		tw.audited, unfinished = true, nil
 	})
 	w.Eventually("topics: the audit ends", 40*time.Minute, func(testkit.View) error { return unfinished })
 }
@@ -166,6 +173,9 @@ func (tw *topicWorld) drills(ctx context.Context) {
 		choices := []func(){
 			d.randomBlackout, d.reopen, d.reopenUnconfirmed, d.loseInSyncCopies, d.belowMinimum, d.lateReport, d.deleteWhileAway,
 			d.randomTrouble, d.randomTrouble, d.stallUnderLoad, d.handOver, d.isolation, d.death, d.drain,
+		}
+		if tw.hasLogs() {
+			choices = append(choices, d.behindTheStart, d.damage, d.tornEnds, d.lostAnswers)
 		}
 		spares := len(d.spares())
 		if spares > 1 {
@@ -212,7 +222,7 @@ func (tw *topicWorld) client(ctx context.Context) {
 }
 
 func (tw *topicWorld) create(ctx context.Context, n *node.Node, name, adopt string) error {
-	cfg := topic.Config{Partitions: 2, ReplicationFactor: 3, Adopt: adopt}
+	cfg := topic.Config{Partitions: 2, ReplicationFactor: 3, Adopt: adopt, Settings: retentionOf(name)}
 	if name == "late" && !tw.losesDisks {
 		cfg.ReplicationFactor, cfg.MinInSync = 1+tw.nodes%2, 1
 	}

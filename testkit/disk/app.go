@@ -91,6 +91,21 @@ func (d *App) SetModel(m AppModel) { d.model = m }
 // Names returns the sorted names of all files at once, whatever the model is. It is for the test's checks.
 func (d *App) Names() []string { return slices.Sorted(maps.Keys(d.files)) }
 
+// Content returns at once what a file would contain after a power loss, or nil. Don't change or keep the result.
+func (d *App) Content(name string) []byte {
+	if f := d.files[name]; f != nil {
+		return f.synced
+	}
+	return nil
+}
+
+// SetContent replaces or creates a file at once, as a fault of the disk or a person might. With nil it deletes the file.
+func (d *App) SetContent(name string, content []byte) {
+	if delete(d.files, name); content != nil {
+		d.files[name] = &appFile{visible: slices.Clone(content), synced: slices.Clone(content)}
+	}
+}
+
 // Format deletes all files.
 func (d *App) Format() { clear(d.files) }
 
