@@ -28,8 +28,8 @@ var exempt = []string{
 	"raftactor/logstore/journal/**", "raftactor/logstore/internal/**", // behind logstore.Store too
 	"internal/disk/boltfile/**", "internal/disk/filesystem/**", "internal/disk/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
 	"internal/backups/bucket/directory.go", "internal/backups/bucket/outage.go", // behind bucket.Bucket
-	"raftactor/logstore/storetest/**",                                                                                        // tests stores that do real I/O
-	"ringactor/internal/replication/fixture/**",                                                                              // keeps the states of tests in real files
+	"raftactor/logstore/storetest/**", "ringactor/topiclog/storage/storagetest/**", // tests stores that do real I/O
+	"ringactor/internal/replication/fixture/**", // keeps the states of tests in real files
 	"testkit/run.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
 	"ringactor/internal/fronts/gateway/**", "ringactor/internal/fronts/kindadmin/**", "internal/web/sse/**", "internal/web/origin/**", "internal/web/stopping/**", "internal/web/connlimit/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
 	"internal/process/program/build.go",                                           // simulations don't use the build
