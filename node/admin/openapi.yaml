@@ -3498,6 +3498,10 @@ components:
         min_in_sync: {type: integer, maximum: 16, minimum: 0, description: 'The fewest replicas that must have a write. 0 or absent: a majority.'}
         unclean_election: {type: boolean, description: An offline partition may lose acknowledged writes in order to get a leader.}
         adopt: {type: string, description: The id of a tracked topic with this name that a restore has forgotten. The new topic takes over its data.}
+        settings:
+          additionalProperties: {type: string}
+          type: object
+          description: Up to 32 settings with 4 KiB in all. Keys that begin with "log." belong to the library, which has log.max_age and log.max_bytes.
       additionalProperties: false
       type: object
       required: [name, partitions]
@@ -5096,6 +5100,10 @@ components:
         tracked: {type: boolean, description: '`tracked` is true if the app''s replicas report who has the data. Nothing is known about the data of other topics.'}
         min_in_sync: {type: integer, minimum: 1}
         unclean_election: {type: boolean, description: An offline partition may lose acknowledged writes in order to get a leader.}
+        settings:
+          additionalProperties: {type: string}
+          type: object
+          description: '`settings` is the small map that the topic''s replicas receive.'
         may_be_stale: {type: boolean, description: '`may_be_stale` is true if this comes from a node''s own copy of the metadata, and that node hears nothing from a majority.'}
         unknown_id: {type: boolean, description: '`unknown_id` is true if the topic was to adopt data, but all nodes have said that they store none under its id.'}
       type: object
@@ -5144,6 +5152,19 @@ components:
       required: [from, to, reason]
       description: TopicMove is a change of a partition's replicas that has not ended.
     TopicName: {type: string, maxLength: 249, minLength: 1, pattern: '^[a-zA-Z0-9._-]+$'}
+    TopicSettingsChange:
+      properties:
+        set:
+          additionalProperties: {type: string}
+          type: object
+          description: The keys to add or replace.
+        remove:
+          items: {type: string}
+          type: array
+          description: It is no error if the topic lacks one of these keys.
+      additionalProperties: false
+      type: object
+      description: TopicSettingsChange changes some of a topic's settings, and keeps the others. A key can't be in both fields.
     TopicStatus:
       properties:
         name: {$ref: '#/components/schemas/TopicName'}
@@ -5330,6 +5351,7 @@ components:
         replication_factor: {type: integer, maximum: 16, minimum: 1}
         min_in_sync: {type: integer, maximum: 16, minimum: 1}
         unclean_election: {type: boolean, description: An offline partition may lose acknowledged writes in order to get a leader.}
+        settings: {$ref: '#/components/schemas/TopicSettingsChange', description: '`settings` changes single keys of the topic''s settings.'}
       additionalProperties: false
       type: object
       description: UpdateTopic lists the settings of a topic to change. Absence keeps a setting.

@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -96,15 +98,20 @@ func (s topicHandlers) createTopic(w http.ResponseWriter, r *http.Request, decod
 	if err != nil || len(id) != 0 && len(id) != metadata.TopicIDSize {
 		return nil, invalid("adopt is %.50q, want 32 hexadecimal digits", in.Adopt)
 	}
-	created, err := backend.AskPartitionManager[*partition.TopicCreated](r.Context(), s.backend, &partition.CreateTopic{
+	request := &partition.CreateTopic{
 		Name: in.Name, Partitions: in.Partitions, ReplicationFactor: in.ReplicationFactor,
 		MinIsr: in.MinInSync, UncleanElection: in.UncleanElection, Id: id, Adopt: len(id) > 0,
-	})
+	}
+	for _, key := range slices.Sorted(maps.Keys(in.Settings)) {
+		request.Settings = append(request.Settings, &partition.Setting{Key: key, Value: in.Settings[key]})
+	}
+	created, err := backend.AskPartitionManager[*partition.TopicCreated](r.Context(), s.backend, request)
 	if err != nil {
 		return nil, err
 	}
 	// The description adds the states, and the partitions of a large topic. The topic was created even if that read fails.
 	out := createdTopic(created.GetTopic())
+	out.Settings = in.Settings
 	if d, err := s.topics().Describe(r.Context(), in.Name); err == nil && d.ID == out.ID {
 		out = topicOf(d)
 	}
@@ -129,7 +136,7 @@ func (s topicHandlers) updateTopic(_ http.ResponseWriter, r *http.Request, decod
 	if err := decode(&in); err != nil {
 		return nil, err
 	}
-	update := topic.Update{UncleanElection: in.UncleanElection}
+	update := topic.Update{UncleanElection: in.UncleanElection, Settings: (*topic.SettingsChange)(in.Settings)}
 	if in.ReplicationFactor != nil {
 		update.ReplicationFactor = int(*in.ReplicationFactor)
 	}
@@ -213,7 +220,7 @@ func (s topicHandlers) elect(_ http.ResponseWriter, r *http.Request, decode func
 func topicOf(d topic.Description) client.Topic {
 	out := client.Topic{
 		Name: d.Name, ID: d.ID, ReplicationFactor: uint32(d.ReplicationFactor), Tracked: d.Tracked, MinInSync: uint32(d.MinInSync),
-		UncleanElection: d.UncleanElection, MayBeStale: d.MayBeStale, UnknownID: d.UnknownID,
+		UncleanElection: d.UncleanElection, Settings: d.Settings, MayBeStale: d.MayBeStale, UnknownID: d.UnknownID,
 		Partitions: make([]client.Partition, 0, len(d.Partitions)),
 	}
 	for i := range d.Partitions {

@@ -32,3 +32,21 @@ func TestCommandsChangeATopic(t *testing.T) {
 	expect("topics watch t[", 2, "not a pattern")
 	expect("events", 0, "topic t has grown to 3 partitions", "unclean elections false")
 }
+
+func TestCommandsChangeTheSettingsOfATopic(t *testing.T) {
+	expect := commandsFor(t, shoptest.Start(t))
+	expect("wait", 0)
+	expect("topics create t --replication-factor 1 --set log.max_age=7", 2, "log.max_age", "such as 90s")
+	expect("topics create t --replication-factor 1 --set log.max_age=7d --set note=a,b=<i>\u202e\u009b", 0, "log.max_age  7d", `a,b=<i>\u202e\u009b`)
+	expect("topics update t --set log.max_bytes", 2, "want KEY=VALUE")
+	expect("topics update t --set a=1 --set a=2", 2, "given twice")
+	expect("topics update t --set a=1 --unset a", 2, "given twice")
+	expect("topics update t --set a=\xff", 2, "UTF-8")
+	expect("topics update t --set a=\x1b[2J", 2, "control characters")
+	expect("topics update t --set log.max_bytes=500", 2, "at least 1KiB")
+	expect("topics update t --unset log.maxage", 2, `"log.maxage" is unknown`)
+	expect("topics update u --set a=1", 3, "does not exist")
+	expect("topics update t --set log.max_bytes=10GB --unset note --unset absent", 0)
+	expect("topics describe t -o json", 0, "\"settings\": {\n    \"log.max_age\": \"7d\",\n    \"log.max_bytes\": \"10GB\"\n  }")
+	expect("events", 0, "topic t has changed its settings: absent, log.max_bytes, note")
+}

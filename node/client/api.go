@@ -60,6 +60,9 @@ func (c *Client) CreateTopicWith(ctx context.Context, topic CreateTopic, o Topic
 		Name: topic.Name, Partitions: topic.Partitions, ReplicationFactor: topic.ReplicationFactor,
 		MinInSync: o.MinInSync, UncleanElection: o.UncleanElection, Adopt: o.Adopt,
 	}
+	if o.Settings != nil {
+		body.Settings = *o.Settings
+	}
 	return Invoke(ctx, c, Operations.CreateTopic(), body, nil)
 }
 

@@ -39,6 +39,18 @@ type UpdateTopic struct {
 	ReplicationFactor *uint32 `json:"replication_factor,omitempty" jsonschema:"minimum=1,maximum=16"`
 	MinInSync         *uint32 `json:"min_in_sync,omitempty" jsonschema:"minimum=1,maximum=16"`
 	UncleanElection   *bool   `json:"unclean_election,omitempty"` // an offline partition may lose acknowledged writes in order to get a leader
+	// Settings changes single keys of the topic's settings.
+	Settings *TopicSettingsChange `json:"settings,omitempty"`
+}
+
+// TopicSettings is a small map that is created and deleted with its topic, and that the topic's replicas receive. It has
+// up to 32 keys, and 4 KiB in all. Keys that begin with "log." belong to the library, which has log.max_age and log.max_bytes.
+type TopicSettings map[string]string
+
+// TopicSettingsChange changes some of a topic's settings, and keeps the others. A key can't be in both fields.
+type TopicSettingsChange struct {
+	Set    map[string]string `json:"set,omitempty"`    // the keys to add or replace
+	Remove []string          `json:"remove,omitempty"` // it is no error if the topic lacks one of these keys
 }
 
 // UpdateTopic changes all the given settings or none. After a change of the factor, moves add or remove replicas.

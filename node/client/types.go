@@ -126,6 +126,8 @@ type Topic struct {
 	Tracked         bool   `json:"tracked"`
 	MinInSync       uint32 `json:"min_in_sync,omitempty" jsonschema:"minimum=1"`
 	UncleanElection bool   `json:"unclean_election,omitempty"` // an offline partition may lose acknowledged writes in order to get a leader
+	// Settings is the small map that the topic's replicas receive.
+	Settings map[string]string `json:"settings,omitempty"`
 	// MayBeStale is true if this comes from a node's own copy of the metadata, and that node hears nothing from a majority.
 	MayBeStale bool `json:"may_be_stale,omitempty"`
 	// UnknownID is true if the topic was to adopt data, but all nodes have said that they store none under its id.
@@ -153,6 +155,8 @@ type TopicOptions struct {
 	UncleanElection bool `json:"unclean_election,omitempty"`
 	// Adopt is the id of a tracked topic with this name that a restore has forgotten. The new topic takes over its data.
 	Adopt string `json:"adopt,omitempty"`
+	// Settings are the topic's first settings, such as &client.TopicSettings{"log.max_age": "7d"}.
+	Settings *TopicSettings `json:"settings,omitempty"`
 }
 
 // KindStatus describes a kind of replicated actors.

@@ -295,7 +295,9 @@ prints '"partition": 0,[^}]*"isr": [^]]*2' topics describe payments -o json
 @ cluster/managing-topics.md topics elect payments 0 --node
 @ cluster/managing-topics.md --dry-run
 @ cluster/managing-topics.md topics reassign
-@ cluster/managing-topics.md topics update
+@ cluster/managing-topics.md topics update payments --replication-factor
+@ cluster/managing-topics.md topics update payments --set
+prints '"owner": "billing"' topics describe payments -o json
 rivven-node topics delete payments
 
 prints '("key".*){20}' backup extract points --identity backup.key --kind cart

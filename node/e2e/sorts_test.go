@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -66,6 +67,7 @@ var stateSorts = []stateSort{
 	{name: "delayed", level: 5, items: 2, write: delayedRun.write, check: delayedRun.check},
 	{name: "paused-schedule", level: 5, items: 2, write: pausedSchedule.write, check: pausedSchedule.check},
 	{name: "tracked", level: 6, items: 2, write: writeTracked, check: checkTracked, resize: resizeTracked},
+	{name: "settings", level: 7, items: 1, write: writeSettings, check: checkSettings, resize: resizeSettings},
 }
 
 // batch is a set of items of all sorts that a feature level has.
@@ -170,6 +172,28 @@ func checkTopic(ctx context.Context, c *appCluster, i item) error {
 		return err
 	}
 	return i.is(int64(len(topic.Partitions)), nil)
+}
+
+// writeSettings creates a topic with settings, and then changes them.
+func writeSettings(ctx context.Context, c *appCluster, i item) error {
+	topic := client.CreateTopic{Name: i.key, Partitions: 1, ReplicationFactor: uint32(c.replicas)}
+	if _, err := c.api.CreateTopicWith(ctx, topic, client.TopicOptions{Settings: &client.TopicSettings{"log.max_age": "7d", "removed": "soon"}}); err != nil {
+		return err
+	}
+	change := &client.TopicSettingsChange{Set: map[string]string{"item": i.key}, Remove: []string{"removed"}}
+	return c.api.UpdateTopic(ctx, i.key, client.UpdateTopic{Settings: change})
+}
+
+func checkSettings(ctx context.Context, c *appCluster, i item) error {
+	topic, err := c.api.Topic(ctx, i.key)
+	if want := map[string]string{"log.max_age": "7d", "item": i.key}; err == nil && !maps.Equal(topic.Settings, want) {
+		return fmt.Errorf("got the settings %v, want %v", topic.Settings, want)
+	}
+	return err
+}
+
+func resizeSettings(ctx context.Context, c *appCluster, i item) error {
+	return errors.Join(c.api.DeleteTopic(ctx, i.key), writeSettings(ctx, c, i))
 }
 
 func addTo(route string) func(context.Context, *appCluster, item) error {

@@ -3,6 +3,7 @@ package events
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -37,8 +38,7 @@ func (t *topicChanges) visit(command proto.Message) {
 		p := t.after.Partition(c.Topic, c.Partition)
 		t.partitionEvent(p, client.Event{Type: client.EventMoveCancelled, Replicas: p.Target()}, "goes back to nodes %v: its move is cancelled", p.Target())
 	case *metadata.UpdateTopicConfig:
-		now := t.after.Topic(c.Name)
-		t.topicEvent(c.Name, "has replication factor %d, minimum %d, unclean elections %t", now.GetReplicationFactor(), now.GetMinIsr(), now.GetUncleanElection())
+		t.onUpdate(c)
 	case *metadata.AddPartitions:
 		if t.before.Topic(c.Name) != nil { // otherwise a large topic is being created
 			t.topicEvent(c.Name, "has grown to %s", plural.Of(t.after.Topic(c.Name).GetPartitions(), "partition"))
@@ -51,6 +51,21 @@ func (t *topicChanges) visit(command proto.Message) {
 				t.topicEvent(name, "recovers: its partitions look for their best copies")
 			}
 		}
+	}
+}
+
+// onUpdate names only the keys of settings, because their values may be long and are the users' data.
+func (t *topicChanges) onUpdate(c *metadata.UpdateTopicConfig) {
+	keys := slices.Clone(c.RemoveSettings)
+	for _, s := range c.SetSettings {
+		keys = append(keys, s.GetKey())
+	}
+	if len(keys) == 0 || c.ReplicationFactor != nil || c.MinIsr != nil || c.UncleanElection != nil {
+		now := t.after.Topic(c.Name)
+		t.topicEvent(c.Name, "has replication factor %d, minimum %d, unclean elections %t", now.GetReplicationFactor(), now.GetMinIsr(), now.GetUncleanElection())
+	}
+	if slices.Sort(keys); len(keys) > 0 {
+		t.topicEvent(c.Name, "has changed its settings: %s", strings.Join(keys, ", "))
 	}
 }
 

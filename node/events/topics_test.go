@@ -55,4 +55,7 @@ func TestEventsOfATrackedTopic(t *testing.T) {
 	l.apply(&metadata.RecoverTopics{Cluster: "restored", Floor: 100, Topics: []string{"t", "unknown"}})
 	l.expect("topic_changed: topic t has grown to 2 partitions", "topic_changed: topic t has replication factor 2, minimum 1, unclean elections false",
 		"topic_changed: topic t recovers: its partitions look for their best copies")
+
+	l.apply(&metadata.UpdateTopicConfig{Name: "t", SetSettings: []*metadata.TopicSetting{{Key: "owner", Value: "billing"}}, RemoveSettings: []string{"log.max_age"}})
+	l.expect("topic_changed: topic t has changed its settings: log.max_age, owner")
 }

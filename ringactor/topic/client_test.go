@@ -25,6 +25,8 @@ type operator struct {
 	t        *testing.T
 	declared bool   // nodes that start now declare the topics
 	slow     uint64 // the node whose replicas don't catch up
+	// told, if set, sees each message of a replica.
+	told func(r topic.Replica, message any)
 }
 
 func operate(t *testing.T, declared bool, script func(o *operator)) {
@@ -53,6 +55,9 @@ func operate(t *testing.T, declared bool, script func(o *operator)) {
 type checkFollowers struct{}
 
 func (o *operator) replicate(ctx actor.Context, r topic.Replica) {
+	if o.told != nil {
+		o.told(r, ctx.Message())
+	}
 	switch ctx.Message().(type) {
 	case *topic.Open:
 		r.Opened(topic.ID(r.Host().Node), topic.Position{})

@@ -19,6 +19,8 @@ type CreateTopic struct {
 	UncleanElection bool   `json:"unclean_election,omitempty"` // an offline partition may lose acknowledged writes in order to get a leader
 	// The id of a tracked topic with this name that a restore has forgotten. The new topic takes over its data.
 	Adopt string `json:"adopt,omitempty"`
+	// Up to 32 settings with 4 KiB in all. Keys that begin with "log." belong to the library, which has log.max_age and log.max_bytes.
+	Settings map[string]string `json:"settings,omitempty"`
 }
 
 // AddPartitions says how many partitions a topic should have.

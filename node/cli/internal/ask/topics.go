@@ -27,10 +27,15 @@ func (a topicCommands) command() *cobra.Command {
 
 func (a topicCommands) create(o *command.Connection) *cobra.Command {
 	topic, options := client.CreateTopic{}, client.TopicOptions{}
+	var set []string
 	c := &cobra.Command{
 		Use: "create NAME", Short: "Create a topic and assign its partitions", Args: cobra.ExactArgs(1),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			topic.Name = args[0]
+			settings, err := parseSettings(set)
+			if err != nil {
+				return err
+			}
+			topic.Name, options.Settings = args[0], &settings
 			created, err := c.CreateTopicWith(ctx, topic, options)
 			if err == nil && options.Adopt != "" {
 				created, err = awaitAdoption(ctx, c, created)
@@ -45,6 +50,7 @@ func (a topicCommands) create(o *command.Connection) *cobra.Command {
 	c.Flags().Uint32Var(&topic.ReplicationFactor, "replication-factor", 0, "replicas of each partition; 0: the cluster's default")
 	c.Flags().Uint32Var(&options.MinInSync, "min-in-sync", 0, minInSyncHelp+"; 0: a majority")
 	c.Flags().BoolVar(&options.UncleanElection, "unclean-election", false, uncleanHelp)
+	c.Flags().StringArrayVar(&set, "set", nil, setHelp)
 	c.Flags().StringVar(&options.Adopt, "adopt", "", "id of a topic with this name that a restore has\nforgotten, whose data the new one takes over")
 	return c
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +18,7 @@ import (
 const (
 	minInSyncHelp = "fewest replicas that must have a write"
 	uncleanHelp   = "let an offline partition lose acknowledged\nwrites in order to get a leader"
+	setHelp       = "a setting as `KEY=VALUE`, such as log.max_age=7d\nor log.max_bytes=10GB; repeat it for more"
 )
 
 // changing completes a command whose first argument is a topic, which it shows after the change.
@@ -59,18 +61,31 @@ func (a topicCommands) showChanged(ctx context.Context, c *client.Client, name s
 
 func (a topicCommands) update(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
-		Use: "update NAME", Short: "Change the replication factor or the minimum of a topic", Args: cobra.ExactArgs(1),
+		Use: "update NAME", Short: "Change the replication factor, the minimum or the settings of a topic", Args: cobra.ExactArgs(1),
 		Long: `Change the settings of a topic. After a change of the replication factor, moves
 add or remove replicas. A partition with fewer in-sync replicas than a new
 minimum acknowledges nothing until enough have caught up, so raise the factor
-first and the minimum later.`,
+first and the minimum later.
+
+--set and --unset change single keys of the map that the topic's replicas
+receive. Keys that begin with "log." belong to the library: log.max_age and
+log.max_bytes limit what each partition of a replicated log keeps.`,
 	}
 	flags := c.Flags()
 	factor := flags.Uint32("replication-factor", 0, "replicas of each partition")
 	minimum := flags.Uint32("min-in-sync", 0, minInSyncHelp)
 	unclean := flags.Bool("unclean-election", false, uncleanHelp+"; =false ends that")
+	set := flags.StringArray("set", nil, setHelp)
+	unset := flags.StringArray("unset", nil, "the `KEY` of a setting to remove; repeat it for more")
 	return a.changing(o, c, func(ctx context.Context, c *client.Client, args []string) error {
 		var update client.UpdateTopic
+		settings, err := parseSettings(*set)
+		if err != nil {
+			return err
+		}
+		if len(settings)+len(*unset) > 0 {
+			update.Settings = &client.TopicSettingsChange{Set: settings, Remove: *unset}
+		}
 		if flags.Changed("replication-factor") {
 			update.ReplicationFactor = factor
 		}
@@ -81,10 +96,26 @@ first and the minimum later.`,
 			update.UncleanElection = unclean
 		}
 		if update == (client.UpdateTopic{}) {
-			return command.Usage("nothing to change: give --replication-factor, --min-in-sync or --unclean-election")
+			return command.Usage("nothing to change: give --replication-factor, --min-in-sync, --unclean-election, --set or --unset")
 		}
 		return c.UpdateTopic(ctx, args[0], update)
 	})
+}
+
+// parseSettings reads the values of --set. The node checks the rest, but JSON would hide text that isn't UTF-8 from it.
+func parseSettings(pairs []string) (client.TopicSettings, error) {
+	settings := client.TopicSettings{}
+	for _, pair := range pairs {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok || !utf8.ValidString(pair) {
+			return nil, command.Usage("--set is %.50q, want KEY=VALUE in UTF-8", pair)
+		}
+		if _, twice := settings[key]; twice {
+			return nil, command.Usage("the setting %.50q is given twice", key)
+		}
+		settings[key] = value
+	}
+	return settings, nil
 }
 
 func (a topicCommands) addPartitions(o *command.Connection) *cobra.Command {

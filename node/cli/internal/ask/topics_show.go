@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,6 +25,14 @@ func (a topicCommands) table(b *bytes.Buffer, topic client.Topic) {
 	t.Write(b, a.Color)
 	if topic.Tracked {
 		fmt.Fprintf(b, "\n%s\n", topicSettings(topic))
+	}
+	if len(topic.Settings) > 0 {
+		settings := command.Table{Header: []string{"SETTING", "VALUE"}}
+		for _, key := range slices.Sorted(maps.Keys(topic.Settings)) {
+			settings.Row(key, topic.Settings[key])
+		}
+		b.WriteByte('\n')
+		settings.Write(b, a.Color)
 	}
 }
 
@@ -138,7 +148,11 @@ func (s shownTopics) lines(event client.TopicEvent) string {
 		return command.Escape(topic.Name) + "  deleted"
 	}
 	var lines []string
-	if settings := topicSettings(*topic); s[topic.Name] != settings {
+	settings := topicSettings(*topic)
+	for _, key := range slices.Sorted(maps.Keys(topic.Settings)) {
+		settings += command.Escape(fmt.Sprintf("  %s=%q", key, topic.Settings[key]))
+	}
+	if s[topic.Name] != settings {
 		s[topic.Name] = settings
 		lines = append(lines, command.Escape(topic.Name)+"  "+settings)
 	}

@@ -48,3 +48,13 @@ func TestWatchShowsTheProgressOfAMove(t *testing.T) {
 		}
 	}
 }
+
+func TestWatchShowsChangedSettingsAsText(t *testing.T) {
+	shown := shownTopics{}
+	for _, step := range [][2]string{{"1", `  k="1"`}, {"1", ""}, {"\u202e2", `  k="\u202e2"`}} {
+		topic := &client.Topic{Name: "t", ReplicationFactor: 1, Settings: map[string]string{"k": step[0]}}
+		if got := shown.lines(client.TopicEvent{Type: client.TopicChanged, Topic: topic}); strings.TrimPrefix(got, "t  untracked, replication factor 1") != step[1] {
+			t.Errorf("got %q, want it to end in %q", got, step[1])
+		}
+	}
+}
