@@ -51,6 +51,10 @@ type Answer[S any] struct {
 // IgnoreDeadLetterLogging keeps an answer that came too late out of the log.
 func (*Answer[S]) IgnoreDeadLetterLogging() {}
 
+// TagRetiring is the member tag of a node that is about to stop, but still serves its clients. The controller gives the
+// partitions of topics that it leads to other replicas. An older controller ignores the tag.
+const TagRetiring = "cluster$retiring"
+
 // CountLed asks how many partitions of topics this node leads. The answer is a *Led, and takes no time.
 type CountLed struct{}
 

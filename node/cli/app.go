@@ -64,6 +64,12 @@ type App struct {
 
 	// Options apply to each node. They can't replace its log or its registry of metrics.
 	Options []node.Option
+
+	// HandOverFirst keeps Serve running, when the program stops, until other nodes have taken over the
+	// partitions of topics that this node leads. Set it if your clients connect to a partition's leader,
+	// so that they are served until it has moved. The wait ends when no partition has moved for 3 s, or
+	// after a quarter of --drain-timeout. It also applies to "dev stop" and "dev restart".
+	HandOverFirst bool
 }
 
 // Node is a running node, with what an app needs beside it. Pass it to [ringactor.Request].
@@ -90,7 +96,7 @@ type Node struct {
 
 // forCommands returns the app with its defaults, as the commands run and dev take it.
 func (a App) forCommands() run.App {
-	out := run.App{Name: a.Name, Kinds: a.Kinds, Listen: a.Listen, Flags: a.Flags, Options: a.Options}
+	out := run.App{Name: a.Name, Kinds: a.Kinds, Listen: a.Listen, Flags: a.Flags, Options: a.Options, HandOverFirst: a.HandOverFirst}
 	if out.Name == "" {
 		out.Name = filepath.Base(os.Args[0])
 	}

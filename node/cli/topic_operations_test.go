@@ -1,9 +1,11 @@
 package cli_test
 
 import (
+	"context"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/topictest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
@@ -168,4 +171,41 @@ func TestLossIsAcceptedForAWholeTopic(t *testing.T) {
 	o.sees("topics elect log --accept-loss --dry-run", 0, "offline: 20 partitions")
 	o.sees("topics elect log --accept-loss", 0, "")
 	o.sees("status", 0, "healthy")
+}
+
+func TestAppCanHandOverBeforeItStopsServing(t *testing.T) {
+	await.Long(t)
+	for _, first := range []bool{false, true} {
+		o := &operator{t: t, kind: (&topictest.App{}).Kind("log")}
+		address, ledAtTheEnd := make(chan string, 1), make(chan []string, 1)
+		app := cli.App{Kinds: []ringactor.Kind{o.kind}, HandOverFirst: first, Serve: func(ctx context.Context, n *cli.Node) error {
+			if n.Config().ID == 1 {
+				address <- n.AdminAddress()
+			}
+			if <-ctx.Done(); n.Config().ID != 3 {
+				return nil
+			}
+			topics, _, err := n.Topics().Stale().List(context.WithoutCancel(ctx), topic.Page{})
+			var led []string
+			for _, d := range topics {
+				if slices.ContainsFunc(d.Partitions, func(p topic.Partition) bool { return p.Leader == 3 }) {
+					led = append(led, d.Name)
+				}
+			}
+			ledAtTheEnd <- led
+			return err
+		}}
+		_, stop := startApp(t, app, "dev", "--admin-port", "0", "--data-dir", t.TempDir())
+		o.server = await.Value(t, address)
+		o.sees("wait --nodes 3", 0, "")
+		o.sees("topics create log --partitions 6 --replication-factor 3", 0, "")
+		o.sees("topics elect log 0 --node 3", 0, "prefers node 3")
+		o.sees("topics describe log -o json", 0, "\"partition\": 0,\n      \"leader\": 3")
+		o.sees("wait", 0, "")
+		o.sees("dev stop 3", 0, "")
+		if led := await.Value(t, ledAtTheEnd); (len(led) == 0) != first {
+			t.Errorf("with HandOverFirst %t, node 3 led partitions of %v when its Serve was told to end", first, led)
+		}
+		stop()
+	}
 }

@@ -38,6 +38,8 @@ type App struct {
 	Listen  string
 	Flags   *flag.FlagSet
 	Options []node.Option
+
+	HandOverFirst bool
 }
 
 // Node is what App.Serve receives. cli.Node describes the fields.

@@ -154,6 +154,7 @@ func (c *cluster) drain(n *devNode) error {
 	defer g.end()
 	ctx, cancel := context.WithTimeout(c.ctx, defaultDrainTimeout)
 	defer cancel()
+	c.app.handOver(ctx, g.Node, defaultDrainTimeout)
 	err := errors.Join(g.service.stop(defaultDrainTimeout), g.Shutdown(ctx))
 	select {
 	case <-g.Done():

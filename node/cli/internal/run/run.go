@@ -159,6 +159,7 @@ func (r *runner) run(ctx context.Context, hangups <-chan os.Signal) error {
 		case <-hangups:
 			r.reload()
 		case err := <-failed:
+			r.app.HandOverFirst = false // it serves nobody
 			return cmp.Or(r.stop(ctx, service), err)
 		case <-ctx.Done():
 			return r.stop(ctx, service)
@@ -171,6 +172,7 @@ func (r *runner) stop(ctx context.Context, service *service) error {
 	r.systemd.send("STOPPING=1", "STATUS=draining")
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.drain)
 	defer cancel()
+	r.app.handOver(ctx, r.node, r.drain)
 	err := service.stop(r.drain)
 	return errors.Join(err, r.node.Shutdown(ctx))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/topicapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -105,6 +106,8 @@ func (w *exitWatch) presence(n *metadata.Node) topicelections.Presence {
 		return topicelections.Unheard
 	case member.GetState() == membership.StateLeft:
 		return topicelections.Leaving
+	case member.Up() && member.Tags[topicapi.TagRetiring] != "":
+		return topicelections.Retiring
 	case member.Up():
 		return topicelections.Up
 	}

@@ -30,18 +30,19 @@ func untracked(s metadata.State) iter.Seq2[*metadata.Topic, *metadata.Partition]
 func favourites(c *topicelections.Cluster) func(topic string, index uint32) []uint64 {
 	var last, zone string
 	var hasActors bool
+	anyRetires := c.AnyRetires()
 	return func(topic string, index uint32) []uint64 {
 		if topic != last {
 			last, hasActors = topic, c.State.HasActors(topic)
 			zone = topicelections.LeaderZone(c.State, leaderzone.Topic(topic))
 		}
 		p := c.State.Partition(topic, index)
-		if !hasActors && p.PreferredLeader == 0 && zone == "" && len(c.Slow) == 0 {
+		if !hasActors && p.PreferredLeader == 0 && zone == "" && len(c.Slow) == 0 && !anyRetires {
 			return nil
 		}
-		return c.PreferZone(zone, c.Favourites(p, slices.DeleteFunc(slices.Clone(p.Isr), func(id uint64) bool {
+		return c.PreferZone(zone, c.Favourites(p, c.Staying(slices.DeleteFunc(slices.Clone(p.Isr), func(id uint64) bool {
 			return !c.IsUp(id) || hasActors && !c.State.Node(id).RunsActorsOf(topic)
-		})))
+		}))))
 	}
 }
 

@@ -21,6 +21,8 @@ const (
 	Leaving
 	// Up means that the process runs.
 	Up
+	// Retiring means that the process runs, but is about to stop. It counts as up, and leads only where no other node can.
+	Retiring
 )
 
 // Cluster is what the planner knows of the cluster: the metadata, and which nodes are up.
@@ -45,7 +47,17 @@ func (c *Cluster) node(id uint64) placement.Node {
 }
 
 // IsUp reports whether a node's process runs and isn't stopping.
-func (c *Cluster) IsUp(node uint64) bool { return c.Presence[node] == Up }
+func (c *Cluster) IsUp(node uint64) bool { return c.Presence[node] >= Up }
+
+// AnyRetires reports whether the presence of any node is [Retiring].
+func (c *Cluster) AnyRetires() bool {
+	return slices.ContainsFunc(c.Nodes, func(n placement.Node) bool { return c.Presence[n.ID] == Retiring })
+}
+
+// Staying returns the candidates that aren't [Retiring], or all if there are none.
+func (c *Cluster) Staying(candidates []uint64) []uint64 {
+	return prefer(candidates, func(node uint64) bool { return c.Presence[node] != Retiring })
+}
 
 // LeaderRuns reports whether the process that was elected may still be leading a partition.
 func (c *Cluster) LeaderRuns(p *metadata.Partition) bool {

@@ -27,7 +27,7 @@ func (c *Cluster) isEligible(node uint64) bool {
 }
 
 func (r *round) favourites(p *part) []uint64 {
-	candidates := r.writers(p, p.electable)
+	candidates := r.Staying(r.writers(p, p.electable))
 	switch {
 	case p.Unused && p.leaderZone == "": // keep the spread of leaders from the topic's creation
 		candidates = prefer(candidates, func(node uint64) bool { return node == p.Replicas[0] })

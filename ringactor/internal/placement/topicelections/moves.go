@@ -220,7 +220,7 @@ func (r *round) finishMove(p *part) {
 		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_FINISH_MOVE})
 	default:
 		best := prefer(r.rank(p, staying, p.leaderZone), func(node uint64) bool { return !slices.Contains(p.Move.Origin, node) })
-		if !slices.Contains(p.Failing, best[0]) && slices.Contains(r.writers(p, p.electable), best[0]) {
+		if !slices.Contains(p.Failing, best[0]) && slices.Contains(r.Staying(r.writers(p, p.electable)), best[0]) {
 			r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_HAND_OVER, NodeId: best[0]})
 		}
 	}
