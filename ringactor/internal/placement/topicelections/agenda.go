@@ -12,6 +12,8 @@ type agenda struct {
 	// urgent lists the partitions whose leaders are gone or about to go. They come before all that is routine.
 	urgent, routine []partitionKey
 	timers          backoff.Timers[partitionKey]
+	// sweeps may still find urgent partitions, so the routine waits while one is under way.
+	sweeps []sweep
 }
 
 type knownTopic struct {
@@ -52,10 +54,10 @@ func (a *agenda) add(key partitionKey, urgent bool) {
 	}
 }
 
-func (a *agenda) isEmpty() bool { return len(a.urgent)+len(a.routine) == 0 }
+func (a *agenda) isEmpty() bool { return len(a.urgent)+len(a.routine)+len(a.sweeps) == 0 }
 
 func (a *agenda) next() (key partitionKey, ok bool) {
-	for !a.isEmpty() {
+	for len(a.urgent) > 0 || len(a.routine) > 0 && !a.isSweeping() {
 		list, m := &a.urgent, isUrgent
 		if len(a.urgent) == 0 {
 			list, m = &a.routine, isRoutine

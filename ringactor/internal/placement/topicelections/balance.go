@@ -81,7 +81,7 @@ func (pl *Planner) mayBalanceLeaders() bool {
 func (pl *Planner) nextJob() time.Duration {
 	b := &pl.balance
 	switch {
-	case b.running != nil || len(pl.agenda.urgent)+len(pl.stepped) > 0 && !pl.isOverdue() || len(pl.agenda.topics) == 0:
+	case b.running != nil || !pl.tally.complete || len(pl.agenda.urgent)+len(pl.stepped) > 0 && !pl.isOverdue() || len(pl.agenda.topics) == 0:
 		return 0
 	case pl.mayBalanceLeaders():
 		return earliest(b.replicasAt, b.leadersAt)

@@ -32,13 +32,13 @@ func BenchmarkMillionPartitions(b *testing.B) {
 
 		// The controller has died too, so its successor begins with an empty planner.
 		c.planner, c.down = NewPlanner(), []uint64{1}
-		c.report("new-controller-failover-s", func() { c.runUntil(func() bool { return len(c.planner.agenda.urgent) == 0 }) })
+		c.report("new-controller-failover-s", func() { c.runUntil(c.hasFailedOver) })
 		c.report("new-controller-rest-s", func() { c.runUntil(c.planner.agenda.isEmpty) })
 		b.ReportMetric(float64(heapBytes()-loaded)/1e6, "controller-MB")
 		b.ReportMetric(c.longest.Seconds(), "new-controller-longest-turn-s")
 
 		c.down, c.longest = []uint64{1, 6}, 0
-		c.report("death-failover-s", func() { c.runUntil(func() bool { return len(c.planner.agenda.urgent) == 0 }) })
+		c.report("death-failover-s", func() { c.runUntil(c.hasFailedOver) })
 		c.report("death-rest-s", func() { c.runUntil(c.planner.agenda.isEmpty) })
 		b.ReportMetric(c.longest.Seconds(), "death-longest-turn-s")
 		for p := range c.state.Partitions() {
@@ -67,6 +67,7 @@ type standIn struct {
 	down    []uint64
 	now     time.Duration
 	longest time.Duration
+	steps   []*metadata.PartitionStep // of the last plan
 	err     error
 }
 
@@ -86,6 +87,10 @@ func processorTimeOf(work func()) time.Duration {
 	return after - before
 }
 
+func (c *standIn) hasFailedOver() bool {
+	return len(c.planner.agenda.urgent)+len(c.planner.agenda.sweeps) == 0
+}
+
 func (c *standIn) runUntil(done func() bool) {
 	for first := true; c.err == nil && (first || !done()); first = false {
 		cluster := Cluster{State: c.state, Presence: map[uint64]Presence{}}
@@ -97,12 +102,12 @@ func (c *standIn) runUntil(done func() bool) {
 		}
 		var steps []*metadata.PartitionStep
 		c.longest = max(c.longest, processorTimeOf(func() { steps = c.planner.Plan(cluster, Settings{ClusterID: "c", ReplacementDelay: time.Hour}, c.now) }))
-		c.now += time.Millisecond
+		c.now, c.steps = c.now+time.Millisecond, steps
 		c.state, _, c.err = c.state.Apply(1, &metadata.SteerPartitions{Steps: steps})
 	}
 }
 
-func largeState(b *testing.B, topics, partitions int) metadata.State {
+func largeState(b testing.TB, topics, partitions int) metadata.State {
 	const nodes = 100
 	export := &metadata.Export{}
 	for id := uint64(1); id <= nodes; id++ {

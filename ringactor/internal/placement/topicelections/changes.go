@@ -17,18 +17,15 @@ func (pl *Planner) catchUp(c Cluster, settings Settings) {
 	if !maps.Equal(c.Presence, last.Presence) || !c.Links.Equal(last.Links) {
 		pl.changedAt, pl.calm = now, false
 	}
-	for old, t := range c.State.ChangedTopics(last.State) {
-		pl.onTopic(old, t)
-	}
-	for old, p := range c.State.ChangedPartitions(last.State) {
-		pl.onPartition(old, p)
-	}
+	pl.onRecords(last.State)
 	pl.tally.Update(c.State)
-	pl.onNodes(&last, newRules)
+	pl.onNodes(&last, newRules || !pl.begun)
+	pl.begun = true
 	if !pl.calm && now >= pl.changedAt+calmTime {
 		pl.calm = true
-		pl.schedule(func(t *metadata.Topic) bool { return topicZone(c.State, t) != "" }, everyPartition)
+		pl.agenda.addSweep(sweep{zoned: true})
 	}
+	pl.sweepOn()
 	for _, p := range pl.stepped {
 		if c.State.Partition(p.Topic, p.GetPartition()) == p.Partition {
 			pl.agenda.timers.Set(keyOf(p.Partition), now+refusalPause)
@@ -44,37 +41,39 @@ func (pl *Planner) catchUp(c Cluster, settings Settings) {
 
 // put adds a partition to the agenda.
 func (pl *Planner) put(p *metadata.Partition) {
-	pl.agenda.add(keyOf(p), !p.Unused && (!pl.LeaderRuns(p) || pl.Presence[p.Leader] == Leaving))
+	pl.agenda.add(keyOf(p), !p.Unused && (!pl.LeaderRuns(p) || pl.Presence[p.Leader] == Leaving || pl.Presence[p.Leader] == Retiring))
 }
 
-func everyPartition(*metadata.Partition) bool { return true }
-
-// schedule adds the chosen partitions of the chosen topics to the agenda. It takes some tens of nanoseconds for each
-// partition that it passes over, which is little beside what the others cost.
-func (pl *Planner) schedule(topics func(*metadata.Topic) bool, partitions func(*metadata.Partition) bool) {
-	for t := range pl.State.Topics() {
-		if pl.agenda.topics[t.Name] == nil || !topics(t) {
-			continue
+// onRecords follows the topics and partitions that differ from an earlier state. The first plan leaves all partitions to a sweep.
+func (pl *Planner) onRecords(before metadata.State) {
+	for old, t := range pl.State.ChangedTopics(before) {
+		if pl.know(old, t) && pl.begun {
+			pl.onTopic(old, t)
 		}
-		for p := range pl.State.PartitionsOf(t.Name) {
-			if partitions(p) {
-				pl.put(p)
-			}
+	}
+	if pl.begun {
+		for old, p := range pl.State.ChangedPartitions(before) {
+			pl.onPartition(old, p)
 		}
 	}
 }
 
-func (pl *Planner) onTopic(old, t *metadata.Topic) {
+// know notes the new record of a topic, and reports whether the topic is the planner's.
+func (pl *Planner) know(old, t *metadata.Topic) bool {
 	known := pl.agenda.topics[old.GetName()]
 	if !t.GetTracked() || t.Cluster != pl.ClusterID {
 		delete(pl.agenda.topics, old.GetName())
-		return
+		return false
 	}
 	if known == nil || !slices.Equal(old.Id, t.Id) {
 		known = &knownTopic{}
 		pl.agenda.topics[t.Name] = known
 	}
 	known.config, known.marks = t, append(known.marks, make([]mark, max(0, int(t.Partitions)-len(known.marks)))...)
+	return true
+}
+
+func (pl *Planner) onTopic(old, t *metadata.Topic) {
 	for p := range pl.State.PartitionsOf(t.Name) {
 		pl.put(p)
 	}
@@ -127,13 +126,7 @@ func (pl *Planner) onNodes(last *Cluster, all bool) {
 		pl.wantReplicas(soon)
 	}
 	pl.wantLeaders(soon)
-	isChanged := func(node uint64) bool {
-		_, found := slices.BinarySearch(changed, node)
-		return found
-	}
-	pl.schedule(func(*metadata.Topic) bool { return true }, func(p *metadata.Partition) bool {
-		return all || p.Leader == 0 || slices.ContainsFunc(p.Replicas, isChanged) // an offline partition may go to any node
-	})
+	pl.agenda.addSweep(sweep{all: all, nodes: changed, offline: true}) // an offline partition may go to any node
 }
 
 func samePlacement(a, b *placement.Node) bool {

@@ -3,7 +3,8 @@
 // decision can cost time but no data.
 //
 // A plan looks only at the partitions that have changed, whose nodes have changed, or whose waits have ended, and at a
-// limited number of those. Only balancing needs all partitions. It runs beside the controller, as a [Job].
+// limited number of those. To find the partitions of a node, and in a new controller, plans walk over all partitions in
+// slices. Balancing needs all partitions at once, so it runs beside the controller, as a [Job].
 package topicelections
 
 import (
@@ -44,6 +45,10 @@ type Planner struct {
 	// changedAt is when the presence of a node or a link last changed, and calm means that calmTime has passed since.
 	changedAt time.Duration
 	calm      bool
+	// begun is false before the first plan.
+	begun bool
+	// sweepLimit is maxSwept, except in tests.
+	sweepLimit int
 
 	agenda  agenda
 	waits   Waits
@@ -56,7 +61,8 @@ type Planner struct {
 
 // NewPlanner returns a planner that has yet to look at all partitions.
 func NewPlanner() *Planner {
-	return &Planner{agenda: newAgenda(), waits: Waits{before: map[partitionKey][]wait{}, since: map[partitionKey][]wait{}}, repairs: newRepairs()}
+	waits := Waits{before: map[partitionKey][]wait{}, since: map[partitionKey][]wait{}}
+	return &Planner{agenda: newAgenda(), waits: waits, repairs: newRepairs(), sweepLimit: maxSwept}
 }
 
 // Plan returns the next steps, at most one for each partition. Call it again once they are applied or have failed, after
@@ -75,8 +81,10 @@ func (pl *Planner) Plan(c Cluster, settings Settings, now time.Duration) []*meta
 		}
 	}
 	pl.noteAvoided()
-	r.balanceLeaders()
-	r.startMoves()
+	if pl.tally.complete { // it has the handovers and moves that are under way
+		r.balanceLeaders()
+		r.startMoves()
+	}
 	return r.steps
 }
 

@@ -8,6 +8,9 @@ import (
 // tally counts what the nodes have of all topics, and follows the changes of the metadata. The zero value is ready for use.
 type tally struct {
 	seen metadata.State
+	// Until the tally is complete, it counts only the partitions of the topics whose names don't sort after through.
+	complete bool
+	through  string
 	// The loads include the moves and handovers that are under way, as if they had ended.
 	tracked, untracked map[uint64]placement.Load
 	// These are only about tracked topics. moving has the partitions whose new replicas have been added.
@@ -18,15 +21,20 @@ type tally struct {
 	unranked map[string]bool
 }
 
-// Update moves on to another state.
+// Update moves on to another state. The first call leaves the partitions to include and finish.
 func (t *tally) Update(s metadata.State) {
-	if t.tracked == nil {
+	first := t.tracked == nil
+	if first {
 		t.tracked, t.untracked = map[uint64]placement.Load{}, map[uint64]placement.Load{}
 		t.moving, t.clusters, t.unranked = map[partitionKey]*metadata.Partition{}, map[string]int{}, map[string]bool{}
 	}
 	for old, now := range s.ChangedTopics(t.seen) {
 		t.countTopic(old, -1)
 		t.countTopic(now, 1)
+	}
+	if first {
+		t.seen = s
+		return
 	}
 	var before, after *metadata.Topic
 	for old, now := range s.ChangedPartitions(t.seen) {
@@ -42,6 +50,32 @@ func (t *tally) Update(s metadata.State) {
 	t.seen = s
 }
 
+func (t *tally) covers(topic string) bool { return t.complete || topic <= t.through }
+
+// include counts the partitions of a topic unless that is done, and returns how many it has counted. Call it for all
+// topics in the order of their names.
+func (t *tally) include(topic *metadata.Topic) int {
+	if t.covers(topic.Name) {
+		return 0
+	}
+	t.through = topic.Name
+	for p := range t.seen.PartitionsOf(topic.Name) {
+		t.count(topic, p, 1)
+	}
+	return int(topic.Partitions)
+}
+
+// finish counts all that is missing at once.
+func (t *tally) finish() {
+	if t.complete {
+		return
+	}
+	for topic := range t.seen.Topics() {
+		t.include(topic)
+	}
+	t.complete = true
+}
+
 func (t *tally) countTopic(topic *metadata.Topic, by int) {
 	if !topic.GetTracked() {
 		return
@@ -55,7 +89,7 @@ func (t *tally) countTopic(topic *metadata.Topic, by int) {
 }
 
 func (t *tally) count(topic *metadata.Topic, p *metadata.Partition, by int) {
-	if p == nil {
+	if p == nil || !t.covers(p.Topic) {
 		return
 	}
 	loads, leader := t.loads(topic.Tracked), intendedLeader(p)
@@ -102,6 +136,7 @@ func intendedLeader(p *metadata.Partition) uint64 {
 // Loads returns how many replicas and leaders each node has of the tracked topics, or of the others. Don't change the result.
 func (pl *Planner) Loads(s metadata.State, tracked bool) map[uint64]placement.Load {
 	pl.tally.Update(s)
+	pl.tally.finish()
 	return pl.tally.loads(tracked)
 }
 

@@ -9,8 +9,12 @@ import (
 // Verify compares the planner with the full computation, for tests. Call it after a plan without steps. If the planner
 // has nothing left to do, then looking at every partition must find nothing either.
 func (pl *Planner) Verify() error {
+	if !pl.tally.complete {
+		return nil
+	}
 	var fresh tally
 	fresh.Update(pl.tally.seen)
+	fresh.finish()
 	if t := &pl.tally; !maps.Equal(fresh.tracked, t.tracked) || !maps.Equal(fresh.untracked, t.untracked) || !maps.Equal(fresh.moving, t.moving) ||
 		!maps.Equal(fresh.clusters, t.clusters) || fresh.handovers != t.handovers || !maps.Equal(fresh.unranked, t.unranked) {
 		return fmt.Errorf("the loads are counted as %v and %v, want %v and %v, or another count is wrong", t.tracked, t.untracked, fresh.tracked, fresh.untracked)
