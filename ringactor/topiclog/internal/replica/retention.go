@@ -176,19 +176,29 @@ func (rt *retention) expire() *job {
 // removeBefore removes the batches whose events all lie before an offset. The new start is always the end of a batch with
 // events. If it were a later batch without, a reader at the same offset could no longer be told whether it has read this log's events.
 func removeBefore(ctx context.Context, log storage.Log, offset uint64) error {
-	for start, _ := log.Bounds(); offset > start.Offset; {
-		batches, err := log.Read(ctx, offset-1, 1)
+	start, cut := log.Bounds()
+	if offset <= start.Offset {
+		return nil
+	}
+	if offset < cut.Offset { // this reads only what stays, so that damage can be removed
+		kept, err := log.Read(ctx, offset, 1)
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(batches, func(b storage.Batch) bool { return len(b.Events) > 0 })
-		if i < 0 || batches[i].Offset >= offset {
-			return fmt.Errorf("the storage has not returned the event at offset %d", offset-1)
+		if len(kept) == 0 || kept[0].Offset > offset {
+			return fmt.Errorf("the storage has not returned the event at offset %d", offset)
 		}
-		if end := batches[i].End(); end.Offset == offset {
-			return log.TruncateStart(ctx, end)
+		cut = topic.Position{Epoch: kept[0].Epoch, Offset: kept[0].Offset}
+	}
+	for cut.Offset > start.Offset {
+		earlier, err := log.EpochEnd(ctx, cut.Epoch-1)
+		if err != nil {
+			return err
 		}
-		offset = batches[i].Offset
+		if earlier.Offset < cut.Offset || earlier.Epoch >= cut.Epoch {
+			return log.TruncateStart(ctx, cut)
+		}
+		cut = earlier
 	}
 	return nil
 }

@@ -1,0 +1,162 @@
+package topiclog_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+	"github.com/hupe1980/rivven-cluster/testkit"
+)
+
+// cluster is three simulated nodes with logs for all topics but "plain". Its methods are for the task that runs a test's script.
+type cluster struct {
+	*testkit.World
+	ctx     context.Context
+	clients map[*node.Node]*topiclog.Client
+}
+
+func simulate(t *testing.T, s testkit.Scenario, script func(c *cluster)) {
+	t.Helper()
+	var c *cluster
+	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return c.Node(int(h.Node)).AppDisk() })
+	s.For, s.Kinds = time.Millisecond, []ringactor.Kind{topiclog.Topics("*s", files)}
+	s.Configure = func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" }
+	s.Setup = func(w *testkit.World) {
+		c = &cluster{World: w, clients: map[*node.Node]*topiclog.Client{}}
+		w.AwaitLeader(time.Minute)
+		w.RunFor(5 * time.Second)
+		running := errors.New("it is still running")
+		w.Go("script", func(ctx context.Context) {
+			c.ctx = ctx
+			script(c)
+			running = nil
+		})
+		w.Await("the script ends", time.Hour, func(testkit.View) error { return running })
+	}
+	testkit.Run(t, s)
+}
+
+func (c *cluster) check(ok bool, format string, args ...any) {
+	c.Require("the test holds", ok, format, args...)
+}
+
+func (c *cluster) must(err error)        { c.check(err == nil, "%v", err) }
+func (c *cluster) sleep(d time.Duration) { _ = testkit.Sleep(c.ctx, d) }
+
+// now changes the world, which a task may not do itself.
+func (c *cluster) now(change func()) {
+	c.After(0, change)
+	c.sleep(time.Millisecond)
+}
+
+func (c *cluster) await(what string, limit time.Duration, holds func() bool) {
+	for until := c.Now() + limit; !holds() && c.ctx.Err() == nil; c.sleep(20 * time.Millisecond) {
+		if c.Now() > until {
+			c.check(false, "%s: not within %v", what, limit)
+			return
+		}
+	}
+}
+
+func (c *cluster) logs(n *testkit.Node) *topiclog.Client {
+	if c.clients[n.Running()] == nil {
+		c.clients[n.Running()] = topiclog.NewClient(n.Running())
+	}
+	return c.clients[n.Running()]
+}
+
+func (c *cluster) topics() *topic.Client {
+	return c.Nodes()[slices.IndexFunc(c.Nodes(), (*testkit.Node).Up)].Running().Topics()
+}
+
+func (c *cluster) create(name string, cfg topic.Config) {
+	c.must(c.topics().Create(c.ctx, name, cfg))
+	c.awaitInSync(name, time.Minute)
+}
+
+func (c *cluster) isInSync(name string) bool {
+	all := slices.Collect(c.View().Table().PartitionsOf(name))
+	return len(all) > 0 && !slices.ContainsFunc(all, func(p *metadata.Partition) bool {
+		return p.Leader == 0 || len(p.Isr) < len(p.Replicas) || len(p.Unconfirmed) > 0
+	})
+}
+
+func (c *cluster) awaitInSync(name string, limit time.Duration) {
+	c.await(name+" is in sync", limit, func() bool { return c.isInSync(name) })
+}
+
+func (c *cluster) leader(name string) *testkit.Node {
+	return c.Node(int(c.View().Table().Partition(name, 0).Leader))
+}
+
+func (c *cluster) follower(name string) *testkit.Node { return c.NodesWithout(c.leader(name))[0] }
+
+func (c *cluster) restart(nodes ...*testkit.Node) {
+	joined := 0
+	c.now(func() {
+		for _, n := range nodes {
+			n.Restart()
+			n.Go("joined", func(context.Context, *node.Node) error { joined++; return nil })
+		}
+	})
+	c.await("the nodes have joined", time.Minute, func() bool { return joined == len(nodes) })
+}
+
+func texts(events ...string) (all [][]byte) {
+	for _, event := range events {
+		all = append(all, []byte(event))
+	}
+	return all
+}
+
+// append writes to the first partition.
+func (c *cluster) append(n *testkit.Node, name string, events ...string) topiclog.Cursor {
+	at, err := c.logs(n).Append(c.ctx, name, 0, texts(events...)...)
+	c.must(err)
+	return at
+}
+
+// read returns the first partition's events from a cursor up to the present end, and the cursor after them.
+func (c *cluster) read(n *testkit.Node, name string, from topiclog.Cursor) (events []string, next topiclog.Cursor, _ error) {
+	for event, err := range c.logs(n).Read(c.ctx, name, 0, from) {
+		if err != nil {
+			return events, next, err
+		}
+		if events, next = append(events, string(event.Data)), event.Next; event.Behind == 0 {
+			break
+		}
+	}
+	return events, next, nil
+}
+
+func (c *cluster) expect(n *testkit.Node, name string, from topiclog.Cursor, want ...string) topiclog.Cursor {
+	got, next, err := c.read(n, name, from)
+	c.check(err == nil && slices.Equal(got, want), "%s has %.20q from %v, want %.20q; error %v", name, got, from, want, err)
+	return next
+}
+
+// expectLost returns where the reader can go on.
+func (c *cluster) expectLost(n *testkit.Node, name string, from topiclog.Cursor, offset uint64) topiclog.Cursor {
+	got, _, err := c.read(n, name, from)
+	lost, ok := errors.AsType[*topiclog.LostError](err)
+	if !ok || len(got) > 0 || lost.Next.Offset != offset || !errors.Is(err, ringactor.ErrCursorLost) {
+		c.check(false, "reading %s from %v gives %.20q and %v (%+v), want a lost cursor that goes on at offset %d", name, from, got, err, lost, offset)
+		return from
+	}
+	return lost.Next
+}
+
+func numbered(i, size int) string {
+	number := strconv.Itoa(i)
+	return number + strings.Repeat(" ", max(0, size-len(number)))
+}
