@@ -26,7 +26,7 @@
 //   - Batches of proposals and their results: proposals.go. Requests that go to the leader: forward.go. Retries that are applied once: package applier.
 //   - Linearizable reads: reads.go and package readindex.
 //   - Election timeouts: package elections. A leader whose process has exited: failover.go. Leadership transfer: leadership.go and slow_disk.go. Groups without work: quiesce.go and package ticker.
-//   - Checks of messages from other nodes: senders.go and package guard.
+//   - Checks of messages from other nodes: senders.go, senders_candidates.go and package guard.
 //   - Writes to the log and what waits for them: writes.go. Snapshots and log compaction: snapshots.go.
 //   - Membership changes: membership.go and package members; which voters a group should have: package autopilot.
 //

@@ -41,7 +41,7 @@ func (g *group) receiveStep(ctx actor.Context, peer *actors.PeerInfo, s *wire.St
 		g.refuse("shape", from, zap.Uint64("node", peer.NodeID))
 		return
 	}
-	if !g.senders.accepts(peer) {
+	if !g.senders.accepts(peer) && !g.senders.hearsCandidate(peer, s) {
 		g.senders.refuseNonMember(ctx, peer, s)
 		return
 	}

@@ -27,7 +27,7 @@ const (
 // senders decides from which replicas Raft messages are accepted. RawNode itself accepts them from every sender, and follows the highest term.
 //
 // A replica that was away may know neither the current leader nor the candidates. It asks the members that it knows, and accepts the replicas in their
-// configurations.
+// configurations. If none is left, it still takes part in elections (senders_candidates.go).
 type senders struct {
 	*groupState
 	roster members.Roster
@@ -36,8 +36,11 @@ type senders struct {
 	removed bool
 	// replayed is the commit index at the start. Until it is applied, the configuration is outdated.
 	replayed uint64
-	asked    time.Duration // when the members were last asked
-	logged   time.Duration
+	started  time.Duration
+	// candidates are the unknown replicas that it has heard in an election, by node.
+	candidates map[uint64]candidacy
+	asked      time.Duration // when the members were last asked
+	logged     time.Duration
 	// unconfirmed is a leader that this replica can't follow, because no member confirms that it belongs to the group.
 	unconfirmed struct {
 		replica, node uint64
@@ -47,7 +50,7 @@ type senders struct {
 
 // reset reads the configuration changes from the log that may not be committed. Earlier ones are applied right after the start.
 func (se *senders) reset(s *rawnode.Storage) error {
-	*se = senders{groupState: se.groupState, replayed: s.Hard.GetCommit(), removed: s.Ref == nil && s.Last == 0 && s.Hard != nil}
+	*se = senders{groupState: se.groupState, started: se.env.Boot(), replayed: s.Hard.GetCommit(), removed: s.Ref == nil && s.Last == 0 && s.Hard != nil}
 	return se.readRoster(s)
 }
 
@@ -86,10 +89,6 @@ func (se *senders) refuseNonMember(ctx actor.Context, peer *actors.PeerInfo, s *
 	if !slices.ContainsFunc(s.GetMessages(), func(m *raftpb.Message) bool { return !raft.IsResponseMsg(m.GetType()) }) {
 		return // late responses of a removed replica
 	}
-	if se.isNeededBy(peer, s) { // it asks again
-		se.roster.Confirm([]*consensus.Peer{{NodeId: peer.NodeID, Replica: peer.Replica()}})
-		return
-	}
 	if se.logged == 0 || now-se.logged >= nonMemberLogInterval {
 		se.logged = now
 		se.log.Warn("messages refused of a replica that is not a member of the group", zap.Uint64("from", peer.Replica()), zap.Uint64("node", peer.NodeID))
@@ -101,20 +100,6 @@ func (se *senders) refuseNonMember(ctx actor.Context, peer *actors.PeerInfo, s *
 		se.asked = now
 		se.askMembers(ctx, peer.Replica())
 	}
-}
-
-// isNeededBy reports whether an unknown replica may have become a voter while this one was away, and now needs its vote. The two may
-// be the group's last majority, with nobody left to confirm it, so it is enough that its node belongs to the cluster.
-func (se *senders) isNeededBy(peer *actors.PeerInfo, s *wire.Step) bool {
-	return se.lacksLeader() && se.peers.Announced(peer.Replica(), peer.NodeID) && slices.ContainsFunc(s.GetMessages(), func(m *raftpb.Message) bool {
-		return m.GetType() == raftpb.MsgPreVote && m.GetTo() == se.cfg.Replica && m.GetIndex() > se.applied
-	})
-}
-
-// lacksLeader reports whether this replica follows nobody. A learner never campaigns, and so remembers a leader that is long gone.
-func (se *senders) lacksLeader() bool {
-	heard, _ := se.peers.LastHeard(se.view.Leader)
-	return se.view.Leader == raft.None || slices.Contains(se.config.Learners(), se.cfg.Replica) && se.env.Boot()-heard >= rejoinAfter
 }
 
 // sentByLeader reports whether only leaders send such messages.
@@ -141,7 +126,8 @@ func (se *senders) mustRejoin() string {
 		return ""
 	}
 	return fmt.Sprintf("replica %d of node %d says that it leads, and no member that this replica knows confirms that it belongs to the group: "+
-		"if it does, this node was away for too long and has to rejoin with an empty data directory", l.replica, l.node)
+		"if it does and counts this replica as a voter, transfer the leadership, and this replica follows the winner of that election; "+
+		"if this replica is no voter, its node has to rejoin with an empty data directory", l.replica, l.node)
 }
 
 // askMembers asks all known members except one replica for their configuration.

@@ -1,6 +1,7 @@
 package raftactor
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -142,13 +143,62 @@ func TestReturnedReplicaCompletesAMajority(t *testing.T) {
 		}
 	}
 	w.heal()
-	w.run(2 * rejoinAfter)
-	if leader := lagging.status().GetLeader(); leader != nil {
-		t.Fatalf("it follows %v, whose node isn't in the cluster", leader)
-	}
-
-	lagging.Deliver(lagging.group, &membership.Joined{Member: memberOf(survivor)})
 	w.until("an election", time.Minute, func() bool { return lagging.status().GetLeader() != nil })
 	w.leader().set("a", "3")
 	w.agree(lagging, survivor)
+}
+
+// The status of a replica that can't follow its leader recommends this.
+func TestReturnedReplicaFollowsTheWinnerOfATransfer(t *testing.T) {
+	w, lagging := away(t, 94)
+	w.reconnect(lagging, w.nodes[3], w.nodes[4])
+	w.run(2 * rejoinAfter)
+	if leader := lagging.status().GetLeader(); leader != nil {
+		t.Fatalf("it follows %v, whom nobody has confirmed", leader)
+	}
+	w.leader().await(&consensus.TransferLeadership{})
+	w.agree(lagging, w.nodes[3], w.nodes[4])
+}
+
+// An unknown candidate is heard only with a newer log, only for its term, and only while there is no other leader.
+func TestUnknownCandidateGetsNoMoreThanItsElection(t *testing.T) {
+	w := cluster(t, 98, 3)
+	w.leader().set("a", "1")
+	w.agree(w.nodes...)
+	members, lonely := slices.Clone(w.nodes), w.followers()[0]
+	stranger, before := w.newNode(), lonely.status()
+	term, last := before.GetTerm(), before.GetLastIndex()
+	ask := func(kind raftpb.MessageType, index uint64) {
+		m := &raftpb.Message{Type: kind.Enum(), From: u(stranger.replica()), To: u(lonely.replica()), Term: u(term + 1), LogTerm: u(term), Index: u(index)}
+		lonely.inbound(stranger, 0, &wire.Step{Instance: 1, Messages: []*raftpb.Message{m}})
+	}
+	expectTerm := func(when string, want uint64) {
+		t.Helper()
+		w.run(time.Millisecond)
+		if got := lonely.status().GetTerm(); got != want {
+			t.Fatalf("%s: term %d, want %d", when, got, want)
+		}
+	}
+	w.isolate(lonely)
+	lonely.crash()
+	lonely.start(nil)
+	w.run(electionMin / 2)
+	ask(raftpb.MsgVote, last+1)
+	expectTerm("right after a start", term)
+
+	w.run(3 * electionMin)
+	ask(raftpb.MsgVote, last)
+	lonely.inbound(stranger, 0, heartbeat(stranger, lonely, term+1))
+	expectTerm("without a newer log", term)
+
+	ask(raftpb.MsgPreVote, last+1)
+	lonely.inbound(stranger, 0, heartbeat(stranger, lonely, term+2))
+	expectTerm("in another term", term)
+
+	w.heal()
+	w.until("it follows its leader again", 10*time.Second, func() bool { return lonely.status().GetLeader() != nil })
+	lonely.inbound(stranger, 0, heartbeat(stranger, lonely, term+1))
+	expectTerm("beside a leader", term)
+	w.leader().set("a", "2")
+	w.agree(members...)
 }

@@ -26,8 +26,8 @@
 //   - A node that lost its data directory is a new replica. It joins as a learner once its old replica no longer answers. Promotions
 //     are made by the autopilot (raftactor/autopilot).
 //
-// After that the actor answers other new nodes, keeps [actors.Members] current (members.go), and stores the generations of peers, by
-// which an old copy of a data directory is recognised (generations.go).
+// After that the actor answers other new nodes, keeps [actors.Members] current (members.go, claimants.go), and stores the generations of
+// peers, by which an old copy of a data directory is recognised (generations.go).
 //
 // The actor is deterministic: it takes time, randomness and ids from [actors.Env].
 package joining

@@ -22,7 +22,7 @@ const (
 	memberListInterval = time.Second
 	// unknownSenderPause is how long a node that no member confirmed is not asked about again.
 	unknownSenderPause = 10 * time.Second
-	// unansweredPause is the same if one of those that were asked gave no answer.
+	// unansweredPause is the same if one of those that were asked gave no answer, or if there is no leader.
 	unansweredPause = 2 * time.Second
 	// confirmedMax is the highest number of members that the local replica doesn't know yet.
 	confirmedMax = 1024
@@ -41,7 +41,7 @@ func BlockedNode(key string) (uint64, bool) {
 }
 
 // memberList is this node's knowledge of the cluster's members. A member formed the cluster, has a replica in the node's Raft group or is
-// registered in the metadata, and is not blocked.
+// registered in the metadata, and is not blocked. While there is no leader, the list also has the [claimants].
 type memberList struct {
 	bootstrap    *bootstrap
 	initial      []uint64          // nodes that formed the cluster with this one, or were members when it joined
@@ -50,6 +50,7 @@ type memberList struct {
 	blocked      []uint64
 	appliedIndex uint64            // log index that the lists above reflect
 	confirmed    map[uint64]uint64 // nodes that another member confirmed, and the log index from which on the local replica knows them itself
+	claimants    claimants
 	refreshing   bool
 	afterRefresh []func() // called when the current refresh has ended
 }
@@ -62,7 +63,7 @@ func (l *memberList) start(ctx actor.Context) {
 	if l.bootstrap.cfg.Members == nil {
 		return
 	}
-	l.confirmed = make(map[uint64]uint64)
+	l.confirmed, l.claimants.nodes = make(map[uint64]uint64), make(map[uint64]bool)
 	l.initial = append(l.initial, l.bootstrap.id.NodeID)
 	for _, v := range l.bootstrap.configuration.GetVoters() {
 		l.initial = append(l.initial, v.GetNodeId())
@@ -85,6 +86,7 @@ func (l *memberList) refresh(ctx actor.Context) {
 			return
 		}
 		l.bootstrap.checkReplica(ctx, status)
+		l.claimants.follow(status.GetLeader(), actors.EnvOf(ctx).Boot())
 		next := memberList{replicas: slices.Concat(status.GetVoters(), status.GetLearners()), appliedIndex: status.GetApplied()}
 		if !l.bootstrap.cfg.HoldsMetadata {
 			l.set(ctx, &next)
@@ -135,6 +137,7 @@ func (l *memberList) set(ctx actor.Context, next *memberList) {
 	blocked := l.blocked
 	l.replicas, l.registered, l.blocked, l.appliedIndex = next.replicas, next.registered, next.blocked, next.appliedIndex
 	maps.DeleteFunc(l.confirmed, func(_, index uint64) bool { return index <= l.appliedIndex })
+	maps.DeleteFunc(l.claimants.nodes, func(node uint64, _ bool) bool { return slices.Contains(l.known(), node) })
 	l.publish(ctx, blocked)
 	l.bootstrap.saveMembers(l.replicas)
 	l.finishRefresh()
@@ -149,14 +152,19 @@ func (l *memberList) finishRefresh() {
 	}
 }
 
-// publish updates the set of accepted senders, and tells the remote which nodes are blocked if that changed.
-func (l *memberList) publish(ctx actor.Context, before []uint64) {
+// known returns the nodes that the local replica knows, or that another member has confirmed. Some may be blocked.
+func (l *memberList) known() []uint64 {
 	members := append(slices.Sorted(maps.Keys(l.confirmed)), l.bootstrap.id.NodeID)
 	members = append(members, l.initial...) // one of them may have left before it was registered, and lost its replica since
 	for _, p := range l.replicas {
 		members = append(members, p.GetNodeId())
 	}
-	members = append(members, l.registered...)
+	return append(members, l.registered...)
+}
+
+// publish updates the set of accepted senders, and tells the remote which nodes are blocked if that changed.
+func (l *memberList) publish(ctx actor.Context, before []uint64) {
+	members := append(l.known(), slices.Sorted(maps.Keys(l.claimants.nodes))...)
 	l.bootstrap.cfg.Members.Set(slices.DeleteFunc(members, func(node uint64) bool { return slices.Contains(l.blocked, node) }))
 	if !slices.Equal(before, l.blocked) {
 		l.bootstrap.log.Info("blocked nodes", zap.Uint64s("node_ids", l.blocked))
@@ -176,7 +184,8 @@ func (l *memberList) addConfirmed(ctx actor.Context, node, index uint64) {
 // serveConfirmMember answers whether a node is a member. Every node with a certificate may ask.
 func (l *memberList) serveConfirmMember(ctx actor.Context, m *ConfirmMember) {
 	ctx.Respond(&MemberConfirmed{
-		Member: l.bootstrap.ready && l.bootstrap.cfg.Members.Has(m.GetNodeId()), Index: max(l.appliedIndex, l.confirmed[m.GetNodeId()]),
+		Member: l.bootstrap.ready && l.bootstrap.cfg.Members.Has(m.GetNodeId()) && !l.claimants.nodes[m.GetNodeId()],
+		Index:  max(l.appliedIndex, l.confirmed[m.GetNodeId()]),
 	})
 }
 
@@ -193,7 +202,7 @@ func (l *memberList) onUnknownSender(ctx actor.Context, peer *actors.PeerInfo) {
 	l.refresh(ctx)
 }
 
-// askOthersAbout asks known members and the configured peers whether a node is a member.
+// askOthersAbout asks known members and the configured peers whether a node is a member. If none confirms it, the node itself is asked.
 func (l *memberList) askOthersAbout(ctx actor.Context, peer *actors.PeerInfo) {
 	addresses := slices.Clone(l.bootstrap.view.configured)
 	for _, p := range l.replicas {
@@ -205,7 +214,7 @@ func (l *memberList) askOthersAbout(ctx actor.Context, peer *actors.PeerInfo) {
 	pending, pause := len(addresses), unknownSenderPause
 	done := func(answer *MemberConfirmed) {
 		pending--
-		if answer == nil && len(addresses) > 0 {
+		if answer == nil && len(addresses) > 0 || l.claimants.leaderless {
 			pause = unansweredPause
 		}
 		switch {
@@ -215,9 +224,7 @@ func (l *memberList) askOthersAbout(ctx actor.Context, peer *actors.PeerInfo) {
 			l.addConfirmed(ctx, peer.NodeID, answer.GetIndex())
 			l.bootstrap.cfg.Members.ClearReport(peer.NodeID)
 		case pending == 0:
-			l.bootstrap.log.Warn("messages refused: the sender is not a member of the cluster as far as this node and its peers know; if it is one, add its address to raft.peers and restart this node",
-				zap.Stringer("peer", peer))
-			actors.EnvOf(ctx).After(pause, ctx.Self(), &forgetSender{peer.NodeID})
+			l.askForClaim(ctx, peer, func() { l.refuse(ctx, peer, pause) })
 		}
 	}
 	if pending == 0 {
@@ -228,6 +235,12 @@ func (l *memberList) askOthersAbout(ctx actor.Context, peer *actors.PeerInfo) {
 	for _, address := range addresses {
 		l.askOneAbout(ctx, address, peer.NodeID, done)
 	}
+}
+
+func (l *memberList) refuse(ctx actor.Context, peer *actors.PeerInfo, pause time.Duration) {
+	l.bootstrap.log.Warn("messages refused: the sender is not a member of the cluster as far as this node and its peers know; if it is one, add its address to raft.peers and restart this node",
+		zap.Stringer("peer", peer))
+	actors.EnvOf(ctx).After(pause, ctx.Self(), &forgetSender{peer.NodeID})
 }
 
 func (l *memberList) askOneAbout(ctx actor.Context, address string, node uint64, done func(*MemberConfirmed)) {

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
@@ -103,4 +106,53 @@ func TestInitialMemberStaysAMember(t *testing.T) {
 	if !w.nodes[0].members.Has(3) {
 		t.Error("a node that formed the cluster is not a member any more")
 	}
+}
+
+// A node without a leader takes the word of an unknown node that nobody confirms, but only as far as an election needs it.
+func TestUnknownNodeWithANewerLogIsHeardWithoutALeader(t *testing.T) {
+	w := newWorld(t, 4)
+	w.startFirstThree()
+	w.nodes[3].start()
+	w.runUntil("all ready", time.Minute, w.allReady)
+	away, unknown := w.nodes[0], w.nodes[3]
+	w.nodes[1].crash()
+	w.nodes[2].crash()
+	voters := w.meta.GetVoters()
+	away.stale = &consensus.Status{Voters: voters, Applied: 5}
+	expect := func(when string, want bool) {
+		t.Helper()
+		for range 30 {
+			w.runFor(time.Second)
+			away.members.Admit(unknown.info())
+		}
+		if away.members.Has(4) != want {
+			t.Fatalf("%s: node 4 is accepted: %v", when, !want)
+		}
+	}
+	w.meta.Applied = 5
+	expect("without a newer log", false)
+	unknown.stale = &consensus.Status{Voters: w.meta.GetLearners(), Applied: 9}
+	expect("in a group without this node", false)
+	unknown.stale, w.meta.Applied, away.stale.Leader = nil, 9, voters[1]
+	expect("beside a leader", false)
+	away.stale.Leader = nil
+	expect("without a leader", true)
+
+	var answer *MemberConfirmed
+	away.spawn(actor.PropsFromFunc(func(ctx actor.Context) {
+		switch m := ctx.Message().(type) {
+		case *actor.Started:
+			ctx.Request(away.system.NewLocalPID(actors.NameBootstrap), &actors.Inbound{Peer: unknown.info(), Message: &ConfirmMember{NodeId: 4}})
+		case *MemberConfirmed:
+			answer = m
+		}
+	}))
+	if w.runFor(time.Second); answer == nil || answer.GetMember() {
+		t.Fatalf("others who ask about it get %v", answer)
+	}
+
+	away.stale.Leader = w.meta.GetLearners()[0]
+	expect("when it has won", true)
+	away.stale.Leader = voters[1]
+	expect("when another has won", false)
 }

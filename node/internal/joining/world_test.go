@@ -245,8 +245,11 @@ func (w *world) at(address string) *node {
 
 // metaGroup simulates the Raft group with one shared membership that changes immediately.
 func (n *node) metaGroup(c actor.Context) {
-	m := n.w.meta
-	switch msg := c.Message().(type) {
+	m, request := n.w.meta, c.Message()
+	if in, ok := request.(*actors.Inbound); ok {
+		request = in.Message
+	}
+	switch msg := request.(type) {
 	case *consensus.GetStatus:
 		if m == nil || n.cluster == "" {
 			c.Respond(consensus.NewFailed(consensus.CodeShuttingDown, "not running", nil))
