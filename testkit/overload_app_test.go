@@ -37,7 +37,7 @@ type mill struct {
 type sacks struct{ Count int }
 
 func newMill(spend func()) *mill {
-	m := &mill{mills: ringactor.Define[sacks]("mill"), forecast: workflow.DefineQuery[int, int]("forecast")}
+	m := &mill{mills: ringactor.Define[sacks]("mill", ringactor.Partitions(1)), forecast: workflow.DefineQuery[int, int]("forecast")}
 	farms, stores := ringactor.Define[sacks]("farm"), ringactor.Define[sacks]("store")
 	handle := func(k *ringactor.Typed[sacks], name string, f func(*ringactor.Turn, *sacks, int)) *ringactor.Method[sacks, int, int] {
 		return ringactor.Handle(k, name, func(t *ringactor.Turn, s *sacks, n int) (int, error) {

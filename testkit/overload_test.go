@@ -1,6 +1,7 @@
 package testkit_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,8 +26,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
-// TestOverload offers a cluster more than it can serve, from callers that don't wait for each other. The seeds
-// take the entrances in turn, so 13 of them cover all.
+// TestOverload offers a cluster more than it can serve, from callers with different deadlines, who do or don't wait
+// for their answers. The seeds take the entrances in turn, so 13 of them cover all.
 func TestOverload(t *testing.T) {
 	await.Medium(t)
 	testkit.Run(t, testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) {
@@ -35,7 +36,7 @@ func TestOverload(t *testing.T) {
 			all := f.entrances()
 			f.entrance = all[(w.Seed()-1)%uint64(len(all))]
 			f.begin(w)
-			for _, phase := range []func(){f.measureCapacity, f.calm, f.burst, f.spike, f.recovery, f.checkEffects, f.backlog} {
+			for _, phase := range []func(){f.measureCapacity, f.calm, f.burst, f.spike, f.recovery, f.mixedDeadlines, f.mixedCallers, f.checkEffects, f.backlog} {
 				if w.Failure() == nil {
 					phase()
 				}
@@ -117,6 +118,8 @@ type flood struct {
 
 // floodResult counts the ends of calls.
 type floodResult struct {
+	timeout time.Duration // of the calls, if it isn't that of the flood
+
 	answered, refused, unknown int
 	slowest                    time.Duration // of the answers
 	firstFailure               time.Duration
@@ -194,17 +197,23 @@ func (f *flood) shipOne(ctx context.Context, n *node.Node, _ int) error {
 
 // send begins a call on the next node, and repeats it at once if it fails. then may be nil.
 func (f *flood) send(into *floodResult, call millCall, retries int, then func()) {
-	f.calls, f.open = f.calls+1, f.open+1
-	n, i, began := f.w.Node(1+f.calls%len(f.w.Nodes())), f.calls, f.w.Now()
-	n.GoWithin(f.timeout, func(ctx context.Context) {
-		err := call(ctx, n.Running(), i)
-		f.open--
-		into.add(err, began, f.w.Now())
+	f.sendOnce(into, call, func(err error) {
 		if err != nil && retries > 0 {
 			f.send(into, call, retries-1, then)
 		} else if then != nil {
 			then()
 		}
+	})
+}
+
+func (f *flood) sendOnce(into *floodResult, call millCall, then func(error)) {
+	f.calls, f.open = f.calls+1, f.open+1
+	n, i, began := f.w.Node(1+f.calls%len(f.w.Nodes())), f.calls, f.w.Now()
+	n.GoWithin(cmp.Or(into.timeout, f.timeout), func(ctx context.Context) {
+		err := call(ctx, n.Running(), i)
+		f.open--
+		into.add(err, began, f.w.Now())
+		then(err)
 	})
 }
 

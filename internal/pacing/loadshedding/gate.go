@@ -19,13 +19,13 @@ const (
 // a log. And if each server of a query refused another part of a flood, almost no query would get all of its answers.
 //
 // The gate lets only so much work through that the servers' queues stay short, and judges what waits
-// with one [Line]. Its zero value is ready.
+// with one [Line], in an [Order]. Its zero value is ready.
 type Gate struct {
 	// MinWindow raises the number of tickets that may always run, for servers that work in batches.
 	MinWindow int
 
 	line    Line
-	waiting []*Ticket
+	waiting Order
 	passed  int           // tickets that haven't left yet
 	window  int           // the limit for passed
 	fastest time.Duration // the least time that work has taken, which stands for the distance
@@ -37,29 +37,30 @@ type Ticket struct {
 	// Decide is called at most once. It may call [Gate.Leave].
 	Decide func(admitted bool)
 
-	since           time.Duration // it has been waiting, or running
-	beside          int           // the tickets that were running once it had passed
-	passed, hasLeft bool
+	place  Place
+	since  time.Duration // it has been waiting, or running
+	beside int           // the tickets that were running once it had passed
+	passed bool
 }
 
 // Enter queues a ticket. Whatever is decided, it must [Gate.Leave].
 func (g *Gate) Enter(t *Ticket, now time.Duration) {
-	if len(g.waiting) >= MaxTickets {
+	if g.waiting.Len() >= MaxTickets {
 		t.Decide(false)
 		return
 	}
 	if g.window == 0 {
 		g.window = max(firstWindow, g.MinWindow)
 	}
-	t.since = now
-	g.waiting = append(g.waiting, t)
+	t.since, t.place.Waiter = now, t
+	g.waiting.Add(&t.place, Deadline(now, t.Timeout))
 	g.advance(now)
 }
 
 // Leave ends a ticket's work or its wait. Only work that has succeeded says how fast the servers are.
 func (g *Gate) Leave(t *Ticket, succeeded bool, now time.Duration) {
-	t.hasLeft = true
 	if !t.passed {
+		g.waiting.Remove(&t.place)
 		return
 	}
 	g.passed--
@@ -77,7 +78,7 @@ func (g *Gate) Leave(t *Ticket, succeeded bool, now time.Duration) {
 	switch {
 	case fitting < g.window && took > g.fastest+queueTime:
 		g.window = max(g.window-1, least)
-	case fitting > g.window && succeeded && len(g.waiting) > 0:
+	case fitting > g.window && succeeded && g.waiting.Len() > 0:
 		g.window = min(g.window+1, maxWindow)
 	}
 	g.advance(now)
@@ -90,14 +91,12 @@ func (g *Gate) Usual() time.Duration { return g.line.finish }
 func (g *Gate) IsIdle() bool { return g.passed == 0 }
 
 func (g *Gate) advance(now time.Duration) {
-	for g.passed < g.window && len(g.waiting) > 0 {
-		t := g.waiting[0]
-		g.waiting[0], g.waiting = nil, g.waiting[1:]
-		if t.hasLeft {
-			continue
-		}
+	for g.passed < g.window && g.waiting.Len() > 0 {
+		t := g.waiting.Next().Waiter.(*Ticket) //nolint:forcetypeassert // Enter has set it
+		g.waiting.Remove(&t.place)
 		t.passed = g.line.Admit(now, now-t.since, t.Timeout)
 		if t.passed {
+			g.waiting.Served()
 			g.passed++
 			t.since, t.beside = now, g.passed
 		}

@@ -1,8 +1,12 @@
-// Package loadshedding decides which requests an overloaded queue refuses, and how often a client repeats them.
-// It reads no clock, and nothing in it but [Retries] is safe for concurrent use.
+// Package loadshedding decides in which order a queue serves its requests, which of them it refuses when it is
+// overloaded, and how often a client repeats those. It reads no clock, and nothing in it but [Retries] is
+// safe for concurrent use.
 package loadshedding
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Reason is the reason of a failure that a [Line] has caused. It is sent between nodes and to clients.
 const Reason = "overloaded"
@@ -19,12 +23,9 @@ const (
 	// stallTime without a turn means that requests wait for something else than each other, such as a leader.
 	stallTime = time.Second
 
-	// An overload ends when the queue has been empty for idleTime, or has refused nothing for calmTime.
-	idleTime = 50 * time.Millisecond
-	calmTime = time.Second
-	// proofTime ends it in any case. Many callers that ask again at once would otherwise keep it up for
-	// ever, although all of them could be served within their deadlines.
-	proofTime = time.Minute
+	// An overload ends when the queue has been empty for idleTime, and proofTime after it was last proved.
+	idleTime  = 50 * time.Millisecond
+	proofTime = 4500 * time.Millisecond
 )
 
 // Line judges the requests that reach the front of a queue by how long they have waited. Its zero value is ready.
@@ -33,18 +34,21 @@ const (
 // request for which that isn't enough proves an overload. From then on requests may wait only briefly, so
 // that those which are admitted are answered long before their deadlines, and the others hear of it early.
 // Like CoDel (Nichols and Jacobson, 2012), it measures waits, and predicts nothing from the queue's length.
+//
+// Those early refusals prove nothing. Callers that ask again after them look just like an overload, even if all
+// of them could be served within their deadlines. Only letting them wait tells the two apart, so a proof expires.
 type Line struct {
 	lastTurn  time.Duration
 	busySince time.Duration // since then a request has been waiting at each turn
 	pace      time.Duration // the mean time between such turns
 	finish    time.Duration // the mean time from a turn to its answer
 
-	// missed is the longest timeout that has proved too short, or 0 without an overload. Requests with
-	// clearly longer ones aren't affected, so that an impatient caller can't have a patient one refused.
-	missed      time.Duration
-	provedAt    time.Duration
-	lastRefusal time.Duration
+	proofs []proof // empty without an overload; one for each range of similar timeouts
 }
+
+// proof says that a timeout has been too short. It only affects requests with similar timeouts, so that patient and
+// impatient callers can't have each other refused.
+type proof struct{ timeout, at time.Duration }
 
 // Admit reports whether a request has its turn now. Its timeout counts from the beginning of its wait.
 // With a timeout of 0 it is always admitted.
@@ -52,10 +56,9 @@ func (l *Line) Admit(now, waited, timeout time.Duration) bool {
 	l.follow(now, waited)
 	switch {
 	case timeout == 0:
-	case l.IsTooLate(now, waited, timeout):
+	case l.IsTooLate(now, waited, timeout, 0):
 		return false
-	case timeout <= l.missed+l.missed/4 && waited > l.Patience():
-		l.lastRefusal = now
+	case l.Sheds(waited, timeout):
 		return false
 	}
 	if gap := now - l.lastTurn; waited >= gap {
@@ -65,20 +68,36 @@ func (l *Line) Admit(now, waited, timeout time.Duration) bool {
 	return true
 }
 
-// IsTooLate reports whether a request has waited for others until it can't be answered in time. That
-// proves an overload. The request may be anywhere in the queue.
-func (l *Line) IsTooLate(now, waited, timeout time.Duration) bool {
-	return timeout > 0 && waited >= timeout-l.reserve(timeout) && l.Missed(now, waited, timeout)
-}
-
-// Missed notes a request whose time has run out, and reports whether the turns of others are the cause.
-func (l *Line) Missed(now, waited, timeout time.Duration) bool {
-	l.follow(now, waited)
-	if now-l.busySince < max(waited/4, minWork) {
+// IsTooLate reports whether a request has waited for others until it can't be answered in time. That proves an overload.
+// The request may be anywhere in the queue. turn is how long the last request of the same sort has taken, or 0.
+func (l *Line) IsTooLate(now, waited, timeout, turn time.Duration) bool {
+	if timeout == 0 || waited < timeout-l.reserve(timeout, turn) {
 		return false
 	}
-	l.missed, l.provedAt, l.lastRefusal = max(l.missed, timeout), now, now
+	l.follow(now, waited)
+	if max(now-l.busySince, turn) < max(waited/4, minWork) {
+		return false
+	}
+	if p := l.proofFor(timeout); p != nil {
+		p.at = now
+	} else {
+		l.proofs = append(l.proofs, proof{timeout, now})
+	}
 	return true
+}
+
+// Sheds reports whether a request has waited for longer than the present overload allows.
+func (l *Line) Sheds(waited, timeout time.Duration) bool {
+	return waited > l.Patience() && l.proofFor(timeout) != nil
+}
+
+func (l *Line) proofFor(timeout time.Duration) *proof {
+	for i := range l.proofs {
+		if p := &l.proofs[i]; (timeout - p.timeout).Abs() <= min(timeout, p.timeout)/4 {
+			return p
+		}
+	}
+	return nil
 }
 
 // Answered notes how long it has taken from a request's turn to its answer.
@@ -90,9 +109,10 @@ func (l *Line) Patience() time.Duration { return max(shortWait, shortTurns*l.pac
 // LastTurn returns when it has last admitted a request.
 func (l *Line) LastTurn() time.Duration { return l.lastTurn }
 
-// reserve returns the time that a request must have left at its turn.
-func (l *Line) reserve(timeout time.Duration) time.Duration {
-	return min(max(l.finish+max(minReserve, timeout/16), 6*l.pace), timeout/2)
+// reserve returns the time that a request must have left at its turn. It includes the turns that run until the
+// answer leaves: an overloaded queue would otherwise run each request just before its deadline, and answer none in time.
+func (l *Line) reserve(timeout, turn time.Duration) time.Duration {
+	return min(max(l.finish+max(minReserve, timeout/16), 6*max(l.pace, turn)), timeout/2)
 }
 
 // follow notices a break in the work, and the end of an overload.
@@ -102,7 +122,7 @@ func (l *Line) follow(now, waited time.Duration) {
 	if idle > 0 || stalled {
 		l.busySince = now
 	}
-	if l.missed != 0 && (stalled || idle > idleTime || now-l.lastRefusal > max(calmTime, l.Patience()) || now-l.provedAt > proofTime) {
-		l.missed = 0
+	if len(l.proofs) > 0 {
+		l.proofs = slices.DeleteFunc(l.proofs, func(p proof) bool { return stalled || idle > idleTime || now-p.at > proofTime })
 	}
 }

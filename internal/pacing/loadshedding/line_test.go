@@ -14,7 +14,7 @@ type queue struct {
 	line                    loadshedding.Line
 	now, cost               time.Duration
 	answered, late, refused int
-	lastWait                time.Duration
+	quick                   int // answers that have waited only briefly
 }
 
 func newQueue(cost time.Duration) *queue { return &queue{now: time.Hour, cost: cost} }
@@ -23,10 +23,12 @@ func (q *queue) offer(first, every time.Duration, count int, timeout time.Durati
 	for i := range count {
 		arrived := first + time.Duration(i)*every
 		q.now = max(q.now, arrived)
-		q.lastWait = q.now - arrived
-		if !q.line.Admit(q.now, q.lastWait, timeout) {
+		if !q.line.Admit(q.now, q.now-arrived, timeout) {
 			q.refused++
 			continue
+		}
+		if q.now-arrived <= 210*ms {
+			q.quick++
 		}
 		q.now += q.cost
 		if q.now-arrived > timeout {
@@ -42,8 +44,9 @@ func TestOverloadKeepsTheAnswersComing(t *testing.T) {
 		for _, tenths := range []time.Duration{12, 30, 100} {
 			q, every := newQueue(cost), cost*10/tenths
 			q.offer(q.now, every, int(30*time.Second/every), 2*time.Second)
-			if want := int(30 * time.Second / cost); q.answered < want || q.late > 0 || cost < 10*ms && q.lastWait > 210*ms {
-				t.Errorf("%d tenths of the capacity: %+v, want %d answers after short waits", tenths, q, want)
+			wantQuick := map[time.Duration]int{12: 25, 30: 55, 100: 60}[tenths] * q.answered / 100
+			if want := int(30 * time.Second / cost); q.answered < want || q.late > 0 || cost < 10*ms && q.quick < wantQuick {
+				t.Errorf("%d tenths of the capacity: %+v, want %d answers, %d of them after short waits", tenths, q, want, wantQuick)
 			}
 		}
 	}
@@ -94,8 +97,48 @@ func TestAnOverloadMustBeProvedAgain(t *testing.T) {
 			lastRefusal = q.now - began
 		}
 	}
-	if lastRefusal.Round(time.Second) != time.Minute {
+	if lastRefusal < 4*time.Second || lastRefusal > 5*time.Second {
 		t.Errorf("short waits ended after %v", lastRefusal)
+	}
+}
+
+// Turns of seconds look like a stall, unless the line is told how long they take.
+func TestSlowTurnsLeaveTimeForTheAnswer(t *testing.T) {
+	const turn, timeout = 3 * time.Second, 10 * time.Second
+	var line loadshedding.Line
+	served := 0
+	for waited := time.Duration(0); !line.IsTooLate(time.Hour+waited, waited, timeout, turn) && line.Admit(time.Hour+waited, waited, timeout); waited += turn {
+		if served++; waited+turn > timeout {
+			t.Fatalf("request %d is admitted after %v", served, waited)
+		}
+	}
+	if served < 2 {
+		t.Errorf("%d requests are served", served)
+	}
+}
+
+func TestOrderServesDeadlinesAndLongWaits(t *testing.T) {
+	var order loadshedding.Order
+	places := map[rune]*loadshedding.Place{}
+	for i, name := range "ABCDabcdefg" {
+		places[name] = &loadshedding.Place{Waiter: name}
+		timeout := time.Second
+		if name < 'a' {
+			timeout = time.Minute
+		}
+		order.Add(places[name], loadshedding.Deadline(time.Duration(i), timeout))
+	}
+	order.Remove(places['b'])
+	order.Hasten(places['D'], 2*time.Second)
+	order.Promote(places['g'])
+	var got []rune
+	for p := order.Next(); p != nil; p = order.Next() {
+		got = append(got, p.Waiter.(rune))
+		order.Remove(p)
+		order.Served()
+	}
+	if want := "gacdAefDBC"; string(got) != want {
+		t.Errorf("the order is %s, want %s", string(got), want)
 	}
 }
 

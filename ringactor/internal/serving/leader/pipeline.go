@@ -191,9 +191,7 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 		if len(b.requests) > 0 && (r.Alone || b.requests[0].Alone) || !b.Split.Takes(&r.Request) {
 			break
 		}
-		if r.Refusal == nil && key.expired(now) {
-			p.pressure.expire(r, now)
-		}
+		p.pressure.checkDeadline(key, now)
 		if p.screen.putsOff(r) {
 			p.waiting.putOff(ctx)
 			continue

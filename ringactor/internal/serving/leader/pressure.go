@@ -40,13 +40,21 @@ type pressure struct {
 // cluster has already accepted, and requests that waited for a blocked handler call.
 func (r *request) waitsForOthers() bool { return r.class != acceptedWork && !r.wasPutOff }
 
-// expire refuses a request whose time has run out, for whatever cause.
-func (p *pressure) expire(r *request, now time.Duration) {
-	p.metrics.expired.Add(1)
-	r.Refusal = turn.TimeRanOut
-	if r.waitsForOthers() && p.lines[r.class].Missed(now, now-r.arrived, r.timeout) {
-		p.report.Note(r.Key, now)
+// checkDeadline sets the Refusal of a key's next request if its answer would come too late.
+func (p *pressure) checkDeadline(k *keyQueue, now time.Duration) {
+	switch r := k.first; {
+	case r.Refusal != nil || r.timeout == 0:
+	case p.isTooLate(k, now):
+		p.refuse(r, now)
+	case now-r.arrived >= r.timeout: // it has waited for something else than other requests
+		p.metrics.expired.Add(1)
+		r.Refusal = turn.TimeRanOut
 	}
+}
+
+func (p *pressure) isTooLate(k *keyQueue, now time.Duration) bool {
+	r := k.first
+	return r.waitsForOthers() && p.lines[r.class].IsTooLate(now, now-r.arrived, r.timeout, k.took)
 }
 
 // judge sets the Refusal of a request that is about to be evaluated, if the partition is too overloaded
@@ -62,6 +70,8 @@ func (p *pressure) judge(r *request, now time.Duration) {
 		p.refuse(r, now)
 	case r.patienceEnded && r.timeout < 2*lockPatience: // the key stayed locked, and the router will give up
 		p.report.Note(r.Key, now)
+	default:
+		p.report.NoteWait(r.Waited)
 	}
 }
 
@@ -76,29 +86,28 @@ func (p *pressure) refuse(r *request, now time.Duration) {
 	p.refused(r.Key, now)
 }
 
-// refuseLate refuses the requests whose time is running out in the middle of the queue, while their callers
-// can still learn of it. Deadlines aren't in the queue's order if callers have different timeouts, or if
-// several routers have sent their backlogs to a new leader.
+// refuseLate refuses the requests whose time is running out in the middle of the queue, while their callers can still
+// learn of it. The queue isn't in the order of their deadlines if they have already waited behind others of their keys.
 func (p *pressure) refuseLate(keys *rotation, now time.Duration) {
-	if keys.first == nil || now-max(p.searched, keys.first.since) < searchInterval {
+	if keys.Len() == 0 || now-max(p.searched, keyAt(keys.Oldest()).since) < searchInterval {
 		return
 	}
 	p.searched = now
-	keys.promote(func(k *keyQueue) bool {
-		r := k.first
-		if r.Refusal != nil || !r.waitsForOthers() || !p.lines[r.class].IsTooLate(now, now-r.arrived, r.timeout) {
-			return false
+	for place := range keys.All() {
+		if k := keyAt(place); k.first.Refusal == nil && p.isTooLate(k, now) {
+			p.refuse(k.first, now)
+			keys.Promote(place)
 		}
-		p.refuse(r, now)
-		return true
-	})
+	}
 }
 
 // keepsTurn reports whether a key stays at the front of the queue after its first request. It does if that request is
-// refused as overload, unless the key itself has waited too long. With many flooded keys, a round over all keys would
-// otherwise take longer than a quiet key's request may wait.
+// refused as overload. But a key that has itself waited too long stays only for further refusals. With many flooded keys,
+// a round over all keys would otherwise take longer than a quiet key's request may wait.
 func (p *pressure) keepsTurn(k *keyQueue, now time.Duration) bool {
-	return overloadreport.Is(k.first.Refusal) && now-k.since <= p.lines[k.first.class].Patience()
+	line, next := &p.lines[k.first.class], k.first.next
+	return overloadreport.Is(k.first.Refusal) && (now-k.since <= line.Patience() ||
+		next != nil && next.class == k.first.class && next.waitsForOthers() && line.Sheds(now-next.arrived, next.timeout))
 }
 
 func (p *pressure) refused(key string, now time.Duration) {
@@ -123,7 +132,9 @@ func (p *pipeline) AdmitsPrepare(in turn.PrepareLine, key string, waited, timeou
 	}
 	line.Answered(2 * p.pressure.commit) // the decision is committed here and at the first key
 	admitted := line.Admit(now, waited, timeout)
-	if !admitted {
+	if admitted {
+		p.pressure.report.NoteWait(waited)
+	} else {
 		p.pressure.refused(key, now)
 	}
 	return admitted

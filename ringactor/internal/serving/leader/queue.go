@@ -5,10 +5,13 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 )
 
 // queue holds the requests that wait for their evaluation. The keys take turns, so a key with many requests delays
-// another key by only one call of the handler. The requests of a key keep their order.
+// another key by only one call of the handler, or by a few if that key's caller is more patient. The requests of a key
+// keep their order.
 type queue struct {
 	shares
 	byKey map[string]*keyQueue
@@ -25,8 +28,12 @@ type keyQueue struct {
 	count int
 	took  time.Duration // how long the key's last call of the handler took
 
+	// urgent is the last of the requests with the shortest timeout, give or take a quarter. The key waits with that timeout, so
+	// that a patient request doesn't hold up an impatient one that comes after it.
+	urgent *request
+
 	// These fields are the key's place in the rotation of its class, and the time at which it got that place.
-	next   *keyQueue
+	place  loadshedding.Place
 	ticket uint64
 	since  time.Duration
 	class  class
@@ -44,13 +51,14 @@ func (q *queue) add(r *request, park bool) *keyQueue {
 		if q.byKey == nil {
 			q.byKey = map[string]*keyQueue{}
 		}
-		k = &keyQueue{first: r, parked: park}
+		k = &keyQueue{first: r, urgent: r, parked: park}
 		q.byKey[r.queueKey()] = k
 		if !park {
 			q.pushKey(k)
 		}
 	} else {
 		k.last.next = r
+		q.noteUrgent(k, r)
 	}
 	k.last = r
 	k.count++
@@ -85,6 +93,9 @@ func (q *queue) pop() *request { return q.take(q.front(), false) }
 func (q *queue) take(k *keyQueue, keepsTurn bool) *request {
 	r := k.first
 	k.first, r.next = r.next, nil
+	if k.urgent == r {
+		k.urgent = k.first
+	}
 	k.count--
 	q.count--
 	switch {
@@ -156,13 +167,4 @@ func (q *queue) takeAll(requests []*request) []*request {
 	}
 	slices.SortFunc(requests, func(a, b *request) int { return cmp.Compare(a.order, b.order) })
 	return requests
-}
-
-// expired reports whether the answer to the key's next request would come too late. It leaves time
-// for the turns that run until the entry is applied: an overloaded key would otherwise run each
-// request just before its deadline, and answer none in time.
-func (k *keyQueue) expired(now time.Duration) bool {
-	r := k.first
-	reserve := min((pipelineDepth+1)*k.took, r.timeout/2)
-	return r.timeout > 0 && now-r.arrived >= r.timeout-reserve
 }

@@ -227,10 +227,12 @@ func TestOverloadedKeyLeavesTimeForOthers(t *testing.T) {
 		requests[i].TimeoutMs = 1000
 	}
 	s.send(requests...)
-	s.send(s.request("other", "", special))
+	other := s.request("other", "", special)
+	other.TimeoutMs = 1000
+	s.send(other)
 	s.RunFor(5 * time.Second)
 	fixture.WantCode(t, s.replies[s.number], 0)
-	fixture.WantCode(t, s.replies[3000], partition.CodeUnavailable)
+	fixture.WantCode(t, s.replies[3000], partition.CodeBusy)
 	fixture.WantCode(t, s.replies[9000], partition.CodeBusy)
 	if waited > 40*ms || s.worked < 800*ms || s.worked > time.Second {
 		t.Errorf("the hot key ran for %v, and for %v before the other one", s.worked, waited)

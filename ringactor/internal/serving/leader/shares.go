@@ -3,6 +3,7 @@ package leader
 import (
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -57,62 +58,64 @@ type shares struct {
 	now     time.Duration // when the present turn began
 }
 
-// rotation lists the keys of a class in the order of their next turns.
+// rotation lists the keys of a class. A key gets a new place after each of its turns, and its deadline counts from then,
+// so keys whose requests have the same timeout take turns.
 type rotation struct {
-	first, last *keyQueue
-	used        time.Duration
+	loadshedding.Order
+	used time.Duration
 }
 
-// front returns the key whose turn it is, or nil.
+// keyAt returns the key that has a place in a rotation.
+func keyAt(p *loadshedding.Place) *keyQueue {
+	return p.Waiter.(*keyQueue) //nolint:forcetypeassert // pushKey has set it
+}
+
+// front returns the key whose turn it is. There must be one.
 func (s *shares) front() *keyQueue {
 	next := &s.byClass[0]
 	for i := 1; i < len(s.byClass); i++ {
-		if c := &s.byClass[i]; c.first != nil && (next.first == nil || c.precedes(next)) {
+		if c := &s.byClass[i]; c.Len() > 0 && (next.Len() == 0 || c.precedes(next)) {
 			next = c
 		}
 	}
-	return next.first
+	return keyAt(next.Next())
 }
 
 func (c *rotation) precedes(other *rotation) bool {
 	if (c.used - other.used).Abs() > maxLead {
 		return c.used < other.used
 	}
-	return c.first.ticket < other.first.ticket
-}
-
-// promote moves the keys for which chosen returns true to the front of the rotation.
-func (c *rotation) promote(chosen func(*keyQueue) bool) {
-	for before := c.first; before != nil && before.next != nil; {
-		k := before.next
-		if !chosen(k) {
-			before = k
-			continue
-		}
-		before.next, k.next, c.first = k.next, c.first, k
-		if c.last == k {
-			c.last = before
-		}
-	}
+	return keyAt(c.Oldest()).ticket < keyAt(other.Oldest()).ticket
 }
 
 func (s *shares) pushKey(k *keyQueue) {
 	s.tickets++
-	k.class, k.ticket, k.since = k.first.class, s.tickets, max(s.now, k.first.arrived)
-	c := &s.byClass[k.class]
-	if c.first == nil {
-		c.first = k
-	} else {
-		c.last.next = k
+	k.class, k.ticket, k.since, k.place.Waiter = k.first.class, s.tickets, max(s.now, k.first.arrived), k
+	s.byClass[k.class].Add(&k.place, k.deadline(k.since))
+}
+
+// deadline returns the key's deadline in its rotation, for a wait that begins at a time. Accepted work has none.
+func (k *keyQueue) deadline(since time.Duration) time.Duration {
+	if k.class == acceptedWork {
+		return loadshedding.Deadline(since, 0)
 	}
-	c.last = k
+	return loadshedding.Deadline(since, k.urgent.timeout)
+}
+
+// noteUrgent moves a key forward if its new last request has a shorter timeout than the others.
+func (s *shares) noteUrgent(k *keyQueue, r *request) {
+	if shortest := k.urgent.timeout; r.timeout > 0 && (shortest == 0 || r.timeout <= shortest+shortest/4) {
+		k.urgent = r
+		s.byClass[k.class].Hasten(&k.place, k.deadline(r.arrived))
+	}
 }
 
 // removeFront removes the key that front has returned.
-func (s *shares) removeFront(k *keyQueue) { s.byClass[k.class].first, k.next = k.next, nil }
+func (s *shares) removeFront(k *keyQueue) { s.byClass[k.class].Remove(&k.place) }
 
 // charge adds the time of a turn that has just ended to its class. A turn that has blocked counts for at most a second.
 func (s *shares) charge(to class, took, now time.Duration) {
+	s.byClass[to].Served()
 	before := s.byClass[to].used
 	s.byClass[to].used, s.now = before+min(took, time.Second), now
 	for i := range s.byClass {

@@ -233,6 +233,8 @@ func (s *server) collectAnswers(ctx actor.Context) {
 	for _, m := range s.answers.collect() {
 		if overloadreport.Is(m.reply.GetFailed()) {
 			s.overload.Note(m.key.name, now)
+		} else {
+			s.overload.NoteWait(now - m.arrived)
 		}
 		s.answer(m, m.reply)
 		s.onRequestEnded(ctx, m.key, now)

@@ -20,6 +20,8 @@ const (
 	// maxKeys limits the keys for which refusals are counted. A hot key isn't missed, because it is among the first to
 	// be refused.
 	maxKeys = 256
+	// growth is by how much waits must grow between two reviews to show that an overload goes on.
+	growth = 100 * time.Millisecond
 )
 
 // Refusal returns the answer to a request that has waited for too long. Its text is short, because sessions store it.
@@ -39,14 +41,20 @@ type Report struct {
 	byKey       map[string]int
 	hottest     string
 	shown       bool // the status shows the finding
+
+	// The longest waits without a refusal after them: since the last review, and in the period before.
+	wait, waitBefore time.Duration
 }
+
+// NoteWait notes how long a request that is served has waited.
+func (r *Report) NoteWait(waited time.Duration) { r.wait = max(r.wait, waited) }
 
 // Note counts a refusal. The key is empty for a request to the whole partition.
 func (r *Report) Note(key string, now time.Duration) {
 	if r.count == 0 {
 		r.first, r.byKey = now, map[string]int{}
 	}
-	r.count, r.last = r.count+1, now
+	r.count, r.last, r.wait = r.count+1, now, 0
 	if key != "" && (len(r.byKey) < maxKeys || r.byKey[key] > 0) {
 		r.byKey[key]++
 		if r.byKey[key] > r.byKey[r.hottest] {
@@ -59,12 +67,14 @@ func (r *Report) Note(key string, now time.Duration) {
 // if no single key is the cause.
 func (r *Report) Review(system *actor.ActorSystem, group partition.Group, spread string) {
 	lasts := r.last-r.first >= lasting || r.shown && r.count > 0
+	// From time to time a queue stops refusing, to find out whether it is still overloaded. If it is, the waits grow.
+	grows := r.shown && r.wait > r.waitBefore+growth
 	if lasts {
 		actors.ReportProblem(system, r.problem(group, spread))
-	} else if r.shown {
+	} else if r.shown && !grows {
 		actors.ReportProblem(system, actors.Problem{Cause: finding.Overloaded.Cause, Group: group.Name()})
 	}
-	*r = Report{shown: lasts}
+	*r = Report{shown: lasts || grows, waitBefore: r.wait}
 }
 
 func (r *Report) problem(group partition.Group, spread string) actors.Problem {
