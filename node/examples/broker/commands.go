@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
@@ -57,16 +58,17 @@ func runClient(ctx context.Context, command string, args []string) error {
 	return c.consume(ctx, err == nil && info.Mode()&os.ModeCharDevice != 0)
 }
 
-// produce sends batches of lines to the partitions in turn. A batch with an unknown outcome is sent again, so
-// it may be stored twice.
+// produce sends batches of lines to the partitions in turn. A batch with an unknown outcome is sent again, with
+// the same writer and sequence, so that it is stored once.
 func (c *client) produce(ctx context.Context, in *bufio.Reader) error {
 	partitions, _, err := c.request(ctx, http.MethodPut, "", nil)
-	for p := uint64(0); err == nil; p = (p + 1) % partitions {
+	for writer, sequence := rand.Uint64(), uint64(0); err == nil; sequence++ {
 		var batch []byte
 		if batch, err = readBatch(in); len(batch) == 0 {
 			break
 		}
-		offset, _, failed := c.request(ctx, http.MethodPost, fmt.Sprint("/", p), batch)
+		p := sequence % partitions
+		offset, _, failed := c.request(ctx, http.MethodPost, fmt.Sprintf("/%d?writer=%d&sequence=%d", p, writer, sequence), batch)
 		if failed != nil {
 			return failed
 		}

@@ -58,9 +58,27 @@ func (s server) key(r *http.Request) (topic.Key, error) {
 	return keys[i], nil
 }
 
+// originOf returns the optional parameters writer and sequence, with which a batch can be repeated.
+func originOf(r *http.Request) (*eventlog.Origin, error) {
+	query := r.URL.Query()
+	if !query.Has("writer") && !query.Has("sequence") {
+		return nil, nil
+	}
+	writer, badWriter := strconv.ParseUint(query.Get("writer"), 10, 64)
+	sequence, badSequence := strconv.ParseUint(query.Get("sequence"), 10, 64)
+	if badWriter != nil || badSequence != nil {
+		return nil, fmt.Errorf("%w: writer is %.20q and sequence %.20q, want two numbers", partition.ErrInvalid, query.Get("writer"), query.Get("sequence"))
+	}
+	return &eventlog.Origin{Writer: writer, Sequence: sequence}, nil
+}
+
 // produce answers with the offset of the first line.
 func (s server) produce(r *http.Request) ([]byte, error) {
 	key, err := s.key(r)
+	if err != nil {
+		return nil, err
+	}
+	origin, err := originOf(r)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +90,7 @@ func (s server) produce(r *http.Request) ([]byte, error) {
 	for line := range bytes.Lines(body) {
 		events = append(events, bytes.TrimSuffix(line, newline))
 	}
-	offset, err := eventlog.Produce(r.Context(), s.Node.Node, key, events...)
+	offset, err := eventlog.ProduceOnce(r.Context(), s.Node.Node, key, origin, events...)
 	return fmt.Append(nil, offset), err
 }
 

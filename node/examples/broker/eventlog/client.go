@@ -28,7 +28,13 @@ const (
 // of at most ten seconds. After ringactor.ErrUnknownOutcome the events may be stored, now or later. Any
 // other error means that they aren't, and ErrNoLeader, ErrUnavailable and ErrBusy are worth another attempt.
 func Produce(ctx context.Context, n *node.Node, key topic.Key, events ...[]byte) (offset uint64, err error) {
-	request := &Append{Events: events}
+	return ProduceOnce(ctx, n, key, nil, events...)
+}
+
+// ProduceOnce is [Produce] for a batch that may be repeated, through any node. If the partition already has a batch with
+// this origin, it stores nothing and returns the offset of that batch. An error speaks only of its own attempt.
+func ProduceOnce(ctx context.Context, n *node.Node, key topic.Key, origin *Origin, events ...[]byte) (offset uint64, err error) {
+	request := &Append{Events: events, Origin: origin}
 	if invalid := request.check(key); invalid != nil {
 		return 0, invalid.AsError()
 	}

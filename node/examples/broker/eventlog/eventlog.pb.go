@@ -75,18 +75,72 @@ func (x *Mark) GetOffset() uint64 {
 	return 0
 }
 
+// Origin names one batch of events, so that a partition recognizes it if it comes again.
+type Origin struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Writer        uint64                 `protobuf:"fixed64,1,opt,name=writer,proto3" json:"writer,omitempty"`    // a random number of the producer
+	Sequence      uint64                 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"` // differs for each of its batches
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Origin) Reset() {
+	*x = Origin{}
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Origin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Origin) ProtoMessage() {}
+
+func (x *Origin) ProtoReflect() protoreflect.Message {
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Origin.ProtoReflect.Descriptor instead.
+func (*Origin) Descriptor() ([]byte, []int) {
+	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Origin) GetWriter() uint64 {
+	if x != nil {
+		return x.Writer
+	}
+	return 0
+}
+
+func (x *Origin) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
 // Record stores the events of one Append. The first record of each epoch has no events.
 type Record struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	End           *Mark                  `protobuf:"bytes,1,opt,name=end,proto3" json:"end,omitempty"`
 	Events        [][]byte               `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
+	Origin        *Origin                `protobuf:"bytes,3,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[1]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -98,7 +152,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[1]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -111,7 +165,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{1}
+	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Record) GetEnd() *Mark {
@@ -128,17 +182,25 @@ func (x *Record) GetEvents() [][]byte {
 	return nil
 }
 
+func (x *Record) GetOrigin() *Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
 // Append asks the leader to add events to its log. The answer is Appended.
 type Append struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Events        [][]byte               `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
+	Origin        *Origin                `protobuf:"bytes,2,opt,name=origin,proto3" json:"origin,omitempty"` // optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Append) Reset() {
 	*x = Append{}
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[2]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -150,7 +212,7 @@ func (x *Append) String() string {
 func (*Append) ProtoMessage() {}
 
 func (x *Append) ProtoReflect() protoreflect.Message {
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[2]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -163,12 +225,19 @@ func (x *Append) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Append.ProtoReflect.Descriptor instead.
 func (*Append) Descriptor() ([]byte, []int) {
-	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{2}
+	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Append) GetEvents() [][]byte {
 	if x != nil {
 		return x.Events
+	}
+	return nil
+}
+
+func (x *Append) GetOrigin() *Origin {
+	if x != nil {
+		return x.Origin
 	}
 	return nil
 }
@@ -182,7 +251,7 @@ type Appended struct {
 
 func (x *Appended) Reset() {
 	*x = Appended{}
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[3]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -194,7 +263,7 @@ func (x *Appended) String() string {
 func (*Appended) ProtoMessage() {}
 
 func (x *Appended) ProtoReflect() protoreflect.Message {
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[3]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -207,7 +276,7 @@ func (x *Appended) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Appended.ProtoReflect.Descriptor instead.
 func (*Appended) Descriptor() ([]byte, []int) {
-	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{3}
+	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Appended) GetOffset() uint64 {
@@ -227,7 +296,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[4]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -239,7 +308,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[4]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -252,7 +321,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{4}
+	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Read) GetOffset() uint64 {
@@ -272,7 +341,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[5]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -284,7 +353,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[5]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -297,7 +366,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{5}
+	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Page) GetEvents() [][]byte {
@@ -321,13 +390,14 @@ type Fetch struct {
 	Node          uint64                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
 	Id            uint64                 `protobuf:"varint,3,opt,name=id,proto3" json:"id,omitempty"`
 	End           *Mark                  `protobuf:"bytes,4,opt,name=end,proto3" json:"end,omitempty"`
+	Round         uint64                 `protobuf:"varint,5,opt,name=round,proto3" json:"round,omitempty"` // of the Poll that has asked for it, or 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Fetch) Reset() {
 	*x = Fetch{}
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[6]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -339,7 +409,7 @@ func (x *Fetch) String() string {
 func (*Fetch) ProtoMessage() {}
 
 func (x *Fetch) ProtoReflect() protoreflect.Message {
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[6]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -352,7 +422,7 @@ func (x *Fetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fetch.ProtoReflect.Descriptor instead.
 func (*Fetch) Descriptor() ([]byte, []int) {
-	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{6}
+	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Fetch) GetEpoch() uint64 {
@@ -383,6 +453,13 @@ func (x *Fetch) GetEnd() *Mark {
 	return nil
 }
 
+func (x *Fetch) GetRound() uint64 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
 // Fetched has either the records that follow the end of a Fetch, or the mark to which the follower must truncate.
 type Fetched struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -396,7 +473,7 @@ type Fetched struct {
 
 func (x *Fetched) Reset() {
 	*x = Fetched{}
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[7]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -408,7 +485,7 @@ func (x *Fetched) String() string {
 func (*Fetched) ProtoMessage() {}
 
 func (x *Fetched) ProtoReflect() protoreflect.Message {
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[7]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -421,7 +498,7 @@ func (x *Fetched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fetched.ProtoReflect.Descriptor instead.
 func (*Fetched) Descriptor() ([]byte, []int) {
-	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{7}
+	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Fetched) GetEpoch() uint64 {
@@ -454,14 +531,18 @@ func (x *Fetched) GetTruncateTo() *Mark {
 
 // Poll asks a follower to repeat its Fetch, because a message may have been lost.
 type Poll struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// round rises with each Fetched that the leader sends to this follower. Messages arrive in order, so a Fetch with
+	// the present round proves that no Fetched is still on its way.
+	Round         uint64 `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"`
+	Epoch         uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // in which the rounds are counted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Poll) Reset() {
 	*x = Poll{}
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[8]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -473,7 +554,7 @@ func (x *Poll) String() string {
 func (*Poll) ProtoMessage() {}
 
 func (x *Poll) ProtoReflect() protoreflect.Message {
-	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[8]
+	mi := &file_node_examples_broker_eventlog_eventlog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -486,7 +567,21 @@ func (x *Poll) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Poll.ProtoReflect.Descriptor instead.
 func (*Poll) Descriptor() ([]byte, []int) {
-	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{8}
+	return file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Poll) GetRound() uint64 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
+func (x *Poll) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
 }
 
 var File_node_examples_broker_eventlog_eventlog_proto protoreflect.FileDescriptor
@@ -496,31 +591,39 @@ const file_node_examples_broker_eventlog_eventlog_proto_rawDesc = "" +
 	",node/examples/broker/eventlog/eventlog.proto\x12\beventlog\"4\n" +
 	"\x04Mark\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\x04R\x06offset\"B\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\"<\n" +
+	"\x06Origin\x12\x16\n" +
+	"\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x1a\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\"l\n" +
 	"\x06Record\x12 \n" +
 	"\x03end\x18\x01 \x01(\v2\x0e.eventlog.MarkR\x03end\x12\x16\n" +
-	"\x06events\x18\x02 \x03(\fR\x06events\" \n" +
+	"\x06events\x18\x02 \x03(\fR\x06events\x12(\n" +
+	"\x06origin\x18\x03 \x01(\v2\x10.eventlog.OriginR\x06origin\"J\n" +
 	"\x06Append\x12\x16\n" +
-	"\x06events\x18\x01 \x03(\fR\x06events\"\"\n" +
+	"\x06events\x18\x01 \x03(\fR\x06events\x12(\n" +
+	"\x06origin\x18\x02 \x01(\v2\x10.eventlog.OriginR\x06origin\"\"\n" +
 	"\bAppended\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\"\x1e\n" +
 	"\x04Read\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\"E\n" +
 	"\x04Page\x12\x16\n" +
 	"\x06events\x18\x01 \x03(\fR\x06events\x12%\n" +
-	"\x0ehigh_watermark\x18\x02 \x01(\x04R\rhighWatermark\"c\n" +
+	"\x0ehigh_watermark\x18\x02 \x01(\x04R\rhighWatermark\"y\n" +
 	"\x05Fetch\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12 \n" +
-	"\x03end\x18\x04 \x01(\v2\x0e.eventlog.MarkR\x03end\"\xa2\x01\n" +
+	"\x03end\x18\x04 \x01(\v2\x0e.eventlog.MarkR\x03end\x12\x14\n" +
+	"\x05round\x18\x05 \x01(\x04R\x05round\"\xa2\x01\n" +
 	"\aFetched\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12$\n" +
 	"\x05after\x18\x02 \x01(\v2\x0e.eventlog.MarkR\x05after\x12*\n" +
 	"\arecords\x18\x03 \x03(\v2\x10.eventlog.RecordR\arecords\x12/\n" +
 	"\vtruncate_to\x18\x04 \x01(\v2\x0e.eventlog.MarkR\n" +
-	"truncateTo\"\x06\n" +
-	"\x04PollBBZ@github.com/hupe1980/rivven-cluster/node/examples/broker/eventlogb\x06proto3"
+	"truncateTo\"2\n" +
+	"\x04Poll\x12\x14\n" +
+	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epochBBZ@github.com/hupe1980/rivven-cluster/node/examples/broker/eventlogb\x06proto3"
 
 var (
 	file_node_examples_broker_eventlog_eventlog_proto_rawDescOnce sync.Once
@@ -534,29 +637,32 @@ func file_node_examples_broker_eventlog_eventlog_proto_rawDescGZIP() []byte {
 	return file_node_examples_broker_eventlog_eventlog_proto_rawDescData
 }
 
-var file_node_examples_broker_eventlog_eventlog_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_node_examples_broker_eventlog_eventlog_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_node_examples_broker_eventlog_eventlog_proto_goTypes = []any{
 	(*Mark)(nil),     // 0: eventlog.Mark
-	(*Record)(nil),   // 1: eventlog.Record
-	(*Append)(nil),   // 2: eventlog.Append
-	(*Appended)(nil), // 3: eventlog.Appended
-	(*Read)(nil),     // 4: eventlog.Read
-	(*Page)(nil),     // 5: eventlog.Page
-	(*Fetch)(nil),    // 6: eventlog.Fetch
-	(*Fetched)(nil),  // 7: eventlog.Fetched
-	(*Poll)(nil),     // 8: eventlog.Poll
+	(*Origin)(nil),   // 1: eventlog.Origin
+	(*Record)(nil),   // 2: eventlog.Record
+	(*Append)(nil),   // 3: eventlog.Append
+	(*Appended)(nil), // 4: eventlog.Appended
+	(*Read)(nil),     // 5: eventlog.Read
+	(*Page)(nil),     // 6: eventlog.Page
+	(*Fetch)(nil),    // 7: eventlog.Fetch
+	(*Fetched)(nil),  // 8: eventlog.Fetched
+	(*Poll)(nil),     // 9: eventlog.Poll
 }
 var file_node_examples_broker_eventlog_eventlog_proto_depIdxs = []int32{
 	0, // 0: eventlog.Record.end:type_name -> eventlog.Mark
-	0, // 1: eventlog.Fetch.end:type_name -> eventlog.Mark
-	0, // 2: eventlog.Fetched.after:type_name -> eventlog.Mark
-	1, // 3: eventlog.Fetched.records:type_name -> eventlog.Record
-	0, // 4: eventlog.Fetched.truncate_to:type_name -> eventlog.Mark
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	1, // 1: eventlog.Record.origin:type_name -> eventlog.Origin
+	1, // 2: eventlog.Append.origin:type_name -> eventlog.Origin
+	0, // 3: eventlog.Fetch.end:type_name -> eventlog.Mark
+	0, // 4: eventlog.Fetched.after:type_name -> eventlog.Mark
+	2, // 5: eventlog.Fetched.records:type_name -> eventlog.Record
+	0, // 6: eventlog.Fetched.truncate_to:type_name -> eventlog.Mark
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_node_examples_broker_eventlog_eventlog_proto_init() }
@@ -570,7 +676,7 @@ func file_node_examples_broker_eventlog_eventlog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_examples_broker_eventlog_eventlog_proto_rawDesc), len(file_node_examples_broker_eventlog_eventlog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

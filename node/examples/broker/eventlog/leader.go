@@ -35,13 +35,15 @@ type leader struct {
 	watermark *topic.Watermark
 	alarm     actors.Alarm
 
-	queued     []write // wait for the disk
-	written    []write // wait for the watermark
-	writeBytes int     // of both
+	queued     []*write // wait for the disk
+	written    []*write // wait for the watermark, and the last unsynced of them for the running job
+	unsynced   int
+	writeBytes int // of both
 	appending  bool
 	readers    []*actor.PID
 	fetches    map[uint64]*Fetch // unanswered, by node
 	serving    map[uint64]bool   // the nodes whose answers are being read
+	answered   map[uint64]uint64 // how many answers each node was sent
 
 	resigning, resigned bool
 	// isolated means that another replica has probably taken over, and this one can't find out.
@@ -52,6 +54,7 @@ type write struct {
 	record   *Record
 	size     int
 	producer *actor.PID
+	span     // is set by the job that stores the record
 }
 
 type tick struct{}
@@ -60,7 +63,7 @@ type tick struct{}
 func lead(ctx actor.Context, r topic.Replica, disk *worker, epoch uint64) *leader {
 	l := &leader{
 		Replica: r, disk: disk, epoch: epoch, watermark: topic.NewWatermark(r, epoch, maxLag),
-		appending: true, fetches: map[uint64]*Fetch{}, serving: map[uint64]bool{},
+		appending: true, fetches: map[uint64]*Fetch{}, serving: map[uint64]bool{}, answered: map[uint64]uint64{},
 	}
 	disk.do(ctx, func(ctx context.Context, log *log) error {
 		return log.append(ctx, &Record{End: &Mark{Epoch: epoch, Offset: log.last().end.Offset}})
@@ -82,7 +85,9 @@ func (l *leader) receive(ctx actor.Context) {
 	case *Fetch:
 		if from := (topic.Peer{Node: m.Node, ID: topic.ID(m.Id)}); m.Epoch == l.epoch && slices.Contains(l.Peers(), from) {
 			l.watermark.Synced(from, m.End.position())
-			l.fetches[m.Node] = m
+			if m.Round == 0 || m.Round == l.round(m.Node) { // otherwise it has crossed our last answer
+				l.fetches[m.Node] = m
+			}
 		}
 	case *topic.Resign:
 		l.resigning = true
@@ -93,7 +98,7 @@ func (l *leader) receive(ctx actor.Context) {
 		}
 		l.alarm.Stop()
 		for _, node := range l.awaited() {
-			send(ctx, l.PID(node), &Poll{})
+			send(ctx, l.PID(node), &Poll{Epoch: l.epoch, Round: l.round(node)})
 		}
 	}
 	l.serveFollowers(ctx)
@@ -106,6 +111,8 @@ func (l *leader) receive(ctx actor.Context) {
 		l.alarm.Set(ctx, now+slowPoll, tick{})
 	}
 }
+
+func (l *leader) round(node uint64) uint64 { return l.answered[node] + 1 }
 
 // awaited returns the followers that owe us a Fetch, or must be heard again to return to the in-sync set.
 func (l *leader) awaited() (nodes []uint64) {
@@ -132,7 +139,7 @@ func (l *leader) onAppend(ctx actor.Context, m *Append) {
 	case len(l.queued)+len(l.written) >= maxWrites || l.writeBytes+size > maxWriteBytes:
 		ctx.Respond(failure(partition.CodeBusy, l.Key(), "too many writes are waiting"))
 	default:
-		l.queued = append(l.queued, write{&Record{Events: m.Events}, size, ctx.Sender()})
+		l.queued = append(l.queued, &write{record: &Record{Events: m.Events, Origin: m.Origin}, size: size, producer: ctx.Sender()})
 		l.writeBytes += size
 	}
 }
@@ -142,19 +149,32 @@ func (l *leader) appendQueued(ctx actor.Context) {
 	if l.appending || len(l.queued) == 0 {
 		return
 	}
+	writes := l.queued
+	l.appending, l.written, l.unsynced, l.queued = true, append(l.written, writes...), len(writes), nil
+	l.disk.do(ctx, func(ctx context.Context, log *log) error { return store(ctx, log, l.epoch, writes) }, l.onAppended)
+}
+
+// store gives each write its offsets. A repeat gets those of its original, and like that waits for the watermark.
+func store(ctx context.Context, log *log, epoch uint64, writes []*write) error {
 	var records []*Record
-	offset := l.disk.end.Offset
-	for _, w := range l.queued {
-		offset += uint64(len(w.record.Events))
-		w.record.End = &Mark{Epoch: l.epoch, Offset: offset}
-		records = append(records, w.record)
+	offset := log.last().end.Offset
+	for _, w := range writes {
+		var repeated bool
+		if w.span, repeated = log.origins[originOf(w.record)]; !repeated {
+			offset += uint64(len(w.record.Events))
+			w.record.End = &Mark{Epoch: epoch, Offset: offset}
+			w.span, records = spanOf(w.record), append(records, w.record)
+			log.remember(w.record) // its repeat may be among these writes
+		}
 	}
-	l.appending, l.written, l.queued = true, append(l.written, l.queued...), nil
-	l.disk.do(ctx, func(ctx context.Context, log *log) error { return log.append(ctx, records...) }, l.onAppended)
+	if len(records) == 0 {
+		return nil
+	}
+	return log.append(ctx, records...)
 }
 
 func (l *leader) onAppended() {
-	l.appending = false
+	l.appending, l.unsynced = false, 0
 	l.watermark.Synced(l.Self(), l.disk.end)
 }
 
@@ -171,6 +191,10 @@ func (l *leader) serveFollowers(ctx actor.Context) {
 			return err
 		}, func() {
 			l.serving[p.Node] = false
+			l.answered[p.Node]++
+			if again := l.fetches[p.Node]; again != nil && again.End.position() == fetch.End.position() {
+				l.fetches[p.Node] = nil // it was repeated while we were reading
+			}
 			send(ctx, l.PID(p.Node), answer)
 		})
 	}
@@ -178,9 +202,9 @@ func (l *leader) serveFollowers(ctx actor.Context) {
 
 func (l *leader) acknowledge(ctx actor.Context, high uint64) {
 	done := 0
-	for ; done < len(l.written) && l.written[done].record.End.Offset <= high; done++ {
+	for ; done < len(l.written)-l.unsynced && l.written[done].end <= high; done++ {
 		w := l.written[done]
-		send(ctx, w.producer, &Appended{Offset: w.record.End.Offset - uint64(len(w.record.Events))})
+		send(ctx, w.producer, &Appended{Offset: w.first})
 		l.writeBytes -= w.size
 	}
 	l.written = slices.Delete(l.written, 0, done)

@@ -1,12 +1,14 @@
 package eventlog
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"path"
 	"slices"
 	"sort"
@@ -25,6 +27,9 @@ const (
 
 // readSize is the most that is read at a time. The largest record fits.
 const readSize = MaxAppend + 1024
+
+// sectorSize is the least that a disk writes at a time.
+const sectorSize = 512
 
 var errDamaged = errors.New("a record is damaged")
 
@@ -82,6 +87,31 @@ type log struct {
 	file
 	id    topic.ID
 	index []entry // one for the header, and one for each record
+	// origins has the records that have one. Followers know them too, so the next leader recognizes a repeat.
+	origins map[origin]span
+}
+
+// origin is an Origin as a key. The zero value stands for none.
+type origin struct {
+	writer, sequence uint64
+	set              bool
+}
+
+func originOf(r *Record) origin {
+	return origin{r.Origin.GetWriter(), r.Origin.GetSequence(), r.Origin != nil}
+}
+
+// span is the offset of a record's first event, and the offset after its last.
+type span struct{ first, end uint64 }
+
+func spanOf(r *Record) span {
+	return span{r.End.GetOffset() - uint64(len(r.Events)), r.End.GetOffset()}
+}
+
+func (l *log) remember(r *Record) {
+	if r.Origin != nil {
+		l.origins[originOf(r)] = spanOf(r)
+	}
 }
 
 type entry struct {
@@ -90,7 +120,7 @@ type entry struct {
 }
 
 func newLog(disk Disk, name string) *log {
-	return &log{file: file{disk, name}, index: []entry{{size: headerSize}}}
+	return &log{file: file{disk, name}, index: []entry{{size: headerSize}}, origins: map[origin]span{}}
 }
 
 func (l *log) last() entry { return l.index[len(l.index)-1] }
@@ -98,11 +128,12 @@ func (l *log) last() entry { return l.index[len(l.index)-1] }
 func (l *log) addToIndex(records []*Record) {
 	for _, r := range records {
 		l.index = append(l.index, entry{r.End.position(), l.last().size + frameSize + int64(r.SizeVT())})
+		l.remember(r)
 	}
 }
 
-// open reads or creates the file. An incomplete last record was never synced, and is simply cut off. A damaged
-// record may have been acknowledged, so what precedes it becomes a new replica, which has to catch up.
+// open reads or creates the file. An incomplete last record was never synced, and is simply cut off, as are zeros at the
+// end. A damaged record may have been acknowledged, so what precedes it becomes a new replica, which has to catch up.
 func (l *log) open(ctx context.Context, newID topic.ID) (damaged bool, err error) {
 	header, err := l.disk.Read(ctx, l.name, 0, headerSize)
 	switch {
@@ -114,10 +145,17 @@ func (l *log) open(ctx context.Context, newID topic.ID) (damaged bool, err error
 		}
 		return false, l.setID(ctx, newID)
 	case string(header[:len(magic)]) != magic:
+		if zeros, _, err := l.trailingZeros(ctx, 0); err != nil {
+			return false, err
+		} else if zeros == 0 { // its creation was never synced
+			return false, l.setID(ctx, newID)
+		}
 		return false, fmt.Errorf("%s begins with %q, want %q: move it away to get a new replica", l.name, header[:len(magic)], magic)
 	}
 	l.id = topic.ID(binary.BigEndian.Uint64(header[len(magic):]))
-	err = l.scan(ctx)
+	if err = l.scan(ctx); errors.Is(err, errDamaged) {
+		err = l.checkTorn(ctx)
+	}
 	if damaged = errors.Is(err, errDamaged); damaged {
 		err = l.setID(ctx, newID)
 	}
@@ -137,6 +175,38 @@ func (l *log) scan(ctx context.Context) error {
 		l.addToIndex(records)
 		if err != nil || len(data) < readSize {
 			return err
+		}
+	}
+}
+
+// checkTorn returns errDamaged unless the bad record after the last entry is cut short by zeros, which a power failure
+// leaves if only the file's size has reached the disk. They begin before the record, at a sector, or go on after it.
+func (l *log) checkTorn(ctx context.Context) error {
+	start := l.last().size
+	frame, err := l.disk.Read(ctx, l.name, start, frameSize)
+	if err != nil {
+		return err
+	}
+	end := start + frameSize
+	if len(frame) == frameSize && crc32.ChecksumIEEE(frame[:4]) == binary.BigEndian.Uint32(frame[4:]) {
+		end += int64(binary.BigEndian.Uint32(frame))
+	}
+	zeros, size, err := l.trailingZeros(ctx, start)
+	if err != nil || zeros == start || zeros < end && size > end || zeros <= (end-1)/sectorSize*sectorSize {
+		return err
+	}
+	return errDamaged
+}
+
+// trailingZeros returns from where on the file has only zeros, not looking before an offset, and its size.
+func (l *log) trailingZeros(ctx context.Context, offset int64) (zeros, size int64, _ error) {
+	for zeros, size = offset, offset; ; {
+		data, err := l.disk.Read(ctx, l.name, size, readSize)
+		if n := len(bytes.TrimRight(data, "\x00")); n > 0 {
+			zeros = size + int64(n)
+		}
+		if size += int64(len(data)); err != nil || len(data) < readSize {
+			return zeros, size, err
 		}
 	}
 }
@@ -181,6 +251,8 @@ func (l *log) find(p topic.Position) (i int, exact bool) {
 func (l *log) truncate(ctx context.Context, p topic.Position) error {
 	i, _ := l.find(p)
 	l.index = l.index[:i+1]
+	kept := l.last().end.Offset
+	maps.DeleteFunc(l.origins, func(_ origin, s span) bool { return s.end > kept })
 	if err := l.disk.Truncate(ctx, l.name, l.last().size); err != nil {
 		return err
 	}

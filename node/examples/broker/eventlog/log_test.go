@@ -146,3 +146,39 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+// A power failure can leave a file with its new size, but without the new bytes.
+func TestUnsyncedZerosAreATornWrite(t *testing.T) {
+	dir := Dir(t.TempDir())
+	whole := logOf(t, dir, 1, 1)
+	kept := whole.last()
+	must(t, whole.append(t.Context(), &Record{End: &Mark{Epoch: 1, Offset: 3}, Events: [][]byte{bytes.Repeat([]byte("x"), 5000)}}))
+	data, err := os.ReadFile(dir.path(whole.name))
+	must(t, err)
+	zeroed := func(from, size int) []byte { return append(slices.Clone(data[:from]), make([]byte, size-from)...) }
+	damaged := zeroed(int(kept.size), 9000)
+	damaged[kept.size-1] ^= 1
+	for name, tc := range map[string]struct {
+		content []byte
+		id      topic.ID
+		last    entry
+	}{
+		"a few after a record":  {zeroed(int(kept.size), int(kept.size)+frameSize), 1, kept},
+		"many after a record":   {zeroed(int(kept.size), 3*readSize), 1, kept},
+		"from within a frame":   {zeroed(int(kept.size)+5, len(data)), 1, kept},
+		"the last page":         {zeroed(4096, len(data)), 1, kept},
+		"from within a record":  {zeroed(len(data)-3, 9000), 1, kept},
+		"the header":            {zeroed(0, headerSize), 2, whole.index[0]},
+		"after a damaged one":   {damaged, 2, whole.index[2]},
+		"before further bytes":  {append(zeroed(int(kept.size), 2*readSize), 1), 2, kept},
+		"only in the last byte": {zeroed(len(data)-1, len(data)), 2, kept},
+	} {
+		must(t, os.WriteFile(dir.path(whole.name), tc.content, 0o600))
+		for range 2 {
+			l := newLog(dir, whole.name)
+			if _, err := l.open(t.Context(), 2); err != nil || l.id != tc.id || l.last() != tc.last {
+				t.Errorf("zeros %s: id %d up to %v, want %d up to %v; error %v", name, l.id, l.last(), tc.id, tc.last, err)
+			}
+		}
+	}
+}

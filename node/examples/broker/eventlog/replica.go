@@ -68,7 +68,9 @@ func (r *replica) Receive(ctx actor.Context) {
 			r.Fail(err)
 		}
 	case *Poll:
-		r.fetch(ctx)
+		if m.Epoch == 0 || r.following != nil && m.Epoch == r.following.Epoch { // a leader of 0.6 sends none
+			r.answerPoll(ctx, m.Round)
+		}
 	case *Fetched:
 		r.onFetched(ctx, m)
 	case *Append, *Read:
@@ -103,9 +105,11 @@ func (r *replica) endRole(ctx actor.Context) {
 }
 
 // fetch tells the leader what this follower has synced, and so asks for more.
-func (r *replica) fetch(ctx actor.Context) {
+func (r *replica) fetch(ctx actor.Context) { r.answerPoll(ctx, 0) }
+
+func (r *replica) answerPoll(ctx actor.Context, round uint64) {
 	if f, self := r.following, r.Self(); f != nil && !r.disk.busy() {
-		send(ctx, r.PID(f.Leader.Node), &Fetch{Epoch: f.Epoch, Node: self.Node, Id: uint64(self.ID), End: markOf(r.disk.end)})
+		send(ctx, r.PID(f.Leader.Node), &Fetch{Epoch: f.Epoch, Node: self.Node, Id: uint64(self.ID), End: markOf(r.disk.end), Round: round})
 	}
 }
 
