@@ -51,6 +51,9 @@ var rules = []rule{
 	{"ringactor/workflow/internal/...", "ringactor/workflow/internal/replay ringactor/workflow/internal/callers ringactor/workflow/internal/postponed ringactor/workflow/internal/schedules", "only the turn of a run brings these parts together"},
 	{"ringactor/workflow/internal/schedules", "ringactor/workflow/internal/journal", "a schedule reaches its runs only through messages"},
 
+	// The parts of a replicated log.
+	{"ringactor/topiclog/storage/... ringactor/topiclog/internal/segments", "ringactor/topiclog/... !ringactor/topiclog/storage", "a storage knows no leader and no follower"},
+
 	// Pure cores, and seams.
 	{
 		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ~placement/autoscale ~placement/topicelections ~runs/... ~values/cron ~storage/... ~state/... ~serving/gate ~serving/views ~serving/limits " +

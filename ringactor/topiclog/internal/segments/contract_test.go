@@ -17,7 +17,7 @@ import (
 
 // TestCrashAtEveryCall runs the suite with each way in which a crash can treat what isn't synced.
 func TestCrashAtEveryCall(t *testing.T) {
-	for l := await.Scale(anyOfThem, lost); l <= anyOfThem; l++ {
+	for l := await.ScaleLong(anyOfThem, lost); l <= anyOfThem; l++ {
 		t.Run(l.String(), func(t *testing.T) {
 			seeds := uint64(1)
 			if l == anyOfThem {

@@ -139,6 +139,30 @@ func TestIdleLogIsSealed(t *testing.T) {
 	})
 }
 
+func TestRetentionWorksOnAFullDisk(t *testing.T) {
+	host := topic.Host{Node: 1, DataDir: t.TempDir()}
+	l := openAt(t, InDirectory("events"), host, 7, 1)
+	fill(t, l, 1, 100, 1000)
+	stop := filesystem.Intercept(func(op, name string) error {
+		if op == "write" && strings.HasSuffix(name, segmentSuffix) {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	defer stop()
+	for _, offset := range []uint64{90, 99} {
+		last := batchAt(offset, 0)
+		must(t, l.TruncateStart(t.Context(), last.End()))
+		if end, err := readFrom(t, l, offset+1, 1000); end != 100 || err != nil {
+			t.Errorf("reading ends at %d with %v", end, err)
+		}
+	}
+	names, err := l.files.list(t.Context())
+	if size, _ := l.files.size(t.Context(), testHead); err != nil || len(names) != 1 || size != headSize {
+		t.Errorf("the log has the files %v, and its head %d bytes; error %v", names, size, err)
+	}
+}
+
 func TestOpenFilesAreBounded(t *testing.T) {
 	host, s := topic.Host{Node: 1, DataDir: t.TempDir()}, InDirectory("events")
 	logs := []*log{openAt(t, s, host, 0, 1)}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -99,10 +100,12 @@ func (l *log) compact(ctx context.Context) error {
 		return err
 	}
 	next, err := l.createSegment(ctx, s.start)
-	if err != nil {
-		return err
+	if err == nil {
+		err = l.copyFrames(ctx, s.start.pos, &next)
 	}
-	if err := l.copyFrames(ctx, s.start.pos, &next); err != nil {
+	if filesystem.IsNoSpace(err) { // the log works as it is, and the next TruncateStart tries again
+		return l.tidy(ctx)
+	} else if err != nil {
 		return err
 	}
 	if err := l.files.Sync(ctx, next.name); err != nil {

@@ -17,9 +17,9 @@ import (
 
 // faults has a part of the message with which each must be found.
 var faults = map[string]string{
-	"nodes share their logs":            "List of node 2",
+	"nodes share their logs":            "list of node 2",
 	"the topic's id is ignored":         "a new log has",
-	"empty logs aren't listed":          "List of node",
+	"empty logs aren't listed":          "list of node",
 	"every Open takes the new id":       "the log has id",
 	"Drop wants a log":                  "Drop()",
 	"Drop keeps the id":                 "a new log has",

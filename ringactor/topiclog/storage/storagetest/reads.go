@@ -97,9 +97,9 @@ func (r *replica) checkRead(ctx context.Context, offset uint64, maxBytes int) er
 	}
 	switch {
 	case len(got) < least || len(got) > len(want) || !sameBatches(got, want[:len(got)]):
-		return fmt.Errorf("Read(%d, %d) = %s, want at least the first %d of %s", offset, maxBytes, describe(got), least, describe(want))
+		return fmt.Errorf("the result of Read(%d, %d) is %s, want at least the first %d of %s", offset, maxBytes, describe(got), least, describe(want))
 	case eventBytes(got...) > max(maxBytes, eventBytes(want[:least]...)):
-		return fmt.Errorf("Read(%d, %d) returns %d bytes in %d batches", offset, maxBytes, eventBytes(got...), len(got))
+		return fmt.Errorf("the result of Read(%d, %d) has %d bytes in %d batches", offset, maxBytes, eventBytes(got...), len(got))
 	case !sameBatches(r.kept, r.keptWant):
 		return errors.New("the batches that an earlier Read has returned have changed")
 	}
@@ -113,7 +113,7 @@ func (r *replica) checkEpochEnd(ctx context.Context, epoch uint64) error {
 		return r.called(err, "EpochEnd(%d)", epoch)
 	}
 	if want := r.endOf(r.countUpTo(topic.Position{Epoch: epoch, Offset: math.MaxUint64})); got != want {
-		return fmt.Errorf("EpochEnd(%d) = %v, want %v", epoch, got, want)
+		return fmt.Errorf("the result of EpochEnd(%d) is %v, want %v", epoch, got, want)
 	}
 	return nil
 }

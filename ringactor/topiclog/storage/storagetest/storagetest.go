@@ -100,10 +100,10 @@ func (s *suite) newReplica(host topic.Host, key topic.Key, history uint64) *repl
 func (s *suite) expectListed(ctx context.Context, host topic.Host, want ...topic.Key) error {
 	got, err := s.Storage.List(ctx, host)
 	if err != nil {
-		return fmt.Errorf("List: %w", err)
+		return fmt.Errorf("listing the logs: %w", err)
 	}
 	if len(got) != len(want) || slices.ContainsFunc(want, func(k topic.Key) bool { return !slices.Contains(got, k) }) {
-		return fmt.Errorf("List of node %d = %#v, want %#v", host.Node, got, want)
+		return fmt.Errorf("the list of node %d is %#v, want %#v", host.Node, got, want)
 	}
 	return nil
 }
