@@ -76,7 +76,7 @@ func startRemote(w work, node int) (*actor.ActorSystem, func(), error) {
 	}
 	options := []protoremote.ConfigOption{protoremote.WithServerOptions(gogrpc.MaxRecvMsgSize(batchBytesMax))}
 	if w.System == grpcTLS {
-		server, client, err := mutualTLS(w.Certificates, node)
+		server, client, err := localnodes.MutualTLS(w.Certificates, node)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -12,6 +12,8 @@ import (
 	"sync"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
 )
 
 // What the first byte of a stream asks of the server.
@@ -35,7 +37,7 @@ func rawQUICConfig() *quic.Config {
 }
 
 func listenQUIC(ctx context.Context, w work, node int) (string, func(), error) {
-	server, _, err := mutualTLS(w.Certificates, node, protocol)
+	server, _, err := localnodes.MutualTLS(w.Certificates, node, protocol)
 	if err != nil {
 		return "", nil, err
 	}
@@ -64,7 +66,7 @@ func listenQUIC(ctx context.Context, w work, node int) (string, func(), error) {
 }
 
 func listenTLS(w work, node int) (string, func(), error) {
-	server, _, err := mutualTLS(w.Certificates, node, protocol)
+	server, _, err := localnodes.MutualTLS(w.Certificates, node, protocol)
 	if err != nil {
 		return "", nil, err
 	}
@@ -134,7 +136,7 @@ type rawClient struct {
 }
 
 func dialRaw(w work) (endpoint, error) {
-	_, conf, err := mutualTLS(w.Certificates, 1, protocol)
+	_, conf, err := localnodes.MutualTLS(w.Certificates, 1, protocol)
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,9 @@ func (p tablePrinter) rows(s Suite, c Case, rows []Row) error {
 		return err
 	}
 	for _, r := range rows {
-		if r.CPU > 0 {
+		if r.CPU > 0 && c.Per != "" {
+			_, _ = fmt.Fprintf(p.out, "  %s: %s ms of processor time for each %s, in servers and clients\n", r.System, short(r.CPU/1000), c.Per)
+		} else if r.CPU > 0 {
 			_, _ = fmt.Fprintf(p.out, "  %s: %s µs of processor time for each, in servers and clients\n", r.System, short(r.CPU))
 		}
 		if r.Distance != nil {
@@ -88,10 +90,13 @@ func verdicts(s Suite, c Case, rows []Row) []string {
 		value, what := own.Value, own.System
 		if limit.Against != "" {
 			other, ok := find(rows, limit.Against)
-			if !ok || other.Value == 0 {
+			if !ok || other.Value == 0 || limit.CPU && other.CPU == 0 {
 				continue
 			}
 			value, what = own.Value/other.Value, own.System+" ÷ "+limit.Against
+			if limit.CPU {
+				value, what = own.CPU/other.CPU, "processor time of "+what
+			}
 		}
 		want, holds := "≥ "+short(limit.AtLeast), value >= limit.AtLeast
 		if limit.AtMost != 0 {

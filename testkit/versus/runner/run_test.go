@@ -161,6 +161,20 @@ func TestJSONHasTheAgreedKeys(t *testing.T) {
 	}
 }
 
+func TestALimitCanBeForProcessorTime(t *testing.T) {
+	var out bytes.Buffer
+	c := Case{Name: "append", Unit: "MiB/s", Per: "MiB", Limits: []Limit{{Against: "theirs", CPU: true, AtMost: 0.5}}}
+	rows := []Row{{System: "ours", Value: 10, CPU: 30_000}, {System: "theirs", Value: 40, CPU: 50_000}}
+	if err := (tablePrinter{&out}).rows(twoSystems(), c, rows); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"ours: 30 ms of processor time for each MiB", "processor time of ours ÷ theirs: 0.6, wanted ≤ 0.5: falls short"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing in:\n%s", want, out.String())
+		}
+	}
+}
+
 func TestTableShowsRatiosAndLimits(t *testing.T) {
 	var out bytes.Buffer
 	c := Case{Name: "oneway", Unit: "per second", Limits: []Limit{{Against: "theirs", AtLeast: 2}, {AtMost: 512}, {Against: "absent", AtLeast: 1}}}

@@ -45,6 +45,8 @@ type Case struct {
 	Measure map[string]Measure // by system; a system that is not in it can't do the case
 	Limits  []Limit
 	Slow    bool // left out with Quick, unless it is asked for by name
+	// Per names what Sample.CPU is for, if that isn't one operation.
+	Per string
 	// MemoryMB is the limit for the own memory of the first system; zero if there is none.
 	MemoryMB float64
 	// LoopbackOnly leaves the case out at a distance, where its settings would be unfair.
@@ -56,6 +58,7 @@ type Limit struct {
 	Against string // the system that its figure is divided by; empty means the figure itself
 	AtLeast float64
 	AtMost  float64 // one of the two is set
+	CPU     bool    // processor times are divided instead of figures; it needs Against
 }
 
 // Measure takes one sample. It stops by itself soon after r.For has passed.

@@ -40,6 +40,11 @@ func startNATS(_ context.Context, j job) (broker, error) {
 	for _, route := range j.Routes {
 		options.Routes = append(options.Routes, &url.URL{Scheme: "nats", Host: route})
 	}
+	if j.Traffic != nil {
+		if err := listenWithTLS(options, j); err != nil {
+			return nil, err
+		}
+	}
 	s, err := server.NewServer(options)
 	if err != nil {
 		return nil, err
@@ -47,6 +52,9 @@ func startNATS(_ context.Context, j job) (broker, error) {
 	s.Start()
 	if !s.ReadyForConnections(time.Minute) {
 		return nil, fmt.Errorf("%s takes no connections", s.Name())
+	}
+	if j.Traffic != nil {
+		return &natsBroker{server: s}, nil
 	}
 	connection, err := nats.Connect("", nats.InProcessServer(s))
 	if err != nil {
@@ -78,7 +86,7 @@ func (b *natsBroker) lead(ctx context.Context) error {
 		return err
 	}
 	cluster := s.CachedInfo().Cluster
-	if cluster == nil || len(cluster.Replicas) != servers-1 || slices.ContainsFunc(cluster.Replicas, func(p *jetstream.PeerInfo) bool { return !p.Current }) {
+	if !isComplete(cluster) {
 		return errors.New("the stream waits for replicas")
 	}
 	if cluster.Leader == b.server.Name() {
@@ -86,6 +94,11 @@ func (b *natsBroker) lead(ctx context.Context) error {
 	}
 	_, err = b.streams.Conn().RequestWithContext(ctx, fmt.Sprintf(server.JSApiStreamLeaderStepDownT, stream), fmt.Appendf(nil, `{"placement": {"preferred": %q}}`, b.server.Name()))
 	return errors.Join(errors.New("another server leads"), err)
+}
+
+// isComplete reports whether a stream has all its replicas, and they are current.
+func isComplete(cluster *jetstream.ClusterInfo) bool {
+	return cluster != nil && len(cluster.Replicas) == servers-1 && !slices.ContainsFunc(cluster.Replicas, func(p *jetstream.PeerInfo) bool { return !p.Current })
 }
 
 func (b *natsBroker) write(ctx context.Context) error {

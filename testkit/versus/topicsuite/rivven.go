@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/examples/broker/eventlog"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
@@ -29,7 +30,15 @@ type rivvenBroker struct {
 
 func startRivven(ctx context.Context, j job) (broker, error) {
 	logs := eventlog.Broker{Disk: func(h topic.Host) eventlog.Disk { return eventlog.Dir(filepath.Join(h.DataDir, "events")) }}
-	n, err := node.Start(ctx, localnodes.NewSystem(), j.Node, node.WithLogger(zap.NewNop()), node.WithKinds(ringactor.Topics("*", logs.Props, logs.Stored)))
+	kind := ringactor.Topics("*", logs.Props, logs.Stored)
+	if j.Traffic != nil && j.System == rivven {
+		kind = topiclog.Topics("*", topiclog.Files("events"))
+	}
+	return startNode(ctx, j, kind)
+}
+
+func startNode(ctx context.Context, j job, kinds ...ringactor.Kind) (*rivvenBroker, error) {
+	n, err := node.Start(ctx, localnodes.NewSystem(), j.Node, node.WithLogger(zap.NewNop()), node.WithKinds(kinds...))
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,9 @@
-// Package topicsuite measures the failover of the example broker beside that of a NATS JetStream stream.
+// Package topicsuite measures appends, reads and failovers of topics beside those of a NATS JetStream stream.
 //
-// Each round starts three servers as processes, and each server has a client inside. The suite kills or freezes
-// one server, and takes the time until another has had a write acknowledged by every partition.
+// For a failover, each round starts three servers as processes, and each server has a client inside. The suite kills or
+// freezes one server, and takes the time until another has had a write acknowledged by every partition.
+//
+// For appends and reads, the callers are in a fourth process. See traffic.go.
 package topicsuite
 
 import (
@@ -20,7 +22,7 @@ import (
 )
 
 const (
-	rivven, natsSystem = "rivven", "nats"
+	rivven, example, natsSystem = "rivven", "broker", "nats"
 
 	servers      = 3
 	producers    = 64
@@ -31,10 +33,16 @@ var event = make([]byte, 100)
 
 // Suite returns the suite "topic".
 func Suite() runner.Suite {
-	s := runner.Suite{Name: "topic", Process: runner.Jobs(serve), Systems: []runner.System{
-		{Name: rivven, Settings: "node/examples/broker with the default settings: 3 replicas, a minimum of 2, synced on all that are in sync; topics of up to 100 partitions"},
+	b := &bench{}
+	s := runner.Suite{Name: "topic", Process: runner.Jobs(serve), Close: b.close, QuickFor: 500 * time.Millisecond, Systems: []runner.System{
+		{Name: rivven, Settings: "the default settings: 3 replicas, a minimum of 2, synced on all that are in sync, mutual TLS; topics of up to 100 partitions; " +
+			"append and read use topiclog with its files, and the other cases node/examples/broker"},
+		{Name: example, Settings: "node/examples/broker with the same settings, only for append and read; its callers keep less than its limit of 16 MiB in flight"},
 		{Name: natsSystem, Modules: []string{"github.com/nats-io/nats-server/v2", "github.com/nats-io/nats.go"},
-			Settings: "a stream on files with 3 replicas; SyncAlways; default timers; a publish is repeated after 250 ms without an answer; no TLS"},
+			Settings: "a stream on files with 3 replicas; SyncAlways; default timers; " +
+				"append and read: mutual TLS on all connections, a subject for each partition, a batch as one message, no message ids, " +
+				"a connection to the stream's leader, and direct gets of up to 1 MiB; " +
+				"the other cases: no TLS, and a publish is repeated after 250 ms without an answer"},
 	}}
 	add := func(name string, f failover, atMostMs float64) {
 		c := runner.Case{Name: name, Unit: "ms", Measure: runner.Each(f.measure, rivven), Slow: f.partitions > 1000}
@@ -49,6 +57,7 @@ func Suite() runner.Suite {
 	add("cut/controller", failover{partitions: 1, silent: true, controller: true}, 8000)
 	add("partitions/1k", failover{partitions: 1000}, 0)
 	add("partitions/10k", failover{partitions: 10_000}, 0)
+	s.Cases = append(s.Cases, b.cases()...)
 	return s
 }
 
@@ -152,6 +161,12 @@ type job struct {
 	Node       node.Config // NATS uses only its id and its directory
 	Routes     []string    // of NATS
 	Partitions int
+
+	// Traffic is nil for a failover, which needs none of the further fields.
+	Traffic *traffic
+	Dir     string   // with the certificates
+	Ports   []string // for the clients of NATS
+	Servers []int    // their processes, which only the callers' process is told
 }
 
 // broker is one server of either system.
@@ -166,6 +181,9 @@ type broker interface {
 }
 
 func serve(ctx context.Context, j job) error {
+	if j.Servers != nil {
+		return call(ctx, j)
+	}
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	start := startRivven

@@ -1,17 +1,15 @@
-package remotesuite
+package localnodes
 
 import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"os"
-
-	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
 )
 
-// mutualTLS returns the configurations of both ends with the certificate of node n.
-func mutualTLS(folder string, n int, protocols ...string) (server, client *tls.Config, err error) {
-	files := localnodes.TLSFiles(folder, n)
+// MutualTLS returns the configurations of both ends with the certificate of node n.
+func MutualTLS(folder string, n int, protocols ...string) (server, client *tls.Config, err error) {
+	files := TLSFiles(folder, n)
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	if err != nil {
 		return nil, nil, err

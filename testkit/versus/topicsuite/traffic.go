@@ -1,0 +1,165 @@
+package topicsuite
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"syscall"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
+)
+
+// traffic is a case in which callers append or read.
+type traffic struct {
+	Reads      bool
+	Callers    int
+	Batch      int // events
+	Partitions int
+}
+
+func (t traffic) name() string {
+	name := fmt.Sprintf("%dx%d", t.Callers, t.Batch)
+	if t.Partitions > 1 {
+		name += fmt.Sprintf("/%dk", t.Partitions/1000)
+	}
+	if t.Reads {
+		return "read/" + name
+	}
+	return "append/" + name
+}
+
+func (t traffic) batchBytes() int { return t.Batch * eventBytes }
+
+// bench keeps the systems of one case running from one round to the next.
+type bench struct {
+	traffic traffic
+	running map[build]*deployment
+}
+
+type build struct{ system, program string }
+
+func (b *bench) cases() (cases []runner.Case) {
+	add := func(t traffic, quick bool) {
+		measure := func(ctx context.Context, r runner.Round) (runner.Sample, error) { return b.measure(ctx, r, t) }
+		c := runner.Case{Name: t.name(), Unit: "MiB/s", Per: "MiB", Measure: runner.Each(measure, rivven, example, natsSystem), Slow: !quick}
+		if !t.Reads {
+			c.Limits = append(c.Limits, runner.Limit{Against: example, CPU: true, AtMost: 0.5})
+		}
+		if !t.Reads && t.Callers > 1 {
+			c.Limits = append(c.Limits, runner.Limit{Against: natsSystem, AtLeast: 1})
+		}
+		cases = append(cases, c)
+	}
+	for _, callers := range []int{1, 64} {
+		for _, batch := range []int{1, 64, 512} {
+			add(traffic{Callers: callers, Batch: batch, Partitions: 1}, callers == 64 && batch <= 64)
+		}
+	}
+	add(traffic{Callers: 64, Batch: 1, Partitions: 1000}, false)
+	add(traffic{Callers: 64, Batch: 64, Partitions: 1000}, false)
+	add(traffic{Reads: true, Callers: 1, Batch: 64, Partitions: 1}, true)
+	add(traffic{Reads: true, Callers: 64, Batch: 64, Partitions: 1000}, false)
+	return cases
+}
+
+func (b *bench) measure(ctx context.Context, r runner.Round, t traffic) (sample runner.Sample, err error) {
+	if t != b.traffic {
+		b.close()
+		b.traffic, b.running = t, map[build]*deployment{}
+	}
+	key := build{r.System, r.Program}
+	d := b.running[key]
+	defer func() {
+		if err != nil { // the callers no longer know what the logs hold
+			d.close()
+			delete(b.running, key)
+		}
+	}()
+	if d == nil {
+		d = &deployment{}
+		b.running[key] = d
+		j, err := d.startServers(ctx, r, t)
+		if err != nil {
+			return sample, err
+		}
+		if d.callers, err = runner.Start(ctx, r, runner.Job(j)); err != nil {
+			return sample, err
+		}
+	}
+	var answer string
+	memory := runner.WatchMemory(d.ids(), func() { answer, err = d.callers.Ask(r.For.String()) })
+	if err != nil {
+		return sample, fmt.Errorf("the callers: %w", err)
+	}
+	syscall.Sync() // or the next system would share the disk with what this one has put off
+	err = json.Unmarshal([]byte(answer), &sample)
+	sample.Memory = memory
+	return sample, err
+}
+
+func (b *bench) close() {
+	for _, d := range b.running {
+		d.close()
+	}
+	*b = bench{}
+}
+
+// deployment is the processes of one system.
+type deployment struct {
+	dir     string
+	servers []*runner.Process
+	callers *runner.Process
+}
+
+// startServers returns the job of the callers, once the servers run.
+func (d *deployment) startServers(ctx context.Context, r runner.Round, t traffic) (j job, err error) {
+	if d.dir, err = os.MkdirTemp("", "versus-topic"); err != nil {
+		return j, err
+	}
+	configs, err := localnodes.Configs(d.dir, servers+1)
+	if err != nil {
+		return j, err
+	}
+	addresses, err := runner.FreeAddresses("tcp", 2*servers)
+	if err != nil {
+		return j, err
+	}
+	j = job{System: r.System, Partitions: t.Partitions, Traffic: &t, Dir: d.dir, Routes: addresses[:servers], Ports: addresses[servers:]}
+	for i := range configs {
+		configs[i].Peers = configs[i].Peers[:servers]
+	}
+	for _, j.Node = range configs[:servers] {
+		p, err := runner.Start(ctx, r, runner.Job(j))
+		if err != nil {
+			return j, err
+		}
+		d.servers = append(d.servers, p)
+	}
+	for _, p := range d.servers {
+		if _, err := p.Ask(control); err != nil { // any answer shows that it runs
+			return j, err
+		}
+	}
+	j.Node, j.Servers = configs[servers], d.ids()
+	return j, nil
+}
+
+func (d *deployment) ids() (ids []int) {
+	for _, p := range d.servers {
+		ids = append(ids, p.ID())
+	}
+	return ids
+}
+
+// close ignores errors, because a round has reported them.
+func (d *deployment) close() {
+	if d.callers != nil {
+		_ = d.callers.Close()
+	}
+	for _, p := range d.servers {
+		_ = p.Close()
+	}
+	_ = os.RemoveAll(d.dir)
+}
