@@ -1,0 +1,156 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/cli"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+const (
+	// requestTimeout is also how long a read waits for new events.
+	requestTimeout = 5 * time.Second
+	// maxBody has room for the longest event and its line break.
+	maxBody = storage.MaxBytes + 1
+)
+
+// server answers for all partitions, whichever nodes lead them.
+type server struct {
+	topics *topic.Client
+	logs   *topiclog.Client
+}
+
+func newServer(n *node.Node) server { return server{n.Topics(), topiclog.NewClient(n)} }
+
+// request is what a command asks of a node. All but the lines travel in the URL's query.
+type request struct {
+	topic            string
+	partition        uint32
+	writer, sequence uint64
+	cursor           topiclog.Cursor
+	wait             bool
+	lines            []byte
+}
+
+// answer has lines that were read, the cursor after them, and the end of the log. The cursors travel in headers.
+type answer struct {
+	lines     []byte
+	next, end topiclog.Cursor
+}
+
+// open returns the end of a log. It creates a missing topic with one partition.
+func (s server) open(ctx context.Context, r request) (a answer, err error) {
+	_, a.end, err = s.logs.Bounds(ctx, r.topic, r.partition)
+	if errors.Is(err, partition.ErrNotFound) && r.partition == 0 {
+		if err = s.topics.Create(ctx, r.topic, topic.Config{Partitions: 1}); err == nil || errors.Is(err, partition.ErrAlreadyExists) {
+			_, a.end, err = s.logs.Bounds(ctx, r.topic, r.partition)
+		}
+	}
+	return a, err
+}
+
+// append stores each line as an event, unless the log already has this writer's batch with this sequence.
+func (s server) append(ctx context.Context, r request) (answer, error) {
+	events := bytes.Split(bytes.TrimSuffix(r.lines, []byte("\n")), []byte("\n"))
+	stamp := topiclog.Stamp{Writer: r.writer, Sequence: r.sequence, After: r.cursor}
+	_, err := s.logs.AppendStamped(ctx, r.topic, r.partition, stamp, events...)
+	return answer{}, err
+}
+
+// read returns the next events after a cursor, until it has about a megabyte.
+func (s server) read(ctx context.Context, r request) (answer, error) {
+	start, end, err := s.logs.Bounds(ctx, r.topic, r.partition)
+	a := answer{next: r.cursor, end: end}
+	if a.next == (topiclog.Cursor{}) {
+		a.next = start
+	}
+	if err != nil || a.next.Offset == end.Offset && !r.wait {
+		return a, err
+	}
+	for event, err := range s.logs.Read(ctx, r.topic, r.partition, a.next) {
+		if errors.Is(err, context.DeadlineExceeded) && (r.wait || len(a.lines) > 0) {
+			break
+		}
+		if err != nil {
+			return a, err
+		}
+		a.lines, a.next = append(append(a.lines, event.Data...), '\n'), event.Next
+		if event.Behind == 0 || len(a.lines) >= storage.MaxBytes {
+			break
+		}
+	}
+	return a, nil
+}
+
+func (s server) routes(*cli.Node) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("PUT /events", operation(s.open))
+	mux.Handle("POST /events", operation(s.append))
+	mux.Handle("GET /events", operation(s.read))
+	return http.NewCrossOriginProtection().Handler(mux)
+}
+
+type operation func(context.Context, request) (answer, error)
+
+// ServeHTTP answers 400 if another attempt is useless, 503 if this one had no effect, and 504 if it may have had one.
+func (op operation) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	parsed, err := parseRequest(r)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	a, err := op(ctx, parsed)
+	if err != nil {
+		http.Error(w, err.Error(), statusOf(err))
+		return
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Next", a.next.String())
+	w.Header().Set("End", a.end.String())
+	_, _ = w.Write(a.lines) // the client notices a failure
+}
+
+func statusOf(err error) int {
+	if errors.Is(err, partition.ErrUnknownOutcome) {
+		return http.StatusGatewayTimeout
+	}
+	for _, final := range []error{partition.ErrInvalid, partition.ErrTooLarge, partition.ErrNotFound} {
+		if errors.Is(err, final) {
+			return http.StatusBadRequest
+		}
+	}
+	return http.StatusServiceUnavailable
+}
+
+func parseRequest(r *http.Request) (request, error) {
+	var faults []error
+	query := r.URL.Query()
+	number := func(name string, bits int) uint64 {
+		value, err := strconv.ParseUint(query.Get(name), 10, bits)
+		if err != nil {
+			faults = append(faults, fmt.Errorf("the %s is %.30q, want a number of %d bits", name, query.Get(name), bits))
+		}
+		return value
+	}
+	parsed := request{topic: query.Get("topic"), partition: uint32(number("partition", 32)), wait: query.Get("wait") == "true"}
+	if r.Method == http.MethodPost {
+		parsed.writer, parsed.sequence = number("writer", 64), number("sequence", 64)
+	}
+	var badCursor, badBody error
+	parsed.cursor, badCursor = topiclog.ParseCursor(query.Get("cursor"))
+	parsed.lines, badBody = io.ReadAll(http.MaxBytesReader(nil, r.Body, maxBody))
+	return parsed, errors.Join(append(faults, badCursor, badBody)...)
+}
