@@ -28,6 +28,12 @@ type network struct {
 // inNamespace runs the calling test again in a process with its own network, mounts and process ids.
 func inNamespace(t *testing.T, test func(*network)) {
 	t.Helper()
+	inNamespaceWith(t, appFolder, test)
+}
+
+// inNamespaceWith is inNamespace with the app in another folder.
+func inNamespaceWith(t *testing.T, folder string, test func(*network)) {
+	t.Helper()
 	if app := os.Getenv(namespaceEnvironment); app != "" {
 		n := &network{appCluster: &appCluster{cluster: &cluster{t: t}}}
 		n.shell("ip link set lo up mtu 1500")
@@ -56,10 +62,12 @@ func inNamespace(t *testing.T, test func(*network)) {
 		report("needs unshare with user namespaces, ip, tc and nft: %v: %s", err, out)
 	}
 	cmd := unshare(os.Args[0], "-test.v", "-test.timeout=5m", "-test.run=^"+t.Name()+"$")
-	cmd.Env = append(cmd.Env, namespaceEnvironment+"="+thisVersion(t).app)
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+	cmd.Env = append(cmd.Env, namespaceEnvironment+"="+mustBuild(t, folder))
+	out, err := cmd.CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	t.Logf("%s", out)
 }
 
 func (n *network) shell(script string) {
