@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -22,18 +23,41 @@ import (
 const readmeTimeout = 15 * time.Minute
 
 // readmeShell precedes the commands of a page. It replaces some of them: a development cluster
-// keeps its data outside the repository and is stopped as with Ctrl-C once it is ready, the tests
-// of this repository are skipped, and a new module takes its dependencies from the disk if they
-// are there. Once such a module has found all its imports, it joins a workspace with this repository,
+// keeps its data outside the repository and is stopped as with Ctrl-C once it is ready, the demo
+// runs until the next cluster starts, the tests of this repository are skipped, and a new module takes its
+// dependencies from the disk if they are there.
+// Once such a module has found all its imports, it joins a workspace with this repository,
 // because Go would compile our packages again for the version that it requires.
 const readmeShell = `set -eE -o pipefail
 trap 'echo "this command failed: $BASH_COMMAND" >&2' ERR
 trap 'kill -- $(jobs -p) ${dev:+-$dev} 2>/dev/null || true; wait' EXIT
 tree=$PWD dev=
+await_lines() { # a log, and what awk must find in it
+	until awk "$2 { found = 1 } END { exit !found }" "$1"; do kill -0 "$dev"; sleep 0.1; done
+}
+interrupt() { # the log of dev
+	kill -INT -- "-$dev"
+	wait "$dev" || [ $? = 1 ] # as go run ends whenever it is interrupted
+	dev=
+	cat "$1"
+}
 go() {
 	case "$*" in
 	"test ./...") ;;
+	"run "*" dev kill "*) command go "$@" ;;
+	"run "*" dev --demo"*)
+		set -m
+		command go "$@" > "$TMPDIR/demo.log" &
+		dev=$!
+		set +m
+		touch "$TMPDIR/demo.log"
+		await_lines "$TMPDIR/demo.log" '/leader 2  in sync .1 2 3.  order/'
+		;;
 	"run "*" dev"*)
+		if [ -n "$dev" ]; then # the demo must go on with another leader
+			await_lines "$TMPDIR/demo.log" '/leader 2/ { led = 1 } led && /leader [13] .* order/'
+			interrupt "$TMPDIR/demo.log"
+		fi
 		local data=$TMPDIR/${2##*/}
 		command go run "$2" version # links it once for both commands
 		set -m # a process group of its own, as terminals make one
@@ -44,10 +68,7 @@ go() {
 		if [ "${2##*/}" = visits ]; then
 			until [ "$(grep -c '^visit ' "$data.log")" = 3 ]; do kill -0 "$dev"; sleep 0.1; done
 		fi
-		kill -INT -- "-$dev"
-		wait "$dev" || [ $? = 1 ] # as go run ends whenever it is interrupted
-		dev=
-		cat "$data.log"
+		interrupt "$data.log"
 		;;
 	"mod init "*)
 		command go "$@"
@@ -110,6 +131,9 @@ func TestReadme(t *testing.T) {
 		script.WriteString(b.text)
 	}
 	out := runCommands(t, script.String())
+	if !regexp.MustCompile(`(?m)^order \d+ from node \d\ntea$`).MatchString(out) || strings.Count(out, "\ntea\n") != 1 {
+		t.Error("consume didn't print the demo's orders, and then the tea once")
+	}
 	for visit := 1; visit <= 3; visit++ {
 		if want := fmt.Sprintf("visit %d <nil>\n", visit); !strings.Contains(out, want) {
 			t.Errorf("the program didn't print %q", want)

@@ -1,29 +1,13 @@
 package page
 
 import (
-	"context"
-
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
-var (
-	replicaProps         func(topic.Replica) *actor.Props
-	listStoredPartitions func(context.Context, topic.Host) ([]topic.Key, error)
-)
-
-func start(system *actor.ActorSystem, cfg node.Config) (*node.Node, error) {
-	// insert: topics := ringactor.Topics(
-	return n, err
+func _(system *actor.ActorSystem, cfg node.Config, handle func([]byte, error)) error {
+	// insert: topics := topiclog.Topics(
+	return err
 }
-
-type replica struct {
-	openLog    func(topic.ID)
-	takeWrites func(epoch uint64)
-	copyFrom   func(leader topic.Peer, epoch uint64)
-}
-
-// insert: func (r *replica) Receive(
