@@ -129,6 +129,9 @@ type frame struct {
 
 func (f *frame) size() int { return frameHeaderSize + int(f.bodySize) }
 
+// eventBytes is at least the size of the frame's events.
+func (f *frame) eventBytes() int { return int(f.bodySize - f.count) }
+
 func (f *frame) end() topic.Position {
 	return topic.Position{Epoch: f.epoch, Offset: f.offset + uint64(f.count)}
 }

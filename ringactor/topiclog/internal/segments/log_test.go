@@ -176,6 +176,18 @@ func TestDamageIsToldFromATornEndWithoutASeal(t *testing.T) {
 	}
 }
 
+// The second frame of a write has landed without the first. It must not return when another batch fills the hole.
+func TestFramesAfterAHoleAreGoneForGood(t *testing.T) {
+	d := newTestDisk(lost, 0)
+	must(t, open(t, d.storage(), 1).Append(t.Context(), []storage.Batch{batchAt(0, 20), batchAt(1, 20)}))
+	clear(d.files[testHead].visible[headSize : headSize+93])
+	d = d.clone()
+	fill(t, open(t, d.storage(), 2), 1, 1, 20)
+	if l := open(t, d.storage(), 3); l.ID() != 1 || l.tail.end.Offset != 1 {
+		t.Errorf("id %d up to %v, want 1 up to offset 1", l.ID(), l.tail.end)
+	}
+}
+
 func TestFramesWithinEventsAreNotTakenForFrames(t *testing.T) {
 	d := newTestDisk(lost, 0)
 	l := open(t, realSizes(d), 1)
@@ -194,7 +206,7 @@ func TestFramesWithinEventsAreNotTakenForFrames(t *testing.T) {
 
 func TestWorkIsSmallBesideTheData(t *testing.T) {
 	const total = 12 << 20
-	for _, size := range []int{1 << 10, 300 << 10} {
+	for _, size := range []int{1 << 10, 512 << 10} {
 		d := newTestDisk(lost, 0)
 		s := realSizes(d)
 		s.(*store).segmentBytes, s.(*store).checkpointBytes = 5<<20, 1<<20
@@ -207,20 +219,20 @@ func TestWorkIsSmallBesideTheData(t *testing.T) {
 			}
 		}
 		var l *log
+		perGroup := max(1, (64<<10)/size)
 		expect("creating", 0, func() { l = open(t, s, 1) })
 		if len(d.files) != 1 || d.calls["sync"] != 1 || d.calls["list"] != 0 {
 			t.Errorf("a new log has the files %v after the calls %v", d.names(), d.calls)
 		}
-		if expect("appending", 0, func() { fill(t, l, 1, 2, size) }); fmt.Sprint(d.calls) != "map[sync:1 write:1]" {
+		if expect("appending", 0, func() { fill(t, l, 1, perGroup, size) }); fmt.Sprint(d.calls) != "map[sync:1 write:1]" {
 			t.Errorf("Append and Sync make the calls %v", d.calls)
 		}
-		perGroup := max(1, (64<<10)/size)
 		fill(t, l, total/size/perGroup, perGroup, size)
 		d.crash()
 		s.(*store).volume = func(topic.Host) (volume, error) { return sized{onDisk{Disk: d}}, nil }
 		expect("opening after a power failure", 3<<20, func() { l = open(t, s, 2) })
 		expect("opening again", 2*size+2*smallSegment, func() { l = open(t, s, 2) })
-		expect("reading all", total*3/2, func() { _, err := readFrom(t, l, 0, 1<<20); must(t, err) })
+		expect("reading all", total*9/8, func() { _, err := readFrom(t, l, 0, 1<<20); must(t, err) })
 		expect("reading single batches", total*3/2, func() { _, err := readFrom(t, l, 0, 1); must(t, err) })
 		_, end := l.Bounds()
 		fill(t, l, 1, 1, size)

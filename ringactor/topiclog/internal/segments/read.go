@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -54,12 +55,15 @@ func (l *log) read(ctx context.Context, pos int64, offset uint64, maxBytes int) 
 	var last cursor // after the last batch that has events
 	for size := 0; pos < l.tail.pos; {
 		f, ok := decodeFrame(data, l.state.salt, pos)
-		if last.pos > 0 && (!ok || f.size() > len(data) || size+int(f.bodySize-f.count) > maxBytes) {
+		if last.pos > 0 && (!ok || f.size() > len(data) || size+f.eventBytes() > maxBytes) {
 			break // the next Read reports any damage
 		}
 		if len(data) < frameHeaderSize || ok && len(data) < f.size() {
-			want := max(f.size(), maxBytes+maxBytes/64+4*frameHeaderSize)
-			more := make([]byte, min(int64(want), l.tail.pos-pos))
+			want, err := l.readSize(ctx, pos, maxBytes)
+			if err != nil {
+				return nil, err
+			}
+			more := make([]byte, min(max(want, int64(f.size())), l.tail.pos-pos))
 			if len(more) < f.size() {
 				return nil, l.damaged(pos, offset)
 			}
@@ -79,7 +83,7 @@ func (l *log) read(ctx context.Context, pos int64, offset uint64, maxBytes int) 
 		} else if !ok {
 			break
 		}
-		batches, data, pos, size = append(batches, b), data[f.size():], f.after().pos, size+int(f.bodySize-f.count)
+		batches, data, pos, size = append(batches, b), data[f.size():], f.after().pos, size+f.eventBytes()
 		if f.count > 0 {
 			if last = f.after(); f.size() >= largeFrame {
 				l.store.cache.put(l.token, last.end.Offset, last.pos)
@@ -90,6 +94,29 @@ func (l *log) read(ctx context.Context, pos int64, offset uint64, maxBytes int) 
 		l.store.cache.put(l.token, last.end.Offset, last.pos)
 	}
 	return batches, nil
+}
+
+// readSize returns how much to read from a pos. While frames are large it asks their headers, because
+// the part of a frame that doesn't fit would be read for nothing.
+func (l *log) readSize(ctx context.Context, pos int64, maxBytes int) (int64, error) {
+	guess := int64(maxBytes + maxBytes/64 + 4*frameHeaderSize)
+	if l.tail.pos-pos <= guess {
+		return guess, nil
+	}
+	header, size := make([]byte, frameHeaderSize), 0
+	for end := pos; ; {
+		if err := l.readAt(ctx, end, header); err != nil {
+			return 0, err
+		}
+		f, ok := decodeFrame(header, l.state.salt, end)
+		if !ok || f.size() < maxBytes/8 || end-pos > guess {
+			return max(guess, end-pos), nil
+		}
+		if size += f.eventBytes(); size > maxBytes {
+			return cmp.Or(end-pos, int64(f.size())), nil
+		}
+		end = f.after().pos
+	}
 }
 
 // EpochEnd implements [storage.Log].
