@@ -106,7 +106,14 @@ func TestErrorsSayWhetherEventsMayBeStored(t *testing.T) {
 		c.check(errors.Is(err, partition.ErrUnknownOutcome) && !errors.Is(err, partition.ErrUnavailable), "an append that the leader has stored: %v", err)
 		_, err = c.logs(leader).Append(c.ctx, "orders", 0, []byte("honey"))
 		c.check(errors.Is(err, partition.ErrUnavailable) && !errors.Is(err, partition.ErrUnknownOutcome), "an append that the leader has refused: %v", err)
-		c.expect(leader, "orders", fromStart, "tea")
+		var got []string
+		c.Go("reader", func(ctx context.Context) {
+			for event := range c.logs(leader).Read(ctx, "orders", 0, fromStart) {
+				got = append(got, string(event.Data))
+			}
+		})
+		c.sleep(time.Second)
+		c.check(slices.Equal(got, []string{"tea"}), "a reader has got %q", got)
 		for _, n := range c.Nodes() {
 			n.AppDisk().SetModel(testkit.AppDiskModel{})
 		}
@@ -177,24 +184,23 @@ func TestRepeatWaitsForTheWatermark(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})
 		leader, answered := c.leader("orders"), 0
+		next, slow := c.NodesWithout(leader)[0], c.NodesWithout(leader)[1]
 		c.append(leader, "orders", "tea")
-		for _, n := range c.NodesWithout(leader) {
-			n.AppDisk().SetModel(testkit.AppDiskModel{Stalled: true})
-		}
-		// The first attempt is given up after ten seconds. The repeat that came just before then has to look in the log.
-		for _, pause := range []time.Duration{time.Second, 8990 * time.Millisecond, 2 * time.Second} {
+		slow.AppDisk().SetModel(testkit.AppDiskModel{Stalled: true})
+		for _, n := range c.Nodes() {
 			c.Go("producer", func(ctx context.Context) {
-				at, err := c.logs(leader).AppendStamped(ctx, "orders", 0, topiclog.Stamp{Writer: 1, Sequence: 1}, []byte("milk"))
+				at, err := c.logs(n).AppendStamped(ctx, "orders", 0, topiclog.Stamp{Writer: 1, Sequence: 1}, []byte("milk"))
 				c.check(err == nil && at.Offset == 1, "it is at %v; error %v", at, err)
 				answered++
 			})
-			c.sleep(pause)
 		}
-		c.check(answered == 0, "%d attempts were answered before a follower had the event", answered)
-		for _, n := range c.Nodes() {
-			n.AppDisk().SetModel(testkit.AppDiskModel{})
-		}
-		c.await("all are answered", time.Minute, func() bool { return answered == 3 })
+		c.sleep(100 * time.Millisecond)
+		c.must(c.topics().Elect(c.ctx, "orders", 0, topic.Election{Node: next.NodeID()}))
+		c.await("another node leads", 3*time.Second, func() bool { return c.View().Table().Partition("orders", 0).Leader == next.NodeID() })
+		c.sleep(2 * time.Second) // it has found the repeats in its log
+		c.check(answered == 0, "%d attempts were answered while a replica in sync lacked the event", answered)
+		slow.AppDisk().SetModel(testkit.AppDiskModel{})
+		c.await("all are answered", time.Second, func() bool { return answered == 3 })
 		c.expect(leader, "orders", fromStart, "tea", "milk")
 	})
 }

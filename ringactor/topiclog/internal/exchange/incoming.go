@@ -19,7 +19,7 @@ const (
 type incoming struct {
 	session, intactFrom, through uint64
 	held                         int
-	// pieces is nil unless all pieces since a first one have arrived.
+	// pieces is nil unless all pieces since a first one have arrived. It has the capacity for the whole.
 	pieces []byte
 }
 
@@ -67,23 +67,21 @@ func (in *incoming) take(frame *logpb.Frame) []*logpb.Note {
 		in.intactFrom, in.pieces = previous+1, nil
 	}
 	in.through = max(in.through, frame.Number)
-	switch {
-	case frame.FirstPiece:
-		in.pieces = frame.Piece
-	case in.pieces == nil || len(frame.Piece) == 0:
+	if frame.WholeSize > 0 {
+		in.pieces = make([]byte, 0, min(frame.WholeSize, maxPieces))
+	}
+	if in.pieces == nil || len(frame.Piece) == 0 {
 		return frame.Notes
-	case len(in.pieces) > maxPieces:
-		in.pieces = nil
-	default:
+	}
+	if len(in.pieces)+len(frame.Piece) < cap(in.pieces) {
 		in.pieces = append(in.pieces, frame.Piece...)
+		return nil
 	}
 	var whole logpb.Frame
-	if frame.LastPiece {
-		if whole.UnmarshalVT(in.pieces) != nil {
-			in.intactFrom, whole.Notes = frame.Number+1, nil
-		}
-		in.pieces = nil
+	if whole.UnmarshalVT(append(in.pieces, frame.Piece...)) != nil {
+		in.intactFrom, whole.Notes = frame.Number+1, nil
 	}
+	in.pieces = nil
 	return whole.Notes
 }
 

@@ -141,17 +141,17 @@ func (l *link) sendBulk(ctx actor.Context, now time.Duration) bool {
 	if out.flying >= l.pace.window || len(l.unsent) == 0 && (len(out.queue) == 0 || !out.hasRoom()) {
 		return false
 	}
-	frame := &logpb.Frame{FirstPiece: len(l.unsent) == 0}
-	if frame.FirstPiece {
+	frame := &logpb.Frame{}
+	if len(l.unsent) == 0 {
 		var b bundle
 		out.fill(&b, piece)
 		l.unsent, _ = (&logpb.Frame{Notes: b.notes}).MarshalVT() // numbers and bytes can't fail
-		l.unsentOf = b.from
+		l.unsentOf, frame.WholeSize = b.from, uint32(len(l.unsent))
 	}
 	size := min(piece, len(l.unsent))
-	frame.Piece, frame.LastPiece = l.unsent[:size], size == len(l.unsent)
+	frame.Piece = l.unsent[:size]
 	l.launch(ctx, Bulk, frame, flight{size: size, sentAt: now, from: l.unsentOf})
-	if l.unsent = l.unsent[size:]; frame.LastPiece {
+	if l.unsent = l.unsent[size:]; len(l.unsent) == 0 {
 		l.unsent, l.unsentOf = nil, nil
 	}
 	return true

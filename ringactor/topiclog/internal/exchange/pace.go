@@ -6,6 +6,8 @@ const (
 	minPace, maxPace = 64 << 10, window
 	// queueTarget is the delay that catching up may add to a link, and so to the writes of other partitions.
 	queueTarget = 15 * time.Millisecond
+	// A queue delays every frame. A busy processor delays only some, so the window shrinks only after so long without a quick one.
+	crowdedFor = 200 * time.Millisecond
 	// If even the smallest window is too slow for so long, the path itself has probably become longer.
 	rebaseAfter = 30 * time.Second
 )
@@ -16,8 +18,9 @@ type pace struct {
 	window int
 	// base is the shortest round trip that was seen, or 0.
 	base time.Duration
-	// cutAt is when the window last shrank, and easyAt when it was last above its minimum or the link had room.
-	cutAt, easyAt time.Duration
+	// quickAt is when a frame was last quick, cutAt when the window last shrank, and easyAt when it was last above its
+	// minimum or the link had room.
+	quickAt, cutAt, easyAt time.Duration
 }
 
 func newPace() pace { return pace{window: minPace} }
@@ -33,15 +36,17 @@ func (p *pace) measure(sentAt, now time.Duration, bytes int, isFull bool) {
 		p.easyAt = now
 	}
 	switch {
-	case !isCrowded && isFull:
-		p.window = min(p.window+bytes/4, maxPace)
-	case isCrowded && sentAt >= p.cutAt: // once in each round trip
+	case !isCrowded:
+		if p.quickAt = now; isFull {
+			p.window = min(p.window+bytes/4, maxPace)
+		}
+	case sentAt >= p.cutAt && sentAt-p.quickAt > crowdedFor: // once in each round trip
 		p.window, p.cutAt = max(p.window*3/4, minPace), now
 	}
 }
 
 // piece returns the size of a frame.
-func (p *pace) piece() int { return min(p.window/4, 192<<10) }
+func (p *pace) piece() int { return min(max(p.window/4, minPace/2), 192<<10) }
 
 // grant returns how much a replica reads at once.
 func (p *pace) grant() int { return min(p.window, 1<<20) }

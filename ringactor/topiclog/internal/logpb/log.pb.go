@@ -469,12 +469,11 @@ type Frame struct {
 	// A probe has no content, and repeats the last number. It follows the frames that it asks about.
 	Probe bool    `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"`
 	Notes []*Note `protobuf:"bytes,6,rep,name=notes,proto3" json:"notes,omitempty"`
-	// Notes that are too large for the lane travel as pieces of an encoded Frame.
+	// The notes of the bulk lane travel as pieces of an encoded Frame. Only the first piece has the size of the whole.
 	Piece         []byte   `protobuf:"bytes,7,opt,name=piece,proto3" json:"piece,omitempty"`
-	FirstPiece    bool     `protobuf:"varint,8,opt,name=first_piece,json=firstPiece,proto3" json:"first_piece,omitempty"`
-	LastPiece     bool     `protobuf:"varint,9,opt,name=last_piece,json=lastPiece,proto3" json:"last_piece,omitempty"`
-	LiveReceipt   *Receipt `protobuf:"bytes,10,opt,name=live_receipt,json=liveReceipt,proto3" json:"live_receipt,omitempty"`
-	BulkReceipt   *Receipt `protobuf:"bytes,11,opt,name=bulk_receipt,json=bulkReceipt,proto3" json:"bulk_receipt,omitempty"`
+	WholeSize     uint32   `protobuf:"varint,8,opt,name=whole_size,json=wholeSize,proto3" json:"whole_size,omitempty"`
+	LiveReceipt   *Receipt `protobuf:"bytes,9,opt,name=live_receipt,json=liveReceipt,proto3" json:"live_receipt,omitempty"`
+	BulkReceipt   *Receipt `protobuf:"bytes,10,opt,name=bulk_receipt,json=bulkReceipt,proto3" json:"bulk_receipt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -558,18 +557,11 @@ func (x *Frame) GetPiece() []byte {
 	return nil
 }
 
-func (x *Frame) GetFirstPiece() bool {
+func (x *Frame) GetWholeSize() uint32 {
 	if x != nil {
-		return x.FirstPiece
+		return x.WholeSize
 	}
-	return false
-}
-
-func (x *Frame) GetLastPiece() bool {
-	if x != nil {
-		return x.LastPiece
-	}
-	return false
+	return 0
 }
 
 func (x *Frame) GetLiveReceipt() *Receipt {
@@ -953,7 +945,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x03end\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x03end\x12(\n" +
 	"\x02at\x18\x03 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x02at\x123\n" +
 	"\abatches\x18\x04 \x03(\v2\x19.rivven.topiclog.v1.BatchR\abatches\x12\x12\n" +
-	"\x04lost\x18\x05 \x01(\tR\x04lost\"\xfd\x02\n" +
+	"\x04lost\x18\x05 \x01(\tR\x04lost\"\xdc\x02\n" +
 	"\x05Frame\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x12\n" +
@@ -961,14 +953,12 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05probe\x18\x05 \x01(\bR\x05probe\x12.\n" +
 	"\x05notes\x18\x06 \x03(\v2\x18.rivven.topiclog.v1.NoteR\x05notes\x12\x14\n" +
-	"\x05piece\x18\a \x01(\fR\x05piece\x12\x1f\n" +
-	"\vfirst_piece\x18\b \x01(\bR\n" +
-	"firstPiece\x12\x1d\n" +
+	"\x05piece\x18\a \x01(\fR\x05piece\x12\x1d\n" +
 	"\n" +
-	"last_piece\x18\t \x01(\bR\tlastPiece\x12>\n" +
-	"\flive_receipt\x18\n" +
-	" \x01(\v2\x1b.rivven.topiclog.v1.ReceiptR\vliveReceipt\x12>\n" +
-	"\fbulk_receipt\x18\v \x01(\v2\x1b.rivven.topiclog.v1.ReceiptR\vbulkReceipt\"r\n" +
+	"whole_size\x18\b \x01(\rR\twholeSize\x12>\n" +
+	"\flive_receipt\x18\t \x01(\v2\x1b.rivven.topiclog.v1.ReceiptR\vliveReceipt\x12>\n" +
+	"\fbulk_receipt\x18\n" +
+	" \x01(\v2\x1b.rivven.topiclog.v1.ReceiptR\vbulkReceipt\"r\n" +
 	"\aReceipt\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1f\n" +
 	"\vintact_from\x18\x02 \x01(\x04R\n" +

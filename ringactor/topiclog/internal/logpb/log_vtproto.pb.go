@@ -454,7 +454,7 @@ func (m *Frame) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= size
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
 		i--
-		dAtA[i] = 0x5a
+		dAtA[i] = 0x52
 	}
 	if m.LiveReceipt != nil {
 		size, err := m.LiveReceipt.MarshalToSizedBufferVT(dAtA[:i])
@@ -464,25 +464,10 @@ func (m *Frame) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= size
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
 		i--
-		dAtA[i] = 0x52
+		dAtA[i] = 0x4a
 	}
-	if m.LastPiece {
-		i--
-		if m.LastPiece {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
-		i--
-		dAtA[i] = 0x48
-	}
-	if m.FirstPiece {
-		i--
-		if m.FirstPiece {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
+	if m.WholeSize != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.WholeSize))
 		i--
 		dAtA[i] = 0x40
 	}
@@ -1028,11 +1013,8 @@ func (m *Frame) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.FirstPiece {
-		n += 2
-	}
-	if m.LastPiece {
-		n += 2
+	if m.WholeSize != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.WholeSize))
 	}
 	if m.LiveReceipt != nil {
 		l = m.LiveReceipt.SizeVT()
@@ -2353,9 +2335,9 @@ func (m *Frame) UnmarshalVT(dAtA []byte) error {
 			iNdEx = postIndex
 		case 8:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field FirstPiece", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field WholeSize", wireType)
 			}
-			var v int
+			m.WholeSize = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -2365,33 +2347,12 @@ func (m *Frame) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				v |= int(b&0x7F) << shift
+				m.WholeSize |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
 			}
-			m.FirstPiece = bool(v != 0)
 		case 9:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field LastPiece", wireType)
-			}
-			var v int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				v |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			m.LastPiece = bool(v != 0)
-		case 10:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field LiveReceipt", wireType)
 			}
@@ -2427,7 +2388,7 @@ func (m *Frame) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
-		case 11:
+		case 10:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field BulkReceipt", wireType)
 			}
