@@ -15,7 +15,7 @@ import (
 var ErrUnknownOutcome = partition.ErrUnknownOutcome
 
 // ErrRejected means that the request has taken effect and its answer was deferred, but then the key has
-// called Turn.Reject or was deleted. It also replaces an answer that was erased. See [RefusalReason].
+// called Turn.Reject or was deleted. It also replaces an answer that was erased or is gone. See [RefusalReason].
 var ErrRejected = partition.ErrRejected
 
 // ErrRefused means that the handler or the state machine said no. See [RefusalReason].

@@ -49,6 +49,7 @@ func TestHunt(t *testing.T) {
 	t.Run("composed", func(t *testing.T) { testkit.Run(t, workflowWorlds(1, 0)) })
 	t.Run("endings", func(t *testing.T) { testkit.Run(t, workflowWorlds(1e-9, 0)) }) // none is composed
 	t.Run("rewinds", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyVoyages, Parallel: true}) })
+	t.Run("sales", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varySales, Parallel: true}) })
 	t.Run("deployments", func(t *testing.T) { testkit.Run(t, deploymentWorlds(0)) })
 	t.Run("coordination", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyCoordination}) })
 	t.Run("outages", func(t *testing.T) { testkit.Run(t, outagesHunt()) })

@@ -94,7 +94,9 @@ func varyWorkflows(r *rand.Rand, s *testkit.Scenario, extended, rewinding float6
 		})
 	}
 	if r.Float64() < rewinding && !f.repairs {
-		s.AddRewinds(func() { f.rewinds, f.side, s.AllowPanics = true, &voyageModel{voyageApp: newVoyageApp()}, false })
+		s.AddRewinds(func() {
+			f.rewinds, f.side, s.AllowPanics = true, rewindingApp{&voyageModel{voyageApp: newVoyageApp()}, newSaleModel()}, false
+		})
 	}
 	f.jumps = s.Chaos.Jump > 0
 	f.defineBooks()

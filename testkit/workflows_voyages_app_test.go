@@ -33,7 +33,7 @@ const (
 	legPrice   leg = "Price"   // has the result of the last Locate in its input
 	legShip    leg = "Ship"    // is held up at first, and awaited after the last leg
 	legNote    leg = "logbook.Note"
-	legAbort   leg = "logbook.Abort" // the compensation
+	legAbort   leg = "logbook.Abort" // the last step of a run that fails
 
 	legSleep   leg = "sleep"
 	legPatch   leg = "patch"
@@ -188,7 +188,6 @@ func (t *traveller) run() (_ []int, failure error) {
 	if t.mismatched[t.ID] {
 		workflow.Call(w, t.notes, t.ID, 0)
 	}
-	w.Compensate(func() { workflow.Call(w, t.abort, t.ID, len(t.Legs)) })
 	voyageApproval.Handle(w, t.validate, func(_ *workflow.Run, index int) (int, error) {
 		t.approved = append(t.approved, index)
 		return 0, nil
@@ -217,6 +216,9 @@ func (t *traveller) run() (_ []int, failure error) {
 		}
 	}
 	t.publish("")
+	if failure != nil { // as a compensation, it would belong to the first leg
+		workflow.Call(w, t.abort, t.ID, len(t.Legs))
+	}
 	return t.Receipts, failure
 }
 

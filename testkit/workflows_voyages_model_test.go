@@ -200,8 +200,8 @@ func (o *voyageOperator) checkEffects(s voyageState, records []*bookingRecord, n
 		}
 	}
 	aborts, owed := occurrences(notes, len(o.Legs)), occurrences([]workflow.Phase{workflow.Failed, workflow.Cancelled}, s.Phase)
-	o.expect(flowsUndone, aborts >= owed, "it is %s without its compensation", s.Phase)
-	o.expect(rewindsNamed, aborts <= owed+o.permits(len(o.Legs), legAbort), "it is %s after %d compensations", s.Phase, aborts)
+	o.expect(flowsUndone, aborts >= owed, "it is %s without having noted that", s.Phase)
+	o.expect(rewindsNamed, aborts <= owed+o.permits(len(o.Legs), legAbort), "it is %s after %d aborts", s.Phase, aborts)
 }
 
 // checkEnd wants the caller, or the parent, to have what the run has ended with after its last rewind.

@@ -20,7 +20,7 @@ import (
 // This file has the operators who rewind voyages. Most of them wait until their run is at rest, so the model can say
 // exactly what a rewind must do. A hasty operator rewinds at any moment, and only the end of that run is checked.
 
-// voyageModel is the sideApp of the worlds that rewind.
+// voyageModel is the part of a rewindingApp whose operators are careful.
 type voyageModel struct {
 	*voyageApp
 	runs []*voyageRun

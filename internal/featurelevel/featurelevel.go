@@ -127,4 +127,11 @@ const (
 	BalancePauses = 7
 	// TopicSettings adds a map of settings to each topic.
 	TopicSettings = 7
+	// Debts lets a run remember the compensations that it owes for the steps that a rewind has shed, and makes the guard
+	// of a plan cover the signals that a rewind keeps.
+	Debts = 7
+	// SharedAnswers makes the answers of a transaction name its keys, so that erasing any of them finds the answers.
+	SharedAnswers = 7
+	// NarrowWipes limits a wipe, and the new chains of restore points after it, to the partitions that can hold erased data.
+	NarrowWipes = 7
 )

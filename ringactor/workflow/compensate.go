@@ -12,7 +12,8 @@ import (
 // reported until [Handle.Retry] has called that compensation again with success, or [Handle.Kill] has given it up.
 //
 // A step whose outcome is unknown may have had its effect. To undo that, too, add the compensation before the
-// step. For other steps, use [Future.Compensate].
+// step. For other steps, use [Future.Compensate]. Add it right before or after its step, because [Handle.Rewind] takes
+// it for the compensation of one of these two.
 func (w *Run) Compensate(undo func()) { w.replay.Compensate(undo) }
 
 // Compensate adds a compensation, as [Run.Compensate] does, that runs only if this step has succeeded. That includes a

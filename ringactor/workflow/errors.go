@@ -105,5 +105,6 @@ const oversizedInput = "the input has "
 func isRefusedStart(err error) bool {
 	e, ok := errors.AsType[*ringactor.Error](err)
 	return ok && errors.Is(e, ringactor.ErrRefused) &&
-		(e.Reason == ErrConflict.Reason && e.Message == ErrConflict.Text || e.Reason == stored.ReasonTooLarge && strings.HasPrefix(e.Message, oversizedInput))
+		(e.Reason == ErrConflict.Reason && e.Message == ErrConflict.Text || e.Reason == ErrErased.Reason && e.Message == ErrErased.Text ||
+			e.Reason == stored.ReasonTooLarge && strings.HasPrefix(e.Message, oversizedInput))
 }

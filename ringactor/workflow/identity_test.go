@@ -1,6 +1,7 @@
 package workflow_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -47,10 +48,20 @@ func TestExecuteNeverReturnsAnotherCallersResult(t *testing.T) {
 	execute := func(in int) (string, error) {
 		return r.flow.Using(workflow.ReuseID(), workflow.RequestID(fmt.Sprint(in))).Execute(t.Context(), r.Harness, "a", in)
 	}
-	for i, want := range []string{"=0", "=1", "missing", "=1"} { // each caller repeats its request
-		if got := outcomeOf(execute(i % 2)); !strings.HasPrefix(got, want) {
-			t.Errorf("request %d: got %s, want %s", i, got, want)
+	for i, want := range []string{"0", "1", "", "1"} { // each caller repeats its request
+		got, err := execute(i % 2)
+		if isGone := errors.Is(err, ringactor.ErrNotFound) && errors.Is(err, ringactor.ErrRejected); got != want || isGone != (want == "") {
+			t.Errorf("request %d: got %q and %v, want %q", i, got, err, want)
 		}
+	}
+}
+
+func TestExecuteSaysThatAnErasedIDStartsNothing(t *testing.T) {
+	r := newRig(t, func(*workflow.Run, int) (string, error) { return "", nil })
+	r.start("a", 0)
+	r.must(r.flow.Erase(t.Context(), r.Harness, "a"))
+	if _, err := r.flow.Execute(t.Context(), r.Harness, "a", 0); !errors.Is(err, workflow.ErrErased) || !errors.Is(err, ringactor.ErrRefused) {
+		t.Errorf("got %v, want a refusal", err)
 	}
 }
 

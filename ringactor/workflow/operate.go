@@ -38,6 +38,7 @@ func (j *runTurn) killFor(origin int64) error {
 	if j.NeedsUndoing() && journal.SenderOf(j.Turn) == "" {
 		turn.Urge(inner(j.Turn))
 		j.GivenUp, j.Forwards = true, false
+		j.Debts = stored.Without(j.Debts, func(d stored.Debt) bool { return !d.HasID() })
 		j.expireIn(j.d.retention)
 		j.postponed.Wake()
 	}

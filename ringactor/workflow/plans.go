@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
@@ -56,6 +57,8 @@ type prospect struct {
 	linePreview
 	// basis names what the action applies to, if that can change within a lifetime.
 	basis string
+	// caveats stands for what the summary has warned of, if more of that can come within a lifetime.
+	caveats string
 	// carryOut may be called only if there is no Reason.
 	carryOut func() error
 }
@@ -91,8 +94,16 @@ func parseGuard(text string) (g guard, _ error) {
 	return g, nil
 }
 
+// guardFor covers the caveats only if all nodes would accept such a guard.
 func (j *runTurn) guardFor(p prospect) guard {
-	return guard{j.Started.UnixMilli(), j.Lifetime, j.PlanCount, stored.HashOf(fmt.Appendf(nil, "%d %s", j.Seed, p.basis))}
+	if turn.HasLevelDebts(inner(j.Turn)) {
+		p.basis += p.caveats
+	}
+	return guard{j.Started.UnixMilli(), j.Lifetime, j.PlanCount, j.hashOf(p.basis)}
+}
+
+func (j *runTurn) hashOf(basis string) uint32 {
+	return stored.HashOf(fmt.Appendf(nil, "%d %s", j.Seed, basis))
 }
 
 const (
@@ -167,8 +178,8 @@ func (j *runTurn) onApply(name string, m planLine) (none lineResult, _ error) {
 	switch {
 	case p.Reason != "":
 		return none, p.refusal()
-	case seen.basis != j.guardFor(p).basis:
-		return none, misfit(stored.ReasonChanged, "the run has gone on, so the action would now apply to another step").refusal()
+	case seen.basis != j.hashOf(p.basis+p.caveats) && seen.basis != j.hashOf(p.basis): // the latter is from below feature level 7
+		return none, misfit(stored.ReasonChanged, "the run has gone on, so the action would now apply to another step, or keep other signals").refusal()
 	}
 	err = p.carryOut()
 	j.AddPlan(m.Plan)
@@ -221,7 +232,7 @@ func (j *runTurn) prospectOfRetry() prospect {
 		p := misfit(ringactor.RefusalReason(err), err.Error())
 		p.Summary = fmt.Sprintf("the run is %s, and has no step that can be retried", j.Phase)
 		return p
-	case j.NotUndone != nil:
+	case j.NotUndone != nil && j.NotUndone.Reason != stored.ReasonShed:
 		return feasible("its failed compensations are repeated", j.onRetry)
 	}
 	return feasible("its failed steps are repeated", j.onRetry)

@@ -2,7 +2,9 @@ package workflow
 
 import (
 	"context"
+	"fmt"
 
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
@@ -21,7 +23,8 @@ type Rewind struct {
 	// MayRepeat lists up to 256 activities and methods, such as "Mail" and "view.Record". By naming one, you say that its
 	// effect may stay, may happen again, and undoes no step that the run keeps. A transaction needs all its methods.
 	MayRepeat []string
-	// ID is required if the activity has succeeded, and ignored otherwise.
+	// ID is required if the activity has succeeded. It must be [NewID] if a compensation has undone the activity, or
+	// if a compensation of [Run.Compensate] has undone a shed activity. Otherwise it is ignored.
 	ID IDChoice
 	// Lifetime, unless it is 0, must be the run's [Status.Lifetime], or the rewind is refused with the reason "changed".
 	Lifetime int64
@@ -43,7 +46,7 @@ type ActivityOutcome string
 const (
 	OutcomeSucceeded ActivityOutcome = "succeeded"
 	OutcomeRefused   ActivityOutcome = "refused" // it had no effect, and gets a new id
-	OutcomeUnknown   ActivityOutcome = "unknown" // it may have had an effect, and keeps its id
+	OutcomeUnknown   ActivityOutcome = "unknown" // it may have had an effect, and keeps its id unless that was undone
 )
 
 // Rewound describes what a rewind does.
@@ -77,6 +80,10 @@ type ShedSteps struct {
 // It forgets no effect that r doesn't name. If a step is in the way, Rewind changes nothing, and fails with
 // ringactor.ErrRefused, the reason "not_rewindable" and a text that names the step. A later child, update or
 // cancellation is always in the way, and so is a later step that is open or has an unknown outcome.
+//
+// A step and its compensation stay together, whatever r names. A step that was undone can't be kept, and gets a new id,
+// as does its compensation. If a shed step wasn't undone, and doesn't succeed again under its id, the run reports that
+// in [Status.CompensationError] when it ends.
 //
 // Each call rewinds the run again. To repeat a call after ringactor.ErrUnknownOutcome, give it a request id or r.Lifetime.
 func (h Handle[Out]) Rewind(ctx context.Context, r Rewind, options ...ringactor.RequestOption) (Rewound, error) {
@@ -137,12 +144,13 @@ func (j *runTurn) prospectOfRewind(r Rewind, plan string) (p prospect) {
 		return misfit(stored.ReasonChanged, otherLifetime)
 	}
 	j.Load()
-	cut, obstacle := rewind.Find(&j.History, rewind.Request{To: r.To, Step: r.Step, MayRepeat: r.MayRepeat, SameID: r.ID == SameID, NewID: r.ID == NewID})
+	cut, obstacle := rewind.Find(&j.History, rewind.Request{To: r.To, Step: r.Step, MayRepeat: r.MayRepeat, SameID: r.ID == SameID, NewID: r.ID == NewID}, j.replayer.Compensations)
 	if cut != nil {
 		var after *journal.History
 		after, obstacle = j.tryRewind(cut)
 		p = feasible(cut.Summary(), func() error { return j.rewind(cut, after, plan) })
-		p.Rewound, p.basis = j.describeCut(cut), j.WorkName(cut.Target)
+		_, signals := cut.Signals()
+		p.Rewound, p.basis, p.caveats = j.describeCut(cut), j.WorkName(cut.Target), fmt.Sprint(signals)
 	}
 	if obstacle != nil {
 		p.Reason, p.Summary, p.Text = stored.ReasonNotRewindable, obstacle.Summary, obstacle.Text
@@ -161,6 +169,9 @@ func (j *runTurn) tryRewind(cut *rewind.Cut) (*journal.History, *rewind.Obstacle
 	if obstacle != nil {
 		return nil, obstacle
 	}
+	if len(after.Debts) > 0 && !turn.HasLevelDebts(inner(j.Turn)) {
+		return nil, rewind.Because("the run would owe the compensation of a shed step, and needs feature level %d to remember that: upgrade or remove all older nodes", featurelevel.Debts)
+	}
 	switch v := j.replayer.Try(after); {
 	case v.Problem != "":
 		return nil, &rewind.Obstacle{Summary: cannotGoOn, Text: cannotGoOn + ": " + stored.Shortened(v.Problem, stored.MaxNoteBytes)}
@@ -171,7 +182,8 @@ func (j *runTurn) tryRewind(cut *rewind.Cut) (*journal.History, *rewind.Obstacle
 }
 
 func (j *runTurn) describeCut(cut *rewind.Cut) *Rewound {
-	r := &Rewound{Step: cut.Target, Name: j.AllSteps[cut.Target].Name, Outcome: ActivityOutcome(cut.Outcome), KeepsID: cut.KeepsID(), Signals: cut.Signals(), Lifetime: j.Lifetime}
+	r := &Rewound{Step: cut.Target, Name: j.AllSteps[cut.Target].Name, Outcome: ActivityOutcome(cut.Outcome), KeepsID: cut.KeepsID(), Lifetime: j.Lifetime}
+	r.Signals, _ = cut.Signals()
 	for _, g := range cut.Shed() {
 		r.Shed = append(r.Shed, ShedSteps{StepSort(g.Sort), g.Name, g.Count, g.KeepsID})
 	}

@@ -21,6 +21,10 @@ func TestRewindsKeepTheirFormat(t *testing.T) {
 	}, guard{startedMs: 5, lifetime: 6, plans: 7, basis: 8}.String()})
 }
 
+func TestDebtsKeepTheirFormat(t *testing.T) {
+	expectStoredAs(t, "testdata/debts.json", stored.State{Lasting: stored.Lasting{Debts: []stored.Debt{{Step: "step 1, the activity go.Pay", ID: "x"}}}})
+}
+
 func FuzzParseGuard(f *testing.F) {
 	for _, text := range []string{"1.5.6.7.8", "1.5.6.-7.8", "1.5.6.7.8.9", "2.5.6.7.8", ""} {
 		f.Add(text)

@@ -246,7 +246,7 @@ func TestASignalIsUnreadAgainAfterARewind(t *testing.T) {
 }
 
 func TestARewindShedsOnlyNamedCompensations(t *testing.T) {
-	for undo, want := range map[string]string{"note": "no0 note1 no2 note1", "no": "no0 no1 no2 no3"} {
+	for undo, want := range map[string]string{"note": "no0 note1 no2 note3", "no": "no0 no1 no2 no3"} {
 		d := newDepot(t, func(_ *depot, w *workflow.Run, _ int) (string, error) {
 			undoWith(w, undo)
 			if _, err := workflow.Do(w, locate, "no").Get(); err != nil {

@@ -48,6 +48,10 @@ func statusOf(s *stored.State, id string) Status {
 // advice says why a run doesn't end as somebody may expect.
 func advice(s *stored.State) []string {
 	switch {
+	case s.NeedsUndoing() && s.NotUndone.Reason == stored.ReasonShed:
+		return []string{"a rewind has shed a step whose effect stays: undo that by hand, and then end this report with Kill"}
+	case s.NeedsUndoing() && len(s.Debts) > 0:
+		return []string{"a compensation has failed: Retry repeats it, and Kill gives it up", s.DebtFailure().Text}
 	case s.NeedsUndoing():
 		return []string{"a compensation has failed: Retry repeats it, and Kill gives it up"}
 	case s.Phase == stored.Running && s.Stage == stored.Holding:

@@ -174,6 +174,10 @@ func (j *runTurn) continueAs(v replay.Verdict) {
 	}
 	j.observer.Continue()
 	j.ReportAbandoned(true)
+	j.Debts = j.OpenDebts()
+	for i := range j.Debts { // the next generation has other ids
+		j.Debts[i].ID = ""
+	}
 	j.callers.GiveUpUpdates("continued")
 	j.effects.LeaveKept(openwork.Continue)
 	j.Clear()
@@ -184,6 +188,9 @@ func (j *runTurn) continueAs(v replay.Verdict) {
 
 // end ends the run. notUndone is the error of a compensation, or nil.
 func (j *runTurn) end(result []byte, failure *Error, notUndone *stored.Failure) {
+	if j.Debts = j.OpenDebts(); failure != ErrKilled {
+		notUndone = cmp.Or(notUndone, j.DebtFailure())
+	}
 	failure = errorFrom(j.Deadline.Explain(failure.failure()))
 	j.Result, j.Failure, j.Ended, j.Problem, j.Stage = result, failure.failure(), j.Turn.Time().UTC(), "", ""
 	j.Watch = nil

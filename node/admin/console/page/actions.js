@@ -106,7 +106,7 @@ function signalButton(kind, run) {
 export function runButtons(kind, id, run, retryable) {
   if (run.NotUndone) {
     return [
-      retryRunButton(kind, id, "It repeats the compensations that have failed."),
+      run.Failure && retryRunButton(kind, id, run.NotUndone.Reason === "shed" ? undefined : "It repeats the compensations that have failed."),
       needsUndoing(run) && steer(kind, id, "Kill", "Its failed compensation is given up and no longer reported. What that should have undone stays in effect.", true),
     ];
   }

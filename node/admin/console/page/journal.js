@@ -16,7 +16,7 @@ export const wasCancelled = (run) => Boolean(run.Cancelled || run.CancelledBefor
 export const needsUndoing = (run) => Boolean(run.NotUndone) && !run.GivenUp;
 
 // failureOf returns the error of a run without those of its compensations, if these are shown separately.
-export const failureOf = ({ Failure: failure, NotUndone: notUndone }) => (notUndone ? { ...failure, Text: failure.Text.split("\na compensation has failed, too: ")[0] } : failure);
+export const failureOf = ({ Failure: failure, NotUndone: notUndone }) => (failure && notUndone ? { ...failure, Text: failure.Text.split("\na compensation has failed, too: ")[0] } : failure);
 
 // remarksOf returns in a few words each what the phase of a run doesn't say.
 export function remarksOf(run) {

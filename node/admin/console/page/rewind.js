@@ -66,7 +66,9 @@ function targetField(draft) {
 function idField(draft) {
   const onchange = ({ target }) => Object.assign(draft, { idChoice: target.value, preview: null });
   const all = idChoices.map(([value, text]) => choice(text, { type: "radio", name: "id", value, checked: draft.idChoice === value, onchange }));
-  return draft.rewound?.Outcome === "succeeded" && choices("id", `${nameOf(draft.target)} has succeeded. Under which id should it run again?`, all);
+  if (draft.rewound?.Outcome === "succeeded") return choices("id", `${nameOf(draft.target)} has succeeded. Under which id should it run again?`, all);
+  const isAsked = Boolean(draft.idChoice) || draft.preview?.answer?.Text?.includes("choose a new id");
+  return isAsked && choices("id", "A step was compensated. Under which id should it run again?", all);
 }
 
 function effectsField(draft) {

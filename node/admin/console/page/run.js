@@ -47,7 +47,18 @@ function about(kind, id, run) {
 
 const stepLink = (step) => link(here({ step: step.number }), `Step ${step.number}, ${nameOf(step)}`);
 
+// shedEffect is for a run that a rewind has left with an effect that nothing has undone. The run may have completed.
+function shedEffect(run) {
+  return callout(
+    "unavailable",
+    run.Failure && h("p", {}, h("strong", {}, "The run has failed: "), errorText(run.Failure)),
+    h("p", {}, h("strong", {}, "A compensation is owed: "), run.NotUndone.Text),
+    h("p", {}, run.GivenUp ? "An operator has given it up." : "Undo the effect by hand, and then choose “Kill run”. The run is kept until then."),
+  );
+}
+
 function failedCompensation(run, entries) {
+  if (run.NotUndone.Reason === "shed") return shedEffect(run);
   const step = entries.findLast(({ error }) => error && errorText(error) === errorText(run.NotUndone));
   return callout(
     "unavailable",

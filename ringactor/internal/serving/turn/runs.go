@@ -31,6 +31,9 @@ func LacksLevelRuns(what string) error {
 // HasLevelLifecycle reports whether a turn may store what featurelevel.Lifecycle adds.
 func HasLevelLifecycle(t *Turn) bool { return t.invoker.hasLevelLifecycle() }
 
+// HasLevelDebts reports whether a turn may store what featurelevel.Debts adds.
+func HasLevelDebts(t *Turn) bool { return t.invoker.level >= featurelevel.Debts }
+
 // LacksLevelLifecycle returns the error for a feature that is used below featurelevel.Lifecycle.
 func LacksLevelLifecycle(what string) error {
 	return protocol.Failedf(partition.CodeUnavailable, "%s needs feature level %d: upgrade or remove all older nodes", what, featurelevel.Lifecycle).AsError()

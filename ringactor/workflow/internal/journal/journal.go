@@ -98,7 +98,7 @@ func (j *Journal) Clear() {
 	itemsOf(j.items.arrivals).Clear(j.Turn)
 }
 
-// Replace stores a rewound copy of the history. Among the arrivals before the cut, only the field Dropped may differ.
+// Replace stores a rewound copy of the history. Among the arrivals before the cut, only the fields Sort and Dropped may differ.
 func (j *Journal) Replace(h *History, cut int) {
 	steps, arrivals := j.AllSteps, j.AllArrivals
 	*j.State, j.AllSteps, j.AllArrivals = *h.State, h.AllSteps, h.AllArrivals
@@ -110,7 +110,7 @@ func (j *Journal) Replace(h *History, cut int) {
 		}
 	}
 	for number, a := range h.AllArrivals {
-		if number >= cut || a.Dropped != arrivals[number].Dropped {
+		if number >= cut || a.Sort != arrivals[number].Sort || a.Dropped != arrivals[number].Dropped {
 			j.PutArrival(number, a)
 		}
 	}

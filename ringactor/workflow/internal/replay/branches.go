@@ -86,6 +86,7 @@ func (w *Run) newBranch() *branch {
 
 // own notes which branch has asked for a future.
 func (w *Run) own(f *Future) {
+	f.owner, f.compensationsBefore = w.running, len(w.outermost)
 	if b := w.running; b != nil {
 		b.owned = append(b.owned, f)
 	}

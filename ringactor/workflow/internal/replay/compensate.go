@@ -12,22 +12,28 @@ import (
 )
 
 // Compensate adds a compensation, unless an earlier round of the current one has added it.
-func (w *Run) Compensate(undo func()) {
+func (w *Run) Compensate(undo func()) { w.addCompensation(nil, undo) }
+
+func (w *Run) addCompensation(of *Future, undo func()) {
 	w.act()
+	added := &compensation{undo: undo}
 	if c := w.current; c != nil {
 		c.added++
 		if c.added <= c.addedEarlier {
 			return
 		}
+		added.origin, c.origin.nested = c.origin, append(c.origin.nested, added)
+	} else {
+		added.origin, w.outermost = &origin{steps: len(w.taken), consumed: w.consumed, owner: w.running, future: of}, append(w.outermost, added)
 	}
-	w.compensations = append(w.compensations, &compensation{undo: undo})
+	w.compensations = append(w.compensations, added)
 }
 
 // CompensateSuccess adds a compensation that runs only if a future has succeeded, even late.
 func CompensateSuccess[T any](f *Future, undo func(result T)) {
 	w := f.run
 	f.isCompensated = true
-	w.Compensate(func() {
+	w.addCompensation(f, func() {
 		final := *f
 		if a := f.lateSuccess(); a != nil {
 			final.value, final.err = a.Value, a.Error
@@ -71,10 +77,15 @@ type undoing struct {
 	round         int       // the number of steps at its start, 0 for the first
 	notUndone     []*Future // the steps that have failed in the last round
 	undoneLate    []int     // the steps whose late success has been compensated
+
+	outermost     []*compensation // all that were added outside of compensations
+	firstUndoStep int             // the number of steps when compensating began
 }
 
 type compensation struct {
-	undo func()
+	undo   func()
+	origin *origin
+	isDone bool // it has returned in its last round, and none of its steps has failed
 	// steps were taken in this round. earlier are the steps of former rounds that it has not asked for again.
 	steps, earlier []undoStep
 	// It may add further compensations, which a later round must not add again.
@@ -110,7 +121,7 @@ type undoStep struct {
 // compensate runs all compensations, and returns the errors of their steps.
 func (w *Run) compensate() (failures error) {
 	w.settleDetached()
-	w.compensating, w.interrupted = true, false
+	w.compensating, w.interrupted, w.firstUndoStep = true, false, len(w.taken)
 	for failed := w.undoAll(); len(failed) > 0 && w.mark(stored.Step{Sort: stored.Patch, Name: stored.RetryMarker}, false); failed = w.undoAll() {
 		slices.Reverse(failed)
 		w.compensations, w.round, w.notUndone = failed, len(w.taken), nil
@@ -134,7 +145,8 @@ func (w *Run) undoAll() (failed []*compensation) {
 		for _, s := range c.steps {
 			w.settle([]*Future{s.Future})
 		}
-		if failures := c.failures(); len(failures) > 0 {
+		failures := c.failures()
+		if c.isDone = len(failures) == 0; !c.isDone {
 			failed, w.notUndone = append(failed, c), append(w.notUndone, failures...)
 		}
 	}

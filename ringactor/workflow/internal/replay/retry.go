@@ -21,6 +21,9 @@ func (p Replayer) PrepareRetry(e effects.Effects) error {
 func (p Replayer) CheckRetry() error { return retrier{Replayer: p, onlyChecks: true}.retry() }
 
 func (r retrier) retry() error {
+	if r.run.HasGivenUpDebts() {
+		return ringactor.Refuse(stored.ReasonNotRetryable, stored.DebtsGivenUp)
+	}
 	if failed := r.failedToUndo(); len(failed) > 0 {
 		return r.retryCompensations(failed)
 	}

@@ -14,7 +14,7 @@ type Request struct {
 	To        string
 	Step      *int
 	MayRepeat []string
-	// At most one of these is set. They apply only to an activity that has succeeded.
+	// At most one of these is set. They matter only if the activity has succeeded, or a step was compensated.
 	SameID, NewID bool
 }
 
@@ -32,6 +32,7 @@ const (
 type Cut struct {
 	run     *journal.History
 	request Request
+	pairs   *pairs
 
 	// Target is the number of the activity's step, and Arrival the number of its outcome.
 	Target, Arrival int
@@ -40,25 +41,15 @@ type Cut struct {
 	Outcome Outcome
 }
 
-// Find returns the cut before the last outcome of the requested activity.
-func Find(run *journal.History, r Request) (*Cut, *Obstacle) {
+// Find returns the cut before the last outcome of the requested activity. It calls replay only if there is one.
+func Find(run *journal.History, r Request, replay func() journal.Compensations) (*Cut, *Obstacle) {
 	if !slices.Contains([]stored.Phase{stored.Running, stored.Parked, stored.Completed, stored.Failed, stored.Cancelled}, run.Phase) {
 		return nil, Because("the run is %s", run.Phase)
 	}
 	for i, a := range slices.Backward(run.AllArrivals) {
-		if a.Sort != stored.OutcomeArrival || r.Step != nil && *r.Step != a.Step {
-			continue
+		if isOutcomeOfActivity(run, i) && (r.Step == nil || *r.Step == a.Step) && isNameOf(run.AllSteps[a.Step].Name, r.To) {
+			return cutAt(run, r, pairsOf(run, replay()), i), nil
 		}
-		if s := run.AllSteps[a.Step]; s.Sort != stored.Activity || !isNameOf(s.Name, r.To) || i < s.Since {
-			continue
-		}
-		c := &Cut{run: run, request: r, Target: a.Step, Arrival: i, Kept: a.Steps, Outcome: Unknown}
-		if !stored.IsFailure(a.Error) {
-			c.Outcome = Succeeded
-		} else if run.WasRefused(a.Step) {
-			c.Outcome = Refused
-		}
-		return c, nil
 	}
 	if r.Step != nil {
 		return nil, Because("step %d is no activity %.100q with an outcome", *r.Step, r.To)
@@ -66,22 +57,40 @@ func Find(run *journal.History, r Request) (*Cut, *Obstacle) {
 	return nil, Because("no activity %.100q has had an outcome since the run's start or its last Continue", r.To)
 }
 
+// isOutcomeOfActivity reports whether an arrival is the outcome that an activity has now.
+func isOutcomeOfActivity(run *journal.History, arrival int) bool {
+	a := run.AllArrivals[arrival]
+	return a.Sort == stored.OutcomeArrival && run.AllSteps[a.Step].Sort == stored.Activity && arrival >= run.AllSteps[a.Step].Since
+}
+
+func cutAt(run *journal.History, r Request, p *pairs, arrival int) *Cut {
+	a := run.AllArrivals[arrival]
+	c := &Cut{run: run, request: r, pairs: p, Target: a.Step, Arrival: arrival, Kept: a.Steps, Outcome: Unknown}
+	if !stored.IsFailure(a.Error) {
+		c.Outcome = Succeeded
+	} else if run.WasRefused(a.Step) {
+		c.Outcome = Refused
+	}
+	return c
+}
+
 // isNameOf accepts the name of a step as it is stored, and as the app has declared it.
 func isNameOf(step, name string) bool { return step == name || step == "go."+name }
 
 // KeepsID reports whether the activity runs again under its old id.
 func (c *Cut) KeepsID() bool {
-	return c.Outcome == Unknown || c.Outcome == Succeeded && !c.request.NewID
+	return !c.isUndone(c.Target) && (c.Outcome == Unknown || c.Outcome == Succeeded && !c.request.NewID)
 }
 
-// Signals counts the signals after the cut.
-func (c *Cut) Signals() (count int) {
+// Signals counts the signals after the cut, and returns their names in alphabetical order.
+func (c *Cut) Signals() (count int, names []string) {
 	for _, a := range c.run.AllArrivals[c.Arrival:] {
 		if a.Sort == stored.SignalArrival {
-			count++
+			names = append(names, a.Signal)
 		}
 	}
-	return count
+	slices.Sort(names)
+	return len(names), slices.Compact(names)
 }
 
 // Group counts shed steps that are alike.
@@ -116,7 +125,7 @@ func groupOf(s stored.Step) Group {
 
 func (g Group) String() string { return strings.TrimSpace(fmt.Sprint(g.Sort, " ", g.Name)) }
 
-// Summary says which effects may repeat, in words that are the same for similar runs.
+// Summary says which effects may repeat or stay, and which signals come again, in words that are the same for similar runs.
 func (c *Cut) Summary() string {
 	id := "a new id"
 	if c.KeepsID() {
@@ -132,7 +141,26 @@ func (c *Cut) Summary() string {
 		}
 	}
 	slices.Sort(repeated)
-	return fmt.Sprintf("%s (%s) runs again with %s%s", c.run.AllSteps[c.Target], c.Outcome, id, strings.Join(repeated, ""))
+	_, signals := c.Signals()
+	for _, name := range signals {
+		repeated = append(repeated, fmt.Sprintf("; the run gets the signal %s again, which was sent after the old outcome", name))
+	}
+	return fmt.Sprintf("%s (%s) runs again with %s%s%s", c.run.AllSteps[c.Target], c.Outcome, id, strings.Join(repeated, ""), c.summarizeDebts())
+}
+
+func (c *Cut) summarizeDebts() string {
+	var all []string
+	for number, s := range c.run.AllSteps {
+		switch {
+		case !c.owes(number):
+		case c.comesBack(number):
+			all = append(all, fmt.Sprintf("; the run is reported unless the %s comes again and succeeds under its id", groupOf(s)))
+		default:
+			all = append(all, fmt.Sprintf("; the run is reported, because nothing undoes the first effect of the %s", groupOf(s)))
+		}
+	}
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), "")
 }
 
 // Record returns what the run remembers of the rewind, without the caller and the time.

@@ -16,9 +16,11 @@ func (c *Cut) History() (*journal.History, *Obstacle) {
 	h.State, h.AllSteps = new(*c.run.State), slices.Clone(c.run.AllSteps[:c.Kept])
 	movedBytes := c.cutArrivals(&h)
 	c.keepSuccess(&h)
+	c.voidUndoneSuccess(&h)
 	c.keepDropped(&h)
 	c.retake(&h)
 	c.passIDsOn(&h)
+	c.addDebts(&h)
 	c.resetState(&h)
 	switch {
 	case movedBytes > stored.MaxMovedBytes:
@@ -26,7 +28,9 @@ func (c *Cut) History() (*journal.History, *Obstacle) {
 	case h.Bytes >= stored.MaxBytes:
 		return nil, Because("the journal would still be at its limit of %d MiB", stored.MaxBytes>>20)
 	case len(h.ShedIDs) > stored.MaxShedIDs:
-		return nil, Because("more than %d shed activities were refused or retried", stored.MaxShedIDs)
+		return nil, Because("more than %d shed activities were refused, retried or undone", stored.MaxShedIDs)
+	case len(h.Debts) > stored.MaxDebts:
+		return nil, Because("the run would owe the compensations of more than %d shed steps", stored.MaxDebts)
 	}
 	return &h, nil
 }
@@ -73,6 +77,15 @@ func (c *Cut) keepSuccess(h *journal.History) {
 	}
 }
 
+// voidUndoneSuccess keeps Future.Compensate from undoing the same success a second time.
+func (c *Cut) voidUndoneSuccess(h *journal.History) {
+	for i, a := range h.AllArrivals {
+		if a.Sort == stored.LateArrival && a.Step == c.Target && !stored.IsFailure(a.Error) && c.isUndone(c.Target) {
+			h.AllArrivals[i].Sort = stored.RetriedArrival
+		}
+	}
+}
+
 // keepDropped stops the handlers at the cut whose callers were told that their updates are unfinished.
 func (c *Cut) keepDropped(h *journal.History) {
 	for _, number := range h.UnfinishedUpdates() {
@@ -97,7 +110,7 @@ func (c *Cut) retake(h *journal.History) {
 			s.Again, s.Lost = true, true
 		}
 	}
-	if c.Outcome == Succeeded && !c.KeepsID() { // a refused activity gets its new id when it is issued
+	if c.Outcome != Refused && !c.KeepsID() { // a refused activity gets its new id when it is issued
 		renewID(h, c.Target)
 	}
 }

@@ -11,11 +11,11 @@ import (
 // passesIDOn reports whether a shed step is an activity that keeps its id if it comes again with the same input.
 func (c *Cut) passesIDOn(number int) bool {
 	s := c.run.AllSteps[number]
-	return s.Sort == stored.Activity && s.Input != 0 && !c.run.WasRefused(number)
+	return s.Sort == stored.Activity && s.Input != 0 && !c.run.WasRefused(number) && !c.isSpent(number)
 }
 
 // passIDsOn makes sure that the ids of the shed effects go to the first new steps with the same inputs, and that no
-// other id of a shed step is used again. Derived ids do that by themselves, unless a step was refused or retried.
+// other id of a shed step is used again. Derived ids do that by themselves, unless a step was refused, retried or undone.
 func (c *Cut) passIDsOn(h *journal.History) {
 	h.ShedIDs = slices.Clone(h.ShedIDs)
 	places := map[stored.Slot]int{}

@@ -39,6 +39,16 @@ func (c *Cut) Check(work []turn.Work, stranded []int) *Obstacle {
 			isBusy[number] = true
 		}
 	}
+	if o := c.checkSteps(isBusy); o != nil {
+		return o
+	}
+	if o := c.checkPairs(); o != nil {
+		return o
+	}
+	return c.checkConsent()
+}
+
+func (c *Cut) checkSteps(isBusy map[int]bool) *Obstacle {
 	if o := c.checkRun(); o != nil {
 		return o
 	}
@@ -50,7 +60,7 @@ func (c *Cut) Check(work []turn.Work, stranded []int) *Obstacle {
 			return o
 		}
 	}
-	return c.checkConsent()
+	return nil
 }
 
 // checkRun looks for what others have been told, and may have acted on.
@@ -66,6 +76,8 @@ func (c *Cut) checkRun() *Obstacle {
 	switch {
 	case len(c.run.Cuts) > 0:
 		return Because("the run was cancelled at a limit of its journal")
+	case c.run.HasGivenUpDebts():
+		return Because(stored.DebtsGivenUp)
 	case c.run.Phase.IsOpen():
 	case c.run.IsChild():
 		return Because("the run is a child, and its outcome has been sent to its parent")
@@ -124,6 +136,9 @@ func (c *Cut) checkConsent() *Obstacle {
 		if s := c.run.AllSteps[number]; (s.Sort == stored.Activity || s.Sort == stored.Called) && !c.mayRepeat(s.Name) {
 			return c.At(number, "would be shed: name it as a step that may repeat if its effect may stay, may happen again, and undoes no step that is kept")
 		}
+	}
+	if o := c.checkNewID(); o != nil {
+		return o
 	}
 	if c.Outcome == Succeeded && !c.request.SameID && !c.request.NewID {
 		return c.At(c.Target, "has succeeded: choose the same id, under which a service may repeat its old answer, or a new id, which is a second effect")

@@ -59,6 +59,11 @@ func (s Step) Matches(asked Step) bool {
 // HasID reports whether the id of an activity is known.
 func (s Step) HasID() bool { return s.ID != "" || s.Input != 0 }
 
+// IsWork reports whether the step can have an effect outside of the run.
+func (s Step) IsWork() bool {
+	return s.Sort == Activity || s.Sort == Child || s.Sort == Called && s.Name != StartedName
+}
+
 // Described returns the sort and the name under which people see a step.
 func (s Step) Described() (StepSort, string) {
 	switch {

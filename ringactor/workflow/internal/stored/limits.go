@@ -71,9 +71,9 @@ func Shortened(text string, limit int) string {
 func Cut(text string, limit int) string { return strings.ToValidUTF8(text[:min(len(text), limit)], "") }
 
 // Without is slices.DeleteFunc for a stored list, which is left out only if it is nil.
-func Without(numbers []int, matches func(int) bool) []int {
-	if numbers = slices.DeleteFunc(numbers, matches); len(numbers) == 0 {
+func Without[T any](list []T, matches func(T) bool) []T {
+	if list = slices.DeleteFunc(list, matches); len(list) == 0 {
 		return nil
 	}
-	return numbers
+	return list
 }

@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
-// Everything in this file needs feature level 6.
+// Everything in this file needs feature level 6, and debts need level 7.
 
 // Limits of rewinds and plans.
 const (
@@ -22,6 +23,8 @@ const (
 	MaxMovedBytes = 1 << 20
 	// MaxShedIDs bounds Progress.ShedIDs.
 	MaxShedIDs = 256
+	// MaxDebts bounds Lasting.Debts.
+	MaxDebts = 256
 )
 
 // The reasons with which a rewind or the line of a plan is refused.
@@ -54,6 +57,40 @@ func (r RewindRecord) String() string {
 	}
 	return text
 }
+
+// Debt is an effect that has stayed although a rewind has removed its step, and with it the compensation. The debt is
+// settled when an activity succeeds under its ID, because the function then knows of the effect again. A run that ends
+// with a debt is reported like one whose compensation has failed.
+type Debt struct {
+	// Step describes the step for people.
+	Step string
+	// ID is empty if the step can only come again as a second effect.
+	ID string
+}
+
+// HasID reports whether the run can still settle the debt.
+func (d Debt) HasID() bool { return d.ID != "" }
+
+// ReasonShed is the reason of the failure that reports a debt.
+const ReasonShed = "shed"
+
+// DebtFailure returns what a run reports about its debts, or nil.
+func (l *Lasting) DebtFailure() *Failure {
+	if len(l.Debts) == 0 {
+		return nil
+	}
+	var steps []string
+	for _, d := range l.Debts {
+		steps = append(steps, d.Step)
+	}
+	return NewFailure(ReasonShed, "nothing has undone the effect of what a rewind has shed: "+strings.Join(steps, "; "))
+}
+
+// HasGivenUpDebts reports whether an operator may have undone an effect by hand whose id the run would use again.
+func (s *State) HasGivenUpDebts() bool { return s.GivenUp && len(s.Debts) > 0 }
+
+// DebtsGivenUp says why such a run can't go on.
+const DebtsGivenUp = "a step that a rewind has shed may have been undone by hand, and a service would ignore it if it came again: start a new run"
 
 // Slot is what the id of a new activity is derived from. The fields are the same as in Step.
 type Slot struct {

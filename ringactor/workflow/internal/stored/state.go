@@ -74,6 +74,9 @@ type Lasting struct {
 	Rewinds   []RewindRecord
 	Plans     []string
 	PlanCount int
+
+	// Debts needs feature level 7. While the run is open, it may still list debts that the run has settled.
+	Debts []Debt
 }
 
 // Progress describes the current journal, and how far the function has got in it. Continue begins it afresh.
