@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // behaviour is something that users of Temporal or Restate expect. The verdicts are model-labelled.
@@ -206,20 +207,63 @@ func childEnds(t *testing.T) {
 	d.expectDone("undo3")
 }
 
-func runsShareAMutex(t *testing.T) {
+func defineMutex() (_ ringactor.Kind, lock, unlock *ringactor.Method[[]string, int, int]) {
 	mutexes := ringactor.Define[[]string]("mutex")
-	lock := ringactor.Declare[int, int](mutexes, "Lock")
+	lock = ringactor.Declare[int, int](mutexes, "Lock")
 	lock.Implement(func(t *ringactor.Turn, queue *[]string, _ int) (int, error) {
 		*queue = append(*queue, t.Defer())
 		lock.Reply(t, (*queue)[0], 0)
 		return 0, nil
 	})
-	unlock := ringactor.Handle(mutexes, "Unlock", func(t *ringactor.Turn, queue *[]string, _ int) (int, error) {
+	unlock = ringactor.Handle(mutexes, "Unlock", func(t *ringactor.Turn, queue *[]string, _ int) (int, error) {
 		if *queue = (*queue)[1:]; len(*queue) > 0 {
 			lock.Reply(t, (*queue)[0], 0)
 		}
 		return 0, nil
 	})
+	return mutexes.Kind, lock, unlock
+}
+
+// The runs have 1,155 branches, and a key defers at most 1,024 calls.
+func TestExcessCallsDontSlowAMutexDown(t *testing.T) {
+	await.Long(t)
+	mutexes, lock, unlock := defineMutex()
+	held, failures := map[string]bool{}, map[string]bool{}
+	r := &rig{t: t, flow: workflow.Define("flow", func(w *workflow.Run, _ int) (string, error) {
+		var branches []workflow.Future[string]
+		for i := range 11 {
+			branches = append(branches, workflow.Go(w, func(w *workflow.Run) (string, error) {
+				if _, err := workflow.Call(w, lock, "m", 0).Get(); err != nil {
+					failures[ringactor.RefusalReason(err)] = true
+					return "", nil
+				}
+				held[fmt.Sprint(w.ID(), "/", i)] = true
+				err := w.Sleep(10 * time.Second)
+				workflow.Call(w, unlock, "m", 0)
+				return "", err
+			}))
+			_ = w.Sleep(time.Millisecond)
+		}
+		return joined(w, branches...)
+	})}
+	r.Harness = ringactor.NewHarness(t, mutexes, r.flow.Kind)
+	for i := range 105 {
+		r.start(fmt.Sprint(i), 0)
+	}
+	for _, minutes := range []int{5, 20} {
+		before := len(held)
+		r.Advance(time.Duration(minutes) * time.Minute)
+		if got := len(held) - before; got < 6*minutes {
+			t.Errorf("%d branches have got the mutex in %d minutes, want %d", got, minutes, 6*minutes)
+		}
+	}
+	if got := fmt.Sprint(failures); got != "map[outbox_full:true]" {
+		t.Errorf("the calls have failed as %s", got)
+	}
+}
+
+func runsShareAMutex(t *testing.T) {
+	mutexes, lock, unlock := defineMutex()
 	r := &rig{t: t, flow: workflow.Define("flow", func(w *workflow.Run, _ int) (string, error) {
 		// A waiter that is cancelled still gets the lock, so a compensation has to pass it on.
 		release := func(int) { workflow.Call(w, unlock, "m", 0) }
@@ -232,7 +276,7 @@ func runsShareAMutex(t *testing.T) {
 		release(0)
 		return w.Now().Format(time.Kitchen), nil
 	})}
-	r.Harness = ringactor.NewHarness(t, mutexes.Kind, r.flow.Kind)
+	r.Harness = ringactor.NewHarness(t, mutexes, r.flow.Kind)
 	first, impatient, second := r.start("a", 0), r.start("c", 0), r.start("b", 0)
 	r.must(impatient.Cancel(t.Context()))
 	r.Advance(2 * time.Hour)

@@ -135,7 +135,11 @@ func (in *inbox) tryFirst(r *Request, it *messages.Pending) *messages.Pending {
 
 // enqueue adds a message to the inbox, after those between the same keys.
 func (in *inbox) enqueue(it *messages.Pending) {
-	it.Waits = messages.FirstInInbox(in.tx, it) != nil
+	first := messages.FirstInInbox(in.tx, it)
+	it.Waits = first != nil
+	if first.GetCall() && first.GetDueMs() > in.nowMs() && !isInquiry(it) && !isCallLike(it, first) && first.GetError() == excessText(first.GetKey()) {
+		in.Change(entry.Put(first.Rescheduled(in.nowMs()))) // its next attempt is its last, and the new message may make room
+	}
 	if in.p.Settings.ExpireAfter > 0 { // a sender's fast clock must not date the message after the key's expiry
 		it.SinceMs = min(it.GetSinceMs(), in.Entry.Clock.GetWallMs())
 	}
@@ -224,12 +228,15 @@ const patientAttempts = 10
 // one that makes the key answer its deferred requests.
 func (in *inbox) holdsUpOthers(call *messages.Pending) bool {
 	for it := range messages.InInbox(in.tx, call) {
-		isAlike := it.GetCall() && it.GetMessage().MessageName() == call.GetMessage().MessageName()
-		if it.GetWaits() && !isInquiry(it) && (!isAlike || call.FailedAttempts() >= patientAttempts) {
+		if it.GetWaits() && !isInquiry(it) && (!isCallLike(it, call) || call.FailedAttempts() >= patientAttempts) {
 			return true
 		}
 	}
 	return false
+}
+
+func isCallLike(it, call *messages.Pending) bool {
+	return it.GetCall() && it.GetMessage().MessageName() == call.GetMessage().MessageName()
 }
 
 // waitsForKind reports whether to retry a transaction that has failed because one of its kinds doesn't exist. A

@@ -89,10 +89,13 @@ func (ds *deferrals) encodeReplies(turn *Turn, e *changes) error {
 		ds.rejectAll(e, turn.key, spared)
 	}
 	if turn.deferred != nil && deferredreplies.HasTooMany(e.tx, turn.key) {
-		return excessError{&partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull,
-			Message: fmt.Sprintf("key %.100q has deferred %d requests, this one had no effect: try again later", turn.key, deferredreplies.MaxPerKey)}}
+		return excessError{&partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull, Message: excessText(turn.key)}}
 	}
 	return nil
+}
+
+func excessText(key string) string {
+	return fmt.Sprintf("key %.100q has deferred %d requests, this one had no effect: try again later", key, deferredreplies.MaxPerKey)
 }
 
 // excessError fails a turn that defers its answer when its key already has the most deferred requests allowed.
