@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -17,7 +18,8 @@ const ReasonErased = "key_erased"
 //
 // The messages that the key has sent are still delivered, and a transaction that has locked it is decided first.
 // Meanwhile, requests to the key fail with [ErrUnavailable], and messages to it are dropped. Waiting callers, and
-// requests that are repeated with their ids, get [ErrRejected] with [ReasonErased].
+// requests that are repeated with their ids, get [ErrRejected] with [ReasonErased]. That includes any transaction in
+// which the key has taken part.
 //
 // Erase waits until the deadline of ctx, or for 10 s. After [ErrUnknownOutcome] the erasure may go on, but only a call
 // that returns nil has completed it. It fails with [ErrNotExposed] through [Via]: use EraseKey of package node/client.
@@ -45,10 +47,20 @@ func (h *Harness) erase(ctx context.Context, kind, key string) error {
 		return fmt.Errorf("%w: the erasure of %s/%s has not begun: %w", ErrUnavailable, kind, key, err)
 	}
 	defer h.drive(ctx)()
-	at, err := typed[*protocol.Erasing](h.local.Serve(kind, &protocol.Erase{Action: protocol.Erase_ACTION_BEGIN, Key: key}))
+	err := h.eraseIn(kind, &protocol.Erase{Action: protocol.Erase_ACTION_BEGIN, Key: key})
+	for _, other := range harness.KindNames(h.local) {
+		if err == nil && other < kind { // its keys come first in transactions, and remember their answers
+			err = h.eraseIn(other, &protocol.Erase{Action: protocol.Erase_ACTION_BEGIN_COPIES, Key: key, OtherKind: kind})
+		}
+	}
+	return err
+}
+
+func (h *Harness) eraseIn(kind string, begin *protocol.Erase) error {
+	at, err := typed[*protocol.Erasing](h.local.Serve(kind, begin))
 	if at.GetUnderWay() {
 		h.advance(0)
-		at, err = typed[*protocol.Erasing](h.local.Serve(kind, &protocol.Erase{Key: key}))
+		at, err = typed[*protocol.Erasing](h.local.Serve(kind, &protocol.Erase{Key: begin.GetKey(), OtherKind: begin.GetOtherKind()}))
 	}
 	if at.GetUnderWay() || at.GetWaitsFor() != "" {
 		return kindclient.StillErasing(at.GetWaitsFor())

@@ -22,17 +22,32 @@ const erasePatience = time.Second
 
 // erasePhase sends one request to some partitions. Its name is the cursor.
 type erasePhase struct {
-	name     string
-	action   protocol.Erase_Action
-	ofValues bool // it is for the hidden kind, whose outboxes may still have the key's unique values
+	name   string
+	action protocol.Erase_Action
+	reach  eraseReach
 }
 
+// eraseReach says which partitions a phase is for.
+type eraseReach int
+
+const (
+	// toOwner is the key's partition, and toRelatives all that descend from the same initial partition.
+	toOwner eraseReach = iota
+	toRelatives
+	// toPeers is every kind whose keys may remember the answers of the key's transactions.
+	toPeers
+	// toValues is the hidden kind, whose outboxes may still have the key's unique values.
+	toValues
+)
+
 var erasePhases = []erasePhase{
-	{"begin", protocol.Erase_ACTION_BEGIN, false},
-	{"copies", protocol.Erase_ACTION_BEGIN_COPIES, false},
-	{"wait", protocol.Erase_ACTION_ASK, false},
-	{"values", protocol.Erase_ACTION_BEGIN_COPIES, true},
-	{"wait-values", protocol.Erase_ACTION_ASK, true},
+	{"begin", protocol.Erase_ACTION_BEGIN, toOwner},
+	{"copies", protocol.Erase_ACTION_BEGIN_COPIES, toRelatives},
+	{"wait", protocol.Erase_ACTION_ASK, toRelatives},
+	{"answers", protocol.Erase_ACTION_BEGIN_COPIES, toPeers},
+	{"wait-answers", protocol.Erase_ACTION_ASK, toPeers},
+	{"values", protocol.Erase_ACTION_BEGIN_COPIES, toValues},
+	{"wait-values", protocol.Erase_ACTION_ASK, toValues},
 }
 
 // CheckErasable refuses a string that no key can have.
@@ -91,7 +106,7 @@ func (k Kind) ContinueErasing(ctx context.Context, key, cursor string) (next, wa
 				return phase.name, answer.GetWaitsFor(), nil
 			}
 			pause *= 2
-		case asks && !answer.GetHasUniques():
+		case asks && !answer.GetHasUniques() && (phase.reach != toRelatives || len(answer.GetEarlierPeers()) == 0):
 			return "", "", nil
 		default:
 			at++
@@ -102,34 +117,63 @@ func (k Kind) ContinueErasing(ctx context.Context, key, cursor string) (next, wa
 
 // askErasing sends the request of a phase to its partitions, and combines their answers.
 func (k Kind) askErasing(ctx context.Context, key string, phase erasePhase) (*protocol.Erasing, error) {
-	m, all := &protocol.Erase{Action: phase.action, Key: key}, &protocol.Erasing{}
-	if phase.ofValues {
-		values, err := k.Other(ctx, unique.Kind)
-		if errors.Is(err, partition.ErrNotFound) {
-			return all, nil
-		} else if err != nil {
-			return nil, err
+	all := &protocol.Erasing{}
+	switch phase.reach {
+	case toValues:
+		return all, k.askWholeKind(ctx, unique.Kind, key, phase.action, all)
+	case toPeers:
+		err := k.askPartitions(ctx, &protocol.Erase{Key: key}, toRelatives, all)
+		hasUniques := all.GetHasUniques()
+		for i := 0; i < len(all.EarlierPeers) && err == nil; i++ { // each answer may add the kinds before it in a transaction
+			err = k.askWholeKind(ctx, all.EarlierPeers[i], key, phase.action, all)
 		}
-		m.OtherKind, k = k.Name, values
+		all.HasUniques = hasUniques
+		return all, err
+	default:
+		return all, k.askPartitions(ctx, &protocol.Erase{Action: phase.action, Key: key}, phase.reach, all)
 	}
+}
+
+// askWholeKind does nothing if the kind doesn't exist.
+func (k Kind) askWholeKind(ctx context.Context, name, key string, action protocol.Erase_Action, all *protocol.Erasing) error {
+	m := &protocol.Erase{Action: action, Key: key}
+	if name != k.Name {
+		m.OtherKind = k.Name
+	}
+	other, err := k.Other(ctx, name)
+	if errors.Is(err, partition.ErrNotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return other.askPartitions(ctx, m, toPeers, all)
+}
+
+// askPartitions adds the answers of the kind's partitions to all.
+func (k Kind) askPartitions(ctx context.Context, m *protocol.Erase, reach eraseReach, all *protocol.Erasing) error {
 	answers, err := Retry(ctx, &k, func() ([]*protocol.Erasing, error) {
-		asked := phase.partitionsIn(k.Kind, key)
+		asked := reach.partitionsIn(k.Kind, m.GetKey())
 		return gather(k, len(asked), func(i int) (*protocol.Erasing, error) { return Change[*protocol.Erasing](ctx, k, asked[i], m) })
 	})
 	for _, a := range answers {
 		all.UnderWay, all.HasUniques = all.UnderWay || a.GetUnderWay(), all.HasUniques || a.GetHasUniques()
 		all.WaitsFor = cmp.Or(all.WaitsFor, a.GetWaitsFor())
+		for _, peer := range a.GetEarlierPeers() {
+			if !slices.Contains(all.EarlierPeers, peer) {
+				all.EarlierPeers = append(all.EarlierPeers, peer)
+			}
+		}
 	}
-	return all, err
+	return err
 }
 
-func (p erasePhase) partitionsIn(k keymap.Kind, key string) []uint32 {
-	switch own := k.Of(key); {
-	case p.ofValues:
-		return k.All()
-	case p.action == protocol.Erase_ACTION_BEGIN:
+func (r eraseReach) partitionsIn(k keymap.Kind, key string) []uint32 {
+	switch own := k.Of(key); r {
+	case toOwner:
 		return []uint32{own}
-	default: // only the descendants of the key's initial partition can have copies
+	case toRelatives:
 		return slices.DeleteFunc(k.All(), func(index uint32) bool { return index%k.Partitions != own%k.Partitions })
+	default:
+		return k.All()
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
@@ -80,11 +81,14 @@ func (m *machine) Query(request proto.Message) (proto.Message, error) {
 		return nil, entry.Invalid("%T is not a query of a partition", request)
 	}
 	tx := m.state.Tx()
-	return &Info{
+	info := &Info{
 		Last: m.state.Last, Keys: uint64(keystates.Table.Len(tx)), Reminders: uint64(reminders.Table.Len(tx)), Digest: m.state.Digest(),
 		Messages: messages.HaveFlowed(tx) || m.state.Share != nil,
-		Remains:  query.GetRemains() && m.hasRemains(),
-	}, nil
+	}
+	if query.GetRemains() {
+		info.Remains, info.Erasures, info.Peers = m.hasRemains(), erasures.TallyOf(tx).GetCompleted(), messages.Peers(tx)
+	}
+	return info, nil
 }
 
 // hasRemains reports whether records of erased keys may still be live here. During a split, each half has copies of

@@ -182,7 +182,7 @@ func (x *SnapshotEnd) GetRecords() *store.Totals {
 // GetInfo is a query of a partition's group.
 type GetInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Asks for Info.remains, which nodes below feature level 6 don't know.
+	// Asks for Info.remains and the fields after it, which nodes below feature level 6 don't know.
 	Remains       bool `protobuf:"varint,1,opt,name=remains,proto3" json:"remains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -234,7 +234,11 @@ type Info struct {
 	// The partition has sent or received messages of keys, or has taken part in a split.
 	Messages bool `protobuf:"varint,5,opt,name=messages,proto3" json:"messages,omitempty"`
 	// The state may still have records of erased keys, which a split is about to delete.
-	Remains       bool `protobuf:"varint,6,opt,name=remains,proto3" json:"remains,omitempty"`
+	Remains bool `protobuf:"varint,6,opt,name=remains,proto3" json:"remains,omitempty"`
+	// From feature level 7: how many erasures the partition has completed, and the kinds with which it has ever
+	// exchanged a message or a step of a transaction.
+	Erasures      uint64   `protobuf:"varint,7,opt,name=erasures,proto3" json:"erasures,omitempty"`
+	Peers         []string `protobuf:"bytes,8,rep,name=peers,proto3" json:"peers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -311,6 +315,20 @@ func (x *Info) GetRemains() bool {
 	return false
 }
 
+func (x *Info) GetErasures() uint64 {
+	if x != nil {
+		return x.Erasures
+	}
+	return 0
+}
+
+func (x *Info) GetPeers() []string {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
 var File_ringactor_internal_replication_replica_replica_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_replication_replica_replica_proto_rawDesc = "" +
@@ -333,14 +351,16 @@ const file_ringactor_internal_replication_replica_replica_proto_rawDesc = "" +
 	"\x05share\x18\r \x01(\v2\x18.rivven.effects.v1.ShareR\x05share\x121\n" +
 	"\arecords\x18\x0e \x01(\v2\x17.rivven.store.v1.TotalsR\arecords\"#\n" +
 	"\aGetInfo\x12\x18\n" +
-	"\aremains\x18\x01 \x01(\bR\aremains\"\x9a\x01\n" +
+	"\aremains\x18\x01 \x01(\bR\aremains\"\xcc\x01\n" +
 	"\x04Info\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x06R\x04last\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x04R\x04keys\x12\x1c\n" +
 	"\treminders\x18\x03 \x01(\x04R\treminders\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\x04R\x06digest\x12\x1a\n" +
 	"\bmessages\x18\x05 \x01(\bR\bmessages\x12\x18\n" +
-	"\aremains\x18\x06 \x01(\bR\aremainsBKZIgithub.com/hupe1980/rivven-cluster/ringactor/internal/replication/replicab\x06proto3"
+	"\aremains\x18\x06 \x01(\bR\aremains\x12\x1a\n" +
+	"\berasures\x18\a \x01(\x04R\berasures\x12\x14\n" +
+	"\x05peers\x18\b \x03(\tR\x05peersBKZIgithub.com/hupe1980/rivven-cluster/ringactor/internal/replication/replicab\x06proto3"
 
 var (
 	file_ringactor_internal_replication_replica_replica_proto_rawDescOnce sync.Once

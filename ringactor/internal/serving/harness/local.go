@@ -92,6 +92,9 @@ func (l *Local) Now() time.Time { return time.UnixMilli(l.nowMs) }
 // Stall moves the clock by d and does nothing that is due, as if the cluster were down.
 func Stall(l *Local, d time.Duration) { l.nowMs += d.Milliseconds() }
 
+// KindNames returns the names of all kinds in alphabetical order.
+func KindNames(l *Local) []string { return slices.Sorted(maps.Keys(l.kinds)) }
+
 // SetLevel sets the feature level of the following turns, as if the cluster had older nodes.
 func SetLevel(l *Local, level uint32) { l.level = level }
 

@@ -27,7 +27,8 @@ import (
 
 // An erasure closes its key as a pause does, and a job then takes it through the stages of erasures.Erasure. A partition
 // that doesn't own the key goes through the same stages for what a split has given to both halves: the outbox and the
-// client sessions. It leaves the key's other records to the sweep.
+// client sessions. It leaves the key's other records to the sweep. Partitions of other kinds take part for the hops and
+// the answers of the key's transactions.
 
 // erasePause is how long the job first waits when no erasure can go on. The wait doubles up to blockedPause.
 const erasePause = 5 * time.Millisecond
@@ -40,13 +41,13 @@ const (
 func (op *operator) erase(m *protocol.Erase) (*protocol.Erasing, error) {
 	x := &erasures.Erasure{Key: m.GetKey(), OtherKind: m.GetOtherKind()}
 	old, action := erasures.Get(op.tx, x.OtherKind, x.Key), m.GetAction()
-	out := &protocol.Erasing{UnderWay: old != nil, WaitsFor: old.GetWaitsFor(), HasUniques: op.p.hasUniques(op.tx)}
+	out := &protocol.Erasing{UnderWay: old != nil, WaitsFor: old.GetWaitsFor(), HasUniques: op.p.hasUniques(op.tx), EarlierPeers: op.earlierPeers()}
 	switch {
 	case x.Key == "" || max(len(x.Key), len(x.OtherKind)) > protocol.MaxKey || action == protocol.Erase_ACTION_BEGIN && !op.ownsErased(x):
 		return nil, protocol.Invalid("key %.100q is not of this partition", x.Key)
 	case op.level < featurelevel.Erasure || op.Entry.Clock == nil:
 		return nil, protocol.Failedf(partition.CodeUnavailable, "erasing needs feature level %d: upgrade or remove all older nodes", featurelevel.Erasure).AsError()
-	case op.p.AppPaused:
+	case op.p.AppPaused && x.OtherKind == "":
 		return nil, op.Gate().Refusal(gate.AppPaused, op.p.Group, x.Key).AsError()
 	case action == protocol.Erase_ACTION_ASK, action != protocol.Erase_ACTION_BEGIN && op.ownsErased(x), old != nil && old.GetStage() != erasures.Settling:
 		return out, nil
@@ -67,6 +68,9 @@ func (b *builder) ownsErased(x *erasures.Erasure) bool {
 
 // checkErasable refuses an erasure that would leave something behind. It returns a text if the erasure can't begin yet.
 func (op *operator) checkErasable(x *erasures.Erasure) (waitsFor string, _ error) {
+	if x.GetOtherKind() != "" {
+		return "", nil
+	}
 	kind := op.p.Group.Kind
 	if index, why := views.StaleUnique(op.tx, op.p.Directory(), kind); index != "" {
 		text := fmt.Sprintf(`%s, so the key may own unique values that it doesn't know of: first run "rivven-node indexes rebuild %s %s"`, why, kind, index)
@@ -105,12 +109,15 @@ type eraseKeys struct {
 func (eraseKeys) Due(s *Survey) time.Duration { return dueIf(erasures.Table.Len(s.Tx) > 0) }
 
 func (at eraseKeys) Step(b *Batch, r *Request) (Progress, Rest) {
-	step := b.newStep(r)
+	step, runsApp := b.newStep(r), b.survey().provides() == NeedsApp
 	for x := range erasures.Table.Range(b.tx, "", at.from) {
+		if x.GetOtherKind() == "" && !runsApp {
+			continue
+		}
 		e := eraser{step: step, op: &b.Operator, sessions: &b.sessions, report: &b.report, x: x, key: x.GetKey()}
 		advanced := e.advance()
 		at.from, at.advanced = x.Position()+"\x00", at.advanced || advanced
-		if !step.goesOn() || b.leavesRest(r) {
+		if !step.goesOn() || b.leavesRest(r) || e.hasSearched {
 			return at, Rest{}
 		}
 	}
@@ -130,6 +137,8 @@ type eraser struct {
 	report   *report
 	x        *erasures.Erasure
 	key      string
+	// hasSearched says that the step has read as many request ids as it may.
+	hasSearched bool
 }
 
 // advance takes the step, and reports whether the erasure can go on at once.
@@ -161,7 +170,7 @@ func (e *eraser) advance() bool {
 }
 
 func (e *eraser) enter(stage erasures.Erasure_Stage) {
-	e.x.Stage, e.x.OutboxLast, e.x.OutboxFrom, e.x.IdsFrom = stage, epochs.Last.Get(e.b.tx), nil, nil
+	e.x.Stage, e.x.OutboxLast, e.x.OutboxFrom, e.x.IdsFrom, e.x.AnswersFrom = stage, epochs.Last.Get(e.b.tx), nil, nil, nil
 	e.report.Observed = append(e.report.Observed, ErasureAdvanced{e.key})
 }
 
@@ -225,6 +234,12 @@ func (e *eraser) isOfKey(it *messages.Pending) bool {
 	if !it.GetIsHop() {
 		return e.x.GetOtherKind() == "" && it.GetKey() == e.key
 	}
-	kind, hop := cmp.Or(e.x.GetOtherKind(), e.b.p.Group.Kind), records.Decode(it.GetMessage().GetValue(), &transactions.Hop{})
-	return slices.ContainsFunc(hop.GetSteps(), func(s *transactions.Step) bool { return s.GetKind() == kind && s.GetKey() == e.key })
+	return e.takesPartIn(records.Decode(it.GetMessage().GetValue(), &transactions.Hop{}))
 }
+
+func (e *eraser) takesPartIn(h *transactions.Hop) bool {
+	return slices.ContainsFunc(h.GetSteps(), func(s *transactions.Step) bool { return s.GetKind() == e.kind() && s.GetKey() == e.key })
+}
+
+// kind returns the kind of the key.
+func (e *eraser) kind() string { return cmp.Or(e.x.GetOtherKind(), e.b.p.Group.Kind) }

@@ -36,14 +36,14 @@ var answerUnknown = protocol.NewFailed(partition.CodeUnknownOutcome, "", "the re
 // first table, because messages and results still arrive. Removing from one table only adds to those after it.
 func (e *eraser) removeRecords() bool {
 	if !e.b.ownsErased(e.x) {
-		return e.x.GetOtherKind() != "" || e.blankSessions()
+		return e.blankSharedIDs() && e.blankSessions()
 	}
 	tx, op := e.b.tx, e.op
 	return each(e.step, deferredreplies.Of(tx, e.key), func(open *deferredreplies.OpenRequest) { op.reject(open, erasures.Reason, erasedText) }) &&
 		each(e.step, messages.KeptFor(tx, e.key), e.removeKept) &&
 		each(e.step, awaited.Of(tx, e.key), func(a *awaited.Awaited) { op.work.stopAwaiting(a.Position()) }) &&
 		each(e.step, events.After(tx, e.key, 0), func(x *events.Event) { op.Change(entry.RemoveEvent(x.GetNumber())) }) &&
-		e.removeReminders() && e.removeHistory() && e.blankIDs() && e.blankSessions()
+		e.removeReminders() && e.removeHistory() && e.blankIDs() && e.blankSharedIDs() && e.blankSessions()
 }
 
 // each calls remove for all records, and returns false if the step reaches its limit first.
@@ -104,14 +104,17 @@ func (e *eraser) blankIDs() bool {
 		if !e.goesOn() {
 			return false
 		}
-		id := requestids.Table.Decode(encoded)
-		id.Reply, id.Input = blanked(id.GetReply()), 0
-		requestids.Table.Put(e.b.tx, id)
-		e.b.edited(id.SizeVT())
-		e.b.Entry.Ids = append(e.b.Entry.Ids, id)
+		e.blankID(requestids.Table.Decode(encoded))
 		e.x.IdsFrom = []byte(at + "\x00")
 	}
 	return true
+}
+
+func (e *eraser) blankID(id *requestids.RequestID) {
+	id.Reply, id.Input = blanked(id.GetReply()), 0
+	requestids.Table.Put(e.b.tx, id)
+	e.b.edited(id.SizeVT())
+	e.b.Entry.Ids = append(e.b.Entry.Ids, id)
 }
 
 // blankSessions does the same for the answers that routers have not confirmed. An answer from below feature level 6 may
@@ -119,7 +122,8 @@ func (e *eraser) blankIDs() bool {
 func (e *eraser) blankSessions() bool {
 	hash := sessions.HashOf(e.key)
 	for a := range sessions.Answers.From(e.b.base.Tx(), "") {
-		if a.GetKeyHash() != hash && a.GetKeyHash() != 0 {
+		mayBeOwn := e.x.GetOtherKind() == "" && (a.GetKeyHash() == hash || a.GetKeyHash() == 0)
+		if !mayBeOwn && !e.isSharedWithKey(a.GetReply()) {
 			continue
 		}
 		blank := blanked(a.GetReply())

@@ -346,3 +346,39 @@ func TestTheCachedAnswerOfAReadIsErased(t *testing.T) {
 	p.run(p.request(1, "k", one)) // it stores the read's answer
 	fixture.WantCode(t, p.run(read)[0], partition.CodeUnavailable)
 }
+
+// The partition has many request ids, and is led by a stand-in.
+func TestAnotherKindIsSearchedForTheAnswersOfTransactionsInSteps(t *testing.T) {
+	c := newCustomers(t)
+	harness.SetLevel(c.Local, featurelevel.SharedAnswers)
+	answerOf := func(key string, withKeys bool) *protocol.Reply {
+		hop := &transactions.Hop{Steps: []*transactions.Step{{Kind: testGroup.Kind, Key: "a"}, {Kind: "user", Key: key, Place: 1, Answer: consensus.Pack(wrapperspb.String(key + secret))}}}
+		return &protocol.Reply{Message: hop.Answer(transactions.Origin_ANSWER_RESULTS, withKeys)}
+	}
+	aborted := consensus.Pack(&protocol.Aborted{Failed: protocol.Failedf(partition.CodeRefused, "user/k: k%s", secret)})
+	replies := map[string]*protocol.Reply{"z-new": answerOf("k", true), "z-old": answerOf("k", false), "z-aborted": {Message: aborted}, "z-other": answerOf("other", true)}
+	for i := range 20_000 {
+		replies[fmt.Sprint(i)] = &protocol.Reply{}
+	}
+	c.Commit(func(b *turn.Batch) {
+		for key, reply := range replies {
+			id := &requestids.RequestID{Key: key, Id: []byte("id"), TimeMs: b.Entry.TimeMs, Reply: reply}
+			requestids.Table.Put(b.Tx(), id)
+			b.Entry.Ids = append(b.Entry.Ids, id)
+		}
+	})
+	c.Settings.StandIn = true
+	_, err := c.Serve(testGroup.Kind, &protocol.Erase{Action: protocol.Erase_ACTION_BEGIN_COPIES, Key: "k", OtherKind: "user"})
+	fixture.Must(t, err)
+	c.step()
+	c.step()
+	if isErased(requestids.Get(c.State.Tx(), "z-new", []byte("id")).GetReply()) {
+		t.Error("one step has read all request ids")
+	}
+	c.advance(time.Second)
+	var snapshot bytes.Buffer
+	_, err = c.State.WriteTo(&snapshot)
+	if text := snapshot.String(); err != nil || erasures.Table.Len(c.State.Tx()) > 0 || strings.Contains(text, "k"+secret) || !strings.Contains(text, "other"+secret) {
+		t.Errorf("the erasure is %v, and the partition has lost the wrong answers: %v", erasures.Get(c.State.Tx(), "user", "k"), err)
+	}
+}

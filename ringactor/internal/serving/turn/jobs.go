@@ -19,7 +19,7 @@ var jobs = []Job{
 	{NeedsKind, advanceUniques{}},
 	{NeedsKind, retryConflicts{}},
 	{NeedsKind, dropOrphans{}},
-	{NeedsApp, eraseKeys{}},
+	{NeedsKeys, eraseKeys{}},
 }
 
 const (

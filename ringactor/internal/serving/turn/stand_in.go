@@ -18,6 +18,8 @@ func isForStandIn(request proto.Message) bool {
 	switch m := request.(type) {
 	case *messages.Deliver:
 		return len(m.GetMessages()) > 0 && m.GetMessages()[0].GetIsHop() // transactions never share a delivery with other messages
+	case *protocol.Erase: // the answers of transactions must not hold up the erasure of a key in another kind
+		return m.GetOtherKind() != ""
 	case *protocol.ListLocks, *protocol.Decide, *split.Fill:
 		return true
 	}

@@ -94,7 +94,7 @@ func (ch *chain) begin(l *leg, open *deferredreplies.OpenRequest) result {
 		if h.GetPhase() == transactions.Abort {
 			return result{failed: h.GetFailed(), final: h.GetFinal(), stack: l.stack}
 		}
-		return result{answer: h.Answer(l.origin.GetAnswer())}
+		return result{answer: h.Answer(l.origin.GetAnswer(), ch.sharesAnswers())}
 	}
 	h.Id = transactions.NewID(ch.Entry.TimeMs, ch.p.Runner.RandomNumber())
 	if it := r.Pending; it != nil {

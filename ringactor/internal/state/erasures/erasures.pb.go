@@ -77,7 +77,7 @@ func (Erasure_Stage) EnumDescriptor() ([]byte, []int) {
 type Erasure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Set in the hidden kind of unique values: the kind of the key.
+	// The kind of the key, if this partition is of another kind.
 	OtherKind string        `protobuf:"bytes,2,opt,name=other_kind,json=otherKind,proto3" json:"other_kind,omitempty"`
 	Stage     Erasure_Stage `protobuf:"varint,3,opt,name=stage,proto3,enum=rivven.effects.v1.Erasure_Stage" json:"stage,omitempty"`
 	// The stage waits for the key's messages from this position in the outbox up to this number.
@@ -86,7 +86,9 @@ type Erasure struct {
 	// The position of the next request id to look at.
 	IdsFrom []byte `protobuf:"bytes,6,opt,name=ids_from,json=idsFrom,proto3" json:"ids_from,omitempty"`
 	// What it is waiting for, in words for operators.
-	WaitsFor      string `protobuf:"bytes,7,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	WaitsFor string `protobuf:"bytes,7,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	// From feature level 7: the position of the next request id of any key to search for the answers of transactions.
+	AnswersFrom   []byte `protobuf:"bytes,8,opt,name=answers_from,json=answersFrom,proto3" json:"answers_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -170,6 +172,13 @@ func (x *Erasure) GetWaitsFor() string {
 	return ""
 }
 
+func (x *Erasure) GetAnswersFrom() []byte {
+	if x != nil {
+		return x.AnswersFrom
+	}
+	return nil
+}
+
 // Tally counts the erasures of a partition. It names no key.
 type Tally struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -237,7 +246,7 @@ var File_ringactor_internal_state_erasures_erasures_proto protoreflect.FileDescr
 
 const file_ringactor_internal_state_erasures_erasures_proto_rawDesc = "" +
 	"\n" +
-	"0ringactor/internal/state/erasures/erasures.proto\x12\x11rivven.effects.v1\"\xb1\x02\n" +
+	"0ringactor/internal/state/erasures/erasures.proto\x12\x11rivven.effects.v1\"\xd4\x02\n" +
 	"\aErasure\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1d\n" +
 	"\n" +
@@ -248,7 +257,8 @@ const file_ringactor_internal_state_erasures_erasures_proto_rawDesc = "" +
 	"\voutbox_last\x18\x05 \x01(\x04R\n" +
 	"outboxLast\x12\x19\n" +
 	"\bids_from\x18\x06 \x01(\fR\aidsFrom\x12\x1b\n" +
-	"\twaits_for\x18\a \x01(\tR\bwaitsFor\"C\n" +
+	"\twaits_for\x18\a \x01(\tR\bwaitsFor\x12!\n" +
+	"\fanswers_from\x18\b \x01(\fR\vanswersFrom\"C\n" +
 	"\x05Stage\x12\x12\n" +
 	"\x0eSTAGE_DELETING\x10\x00\x12\x12\n" +
 	"\x0eSTAGE_REMOVING\x10\x01\x12\x12\n" +

@@ -48,6 +48,13 @@ func (m *Erasure) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.AnswersFrom) > 0 {
+		i -= len(m.AnswersFrom)
+		copy(dAtA[i:], m.AnswersFrom)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.AnswersFrom)))
+		i--
+		dAtA[i] = 0x42
+	}
 	if len(m.WaitsFor) > 0 {
 		i -= len(m.WaitsFor)
 		copy(dAtA[i:], m.WaitsFor)
@@ -173,6 +180,10 @@ func (m *Erasure) SizeVT() (n int) {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	l = len(m.WaitsFor)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	l = len(m.AnswersFrom)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
@@ -429,6 +440,40 @@ func (m *Erasure) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.WaitsFor = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 8:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AnswersFrom", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.AnswersFrom = append(m.AnswersFrom[:0], dAtA[iNdEx:postIndex]...)
+			if m.AnswersFrom == nil {
+				m.AnswersFrom = []byte{}
+			}
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

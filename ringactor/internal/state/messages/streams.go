@@ -34,6 +34,17 @@ func keyOfReceiver(kind string, partition, modulus uint32) string {
 // false again only if the outbox held the only such messages, and they are all given up.
 func HaveFlowed(tx *store.Tx) bool { return Streams.Len(tx)+OutboxTable.Len(tx) > 0 }
 
+// Peers returns, in alphabetical order, the kinds that have confirmed a message of the partition, or have delivered one to it.
+// The hops of transactions count too.
+func Peers(tx *store.Tx) (kinds []string) {
+	for x := range Streams.From(tx, "") {
+		if i, found := slices.BinarySearch(kinds, x.GetKind()); !found {
+			kinds = slices.Insert(kinds, i, x.GetKind())
+		}
+	}
+	return kinds
+}
+
 // Received returns how far this partition has received the messages from one epoch of a sender, or nil if it has
 // received none.
 func Received(tx *store.Tx, epoch uint64) *Stream {

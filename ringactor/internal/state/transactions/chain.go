@@ -42,6 +42,7 @@ const (
 
 const (
 	transactionURL = "type.googleapis.com/rivven.transactions.v1.Transaction"
+	resultsURL     = "type.googleapis.com/rivven.transactions.v1.Results"
 	hopURL         = "type.googleapis.com/rivven.transactions.v1.Hop"
 )
 
@@ -121,7 +122,10 @@ func named(steps []*Step) []*Step {
 }
 
 // IsClaim reports whether the step claims or releases a unique value.
-func (x *Step) IsClaim() bool { return x.GetKind() == unique.Kind }
+func (x *Step) IsClaim() bool { return IsOfClaims(x.GetKind()) }
+
+// IsOfClaims reports whether a kind is the hidden one of unique values, whose keys never begin a transaction.
+func IsOfClaims(kind string) bool { return kind == unique.Kind }
 
 // NewID returns the id of a transaction that begins at a Unix time.
 func NewID(timeMs int64, random uint64) []byte { return table.Key(nil).Int(timeMs).Uint(random) }
@@ -176,8 +180,8 @@ func (x *Hop) ForLock(at int32) *Hop {
 }
 
 // Answer returns the reply to the caller of a committed transaction. sort selects the first step's answer, the last
-// step's, or the [Results] of all steps that the caller has named.
-func (x *Hop) Answer(sort Origin_Answer) *anypb.Any {
+// step's, or the [Results] of all steps that the caller has named. withKeys needs featurelevel.SharedAnswers.
+func (x *Hop) Answer(sort Origin_Answer, withKeys bool) *anypb.Any {
 	switch sort {
 	case Origin_ANSWER_FIRST, Origin_ANSWER_NONE:
 		return x.Steps[0].GetAnswer()
@@ -189,11 +193,27 @@ func (x *Hop) Answer(sort Origin_Answer) *anypb.Any {
 	results := &Results{Shape: shapeOf(steps), Answers: make([]*anypb.Any, len(steps))}
 	for _, s := range steps {
 		results.Answers[s.GetPlace()] = s.GetAnswer()
+		if withKeys {
+			results.Keys = append(results.Keys, hashOfKey(s.GetKind(), s.GetKey()))
+		}
 	}
 	for i, answer := range results.Answers {
 		results.Answers[i] = cmp.Or(answer, &anypb.Any{})
 	}
 	return consensus.Pack(results)
+}
+
+// hashOfKey is a stored format.
+func hashOfKey(kind, key string) uint64 { return xxhash.Sum64(table.Key(nil).Text(kind).Text(key)) }
+
+// MayHaveAnswerOf reports whether a message is the Results of a transaction that names a key. Results from below
+// feature level 7 may be of any keys, unless they have only the answer of their first key.
+func MayHaveAnswerOf(m *anypb.Any, kind, key string) bool {
+	var results Results
+	if m.GetTypeUrl() != resultsURL || results.UnmarshalVT(m.GetValue()) != nil {
+		return false
+	}
+	return slices.Contains(results.GetKeys(), hashOfKey(kind, key)) || len(results.GetKeys()) == 0 && len(results.GetAnswers()) > 1
 }
 
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.

@@ -276,7 +276,9 @@ type Results struct {
 	// Tells the answer to another transaction with the same request id.
 	Shape uint64 `protobuf:"fixed64,1,opt,name=shape,proto3" json:"shape,omitempty"`
 	// By Step.place. One without a type was lost in a repair.
-	Answers       []*anypb.Any `protobuf:"bytes,2,rep,name=answers,proto3" json:"answers,omitempty"`
+	Answers []*anypb.Any `protobuf:"bytes,2,rep,name=answers,proto3" json:"answers,omitempty"`
+	// From feature level 7: a hash of the kind and the key of each step, by which an erasure finds the answers.
+	Keys          []uint64 `protobuf:"fixed64,3,rep,packed,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -321,6 +323,13 @@ func (x *Results) GetShape() uint64 {
 func (x *Results) GetAnswers() []*anypb.Any {
 	if x != nil {
 		return x.Answers
+	}
+	return nil
+}
+
+func (x *Results) GetKeys() []uint64 {
+	if x != nil {
+		return x.Keys
 	}
 	return nil
 }
@@ -934,10 +943,11 @@ const file_ringactor_internal_state_transactions_transactions_proto_rawDesc = ""
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
 	"\amessage\x18\x03 \x01(\v2\x14.google.protobuf.AnyR\amessage\x12\x14\n" +
 	"\x05place\x18\x04 \x01(\rR\x05place\x12,\n" +
-	"\x06answer\x18\x05 \x01(\v2\x14.google.protobuf.AnyR\x06answer\"O\n" +
+	"\x06answer\x18\x05 \x01(\v2\x14.google.protobuf.AnyR\x06answer\"c\n" +
 	"\aResults\x12\x14\n" +
 	"\x05shape\x18\x01 \x01(\x06R\x05shape\x12.\n" +
-	"\aanswers\x18\x02 \x03(\v2\x14.google.protobuf.AnyR\aanswers\"\x8e\x04\n" +
+	"\aanswers\x18\x02 \x03(\v2\x14.google.protobuf.AnyR\aanswers\x12\x12\n" +
+	"\x04keys\x18\x03 \x03(\x06R\x04keys\"\x8e\x04\n" +
 	"\x03Hop\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x127\n" +
 	"\x05phase\x18\x02 \x01(\x0e2!.rivven.transactions.v1.Hop.PhaseR\x05phase\x122\n" +

@@ -1056,7 +1056,7 @@ type Erase struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Action Erase_Action           `protobuf:"varint,1,opt,name=action,proto3,enum=rivven.effects.v1.Erase_Action" json:"action,omitempty"`
 	Key    string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	// Set for the hidden kind of unique values: the kind of the key.
+	// The kind of the key, if the partition is of another kind.
 	OtherKind     string `protobuf:"bytes,3,opt,name=other_kind,json=otherKind,proto3" json:"other_kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1119,7 +1119,9 @@ type Erasing struct {
 	// What keeps the erasure from going on, or from beginning.
 	WaitsFor string `protobuf:"bytes,2,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
 	// The kind has unique indexes.
-	HasUniques    bool `protobuf:"varint,3,opt,name=has_uniques,json=hasUniques,proto3" json:"has_uniques,omitempty"`
+	HasUniques bool `protobuf:"varint,3,opt,name=has_uniques,json=hasUniques,proto3" json:"has_uniques,omitempty"`
+	// From feature level 7: the kinds from which a transaction can have come to the partition.
+	EarlierPeers  []string `protobuf:"bytes,4,rep,name=earlier_peers,json=earlierPeers,proto3" json:"earlier_peers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1173,6 +1175,13 @@ func (x *Erasing) GetHasUniques() bool {
 		return x.HasUniques
 	}
 	return false
+}
+
+func (x *Erasing) GetEarlierPeers() []string {
+	if x != nil {
+		return x.EarlierPeers
+	}
+	return nil
 }
 
 var File_ringactor_internal_wire_protocol_operate_proto protoreflect.FileDescriptor
@@ -1267,12 +1276,13 @@ const file_ringactor_internal_wire_protocol_operate_proto_rawDesc = "" +
 	"\n" +
 	"ACTION_ASK\x10\x00\x12\x10\n" +
 	"\fACTION_BEGIN\x10\x01\x12\x17\n" +
-	"\x13ACTION_BEGIN_COPIES\x10\x02\"d\n" +
+	"\x13ACTION_BEGIN_COPIES\x10\x02\"\x89\x01\n" +
 	"\aErasing\x12\x1b\n" +
 	"\tunder_way\x18\x01 \x01(\bR\bunderWay\x12\x1b\n" +
 	"\twaits_for\x18\x02 \x01(\tR\bwaitsFor\x12\x1f\n" +
 	"\vhas_uniques\x18\x03 \x01(\bR\n" +
-	"hasUniquesBEZCgithub.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocolb\x06proto3"
+	"hasUniques\x12#\n" +
+	"\rearlier_peers\x18\x04 \x03(\tR\fearlierPeersBEZCgithub.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocolb\x06proto3"
 
 var (
 	file_ringactor_internal_wire_protocol_operate_proto_rawDescOnce sync.Once

@@ -974,6 +974,15 @@ func (m *Erasing) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.EarlierPeers) > 0 {
+		for iNdEx := len(m.EarlierPeers) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.EarlierPeers[iNdEx])
+			copy(dAtA[i:], m.EarlierPeers[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.EarlierPeers[iNdEx])))
+			i--
+			dAtA[i] = 0x22
+		}
+	}
 	if m.HasUniques {
 		i--
 		if m.HasUniques {
@@ -1368,6 +1377,12 @@ func (m *Erasing) SizeVT() (n int) {
 	}
 	if m.HasUniques {
 		n += 2
+	}
+	if len(m.EarlierPeers) > 0 {
+		for _, s := range m.EarlierPeers {
+			l = len(s)
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3738,6 +3753,38 @@ func (m *Erasing) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.HasUniques = bool(v != 0)
+		case 4:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EarlierPeers", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.EarlierPeers = append(m.EarlierPeers, string(dAtA[iNdEx:postIndex]))
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
