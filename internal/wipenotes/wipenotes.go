@@ -4,6 +4,7 @@ package wipenotes
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -23,6 +24,11 @@ const (
 // Mark identifies the erasures of a partition so far. The origin changes with a restore or a repair, whose files
 // therefore get a wipe of their own.
 func Mark(origin, erasures uint64) string { return fmt.Sprintf("%016x-%d", origin, erasures) }
+
+// Counts reports whether a [Mark] stands for so many erasures.
+func Counts(mark string, erasures uint64) bool {
+	return strings.HasSuffix(mark, fmt.Sprint("-", erasures))
+}
 
 // News wakes the wiper. With a Group, it says that the metadata lack this Mark of a partition. Without one, it says that
 // [Key] has changed.

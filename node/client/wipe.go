@@ -38,7 +38,7 @@ type WipingNode struct {
 	NeedsOperator bool `json:"needs_operator,omitempty"`
 }
 
-// Wipe makes all nodes remove erased data from their files now, which rewrites the files of all durable kinds. It returns
+// Wipe makes all nodes remove erased data from their files now, which rewrites the partitions that can hold it. It returns
 // at once. The wipe is over when [Client.WipeStatus] has a Finished of at least the Begun that this call has returned.
 func (c *Client) Wipe(ctx context.Context) (*WipeStatus, error) {
 	return Invoke(ctx, c, Operations.BeginWipe(), nil, nil)

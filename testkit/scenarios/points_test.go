@@ -82,11 +82,16 @@ type pointsWorld struct {
 }
 
 func withPoints(t *testing.T, kind ringactor.Kind, script func(*pointsWorld)) {
+	withPointsOfKinds(t, []ringactor.Kind{kind}, script)
+}
+
+func withPointsOfKinds(t *testing.T, kinds []ringactor.Kind, script func(*pointsWorld)) {
 	t.Parallel()
 	rareTicks := func(_ int, cfg *node.Config) { // so that hours pass quickly
 		cfg.Raft.Heartbeat, cfg.Raft.ElectionTimeoutMin, cfg.Gossip.ProtocolPeriod = 500*time.Millisecond, 1500*time.Millisecond, 5*time.Second
+		cfg.WipeWithin = wipeWithin
 	}
-	testkit.Run(t, testkit.Scenario{For: time.Second, Configure: rareTicks, Kinds: []ringactor.Kind{kind}, Setup: func(world *testkit.World) {
+	testkit.Run(t, testkit.Scenario{For: time.Second, Configure: rareTicks, Kinds: kinds, Setup: func(world *testkit.World) {
 		newBucket := func() *meteredBucket {
 			return &meteredBucket{Harmed: memory.Harmed{Bucket: memory.Bucket{}, Harms: map[string]memory.Harm{}}}
 		}

@@ -74,7 +74,18 @@ type Extent struct {
 	Length int64  `json:"length"`
 	Sum    uint64 `json:"sum,string"` // XXH64 of that range
 	Plain  int64  `json:"plain"`      // its bytes once it is unpacked
+	// Only says what all extents of the object have in common. It is empty if they may be of any groups, as they also
+	// are for a version that drops this field.
+	Only sharing `json:"only,omitempty"`
 }
+
+type sharing string
+
+// These are stored.
+const (
+	onlyKind  sharing = "kind"
+	onlyGroup sharing = "group"
+)
 
 func (e Extent) end() int64 { return e.Offset + e.Length }
 

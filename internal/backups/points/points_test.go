@@ -65,7 +65,7 @@ func (s *series) write(ticket uint64, keep time.Duration) (Point, *Manifest) {
 	ctx, w := s.t.Context(), &Writer{Bucket: s.bucket, Series: "cluster", Ticket: ticket, Token: 0xabc, Recipients: s.recipients}
 	if s.chain == nil {
 		data := fmt.Append(nil, "state ", ticket)
-		e, err := w.Add(ctx, data)
+		e, err := w.Add(ctx, "meta", data)
 		s.must(err)
 		s.chain = &Chain{Group: "meta", Snapshot: Snapshot{Index: 10 * ticket, Term: 2, Checksum: crc64.Checksum(data, dataTable), Extents: []Extent{e}}}
 		s.chain.End = Position{Index: 10 * ticket, Term: 2}
@@ -73,7 +73,7 @@ func (s *series) write(ticket uint64, keep time.Duration) (Point, *Manifest) {
 	entry := &raftpb.Entry{Index: new(s.chain.End.Index + 1), Term: new(uint64(2)), Data: fmt.Append(nil, ", entry ", ticket)}
 	data, err := AppendEntries(nil, []*raftpb.Entry{entry})
 	s.must(err)
-	e, err := w.Add(ctx, data)
+	e, err := w.Add(ctx, "meta", data)
 	s.must(err)
 	s.chain.Log, s.chain.End, s.chain.Digest = append(s.chain.Log, e), PositionOf(entry), 1<<63+ticket
 	name := Name{Ticket: ticket, Previous: s.last.Ticket, Oldest: s.last.Oldest, Elapsed: s.last.Elapsed + time.Minute, Token: 0xabc}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
+	"github.com/hupe1980/rivven-cluster/internal/text/groupname"
 )
 
 const (
@@ -17,6 +18,9 @@ const (
 	ExtentBytes = 4 << 20
 	// objectBytes is the size at which an object gets no further extent.
 	objectBytes = 8 << 20
+	// After a wipe, what shares an object with erased data has to be copied. So in each point, only the first sharedBytes
+	// of a kind may share one with other kinds, and an extent of aloneBytes begins an object for its group alone.
+	sharedBytes, aloneBytes = 16 << 10, 1 << 20
 )
 
 // Writer writes the objects of one attempt, and holds one of them in memory. It can't be used after an
@@ -29,16 +33,59 @@ type Writer struct {
 
 	written int
 	object  []byte
+	owner   owner
+	added   map[string]int // bytes by kind
+	packed  []byte         // a buffer
 }
 
-// Add adds an extent, which must not be empty.
-func (w *Writer) Add(ctx context.Context, plain []byte) (e Extent, err error) {
-	start := len(w.object)
-	if w.object, err = w.Recipients.Pack(w.object, plain); err != nil {
+// owner is the kind or the group that an object is reserved for. It is zero for an object that all share.
+type owner struct {
+	only sharing
+	name string
+}
+
+// kindOf takes a group that is no partition for a kind of its own.
+func kindOf(group string) string {
+	if g, ok := groupname.Parse(group); ok {
+		return g.Kind
+	}
+	return "/" + group
+}
+
+func (w *Writer) ownerFor(group string, size int) owner {
+	if w.added == nil {
+		w.added = map[string]int{}
+	}
+	kind, alone := kindOf(group), owner{onlyGroup, group}
+	switch w.added[kind] += size; {
+	case size >= aloneBytes || w.owner == alone:
+		return alone
+	case w.added[kind] > sharedBytes:
+		return owner{onlyKind, kind}
+	}
+	return owner{}
+}
+
+// Add adds an extent of a group, which must not be empty.
+func (w *Writer) Add(ctx context.Context, group string, plain []byte) (_ Extent, err error) {
+	if w.packed, err = w.Recipients.Pack(w.packed[:0], plain); err != nil {
 		return Extent{}, err
 	}
-	packed := w.object[start:]
-	e = Extent{Object: objectName(w.Ticket, w.Token, w.written), Offset: int64(start), Length: int64(len(packed)), Sum: xxhash.Sum64(packed), Plain: int64(len(plain))}
+	return w.addPacked(ctx, group, w.packed, int64(len(plain)))
+}
+
+func (w *Writer) addPacked(ctx context.Context, group string, packed []byte, plainBytes int64) (e Extent, err error) {
+	if next := w.ownerFor(group, len(packed)); next != w.owner {
+		if err := w.flush(ctx); err != nil {
+			return Extent{}, err
+		}
+		w.owner = next
+	}
+	e = Extent{
+		Object: objectName(w.Ticket, w.Token, w.written), Offset: int64(len(w.object)), Length: int64(len(packed)),
+		Sum: xxhash.Sum64(packed), Plain: plainBytes, Only: w.owner.only,
+	}
+	w.object = append(w.object, packed...)
 	if len(w.object) >= objectBytes {
 		err = w.flush(ctx)
 	}

@@ -168,6 +168,13 @@ func (a *attempt) continueFrom(ctx context.Context, last points.Point) error {
 		return a.noteLoss(ctx, oneLine(err))
 	}
 	before.DropLongChains()
+	if last.Ticket <= a.note.Wiped.Through {
+		if before.Chains, err = before.CarryOver(ctx, &a.writer, a.note.Wiped.Scope.Members().Has); points.IsLoss(err) {
+			return a.noteLoss(ctx, oneLine(err))
+		} else if err != nil {
+			return err
+		}
+	}
 	for _, chain := range before.Chains {
 		a.chains[chain.Group] = chain
 	}

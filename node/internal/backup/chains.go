@@ -98,7 +98,7 @@ func (a *attempt) saveSnapshot(ctx context.Context, g *group) (*points.Chain, er
 			return nil, err
 		}
 		if len(data) >= points.ExtentBytes || d.complete() && len(data) > 0 {
-			extent, err := a.writer.Add(ctx, data)
+			extent, err := a.writer.Add(ctx, g.name, data)
 			if err != nil {
 				return nil, err
 			}
@@ -154,7 +154,7 @@ func (a *attempt) saveLog(ctx context.Context, m *mark, held bool) error {
 		last := chunk.GetLast()
 		data, at = append(data, chunk.GetData()...), points.Position{Index: last.GetIndex(), Term: last.GetTerm(), Sum: last.GetSum()}
 		if len(data) >= points.ExtentBytes || at.Index == m.index {
-			extent, err := a.writer.Add(ctx, data)
+			extent, err := a.writer.Add(ctx, m.name, data)
 			if err != nil {
 				return err
 			}

@@ -55,6 +55,9 @@ type note struct {
 	Renew  uint64 `json:"renew,omitempty"`
 	Losses losses `json:"losses,omitzero"`
 	Checks checks `json:"checks,omitzero"`
+
+	// Wiped needs feature level 7.
+	Wiped wiped `json:"wiped,omitzero"`
 }
 
 func (n *note) encryption() policy.Encryption {

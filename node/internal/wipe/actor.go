@@ -123,7 +123,7 @@ func (w *wiper) review(ctx actor.Context) {
 			w.steward.log.Debug("the review of wipes has failed", zap.Error(err))
 		}
 		if n.isOpen() && !n.Open.Wiped {
-			w.work(ctx, n.pass())
+			w.work(ctx, n.pass(), n.Open.Scope)
 		}
 		if err != nil || w.hasNews || n.owedSince() != 0 {
 			w.pause = pauses.After(w.pause)
@@ -132,9 +132,9 @@ func (w *wiper) review(ctx actor.Context) {
 	})
 }
 
-func (w *wiper) work(ctx actor.Context, p pass) {
+func (w *wiper) work(ctx actor.Context, p pass, scope wipenotes.Scope) {
 	if w.stopWorker == nil && !w.worker.reported.finishes(p) {
-		w.stopWorker = w.start(ctx, func(task context.Context) { w.worker.work(task, p) }, func() { w.stopWorker = nil })
+		w.stopWorker = w.start(ctx, func(task context.Context) { w.worker.work(task, p, scope) }, func() { w.stopWorker = nil })
 	}
 }
 

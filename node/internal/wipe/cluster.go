@@ -43,7 +43,11 @@ func (c Cluster) Begin(ctx context.Context, now time.Time) (*client.WipeStatus, 
 			return nil, &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("node %d runs a version that can't wipe its files: upgrade it", n.GetNodeId())}
 		}
 	}
-	if err := c.changeNote(ctx, func(n *note) { n.begin(now) }); err != nil {
+	if err := c.changeNote(ctx, func(n *note) {
+		if n.begin(now); !knowScopes(nodes) {
+			n.Open.Scope = wipenotes.Everything
+		}
+	}); err != nil {
 		return nil, err
 	}
 	return c.Status(ctx)

@@ -38,7 +38,7 @@ func unwipedFiles(dir fs.FS, wiped map[string]*replica) (archives, strays []stri
 	for _, e := range list(datadir.Snapshots) {
 		group, _ := url.PathUnescape(e.Name())
 		r, folder := wiped[group], path.Join(datadir.Snapshots, e.Name())
-		if _, ofKind := partition.ParseGroup(group); !ofKind || !e.IsDir() || r != nil && r.ignored {
+		if _, ofKind := partition.ParseGroup(group); !ofKind || !e.IsDir() || r != nil && (r.ignored || r.spared) {
 			continue
 		}
 		for _, file := range list(folder) {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 )
 
 // note is a stored format: the value of wipenotes.Key, as JSON. Its times are Unix milliseconds.
@@ -12,6 +14,8 @@ type note struct {
 	Cluster string `json:"cluster"`
 	// Pending is the time of the oldest erasure that no round covers, or 0.
 	Pending int64 `json:"pending,omitempty"`
+	// PendingIn has the partitions with those erasures. Like all scopes, it needs feature level 7.
+	PendingIn wipenotes.Scope `json:"pending_in,omitempty"`
 	// Round counts the rounds that have begun.
 	Round uint64 `json:"round,omitempty"`
 	// Open is the latest round until it ends.
@@ -25,6 +29,8 @@ type openRound struct {
 	Began int64  `json:"began"`
 	// Since is the time of the oldest erasure that the round covers, or Began if none is known.
 	Since int64 `json:"since"`
+	// Scope has the partitions that the round is known to concern. Whoever widens it begins the next pass.
+	Scope wipenotes.Scope `json:"scope,omitempty"`
 	// BrokeEarly says that the chains of restore points were broken while some nodes were late.
 	BrokeEarly bool `json:"broke_early,omitempty"`
 	// Wiped says that all nodes have finished. Point is then the last restore point that may contain erased data, or 0.
@@ -47,6 +53,9 @@ type pass struct {
 	// Began tells rounds with the same number apart, in case somebody has deleted the note.
 	Began int64 `json:"began"`
 }
+
+// round is the same for all passes of a round.
+func (p pass) round() pass { return pass{Round: p.Round, Began: p.Began} }
 
 // report is a stored format: the value of a node's key below wipenotes.ReportPrefix, as JSON.
 type report struct {
@@ -90,14 +99,34 @@ func (n *note) pass() pass { return pass{Round: n.Round, Number: n.Open.Pass, Be
 // owedSince returns the time of the oldest erasure that may still be in files, or 0.
 func (n *note) owedSince() int64 { return cmp.Or(n.Open.Since, n.Pending) }
 
+func (n *note) pendingScope() wipenotes.Scope {
+	if n.Pending == 0 {
+		return wipenotes.Nothing
+	}
+	return n.PendingIn
+}
+
+// addErasures records that a wipe is owed for some partitions.
+func (n *note) addErasures(now time.Time, scope wipenotes.Scope) {
+	n.PendingIn = n.pendingScope().With(scope)
+	n.Pending = cmp.Or(n.Pending, now.UnixMilli())
+}
+
 // begin starts a round, which takes over the erasures of an unfinished round.
 func (n *note) begin(now time.Time) {
+	scope := n.pendingScope()
+	if n.isOpen() {
+		scope = scope.With(n.Open.Scope)
+	}
 	n.Round++
-	n.Open = openRound{Pass: 1, Began: now.UnixMilli(), Since: cmp.Or(n.owedSince(), now.UnixMilli())}
-	n.Pending = 0
+	n.Open = openRound{Pass: 1, Began: now.UnixMilli(), Since: cmp.Or(n.owedSince(), now.UnixMilli()), Scope: scope}
+	n.Pending, n.PendingIn = 0, ""
 }
 
 func (n *note) end(now time.Time, expires int64) {
-	n.Last = endedRound{Round: n.Round, At: now.UnixMilli(), Point: n.Open.Point, Expires: expires}
+	if n.Open.Scope != wipenotes.Nothing { // otherwise the points of the previous round are still the last with erased data
+		n.Last.Point, n.Last.Expires = n.Open.Point, expires
+	}
+	n.Last.Round, n.Last.At = n.Round, now.UnixMilli()
 	n.Open = openRound{}
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 )
 
 // These values are a stored format. Never change them.
@@ -48,5 +50,26 @@ func TestNewRoundKeepsTheOldestErasure(t *testing.T) {
 	n.end(time.UnixMilli(12_000), 0)
 	if n.owedSince() != 11_000 || n.Last.Round != 4 {
 		t.Errorf("after an erasure during the round, the note is %+v", n)
+	}
+}
+
+// A scope is only as narrow as all who have written the note have kept it.
+func TestARoundTakesOverTheScopesOfItsErasures(t *testing.T) {
+	const golden = `{"cluster":"c","pending":9000,"pending_in":"user/1/2","round":3,"open":{"pass":2,"began":8000,"since":7000,"scope":"cart/0/1"}}`
+	n, now := decodeNote([]byte(golden), "c"), time.UnixMilli(10_000)
+	if again, _ := json.Marshal(n); string(again) != golden {
+		t.Errorf("the note becomes %s", again)
+	}
+	for value, want := range map[string]wipenotes.Scope{golden: "cart/0/1 shop/0/1 user/1/2", goldenNote: wipenotes.Everything, "": "shop/0/1"} {
+		n := decodeNote([]byte(value), "c")
+		n.addErasures(now, "shop/0/1")
+		if n.begin(now); n.Open.Scope != want {
+			t.Errorf("after %s the scope is %q, want %q", value, n.Open.Scope, want)
+		}
+	}
+	n = note{Last: endedRound{Point: 4}}
+	n.begin(now)
+	if n.end(now, 0); n.Last.Point != 4 {
+		t.Errorf("a round without erasures forgets the last point with erased data: %+v", n)
 	}
 }

@@ -25,10 +25,11 @@ const (
 	retryPause = time.Second
 )
 
-// replicas wipes the node's replicas of durable kinds.
+// replicas wipes the node's replicas of the partitions in the scope of a pass.
 type replicas struct {
 	*local
 	pass       pass
+	scope      wipenotes.Scope
 	byGroup    map[string]*replica
 	rewrote    bool          // in this pass
 	busy       bool          // a replica was at work during the last visit
@@ -37,19 +38,27 @@ type replicas struct {
 
 type replica struct {
 	ignored bool // its kind isn't durable, so it can't exchange data with erased keys
+	spared  bool // it is outside the scope of this pass
+	id      partition.Group
+	family  wipenotes.Scope
 	// index is a log index by which the group had deleted all that the round covers, or 0. It stays the same in all
 	// passes of a round, so a replica that is already wiped has nothing to do.
 	index     uint64
 	indexedIn pass
 	wipedIn   pass
 
+	// These are read with the index, and decide whether the replica belongs in the scope.
+	peers             []string
+	uncheckedErasures uint64
+	hasLateErasure    bool
+
 	turnEnds, retryAt time.Duration
 	waits             string
 }
 
-func (rs *replicas) begin(p pass) {
+func (rs *replicas) begin(p pass, scope wipenotes.Scope) {
 	rs.rewrote = rs.rewrote && p == rs.pass
-	rs.pass, rs.progressAt = p, rs.system.Env().Boot()
+	rs.pass, rs.scope, rs.progressAt = p, scope, rs.system.Env().Boot()
 }
 
 // visit asks the unfinished replicas to go on. It returns what the first of them waits for, and the groups whose copies
@@ -65,18 +74,29 @@ func (rs *replicas) visit(ctx context.Context) (waits string, setAside []string)
 	if err != nil {
 		return "it hasn't started its replicas", nil
 	}
+	groups = slices.DeleteFunc(groups, func(group string) bool {
+		_, found := slices.BinarySearch(left.SetAside, group)
+		if found {
+			setAside = append(setAside, group)
+		}
+		return found
+	})
+	for _, group := range groups {
+		rs.survey(ctx, group, rs.byGroup[group])
+	}
+	if waits := rs.widen(ctx, groups); waits != "" {
+		return waits, nil
+	}
 	var unfinished []string
-	turns := 0
+	turns, members := 0, rs.scope.Members()
 	for _, group := range groups {
 		r := rs.byGroup[group]
-		if _, found := slices.BinarySearch(left.SetAside, group); found {
-			setAside = append(setAside, group)
-			continue
-		}
-		if r.wipedIn != rs.pass && turns < turnsMax {
+		isSurveyed := r.indexedIn == rs.pass.round()
+		r.spared = isSurveyed && !members.Has(group)
+		if isSurveyed && !r.spared && r.wipedIn != rs.pass && turns < turnsMax {
 			rs.drive(ctx, group, r)
 		}
-		if r.wipedIn == rs.pass {
+		if r.spared || r.wipedIn == rs.pass {
 			continue
 		}
 		unfinished = append(unfinished, "group "+group+" isn't wiped yet: "+r.waits)
@@ -112,7 +132,7 @@ func (rs *replicas) list(ctx context.Context) (groups []string, err error) {
 		}
 		if r == nil {
 			kind := kinds[id.Kind].GetKind()
-			r = &replica{ignored: kind != nil && kind.GetId() <= id.KindID && kind.GetType() != metadata.KindDurable}
+			r = &replica{ignored: kind != nil && kind.GetId() <= id.KindID && kind.GetType() != metadata.KindDurable, id: id, family: familyOf(id, kinds)}
 		}
 		present[group] = r
 		if !r.ignored {
@@ -126,19 +146,26 @@ func (rs *replicas) list(ctx context.Context) (groups []string, err error) {
 	return groups, nil
 }
 
-func (rs *replicas) drive(ctx context.Context, group string, r *replica) {
-	env, name, round := rs.system.Env(), actors.RaftName(group), pass{Round: rs.pass.Round, Began: rs.pass.Began}
-	if env.Boot() < r.retryAt {
+// survey reads a replica's index once in each round.
+func (rs *replicas) survey(ctx context.Context, group string, r *replica) {
+	env := rs.system.Env()
+	if r.indexedIn == rs.pass.round() || env.Boot() < r.retryAt {
 		return
 	}
-	if r.indexedIn != round {
-		r.index, r.waits = rs.findIndex(ctx, name)
-		if r.waits != "" {
-			r.retryAt = env.Boot() + retryPause
-			return
-		}
-		r.indexedIn, r.turnEnds = round, env.Boot()+turnLength
+	index, info, waits := rs.findIndex(ctx, actors.RaftName(group))
+	if r.index, r.waits = index, waits; waits != "" {
+		r.retryAt = env.Boot() + retryPause
+		return
 	}
+	// All kinds share the hidden kind of unique values, which passes nothing on from one of them to another.
+	r.peers = slices.DeleteFunc(info.GetPeers(), func(kind string) bool { return metadata.IsRuntimeKind(kind) && kind != r.id.Kind })
+	r.indexedIn, r.uncheckedErasures, r.hasLateErasure = rs.pass.round(), info.GetErasures(), false
+	r.turnEnds, r.waits = 0, "it waits for its turn"
+}
+
+func (rs *replicas) drive(ctx context.Context, group string, r *replica) {
+	env, name := rs.system.Env(), actors.RaftName(group)
+	r.turnEnds = cmp.Or(r.turnEnds, env.Boot()+turnLength)
 	switch progress, err := ask[*wiping.Progress](ctx, rs.local, name, &wiping.Replica{Index: r.index}, answerTimeout); {
 	case err != nil:
 		rs.rewrote, r.waits = true, "the replica doesn't answer"
@@ -151,21 +178,22 @@ func (rs *replicas) drive(ctx context.Context, group string, r *replica) {
 
 // findIndex makes a linearizable read, which includes every erasure that had ended when the round began. It passes on no
 // error of the replica, because that may quote the app.
-func (rs *replicas) findIndex(ctx context.Context, name string) (index uint64, waits string) {
+func (rs *replicas) findIndex(ctx context.Context, name string) (index uint64, _ *durable.Info, waits string) {
 	switch status, err := ask[*consensus.Status](ctx, rs.local, name, &consensus.GetStatus{}, answerTimeout); {
 	case err != nil:
-		return 0, "the replica doesn't run"
+		return 0, nil, "the replica doesn't run"
 	case status.GetHalted() != "":
-		return 0, "the replica has halted"
+		return 0, nil, "the replica has halted"
 	case status.GetLeader() == nil: // the read would wait for its timeout, and there may be thousands
-		return 0, "the replica knows no leader"
+		return 0, nil, "the replica knows no leader"
 	}
 	answer, err := ask[*consensus.Answer](ctx, rs.local, name, consensus.NewQuery(&durable.GetInfo{Remains: true}), answerTimeout)
-	switch info, err := consensus.Reply[*durable.Info](answer, err); {
+	info, err := consensus.Reply[*durable.Info](answer, err)
+	switch {
 	case err != nil:
-		return 0, "the replica hasn't caught up with a leader"
+		return 0, nil, "the replica hasn't caught up with a leader"
 	case info.GetRemains():
-		return 0, "a split is still copying or deleting its records"
+		return 0, nil, "a split is still copying or deleting its records"
 	}
-	return answer.GetIndex(), ""
+	return answer.GetIndex(), info, ""
 }

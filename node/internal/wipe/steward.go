@@ -76,17 +76,22 @@ func (s *steward) letsRoundFinish(ctx context.Context) bool {
 // noteErasures writes the marks last, because they stop the leaders of the partitions from repeating their news.
 func (s *steward) noteErasures(ctx context.Context, marks map[string]string) error {
 	var changes []*metadata.SetConfig
+	var groups []string
 	for _, group := range slices.Sorted(maps.Keys(marks)) {
 		key := wipenotes.MarkPrefix + group
 		noted, err := query[*metadata.ConfigEntry](ctx, s.cluster.stale(), &metadata.GetConfig{Key: key})
 		if err != nil || string(noted.GetValue()) != marks[group] { // repeated news must not cause another wipe
-			changes = append(changes, &metadata.SetConfig{Key: key, Value: []byte(marks[group])})
+			changes, groups = append(changes, &metadata.SetConfig{Key: key, Value: []byte(marks[group])}), append(groups, group)
 		}
 	}
 	if len(changes) == 0 {
 		return nil
 	}
-	if err := s.cluster.changeNote(ctx, func(n *note) { n.Pending = cmp.Or(n.Pending, s.system.Env().Now().UnixMilli()) }); err != nil {
+	scope, err := s.cluster.stale().scopeOf(ctx, groups)
+	if err != nil {
+		return err
+	}
+	if err := s.cluster.changeNote(ctx, func(n *note) { n.addErasures(s.system.Env().Now(), scope) }); err != nil {
 		return err
 	}
 	return s.cluster.write(ctx, changes)
@@ -166,14 +171,18 @@ func (c Cluster) points(ctx context.Context) (backup.Progress, error) {
 	return backup.ProgressOf(entry.GetValue(), c.ID), err
 }
 
-// breakChains makes new restore points independent of the old ones. It then changes the note, given the last old point.
+// breakChains makes new restore points independent of what the old ones have of the round's partitions. It then changes
+// the note, given the last old point.
 func (s *steward) breakChains(ctx context.Context, change func(n *note, point uint64)) error {
+	if s.note.Open.Scope == wipenotes.Nothing {
+		return s.step(ctx, func(n *note) { change(n, 0) })
+	}
 	points, err := s.cluster.points(ctx)
 	if err != nil {
 		return err
 	}
-	if points.Attempt > points.Break {
-		noted, err := ask[*backup.Noted](ctx, s.local, backup.Name, &backup.BreakChains{}, answerTimeout)
+	if points.Attempt > 0 {
+		noted, err := ask[*backup.Noted](ctx, s.local, backup.Name, &backup.BreakChains{Of: s.note.Open.Scope}, answerTimeout)
 		if err != nil {
 			return err
 		}

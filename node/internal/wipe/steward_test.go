@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -121,5 +123,24 @@ func TestReviewFindsAWipeThatTheLocalCopyLacks(t *testing.T) {
 	s := newSteward(&local{Config: Config{Within: time.Hour}, system: system, log: system.Log(), cluster: cluster})
 	if err := s.review(t.Context(), nil); err != nil || !s.note.isOpen() {
 		t.Errorf("the review finds %+v, want the open round: %v", s.note, err)
+	}
+}
+
+// An operator may ask for a wipe before the leader of a partition has reported an erasure.
+func TestANodeWidensTheScopeByWhatItsReplicasKnow(t *testing.T) {
+	ctx, cluster := t.Context(), inMemory()
+	_, err := cluster.Begin(ctx, time.Now())
+	err = errors.Join(err, cluster.write(ctx, []*metadata.SetConfig{{Key: wipenotes.MarkPrefix + "wiped.4.0", Value: []byte(wipenotes.Mark(1, 2))}}))
+	n, _, _ := cluster.note(ctx)
+	rs := replicas{local: &local{cluster: cluster}, pass: n.pass(), scope: n.Open.Scope, byGroup: map[string]*replica{
+		"cart.1.0":  {family: "cart/0/1", peers: []string{"shop"}},
+		"shop.2.0":  {family: "shop/0/1", peers: []string{"user"}},
+		"user.3.1":  {family: "user/1/2", uncheckedErasures: 1},
+		"user.3.0":  {family: "user/0/2"},
+		"wiped.4.0": {family: "wiped/0/1", uncheckedErasures: 2},
+	}}
+	waits := rs.widen(ctx, slices.Sorted(maps.Keys(rs.byGroup)))
+	if n, _, _ = cluster.note(ctx); err != nil || waits == "" || n.Open.Pass != 2 || n.Open.Scope != "cart/0/1 shop/0/1 user/1/2" {
+		t.Errorf("the round is %+v, and the node waits because %q: %v", n.Open, waits, err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -43,11 +44,11 @@ func newWorker(l *local) worker {
 }
 
 // work returns when the node has reported the end of the pass, or the pass is no longer wanted.
-func (w *worker) work(ctx context.Context, p pass) {
+func (w *worker) work(ctx context.Context, p pass, scope wipenotes.Scope) {
 	env := w.system.Env()
 	began := env.Boot()
 	reportedAt := began
-	w.replicas.begin(p)
+	w.replicas.begin(p, scope)
 	w.shared = sharedWipe{}
 	for {
 		r := report{pass: p, Backups: w.Backups}

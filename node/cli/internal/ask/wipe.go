@@ -23,7 +23,7 @@ func (a kindCommands) wipe(o *command.Connection) *cobra.Command {
 		Use: "wipe", Short: "Remove erased data from the files of all nodes now", Args: cobra.NoArgs,
 		Long: `Remove erased data from the files of all nodes now, and wait for that. The
 cluster also does it by itself, within the setting wipe_within. A wipe rewrites
-the files of all durable kinds, so erase all keys first, and then wipe once.
+every partition that can hold such data, so erase all keys first, and wipe once.
 
 The command exits with 5 if the time is up, or if only nodes are left that can't
 be reached or that need your help. It names them, and the wipe goes on.`,

@@ -1,0 +1,97 @@
+package wipe
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// knowScopes reports whether all nodes keep the scopes of the note up to date.
+func knowScopes(nodes *metadata.NodeList) bool {
+	return !slices.ContainsFunc(nodes.GetNodes(), func(n *metadata.Node) bool { return n.GetFeatureLevel() < featurelevel.NarrowWipes })
+}
+
+func familyOf(g partition.Group, kinds map[string]*metadata.KindView) wipenotes.Scope {
+	return wipenotes.FamilyOf(g.Kind, g.Partition, kinds[g.Kind].GetKind().GetPartitions())
+}
+
+// scopeOf returns the families of the groups whose leaders have reported erasures.
+func (c Cluster) scopeOf(ctx context.Context, groups []string) (wipenotes.Scope, error) {
+	nodes, err := query[*metadata.NodeList](ctx, c, &metadata.ListNodes{})
+	if err != nil || !knowScopes(nodes) {
+		return wipenotes.Everything, err
+	}
+	kinds, err := c.kinds(ctx)
+	var families []wipenotes.Scope
+	for _, group := range groups {
+		id, _ := partition.ParseGroup(group)
+		families = append(families, familyOf(id, kinds))
+	}
+	return wipenotes.Nothing.With(families...), err
+}
+
+// findLateErasures marks the replicas with erasures that had not reached the note when the round began. It reads the
+// note after the marks, because they are written in the opposite order.
+func (rs *replicas) findLateErasures(ctx context.Context, groups []string) error {
+	unchecked := slices.DeleteFunc(slices.Clone(groups), func(group string) bool { return rs.byGroup[group].uncheckedErasures == 0 })
+	if len(unchecked) == 0 {
+		return nil
+	}
+	marks, err := rs.cluster.stale().list(ctx, wipenotes.MarkPrefix)
+	if err != nil {
+		return err
+	}
+	n, _, err := rs.cluster.stale().note(ctx)
+	if err != nil {
+		return err
+	}
+	pending := n.pendingScope().Members()
+	for _, group := range unchecked {
+		r := rs.byGroup[group]
+		r.hasLateErasure = pending.Has(group) || !wipenotes.Counts(string(marks[wipenotes.MarkPrefix+group]), r.uncheckedErasures)
+		r.uncheckedErasures = 0
+	}
+	return nil
+}
+
+// widened returns the scope of the pass, together with the replicas of this node that can hold erased data too. Data
+// travels with messages and transactions, and may be passed on, so that is any replica with a peer in the scope.
+func (rs *replicas) widened(groups []string) wipenotes.Scope {
+	for scope := rs.scope; ; {
+		members := scope.Members()
+		var more []wipenotes.Scope
+		for _, group := range groups {
+			if r := rs.byGroup[group]; !members.Has(group) && (r.hasLateErasure || slices.ContainsFunc(r.peers, members.HasAnyOf)) {
+				more = append(more, r.family)
+			}
+		}
+		wider := scope.With(more...)
+		if len(more) == 0 || wider == scope {
+			return scope
+		}
+		scope = wider
+	}
+}
+
+// widen starts another pass if this node finds that the scope is too narrow. It returns what the node then waits for.
+func (rs *replicas) widen(ctx context.Context, groups []string) (waits string) {
+	if rs.findLateErasures(ctx, groups) != nil {
+		return "it can't read the metadata"
+	}
+	scope := rs.widened(groups)
+	if scope == rs.scope {
+		return ""
+	}
+	if rs.cluster.changeNote(ctx, func(n *note) {
+		if n.pass() == rs.pass {
+			n.Open.Scope, n.Open.Pass = scope, n.Open.Pass+1
+		}
+	}) != nil {
+		return "it can't write to the metadata"
+	}
+	return "it has found further partitions to wipe"
+}
