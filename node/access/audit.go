@@ -25,7 +25,7 @@ type Record struct {
 	Role      Role      `json:"role,omitempty"`
 	Remote    string    `json:"remote"` // address of the client
 	Method    string    `json:"method"`
-	Path      string    `json:"path"`   // with the query, at most 1 KiB
+	Path      string    `json:"path"`   // with the query but not the values that it looks up, at most 1 KiB
 	Result    string    `json:"result"` // "ok", or the code of the error
 	// Detail is what the path doesn't tell, such as the keys that a transaction changes. At most 64 KiB.
 	Detail string `json:"detail,omitempty"`

@@ -79,7 +79,7 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 		}
 		var record access.Record
 		if s.cfg.Audit != nil {
-			record = access.Record{Time: time.Now(), Principal: principal.Name, Role: principal.Role, Remote: r.RemoteAddr, Method: r.Method, Path: r.URL.RequestURI()}
+			record = access.Record{Time: time.Now(), Principal: principal.Name, Role: principal.Role, Remote: r.RemoteAddr, Method: r.Method, Path: s.auditedPath(r)}
 		}
 		if s.cfg.Tokens != nil && needed.scoped {
 			r = withScope(r, principal)

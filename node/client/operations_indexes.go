@@ -95,7 +95,7 @@ func (operations) GetUniqueOwner() (op operation.Of[none, *adminwire.Owner]) {
 		Parameters: []parameter{
 			kindParam, indexParam,
 			{
-				Name: "value", Required: true, Limits: "minLength=1,maxLength=256",
+				Name: "value", Required: true, Private: true, Limits: "minLength=1,maxLength=256",
 				Description: "The value as the index's function returns it.",
 			},
 		},

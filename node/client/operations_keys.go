@@ -92,7 +92,7 @@ func (operations) ListItems() (op operation.Of[none, *Items]) {
 		Parameters: []parameter{
 			kindParam, kindKeyParam,
 			{Name: "collection", In: operation.Path, Description: "The name of a collection."},
-			{Name: "after", Limits: "maxLength=1024", Description: "Only items after the one with this name."},
+			{Name: "after", Private: true, Limits: "maxLength=1024", Description: "Only items after the one with this name."},
 			limitParam,
 		},
 		Answer: "A page in the order of the names, by default of up to 100 items.",

@@ -59,24 +59,24 @@ var (
 	transactionParam  = parameter{Name: "transaction", Required: true, Description: "The id in the key's lock."}
 	oneKeyParam       = parameter{Name: "key", Limits: "minLength=1,maxLength=1024", Description: "The key. Give either this or all."}
 	allKeysParam      = parameter{Name: "all", Type: operation.Flag, Description: "The whole kind."}
-	nextParam         = parameter{Name: "after", Description: "The field next of the previous answer."}
+	nextParam         = parameter{Name: "after", Private: true, Description: "The field next of the previous answer."}
 	pendingKeyParam   = parameter{Name: "key", Limits: "maxLength=1024", Description: "Only what belongs to this key."}
 	pendingPlaceParam = parameter{Name: "place", Schema: "Place", Description: "Only what is in this place."}
 	pendingTypeParam  = parameter{Name: "type", Description: "Only messages with this full name."}
 	pendingIDParam    = parameter{Name: "id", Description: "The id of something that is pending."}
 	allStuckParam     = parameter{Name: "all", Type: operation.Flag, Description: "All that is stuck."}
 	equalParam        = parameter{
-		Name: "equal", List: true,
+		Name: "equal", List: true, Private: true,
 		Description: "The first values of the entries, once for each. Each is read as the type that the index holds, or refused: a " +
 			"string, which may be in double quotes, a number, a bool, a UUID, or a time such as 2026-03-01T12:00:00Z, 2026-03-01 " +
 			"or 7d (ago). null is nil.",
 	}
-	atLeastParam    = parameter{Name: "at_least", List: true, Description: "A lower bound for the value after those of equal."}
-	aboveParam      = parameter{Name: "above", List: true, Description: "Like at_least, without the bound itself."}
-	atMostParam     = parameter{Name: "at_most", List: true, Description: "An upper bound for the value after those of equal."}
-	belowParam      = parameter{Name: "below", List: true, Description: "Like at_most, without the bound itself."}
-	startsWithParam = parameter{Name: "starts_with", Description: "A prefix of the string after the values of equal."}
-	pageParam       = parameter{Name: "after", Description: `The "next" of the page before.`}
+	atLeastParam    = parameter{Name: "at_least", List: true, Private: true, Description: "A lower bound for the value after those of equal."}
+	aboveParam      = parameter{Name: "above", List: true, Private: true, Description: "Like at_least, without the bound itself."}
+	atMostParam     = parameter{Name: "at_most", List: true, Private: true, Description: "An upper bound for the value after those of equal."}
+	belowParam      = parameter{Name: "below", List: true, Private: true, Description: "Like at_most, without the bound itself."}
+	startsWithParam = parameter{Name: "starts_with", Private: true, Description: "A prefix of the string after the values of equal."}
+	pageParam       = parameter{Name: "after", Private: true, Description: `The "next" of the page before.`}
 	ifMatchParam    = parameter{Name: "If-Match", In: operation.Header, Description: "A revision in double quotes."}
 	waitParam       = parameter{
 		Name: "wait_ms", Type: operation.Number, Limits: "maximum=60000",

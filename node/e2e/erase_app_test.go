@@ -37,6 +37,7 @@ func runCustomers() int {
 		drafts.Clear(t)
 		return 0, nil
 	}).Expose()
+	ringactor.Handle(customers, "Profile", func(_ *ringactor.Turn, c *customer, _ string) (string, error) { return c.Address, nil }).Expose()
 	fail := ringactor.Handle(customers, "Fail", func(*ringactor.Turn, *customer, string) (int, error) { return 0, errors.New("not now") })
 	refuse := ringactor.Handle(customers, "Refuse", func(*ringactor.Turn, *customer, string) (int, error) { return 0, ringactor.Refuse("never", "not ever") })
 	ringactor.Handle(customers, "Register", func(t *ringactor.Turn, c *customer, text string) (string, error) {
@@ -52,12 +53,14 @@ func runCustomers() int {
 		return text + "-reply", nil
 	}).Expose()
 
+	welcome := workflow.Define("welcome", func(*workflow.Run, int) (int, error) { return 0, nil })
 	signup := workflow.Define("signup", func(w *workflow.Run, text string) (string, error) {
+		workflow.Start(w, welcome, w.ID()+"-child", 0)
 		_, err := workflow.Call(w, count, "runs", text+"-step").Get()
 		return text + "-result", err
 	}, workflow.Expose())
 
 	greeting := greet.Implement(func(context.Context, string, string) (int, error) { return 0, errors.New("not now") }, ringactor.Backoff(time.Hour, time.Hour))
-	app := cli.App{Name: "customers", Kinds: []ringactor.Kind{customers.With(greeting), counters.Kind, signup.Kind}}
+	app := cli.App{Name: "customers", Kinds: []ringactor.Kind{customers.With(greeting), counters.Kind, signup.Kind, welcome.Kind}}
 	return app.Run(context.Background(), os.Args[1:], os.Stdout, os.Stderr)
 }

@@ -80,7 +80,7 @@ func TestErase(t *testing.T) {
 	stopped.kill()
 	for _, key := range erasedKeys {
 		c.run(0, "kinds erase customer "+key)
-		c.run(0, "runs erase signup "+key)
+		c.find([]byte(c.run(0, "runs erase signup "+key)), `welcome "`+key+`-child"`)
 	}
 	c.checkUnreadable()
 	for _, m := range c.members {
@@ -105,6 +105,8 @@ func TestErase(t *testing.T) {
 	c.checkFiles(c.members...)
 	c.checkUnreadable()
 	c.checkClean("a new backup", c.backup())
+	c.checkAudit(asked)
+	c.checkRestoreWarns()
 	last, _ := strconv.ParseUint(regexp.MustCompile(`points up to (\d+)`).FindStringSubmatch(out)[1], 10, 64)
 	c.checkClean("the new restore points", c.pointsAfter(last))
 
@@ -140,7 +142,7 @@ func (c *customerCluster) start(members ...*member) {
 	for _, m := range members {
 		m.app, c.started = true, max(c.started, m.id)
 		writeFile(c.t, m.config, fmt.Appendf(nil, "%s  backup: {to: %q, every: 10s}\n", m.yaml(), c.points))
-		m.runProgram(os.Args[0], []string{customersEnvironment + "=1"}, "run", "--config", m.config)
+		m.runProgram(os.Args[0], []string{customersEnvironment + "=1", "RIVVEN_ADMIN_AUDIT_FILE=" + c.auditFile(m)}, "run", "--config", m.config)
 	}
 	c.run(0, fmt.Sprint("wait --timeout 2m --nodes ", c.started))
 }
@@ -206,6 +208,46 @@ func (c *customerCluster) register(key string) {
 		return err
 	})
 	c.call("signup", key, "Execute", "execute", text)
+	for _, id := range []string{"", "profile-" + key} {
+		c.until("a transaction returns the profile", patience, func(ctx context.Context) error {
+			return lacking(c.readProfile(ctx, key, id), text)
+		})
+	}
+}
+
+// readProfile returns the answers or the error of a transaction. The counter is its first key, and so remembers the answers.
+func (c *customerCluster) readProfile(ctx context.Context, key, id string) []byte {
+	answers, err := c.api.Transact(ctx, client.Transaction{RequestID: id, Steps: []client.Step{
+		{Kind: "counter", Key: "profiles", Message: "Count", Body: jsonText("")},
+		{Kind: "customer", Key: key, Message: "Profile", Body: jsonText("")},
+	}})
+	return fmt.Appendf(nil, "%s %v", answers, err)
+}
+
+func (c *customerCluster) auditFile(m *member) string {
+	return filepath.Join(c.dir, fmt.Sprint("audit-", m.id))
+}
+
+func (c *customerCluster) checkAudit(m *member) {
+	c.get("customer/indexes/street/entries?equal=KEY-index", textOfKey(erasedKeys[0]))
+	c.until("the audit file has the lookups", patience, func(context.Context) error {
+		audit, err := os.ReadFile(c.auditFile(m))
+		if hasMarker(audit) {
+			c.t.Errorf("the marker is in the audit file: %q", aroundMarker(audit))
+			return nil
+		}
+		return errors.Join(err, lacking(audit, "/uniques/email/owner?value=", "/entries?equal=", "/pending?key=ann"))
+	})
+}
+
+func (c *customerCluster) checkRestoreWarns() {
+	config := filepath.Join(c.dir, "restored.yaml")
+	m := c.members[0]
+	writeFile(c.t, config, []byte(strings.ReplaceAll(m.yaml(), m.dataDir(), c.t.TempDir())))
+	cmd := exec.CommandContext(c.t.Context(), os.Args[0], "backup", "restore", c.points, "--config", config)
+	cmd.Env = append(os.Environ(), customersEnvironment+"=1")
+	out, err := cmd.CombinedOutput()
+	c.must(errors.Join(err, lacking(out, "erase them again")))
 }
 
 // spreadToAllFiles takes checkpoints, and waits until the search finds the marker in each sort of file of a node.
@@ -288,6 +330,9 @@ func (c *customerCluster) findEverywhere(keys []string) {
 		}
 		c.find(c.get("signup/keys/KEY", key), textOfKey(key))
 		c.find(c.owner(key), strconv.Quote(key))
+		c.until("a repeated transaction has its answers", patience, func(ctx context.Context) error {
+			return lacking(c.readProfile(ctx, key, "profile-"+key), textOfKey(key))
+		})
 		c.find(c.call("customer", key, "Register", "register", textOfKey(key)), recordsOf(one, "reply")...)
 		c.find(c.call("signup", key, "Execute", "execute", textOfKey(key)), recordsOf(one, "result")...)
 	}
@@ -316,6 +361,13 @@ func (c *customerCluster) checkUnreadable() {
 			reply, err := c.api.Call(ctx, client.Call{Kind: "customer", Key: key, Message: "Register", RequestID: "register", Body: jsonText(textOfKey(key))})
 			check("a repeated request", fmt.Append(reply, err))
 			return lacking(fmt.Append(nil, err), "erased")
+		})
+		c.until("a repeated transaction is told of the erasure", patience, func(ctx context.Context) error {
+			answer := c.readProfile(ctx, key, "profile-"+key)
+			if check("a repeated transaction", answer); hasMarker(answer) {
+				return nil
+			}
+			return lacking(answer, "was erased")
 		})
 		out, _ := c.try("runs show signup " + key)
 		check("the run", []byte(out))

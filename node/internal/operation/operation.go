@@ -88,7 +88,9 @@ type Parameter struct {
 	Required bool // a parameter in the path always is
 	List     bool // it may be given several times
 	// NotEmpty refuses an empty value, where taking it as absent would change something else than intended.
-	NotEmpty    bool
+	NotEmpty bool
+	// Private keeps the value out of the audit stream, because it may come from the state of a key.
+	Private     bool
 	Description string
 	// Limits documents the valid values like the tag jsonschema of a field, and Schema names a shared schema instead.
 	// The handler checks the value.

@@ -142,6 +142,7 @@ func (r *repairCommands) report(result *client.Repair) error {
 		if len(result.Partitions) > left {
 			fmt.Fprintf(b, "\nPartitions repaired: %d. If nodes are still down, start them with empty disks, or\ndrain and remove them. Then run \"wait\", and save a backup.\n", len(result.Partitions)-left)
 			b.WriteString("If your app has transactions or unique indexes, \"status\" says what they need.\n")
+			b.WriteString("Keys and runs that you have erased may be back: erase them again.\n")
 		}
 	})
 	if err == nil && left > 0 {

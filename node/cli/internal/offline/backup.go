@@ -225,5 +225,6 @@ func (a program) printNewCluster(f *recovery.NewCluster, t recovery.Target) erro
 		if len(f.Missing) > 0 {
 			b.WriteString("missing partitions don't answer until they are repaired: once the cluster runs, see \"repair plan\"\n")
 		}
+		b.WriteString("warning: keys and runs that were erased after this data was written are back: erase them again once the cluster runs\n")
 	})
 }
