@@ -146,6 +146,9 @@ func (f *flood) mixedDeadlines() {
 // mixedCallers is a spike of requests that don't wait for each other, among callers that do.
 func (f *flood) mixedCallers() {
 	callers := (0.2 + 0.35*f.rand.Float64()) * f.busyShare() * f.capacity * f.timeout.Seconds()
+	if f.lockedOut { // a long line of them starves some even without a spike
+		callers = min(callers, max(0.1*f.capacity, 2))
+	}
 	pause := time.Duration(20+f.rand.IntN(1000)) * time.Millisecond
 	f.spikeAmongWaitingCallers(int(callers), pause, (1+f.rand.Float64())*f.capacity, 3*time.Second, 2*time.Second)
 }
