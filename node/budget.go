@@ -131,10 +131,10 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 	conversion := m.followConversion()
 	switch {
 	case cramped && conversion.Lacking > 0:
-		m.report(&m.state, fmt.Sprintf("its disk lacks %d MiB to convert its state files to the new format, so the conversion waits: %s", conversion.Lacking>>20+1, refusesGrowth),
+		m.report(&m.state, fmt.Sprintf("its disk lacks %d MiB to convert its state files to the new format, so the conversion waits: %s", conversion.Lacking>>20+1, needsMajority),
 			"delete data, add nodes, or give the node more disk")
 	case cramped:
-		m.report(&m.state, "its disk has only the room that checkpoints need: "+refusesGrowth, "delete data, add nodes, or give the node more disk")
+		m.report(&m.state, "its disk has only the room that checkpoints need: "+needsMajority, "delete data, add nodes, or give the node more disk")
 	case ofMemory != "" && state < cmp.Or(m.limits.state, math.MaxUint64):
 		m.report(&m.state, ofMemory, "delete data of machine kinds or of the metadata, or restart the node with more memory, or with a higher budget.memory_mib")
 	default:
@@ -173,7 +173,10 @@ func (m *budgetMonitor) noteDiskFree() {
 	}
 }
 
-const refusesGrowth = "its groups refuse growth, while reads and deletes work"
+const (
+	refusesGrowth = "its groups refuse growth, while reads and deletes work"
+	needsMajority = "where a majority has room, its copies are at risk of falling behind; otherwise " + refusesGrowth
+)
 
 // describeState returns the finding about a budget for state, "" if there is none.
 func describeState(used, limit uint64, what string) string {

@@ -21,8 +21,8 @@ import (
 // Its method Used returns the bytes of logs and of states that the running replicas use. Before the
 // first group starts, LimitMemory sets two further limits: for the states that are in memory, and
 // for the changes that states on disk keep in memory. UsedMemory returns the use of these two.
-// SetDiskFull makes the groups refuse growth as at the budget, or ends that. SetDiskFree tells them
-// how many bytes the disk has left.
+// SetDiskFull makes the groups refuse growth unless a majority of their voters has room, or ends
+// that. SetDiskFree tells them how many bytes the disk has left.
 type Budget = budget.Shared
 
 // NewBudget returns the budget of a node: the bytes of all log entries, and of all states.
@@ -56,6 +56,7 @@ type accounting struct {
 	grower   consensus.Grower // nil: the effect of commands is unknown
 
 	announced budget.Level // the highest that members were told since the level last fell
+	room      room
 
 	logBytes   uint64
 	stateBytes uint64    // of a machine that knows its size
@@ -74,6 +75,7 @@ func (a *accounting) start(ctx actor.Context, group *groupState, machine consens
 	root, self := ctx.ActorSystem().Root, ctx.Self()
 	a.group, a.ledger = group, budget.LedgerOf(shared)
 	a.account = a.ledger.Open(func() { root.Send(self, &budgetDue{}) })
+	a.account.SetGroup(group.cfg.Group)
 	_, a.sized = machine.(consensus.Sizer)
 	a.grower, _ = machine.(consensus.Grower)
 	if m, ok := machine.(consensus.Budgeted); ok {
@@ -114,6 +116,9 @@ func (a *accounting) recount(unsnapshotted uint64) {
 func (a *accounting) snapshotChanged(ref *logstore.SnapshotRef, unsnapshotted uint64) {
 	a.account.SetFailing(false)
 	a.account.SetNoRoom(false)
+	if a.room.announced {
+		a.account.Wake()
+	}
 	if a.files = [...]uint64{ref.Size, a.files[0], a.files[1]}; ref.IsCheckpoint() {
 		clear(a.files[1:])
 	}
@@ -165,6 +170,7 @@ func (a *accounting) applied(u applier.Usage, unsnapshotted uint64) {
 	if config := &a.group.config; config.Index != a.members {
 		a.members = config.Index
 		a.account.SetMembers(config.Members())
+		a.room.setVoters(config.Voters())
 	}
 	if u.Grower != nil {
 		a.grower = u.Grower
@@ -181,35 +187,45 @@ func (a *accounting) applied(u applier.Usage, unsnapshotted uint64) {
 	a.account.SetState(u.Bytes)
 }
 
-// announce returns the node's level for a step.
-func (a *accounting) announce() uint32 {
+// announce adds to a step how full this replica and its node are.
+func (a *accounting) announce(step *wire.Step, to uint64) *wire.Step {
 	level := a.ledger.Level()
 	if level > a.announced {
 		a.announced = level
 		a.account.WakeBelow(level)
 	}
-	return uint32(level)
+	step.BudgetLevel, step.Short = uint32(level), a.account.Short()
+	step.Spared = a.room.short[to] != 0 && a.group.isLeader() && a.account.MajorityHasRoom()
+	a.room.announced = a.room.announced || step.Short
+	return step
 }
 
-// announceRoom tells the members that the node is less full than this replica said. A quiesced
+// announceRoom tells the members that there is more room than this replica said. A quiesced
 // group sends nothing else, and its leader would refuse the next write.
 func (a *accounting) announceRoom(ctx actor.Context, n *network) {
-	if a.announced == budget.Below || a.account.Waits() {
+	levelFell, shortageEnded := a.announced > budget.Below && !a.account.Waits(), a.room.announced && !a.account.Short()
+	if !levelFell && !shortageEnded {
 		return
 	}
-	a.announced = budget.Below
+	a.announced, a.room.announced = budget.Below, false
 	for _, id := range n.config.Members() {
 		if pid := n.replica(id); pid != nil && id != n.cfg.Replica && n.phase == running {
-			actors.Send(actors.Control, ctx, pid, &wire.Step{Instance: n.instance, BudgetLevel: a.announce()})
+			actors.Send(actors.Control, ctx, pid, a.announce(&wire.Step{Instance: n.instance}, id))
 		}
 	}
 }
 
-// hear notes how full the sender's node is.
-func (a *accounting) hear(peer *actors.PeerInfo, s *wire.Step) {
+// hear notes how full the sender and its node are.
+func (a *accounting) hear(n *network, peer *actors.PeerInfo, s *wire.Step) {
 	level := budget.Level(s.GetBudgetLevel())
 	if level > budget.Below || a.ledger.PeersFull() {
 		a.ledger.Hear(peer.Replica(), peer.NodeID, level, a.group.env.Boot())
+	}
+	if peer.Replica() == n.view.Leader {
+		a.room.spared = s.GetSpared()
+	}
+	if a.room.hear(peer, s.GetShort()) {
+		a.countRoom(n)
 	}
 }
 

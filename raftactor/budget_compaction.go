@@ -28,7 +28,7 @@ type budgetSnapshots struct {
 func (s *snapshotter) followBudget(ctx actor.Context) {
 	a := &s.budget
 	compact, measure, reclaim := a.account.MustCompact(), a.account.MustMeasure(), a.account.MustReclaim() || s.checkpointFrees()
-	mayHaveShrunk := !a.sized && s.bytes > 0 && a.ledger.Level() > budget.Below
+	mayHaveShrunk := !a.sized && s.bytes > 0 && (a.ledger.Level() > budget.Below || a.ledger.DiskFull())
 	if !compact && !measure && !reclaim && !mayHaveShrunk || s.compacting() {
 		return
 	}

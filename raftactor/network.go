@@ -84,7 +84,7 @@ func (n *network) sendStep(ctx actor.Context, to uint64, class actors.Class, ste
 		n.meter.NoRoute.Add(uint64(len(step.Messages)))
 		return
 	}
-	step.BudgetLevel = n.budget.announce()
+	n.budget.announce(step, to)
 	actors.SendEnvelope(class, ctx, pid, n.traces.Envelope(step))
 }
 
@@ -110,7 +110,7 @@ func (n *network) sendHeartbeat(ctx actor.Context, to uint64, step *wire.Step) {
 		return
 	}
 	if len(step.Messages) > 0 || step.Quiesce != nil {
-		step.BudgetLevel = n.budget.announce()
+		n.budget.announce(step, to)
 		ctx.Send(n.cfg.Ticks, &ticker.Heartbeat{To: address, Step: &wire.GroupStep{Group: n.cfg.Group, Step: step}})
 	}
 }

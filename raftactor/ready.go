@@ -50,6 +50,7 @@ func (g *group) tick(ctx actor.Context, m *ticker.Tick) {
 	g.snapshots.advanceRenewals(ctx)
 	g.writes.writeIdleCommit(ctx)
 	g.budget.forgetSilent(&g.network)
+	g.budget.countRoom(&g.network)
 	if g.node.HasReady() || g.reads.waiting() || len(g.proposals.batch) > 0 {
 		g.scheduleFlush(ctx)
 	}

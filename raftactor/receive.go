@@ -55,7 +55,7 @@ func (g *group) receiveStep(ctx actor.Context, peer *actors.PeerInfo, s *wire.St
 		return
 	}
 	g.noteInstance(ctx, peer, s.GetInstance())
-	g.budget.hear(peer, s)
+	g.budget.hear(&g.network, peer, s)
 	if d := s.GetState(); d != nil {
 		g.compareState(peer, d)
 	}
@@ -198,5 +198,5 @@ func (g *group) acceptsAppend(m *raftpb.Message) bool {
 		return false
 	}
 	return len(m.GetEntries()) == 0 ||
-		!g.diskFull && !g.snapshots.throttles() && g.budget.account.MayReceive(g.cfg.maxReceivedBytes())
+		!g.diskFull && !g.budget.staysBehind() && !g.snapshots.throttles() && g.budget.account.MayReceive(g.cfg.maxReceivedBytes())
 }

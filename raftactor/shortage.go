@@ -3,11 +3,15 @@ package raftactor
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
@@ -28,8 +32,8 @@ func (g *group) waitOut(ctx actor.Context, err error) {
 	g.startAgain(ctx)
 }
 
-// saveFailed ends the attempt to save a snapshot or a checkpoint. A full disk makes the group refuse
-// writes, because only deletes help. Any other shortage does so once it has outlasted a second attempt.
+// saveFailed ends the attempt to save a snapshot or a checkpoint. A full disk makes the replica short of
+// room at once, because only deletes help. Any other shortage does so once it has outlasted a second attempt.
 func (s *snapshotter) saveFailed(ctx actor.Context, err error) {
 	lasts := s.failure != "" && errors.Is(err, checkpoint.ErrPostponed)
 	s.budget.account.SetNoRoom(lasts || checkpoint.LacksSpace(err))
@@ -48,3 +52,67 @@ func (s *snapshotter) retryPostponed(ctx actor.Context) {
 		s.take(ctx)
 	}
 }
+
+// handOverTime is for how long a leader that is short of room lets a state on disk grow. The hosting needs much less
+// to move the leadership. If it can't, the leader must keep its memory for deletes.
+const handOverTime = 10 * time.Second
+
+// room is what a replica knows about the shortages in its group.
+type room struct {
+	voters     []uint64
+	short      map[uint64]uint64 // the nodes of the other voters that are short of room, by replica id
+	shortSince time.Duration     // when this leader first found itself short; 0 if it isn't
+	announced  bool              // the others may think that this replica is short
+	spared     bool              // the leader has a majority with room without this replica
+}
+
+func (r *room) setVoters(voters []uint64) {
+	r.voters = voters
+	maps.DeleteFunc(r.short, func(id, _ uint64) bool { return !slices.Contains(voters, id) })
+}
+
+// hear notes whether another replica is short of room, and reports whether that is news.
+func (r *room) hear(peer *actors.PeerInfo, short bool) bool {
+	id := peer.Replica()
+	switch {
+	case short == (r.short[id] != 0) || !slices.Contains(r.voters, id):
+		return false
+	case !short:
+		delete(r.short, id)
+	case r.short == nil:
+		r.short = map[uint64]uint64{id: peer.NodeID}
+	default:
+		r.short[id] = peer.NodeID
+	}
+	return true
+}
+
+// countRoom tells a leader's account how many voters have room. A silent one has none.
+func (a *accounting) countRoom(n *network) {
+	r, now := &a.room, n.env.Boot()
+	if !n.isLeader() || !a.account.Short() {
+		r.shortSince = 0
+	} else if r.shortSince == 0 {
+		r.shortSince = now
+	}
+	spare, shortNode := -(len(r.voters)/2 + 1), uint64(0)
+	for _, id := range r.voters {
+		switch silence := n.silence(id); {
+		case !n.isLeader(): // a follower hears only its leader, so it expects the best until it leads
+			spare++
+		case silence < 0 || silence > nodeSilenceTimeouts*n.cfg.ElectionTimeoutMin:
+		case r.short[id] != 0:
+			shortNode = r.short[id]
+		default:
+			spare++
+		}
+	}
+	if r.shortSince != 0 && a.usage.OnDisk && now-r.shortSince > handOverTime {
+		spare = min(spare, 0)
+	}
+	a.account.SetVoters(spare, shortNode)
+}
+
+// staysBehind reports whether a follower takes no entries, because it would exceed its budget for logs. If the group
+// needs it, it takes them anyway, or the deletes that end the shortage couldn't commit.
+func (a *accounting) staysBehind() bool { return a.room.spared && a.account.LogStuck() }

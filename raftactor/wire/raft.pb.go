@@ -99,7 +99,11 @@ type Step struct {
 	Rebuild bool `protobuf:"varint,9,opt,name=rebuild,proto3" json:"rebuild,omitempty"`
 	// 1 if the sender's node is at its budget for state, 2 if it is an
 	// eighth above it. Earlier versions ignore it.
-	BudgetLevel   uint32 `protobuf:"varint,20,opt,name=budget_level,json=budgetLevel,proto3" json:"budget_level,omitempty"`
+	BudgetLevel uint32 `protobuf:"varint,20,opt,name=budget_level,json=budgetLevel,proto3" json:"budget_level,omitempty"`
+	// The sender's replica is short of room: its disk is nearly full, or it can't write its state. Earlier versions ignore it.
+	Short bool `protobuf:"varint,21,opt,name=short,proto3" json:"short,omitempty"`
+	// The sender leads, and has a majority with room without the receiver, which is short of it.
+	Spared        bool `protobuf:"varint,22,opt,name=spared,proto3" json:"spared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -195,6 +199,20 @@ func (x *Step) GetBudgetLevel() uint32 {
 		return x.BudgetLevel
 	}
 	return 0
+}
+
+func (x *Step) GetShort() bool {
+	if x != nil {
+		return x.Short
+	}
+	return false
+}
+
+func (x *Step) GetSpared() bool {
+	if x != nil {
+		return x.Spared
+	}
+	return false
 }
 
 // Quiesce contains the term and the last index of the leader. All members have all entries up to it, and know that they are committed.
@@ -999,7 +1017,7 @@ var File_raftactor_wire_raft_proto protoreflect.FileDescriptor
 const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\n" +
 	"\x19raftactor/wire/raft.proto\x12\x0erivven.raft.v1\x1a actors/consensus/consensus.proto\x1a\x19google/protobuf/any.proto\x1a\n" +
-	"raft.proto\"\xe7\x02\n" +
+	"raft.proto\"\x95\x03\n" +
 	"\x04Step\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x04R\binstance\x12\x1f\n" +
 	"\vto_instance\x18\x02 \x01(\x04R\n" +
@@ -1010,7 +1028,9 @@ const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\x06survey\x18\x06 \x01(\v2\x16.rivven.raft.v1.SurveyR\x06survey\x121\n" +
 	"\x05state\x18\b \x01(\v2\x1b.rivven.raft.v1.StateDigestR\x05state\x12\x18\n" +
 	"\arebuild\x18\t \x01(\bR\arebuild\x12!\n" +
-	"\fbudget_level\x18\x14 \x01(\rR\vbudgetLevelJ\x04\b\a\x10\b\"3\n" +
+	"\fbudget_level\x18\x14 \x01(\rR\vbudgetLevel\x12\x14\n" +
+	"\x05short\x18\x15 \x01(\bR\x05short\x12\x16\n" +
+	"\x06spared\x18\x16 \x01(\bR\x06sparedJ\x04\b\a\x10\b\"3\n" +
 	"\aQuiesce\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd3\x01\n" +

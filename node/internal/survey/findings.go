@@ -209,7 +209,7 @@ var replicaChecks = []struct {
 	step    string
 }{
 	{client.CauseReplicaHalted, (*Replica).GetHalted, "a replica has halted", "and follow the reason; reset no node before, because it may have the only copy of some writes"},
-	{client.CauseSnapshotFailing, (*Replica).GetSnapshotError, "snapshots fail", "check its disk; the Raft log grows until a snapshot succeeds"},
+	{client.CauseSnapshotFailing, (*Replica).GetSnapshotError, "a copy is falling behind, because snapshots fail", "check its disk; the Raft log grows until a snapshot succeeds"},
 	{client.CauseReplicaProblem, (*Replica).GetProblem, "a replica reports a problem", `compare the replicas with "rivven-node raft status"`},
 }
 

@@ -11,12 +11,16 @@ import (
 // Account has the sizes of one replica. It is the [consensus.Budget] of its group.
 type Account struct {
 	ledger  *Ledger
+	group   string
 	state   atomic.Uint64
 	memory  atomic.Uint64 // state, or 0 if that is on disk
 	onDisk  atomic.Bool
 	failing atomic.Bool
 	noRoom  atomic.Bool // for the last checkpoint
 	waits   atomic.Bool
+
+	spare     atomic.Int64 // see SetVoters
+	shortNode atomic.Uint64
 
 	received atomic.Uint64 // its part of the ledger's
 
@@ -45,6 +49,7 @@ func (l *Ledger) Open(wake func()) *Account {
 func (a *Account) Close() {
 	a.SetState(0)
 	a.Abandoned()
+	a.SetFailing(false)
 	a.ledger.update(func() {
 		a.ledger.logs.remove(&a.log)
 		a.ledger.unmeasured.remove(&a.unmeasured)
@@ -126,7 +131,7 @@ func (a *Account) MustWait() bool {
 }
 
 // SetNoRoom notes whether a shortage keeps checkpoints from being written. The changes then stay in
-// memory, so only deletes are admitted, and these need not wait as soon.
+// memory. Unless a majority has room, only deletes are admitted, and these need not wait as soon.
 func (a *Account) SetNoRoom(noRoom bool) { a.noRoom.Store(noRoom) }
 
 // NoRoom returns what SetNoRoom has noted.
@@ -187,15 +192,13 @@ func (a *Account) Reclaimed() { a.ledger.update(func() { a.ledger.deleted.reduce
 // MustReclaim reports whether the replica is asked to replace all its snapshot files with one.
 func (a *Account) MustReclaim() bool { return a.deleted.asked.Load() }
 
-// SetFailing notes whether the last snapshot failed, so that the log can't be compacted.
-func (a *Account) SetFailing(failing bool) { a.failing.Store(failing) }
-
 // SetMembers sets the replicas of the group.
 func (a *Account) SetMembers(replicas []uint64) { a.ledger.update(func() { a.members = replicas }) }
 
 // Tight reports whether Admit could refuse anything. It takes no lock.
 func (a *Account) Tight(pending uint64) bool {
-	return a.ledger.levelWith(pending, !a.onDisk.Load()) > Below || a.ledger.PeersFull() || a.failing.Load() || a.NoRoom()
+	return a.ledger.levelWith(pending, !a.onDisk.Load()) > Below || a.ledger.PeersFull() ||
+		a.failing.Load() || a.Short() || a.shortNode.Load() != 0
 }
 
 // HasRoomToSpare reports whether the node's states take less than half of its budget, four times their
@@ -208,19 +211,24 @@ func (a *Account) HasRoomToSpare() bool {
 // Admit implements [consensus.Budget].
 func (a *Account) Admit(pending uint64) error { return a.AdmitBelow(Full, pending) }
 
-// AdmitBelow returns an error if a node with a replica has reached a level.
+// AdmitBelow returns an error if a node with a replica has reached a level, or if too few voters have room.
 func (a *Account) AdmitBelow(level Level, pending uint64) error {
 	const state = "node %d is at its budget for state, or its disk is full: delete data, or see its status"
-	l := a.ledger
+	l, shortNode := a.ledger, a.shortNode.Load()
 	switch {
 	case !a.Tight(pending):
 		return nil
 	case l.levelWith(pending, !a.onDisk.Load()) >= level:
 		return l.refuse(state, l.node)
+	case level == Full && a.LogStuck():
+		return l.refuse("node %d is at its budget for logs and can't take a snapshot: see its status", l.node)
+	case a.MajorityHasRoom():
+	case level == Full && l.DiskFull():
+		return l.refuse(state, l.node)
 	case a.NoRoom():
 		return l.refuse("node %d can't write checkpoints: see its status, and delete data if its disk is full", l.node)
-	case level == Full && a.failing.Load() && l.LogsFull():
-		return l.refuse("node %d is at its budget for logs and can't take a snapshot: see its status", l.node)
+	case level == Full && shortNode != 0:
+		return l.refuse("node %d is short of room, and too few other replicas have any: see its status, and delete data if its disk is full", shortNode)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

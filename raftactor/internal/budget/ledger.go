@@ -48,16 +48,18 @@ type Ledger struct {
 	logsFull  atomic.Bool
 	pressed   atomic.Bool
 	peersFull atomic.Bool // peers is not empty
+	anyFails  atomic.Bool // failing is not empty
 
 	mu         sync.Mutex
 	logs       pool
-	unmeasured pool            // commands since the last snapshot, of machines that don't know their size
-	deleted    pool            // state that was deleted and is still in snapshot files
-	changes    pool            // of states on disk, which no checkpoint has yet
-	cramped    bool            // the log store waits for short logs to make its file smaller
-	noSpace    bool            // the disk was full, and not all logs have been compacted since
-	waiting    []*Account      // for a lower level
-	peers      map[uint64]peer // the nodes that are at their budget, by replica id
+	unmeasured pool                // commands since the last snapshot, of machines that don't know their size
+	deleted    pool                // state that was deleted and is still in snapshot files
+	changes    pool                // of states on disk, which no checkpoint has yet
+	cramped    bool                // the log store waits for short logs to make its file smaller
+	noSpace    bool                // the disk was full, and not all logs have been compacted since
+	waiting    []*Account          // for a lower level
+	peers      map[uint64]peer     // the nodes that are at their budget, by replica id
+	failing    map[string]*Account // those whose last snapshot has failed, by group
 }
 
 // peer is what another node said last.
@@ -78,6 +80,7 @@ func New(node, logLimit, stateLimit uint64, m actors.Metrics) *Ledger {
 		refused:      m.Counter("rivven_budget_refused_total", "Writes that leaders on this node refused because a node is at its budget."),
 		requests:     m.Counter("rivven_budget_compactions_total", "Times that the budgets asked a replica to compact its log."),
 		peers:        map[uint64]peer{},
+		failing:      map[string]*Account{},
 	}
 	l.diskFree.Store(unlimited)
 	return l
@@ -103,13 +106,6 @@ func (l *Ledger) UsedMemory() (states, changes uint64) {
 	return l.memory.Load(), l.changes.total
 }
 
-// SetDiskFull says whether the disk has no room for states to grow, whatever their size.
-func (l *Ledger) SetDiskFull(full bool) {
-	if l.diskFull.Swap(full) && !full {
-		l.wakeWaiting()
-	}
-}
-
 // SetDiskFree sets the bytes that the disk has left for states.
 func (l *Ledger) SetDiskFree(bytes uint64) { l.diskFree.Store(bytes) }
 
@@ -122,11 +118,7 @@ func (l *Ledger) levelWith(pending uint64, inMemory bool) Level {
 	if inMemory {
 		memory += pending
 	}
-	level := max(levelOf(l.state.Load()+pending, l.stateLimit), levelOf(memory, l.memoryLimit))
-	if l.diskFull.Load() {
-		return max(level, Full)
-	}
-	return level
+	return max(levelOf(l.state.Load()+pending, l.stateLimit), levelOf(memory, l.memoryLimit))
 }
 
 func levelOf(used, limit uint64) Level {

@@ -85,3 +85,28 @@ func TestChangesAreBoundedWhileCheckpointsLag(t *testing.T) {
 		t.Errorf("the changes have %d bytes, want at most %d; the quiet replica waits: %t", changes, 2*limit, quiet.MustWait())
 	}
 }
+
+func TestAShortageIsRefusedOnlyWithoutAMajority(t *testing.T) {
+	for _, test := range []struct {
+		short     bool
+		spare     int
+		shortNode uint64
+		refused   bool
+	}{
+		{short: true, spare: 1}, {short: true, refused: true}, {shortNode: 2}, {spare: -1, shortNode: 2, refused: true},
+		{short: true, shortNode: 2, refused: true}, {spare: -1},
+	} {
+		l := New(1, 0, 0, actors.NoMetrics)
+		a := l.Open(func() {})
+		a.SetGroup("g")
+		a.SetNoRoom(test.short)
+		a.SetFailing(test.short)
+		a.SetVoters(test.spare, test.shortNode)
+		if err := a.Admit(0); errors.Is(err, consensus.ErrOverBudget) != test.refused || l.IsShort("g") != test.short || l.IsShort("other") {
+			t.Errorf("%+v: got %v, and the group is short: %t", test, err, l.IsShort("g"))
+		}
+		if a.Close(); l.IsShort("g") {
+			t.Errorf("%+v: the shortage outlasts the replica", test)
+		}
+	}
+}

@@ -21,7 +21,8 @@ func (b *Shared) LimitMemory(stateBytes, changeBytes uint64) {
 // UsedMemory returns what the running replicas use of the limits of [Shared.LimitMemory].
 func (b *Shared) UsedMemory() (stateBytes, changeBytes uint64) { return b.ledger.UsedMemory() }
 
-// SetDiskFull makes the groups refuse growth as at the budget, or ends that.
+// SetDiskFull says whether the disk is too full for states to grow. A group then refuses growth as at
+// the budget, unless a majority of its voters has room.
 func (b *Shared) SetDiskFull(full bool) { b.ledger.SetDiskFull(full) }
 
 // SetDiskFree tells the groups how many bytes the disk has left. With plenty, they may postpone deletes.
