@@ -15,6 +15,9 @@ const (
 	// slowDiskHeartbeats is for how many heartbeat intervals a leader's disk must be behind those of a quorum before the leader transfers its leadership. An
 	// election takes two writes itself, so one slow write is no reason for it.
 	slowDiskHeartbeats = 9
+	// rankedHeartbeats is how many heartbeat intervals a write must take before it counts in a group that the hosting ranks. The ranking weighs
+	// lesser delays against the way to another leader, but it needs ten seconds, which is too long for a disk that hangs.
+	rankedHeartbeats = 3
 	// surveyHeartbeats is the time between two surveys of the candidates.
 	surveyHeartbeats = 3
 )
@@ -64,9 +67,13 @@ func (d *slowDisk) check(ctx actor.Context) {
 	}
 }
 
-// delaysGroup reports whether a quorum without this replica has entries on disk that this one has been writing for longer than a heartbeat interval.
+// delaysGroup reports whether a quorum without this replica has entries on disk that this one has been writing for too long.
 func (d *slowDisk) delaysGroup() bool {
-	return len(d.writes.queue) > 0 && d.env.Boot()-d.writes.queue[0].at >= d.cfg.HeartbeatInterval && d.node.BasicStatus().GetCommit() > d.storage.Last
+	limit := d.cfg.HeartbeatInterval
+	if d.ofKind || d.cfg.Group == actors.GroupMeta {
+		limit *= rankedHeartbeats
+	}
+	return len(d.writes.queue) > 0 && d.env.Boot()-d.writes.queue[0].at >= limit && d.node.BasicStatus().GetCommit() > d.storage.Last
 }
 
 func (d *slowDisk) sendSurvey(ctx actor.Context, to uint64, hop wire.Survey_Hop, voter uint64) {

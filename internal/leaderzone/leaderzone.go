@@ -62,7 +62,3 @@ func (t Target) String() string {
 	}
 	return t.Scope + " " + t.Name
 }
-
-// Candidates lists, by the name of a group, the live nodes in its preferred zone that can lead it. If there are
-// any, the partition manager sends this message after each consensus.HostGroups. It holds until the next HostGroups.
-type Candidates map[string][]uint64

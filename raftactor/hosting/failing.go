@@ -1,7 +1,6 @@
 package hosting
 
 import (
-	"maps"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -23,11 +22,10 @@ const (
 )
 
 // failure is the last report that a group's code keeps failing on this node.
-type failure struct {
-	at time.Duration
-	// asked has the replicas that were considered as the next leader. It is nil once the search has ended.
-	asked map[uint64]bool
-}
+type failure struct{ at time.Duration }
+
+// isRecent reports whether the failure makes this replica unable to lead. f may be nil.
+func (f *failure) isRecent(now time.Duration) bool { return f != nil && now-f.at <= leaveWithin }
 
 // agoMs returns ReplicaProbed.FailedAgoMs. f may be nil.
 func (f *failure) agoMs(now time.Duration) int64 {
@@ -51,34 +49,6 @@ func (h *host) onFailing(ctx actor.Context, m *serving.Failing) {
 		r.failure = nil
 		return
 	}
-	if r.failure == nil || r.failure.asked == nil { // a search that is under way goes on, or a silent replica would stop each one
-		r.failure = &failure{asked: map[uint64]bool{}}
-	}
-	r.failure.at = h.env.Boot()
+	r.failure = &failure{at: h.env.Boot()}
 	h.workNow(ctx, r)
-}
-
-// leaveAfterFailure asks the next replica whether it can take over, and reports whether there was one.
-func (h *host) leaveAfterFailure(ctx actor.Context, r *replica, s situation) bool {
-	f := r.failure
-	if f == nil || f.asked == nil {
-		return false
-	}
-	s.avoid = maps.Clone(s.avoid)
-	maps.Copy(s.avoid, f.asked)
-	to := s.successor(true)
-	if to == nil || h.env.Boot()-f.at > leaveWithin {
-		f.asked = nil
-		return false
-	}
-	f.asked[to.GetReplica()] = true
-	h.probe(ctx, r, to, func(answer *ReplicaProbed) {
-		if r.pid == nil || r.failure != f || answer.failedWithin(retryFailedAfter) {
-			h.workNow(ctx, r)
-			return
-		}
-		f.asked = nil
-		h.transfer(ctx, r, plan{transfer: to, reason: "the application's code keeps failing on this node"})
-	})
-	return true
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/internal/status/serving"
 	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/raftactor"
@@ -39,7 +39,7 @@ const (
 	startsFor = 2 * time.Second
 	// idleIntervals is how many intervals pass between two checks of a group where nothing has to be done.
 	idleIntervals = 30
-	// awayIntervals is the same where another node serves the group, and this one has to hand over leadership if it gets it.
+	// awayIntervals is the same where this node has to hand over leadership if it gets it.
 	awayIntervals = 3
 	// reportIntervals is how many intervals pass until GroupSettled is repeated.
 	reportIntervals = 3
@@ -97,7 +97,9 @@ type host struct {
 	working   bool         // a work message is in the mailbox
 	next      actors.Timer // of the next check; nil: there are no replicas
 
-	inZone leaderzone.Candidates
+	standings   *leaderrank.Standings // nil without a partition manager
+	metadata    *replica              // not among the replicas; see checkMetadata
+	metadataDue time.Duration
 }
 
 // work continues with the replicas that are due. check does the same, from time to time.
@@ -125,19 +127,20 @@ func (h *host) Receive(ctx actor.Context) {
 			store.Enable()
 		}
 		first := h.last.list == nil
-		h.last.list, h.last.from, h.inZone = m, ctx.Sender(), nil
+		h.last.list, h.last.from = m, ctx.Sender()
 		if first || m.Changed == nil {
 			h.update(ctx)
 		} else {
 			h.updateChanged(ctx)
 		}
-	case leaderzone.Candidates:
-		h.inZone = m
+	case *leaderrank.Standings:
+		h.onStandings(ctx, m)
 	case *work:
 		h.working = false
 		h.work(ctx)
 	case *check:
 		h.meter.report(h.replicas, h.env.Boot())
+		h.noticeShortages()
 		h.work(ctx)
 		h.next = nil
 		h.scheduleCheck(ctx)
@@ -162,6 +165,7 @@ func (h *host) Receive(ctx actor.Context) {
 func (h *host) start(ctx actor.Context) {
 	s := actors.Of(ctx)
 	h.env, h.log, h.meter = s.Env(), s.Log().Named("hosting"), newMeters(s.Metrics())
+	h.metadata = &replica{group: actors.GroupMeta, pid: s.NewLocalPID(actors.RaftName(actors.GroupMeta))}
 	h.update(ctx)
 	h.scheduleCheck(ctx)
 }

@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ProbeReplica asks whether a node runs a replica and wants to keep it. The leader asks before it adds the replica, and again before it gives it a vote. The answer is a
+// ProbeReplica asks whether a node runs a replica and wants to keep it. The leader asks before it adds the replica, gives it a vote or hands over to it. The answer is a
 // ReplicaProbed, in the class of Raft's responses: everything that an earlier life of the replica acknowledged arrives before it.
 type ProbeReplica struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -85,7 +85,9 @@ type ReplicaProbed struct {
 	// That of the replica's status.
 	ApplyLagMs int64 `protobuf:"varint,4,opt,name=apply_lag_ms,json=applyLagMs,proto3" json:"apply_lag_ms,omitempty"`
 	// The time since the application's code for the group last kept failing on this node. 0 if it hasn't.
-	FailedAgoMs   int64 `protobuf:"varint,5,opt,name=failed_ago_ms,json=failedAgoMs,proto3" json:"failed_ago_ms,omitempty"`
+	FailedAgoMs int64 `protobuf:"varint,5,opt,name=failed_ago_ms,json=failedAgoMs,proto3" json:"failed_ago_ms,omitempty"`
+	// The replica couldn't take new writes as the leader, as when it is short of room.
+	Unable        bool `protobuf:"varint,6,opt,name=unable,proto3" json:"unable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -155,6 +157,13 @@ func (x *ReplicaProbed) GetFailedAgoMs() int64 {
 	return 0
 }
 
+func (x *ReplicaProbed) GetUnable() bool {
+	if x != nil {
+		return x.Unable
+	}
+	return false
+}
+
 var File_raftactor_hosting_hosting_proto protoreflect.FileDescriptor
 
 const file_raftactor_hosting_hosting_proto_rawDesc = "" +
@@ -162,7 +171,7 @@ const file_raftactor_hosting_hosting_proto_rawDesc = "" +
 	"\x1fraftactor/hosting/hosting.proto\x12\x11rivven.hosting.v1\">\n" +
 	"\fProbeReplica\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
-	"\areplica\x18\x02 \x01(\x04R\areplica\"\xa0\x01\n" +
+	"\areplica\x18\x02 \x01(\x04R\areplica\"\xb8\x01\n" +
 	"\rReplicaProbed\x12\x12\n" +
 	"\x04runs\x18\x01 \x01(\bR\x04runs\x12\x1d\n" +
 	"\n" +
@@ -170,7 +179,8 @@ const file_raftactor_hosting_hosting_proto_rawDesc = "" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12 \n" +
 	"\fapply_lag_ms\x18\x04 \x01(\x03R\n" +
 	"applyLagMs\x12\"\n" +
-	"\rfailed_ago_ms\x18\x05 \x01(\x03R\vfailedAgoMsB6Z4github.com/hupe1980/rivven-cluster/raftactor/hostingb\x06proto3"
+	"\rfailed_ago_ms\x18\x05 \x01(\x03R\vfailedAgoMs\x12\x16\n" +
+	"\x06unable\x18\x06 \x01(\bR\x06unableB6Z4github.com/hupe1980/rivven-cluster/raftactor/hostingb\x06proto3"
 
 var (
 	file_raftactor_hosting_hosting_proto_rawDescOnce sync.Once

@@ -93,6 +93,16 @@ func (m *ReplicaProbed) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Unable {
+		i--
+		if m.Unable {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.FailedAgoMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FailedAgoMs))
 		i--
@@ -166,6 +176,9 @@ func (m *ReplicaProbed) SizeVT() (n int) {
 	}
 	if m.FailedAgoMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.FailedAgoMs))
+	}
+	if m.Unable {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -411,6 +424,26 @@ func (m *ReplicaProbed) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Unable", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Unable = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

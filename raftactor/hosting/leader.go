@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 )
 
 const (
@@ -27,6 +28,7 @@ type leaderState struct {
 	commit uint64                   // at the last check
 	seen   map[uint64]time.Duration // when a member was first checked
 	avoid  map[uint64]time.Duration // until when, by replica
+	unable map[uint64]time.Duration // the same for replicas that have said that they can't take over
 	copies bool                     // a new replica copies the state
 	copied map[uint64]copyProgress  // by learner
 	// reached is the version whose replicas were the members at the last check. It is reported at the next one, when the others know it too: until then they may need the votes
@@ -42,14 +44,8 @@ type leaderState struct {
 // lead does the next step towards the wanted replicas of a group that this node leads.
 func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 	now := h.env.Boot()
-	if r.leader.term != st.GetTerm() {
-		r.leader = leaderState{
-			term: st.GetTerm(), commit: st.GetCommit(), seen: make(map[uint64]time.Duration), avoid: make(map[uint64]time.Duration),
-		}
-	}
-	s := h.situation(r, st, now)
+	s := h.situation(r, st)
 	p := next(s)
-	r.leader.commit = st.GetCommit()
 	r.leader.copies = s.hasLearner()
 	if !p.settled {
 		h.reportVoters(ctx, r, s)
@@ -62,12 +58,11 @@ func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 	if advanced || p.reason == waitsForCopySlot {
 		r.waitsSince = now
 	}
-	if p.transfer == nil && h.leaveAfterFailure(ctx, r, s) {
-		return
-	}
 	switch {
+	case p.lost.IsUrgent():
+		h.handOver(ctx, r, p.transfer, p.lost)
 	case p.transfer != nil:
-		h.transfer(ctx, r, p)
+		h.transfer(ctx, r, p.transfer, p.reason)
 	case p.add != nil:
 		h.probe(ctx, r, p.add, func(*ReplicaProbed) {
 			// The slot is taken only now, so that a node that doesn't answer holds none.
@@ -95,12 +90,18 @@ func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 		}
 		r.due = now + reportIntervals*h.cfg.Interval
 	default:
-		h.balance(ctx, r, s.nextLeader(h.inZone[r.group]))
+		h.balance(ctx, r, s)
 	}
 }
 
-func (h *host) situation(r *replica, st *consensus.Status, now time.Duration) situation {
-	s := situation{wanted: r.wants.Replicas, avoid: make(map[uint64]bool)}
+// situation reads the status of a leader, and keeps what the next check compares it with.
+func (h *host) situation(r *replica, st *consensus.Status) situation {
+	now := h.env.Boot()
+	if r.leader.term != st.GetTerm() {
+		r.leader = leaderState{term: st.GetTerm(), commit: st.GetCommit(), avoid: make(map[uint64]time.Duration), unable: make(map[uint64]time.Duration)}
+	}
+	name, _ := partition.ParseGroup(r.group)
+	s := situation{wanted: r.wants.Replicas, avoid: make(map[uint64]bool), partition: name.Partition}
 	seen := make(map[uint64]time.Duration)
 	for _, m := range st.GetProgress() {
 		id := m.GetPeer().GetReplica()
@@ -116,10 +117,10 @@ func (h *host) situation(r *replica, st *consensus.Status, now time.Duration) si
 		s.members = append(s.members, member{
 			peer: m.GetPeer(), match: m.GetMatch(), voter: !m.GetLearner(), self: id == h.cfg.Replica.Replica,
 			caughtUp: m.GetMatch() >= r.leader.commit && !m.GetSnapshotting(), silent: id != h.cfg.Replica.Replica && silent >= silentAfter,
-			lagging: m.GetLagMs() > max(lagTolerated, h.cfg.Replica.ElectionTimeoutMin/3).Milliseconds(),
+			lagging: m.GetLagMs() > max(lagTolerated, h.cfg.Replica.ElectionTimeoutMin/3).Milliseconds(), standing: h.standing(r, m.GetPeer()),
 		})
 	}
-	r.leader.seen = seen
+	r.leader.seen, r.leader.commit = seen, st.GetCommit()
 	slices.SortFunc(s.members, func(a, b member) int { return cmp.Compare(a.id(), b.id()) })
 	for id, until := range r.leader.avoid {
 		if now < until {
@@ -160,20 +161,6 @@ func (h *host) reportVoters(ctx actor.Context, r *replica, s situation) {
 	ctx.Send(r.manager, report)
 }
 
-func (h *host) transfer(ctx actor.Context, r *replica, p plan) {
-	h.log.Info("transferring leadership", zap.String("group", r.group), zap.Uint64("to", p.transfer.GetNodeId()), zap.String("reason", p.reason))
-	r.busy = true
-	h.transfers++
-	actors.Ask(ctx, r.pid, &consensus.TransferLeadership{ToReplica: p.transfer.GetReplica()}, changeTimeout, func(res any, err error) {
-		r.busy = r.stopping
-		h.transfers--
-		if _, err := consensus.Reply[*consensus.LeadershipTransferred](res, err); err != nil {
-			h.log.Warn("leadership not transferred", zap.String("group", r.group), zap.Uint64("to", p.transfer.GetNodeId()), zap.Error(err))
-			h.avoid(r, p.transfer, avoidFor)
-		}
-	})
-}
-
 // avoid leaves a replica alone for a while.
 func (h *host) avoid(r *replica, p *consensus.Peer, d time.Duration) {
 	if r.leader.avoid != nil {
@@ -192,7 +179,7 @@ func (h *host) probe(ctx actor.Context, r *replica, p *consensus.Peer, then func
 		case err != nil || !ok:
 			r.waits = fmt.Sprintf("node %d doesn't answer: %v", p.GetNodeId(), err)
 			h.avoid(r, p, avoidFor)
-		case !answer.GetRuns():
+		case !answer.GetRuns() && r != h.metadata: // earlier versions know no replica of the metadata
 			r.waits = fmt.Sprintf("node %d doesn't run its replica: %.200s", p.GetNodeId(), answer.GetReason())
 			h.avoid(r, p, h.cfg.Interval)
 		default:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 )
 
 // member is a replica in the group's configuration, as its leader sees it.
@@ -14,10 +15,11 @@ type member struct {
 	peer     *consensus.Peer
 	match    uint64 // up to where it has acknowledged the log
 	voter    bool
-	self     bool // this node's replica, which leads
-	caughtUp bool // it has all entries that were committed at the last check
-	lagging  bool // it is so far behind that proposals would wait for a transfer to it
-	silent   bool // it was not heard for a while
+	self     bool                // this node's replica, which leads
+	caughtUp bool                // it has all entries that were committed at the last check
+	lagging  bool                // it is so far behind that proposals would wait for a transfer to it
+	silent   bool                // it was not heard for a while
+	standing leaderrank.Standing // apart from what the wanted replicas say
 }
 
 func (m member) id() uint64 { return m.peer.GetReplica() }
@@ -30,18 +32,21 @@ type situation struct {
 	avoid map[uint64]bool
 	// busy is true if this node leads too many groups that copy their state to a new replica.
 	busy bool
+	// partition is the group's number within its kind.
+	partition uint32
 }
 
 const waitsForCopySlot = "other groups copy their state first"
 
-// plan is the next step towards the wanted replicas. At most one of its fields is set, except for reason.
+// plan is the next step towards the wanted replicas. At most one of its fields is set, except for lost and reason.
 type plan struct {
-	transfer *consensus.Peer     // hand over leadership to it
-	add      *consensus.Peer     // add it as a learner
-	changes  []*consensus.Change // change the members at once
-	copies   *consensus.Peer     // wait until this new replica has copied the state
-	settled  bool                // the members are the wanted ones
-	reason   string              // why, or what the group waits for
+	transfer *consensus.Peer      // hand over leadership to it
+	add      *consensus.Peer      // add it as a learner
+	changes  []*consensus.Change  // change the members at once
+	copies   *consensus.Peer      // wait until this new replica has copied the state
+	lost     leaderrank.Criterion // accompanies transfer if that replica ranks higher
+	settled  bool                 // the members are the wanted ones
+	reason   string               // why, or what the group waits for
 }
 
 func (s situation) find(id uint64) (member, bool) {
@@ -75,9 +80,9 @@ func next(s situation) plan {
 	if i < 0 {
 		return plan{reason: "another replica has to take over leadership"} // this one was just removed
 	}
-	here, stays := s.want(s.members[i].id())
-	if to := s.successor(true); to != nil && !here.CanLead {
-		return plan{transfer: to, reason: "this node drains, is slow or doesn't serve the group"}
+	_, stays := s.want(s.members[i].id())
+	if to, lost := s.nextLeader(); lost.IsUrgent() {
+		return plan{transfer: to, lost: lost, reason: lost.String()}
 	}
 	if p, ok := s.addMissing(); ok {
 		return p
@@ -89,7 +94,7 @@ func next(s situation) plan {
 	}
 	changes := s.change()
 	if !stays && (len(changes) > 0 || s.complete()) {
-		if to := s.successor(false); to != nil {
+		if to := s.successor(s.members[i]); to != nil {
 			return plan{transfer: to, reason: "this node's replica is no longer wanted"}
 		}
 	}
@@ -100,25 +105,6 @@ func next(s situation) plan {
 		return plan{settled: true}
 	}
 	return plan{reason: s.missing()}
-}
-
-// successor returns the voter that should lead instead of this replica, nil if there is none. It is a wanted replica that has caught up.
-func (s situation) successor(serves bool) *consensus.Peer {
-	var best *member
-	for i := range s.members {
-		m := &s.members[i]
-		r, wanted := s.want(m.id())
-		if m.self || !m.voter || !m.caughtUp || m.silent || s.avoid[m.id()] || !wanted || serves && !r.CanLead {
-			continue
-		}
-		if best == nil || m.match > best.match {
-			best = m
-		}
-	}
-	if best == nil {
-		return nil
-	}
-	return best.peer
 }
 
 // addMissing adds the first wanted replica that is not a member.

@@ -148,8 +148,8 @@ func apply(now []member, p plan) []member {
 func TestOnlyAHealthyGroupIsBalanced(t *testing.T) {
 	for members, want := range map[string]uint64{"1* 2 3": 2, "1 2* 3": 0, "1* 2- 3": 0, "1* 2 3-": 0, "1* 2l 3": 0, "1* 2< 3": 0} {
 		s := situation{members: parseMembers(members), wanted: parseWanted("1 2^ 3")}
-		if got := s.preferred().GetNodeId(); got != want {
-			t.Errorf("members %s: transfer to %d, want %d", members, got, want)
+		if got, _ := s.nextLeader(); got.GetNodeId() != want {
+			t.Errorf("members %s: transfer to %d, want %d", members, got.GetNodeId(), want)
 		}
 	}
 }

@@ -52,6 +52,7 @@ type replica struct {
 	leader     leaderState
 	backoff    balanceBackoff
 	failure    *failure // nil if there was none
+	short      bool     // of room, when that was last looked up
 }
 
 func hasState(s logstore.GroupState) bool { return s.Snapshot != nil || s.FirstIndex <= s.LastIndex }
@@ -229,21 +230,6 @@ func (h *host) check(ctx actor.Context, r *replica) {
 	})
 }
 
-// pause returns how long nothing has to be done for a group that has settled.
-func (h *host) pause(r *replica) time.Duration {
-	away := false
-	for _, w := range r.wants.Replicas {
-		if w.Peer.GetReplica() == h.cfg.Replica.Replica && w.CanLead {
-			return idleIntervals * h.cfg.Interval
-		}
-		away = away || w.CanLead
-	}
-	if away {
-		return awayIntervals * h.cfg.Interval
-	}
-	return idleIntervals * h.cfg.Interval
-}
-
 // askMember asks a member of the group whether this replica, which is no longer wanted, still belongs to it. A status alone could be outdated: that of a deposed leader,
 // or of a new one that has not applied its log. So the member must have applied a read index that was requested before.
 func (h *host) askMember(ctx actor.Context, r *replica, st *consensus.Status) {
@@ -309,6 +295,10 @@ func (h *host) probed(ctx actor.Context, m *ProbeReplica, leader *actor.PID) {
 		return
 	}
 	answer := func(a *ReplicaProbed) { actors.Send(actors.Control, ctx, leader, a) }
+	if m.GetGroup() == actors.GroupMeta {
+		h.probedForMetadata(ctx, answer)
+		return
+	}
 	i, ok := h.find(m.GetGroup())
 	if !ok || m.GetReplica() != h.cfg.Replica.Replica || !h.replicas[i].keeps() {
 		answer(&ReplicaProbed{Reason: "no such replica is wanted, as far as this node knows"})
@@ -326,7 +316,11 @@ func (h *host) probed(ctx actor.Context, m *ProbeReplica, leader *actor.PID) {
 			answer(&ReplicaProbed{Reason: "the replica stops"})
 		default:
 			r.probes++
-			answer(&ReplicaProbed{Runs: true, LastIndex: st.GetLastIndex(), ApplyLagMs: st.GetApplyLagMs(), FailedAgoMs: r.failure.agoMs(h.env.Boot())})
+			a := &ReplicaProbed{Runs: true, LastIndex: st.GetLastIndex(), ApplyLagMs: st.GetApplyLagMs(), FailedAgoMs: r.failure.agoMs(h.env.Boot())}
+			if h.isShort(r.group) {
+				a.Unable, a.FailedAgoMs = true, 1 // earlier versions understand only the second
+			}
+			answer(a)
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
@@ -41,6 +42,7 @@ type router struct {
 	deadlines deadlines
 	deferred  deferred
 	drainer   *actor.PID // waits for the answer to [Drain]
+	calls     vitals.Calls
 
 	returnPaths []returnPath // oldest first
 	hub         *actor.PID   // nil until there is a watcher
@@ -87,7 +89,13 @@ func (r *router) Receive(ctx actor.Context) {
 
 	case *request:
 		m.sender, m.trace = ctx.Sender(), cmp.Or(actors.TraceOf(ctx), m.trace)
+		if m.ofRuntime == nil { // the others come from leaders, and would move with them
+			r.calls++
+		}
 		r.accept(ctx, m)
+	case *vitals.TakeCalls:
+		ctx.Respond(r.calls)
+		r.calls = 0
 	case *protocol.BeginQuery:
 		r.beginQuery(ctx, m)
 	case *protocol.EndQuery:

@@ -7,6 +7,16 @@ import "time"
 // TagSlow is the member tag of a node that is much slower than its peers. Its value is the cause.
 const TagSlow = "cluster$slow"
 
+// TagDelay accompanies TagSlow, and says what the slowness costs callers. See leaderrank.Slowness.
+const TagDelay = "cluster$delay"
+
+// TakeCalls asks the router how many requests the app has made since the last such message. The answer is a [Calls].
+// Local message.
+type TakeCalls struct{}
+
+// Calls answers [TakeCalls].
+type Calls uint64
+
 // TakeDisk asks the log store what it has written since the last such request. The answer is a [*Disk]. Local message.
 type TakeDisk struct{}
 
@@ -24,6 +34,9 @@ func (d *Disk) AddSync(took time.Duration) {
 	d.seconds += took.Seconds()
 	d.squares += took.Seconds() * took.Seconds()
 }
+
+// Busy returns the time that all syncs took together.
+func (d *Disk) Busy() time.Duration { return time.Duration(d.seconds * float64(time.Second)) }
 
 // SyncTime returns the mean duration of the syncs, weighted by their durations. A long sync holds up
 // more writes than a short one, so a plain mean would hide a disk that stalls.

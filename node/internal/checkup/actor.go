@@ -1,5 +1,5 @@
 // Package checkup is the actor around package slowness. It measures its node, exchanges testimonies
-// with peers, and publishes the verdict as a member tag, a finding and a metric.
+// with peers, and publishes the verdict as member tags, a finding and a metric.
 package checkup
 
 import (
@@ -109,14 +109,18 @@ func (c *checkup) endRound(ctx actor.Context, s slowness.Sample) {
 }
 
 func (c *checkup) peers() (peers slowness.Peers) {
+	zone := c.members[c.self].GetTags()[membership.TagZone]
 	for _, m := range c.members.Sorted() {
-		level, _ := strconv.Atoi(m.GetTags()[ringactor.TagFeatureLevel])
-		switch {
-		case m.GetNodeId() == c.self || !m.Up():
-		case m.GetTags()[vitals.TagSlow] != "":
-			peers.Slow++
-		case level >= featurelevel.Checkups:
-			peers.Witnesses = append(peers.Witnesses, m.GetNodeId())
+		id, tags := m.GetNodeId(), m.GetTags()
+		if level, _ := strconv.Atoi(tags[ringactor.TagFeatureLevel]); id == c.self || !m.Up() || level < featurelevel.Checkups {
+			continue
+		}
+		peers.Witnesses = append(peers.Witnesses, id)
+		if tags[vitals.TagSlow] != "" {
+			peers.Slow = append(peers.Slow, id)
+		}
+		if zone != "" && tags[membership.TagZone] == zone {
+			peers.SameZone = append(peers.SameZone, id)
 		}
 	}
 	return peers
@@ -134,13 +138,13 @@ func (c *checkup) receive(ctx actor.Context, in *actors.Inbound) {
 		t := c.judge.Testify(in.Peer.NodeID)
 		c.send(ctx, actors.Datagram, in.Peer.NodeID, &Testimony{
 			LatenessUs: micros(t.Lateness), UsedUs: micros(t.Used), SyncTimeUs: micros(t.SyncTime), Written: t.Written,
-			RoundTripUs: micros(t.RoundTrip), Sent: t.Sent, Lost: t.Lost,
+			RoundTripUs: micros(t.RoundTrip), Sent: t.Sent, Lost: t.Lost, Calls: t.Calls,
 		})
 		c.probe(ctx, m.GetProbe())
 	case *Testimony:
 		c.judge.Hear(slowness.Testimony{
 			Witness: in.Peer.NodeID, Lateness: duration(m.GetLatenessUs()), Used: duration(m.GetUsedUs()), SyncTime: duration(m.GetSyncTimeUs()),
-			Written: m.GetWritten(), RoundTrip: duration(m.GetRoundTripUs()), Sent: m.GetSent(), Lost: m.GetLost(),
+			Written: m.GetWritten(), RoundTrip: duration(m.GetRoundTripUs()), Sent: m.GetSent(), Lost: m.GetLost(), Calls: m.Calls,
 		})
 	}
 }
@@ -176,12 +180,13 @@ func (c *checkup) sendProbes(ctx actor.Context) {
 }
 
 func (c *checkup) publish(ctx actor.Context, v slowness.Verdict) {
-	if c.members[c.self].GetTags()[vitals.TagSlow] != string(v.Cause) {
-		change := &owntags.Replace{Owns: func(tag string) bool { return tag == vitals.TagSlow }}
-		if v.Cause != "" {
-			change.Tags = map[string]string{vitals.TagSlow: string(v.Cause)}
-		}
-		ctx.Send(ctx.ActorSystem().NewLocalPID(actors.NameSwim), change)
+	var want map[string]string
+	if v.Cause != "" {
+		want = map[string]string{vitals.TagSlow: string(v.Cause), vitals.TagDelay: v.Tag()}
+	}
+	if tags := c.members[c.self].GetTags(); tags[vitals.TagSlow] != want[vitals.TagSlow] || tags[vitals.TagDelay] != want[vitals.TagDelay] {
+		owns := func(tag string) bool { return tag == vitals.TagSlow || tag == vitals.TagDelay }
+		ctx.Send(ctx.ActorSystem().NewLocalPID(actors.NameSwim), &owntags.Replace{Owns: owns, Tags: want})
 	}
 	if v == c.shown {
 		return
@@ -190,7 +195,7 @@ func (c *checkup) publish(ctx actor.Context, v slowness.Verdict) {
 	case v.Cause == "":
 		log.Info("this node is no longer slow, and may lead again")
 	case c.shown.Cause == "":
-		log.Warn("this node is slower than its peers, and gives up its leaderships", zap.String("reason", v.Evidence))
+		log.Warn("this node is slower than its peers", zap.String("reason", v.Evidence), zap.Duration("delay", v.Delay), zap.Duration("detour", v.Detour))
 	}
 	c.shown = v
 	c.show(ctx)
@@ -198,7 +203,11 @@ func (c *checkup) publish(ctx actor.Context, v slowness.Verdict) {
 
 // show updates the finding and the metric.
 func (c *checkup) show(ctx actor.Context) {
-	actors.ReportProblem(ctx.ActorSystem(), actors.Problem{Cause: finding.NodeSlow.Cause, Message: c.shown.Evidence, NextStep: slowness.Remedy})
+	message := c.shown.Evidence
+	if message != "" && !c.shown.Yields() {
+		message += "; it still leads where no other node would answer sooner"
+	}
+	actors.ReportProblem(ctx.ActorSystem(), actors.Problem{Cause: finding.NodeSlow.Cause, Message: message, NextStep: slowness.Remedy})
 	for _, cause := range slowness.Causes {
 		value := 0.0
 		if cause == c.shown.Cause {

@@ -77,6 +77,7 @@ type Testimony struct {
 	RoundTripUs   uint32                 `protobuf:"varint,5,opt,name=round_trip_us,json=roundTripUs,proto3" json:"round_trip_us,omitempty"`
 	Sent          uint64                 `protobuf:"varint,6,opt,name=sent,proto3" json:"sent,omitempty"`
 	Lost          uint64                 `protobuf:"varint,7,opt,name=lost,proto3" json:"lost,omitempty"`
+	Calls         *uint64                `protobuf:"varint,8,opt,name=calls,proto3,oneof" json:"calls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +161,13 @@ func (x *Testimony) GetLost() uint64 {
 	return 0
 }
 
+func (x *Testimony) GetCalls() uint64 {
+	if x != nil && x.Calls != nil {
+		return *x.Calls
+	}
+	return 0
+}
+
 // Probe gives the transport a packet to measure. It has no answer.
 type Probe struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -203,7 +211,7 @@ const file_node_internal_checkup_checkup_proto_rawDesc = "" +
 	"\n" +
 	"#node/internal/checkup/checkup.proto\x12\x11rivven.checkup.v1\"\x1f\n" +
 	"\aInquiry\x12\x14\n" +
-	"\x05probe\x18\x01 \x03(\x04R\x05probe\"\xcd\x01\n" +
+	"\x05probe\x18\x01 \x03(\x04R\x05probe\"\xf2\x01\n" +
 	"\tTestimony\x12\x1f\n" +
 	"\vlateness_us\x18\x01 \x01(\rR\n" +
 	"latenessUs\x12\x17\n" +
@@ -213,7 +221,9 @@ const file_node_internal_checkup_checkup_proto_rawDesc = "" +
 	"\awritten\x18\x04 \x01(\x04R\awritten\x12\"\n" +
 	"\rround_trip_us\x18\x05 \x01(\rR\vroundTripUs\x12\x12\n" +
 	"\x04sent\x18\x06 \x01(\x04R\x04sent\x12\x12\n" +
-	"\x04lost\x18\a \x01(\x04R\x04lost\"\a\n" +
+	"\x04lost\x18\a \x01(\x04R\x04lost\x12\x19\n" +
+	"\x05calls\x18\b \x01(\x04H\x00R\x05calls\x88\x01\x01B\b\n" +
+	"\x06_calls\"\a\n" +
 	"\x05ProbeB:Z8github.com/hupe1980/rivven-cluster/node/internal/checkupb\x06proto3"
 
 var (
@@ -247,6 +257,7 @@ func file_node_internal_checkup_checkup_proto_init() {
 	if File_node_internal_checkup_checkup_proto != nil {
 		return
 	}
+	file_node_internal_checkup_checkup_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

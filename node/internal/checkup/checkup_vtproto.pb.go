@@ -101,6 +101,11 @@ func (m *Testimony) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Calls != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.Calls))
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.Lost != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Lost))
 		i--
@@ -215,6 +220,9 @@ func (m *Testimony) SizeVT() (n int) {
 	}
 	if m.Lost != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Lost))
+	}
+	if m.Calls != nil {
+		n += 1 + protohelpers.SizeOfVarint(uint64(*m.Calls))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -519,6 +527,26 @@ func (m *Testimony) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Calls", wireType)
+			}
+			var v uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Calls = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

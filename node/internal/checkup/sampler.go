@@ -13,9 +13,10 @@ import (
 
 const sampleTimeout = time.Minute
 
-// sampler turns the counters of the process, the log store and the remote into samples.
+// sampler turns the counters of the process, the log store, the router and the remote into samples.
 type sampler struct {
 	used  time.Duration
+	calls uint64             // that the router has reported since the last sample
 	peers map[string]traffic // by address
 }
 
@@ -25,11 +26,19 @@ type traffic struct{ sent, lost, bytes, streamed, requests uint64 }
 // take measures what has happened since its last call. A part that doesn't answer counts as idle.
 func (s *sampler) take(ctx actor.Context, lateness time.Duration, then func(slowness.Sample)) {
 	used := processorTime(actors.EnvOf(ctx))
-	sample := slowness.Sample{Lateness: lateness, Used: max(used-s.used, 0)}
-	s.used = used
+	sample := slowness.Sample{Lateness: lateness, Used: max(used-s.used, 0), Calls: s.calls}
+	s.used, s.calls = used, 0
+	if counter, ok := actors.EnvOf(ctx).(interface{ Processors() int }); ok {
+		sample.Processors = counter.Processors()
+	}
+	// A sample doesn't wait for the router, whose mailbox may be long.
+	actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(actors.NameRouter), &vitals.TakeCalls{}, sampleTimeout, func(res any, _ error) {
+		calls, _ := res.(vitals.Calls)
+		s.calls += uint64(calls)
+	})
 	actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(actors.NameStore), &vitals.TakeDisk{}, sampleTimeout, func(res any, _ error) {
 		if disk, ok := res.(*vitals.Disk); ok {
-			sample.Syncs, sample.SyncTime, sample.Written = disk.Syncs, disk.SyncTime(), disk.Bytes
+			sample.Syncs, sample.SyncTime, sample.DiskBusy, sample.Written = disk.Syncs, disk.SyncTime(), disk.Busy(), disk.Bytes
 		}
 		actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(actors.NameRemote), &remote.GetStatus{}, sampleTimeout, func(res any, _ error) {
 			if status, ok := res.(*remote.Status); ok {

@@ -20,7 +20,7 @@ const (
 var Causes = []Cause{Processor, Disk, Delay, Loss}
 
 // Remedy tells an operator what to do about a slow node.
-const Remedy = "repair or replace its machine; until it has recovered, other nodes lead in its place where they can"
+const Remedy = "repair or replace its machine; until it has recovered, other nodes lead in its place where they answer sooner"
 
 // Symptom describes the cause to an operator.
 func (c Cause) Symptom() string {
@@ -50,11 +50,12 @@ const (
 	timeFactor  = 4
 	delayFactor = 2
 	lossFactor  = 3
+	// troubledFactor is enough for a second witness that is above the floor itself.
+	troubledFactor = 2
 )
 
 const (
-	// lightUse and lightWrites are loads in a round that excuse no processor and no disk.
-	lightUse    = 100 * time.Millisecond
+	// lightWrites is a load in a round that excuses no disk.
 	lightWrites = 1 << 20
 	// luckyPackets is how many more packets a witness might have lost with less luck.
 	luckyPackets = 3
@@ -66,7 +67,8 @@ type Testimony struct {
 	Lateness time.Duration
 	Used     time.Duration // in a round
 	SyncTime time.Duration
-	Written  uint64 // in a round; 0 if the witness rarely writes
+	Written  uint64  // in a round; 0 if the witness rarely writes
+	Calls    *uint64 // in a round; nil if the witness is of an earlier version
 	// The rest describes the links to other nodes than the suspect.
 	RoundTrip  time.Duration // of the fastest link; 0 if none is in use
 	Sent, Lost uint64
@@ -75,7 +77,7 @@ type Testimony struct {
 // Testify returns this node's measurements for a suspect, which fills in Witness. They must not all be older
 // than the suspect's trouble, because that may have hit this node too.
 func (j *Judge) Testify(suspect uint64) Testimony {
-	t := Testimony{Lateness: j.lateness.peak(), Used: j.used.mean(), SyncTime: j.syncTime.peak()}
+	t := Testimony{Lateness: j.lateness.peak(), Used: j.used.mean(), SyncTime: j.syncTime.peak(), Calls: new(j.calls.mean())}
 	if j.syncs.frequent() > 0 && j.syncs.recent().peak() > 0 {
 		t.Written = j.written.mean()
 	}
@@ -128,12 +130,12 @@ func (j *Judge) suspects(c Cause) bool {
 
 func (j *Judge) isBad(c Cause, l *linkHistory) bool {
 	switch {
-	case l.mayBeFull():
+	case l.traffic.explains(linkLimits):
 		return false
 	case c == Loss:
 		return l.lost.highest(often/2) > 0 && exceeds(j, c, l.loss(), lossFloor) // a quiet link loses few packets until it is probed
 	}
-	return exceeds(j, c, j.net(l.roundTrip.frequent())-l.distance, max(l.distance, delayFloor))
+	return exceeds(j, c, j.net(l.roundTrip.frequent())-l.distance, l.delayLimit())
 }
 
 // outcome says how a suspect compares with one witness.
@@ -143,11 +145,26 @@ const (
 	unknown outcome = iota // there are too few measurements
 	excused                // the witness is not much better, or has less to do
 	worse
+	// seconded means that the witness has some of the same trouble. It can't convict the suspect, but it can back another witness.
+	seconded
 )
 
 func worseIf(is bool) outcome {
 	if is {
 		return worse
+	}
+	return excused
+}
+
+// compareTimes compares the lateness or the syncs of a suspect, unless it has an excuse.
+func (j *Judge) compareTimes(c Cause, hasExcuse bool, here, there, floor time.Duration) outcome {
+	switch {
+	case hasExcuse:
+		return excused
+	case exceeds(j, c, here, timeFactor*there):
+		return worse
+	case there > floor && here > troubledFactor*there:
+		return seconded
 	}
 	return excused
 }
@@ -161,12 +178,12 @@ func (j *Judge) compare(c Cause, t Testimony) (outcome, string) {
 	switch {
 	case c == Processor:
 		here := j.lateness.frequent()
-		return worseIf(j.used.mean() <= max(lightUse, t.Used) && exceeds(j, c, here, timeFactor*t.Lateness)),
-			times("timers are late by", here, t.Lateness)
+		isBusier := j.used.mean() > t.Used && j.processor.explains(processorLimits(j.processors))
+		return j.compareTimes(c, isBusier, here, t.Lateness, latenessFloor), times("timers are late by", here, t.Lateness)
 	case c == Disk && t.Written > 0:
 		here := j.syncTime.frequent()
-		return worseIf(j.written.mean() <= max(lightWrites, t.Written+t.Written/4) && exceeds(j, c, j.net(here), timeFactor*t.SyncTime)),
-			times("syncs take", here, t.SyncTime)
+		isBusier := j.written.mean() > max(lightWrites, t.Written+t.Written/4)
+		return j.compareTimes(c, isBusier, j.net(here), t.SyncTime, syncFloor), times("syncs take", here, t.SyncTime)
 	case c == Delay && l.inUse() && t.RoundTrip > 0:
 		here := l.roundTrip.frequent()
 		return worseIf(j.isBad(c, l) && exceeds(j, c, j.net(here), delayFactor*t.RoundTrip)),

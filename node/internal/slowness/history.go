@@ -17,19 +17,20 @@ const (
 	settlingPackets = 16
 	// busyMessages is how many messages in a round show that a node has work, even if it writes nothing.
 	busyMessages = 10
-	// lightTraffic is how many bytes in a round any link is expected to carry without congestion.
-	lightTraffic = 256 << 10
 )
 
 // Sample is what a node has measured in one round.
 type Sample struct {
-	Lateness time.Duration // of the timer that ended the round
-	Used     time.Duration // processor time of the process
-	Syncs    int
-	SyncTime time.Duration
-	Written  uint64 // bytes
-	Messages uint64 // requests and answers from other nodes
-	Links    []Link
+	Lateness   time.Duration // of the timer that ended the round
+	Used       time.Duration // processor time of the process
+	Processors int
+	Syncs      int
+	SyncTime   time.Duration
+	DiskBusy   time.Duration // the sum of all syncs
+	Written    uint64        // bytes
+	Messages   uint64        // requests and answers from other nodes
+	Calls      uint64        // requests of this node's callers
+	Links      []Link
 }
 
 // Link is the traffic with one peer in one round.
@@ -78,17 +79,21 @@ func (s *series[T]) mean() T { return s.sum() / window }
 type history struct {
 	lateness, used, syncTime series[time.Duration]
 	syncs, written, messages series[uint64]
-	links                    []*linkHistory // in the order of the peers' ids
+	// diskBusy is the sum of a round's syncs, and usualSync their mean without the longest.
+	diskBusy, usualSync series[time.Duration]
+	calls               series[uint64]
+	processors          int
+	processor           strain
+	links               []*linkHistory // in the order of the peers' ids
 }
 
 type linkHistory struct {
-	peer              uint64
-	roundTrip         series[time.Duration]
-	sent, lost, bytes series[uint64]
+	peer       uint64
+	roundTrip  series[time.Duration]
+	sent, lost series[uint64]
+	traffic    strain
 	// distance is the shortest round trip so far. A node that has always been far away is not slow.
 	distance time.Duration
-	// carried is the most bytes in a round without any sign of congestion.
-	carried uint64
 }
 
 func (h *history) add(s Sample) {
@@ -98,6 +103,15 @@ func (h *history) add(s Sample) {
 	h.syncs.add(uint64(s.Syncs))
 	h.written.add(s.Written)
 	h.messages.add(s.Messages)
+	h.calls.add(s.Calls)
+	h.diskBusy.add(s.DiskBusy)
+	usual := s.SyncTime
+	if s.Syncs > 1 {
+		usual = max(s.DiskBusy-s.SyncTime, 0) / time.Duration(s.Syncs-1)
+	}
+	h.usualSync.add(usual)
+	h.processors = max(s.Processors, 1)
+	h.processor.add(uint64(s.Used), processorLimits(h.processors), h.lateness.highest(1) <= latenessFloor, h.lateness.frequent() > latenessFloor)
 	links := make([]*linkHistory, len(s.Links))
 	for i, l := range s.Links {
 		links[i] = h.link(l.Peer)
@@ -126,14 +140,16 @@ func (l *linkHistory) add(s Link) {
 	l.roundTrip.add(s.RoundTrip)
 	l.sent.add(s.Sent)
 	l.lost.add(s.Lost)
-	l.bytes.add(s.Bytes)
 	if s.RoundTrip > 0 && (l.distance == 0 || s.RoundTrip < l.distance) {
 		l.distance = s.RoundTrip
 	}
-	if s.Lost == 0 && s.RoundTrip <= 2*l.distance {
-		l.carried = max(l.carried, s.Bytes)
-	}
+	fine := l.loss() <= lossFloor/lossFactor && l.roundTrip.highest(1)-l.distance <= l.delayLimit()
+	troubled := l.lost.frequent() > 0 && l.loss() > lossFloor || l.roundTrip.frequent()-l.distance > l.delayLimit()
+	l.traffic.add(s.Bytes, linkLimits, fine, troubled)
 }
+
+// delayLimit returns how much longer than its distance a round trip may take.
+func (l *linkHistory) delayLimit() time.Duration { return max(l.distance, delayFloor) }
 
 func (l *linkHistory) inUse() bool { return l.roundTrip.frequent() > 0 }
 
@@ -141,9 +157,6 @@ func (l *linkHistory) inUse() bool { return l.roundTrip.frequent() > 0 }
 func (l *linkHistory) isCurrent() bool {
 	return l.roundTrip.recent().peak() > 0 && l.sent.recent().peak() >= settlingPackets
 }
-
-// mayBeFull reports whether the node's own traffic may explain delay and loss.
-func (l *linkHistory) mayBeFull() bool { return l.bytes.frequent() > max(lightTraffic, l.carried/2) }
 
 func (l *linkHistory) loss() float64 { return share(l.lost.sum(), l.sent.sum()) }
 

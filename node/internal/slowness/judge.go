@@ -3,6 +3,8 @@ package slowness
 import (
 	"cmp"
 	"slices"
+
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 )
 
 const (
@@ -31,12 +33,14 @@ const (
 type Verdict struct {
 	Cause    Cause
 	Evidence string // for operators, with the measurements
+	leaderrank.Slowness
 }
 
 // Peers describes the other live nodes.
 type Peers struct {
-	Witnesses []uint64 // the nodes that can testify, and aren't slow
-	Slow      int
+	Witnesses []uint64 // the nodes that can testify
+	Slow      []uint64
+	SameZone  []uint64
 }
 
 // Inquiry names the witnesses that a node asks in this round.
@@ -60,6 +64,7 @@ type Judge struct {
 	strikes   int // rounds in a row in which the witnesses did better
 	probation int
 	clearAt   int // when the verdict ends, or has ended
+	reviseAt  int // when the estimate may fall
 }
 
 type dated struct {
@@ -102,15 +107,18 @@ func (j *Judge) suspicions() []Cause {
 
 // try weighs the testimonies for each suspected cause, and plans the next inquiry.
 func (j *Judge) try(suspected []Cause, peers Peers) (found Verdict, next Inquiry) {
-	// The slow nodes stay a minority, because the others have to do their work.
-	if !j.isSlow() && len(peers.Witnesses) <= peers.Slow+1 {
+	if len(peers.Witnesses) < minWitnesses && !j.isSlow() {
 		return found, next
 	}
+	var proven []Cause
 	open := false
 	for _, c := range suspected {
-		result, evidence := j.weigh(c)
+		result, evidence := j.weigh(c, peers)
+		if result == worse {
+			proven = append(proven, c)
+		}
 		if result == worse && (found.Cause == "" || c == j.verdict.Cause) {
-			found = Verdict{c, evidence}
+			found = Verdict{Cause: c, Evidence: evidence}
 		}
 		if result != excused {
 			open = true
@@ -121,9 +129,16 @@ func (j *Judge) try(suspected []Cause, peers Peers) (found Verdict, next Inquiry
 		j.askAt = j.round + excusedFor
 		return found, next
 	}
-	// The peers with the most traffic share groups with this node, and so have a similar load.
+	found.Slowness = j.estimate(proven, peers)
+	// Healthy peers come first. Those with the most traffic share groups with this node, and so have a similar load.
+	weight := func(peer uint64) uint64 {
+		if slices.Contains(peers.Slow, peer) {
+			return 0
+		}
+		return 1 + j.link(peer).traffic.load.sum()
+	}
 	next.Witnesses = slices.SortedFunc(slices.Values(peers.Witnesses), func(a, b uint64) int {
-		return cmp.Or(cmp.Compare(j.link(b).bytes.sum(), j.link(a).bytes.sum()), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(weight(b), weight(a)), cmp.Compare(a, b))
 	})
 	next.Witnesses = next.Witnesses[:min(len(next.Witnesses), MaxWitnesses)]
 	return found, next
@@ -131,18 +146,24 @@ func (j *Judge) try(suspected []Cause, peers Peers) (found Verdict, next Inquiry
 
 // weigh combines the outcomes for all witnesses. One witness is enough to uphold a verdict, because
 // the others may be busy with the work that this node has given up.
-func (j *Judge) weigh(c Cause) (result outcome, evidence string) {
-	against, excuses := 0, 0
+func (j *Judge) weigh(c Cause, peers Peers) (result outcome, evidence string) {
+	against, seconds, excuses := 0, 0, 0
 	for _, t := range j.heard {
-		switch one, text := j.compare(c, t.Testimony); one {
-		case worse:
+		switch one, text := j.compare(c, t.Testimony); {
+		case one == worse:
 			against, evidence = against+1, text
-		case excused:
+		case slices.Contains(peers.Slow, t.Witness): // being like a slow node is no excuse
+			if c == Disk || c == Processor {
+				seconds++
+			}
+		case one == seconded:
+			seconds++
+		case one == excused:
 			excuses++
 		}
 	}
 	switch {
-	case against >= minWitnesses && against > excuses, against > 0 && c == j.verdict.Cause:
+	case against+seconds >= minWitnesses && against > excuses, against > 0 && c == j.verdict.Cause:
 		return worse, evidence
 	case excuses > against:
 		return excused, ""
@@ -168,6 +189,15 @@ func (j *Judge) update(found Verdict) {
 		j.probation = min(2*j.probation, maxProbation)
 	default:
 		j.probation = minProbation
+	}
+	// An estimate rises at once, but falls only after a probation, because trouble shows less on a node that leads nothing.
+	switch last := j.verdict.Slowness; {
+	case outweighs(last, found.Slowness) && j.round < j.reviseAt:
+		found.Slowness = last
+	case outweighs(last, found.Slowness), outweighs(found.Slowness, last):
+		j.reviseAt = j.round + j.probation
+	default:
+		found.Slowness, j.reviseAt = last, j.round+j.probation
 	}
 	j.verdict, j.clearAt = found, j.round+j.probation
 }

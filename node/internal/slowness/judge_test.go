@@ -24,19 +24,19 @@ func healthy(uint64, int, *Sample) {}
 func (c *cluster) run(rounds int, change condition) {
 	for round := range rounds {
 		for id := range uint64(len(c.judges)) {
-			s, peers := Sample{Lateness: ms, Used: 50 * ms, Syncs: 100, SyncTime: 4 * ms, Written: 10_000}, Peers{}
+			s, peers := Sample{Lateness: ms, Used: 50 * ms, Syncs: 100, SyncTime: 4 * ms, Written: 10_000, Calls: 20}, Peers{}
 			for peer := range uint64(len(c.judges)) {
 				if peer == id {
 					continue
 				}
 				s.Links = append(s.Links, Link{Peer: peer, RoundTrip: 2 * ms, Sent: 100, Bytes: 10_000})
-				if c.judges[peer].isSlow() {
-					peers.Slow++
-				} else {
-					peers.Witnesses = append(peers.Witnesses, peer)
+				if peers.Witnesses = append(peers.Witnesses, peer); c.judges[peer].isSlow() {
+					peers.Slow = append(peers.Slow, peer)
 				}
 			}
 			change(id, round, &s)
+			s.DiskBusy = min(time.Duration(s.Syncs)*s.SyncTime, time.Second)
+			s.Syncs = min(s.Syncs, int(time.Second/max(s.SyncTime, ms))+1)
 			j := &c.judges[id]
 			before := j.Verdict().Cause
 			for _, witness := range j.Round(s, func() Peers { return peers }).Witnesses {
@@ -136,16 +136,96 @@ func TestNobodyIsAskedWithoutAReason(t *testing.T) {
 	}
 }
 
-func TestSlowNodesStayAMinority(t *testing.T) {
-	for nodes := 1; nodes <= 7; nodes++ {
-		c := cluster{judges: make([]Judge, nodes)}
-		c.run(20*nodes, func(node uint64, round int, s *Sample) {
-			if int(node) <= round/20 && int(node) < max(nodes-2, 1) {
-				s.SyncTime = 90 * ms
+func both(a, b condition) condition {
+	return func(node uint64, round int, s *Sample) {
+		a(node, round, s)
+		b(node, round, s)
+	}
+}
+
+func syncs(times ...time.Duration) condition {
+	return func(node uint64, _ int, s *Sample) {
+		if int(node) < len(times) {
+			s.SyncTime = times[node] * ms
+		}
+	}
+}
+
+func TestLoadExcusesOnlyWhatItCanHaveCaused(t *testing.T) {
+	traffic := func(bytes uint64) condition { return onLinks(ofFirst, func(l *Link) { l.Bytes = bytes }) }
+	use := func(d time.Duration) condition { return onFirst(func(_ int, s *Sample) { s.Used = d }) }
+	starved, slowLinks := onFirst(func(_ int, s *Sample) { s.Lateness = 60 * ms }), onLinks(ofFirst, delayed)
+	idle := onFirst(func(_ int, s *Sample) { s.Syncs = 0 })
+	for name, test := range map[string]struct {
+		before, then condition
+		want         Cause
+	}{
+		"the same traffic":           {traffic(5 << 20), both(traffic(5<<20), slowLinks), Delay},
+		"the same traffic, and loss": {traffic(5 << 20), both(traffic(5<<20), onLinks(ofFirst, lossy)), Loss},
+		"more traffic":               {traffic(2 << 20), both(traffic(5<<20), slowLinks), ""},
+		"heavy traffic":              {traffic(50 << 20), both(traffic(50<<20), slowLinks), ""},
+		"what is left of it":         {traffic(50 << 20), both(traffic(20<<20), slowLinks), Delay},
+		"the same use":               {use(150 * ms), both(use(150*ms), starved), Processor},
+		"a container's limit":        {use(150 * ms), both(use(250*ms), starved), ""},
+		"heavy use":                  {use(900 * ms), both(use(900*ms), starved), ""},
+		"starved while it was idle":  {both(idle, starved), both(use(250*ms), starved), Processor},
+	} {
+		c := cluster{judges: make([]Judge, 3)}
+		c.run(window, test.before)
+		if c.run(2*window, test.then); c.judges[0].Verdict().Cause != test.want {
+			t.Errorf("%s: got %+v, want %q", name, c.judges[0].Verdict(), test.want)
+		}
+	}
+}
+
+func TestTwoOfThreeNodesAreSlow(t *testing.T) {
+	for name, test := range map[string]struct {
+		first, then condition
+		want        Cause
+	}{
+		"one after the other": {syncs(4, 25), syncs(90, 25), Disk},
+		"at the same time":    {healthy, syncs(90, 25), Disk},
+		"equally":             {healthy, syncs(90, 90), ""}, // a majority waits for one of them anyway
+		"for other reasons":   {syncs(4, 90), both(syncs(4, 90), onLinks(ofFirst, delayed)), Delay},
+	} {
+		c := cluster{judges: make([]Judge, 3)}
+		c.run(40, test.first)
+		if c.run(window, test.then); c.judges[0].Verdict().Cause != test.want || c.judges[2].isSlow() {
+			t.Errorf("%s: got %+v and %+v, want %q and none", name, c.judges[0].Verdict(), c.judges[2].Verdict(), test.want)
+		}
+	}
+}
+
+func TestASlowNodeYieldsOnlyIfCallersGain(t *testing.T) {
+	regions := onLinks(ofAll, func(l *Link) { l.RoundTrip = 60 * ms })
+	callsOn := func(id uint64) condition {
+		return both(regions, func(node uint64, _ int, s *Sample) {
+			if node != id {
+				s.Calls = 0
 			}
 		})
-		if c.changes != (nodes-1)/2 {
-			t.Errorf("%d of %d nodes became slow", c.changes, nodes)
+	}
+	busy := func(_ uint64, _ int, s *Sample) { s.Used = 600 * ms }
+	slowLinks := onLinks(ofFirst, func(l *Link) { l.RoundTrip = 260 * ms })
+	for name, test := range map[string]struct {
+		cluster, trouble condition
+		want             bool
+	}{
+		"a disk between zones":             {healthy, syncs(25), true},
+		"the same disk between regions":    {callsOn(1), syncs(25), false},
+		"a slower one":                     {callsOn(1), syncs(60), true},
+		"that one near its callers":        {callsOn(0), syncs(60), false},
+		"a very slow one near its callers": {callsOn(0), syncs(200), true},
+		"links":                            {regions, slowLinks, true},
+		"links near their callers":         {callsOn(0), slowLinks, false},
+		"peers without room":               {busy, syncs(90), false},
+		"a disk that is worse than that":   {busy, syncs(900), true},
+	} {
+		c := cluster{judges: make([]Judge, 3)}
+		c.run(window, test.cluster)
+		c.run(2*window, both(test.cluster, test.trouble))
+		if got := c.judges[0].Verdict(); got.Cause == "" || got.Yields() != test.want {
+			t.Errorf("%s: got %+v", name, got)
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -29,7 +28,6 @@ type kindGroups struct {
 	sentState  *metadata.State
 	sentIndex  uint64
 	sentGroups *consensus.HostGroups
-	sentZones  leaderzone.Candidates
 	wanted     wantedGroups // what sentGroups was made from
 	// directory is the view of the metadata that the servers were last given.
 	directory *directory
@@ -65,10 +63,10 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 	if !g.m.freshness.confirmed {
 		return
 	}
-	state, slow := cache.state, g.m.monitor.slow
+	state := cache.state
 	g.sentIndex = cache.index
 	var moved []*metadata.KindPartition
-	sameGroups := g.sentState != nil && g.wanted.slow.equal(slow)
+	sameGroups := g.sentState != nil
 	if sameGroups {
 		moved, sameGroups = movedPartitions(*g.sentState, state)
 	}
@@ -90,9 +88,6 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 		list.Changed = changed
 	}
 	ctx.Request(g.m.cfg.Groups, &list)
-	if len(g.sentZones) > 0 {
-		ctx.Send(g.m.cfg.Groups, g.sentZones)
-	}
 	ctx.Send(g.m.cfg.Router, &router.Table{State: g.m.reporter.routerTable(*g.sentState), SameGroups: sameGroups && !again})
 }
 
@@ -100,8 +95,8 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 func (g *kindGroups) rebuild(ctx actor.Context) {
 	state := g.m.cache.state
 	level := state.MinFeatureLevel()
-	g.wanted = newWantedGroups(state, g.m.cache.index, g.m.cfg.NodeID, g.opened, g.m.monitor.slow)
-	g.sentState, g.sentZones = &state, zoneCandidates(state)
+	g.wanted = newWantedGroups(state, g.m.cache.index, g.m.cfg.NodeID, g.opened)
+	g.sentState = &state
 	g.sentGroups = &consensus.HostGroups{
 		Groups: g.wanted.onThisNode(), Locate: g.wanted.locate, OnDisk: level >= metadata.LevelRepair, SortedFiles: level >= featurelevel.SortedFiles,
 	}
@@ -111,16 +106,11 @@ func (g *kindGroups) rebuild(ctx actor.Context) {
 
 // patch has the result of rebuild if only some partitions have moved. It returns the names of the groups that have changed.
 func (g *kindGroups) patch(ctx actor.Context, moved []*metadata.KindPartition) (names []string) {
-	before, state, list := *g.sentState, g.m.cache.state, *g.sentGroups
+	state, list := g.m.cache.state, *g.sentGroups
 	var changed []*metadata.KindPartition
 	g.wanted, changed = g.wanted.next(state, g.m.cache.index, moved)
 	list.Groups, list.Locate = g.wanted.patched(list.Groups, changed), g.wanted.locate
 	g.sentState, g.sentGroups = &state, &list
-	if slices.ContainsFunc(moved, func(p *metadata.KindPartition) bool {
-		return p.Version != before.KindPartition(p.Kind, p.Partition).Version
-	}) {
-		g.sentZones = zoneCandidates(state)
-	}
 	for _, p := range changed {
 		names = append(names, state.Kind(p.Kind).Group(p).Name())
 	}
@@ -170,7 +160,6 @@ func (w wantedGroups) hostedGroup(k *metadata.Kind, p *metadata.KindPartition) c
 			CanLead: canLead(n, k.Name), Preferred: leader == r.NodeId,
 		})
 	}
-	w.slow.relieve(w.state, p.Partition, hosted.Replicas)
 	return hosted
 }
 

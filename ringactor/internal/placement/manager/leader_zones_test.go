@@ -54,16 +54,3 @@ func TestPreferredZones(t *testing.T) {
 	prefer(leaderzone.Cluster(), "nowhere")
 	expect("with a zone that has no nodes", all, all)
 }
-
-func TestMetadataReturnsToItsZoneLessAndLessOften(t *testing.T) {
-	var z zoneTransfer
-	var transfers []int
-	for second := range 200 {
-		if z.observe("a", 7, time.Duration(second)*time.Second) {
-			transfers = append(transfers, second)
-		}
-	}
-	if want := []int{10, 31, 72, 153}; !slices.Equal(transfers, want) {
-		t.Errorf("transfers begin in the seconds %v, want %v", transfers, want)
-	}
-}

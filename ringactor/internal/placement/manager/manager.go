@@ -45,9 +45,8 @@ type manager struct {
 	route observer.Route
 	// subscribed is true once the metadata group has answered a subscription.
 	subscribed bool
-	// handingOver is true while the leadership of the metadata group is being transferred.
-	handingOver  bool
-	zoneTransfer zoneTransfer
+	// standings is what the hosting was told last.
+	standings standings
 	// hasReportedLoad is true if this node's last load report listed a partition or said that disk space is low.
 	hasReportedLoad bool
 	usage           usage
@@ -203,6 +202,9 @@ func (m *manager) reconfigure(ctx actor.Context, changed Reconfigure) {
 func (m *manager) onTick(ctx actor.Context) {
 	m.cache.onTick(ctx)
 	m.confirmFreshness(ctx)
+	if m.isController() || m.ticks%groupsRenewalTicks == 0 {
+		m.publishStandings(ctx)
+	}
 	m.groups.update(ctx, m.ticks%groupsRenewalTicks == 0)
 	m.groups.retryServers(ctx)
 	m.groups.raiseReplicas(ctx)
@@ -216,14 +218,13 @@ func (m *manager) onTick(ctx actor.Context) {
 	m.clients.onTick(ctx)
 	m.ticks++
 	m.controller.advance(ctx)
-	m.handOver(ctx)
-	m.moveToLeaderZone(ctx)
 	m.metrics.observe(m)
 	m.env.After(tickInterval, ctx.Self(), m.tick)
 }
 
 func (m *manager) onMembers(ctx actor.Context, now *nodeview.Members) {
 	m.monitor.view, m.monitor.slow = now.View, slowNodesOf(now.View)
+	m.publishStandings(ctx)
 	m.onTableChanged(ctx)
 	m.controller.advance(ctx)
 }
@@ -233,6 +234,9 @@ func (m *manager) onTableChanged(ctx actor.Context) {
 	m.controller.planNeeded = true
 	m.monitor.updateDownNodes(ctx)
 	m.publishDraining()
+	if !m.cache.state.SameKinds(m.standings.state) {
+		m.publishStandings(ctx)
+	}
 	m.clients.onTableChanged(ctx)
 	m.confirmFreshness(ctx)
 	m.groups.update(ctx, false)

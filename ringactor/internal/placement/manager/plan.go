@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -93,11 +94,11 @@ type topicInput struct {
 	state    metadata.State
 	nodes    []placement.Status
 	presence []topicelections.Presence
-	slow     []uint64
+	slow     slowNodes
 }
 
 func (c *controller) topicInput(s metadata.State) topicInput {
-	input := topicInput{state: s, slow: c.m.monitor.slow.ids}
+	input := topicInput{state: s, slow: c.m.monitor.slow}
 	for _, n := range c.kinds.nodes(s) {
 		input.nodes = append(input.nodes, n.Status)
 		input.presence = append(input.presence, c.m.exits.presence(s.Node(n.ID)))
@@ -106,7 +107,7 @@ func (c *controller) topicInput(s metadata.State) topicInput {
 }
 
 func (i topicInput) equal(o topicInput) bool {
-	return slices.Equal(i.nodes, o.nodes) && slices.Equal(i.presence, o.presence) && slices.Equal(i.slow, o.slow) &&
+	return slices.Equal(i.nodes, o.nodes) && slices.Equal(i.presence, o.presence) && maps.Equal(i.slow, o.slow) &&
 		i.state.SameNodes(o.state) && i.state.SameLeaderZones(o.state) && sameUntracked(i.state, o.state)
 }
 

@@ -40,9 +40,9 @@ func favourites(c *topicelections.Cluster) func(topic string, index uint32) []ui
 		if !hasActors && p.PreferredLeader == 0 && zone == "" && len(c.Slow) == 0 && !anyRetires {
 			return nil
 		}
-		return c.PreferZone(zone, c.Favourites(p, c.Staying(slices.DeleteFunc(slices.Clone(p.Isr), func(id uint64) bool {
+		return c.Favourites(p, zone, c.Staying(slices.DeleteFunc(slices.Clone(p.Isr), func(id uint64) bool {
 			return !c.IsUp(id) || hasActors && !c.State.Node(id).RunsActorsOf(topic)
-		}))))
+		})))
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 func (c *controller) cluster(s metadata.State) *topicelections.Cluster {
 	cluster := &topicelections.Cluster{
 		State: s, Nodes: c.kinds.nodes(s), Presence: make(map[uint64]topicelections.Presence, s.NodeCount()),
-		Slow: c.m.monitor.slow.ids, Links: c.m.links.all,
+		Slow: c.m.monitor.slow, Links: c.m.links.all,
 	}
 	for n := range s.Nodes() {
 		cluster.Presence[n.NodeId] = c.m.exits.presence(n)

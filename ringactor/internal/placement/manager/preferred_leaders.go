@@ -11,9 +11,11 @@ import (
 )
 
 // canLead reports whether a node runs a kind and does not drain.
-func canLead(n *metadata.Node, kind string) bool {
-	_, serves := slices.BinarySearch(n.GetKinds(), kind)
-	return serves && !n.GetDrain()
+func canLead(n *metadata.Node, kind string) bool { return runsKind(n, kind) && !n.GetDrain() }
+
+func runsKind(n *metadata.Node, kind string) bool {
+	_, runs := slices.BinarySearch(n.GetKinds(), kind)
+	return runs
 }
 
 // preferredLeaders returns the node that should lead each partition of a kind. That is the kind's home if it has one,
@@ -61,4 +63,18 @@ func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 
 		}
 	}
 	return leaders
+}
+
+// bindingZone returns the preferred zone if a partition can be led from there, and otherwise "". Whether the nodes there
+// are up doesn't matter.
+func bindingZone(state metadata.State, preferred string, p *metadata.KindPartition) string {
+	if preferred != "" && slices.ContainsFunc(p.Replicas, func(r *metadata.KindReplica) bool { return mayLeadFrom(preferred, state.Node(r.NodeId), p.Kind) }) {
+		return preferred
+	}
+	return ""
+}
+
+// mayLeadFrom reports whether a node can lead a kind's partitions and is in zone. An empty zone allows any zone.
+func mayLeadFrom(zone string, n *metadata.Node, kind string) bool {
+	return canLead(n, kind) && (zone == "" || n.GetZone() == zone)
 }

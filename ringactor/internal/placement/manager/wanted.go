@@ -17,7 +17,6 @@ type wantedGroups struct {
 	index  uint64 // the log index of the state
 	node   uint64
 	opened *openedReplicas
-	slow   slowNodes
 	// kinds has the kinds that this node can lead. It gives up the leaderships of the others anyway.
 	kinds map[string]kindLeaders
 }
@@ -30,8 +29,8 @@ type kindLeaders struct {
 	byPartition map[uint32]uint64
 }
 
-func newWantedGroups(state metadata.State, index, node uint64, opened *openedReplicas, slow slowNodes) wantedGroups {
-	w := wantedGroups{state: state, index: index, node: node, opened: opened, slow: slow, kinds: map[string]kindLeaders{}}
+func newWantedGroups(state metadata.State, index, node uint64, opened *openedReplicas) wantedGroups {
+	w := wantedGroups{state: state, index: index, node: node, opened: opened, kinds: map[string]kindLeaders{}}
 	for k := range state.Kinds() {
 		if canLead(state.Node(node), k.Name) {
 			moving := 0

@@ -2,7 +2,6 @@ package manager
 
 import (
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -85,9 +84,6 @@ func TestChangedGroupsAddUpToAllGroups(t *testing.T) {
 		}
 		if !slices.EqualFunc(last.Groups, full.onThisNode(), func(a, b consensus.HostedGroup) bool { return describeGroup(a) == describeGroup(b) }) {
 			t.Fatalf("step %d: got the list %v, want %v", step, last.Groups, full.onThisNode())
-		}
-		if want := zoneCandidates(state); !maps.EqualFunc(l.m.groups.sentZones, want, slices.Equal) {
-			t.Fatalf("step %d: got the candidates %v, want %v", step, l.m.groups.sentZones, want)
 		}
 	}
 	if partial < 1000 {

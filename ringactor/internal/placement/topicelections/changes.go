@@ -135,7 +135,7 @@ func samePlacement(a, b *placement.Node) bool {
 
 // sameContact reports whether the controller knows the same about a node's process and links as before.
 func (c *Cluster) sameContact(last *Cluster, node uint64) bool {
-	return c.Presence[node] == last.Presence[node] && slices.Contains(c.Slow, node) == slices.Contains(last.Slow, node) &&
+	return c.Presence[node] == last.Presence[node] && c.Slow[node] == last.Slow[node] &&
 		slices.Equal(c.Links.Unreachable[node], last.Links.Unreachable[node]) &&
 		slices.Contains(c.Links.OutOfTouch, node) == slices.Contains(last.Links.OutOfTouch, node)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -31,8 +32,8 @@ type Cluster struct {
 	// Nodes lists the registered nodes in the order of their ids.
 	Nodes    []placement.Node
 	Presence map[uint64]Presence
-	// Slow lists the nodes that should only lead where no other node can.
-	Slow []uint64
+	// Slow lists the nodes that would delay writes as leaders.
+	Slow map[uint64]leaderrank.Slowness
 	// Links says which running nodes can't reach each other.
 	Links Links
 	// Troubles says which replicas and nodes keep failing. See [Planner.CurrentTroubles].
@@ -117,19 +118,29 @@ func (c *Cluster) Shrink(p *metadata.Partition, set placement.ReplicaSet) (kept 
 	return kept
 }
 
-// Favourites narrows down the candidates for leading a partition. Where it can, it avoids failing and slow nodes, and
-// then picks the preferred leader.
-func (c *Cluster) Favourites(p *metadata.Partition, candidates []uint64) []uint64 {
-	if len(p.Failing) == 0 && p.PreferredLeader == 0 && len(c.Slow) == 0 {
+// Favourites returns the best of the candidates for leading a partition. zone is the preferred one, or "".
+func (c *Cluster) Favourites(p *metadata.Partition, zone string, candidates []uint64) []uint64 {
+	return c.best(p, zone, candidates, nil)
+}
+
+// best is Favourites with a function that returns [leaderrank.Standing.Reach], or nil. The solver balances among the
+// result. Because it also avoids draining nodes, most partitions need no ranking.
+func (c *Cluster) best(p *metadata.Partition, zone string, candidates []uint64, reach func(node uint64) int) []uint64 {
+	if len(p.Failing) == 0 && p.PreferredLeader == 0 && len(c.Slow) == 0 && zone == "" && reach == nil {
 		return candidates
 	}
-	best := prefer(candidates, func(id uint64) bool { return !slices.Contains(p.Failing, id) })
-	if len(c.Slow) > 0 {
-		best = prefer(best, func(id uint64) bool {
-			return !slices.Contains(c.Slow, id) && !c.node(id).Drain && c.node(id).Weight > 0
-		})
-	}
-	return prefer(best, func(id uint64) bool { return id == p.PreferredLeader && !c.node(id).Drain })
+	best, _ := leaderrank.Best(candidates, p.Leader, func(id uint64) leaderrank.Standing {
+		n, chosen := c.node(id), id == p.PreferredLeader
+		s := leaderrank.Standing{
+			Unable: slices.Contains(p.Failing, id), Draining: n.Drain || n.Weight == 0 && !chosen, Slowness: c.Slow[id], Zone: n.Zone,
+			Chosen: chosen && !n.Drain, Outside: zone != "" && (n.Zone != zone || n.Status != placement.Alive),
+		}
+		if reach != nil {
+			s.Reach = reach(id)
+		}
+		return s
+	})
+	return best
 }
 
 // filter returns the wanted nodes. Mostly all are, and then the result is the argument itself.

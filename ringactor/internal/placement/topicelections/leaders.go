@@ -39,10 +39,9 @@ func (r *round) favourites(p *part) []uint64 {
 	return r.rank(p, candidates, r.zoneFor(p))
 }
 
-// rank returns the best of the candidates for leading a partition. Who can write at all comes first, then who is healthy
-// and what an operator has asked for. The solver balances among the rest.
+// rank returns the best of the candidates for leading a partition, among those that could write at all.
 func (r *round) rank(p *part, candidates []uint64, zone string) []uint64 {
-	return r.PreferZone(zone, r.bestConnected(p, r.Favourites(p.Partition, r.writers(p, candidates))))
+	return r.best(p.Partition, zone, r.writers(p, candidates), r.reach(p))
 }
 
 // fill finds a leader for a partition that has none.

@@ -2,6 +2,7 @@ package topicelections
 
 import (
 	"maps"
+	"math"
 	"slices"
 )
 
@@ -58,19 +59,18 @@ func (r *round) writers(p *part, candidates []uint64) []uint64 {
 	return prefer(candidates, func(node uint64) bool { return node == p.Leader && !p.vacant })
 }
 
-// bestConnected returns the candidates that would keep most replicas in sync. But a leader that could write stays until
-// it has done so, and has gone on without the followers that it can't reach. Only that shows that the disks of the others work.
-func (r *round) bestConnected(p *part, candidates []uint64) []uint64 {
+// reach returns the function that says how many replicas a node would keep in sync, or nil if all links work. A leader that
+// could write stays until it has done so, and has gone on without the followers that it can't reach. Only that shows that
+// the disks of the others work.
+func (r *round) reach(p *part) func(node uint64) int {
 	if r.Links.allWork() {
-		return candidates
+		return nil
 	}
-	isCutOff := func(node uint64) bool { return r.Links.isCut(p.Leader, node) }
-	if !p.vacant && slices.Contains(candidates, p.Leader) && slices.ContainsFunc(p.Isr, isCutOff) {
-		return []uint64{p.Leader}
+	stays := !p.vacant && slices.ContainsFunc(p.Isr, func(node uint64) bool { return r.Links.isCut(p.Leader, node) })
+	return func(node uint64) int {
+		if stays && node == p.Leader {
+			return math.MaxInt
+		}
+		return r.team(p, node)
 	}
-	most := 0
-	for _, node := range candidates {
-		most = max(most, r.team(p, node))
-	}
-	return filter(candidates, func(node uint64) bool { return r.team(p, node) == most })
 }

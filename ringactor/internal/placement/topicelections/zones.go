@@ -4,7 +4,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
 
 // LeaderZone returns the zone that an operator prefers for some leaders, or "". No preference counts while the
@@ -15,18 +14,6 @@ func LeaderZone(s metadata.State, target leaderzone.Target) string {
 		return ""
 	}
 	return zone
-}
-
-// PreferZone returns the candidates that can take a leadership in a zone. It returns all candidates if there
-// are none, or if zone is empty. Apply it last, because every other reason to favour a node weighs more.
-func (c *Cluster) PreferZone(zone string, candidates []uint64) []uint64 {
-	if zone == "" {
-		return candidates
-	}
-	return prefer(candidates, func(id uint64) bool {
-		n := c.node(id)
-		return n.Zone == zone && n.Status == placement.Alive && !n.Drain && n.Weight > 0
-	})
 }
 
 // zoneFor returns the zone from which a partition should get its leader now. While nodes come and go, a working
