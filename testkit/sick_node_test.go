@@ -1,48 +1,114 @@
 package testkit_test
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
-	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
-// TestSickNode makes one node slow without letting it fail. The seeds take the ailments in turn. Of every seven,
-// one makes all nodes equally slow, and one puts a healthy cluster under full load.
+// TestSickNode makes a node slow, or short of room, without letting it fail. Each seed draws a cluster and its load.
+// Of every ten seeds, five take the ailments in turn. In the others all nodes are equally slow, none is, two are, or
+// one has a shortage.
 func TestSickNode(t *testing.T) {
 	await.Medium(t)
-	testkit.Run(t, testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) {
-		c := newClinic(r, s)
-		s.Setup = func(w *testkit.World) {
-			if c.begin(w); w.Failure() != nil {
-				return
-			}
-			switch all, turn := c.ailments(), int((w.Seed()-1)%7); turn {
-			case len(all):
-				c.allAreSick(all[c.rand.IntN(len(all))])
-			case len(all) + 1:
-				c.fullLoad()
-			default:
-				c.oneIsSick(all[turn])
-			}
-			t.Logf("seed %d: %s", w.Seed(), c.story)
+	runClinic(t, drawChart, func(c *clinic) {
+		switch all, turn := c.ailments(), int((c.w.Seed()-1)%10); turn {
+		case 5:
+			c.allAreSick(all[c.rand.IntN(len(all))])
+		case 6:
+			c.noneIsSick()
+		case 7:
+			c.twoAreSick(all[c.rand.IntN(len(all))], all[c.rand.IntN(len(all))])
+		case 8:
+			c.oneIsShort("a full disk", c.fillDisk)
+		case 9:
+			c.oneIsShort("failing checkpoints", c.failCheckpoints)
+		default:
+			c.oneIsSick(all[turn])
 		}
-	}})
+	})
+}
+
+func drawChart(r *rand.Rand) chart {
+	c := chart{
+		nodes: 3 + 2*(r.IntN(4)/3), partitions: 1 + 2*r.IntN(2), distance: []time.Duration{zonesApart, regionsApart}[r.IntN(2)],
+		topic: r.IntN(4) > 0, preferred: r.IntN(3) == 0, callers: []callers{elsewhere, elsewhere, everywhere, onThePatient}[r.IntN(4)],
+		rate: 20 + r.IntN(40), payload: []int{10, 1000, 10_000}[r.IntN(3)],
+	}
+	if r.IntN(2) == 0 { // the turns take up to nine tenths of the leaders' processors
+		c.cost = time.Duration(0.9 * r.Float64() * float64(c.capacity())).Round(100 * time.Microsecond)
+	}
+	return c
+}
+
+// leaders returns how many nodes share the work while all are healthy.
+func (c chart) leaders() int {
+	if c.preferred {
+		return 1
+	}
+	return c.partitions
+}
+
+// capacity returns the longest turn with which the leaders keep up.
+func (c chart) capacity() time.Duration {
+	return time.Second * time.Duration(c.leaders()) / time.Duration(c.rate)
+}
+
+// othersHaveRoom reports whether any node could easily do the patient's work as well as its own.
+func (c chart) othersHaveRoom() bool { return c.leaders() == 1 || c.cost < c.capacity()/3 }
+
+// The inputs that once went wrong.
+func TestSickNodeCases(t *testing.T) {
+	await.Medium(t)
+	const ms = time.Millisecond
+	run := func(name string, change func(*chart), script func(*clinic)) {
+		t.Run(name, func(t *testing.T) {
+			c := chart{nodes: 3, partitions: 1, distance: zonesApart, topic: true, callers: elsewhere, rate: 20, payload: 10}
+			change(&c)
+			runClinic(t, func(*rand.Rand) chart { return c }, script)
+		})
+	}
+	run("slow links that carry 500 KB a second", func(c *chart) { c.rate, c.payload = 50, 10_000 }, func(c *clinic) {
+		c.oneIsSick(c.slowLinks(100 * ms))
+	})
+	run("a starved leader that uses 15 % of a processor", func(c *chart) { c.cost = 7500 * time.Microsecond }, func(c *clinic) {
+		c.oneIsSick(c.starvedProcessor(160*ms, 200*ms))
+	})
+	run("a slow disk near the callers", func(c *chart) { c.distance, c.preferred, c.callers = regionsApart, true, onThePatient }, func(c *clinic) {
+		c.oneIsSick(slowDisk(25 * ms))
+	})
+	run("a second disk that is slower than the first", func(c *chart) { c.partitions = 3 }, func(c *clinic) {
+		second := c.twoAreSick(slowDisk(25*ms), slowDisk(90*ms))
+		c.require("the slower node leads nothing", len(c.ledBy(second)) == 0, "%v", c.ledBy(second))
+	})
+	run("a leader's checkpoints fail", func(*chart) {}, func(c *clinic) { c.oneIsShort("failing checkpoints", c.failCheckpoints) })
+	run("a follower's disk is full", func(*chart) {}, func(c *clinic) {
+		c.patient = c.w.NodesWithout(c.patient)[0]
+		c.outlastShortage("a full disk", c.fillDisk)
+	})
+	run("two disks are full", func(*chart) {}, func(c *clinic) {
+		c.newKeys = true
+		others := c.w.NodesWithout(c.patient)
+		c.fillDisk(others[0])
+		c.fillDisk(others[1])
+		c.serve(12)
+		c.require("a minority with room refuses growth", len(c.refusals) > 11*c.rate, "%d refusals", len(c.refusals))
+		c.cure()
+		c.w.RunFor(10 * time.Second)
+		c.refusals = nil
+		c.serve(1)
+		c.require("growth goes on after the shortage", len(c.refusals) == 0, "%v", c.refusals)
+	})
 }
 
 func TestSicknessOutranksThePreferredZone(t *testing.T) {
@@ -65,204 +131,134 @@ func TestSicknessOutranksThePreferredZone(t *testing.T) {
 	})
 }
 
-// clinic is one seed of TestSickNode.
-type clinic struct {
-	w     *testkit.World
-	rand  *rand.Rand
-	story string
-
-	distance time.Duration // one way
-	disk     testkit.DiskModel
-	cost     time.Duration // of a turn
-	add      *ringactor.Method[sacks, int, int]
-
-	patient  *testkit.Node
-	cured    bool
-	verdicts int
-	calls    int
-}
-
-type ailment struct {
-	name, finding string
-	infect        func(*testkit.Node)
-}
-
-func newClinic(r *rand.Rand, s *testkit.Scenario) *clinic {
-	c := &clinic{distance: []time.Duration{750 * time.Microsecond, 30 * time.Millisecond}[r.IntN(2)]}
-	c.disk.SyncLatency = testkit.Dist{Min: 3500 * time.Microsecond, Tail: 500 * time.Microsecond}
-	partitions := uint32(1 + 2*r.IntN(2))
-	wards := ringactor.Define[sacks]("ward", ringactor.Partitions(partitions))
-	c.add = ringactor.Handle(wards, "Add", func(_ *ringactor.Turn, s *sacks, n int) (int, error) {
-		c.w.Spend(c.cost)
-		s.Count += n
-		return s.Count, nil
-	})
-	s.Nodes, s.Kinds, s.For = 3+2*(r.IntN(4)/3), []ringactor.Kind{wards.Kind}, time.Millisecond
-	s.Net.Latency, s.Disk = testkit.Dist{Min: c.distance, Tail: 100 * time.Microsecond}, c.disk
-	s.Configure = func(id int, cfg *node.Config) {
-		cfg.Raft.SnapshotThreshold, cfg.Raft.Profile, cfg.Zone = 10_000, "default", strconv.Itoa(id)
-	}
-	c.story = fmt.Sprintf("%d nodes, %d partitions, round trip %v", s.Nodes, partitions, 2*c.distance)
-	return c
-}
-
 func (c *clinic) ailments() []ailment {
 	severity := 1 + c.rand.Float64()
 	scaled := func(d time.Duration) time.Duration { return time.Duration(severity * float64(d)) }
 	return []ailment{
-		{"slow disk", "its disk is slow", func(n *testkit.Node) {
-			n.Disk().SetModel(testkit.DiskModel{SyncLatency: testkit.Dist{Min: scaled(45 * time.Millisecond)}})
-		}},
-		{"lossy links", "its links lose packets", func(n *testkit.Node) { c.w.Net().Degrade(n.ID(), 0, 0.05*severity) }},
-		{"starved processor", "its processor is starved", func(n *testkit.Node) {
-			c.repeat(scaled(100*time.Millisecond), func() { n.Pause(scaled(90 * time.Millisecond)) })
-		}},
-		{"slow links", "its links are slow", func(n *testkit.Node) { c.w.Net().Degrade(n.ID(), scaled(c.distance+20*time.Millisecond), 0) }},
-		{"stalling disk", "its disk is slow", func(n *testkit.Node) {
-			c.repeat(scaled(time.Second), func() {
-				n.Disk().Stall(true)
-				c.w.After(scaled(300*time.Millisecond), func() { n.Disk().Stall(false) })
-			})
-		}},
+		slowDisk(scaled(45 * time.Millisecond)),
+		c.lossyLinks(0.05 * severity),
+		c.starvedProcessor(scaled(90*time.Millisecond), scaled(100*time.Millisecond)),
+		c.slowLinks(scaled(c.distance + 20*time.Millisecond)),
+		c.stallingDisk(scaled(300*time.Millisecond), scaled(time.Second)),
 	}
 }
 
-func (c *clinic) repeat(every time.Duration, f func()) {
-	if !c.cured {
-		f()
-		c.w.After(every, func() { c.repeat(every, f) })
+// leaveRoomFor lowers the load for a starved node, which takes most of its processor with it. Beyond the capacity
+// that is left, callers would fail wherever the leaders are.
+func (c *clinic) leaveRoomFor(a ailment, leadersPerNode int) {
+	if a.finding == processorFinding {
+		c.cost /= time.Duration(min(leadersPerNode, c.leaders()))
 	}
 }
 
-func (c *clinic) cure() {
-	c.cured = true
-	c.w.Net().ClearFaults()
-	for _, n := range c.w.Nodes() {
-		n.Disk().SetModel(c.disk)
-	}
-}
-
-func (c *clinic) require(promise string, ok bool, format string, args ...any) {
-	c.w.Require("sick node: "+promise, ok, "%s: %s", c.story, fmt.Sprintf(format, args...))
-}
-
-// begin chooses a patient that leads a partition of the kind, one of a topic, and the metadata if it votes there.
-func (c *clinic) begin(w *testkit.World) {
-	c.w, c.rand = w, w.Rand("clinic")
-	w.OnWarning("this node is slower than its peers, and gives up its leaderships", func(map[string]any) { c.verdicts++ })
-	leader := stage.Formed(w)
-	w.RunFor(20 * time.Second) // for the leaders to settle
-	_, err := partition.Reply[*partition.TopicCreated](leader.Ask(actors.NameRing, &partition.CreateTopic{Name: "charts", Partitions: 5, ReplicationFactor: 3}, 5*time.Second))
-	c.require("the topic is created", err == nil, "%v", err)
-	for _, n := range w.Nodes() {
-		if slices.Contains(c.ledBy(n), "ward") {
-			c.patient = n
-		}
-	}
-	c.require("the kind has a leader", c.patient != nil, "none")
-	if c.patient != nil {
-		leader.Ask(actors.RaftName(actors.GroupMeta), &consensus.TransferLeadership{ToReplica: c.patient.Replica()}, 5*time.Second)
-	}
-}
-
-// ledBy returns the kind or topic of each partition that a node leads, and the name of the metadata.
-func (c *clinic) ledBy(n *testkit.Node) (names []string) {
-	for _, group := range n.Disk().Groups() {
-		status, _ := consensus.Reply[*consensus.Status](n.Ask(actors.RaftName(group), &consensus.GetStatus{}, time.Second))
-		if id, ok := partition.ParseGroup(group); ok {
-			group = id.Kind
-		}
-		if status.GetRole() == consensus.RoleLeader {
-			names = append(names, group)
-		}
-	}
-	for p := range c.w.View().Table().PartitionsOf("charts") {
-		if p.Leader == n.NodeID() {
-			names = append(names, p.Topic)
-		}
-	}
-	return names
-}
-
-// call writes through one of the other nodes. A failure counts as the whole timeout.
-func (c *clinic) call(then func(took time.Duration)) {
-	const timeout = 5 * time.Second
-	c.calls++
-	others, key, began := c.w.NodesWithout(c.patient), strconv.Itoa(c.calls%50), c.w.Now()
-	n := others[c.calls%len(others)]
-	n.GoWithin(timeout, func(ctx context.Context) {
-		if _, err := c.add.Request(ctx, n.Running(), key, 1); err != nil {
-			then(timeout)
-			return
-		}
-		then(c.w.Now() - began)
-	})
-}
-
-// serve makes twenty calls a second, and returns their mean latency.
-func (c *clinic) serve(seconds int) time.Duration {
-	var sum time.Duration
-	calls, ended := 20*seconds, 0
-	for range calls {
-		c.call(func(took time.Duration) { sum, ended = sum+took, ended+1 })
-		c.w.RunFor(50 * time.Millisecond)
-	}
-	c.w.RunUntil(func() bool { return ended == calls }, time.Minute)
-	return sum / time.Duration(calls)
-}
-
-func (c *clinic) findings() []client.Finding {
-	answer, err := c.w.NodesWithout(c.patient)[0].Ask(actors.NameNode, &node.GetDiagnosis{}, 5*time.Second)
-	status, ok := answer.(*client.Diagnosis)
-	c.require("the status answers", ok, "%v", err)
-	if !ok {
-		return nil
-	}
-	return slices.DeleteFunc(status.Findings, func(f client.Finding) bool { return f.Cause != client.CauseNodeSlow })
+// treat infects a node. It returns the callers' mean time before the node can have a verdict, and 30 seconds later.
+func (c *clinic) treat(n *testkit.Node, a ailment) (sick, after time.Duration) {
+	before := c.ledBy(n)
+	a.infect(n)
+	c.serve(1)
+	sick = c.serve(5)
+	c.serve(23)
+	led := c.ledBy(n)
+	after = c.serve(10)
+	c.story += fmt.Sprintf(", %s on node %d: %v, then %v, leading %d of %d", a.name, n.ID(), sick, after, len(led), len(before))
+	// Five seconds of calls give the mean only to about a tenth.
+	c.require("a move never makes the callers wait longer", len(led) >= len(before) || after <= sick+sick/10+time.Millisecond, "it leads %v", led)
+	return sick, after
 }
 
 func (c *clinic) oneIsSick(a ailment) {
+	c.leaveRoomFor(a, 2)
 	c.serve(1) // opens the connections
 	usual := c.serve(3)
-	a.infect(c.patient)
-	sick := c.serve(5)
-	c.serve(24)
-	led, found := c.ledBy(c.patient), c.findings()
-	after := c.serve(10)
-	c.story += fmt.Sprintf(", %s: %v, then %v, then %v", a.name, usual.Round(time.Millisecond), sick.Round(time.Millisecond), after.Round(time.Millisecond))
-	c.require("callers get their latency back", after < 2*usual, "it leads %v; %+v", led, found)
+	c.story += fmt.Sprint(": ", usual)
+	_, after := c.treat(c.patient, a)
+	led, found := c.ledBy(c.patient), c.findings(client.CauseNodeSlow)
+	// No pause cuts a turn short, so a node with long turns still gets most of its processor.
+	keepsProcessor := a.finding == processorFinding && c.cost > c.capacity()/time.Duration(3*c.leaders())
+	if c.callers == elsewhere && c.othersHaveRoom() && !keepsProcessor {
+		c.require("callers get their latency back", after < 2*usual, "it leads %v; %+v", led, found)
+	}
 	named := len(found) == 1 && slices.Equal(found[0].Nodes, []uint64{c.patient.NodeID()}) && strings.Contains(found[0].Message, a.finding)
-	c.require("the status names the node and the cause", named, "%+v", found)
-	c.require("it leads nothing", len(led) == 0, "%v", led)
+	// Long turns delay a node's measurements as much as a mild ailment does.
+	c.require("the status names the node and the cause", named || c.cost > 0 && len(found) == 0 && len(led) > 0, "%+v", found)
+	if hidden := c.distance == regionsApart && a.finding == diskFinding; c.callers == elsewhere && c.cost == 0 && !hidden {
+		c.require("it leads nothing", len(led) == 0, "%v", led)
+	}
 
 	for range 10 { // longer than the probation and the balancer's delay
 		c.serve(2)
-		led = c.ledBy(c.patient)
-		c.require("nothing comes back", len(led) == 0, "%v", led)
+		now := c.ledBy(c.patient)
+		c.require("nothing comes back", len(led) > 0 || len(now) == 0, "%v", now)
 	}
-	c.require("the verdict lasts", len(c.findings()) == 1 && c.verdicts == 1, "%d verdicts", c.verdicts)
+	c.require("the verdict lasts", !named || len(c.findings(client.CauseNodeSlow)) == 1 && c.verdicts == 1, "%d verdicts", c.verdicts)
+	c.expectRecovery()
+}
 
+func (c *clinic) expectRecovery() {
 	c.cure()
 	c.serve(10)
 	c.w.RunFor(80 * time.Second)
-	led, found = c.ledBy(c.patient), c.findings()
-	c.require("it leads again", slices.Contains(led, "ward") && slices.Contains(led, "charts") && len(found) == 0, "%v; %+v", led, found)
+	led, found := c.ledBy(c.patient), c.findings(client.CauseNodeSlow, client.CauseSnapshotFailing, client.CauseUnderReplicated)
+	c.require("it leads again", slices.Contains(led, "ward") && slices.Contains(led, "charts") == c.topic && len(found) == 0, "%v; %+v", led, found)
+}
+
+// twoAreSick infects the patient, and 40 seconds later the node that it returns.
+func (c *clinic) twoAreSick(first, second ailment) (other *testkit.Node) {
+	c.leaveRoomFor(first, 3)
+	c.leaveRoomFor(second, 3)
+	c.serve(3)
+	c.treat(c.patient, first)
+	c.serve(1)
+	for _, n := range c.w.NodesWithout(c.patient) {
+		if other == nil || slices.Contains(c.ledBy(n), "ward") {
+			other = n
+		}
+	}
+	c.treat(other, second)
+	return other
+}
+
+func (c *clinic) oneIsShort(name string, infect func(*testkit.Node)) {
+	c.cost /= time.Duration(min(2, c.leaders())) // as for a node that has died
+	c.outlastShortage(name, infect)
+	c.expectRecovery()
+}
+
+// outlastShortage adds keys for 30 seconds.
+func (c *clinic) outlastShortage(name string, infect func(*testkit.Node)) {
+	c.story, c.newKeys = ", "+name, true
+	c.serve(2)
+	infect(c.patient)
+	c.serve(30)
+	c.require("a majority with room refuses nothing", len(c.refusals) == 0, "%d refusals, such as %v", len(c.refusals), c.refusals[:min(len(c.refusals), 1)])
+	c.require("a node without room hands over", !slices.Contains(c.ledBy(c.patient), "ward"), "%v", c.ledBy(c.patient))
+	found := c.findings(client.CauseSnapshotFailing)
+	c.require("the status says that a copy is falling behind",
+		len(found) == 1 && slices.Equal(found[0].Nodes, []uint64{c.patient.NodeID()}) && strings.Contains(found[0].Message, "falling behind"), "%+v", found)
+	c.newKeys = false
 }
 
 func (c *clinic) allAreSick(a ailment) {
 	c.story += ", on all nodes: " + a.name
+	if a.finding == processorFinding {
+		c.cost /= 10
+	}
 	c.serve(3)
 	for _, n := range c.w.Nodes() {
 		c.w.After(time.Duration(c.rand.Int64N(int64(time.Second))), func() { a.infect(n) })
 	}
 	c.serve(40)
-	c.require("equals stay", c.verdicts == 0, "%+v", c.findings())
-	c.cure()
+	c.require("equals stay", c.verdicts == 0, "%+v", c.findings(client.CauseNodeSlow))
 }
 
-func (c *clinic) fullLoad() {
+// noneIsSick serves the chart's load, and then as much as 32 callers can get.
+func (c *clinic) noneIsSick() {
+	c.w.RunFor(30 * time.Second) // for the balance
+	before := c.elections()
+	c.serve(30)
+	c.require("a healthy cluster moves nothing", c.elections() == before && c.verdicts == 0, "%+v", c.findings(client.CauseNodeSlow))
 	c.cost = time.Duration(10+c.rand.IntN(90)) * time.Millisecond
-	c.story += fmt.Sprintf(", full load with turns of %v", c.cost)
+	c.story += ", full load"
 	var next func(time.Duration)
 	next = func(time.Duration) {
 		if !c.cured {
@@ -273,7 +269,7 @@ func (c *clinic) fullLoad() {
 		next(0)
 	}
 	c.w.RunFor(30 * time.Second)
-	c.require("load is no sickness", c.verdicts == 0, "%+v", c.findings())
+	c.require("load is no sickness", c.verdicts == 0, "%+v", c.findings(client.CauseNodeSlow))
 	c.cure()
 	c.w.RunFor(5 * time.Second)
 }
