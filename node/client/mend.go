@@ -17,7 +17,7 @@ type Rewind struct {
 	Step *int `json:",omitempty"`
 	// MayRepeat names the later activities and calls whose effects may stay and may happen again.
 	MayRepeat []string `json:",omitempty"`
-	// ID is "same" or "new". It is required if the activity has succeeded, and ignored otherwise.
+	// ID is "same" or "new". It is required if the activity has succeeded, and must be "new" if it was compensated.
 	ID string `json:",omitempty"`
 	// Lifetime, unless it is 0, refuses a run that has another lifetime.
 	Lifetime int64 `json:",omitempty"`
