@@ -30,6 +30,16 @@ var huntingTests = map[string]string{
 	"transactions":    "TestTransactions",
 	"work":            "TestWork",
 
+	"../ringactor/topiclog/catchup":  "TestCatchingUpTakesWhatLiveTrafficLeaves",
+	"../ringactor/topiclog/deletion": "TestCursorOfADeletedTopicIsLost",
+	"../ringactor/topiclog/errors":   "TestErrorsSayWhetherEventsMayBeStored",
+	"../ringactor/topiclog/expiry":   "TestOnlyAcknowledgedEventsExpire",
+	"../ringactor/topiclog/flood":    "TestFloodIsRefusedAndSparesOtherPartitions",
+	"../ringactor/topiclog/idle":     "TestIdleLogsHaveNoMessagesAndNoTimers",
+	"../ringactor/topiclog/loss":     "TestCursorAfterAnAcceptedLossIsLost",
+	"../ringactor/topiclog/repeat":   "TestRepeatWaitsForTheWatermark",
+	"../ringactor/topiclog/window":   "TestRepeatBeyondTheWindowIsUnknown",
+
 	"scenarios/bucket":    "TestBudgetComesBeforeRestorePoints",
 	"scenarios/erase":     "TestScenarioKeysAreErasedThroughASplitAndAFailover",
 	"scenarios/idle":      "TestIdlePartitionsUploadAlmostNothing",
