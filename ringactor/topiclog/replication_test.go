@@ -107,6 +107,24 @@ func TestCatchingUpFillsALongLink(t *testing.T) {
 	})
 }
 
+func TestLastFrameIsSentAgainIfItWasLost(t *testing.T) {
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", topic.Config{Partitions: 1, MinInSync: 3})
+		leader, follower := c.leader("orders"), c.follower("orders")
+		for _, link := range [][2]*testkit.Node{{leader, follower}, {follower, leader}} { // a batch is lost, and then a report
+			c.append(leader, "orders", "tea")
+			c.sleep(time.Second)
+			c.now(func() {
+				release := c.Net().Hold(link[0].ID(), link[1].ID())
+				c.After(50*time.Millisecond, func() { follower.ResetConns(); release() })
+			})
+			began := c.Now()
+			c.append(leader, "orders", "milk")
+			c.check(c.Now()-began > 250*time.Millisecond && c.Now()-began < 2*time.Second, "the append took %v, want the time of a probe", c.Now()-began)
+		}
+	})
+}
+
 func TestLeaderWithAHungDiskGivesWay(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})

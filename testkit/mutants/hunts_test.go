@@ -37,6 +37,7 @@ var huntingTests = map[string]string{
 	"../ringactor/topiclog/flood":    "TestFloodIsRefusedAndSparesOtherPartitions",
 	"../ringactor/topiclog/idle":     "TestIdleLogsHaveNoMessagesAndNoTimers",
 	"../ringactor/topiclog/loss":     "TestCursorAfterAnAcceptedLossIsLost",
+	"../ringactor/topiclog/probe":    "TestLastFrameIsSentAgainIfItWasLost",
 	"../ringactor/topiclog/repeat":   "TestRepeatWaitsForTheWatermark",
 	"../ringactor/topiclog/window":   "TestRepeatBeyondTheWindowIsUnknown",
 
