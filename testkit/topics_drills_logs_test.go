@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -53,6 +55,18 @@ func (tw *topicWorld) reader(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// loseFrames loses some of the messages between replicas while the faults last, as a connection does that breaks and
+// comes back at once. It empties them, so that their receiver ignores them.
+func (tw *topicWorld) loseFrames() {
+	oneIn := 5 + tw.rand.IntN(100)
+	tw.w.On(testkit.Match{Kind: "turn", Actor: "topiclog"}, func(e testkit.Event) {
+		if m, ok := e.Message.(proto.Message); ok && proto.MessageName(m).Name() == "Frame" && !tw.over && tw.rand.IntN(oneIn) == 0 {
+			tw.w.Count("frame lost")
+			proto.Reset(m)
+		}
+	})
 }
 
 // trimmer removes old events while the faults last.
@@ -139,7 +153,7 @@ func (d drill) tornEnds() {
 	}
 }
 
-// lostAnswers breaks connections and kills the leader, while appends through other nodes are open. All must succeed, once.
+// lostAnswers breaks a connection or kills the leader, while appends through other nodes are open. All must succeed, once.
 func (d drill) lostAnswers() {
 	roles, open, failed := d.roles(), 0, error(nil)
 	for _, id := range roles {
@@ -156,13 +170,13 @@ func (d drill) lostAnswers() {
 			open--
 		})
 	}
-	for range 3 {
-		d.sleep(time.Duration(d.rand.IntN(100)) * time.Millisecond)
-		d.now(d.node(roles[d.rand.IntN(3)]).ResetConns)
-	}
+	d.sleep(time.Duration(d.rand.IntN(200)) * time.Millisecond)
 	if d.coin() {
 		d.crash(roles[0])
 		d.restart(0, roles[0])
+	} else {
+		link := d.shuffled(roles[:2])
+		d.now(func() { d.w.Net().StallStreams(int(link[0]), int(link[1]), 11*time.Second) }) // the connection ends after ten
 	}
 	d.within(5*time.Minute, func() bool { return open == 0 })
 	d.w.Require("topics: an append outlasts a failover", failed == nil && open == 0, "%v: %v", failed, d.p())

@@ -97,6 +97,7 @@ func (tw *topicWorld) setup(w *testkit.World) {
 		w.Go("reader", tw.reader)
 		w.Go("reader", tw.reader)
 		w.Go("trimmer", tw.trimmer)
+		tw.loseFrames()
 	}
 	tw.troubleDisks()
 	w.On(testkit.Match{Kind: "wipe"}, func(e testkit.Event) {
@@ -137,6 +138,9 @@ func (tw *topicWorld) setup(w *testkit.World) {
 		}
 		w.Sometimes("a move ends", tw.moved)
 		for _, name := range []string{"topic deleted", "wipe app disk", "restore", "log shortened", "loss accepted", "broken replica replaced"} {
+			w.Sometimes(name, w.Counts()[name] > 0)
+		}
+		for _, name := range []string{"frame lost", "cursor lost", "old events removed", "follower begins at the leader's start", "damage mended"} {
 			w.Sometimes(name, w.Counts()[name] > 0)
 		}
 		tw.audited, unfinished = true, nil

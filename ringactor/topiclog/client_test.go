@@ -211,7 +211,9 @@ func TestRepeatBeyondTheWindowIsUnknown(t *testing.T) {
 		c.create("orders", topic.Config{Partitions: 1, ReplicationFactor: 1})
 		n := c.leader("orders")
 		stamp := topiclog.Stamp{Writer: 1, Sequence: 1, After: c.append(n, "orders", "tea")}
-		repeat := func() (topiclog.Cursor, error) { return c.logs(n).AppendStamped(c.ctx, "orders", 0, stamp, []byte("milk")) }
+		repeat := func() (topiclog.Cursor, error) {
+			return c.logs(n).AppendStamped(c.ctx, "orders", 0, stamp, []byte("milk"))
+		}
 		first, err := repeat()
 		c.must(err)
 		for i := range 31 { // small events follow large ones, so that the search has to correct its steps
@@ -245,6 +247,7 @@ func TestCursorOfADeletedTopicIsLost(t *testing.T) {
 		c.create("orders", topic.Config{Partitions: 1})
 		c.append(n, "orders", "milk", "honey")
 		c.expect(n, "orders", c.expectLost(n, "orders", old, 0), "milk", "honey")
+		c.expectLost(n, "orders", topiclog.Cursor{TopicID: old.TopicID, Offset: old.Offset}, 0)
 	})
 }
 

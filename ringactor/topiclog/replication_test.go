@@ -107,21 +107,42 @@ func TestCatchingUpFillsALongLink(t *testing.T) {
 	})
 }
 
+// lose empties the frames that arrive at a node and that a test picks, so that the node ignores them.
+func (c *cluster) lose(at *testkit.Node, picks func(*logpb.Frame) bool) {
+	c.On(testkit.Match{Kind: "turn", Node: at.ID(), Message: (*logpb.Frame)(nil)}, func(e testkit.Event) {
+		if frame := e.Message.(*logpb.Frame); picks(frame) {
+			frame.Reset()
+		}
+	})
+}
+
 func TestLastFrameIsSentAgainIfItWasLost(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
-		c.create("orders", topic.Config{Partitions: 1, MinInSync: 3})
-		leader, follower := c.leader("orders"), c.follower("orders")
-		for _, link := range [][2]*testkit.Node{{leader, follower}, {follower, leader}} { // a batch is lost, and then a report
+		c.create("orders", topic.Config{Partitions: 1})
+		leader := c.leader("orders")
+		for _, n := range []*testkit.Node{c.follower("orders"), leader} { // a batch is lost, and then a report
 			c.append(leader, "orders", "tea")
 			c.sleep(time.Second)
-			c.now(func() {
-				release := c.Net().Hold(link[0].ID(), link[1].ID())
-				c.After(50*time.Millisecond, func() { follower.ResetConns(); release() })
-			})
+			frames := 0
+			c.lose(n, func(*logpb.Frame) bool { frames++; return frames == 1 })
 			began := c.Now()
 			c.append(leader, "orders", "milk")
-			c.check(c.Now()-began > 250*time.Millisecond && c.Now()-began < 2*time.Second, "the append took %v, want the time of a probe", c.Now()-began)
+			c.check(c.Now()-began > 200*time.Millisecond && c.Now()-began < time.Second, "the append took %v, want the time until a probe", c.Now()-began)
 		}
+	})
+}
+
+func TestCatchingUpOutlastsLostPieces(t *testing.T) {
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", topic.Config{Partitions: 4})
+		away, n, frames := c.Node(3), c.Node(1), 0
+		c.now(away.WipeAppDisk)
+		c.fill(n, "orders", 4, 2)
+		c.lose(away, func(*logpb.Frame) bool { frames++; return frames%25 == 0 && frames <= 200 })
+		c.restart(away)
+		c.await("the node is copying", time.Minute, func() bool { return frames > 25 })
+		c.awaitInSync("orders", 5*time.Second)
+		c.check(storedBytes(away) > 8*256*1024, "the node stores %d bytes", storedBytes(away))
 	})
 }
 
