@@ -59,7 +59,7 @@ func TestLogsOnRealNodes(t *testing.T) {
 		})
 	}
 	halfway.Wait()
-	if err := f.nodes[2].Stop(ctx); err != nil {
+	if err := f.nodes[2].Shutdown(ctx); err != nil {
 		t.Error(err)
 	}
 	all.Wait()
