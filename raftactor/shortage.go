@@ -62,6 +62,7 @@ type room struct {
 	voters     []uint64
 	short      map[uint64]uint64 // the nodes of the other voters that are short of room, by replica id
 	shortSince time.Duration     // when this leader first found itself short; 0 if it isn't
+	followedAt time.Duration     // when this replica last found that it doesn't lead
 	announced  bool              // the others may think that this replica is short
 	spared     bool              // the leader has a majority with room without this replica
 }
@@ -87,27 +88,30 @@ func (r *room) hear(peer *actors.PeerInfo, short bool) bool {
 	return true
 }
 
-// countRoom tells a leader's account how many voters have room. A silent one has none.
+// countRoom tells the account how many voters have room. A silent one has none. But followers don't hear each other,
+// so a replica expects the best until it has led for a while.
 func (a *accounting) countRoom(n *network) {
-	r, now := &a.room, n.env.Boot()
-	if !n.isLeader() || !a.account.Short() {
-		r.shortSince = 0
-	} else if r.shortSince == 0 {
-		r.shortSince = now
+	r, now, timeout := &a.room, n.env.Boot(), nodeSilenceTimeouts*n.cfg.ElectionTimeoutMin
+	spare, shortNode := len(r.voters)-(len(r.voters)/2+1), uint64(0)
+	if !n.isLeader() {
+		r.followedAt, r.shortSince = now, 0
+		a.account.SetVoters(spare, 0)
+		return
 	}
-	spare, shortNode := -(len(r.voters)/2 + 1), uint64(0)
 	for _, id := range r.voters {
 		switch silence := n.silence(id); {
-		case !n.isLeader(): // a follower hears only its leader, so it expects the best until it leads
-			spare++
-		case silence < 0 || silence > nodeSilenceTimeouts*n.cfg.ElectionTimeoutMin:
+		case (silence < 0 || silence > timeout) && now-r.followedAt > timeout:
+			spare--
 		case r.short[id] != 0:
-			shortNode = r.short[id]
-		default:
-			spare++
+			spare, shortNode = spare-1, r.short[id]
 		}
 	}
-	if r.shortSince != 0 && a.usage.OnDisk && now-r.shortSince > handOverTime {
+	switch {
+	case !a.account.Short():
+		r.shortSince = 0
+	case r.shortSince == 0:
+		r.shortSince = now
+	case a.usage.OnDisk && now-r.shortSince > handOverTime:
 		spare = min(spare, 0)
 	}
 	a.account.SetVoters(spare, shortNode)
