@@ -58,6 +58,10 @@ func (c *metadataCache) onState(ctx actor.Context, index uint64, view any) {
 	if changed {
 		c.m.onTableChanged(ctx)
 	}
-	c.m.controller.advance(ctx)
+	if changed && state.PartitionCount() > metadata.PartitionsPerCommand {
+		c.m.controller.advanceSoon(ctx)
+	} else {
+		c.m.controller.advance(ctx)
+	}
 	c.m.confirmFreshness(ctx)
 }

@@ -44,7 +44,7 @@ type controller struct {
 	tracked *topicelections.Planner
 	// resignations measures how long the leaders of untracked topics have had to stop their partition actors.
 	resignations topicelections.Waits
-	// alarm starts a plan when a timeout in the fields tracked or resignations expires.
+	// alarm starts a plan when a timeout in the fields tracked or resignations expires, and for advanceSoon.
 	alarm actors.Alarm
 }
 
@@ -78,6 +78,14 @@ func (c *controller) stepDown(ctx actor.Context) {
 func (c *controller) schedulePlan(ctx actor.Context) {
 	c.planNeeded = true
 	c.advance(ctx)
+}
+
+// advanceSoon advances after the messages that are waiting now. With many partitions, the nodes can commit hundreds of
+// reports in a row. A plan for each would keep all other messages waiting, while one plan can cover them all.
+func (c *controller) advanceSoon(ctx actor.Context) {
+	if c.m.isController() {
+		c.alarm.Set(ctx, c.m.env.Boot(), &planDue{})
+	}
 }
 
 // enqueue queues a topic request, which the controller executes after the earlier requests.
