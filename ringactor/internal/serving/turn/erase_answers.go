@@ -48,7 +48,8 @@ func (e *eraser) blankSharedIDs() bool {
 			e.hasSearched = true
 			return false
 		}
-		if id := requestids.Table.Decode(encoded); e.isSharedWithKey(id.GetReply()) {
+		id := requestids.Table.Decode(encoded)
+		if hasExpired := id.GetTimeMs() < e.b.nowMs()-requestids.Retention.Milliseconds(); e.isSharedWithKey(id.GetReply(), hasExpired) {
 			if !e.goesOn() {
 				return false
 			}
@@ -70,7 +71,8 @@ func (e *eraser) awaitsAnswers() bool {
 }
 
 // isSharedWithKey reports whether the reply to a transaction contains the key's answer, or the text of its error.
-func (e *eraser) isSharedWithKey(r *protocol.Reply) bool {
+// Answers from below feature level 7 don't name their keys, and count only with inDoubt.
+func (e *eraser) isSharedWithKey(r *protocol.Reply, inDoubt bool) bool {
 	if !e.b.sharesAnswers() {
 		return false
 	}
@@ -78,5 +80,5 @@ func (e *eraser) isSharedWithKey(r *protocol.Reply) bool {
 	if protocol.IsAborted(r.GetMessage()) {
 		failed = records.Decode(r.GetMessage().GetValue(), &protocol.Aborted{}).GetFailed()
 	}
-	return strings.HasPrefix(failed.GetMessage(), e.kind()+"/"+e.key+": ") || transactions.MayHaveAnswerOf(r.GetMessage(), e.kind(), e.key)
+	return strings.HasPrefix(failed.GetMessage(), e.kind()+"/"+e.key+": ") || transactions.HasAnswerOf(r.GetMessage(), e.kind(), e.key, inDoubt)
 }

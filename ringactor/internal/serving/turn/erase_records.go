@@ -123,7 +123,7 @@ func (e *eraser) blankSessions() bool {
 	hash := sessions.HashOf(e.key)
 	for a := range sessions.Answers.From(e.b.base.Tx(), "") {
 		mayBeOwn := e.x.GetOtherKind() == "" && (a.GetKeyHash() == hash || a.GetKeyHash() == 0)
-		if !mayBeOwn && !e.isSharedWithKey(a.GetReply()) {
+		if !mayBeOwn && !e.isSharedWithKey(a.GetReply(), true) {
 			continue
 		}
 		blank := blanked(a.GetReply())

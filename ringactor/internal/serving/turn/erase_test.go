@@ -356,7 +356,7 @@ func TestAnotherKindIsSearchedForTheAnswersOfTransactionsInSteps(t *testing.T) {
 		return &protocol.Reply{Message: hop.Answer(transactions.Origin_ANSWER_RESULTS, withKeys)}
 	}
 	aborted := consensus.Pack(&protocol.Aborted{Failed: protocol.Failedf(partition.CodeRefused, "user/k: k%s", secret)})
-	replies := map[string]*protocol.Reply{"z-new": answerOf("k", true), "z-old": answerOf("k", false), "z-aborted": {Message: aborted}, "z-other": answerOf("other", true)}
+	replies := map[string]*protocol.Reply{"z-new": answerOf("k", true), "z-old": answerOf("old", false), "z-aborted": {Message: aborted}, "z-other": answerOf("other", true)}
 	for i := range 20_000 {
 		replies[fmt.Sprint(i)] = &protocol.Reply{}
 	}
@@ -378,7 +378,7 @@ func TestAnotherKindIsSearchedForTheAnswersOfTransactionsInSteps(t *testing.T) {
 	c.advance(time.Second)
 	var snapshot bytes.Buffer
 	_, err = c.State.WriteTo(&snapshot)
-	if text := snapshot.String(); err != nil || erasures.Table.Len(c.State.Tx()) > 0 || strings.Contains(text, "k"+secret) || !strings.Contains(text, "other"+secret) {
+	if text := snapshot.String(); err != nil || erasures.Table.Len(c.State.Tx()) > 0 || strings.Contains(text, "k"+secret) || strings.Count(text, secret) != 2 {
 		t.Errorf("the erasure is %v, and the partition has lost the wrong answers: %v", erasures.Get(c.State.Tx(), "user", "k"), err)
 	}
 }

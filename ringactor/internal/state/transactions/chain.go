@@ -206,14 +206,14 @@ func (x *Hop) Answer(sort Origin_Answer, withKeys bool) *anypb.Any {
 // hashOfKey is a stored format.
 func hashOfKey(kind, key string) uint64 { return xxhash.Sum64(table.Key(nil).Text(kind).Text(key)) }
 
-// MayHaveAnswerOf reports whether a message is the Results of a transaction that names a key. Results from below
-// feature level 7 may be of any keys, unless they have only the answer of their first key.
-func MayHaveAnswerOf(m *anypb.Any, kind, key string) bool {
+// HasAnswerOf reports whether a message is the Results of a transaction that names a key. It returns inDoubt for the
+// answers of several keys from below feature level 7.
+func HasAnswerOf(m *anypb.Any, kind, key string, inDoubt bool) bool {
 	var results Results
 	if m.GetTypeUrl() != resultsURL || results.UnmarshalVT(m.GetValue()) != nil {
 		return false
 	}
-	return slices.Contains(results.GetKeys(), hashOfKey(kind, key)) || len(results.GetKeys()) == 0 && len(results.GetAnswers()) > 1
+	return slices.Contains(results.GetKeys(), hashOfKey(kind, key)) || inDoubt && len(results.GetKeys()) == 0 && len(results.GetAnswers()) > 1
 }
 
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
