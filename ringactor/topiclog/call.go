@@ -57,8 +57,8 @@ type call struct {
 	key topic.Key
 	// mayHaveEffect means that an attempt has ended without a clear answer.
 	mayHaveEffect bool
-	// waitsForRoom makes ErrBusy a reason for another attempt.
-	waitsForRoom bool
+	// isReading makes ErrBusy a reason for another attempt.
+	isReading bool
 }
 
 func (c *Client) newCall(ctx context.Context, n name) *call {
@@ -68,7 +68,7 @@ func (c *Client) newCall(ctx context.Context, n name) *call {
 // newReadingCall ignores the caller's deadline, which is for all of a reader's calls together.
 func (c *Client) newReadingCall(n name) *call {
 	call := c.callWithin(n, defaultTimeout)
-	call.waitsForRoom = true
+	call.isReading = true
 	return call
 }
 
@@ -92,6 +92,9 @@ func (c *call) repeat(ctx context.Context, attempt func(route) (*logpb.Answer, e
 				return answer, nil
 			}
 		}
+		if c.isReading && ctx.Err() != nil { // most likely it has waited at the end of the log, which is no failure
+			return nil, ctx.Err()
+		}
 		if !c.passes(err) {
 			return nil, c.conclude(err)
 		}
@@ -106,7 +109,7 @@ func (c *call) passes(err error) bool {
 		return false
 	}
 	is := func(target error) bool { return errors.Is(err, target) }
-	return is(partition.ErrNoLeader) || is(partition.ErrUnavailable) || is(partition.ErrUnknownOutcome) || is(partition.ErrBusy) && (c.mayHaveEffect || c.waitsForRoom)
+	return is(partition.ErrNoLeader) || is(partition.ErrUnavailable) || is(partition.ErrUnknownOutcome) || is(partition.ErrBusy) && (c.mayHaveEffect || c.isReading)
 }
 
 // conclude keeps the error of the last attempt from saying "no effect" for the earlier ones.

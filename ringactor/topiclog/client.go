@@ -168,12 +168,12 @@ func (c *Client) Trim(ctx context.Context, topic string, partition uint32, befor
 // next events only when the loop has handled the last, so a slow reader makes nothing queue up.
 //
 // The sequence ends with an error: that of ctx, a *[LostError] if the next event is gone, [partition.ErrBusy] if the client
-// has 16,384 readers, or [partition.ErrUnavailable] if the partition couldn't be read for 30 seconds. To go on, call Read with
-// the last event's Next.
+// has 16,384 readers, or [partition.ErrUnavailable] if the partition couldn't be read for 30 seconds. If ctx ends while
+// the partition has no leader, the error matches both. To go on, call Read with the last event's Next.
 func (c *Client) Read(ctx context.Context, topic string, partition uint32, from Cursor) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		if err := c.read(ctx, name{topic, partition}, from, func(e Event) bool { return yield(e, nil) }); err != nil {
-			yield(Event{}, cmp.Or(ctx.Err(), err))
+			yield(Event{}, err)
 		}
 	}
 }

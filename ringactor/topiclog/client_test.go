@@ -3,11 +3,15 @@ package topiclog_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -63,6 +67,27 @@ func TestReaderWaitsAtTheEndThroughAFailover(t *testing.T) {
 		c.now(func() { victim.Crash(testkit.KeepPageCache) })
 		c.append(n, "orders", "milk")
 		c.await("the reader has both", 200*time.Millisecond, func() bool { return slices.Equal(got, []string{"tea", "milk"}) })
+	})
+}
+
+func TestReaderTellsAnIdleLogFromAnOfflineOne(t *testing.T) {
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", topic.Config{Partitions: 1, ReplicationFactor: 1})
+		leader, n := c.leader("orders"), c.follower("orders")
+		for _, isOffline := range []bool{false, true} {
+			var last error
+			_, err := n.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
+				actors.Go(ctx, 3*time.Second, func(ctx context.Context) {
+					for _, last = range c.logs(n).Read(ctx, "orders", 0, fromStart) {
+					}
+				})
+			}), fmt.Sprint("reader-", isOffline))
+			c.must(err)
+			c.sleep(4 * time.Second)
+			c.check(errors.Is(last, context.DeadlineExceeded) && errors.Is(last, partition.ErrUnavailable) == isOffline, "offline is %t, and the error %v", isOffline, last)
+			c.now(func() { leader.Crash(testkit.KeepPageCache) })
+			c.sleep(10 * time.Second)
+		}
 	})
 }
 
