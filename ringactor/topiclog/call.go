@@ -175,7 +175,12 @@ func (c *call) change(ctx context.Context, r route, request *logpb.Request) (*lo
 
 func (c *call) send(ctx context.Context, r route, request *logpb.Request) (*logpb.Answer, error) {
 	request.TopicId, request.Partition = r.key.TopicID, r.key.Partition
-	res, err := live.AskWithin(ctx, c.system, r.exchange, request, min(c.deadline-c.env.Boot(), attemptTimeout))
+	left := c.deadline - c.env.Boot()
+	limit := min(left, attemptTimeout)
+	if request.Append != nil { // it is more likely waiting in a slow link than lost, and a repeat would only add to that queue
+		limit = max(limit, left/2)
+	}
+	res, err := live.AskWithin(ctx, c.system, r.exchange, request, limit)
 	switch {
 	case errors.Is(err, actors.ErrDeadLetter) && !errors.Is(err, actors.ErrLost):
 		return nil, fmt.Errorf("%w: its leader's replica isn't running", partition.ErrNoLeader)
