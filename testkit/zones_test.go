@@ -42,6 +42,7 @@ func runZoneCase(t *testing.T, zones []string, script func(*zoneCase, *testkit.W
 			n.Value++
 			return n, nil
 		}, ringactor.Partitions(2), ringactor.Replicas(uint32(len(zones))))}
+		c.useLogs(false)
 		s.KindsOf = func(int) []ringactor.Kind { return append(c.kinds(), c.kind) }
 		s.Setup = func(w *testkit.World) {
 			c.start(w)
