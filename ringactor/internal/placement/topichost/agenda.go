@@ -199,7 +199,7 @@ func (r *replicas) verify(ctx actor.Context, last *pass) error {
 		}
 		own.told = before.told
 		for _, node := range before.told.partition.GetReplicas() {
-			if before.told.nodes.find(node) != r.nodes.find(node) {
+			if own.phase != stopping && before.told.nodes.find(node) != r.nodes.find(node) { // an actor that stops is told nothing more
 				return fmt.Errorf("node %d has not told %v that node %d has changed", last.self, own.key, node)
 			}
 		}
