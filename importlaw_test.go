@@ -29,7 +29,7 @@ type rule struct {
 var rules = []rule{
 	// The layers of the module.
 	{"actors", "ours !actors/internal/... !internal/pacing/...", "actors is the seam over protoactor-go, and knows no vocabulary and no subsystem"},
-	{"actors/consensus actors/inspection actors/membership actors/partition actors/live", "ours !actors !actors/internal/... !internal/pacing/... !internal/protoshape !internal/text/groupname", "a vocabulary holds messages and their errors, and depends on no other"},
+	{"actors/consensus actors/inspection actors/membership actors/partition actors/live", "ours !actors !actors/internal/... !internal/pacing/... !internal/protoshape !internal/sameerror !internal/text/groupname", "a vocabulary holds messages and their errors, and depends on no other"},
 	{"actors/... internal/...", "ours !actors/... !internal/...", "what everybody may import lies below everybody"},
 	{"raftactor/...", "swimactor/... ringactor/... remote/... node/...", subsystemsMeet},
 	{"swimactor/...", "raftactor/... ringactor/... remote/... node/...", subsystemsMeet},

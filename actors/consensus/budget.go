@@ -1,15 +1,15 @@
 package consensus
 
 import (
-	"errors"
-
 	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/internal/sameerror"
 )
 
 // ErrOverBudget means that a command would grow the state while a node with a replica is at its
 // budget. It is a case of [ErrBusy]: this attempt had no effect, and an earlier one with the same
 // [ProposalID] may have had one.
-var ErrOverBudget = errors.New("a node is at its budget, it had no effect")
+var ErrOverBudget = sameerror.New(sameerror.OverBudget, "a node is at its budget, it had no effect")
 
 // ReasonOverBudget is the reason of a failure with [CodeBusy] that matches [ErrOverBudget].
 const ReasonOverBudget = "over_budget"

@@ -10,24 +10,35 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/sameerror"
 )
 
-// The errors of a group's answers, for errors.Is. Each [Code] has one.
+// The errors of a group's answers, for errors.Is. Each [Code] has one. [ErrUnknownOutcome], [ErrInvalid],
+// [ErrTooLarge], [ErrBusy] and [ErrOverBudget] also match the errors with their names in packages partition, ringactor and coord.
 var (
 	ErrNotLeader      = errors.New("not the leader")
 	ErrDropped        = errors.New("proposal dropped, it had no effect")
-	ErrTooLarge       = errors.New("too large")
-	ErrUnknownOutcome = errors.New("outcome unknown")
+	ErrTooLarge       = sameerror.New(sameerror.TooLarge, "too large")
+	ErrUnknownOutcome = sameerror.New(sameerror.UnknownOutcome, "outcome unknown")
 	ErrRefused        = errors.New("refused by the state machine")
 	ErrShuttingDown   = errors.New("shutting down")
-	ErrBusy           = errors.New("busy, it had no effect")
+	ErrBusy           = sameerror.New(sameerror.Busy, "busy, it had no effect")
 	ErrHalted         = errors.New("group halted")
-	ErrInvalid        = errors.New("invalid request")
+	ErrInvalid        = sameerror.New(sameerror.Invalid, "invalid request")
 	ErrReadTimeout    = errors.New("read found no quorum in time")
 	// ErrSessionExpired means that this attempt had no effect, and that no further one with this client session will: open a new session. An earlier attempt may have
 	// taken effect.
 	ErrSessionExpired = errors.New("session expired, open a new one")
 )
+
+// errUndecodable stands for a message that can't be decoded. That may be the result of a command that took effect, so it
+// matches only this package's [ErrInvalid]. Those of the other packages promise that there was no effect.
+var errUndecodable error = undecodableError{}
+
+type undecodableError struct{}
+
+func (undecodableError) Error() string        { return ErrInvalid.Error() }
+func (undecodableError) Is(target error) bool { return target == ErrInvalid }
 
 // ReasonResultLost is the reason of a failure with CodeUnknownOutcome whose command took effect,
 // but whose result can't be encoded or sent. Another attempt doesn't help.
@@ -67,10 +78,10 @@ func (e *Error) Is(target error) bool {
 	if refusal, ok := target.(*Refusal); ok {
 		return e.Code == CodeRefused && refusal.HasReason(e.Reason)
 	}
-	if target == ErrOverBudget {
+	if sameerror.Has(target, sameerror.OverBudget) {
 		return e.Code == CodeBusy && e.Reason == ReasonOverBudget
 	}
-	return target != nil && sentinels[e.Code] == target
+	return target != nil && errors.Is(sentinels[e.Code], target)
 }
 
 // NewFailed returns a failure. An empty message becomes the text of the code's error.
@@ -135,7 +146,7 @@ func Reply[T proto.Message](res any, err error) (T, error) {
 	case T:
 		return m, nil
 	}
-	return none, fmt.Errorf("%w: the answer is %T, want %v: %w", ErrInvalid, res, reflect.TypeFor[T](), actors.ErrAnswerType)
+	return none, fmt.Errorf("%w: the answer is %T, want %v: %w", errUndecodable, res, reflect.TypeFor[T](), actors.ErrAnswerType)
 }
 
 // result decodes the result of a state machine. A concrete T gets an empty message where the machine returned none.
@@ -155,7 +166,7 @@ func result[T proto.Message](packed *anypb.Any, anyType bool) (T, error) {
 	}
 	out, ok := decoded.(T)
 	if !ok {
-		return none, fmt.Errorf("%w: the result is %T, want %v: %w", ErrInvalid, decoded, reflect.TypeFor[T](), actors.ErrAnswerType)
+		return none, fmt.Errorf("%w: the result is %T, want %v: %w", errUndecodable, decoded, reflect.TypeFor[T](), actors.ErrAnswerType)
 	}
 	return out, nil
 }

@@ -87,14 +87,14 @@ func TryPack(m proto.Message) (*anypb.Any, error) {
 // Unpack decodes the message in an Any. Errors wrap [ErrInvalid]; a type that is not linked into the program is one.
 func Unpack(packed *anypb.Any) (proto.Message, error) {
 	if packed == nil {
-		return nil, fmt.Errorf("%w: the message is missing", ErrInvalid)
+		return nil, fmt.Errorf("%w: the message is missing", errUndecodable)
 	}
 	m, err := newMessage(packed.GetTypeUrl())
 	if err == nil {
 		err = unmarshal(packed.GetValue(), m)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, packed.GetTypeUrl(), err)
+		return nil, fmt.Errorf("%w: %s: %w", errUndecodable, packed.GetTypeUrl(), err)
 	}
 	return m, nil
 }

@@ -9,27 +9,29 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/sameerror"
 )
 
-// The errors of the partition manager's answers, for errors.Is. Each [Code] has one.
+// The errors of the partition manager's answers, for errors.Is. Each [Code] has one. Except for [ErrRefused], they also
+// match the errors with their names in packages consensus and coord.
 var (
 	ErrNoLeader       = errors.New("no leader known, it had no effect")
-	ErrInvalid        = errors.New("invalid request")
+	ErrInvalid        = sameerror.New(sameerror.Invalid, "invalid request")
 	ErrAlreadyExists  = errors.New("already exists")
-	ErrNotFound       = errors.New("not found")
+	ErrNotFound       = sameerror.New(sameerror.NotFound, "not found")
 	ErrNotEnoughNodes = errors.New("not enough nodes")
-	ErrUnknownOutcome = errors.New("outcome unknown")
-	ErrBusy           = errors.New("busy, it had no effect")
-	ErrUnavailable    = errors.New("unavailable")
+	ErrUnknownOutcome = sameerror.New(sameerror.UnknownOutcome, "outcome unknown")
+	ErrBusy           = sameerror.New(sameerror.Busy, "busy, it had no effect")
+	ErrUnavailable    = sameerror.New(sameerror.Unavailable, "unavailable")
 	ErrRefused        = errors.New("refused by the handler")
-	ErrTooLarge       = errors.New("too large")
+	ErrTooLarge       = sameerror.New(sameerror.TooLarge, "too large")
 	ErrPanicked       = errors.New("the handler panicked")
 	ErrRejected       = errors.New("rejected after it was accepted")
 )
 
 // ErrOverBudget means that a request would grow the state while a node with a replica is at its
 // budget. It is a case of [ErrBusy], so the request had no effect. Reads and deletes still work.
-var ErrOverBudget = errors.New("a node is at its budget, it had no effect")
+var ErrOverBudget = sameerror.New(sameerror.OverBudget, "a node is at its budget, it had no effect")
 
 // ErrCursorLost means that a watcher can't continue without missing events. It is a case of
 // [ErrInvalid].
@@ -75,7 +77,7 @@ func (e *Error) Is(target error) bool {
 	if refusal, ok := target.(interface{ HasReason(string) bool }); ok {
 		return (e.Code == CodeRefused || e.Code == CodeRejected || e.Code == CodeUnspecified) && refusal.HasReason(e.Reason)
 	}
-	if target == ErrOverBudget {
+	if sameerror.Has(target, sameerror.OverBudget) {
 		return e.Code == CodeBusy && e.Reason == reasonOverBudget
 	}
 	if target == ErrCursorLost {
@@ -84,7 +86,7 @@ func (e *Error) Is(target error) bool {
 	if target == context.DeadlineExceeded {
 		return e.Reason == ReasonDeadline && (e.Code == CodeUnavailable || e.Code == CodeUnknownOutcome)
 	}
-	return target != nil && sentinels[e.Code] == target
+	return target != nil && errors.Is(sentinels[e.Code], target)
 }
 
 // AsError returns the failure as an *[Error].

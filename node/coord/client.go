@@ -9,7 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 )
 
-// The errors of this package, for errors.Is.
+// The errors of this package, for errors.Is. They also match the errors with their names in packages ringactor,
+// partition and consensus.
 var (
 	// ErrNotFound means that a key doesn't exist, or that an election has no leader.
 	ErrNotFound = coordapi.ErrNotFound

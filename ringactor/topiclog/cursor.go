@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/sameerror"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
@@ -85,5 +86,5 @@ func (e *LostError) Error() string { return "the cursor can't be continued: " + 
 
 // Is reports whether target is [partition.ErrCursorLost], or [partition.ErrInvalid], of which that is a case.
 func (e *LostError) Is(target error) bool {
-	return target == partition.ErrCursorLost || target == partition.ErrInvalid
+	return target == partition.ErrCursorLost || sameerror.Has(target, sameerror.Invalid)
 }

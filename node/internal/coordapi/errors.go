@@ -3,20 +3,22 @@ package coordapi
 import (
 	"errors"
 	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/internal/sameerror"
 )
 
 // The errors of a [Backend]. Package coord describes those that users see.
 var (
-	ErrNotFound        = errors.New("not found")
+	ErrNotFound        = sameerror.New(sameerror.NotFound, "not found")
 	ErrConditionFailed = errors.New("a condition is false")
 	ErrLeaseEnded      = errors.New("the lease has ended, or never existed")
 	ErrLocked          = errors.New("the lock is held")
 	ErrHistoryLost     = errors.New("the changes after this revision are not known: list the keys again")
-	ErrInvalid         = errors.New("invalid request")
+	ErrInvalid         = sameerror.New(sameerror.Invalid, "invalid request")
 	ErrLimit           = errors.New("a limit would be exceeded")
 	ErrUnsupported     = errors.New("not all nodes support this yet")
-	ErrUnavailable     = errors.New("the cluster is unavailable, the request had no effect")
-	ErrUnknownOutcome  = errors.New("the request may or may not take effect")
+	ErrUnavailable     = sameerror.New(sameerror.Unavailable, "the cluster is unavailable, the request had no effect")
+	ErrUnknownOutcome  = sameerror.New(sameerror.UnknownOutcome, "the request may or may not take effect")
 	// ErrClaimReleased means that the claim is not in the queue, and its number can't be used again.
 	ErrClaimReleased = errors.New("the claim was released")
 )

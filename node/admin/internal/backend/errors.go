@@ -20,7 +20,7 @@ func APIError(err error) *client.Error {
 	switch {
 	case errors.As(err, &own):
 		return own
-	case errors.Is(err, consensus.ErrOverBudget), errors.Is(err, partition.ErrOverBudget):
+	case errors.Is(err, partition.ErrOverBudget):
 		return &client.Error{Code: client.CodeLimitExceeded, Message: err.Error()}
 	case errors.As(err, &group):
 		return groupAPIError(group)
@@ -28,7 +28,7 @@ func APIError(err error) *client.Error {
 		return &client.Error{Code: ringCodes[ring.Code], Message: ring.Message, Leader: ring.Leader}
 	case errors.As(err, &refusal):
 		return &client.Error{Code: reasonCode(refusal.Reason), Message: refusal.Message}
-	case errors.Is(err, consensus.ErrUnknownOutcome), errors.Is(err, partition.ErrUnknownOutcome):
+	case errors.Is(err, partition.ErrUnknownOutcome):
 		return &client.Error{Code: client.CodeUnknownOutcome, Message: err.Error() + ": read before writing again"}
 	case errors.Is(err, consensus.ErrDropped), errors.Is(err, partition.ErrUnavailable):
 		return &client.Error{Code: client.CodeUnavailable, Message: err.Error()}
