@@ -135,6 +135,10 @@ func ReasonOf(err error) string {
 
 // IsUnknownRequest reports whether a leader has refused a request because its version doesn't have it.
 func IsUnknownRequest(err error) bool {
+	if reason := ReasonOf(err); reason != "" {
+		return reason == protocol.ReasonUnknownRequest && errors.Is(err, partition.ErrInvalid)
+	}
+	// Released versions give no reason, and have this text.
 	return errors.Is(err, partition.ErrInvalid) && strings.Contains(err.Error(), "the leader runs an older version")
 }
 

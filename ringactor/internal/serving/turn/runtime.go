@@ -25,7 +25,7 @@ func (b *Batch) serve(r *Request) (*protocol.Reply, proto.Message) {
 	}
 	request, err := consensus.Unpack(r.Message)
 	if err != nil {
-		reply.Failed = protocol.Failedf(partition.CodeInvalid, "the leader runs an older version: %v", err)
+		reply.Failed = protocol.NewFailed(partition.CodeInvalid, protocol.ReasonUnknownRequest, "the leader runs an older version: "+err.Error())
 		return reply, nil
 	}
 	if b.p.Settings.StandIn && !isForStandIn(request) {

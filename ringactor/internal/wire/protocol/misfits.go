@@ -17,3 +17,6 @@ const (
 func Misfit(cause error) error {
 	return &partition.Error{Code: partition.CodeInvalid, Reason: ReasonMisfit, Message: FailedFrom("", cause).GetMessage()}
 }
+
+// ReasonUnknownRequest means that the leader's version doesn't have a request of the runtime. Its code is CodeInvalid.
+const ReasonUnknownRequest = "unknown_request"
