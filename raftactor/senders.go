@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/rawnode"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
@@ -40,7 +41,7 @@ type senders struct {
 	// candidates are the unknown replicas that it has heard in an election, by node.
 	candidates map[uint64]candidacy
 	asked      time.Duration // when the members were last asked
-	logged     time.Duration
+	logged     backoff.LogLimit
 	// unconfirmed is a leader that this replica can't follow, because no member confirms that it belongs to the group.
 	unconfirmed struct {
 		replica, node uint64
@@ -89,8 +90,7 @@ func (se *senders) refuseNonMember(ctx actor.Context, peer *actors.PeerInfo, s *
 	if !slices.ContainsFunc(s.GetMessages(), func(m *raftpb.Message) bool { return !raft.IsResponseMsg(m.GetType()) }) {
 		return // late responses of a removed replica
 	}
-	if se.logged == 0 || now-se.logged >= nonMemberLogInterval {
-		se.logged = now
+	if count := se.logged.Add(now, nonMemberLogInterval); count > 0 {
 		se.log.Warn("messages refused of a replica that is not a member of the group", zap.Uint64("from", peer.Replica()), zap.Uint64("node", peer.NodeID))
 	}
 	if slices.ContainsFunc(s.GetMessages(), func(m *raftpb.Message) bool { return sentByLeader(m.GetType()) }) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/text/groupname"
 )
 
@@ -57,7 +58,7 @@ type Meters struct {
 	BacklogTransfers actors.Counter
 
 	refused map[string]actors.Counter
-	logged  map[string]time.Duration // when a refusal was last logged, by reason
+	logged  map[string]backoff.LogLimit // of refusals, by reason
 	make    func(reason string) actors.Counter
 }
 
@@ -98,7 +99,7 @@ func New(m actors.Metrics, group string) *Meters {
 		Paced:            counter("acknowledgements_paced_total", "Acknowledgements of a follower whose backlog was so large that it slowed its leader down."),
 		BacklogTransfers: counter("backlog_transfers_total", "Times a new leader transferred its leadership because another voter had applied more of the log."),
 		refused:          make(map[string]actors.Counter),
-		logged:           make(map[string]time.Duration),
+		logged:           make(map[string]backoff.LogLimit),
 		make: func(reason string) actors.Counter {
 			return m.Counter("rivven_raft_messages_refused_total", "Messages of peers that the guard refused.", "group", group, "reason", reason)
 		},
@@ -121,9 +122,8 @@ func (m *Meters) Refusal(reason string) actors.Counter {
 // Refuse counts a refused message. It reports whether to log it, which is at most once a second for each reason.
 func (m *Meters) Refuse(reason string, now time.Duration) bool {
 	m.Refusal(reason).Add(1)
-	if last, ok := m.logged[reason]; ok && now-last < refusalLogInterval {
-		return false
-	}
-	m.logged[reason] = now
-	return true
+	limit := m.logged[reason]
+	count := limit.Add(now, refusalLogInterval)
+	m.logged[reason] = limit
+	return count > 0
 }

@@ -1,4 +1,5 @@
 // Package backoff computes pauses and timeouts that double with each failure, up to a limit, and keeps the times at which they end.
+// It also limits the rate of log messages.
 //
 // It reads no clock and draws no random numbers, so simulated code can use it. A caller that wants
 // jitter adds it from its own source.

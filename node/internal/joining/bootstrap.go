@@ -15,6 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -145,7 +146,7 @@ type bootstrap struct {
 	waitingFor      []string // as last reported
 	loggedFor       []string // as last logged
 	loggedAt        time.Duration
-	refusalLoggedAt time.Duration // when a refused join was last logged
+	refusalLog      backoff.LogLimit // for refused joins
 	joining         bool
 	leaderlessSince time.Duration // since when the local replica has known no leader; 0 while it knows one
 	memberList      memberList

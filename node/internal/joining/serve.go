@@ -80,8 +80,7 @@ func countNodes(replicas []*consensus.Peer) int {
 
 // refuseJoin sends the reason to the candidate, which logs it, and logs it here at most once per logInterval.
 func (b *bootstrap) refuseJoin(ctx actor.Context, peer *actors.PeerInfo, why *JoinRefused) {
-	if now := actors.EnvOf(ctx).Boot(); b.refusalLoggedAt == 0 || now-b.refusalLoggedAt >= logInterval {
-		b.refusalLoggedAt = now
+	if count := b.refusalLog.Add(actors.EnvOf(ctx).Boot(), logInterval); count > 0 {
 		b.log.Warn("join refused", zap.Stringer("peer", peer), zap.String("reason", why.GetMessage()))
 	}
 	ctx.Respond(why)

@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 )
 
 // WireTypes returns the messages that the snapshot actor accepts from other nodes, all in class Bulk.
@@ -30,7 +31,7 @@ func Props(files Files, cfg Config) *actor.Props {
 			files: files, cfg: cfg,
 			saves: make(map[string]*saveJob), sends: make(map[uint64]*sendJob),
 			receives: make(map[refKey]*receiveJob), transfers: make(map[transferKey]*receiveJob),
-			received: make(map[string][]logbase.SnapshotRef), refusals: make(map[snapshotpb.Reason]refusalLog),
+			received: make(map[string][]logbase.SnapshotRef), refusals: make(map[snapshotpb.Reason]backoff.LogLimit),
 			current: make(map[string]logbase.SnapshotRef), damaged: make(map[string]damagedFiles),
 		}
 	}, actors.Named(actors.NameSnapshots), actor.WithSupervisor(stopFailed{}))
@@ -64,7 +65,7 @@ type manager struct {
 	transfers map[transferKey]*receiveJob
 
 	received map[string][]logbase.SnapshotRef // by group, not installed yet, oldest first
-	refusals map[snapshotpb.Reason]refusalLog
+	refusals map[snapshotpb.Reason]backoff.LogLimit
 
 	current map[string]logbase.SnapshotRef // by group: the snapshot that its log begins after, from the last Prune
 	damaged map[string]damagedFiles        // by group

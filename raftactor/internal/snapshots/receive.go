@@ -136,26 +136,18 @@ func groupRuns(ctx actor.Context, group string) bool {
 
 const refusalLogEvery = time.Second
 
-// refusalLog limits the log lines about one reason for refusals.
-type refusalLog struct {
-	at       time.Duration
-	unlogged uint64
-}
-
 // refuse answers every message, but logs each reason at most once a second: a peer may send hundreds of thousands of messages.
 func (s *manager) refuse(ctx actor.Context, peer *actors.PeerInfo, transfer uint64, reason snapshotpb.Reason, message string) {
 	s.meter.refused.Add(1)
 	actors.Send(actors.Bulk, ctx, peerSnapshots(peer), &snapshotpb.Refuse{Transfer: transfer, Reason: reason, Message: message})
-	now := actors.EnvOf(ctx).Boot()
-	last, logged := s.refusals[reason]
-	if logged && now-last.at < refusalLogEvery {
-		last.unlogged++
-		s.refusals[reason] = last
+	limit := s.refusals[reason]
+	count := limit.Add(actors.EnvOf(ctx).Boot(), refusalLogEvery)
+	s.refusals[reason] = limit
+	if count == 0 {
 		return
 	}
-	s.refusals[reason] = refusalLog{at: now}
 	s.log.Warn("snapshot transfer refused", zap.Stringer("from", peer), zap.Stringer("reason", reason), zap.String("message", message),
-		zap.Uint64("suppressed", last.unlogged))
+		zap.Uint64("suppressed", uint64(count-1)))
 }
 
 func peerSnapshots(peer *actors.PeerInfo) *actor.PID {

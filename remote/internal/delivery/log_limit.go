@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 )
 
 // LogLimit bounds a warning to one line in 10 s. Each line says how many were left out since the last one.
 type LogLimit struct {
-	mu     sync.Mutex
-	next   time.Duration
-	missed int
+	mu    sync.Mutex
+	lines backoff.LogLimit
 }
 
 const logInterval = 10 * time.Second
@@ -20,13 +21,9 @@ const logInterval = 10 * time.Second
 func (c *Core) WarnLimited(limit *LogLimit, message string, fields ...zap.Field) {
 	now := c.Env.Boot()
 	limit.mu.Lock()
-	if now < limit.next {
-		limit.missed++
-		limit.mu.Unlock()
-		return
-	}
-	missed := limit.missed
-	limit.next, limit.missed = now+logInterval, 0
+	count := limit.lines.Add(now, logInterval)
 	limit.mu.Unlock()
-	c.Log.Warn(message, append(fields, zap.Int("not_logged", missed))...)
+	if count > 0 {
+		c.Log.Warn(message, append(fields, zap.Int("not_logged", count-1))...)
+	}
 }

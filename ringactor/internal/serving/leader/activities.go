@@ -283,7 +283,7 @@ func (x *activities) noteAttempt(ctx actor.Context, a *attempt, o turn.Outcome) 
 	if o.Failed == nil || o.Final {
 		return
 	}
-	if count := x.findings.activityLog.add(x.env.Boot()); count > 0 {
+	if count := x.findings.activityLog.Add(x.env.Boot(), faultLogInterval); count > 0 {
 		x.log.Warn("an activity failed", zap.String("key", a.activity.GetKey()), zap.String("message", name),
 			zap.String("reason", o.Failed.GetMessage()), zap.Int("count", count), zap.String("stack", o.Stack))
 	}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
@@ -37,8 +38,8 @@ type findings struct {
 	load  *load
 	inbox *inbox
 
-	panicLog, reminderLog, messageLog, activityLog logLimit
-	cronLog, reusedIDLog                           logLimit
+	panicLog, reminderLog, messageLog, activityLog backoff.LogLimit
+	cronLog, reusedIDLog                           backoff.LogLimit
 	// reminderErrors keeps the last error of each failing reminder, because the state doesn't store it.
 	reminderErrors  map[errorKey]string
 	lastReminder    string // describes the last failure of any reminder

@@ -33,27 +33,9 @@ func errorKeyOf(r *reminders.Reminder) errorKey {
 // faultLogInterval is the least time between two of a partition's log lines about the same sort of failure, such as panics.
 const faultLogInterval = 30 * time.Second
 
-// logLimit limits the rate of a log message.
-type logLimit struct {
-	next  time.Duration
-	count int
-}
-
-// add counts an event. If it is time to log a line, it returns the number of events since the last line,
-// and otherwise 0.
-func (l *logLimit) add(now time.Duration) int {
-	l.count++
-	if now < l.next {
-		return 0
-	}
-	count := l.count
-	*l = logLimit{next: now + faultLogInterval}
-	return count
-}
-
 func (f *findings) notePanic(h turn.Handled) {
 	f.metrics.panics.Add(1)
-	if count := f.panicLog.add(f.env.Boot()); count > 0 {
+	if count := f.panicLog.Add(f.env.Boot(), faultLogInterval); count > 0 {
 		f.log.Error("the handler panicked", zap.String("key", h.Key), zap.String("fault", h.Failed.GetMessage()), zap.Int("count", count), zap.String("stack", h.Stack))
 	}
 }
@@ -87,14 +69,14 @@ func (f *findings) noteObserved(ctx actor.Context, observed turn.Observation) {
 
 func (f *findings) noteReusedID(o turn.ReusedID) {
 	f.metrics.reusedIDs.Add(1)
-	if count := f.reusedIDLog.add(f.env.Boot()); count > 0 {
+	if count := f.reusedIDLog.Add(f.env.Boot(), faultLogInterval); count > 0 {
 		f.log.Warn("a request id was reused with another input", zap.String("key", o.Key), zap.String("message", o.Message),
 			zap.Bool("refused", f.p.Settings.StrictIDs), zap.Int("count", count))
 	}
 }
 
 func (f *findings) noteOddCron(odd turn.OddCron) {
-	if count := f.cronLog.add(f.env.Boot()); count > 0 {
+	if count := f.cronLog.Add(f.env.Boot(), faultLogInterval); count > 0 {
 		f.log.Warn("a cron expression has a step that is too large", zap.String("expression", odd.Expression), zap.String("effect", odd.Warning), zap.Int("count", count))
 	}
 }
@@ -122,7 +104,7 @@ func (f *findings) noteFailedReminder(r *turn.Request, failed *partition.Failed)
 	if errors.Is(failed.AsError(), partition.ErrOverBudget) {
 		return // the node logs that once for all partitions
 	}
-	if count := f.reminderLog.add(f.env.Boot()); count > 0 {
+	if count := f.reminderLog.Add(f.env.Boot(), faultLogInterval); count > 0 {
 		f.log.Warn("the handler failed on a reminder, delivering it again later", zap.String("key", r.Key), zap.String("message", protocol.Bare(r.Message).GetTypeUrl()),
 			zap.String("reason", failed.GetMessage()), zap.Int("count", count))
 	}
@@ -144,7 +126,7 @@ func (f *findings) noteMessage(ctx actor.Context, h turn.Handled) {
 	case h.Failed.GetCode() == partition.CodePanicked:
 		f.notePanic(h)
 	default:
-		if count := f.messageLog.add(f.env.Boot()); count > 0 {
+		if count := f.messageLog.Add(f.env.Boot(), faultLogInterval); count > 0 {
 			f.log.Warn("the handler failed on a message, delivering it again later", zap.String("key", h.Key),
 				zap.String("message", protocol.Bare(h.Message).GetTypeUrl()), zap.String("reason", h.Failed.GetMessage()), zap.Int("count", count))
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/status/serving"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
@@ -32,18 +33,18 @@ const (
 // it has a fencing token, and delivers each at most once. When it loses the leadership, its actors get [Grace] to
 // finish, so they may briefly overlap with their successors.
 type server struct {
-	host    *Host
-	id      partition.Group
-	name    string
-	env     actors.Env
-	log     *zap.Logger
-	quietTo time.Duration // no warning is logged before it
-	metrics instruments
-	crashes *crashes.Guard // may be nil
-	pulse   serving.Pulse
-	group   *actor.PID
-	node    uint64 // 0 until the group has answered
-	renewal *renew
+	host     *Host
+	id       partition.Group
+	name     string
+	env      actors.Env
+	log      *zap.Logger
+	warnings backoff.LogLimit
+	metrics  instruments
+	crashes  *crashes.Guard // may be nil
+	pulse    serving.Pulse
+	group    *actor.PID
+	node     uint64 // 0 until the group has answered
+	renewal  *renew
 
 	term    uint64
 	leader  *consensus.Peer
@@ -250,8 +251,7 @@ func (s *server) endGrace(ctx actor.Context) {
 
 // warn logs unless it has just done so, because many actors may fail for one reason.
 func (s *server) warn(message string, fields ...zap.Field) {
-	if now := s.env.Boot(); now >= s.quietTo {
-		s.quietTo = now + logInterval
+	if count := s.warnings.Add(s.env.Boot(), logInterval); count > 0 {
 		s.log.Warn(message, fields...)
 	}
 }
