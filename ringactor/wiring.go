@@ -107,9 +107,12 @@ func Props(cfg Config) (*actor.Props, error) { return manager.Props(*cfg.forMana
 func WireTypes() []proto.Message { return manager.WireTypes() }
 
 // KindTags returns the tags by which a node announces that it runs kinds.
-func KindTags(kinds []Kind) map[string]string { return manager.KindTags(kindsForManager(kinds)) }
+func KindTags(kinds []Kind) map[string]string {
+	return manager.KindTags(newNodeServers(&Config{Kinds: kinds}).kindsForManager())
+}
 
 func (c *Config) forManager() *manager.Config {
+	servers := newNodeServers(c)
 	return &manager.Config{
 		NodeID:            c.NodeID,
 		ClusterID:         c.ClusterID,
@@ -117,8 +120,10 @@ func (c *Config) forManager() *manager.Config {
 		Membership:        c.Membership,
 		Members:           c.Members,
 		Draining:          c.Draining,
-		Kinds:             kindsForManager(c.Kinds),
-		OpenStandIn:       openStandIn,
+		Kinds:             servers.kindsForManager(),
+		LimitFaults:       validateLimits(servers.kinds),
+		Servers:           servers,
+		OpenStandIn:       servers.opener(openStandIn),
 		CheckTags:         c.CheckTags,
 		TopicKinds:        topicKindsForManager(c.Kinds),
 		Topics:            declarations(c.Kinds),

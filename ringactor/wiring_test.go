@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limiter"
 )
 
 func TestEveryFieldReachesTheManager(t *testing.T) {
@@ -39,14 +40,27 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		for field := range from.Fields() {
 			_, passed := to.Type().FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, field.Name) })
 			// The manager doesn't need the first six, and has the others in TopicKinds and Topics.
-			if !passed && !slices.Contains([]string{"handler", "exposed", "decoder", "hasMethod", "describePlain", "isBareWorkflow", "Props", "Sort", "replicas"}, field.Name) {
+			// It gets the options of servers through Open and Faults.
+			isOption := slices.Contains([]string{"ordinary", "idRetention", "settings"}, field.Name)
+			if !passed && !isOption && !slices.Contains([]string{"handler", "exposed", "decoder", "hasMethod", "describePlain", "isBareWorkflow", "Props", "Sort", "replicas"}, field.Name) {
 				t.Errorf("the manager lacks %v.%s", from, field.Name)
 			}
 		}
 		for i := range to.NumField() {
-			if to.Field(i).IsZero() {
+			// These kinds have no limit, and a durable one doesn't retire.
+			if to.Field(i).IsZero() && !slices.Contains([]string{"LimitFaults", "Retire"}, to.Type().Field(i).Name) {
 				t.Errorf("%v.%s is not passed on", from, to.Type().Field(i).Name)
 			}
+		}
+	}
+}
+
+func TestOnlyTheOrdinaryActorsOfAppsRetire(t *testing.T) {
+	s := newNodeServers(&Config{})
+	for name, want := range map[string]bool{"rooms": true, limiter.Kind: false} {
+		r := s.ordinaryOpener(Kind{Name: name})(partition.Group{Kind: name})
+		if got := r.Retire != nil; got != want {
+			t.Errorf("kind %q retires: %t, want %t", name, got, want)
 		}
 	}
 }

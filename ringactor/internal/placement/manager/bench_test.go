@@ -15,7 +15,7 @@ import (
 
 // manyPartitions returns a manager whose metadata has 100 nodes and almost 100,000 partitions of kinds, all in place.
 func manyPartitions(b *testing.B) *manager {
-	m := newManager(Config{NodeID: 1}, newOpenedReplicas(nil))
+	m := newManager(Config{NodeID: 1}, newOpenedReplicas(nil, testServers{}))
 	m.log, m.metrics, m.monitor.view = zap.NewNop(), newInstruments(actors.NoMetrics), membership.View{}
 	state, index := metadata.State{}, uint64(0)
 	apply := func(command proto.Message) {

@@ -32,6 +32,8 @@ type Config struct {
 	Members           *actors.Members
 	Draining          *actors.Members
 	Kinds             []Kind
+	LimitFaults       []error // what is wrong with the limits that the kinds share
+	Servers           Servers
 	OpenStandIn       func(partition.Group) Replica // for the durable kinds that are not among Kinds; may be nil
 	CheckTags         func(map[string]string) error
 	TopicKinds        []topichost.ActorKind
@@ -85,8 +87,8 @@ func (c *Config) Validate() error {
 	fault(c.ReplicationFactor < 0 || c.ReplicationFactor > metadata.MaxReplicationFactor, "ring: replication factor %d: want 1 to %d", c.ReplicationFactor, metadata.MaxReplicationFactor)
 	fault(c.RequestTimeout < 0, "ring: request timeout %v: want more than 0", c.RequestTimeout)
 	fault(c.MaxPending < 0, "ring: max pending %d: want more than 0", c.MaxPending)
-	faults = append(faults, validateKinds(withLimiters(c.Kinds, nil))...)
-	faults = append(faults, validateLimits(c.Kinds)...)
+	faults = append(faults, validateKinds(c.Kinds)...)
+	faults = append(faults, c.LimitFaults...)
 	faults = append(faults, validateTopicKinds(c.TopicKinds)...)
 	faults = append(faults, validateDeclarations(c.Topics)...)
 	return errors.Join(faults...)
@@ -100,15 +102,8 @@ func Props(cfg Config) (*actor.Props, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg.Kinds = withLimiters(cfg.Kinds, cfg.Meta)
-	for i, k := range cfg.Kinds {
-		if k.Type.IsOrdinary() {
-			cfg.Kinds[i].Open = openOrdinary(k, cfg)
-		}
-	}
-	opened := newOpenedReplicas(cfg.Kinds)
+	opened := newOpenedReplicas(cfg.Kinds, cfg.Servers)
 	opened.openStandIn = cfg.OpenStandIn
-	opened.cluster.ID = cfg.ClusterID
 	return actor.PropsFromProducer(func() actor.Actor {
 		m := newManager(cfg, opened)
 		m.keepConfig = func(changed Config) { cfg = changed } // a restarted manager keeps the new settings

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -12,7 +13,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 // maxReported bounds the groups in one report to the controller.
@@ -49,7 +49,7 @@ type kindGroups struct {
 
 type server struct {
 	pid      *actor.PID
-	ordinary bool
+	retire   func(actor.Context, *actor.PID, func(any, error)) // see Replica.Retire
 	stopping bool
 }
 
@@ -88,7 +88,7 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 		list.Changed = changed
 	}
 	ctx.Request(g.m.cfg.Groups, &list)
-	ctx.Send(g.m.cfg.Router, &router.Table{State: g.m.reporter.routerTable(*g.sentState), SameGroups: sameGroups && !again})
+	ctx.Send(g.m.cfg.Router, g.opened.servers.RouterTable(g.m.reporter.routerTable(*g.sentState), sameGroups && !again))
 }
 
 // rebuild derives all groups and servers from the present state.
@@ -300,7 +300,7 @@ func (g *kindGroups) startServer(ctx actor.Context, k *metadata.Kind, id partiti
 		g.m.log.Error("starting the server of a partition failed, retrying", zap.String("group", group), zap.Error(err))
 		return
 	}
-	g.servers[group] = &server{pid: pid, ordinary: k.GetType().IsOrdinary()}
+	g.servers[group] = &server{pid: pid, retire: r.Retire}
 }
 
 func (g *kindGroups) stopServer(ctx actor.Context, group string) {
@@ -308,6 +308,28 @@ func (g *kindGroups) stopServer(ctx actor.Context, group string) {
 		s.stopping = true
 		ctx.Stop(s.pid)
 	}
+}
+
+// retireIfAsked makes the servers that can do so hand their partitions over, if the present message asks for that.
+// Then it answers the sender.
+func (g *kindGroups) retireIfAsked(ctx actor.Context) {
+	answer := g.opened.servers.DrainAnswer(ctx.Message())
+	if answer == nil {
+		return
+	}
+	sender, waiting := ctx.Sender(), 1
+	done := func(any, error) {
+		if waiting--; waiting == 0 && sender != nil {
+			ctx.Send(sender, answer)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(g.servers)) {
+		if s := g.servers[group]; s.retire != nil {
+			waiting++
+			s.retire(ctx, s.pid, done)
+		}
+	}
+	done(nil, nil)
 }
 
 // onTerminated forgets a server. A server that stopped by itself is started again at the next tick.

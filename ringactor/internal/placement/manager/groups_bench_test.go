@@ -43,7 +43,7 @@ func newGroupsLab(t testing.TB, partitions uint32, hosting func(*actors.System) 
 	idle := actor.PropsFromFunc(func(actor.Context) {})
 	kinds := []Kind{durableKind("cart", partitions)}
 	kinds[0].Open = func(partition.Group) Replica { return Replica{Machine: metadata.New, Server: idle} }
-	l.m = newManager(Config{NodeID: 1, Kinds: kinds, Groups: l.system.Root.Spawn(hosting(l.system)), Router: l.system.Root.Spawn(idle)}, newOpenedReplicas(kinds))
+	l.m = newManager(Config{NodeID: 1, Kinds: kinds, Groups: l.system.Root.Spawn(hosting(l.system)), Router: l.system.Root.Spawn(idle)}, newOpenedReplicas(kinds, testServers{}))
 	l.m.log, l.m.env, l.m.metrics, l.m.freshness.confirmed = zap.NewNop(), l.system.Env(), newInstruments(actors.NoMetrics), true
 	l.pid = l.system.Root.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
 		switch m := ctx.Message().(type) {

@@ -10,8 +10,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 // group simulates the Raft group of a kind's partition. It exists in the world and not on a node.
@@ -56,10 +56,29 @@ func (n *node) host(c actor.Context, wanted consensus.HostedGroup) {
 	c.Respond(&consensus.GroupSettled{Group: wanted.Group, Version: wanted.Version})
 }
 
+// testServers simulates servers that share nothing.
+type testServers struct{}
+
+// testTable is what their router gets.
+type testTable struct{ routes Routes }
+
+func (testServers) Start(actor.Context)                   {}
+func (testServers) SetDirectory(keymap.Directory)         {}
+func (testServers) Loads() []*partition.GroupLoad         { return nil }
+func (testServers) RouterTable(routes Routes, _ bool) any { return &testTable{routes} }
+func (testServers) DrainAnswer(any) any                   { return nil }
+
+func (testServers) BareMachine(t metadata.KindType) func() consensus.Machine {
+	if t == metadata.KindMachine {
+		return nil
+	}
+	return metadata.New
+}
+
 // router simulates the router.
 func (n *node) router(c actor.Context) {
-	if m, ok := c.Message().(*router.Table); ok {
-		n.routes = m.State
+	if m, ok := c.Message().(*testTable); ok {
+		n.routes = m.routes
 	}
 }
 

@@ -6,16 +6,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/ordinary"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -27,18 +20,10 @@ type Kind struct {
 	ReplicationFactor uint32
 	AutoSplit         bool
 	Open              func(partition.Group) Replica
-	IDRetention       time.Duration // see ringactor.RequestIDRetention
-	Settings          settings.Settings
-	Ordinary          ordinary.Settings
+	// Faults says what is wrong with the options of the kind, which the manager doesn't know.
+	Faults []error
 	// NeededBy is set for a built-in kind, and lists the kinds that depend on it.
 	NeededBy []string
-}
-
-// Replica is what a node runs for one partition of a kind. See ringactor.Replica.
-type Replica struct {
-	Machine func() consensus.Machine
-	Server  *actor.Props     // nil if the kind needs no server
-	Durable *durable.Replica // nil for other types of kinds
 }
 
 // kindTag and the name of a kind form the tag by which a node announces it. The value has the type, the number of partitions and the replication factor, such as
@@ -61,7 +46,7 @@ func kindTagValue(k *metadata.Kind) string {
 // KindTags returns the tags by which a node announces that it runs kinds.
 func KindTags(kinds []Kind) map[string]string {
 	tags := make(map[string]string, len(kinds))
-	for _, k := range withLimiters(kinds, nil) {
+	for _, k := range kinds {
 		tags[kindTag+k.Name] = kindTagValue(k.toMetadata())
 	}
 	return tags
@@ -105,27 +90,10 @@ func validateKinds(kinds []Kind) []error {
 		if err := metadata.ValidKind(k.toMetadata()); err != nil {
 			faults = append(faults, fmt.Errorf("ring: kind %d: %w", i, err))
 		}
-		switch err := k.Ordinary.Validate(); {
-		case k.Type.IsOrdinary() && err != nil:
-			faults = append(faults, fmt.Errorf("ring: kind %q: %w", k.Name, err))
-		case k.Type.IsOrdinary():
-		case k.Open == nil:
+		if k.Open == nil {
 			faults = append(faults, fmt.Errorf("ring: kind %q has no Open: make it with Durable or Machine", k.Name))
-		case !k.Ordinary.IsZero():
-			faults = append(faults, fmt.Errorf("ring: kind %q has options for ordinary actors: make it with Actors or Singleton", k.Name))
 		}
-		if d := k.IDRetention; d != 0 && (d < time.Second || k.Type != metadata.KindDurable) {
-			faults = append(faults, fmt.Errorf("ring: kind %q keeps request ids for %v: want a durable kind and at least 1s", k.Name, d))
-		}
-		if err := k.Settings.Validate(); err != nil {
-			faults = append(faults, fmt.Errorf("ring: kind %q: %w", k.Name, err))
-		}
-		if s := k.Settings; k.Type != metadata.KindDurable && len(s.Activities)+len(s.Renames)+s.OutboxLimit+s.EventBytes+int(s.EventTime) != 0 {
-			faults = append(faults, fmt.Errorf("ring: kind %q has options for messages, activities or events: want a durable kind", k.Name))
-		}
-		if k.Type != metadata.KindDurable && k.Settings.ExpireAfter != 0 {
-			faults = append(faults, fmt.Errorf("ring: kind %q has keys that expire: want a durable kind", k.Name))
-		}
+		faults = append(faults, k.Faults...)
 		if seen[k.Name] {
 			faults = append(faults, fmt.Errorf("ring: kind %q is registered twice", k.Name))
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 // A node announces its kinds in its tags, which have room for about 60. A node with more has the tag
@@ -97,7 +96,7 @@ func (r *kindReporter) tags(self *membership.Member, state metadata.State) map[s
 }
 
 // routerTable returns the router's view of the metadata, which also expects the kinds that this node has yet to announce.
-func (r *kindReporter) routerTable(state metadata.State) router.Metadata {
+func (r *kindReporter) routerTable(state metadata.State) Routes {
 	if r.kinds == nil {
 		return state
 	}

@@ -145,7 +145,7 @@ func TestLocateKnowsDeletedGroupsFromNewOnes(t *testing.T) {
 	w := formed(t, 3, Config{Kinds: []Kind{durableKind("cart", 1)}})
 	cache := w.node(1).machine.State()
 	id := cache.Kind("cart").Id
-	wanted := wantedGroups{state: cache, index: uint64(len(w.log)), node: 1, opened: newOpenedReplicas(nil)}
+	wanted := wantedGroups{state: cache, index: uint64(len(w.log)), node: 1, opened: newOpenedReplicas(nil, testServers{})}
 	for _, tc := range []struct {
 		group   partition.Group
 		exists  bool

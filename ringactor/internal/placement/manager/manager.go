@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -14,11 +13,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/topicapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/activityrunner"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/observer"
-	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 const (
@@ -103,8 +100,6 @@ func (m *manager) Receive(ctx actor.Context) {
 	case *actors.PeerDown:
 		m.exits.onPeerDown(ctx, msg)
 		m.links.onPeerDown(msg)
-	case *router.Drain:
-		m.groups.retire(ctx)
 
 	// Timers.
 	case *tick:
@@ -135,7 +130,7 @@ func (m *manager) Receive(ctx actor.Context) {
 		m.groups.onSettled(ctx, msg)
 	case *consensus.GroupUnsettled:
 		m.groups.onUnsettled(ctx, msg)
-	case *split.Sealed:
+	case *keymap.Sealed:
 		m.onSealed(ctx, msg)
 	case *reportDue:
 		m.groups.report(ctx)
@@ -164,6 +159,8 @@ func (m *manager) Receive(ctx actor.Context) {
 		m.onRequest(ctx, msg, nil)
 	case *actors.Inbound:
 		m.onRequest(ctx, msg.Message, msg.Peer)
+	default:
+		m.groups.retireIfAsked(ctx)
 	}
 }
 
@@ -183,10 +180,7 @@ func (m *manager) start(ctx actor.Context) {
 	if m.cfg.Membership == nil {
 		m.cfg.Membership = sys.NewLocalPID(actors.NameSwim)
 	}
-	if slices.ContainsFunc(m.cfg.Kinds, func(k Kind) bool { return k.Type == metadata.KindDurable }) {
-		ctx.Spawn(activityrunner.KeeperProps(&m.groups.opened.cluster.Attempts))
-	}
-	m.startAgents(ctx)
+	m.groups.opened.servers.Start(ctx)
 	nodeview.FollowMembers(ctx, m.cfg.Membership)
 	m.onTick(ctx)
 }

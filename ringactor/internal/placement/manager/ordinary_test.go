@@ -4,17 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // An older node would refuse the kind and diverge. Other kinds don't wait behind it.
 func TestOrdinaryKindWaitsForTheFeatureLevel(t *testing.T) {
 	rooms := Kind{Name: "a", Type: metadata.KindActors, Partitions: 1, ReplicationFactor: 1}
-	rooms.Ordinary = ordinary.Settings{Props: actor.PropsFromFunc(func(actor.Context) {})}
 	w := newWorld(t, 3, Config{Kinds: []Kind{rooms, durableKind("b", 1)}})
 	old := w.node(3)
 	old.tags[TagFeatureLevel] = "2"

@@ -40,7 +40,7 @@ func (m *manager) reportLoad(ctx actor.Context) {
 	if env, ok := m.env.(processorCounter); ok {
 		report.Processors = uint32(env.Processors()) //nolint:gosec // positive and small
 	}
-	for _, l := range m.groups.opened.cluster.Loads() {
+	for _, l := range m.groups.opened.servers.Loads() {
 		if l.Bytes >= reportedBytes || l.Busy >= reportedBusy || l.Hops > 0 {
 			report.Groups = append(report.Groups, l)
 		}

@@ -16,7 +16,7 @@ import (
 func BenchmarkPlan(b *testing.B) {
 	w := newWorld(b, 1, Config{})
 	w.nodes[0].start()
-	m := newManager(Config{NodeID: 1}, newOpenedReplicas(nil))
+	m := newManager(Config{NodeID: 1}, newOpenedReplicas(nil, testServers{}))
 	m.cfg.EnsureDefaults()
 	m.log, m.env, m.metrics = zap.NewNop(), w.nodes[0].system.Env(), newInstruments(w.nodes[0].system.Metrics())
 	m.monitor.view = membership.View{}

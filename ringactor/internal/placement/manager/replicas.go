@@ -9,9 +9,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/leader"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -19,7 +16,7 @@ import (
 // continues when the partition manager restarts, so this table outlives the manager. It is safe for concurrent use.
 type openedReplicas struct {
 	kinds   map[string]*Kind
-	cluster leader.Cluster
+	servers Servers
 	paused  atomic.Bool   // the node runs no code of the app
 	reports atomic.Uint64 // see topichost.Config.Sequence
 
@@ -30,8 +27,8 @@ type openedReplicas struct {
 	level   uint32 // the feature level that all nodes have
 }
 
-func newOpenedReplicas(kinds []Kind) *openedReplicas {
-	o := &openedReplicas{kinds: make(map[string]*Kind, len(kinds)), byGroup: map[string]Replica{}}
+func newOpenedReplicas(kinds []Kind, servers Servers) *openedReplicas {
+	o := &openedReplicas{kinds: make(map[string]*Kind, len(kinds)), servers: servers, byGroup: map[string]Replica{}}
 	for i := range kinds {
 		o.kinds[kinds[i].Name] = &kinds[i]
 	}
@@ -71,7 +68,6 @@ func (o *openedReplicas) open(k *metadata.Kind, g partition.Group) (r Replica, e
 	}
 	if r.Durable != nil {
 		r.Durable.SetFeatureLevel(o.level)
-		r.Durable.SetCluster(&o.cluster)
 	}
 	o.byGroup[name] = r
 	return r, nil
@@ -90,10 +86,8 @@ func (o *openedReplicas) machine(k *metadata.Kind, g partition.Group) func() con
 			}
 			return r.Machine()
 		}
-	case k.GetType() == metadata.KindDurable:
-		return new(durable.Replica).NewMachine
-	case k.GetType().IsOrdinary():
-		return ordinary.NewMachine
+	default:
+		return o.servers.BareMachine(k.GetType())
 	}
 	return nil
 }
@@ -131,14 +125,14 @@ func (o *openedReplicas) setFeatureLevel(level uint32) {
 	o.level = level
 	o.mu.Unlock()
 	if changed {
-		o.eachDurable(func(r *durable.Replica) { r.SetFeatureLevel(level) })
+		o.eachDurable(func(r DurableReplica) { r.SetFeatureLevel(level) })
 	}
 }
 
 // release tells the servers of durable kinds not to wait for blocked handlers, so that the manager can stop.
-func (o *openedReplicas) release() { o.eachDurable((*durable.Replica).Release) }
+func (o *openedReplicas) release() { o.eachDurable(DurableReplica.Release) }
 
-func (o *openedReplicas) eachDurable(f func(*durable.Replica)) {
+func (o *openedReplicas) eachDurable(f func(DurableReplica)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, group := range slices.Sorted(maps.Keys(o.byGroup)) {

@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -26,7 +26,7 @@ func isSplitting(state metadata.State, p *metadata.KindPartition) bool {
 func (g *kindGroups) setDirectory(ctx actor.Context, kindsChanged bool) {
 	old := g.directory
 	g.directory = old.next(g.m.cache.state, g.m.cache.index, kindsChanged, g.m.env.Boot())
-	g.opened.cluster.SetDirectory(g.directory)
+	g.opened.servers.SetDirectory(g.directory)
 	if g.directory.wipeRevision() != old.wipeRevision() {
 		wipenotes.Tell(ctx, &wipenotes.News{})
 	}
@@ -38,29 +38,29 @@ func (g *kindGroups) setDirectory(ctx actor.Context, kindsChanged bool) {
 		kind := g.directory.Kind(id.Kind)
 		child := kind.NextChild(id.Partition)
 		if kind.ID != 0 && (kind.ID == old.Kind(id.Kind).ID && kind != old.Kind(id.Kind) || g.directory.Partition(id.Kind, child) != old.Partition(id.Kind, child)) {
-			ctx.Send(g.servers[group].pid, &split.KindChanged{})
+			ctx.Send(g.servers[group].pid, &keymap.KindChanged{})
 		}
 	}
 }
 
 // onSealed proposes to finish or cancel a split, as the server of the parent partition asks. If the message names no
-// child, it only checks that the metadata group is available. The server gets a split.Finished in both cases.
-func (m *manager) onSealed(ctx actor.Context, sealed *split.Sealed) {
+// child, it only checks that the metadata group is available. The server gets a keymap.Finished in both cases.
+func (m *manager) onSealed(ctx actor.Context, sealed *keymap.Sealed) {
 	server := ctx.Sender()
 	if sealed.ChildGroupID == 0 {
 		actors.Ask(ctx, m.cfg.Meta, &consensus.ReadIndex{}, m.cfg.RequestTimeout, func(res any, err error) {
 			_, err = consensus.Reply[*consensus.ReadIndexed](res, err)
-			ctx.Send(server, &split.Finished{Err: err})
+			ctx.Send(server, &keymap.Finished{Err: err})
 		})
 		return
 	}
-	var command proto.Message = &metadata.FinishSplit{Group: sealed.Group, ChildGroupId: sealed.ChildGroupID, Irrevocable: sealed.Phase == split.FinishingAnyway}
-	if sealed.Phase == split.Cancelling {
+	var command proto.Message = &metadata.FinishSplit{Group: sealed.Group, ChildGroupId: sealed.ChildGroupID, Irrevocable: sealed.Irrevocable}
+	if sealed.Cancel {
 		command = &metadata.CancelSplit{Group: sealed.Group, ChildGroupId: sealed.ChildGroupID}
 	}
 	actors.Ask(ctx, m.cfg.Meta, consensus.NewPropose(command), m.cfg.RequestTimeout, func(res any, err error) {
 		_, err = consensus.Reply[*consensus.Proposed](res, err)
-		ctx.Send(server, &split.Finished{Err: err})
+		ctx.Send(server, &keymap.Finished{Err: err})
 	})
 }
 

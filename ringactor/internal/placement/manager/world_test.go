@@ -16,7 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/ringactor/router"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
@@ -61,8 +60,8 @@ type node struct {
 	checkTags   func(map[string]string) error
 	running     map[string]bool // servers, by the name of the group
 	diskFree    *uint64
-	directories int             // earlier data directories
-	routes      router.Metadata // the last state that the router received
+	directories int    // earlier data directories
+	routes      Routes // the last state that the router received
 }
 
 const latency = time.Millisecond
@@ -129,6 +128,7 @@ func (n *node) start() {
 	cfg := n.w.cfg
 	cfg.NodeID = n.id
 	cfg.Kinds, cfg.CheckTags = n.kinds, n.checkTags
+	cfg.Servers = testServers{}
 	props, err := Props(cfg)
 	if err != nil {
 		n.w.t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -176,9 +177,9 @@ func (s *splits) close(ctx actor.Context, f *filler) {
 		f.closesUntil, s.pausedAt = now+f.patience, now
 	default:
 		f.asking = true
-		s.ask(ctx, ctx.Parent(), &split.Sealed{Group: s.name}, finishTimeout, func(res any, _ error) {
+		s.ask(ctx, ctx.Parent(), &keymap.Sealed{Group: s.name}, finishTimeout, func(res any, _ error) {
 			f.asking = false
-			if finished, ok := res.(*split.Finished); ok && finished.Err == nil {
+			if finished, ok := res.(*keymap.Finished); ok && finished.Err == nil {
 				f.reachedUntil = s.env.Boot() + max(reachedFor, f.patience)
 			} else {
 				f.sendAt, s.stall.failure = s.env.Boot()+finishPause, "the metadata don't answer"

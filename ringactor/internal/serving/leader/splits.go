@@ -199,9 +199,10 @@ func (s *splits) afterRest(began time.Duration, factor int) time.Duration {
 // reportEnding asks the metadata to complete or cancel the split. The server learns the outcome from the directory.
 func (s *splits) reportEnding(ctx actor.Context, c split.Course) {
 	s.reporting = true
-	s.ask(ctx, ctx.Parent(), &split.Sealed{Group: s.name, ChildGroupID: c.Child, Phase: c.Phase}, finishTimeout, func(res any, _ error) {
+	sealed := &keymap.Sealed{Group: s.name, ChildGroupID: c.Child, Cancel: c.Phase == split.Cancelling, Irrevocable: c.Phase == split.FinishingAnyway}
+	s.ask(ctx, ctx.Parent(), sealed, finishTimeout, func(res any, _ error) {
 		pause := finishPause
-		if finished, ok := res.(*split.Finished); ok && finished.Err == nil {
+		if finished, ok := res.(*keymap.Finished); ok && finished.Err == nil {
 			pause = finishTimeout
 		}
 		s.reporting, s.reported, s.reportAt = false, c.Child, s.env.Boot()+pause

@@ -1,4 +1,4 @@
-package manager
+package ringactor
 
 import (
 	"errors"
@@ -19,7 +19,7 @@ const maxLimits = 64
 // limitsOf returns the distinct limits that apply to the activities of kinds.
 func limitsOf(kinds ...Kind) (all []limits.Limit) {
 	for _, k := range kinds {
-		for _, l := range k.Settings.Limits() {
+		for _, l := range k.settings.Limits() {
 			if !slices.Contains(all, l) {
 				all = append(all, l)
 			}
@@ -31,11 +31,11 @@ func limitsOf(kinds ...Kind) (all []limits.Limit) {
 // withLimiters appends the built-in kind that enforces activity limits, if any kind uses a limit. It gets the highest
 // replication factor among the kinds that do.
 func withLimiters(kinds []Kind, meta *actor.PID) []Kind {
-	k := Kind{Name: limiter.Kind, Type: metadata.KindActors, Partitions: 1, Ordinary: ordinary.Settings{Props: limiter.Props(meta), IdleTimeout: -1, OfRuntime: true}}
+	k := Kind{Name: limiter.Kind, Type: metadata.KindActors, Partitions: 1, ordinary: ordinary.Settings{Props: limiter.Props(meta), IdleTimeout: -1, OfRuntime: true}}
 	for _, user := range kinds {
 		if len(limitsOf(user)) > 0 {
 			k.ReplicationFactor = max(k.ReplicationFactor, user.ReplicationFactor)
-			k.NeededBy = append(k.NeededBy, user.Name)
+			k.neededBy = append(k.neededBy, user.Name)
 		}
 	}
 	if k.ReplicationFactor == 0 {
@@ -65,10 +65,4 @@ func validateLimits(kinds []Kind) (faults []error) {
 		}
 	}
 	return faults
-}
-
-func (m *manager) startAgents(ctx actor.Context) {
-	for _, l := range limitsOf(m.cfg.Kinds...) {
-		ctx.Spawn(limiter.AgentProps(m.cfg.NodeID, m.groups.opened.cluster.Attempts.Permits.Of(l)))
-	}
 }
