@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
-	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
 )
@@ -108,7 +108,7 @@ func (c *crashMonitor) tick(ctx actor.Context, self *membership.Member) {
 	}
 	if self != nil && c.guard.Changed() {
 		owns := func(tag string) bool { return tag == tagCrashes }
-		ctx.Send(c.node.Swim(), &owntags.Replace{Owns: owns, Tags: c.announce(self.GetTags())})
+		ctx.Send(c.node.Swim(), &nodeview.ReplaceTags{Owns: owns, Tags: c.announce(self.GetTags())})
 	}
 	c.schedule(ctx)
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/checkup"
 	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
@@ -205,8 +205,8 @@ func (d *drainer) checkHandOver(ctx actor.Context, m *handOverCheck) {
 		d.stopActors(ctx)
 		return
 	}
-	actors.Ask(ctx, d.root.node.PartitionManager(), &topicapi.CountLed{}, time.Second, func(res any, _ error) {
-		led, answered := res.(*topicapi.Led)
+	actors.Ask(ctx, d.root.node.PartitionManager(), &nodeview.CountLed{}, time.Second, func(res any, _ error) {
+		led, answered := res.(*nodeview.Led)
 		env := actors.EnvOf(ctx)
 		if answered && led.Transferable < m.left {
 			m.left, m.until = led.Transferable, max(m.until, min(env.Boot()+handOverTimeout, d.handOverUntil))

@@ -14,8 +14,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/status/serving"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
@@ -83,7 +83,7 @@ func (h health) livenessChecks() []livenessCheck {
 		loops = append(loops, livenessCheck{actors.NameSwim, &membership.GetMembers{}})
 	}
 	if h.node.opts.components.ring {
-		loops = append(loops, livenessCheck{actors.NameRing, &topicapi.CountLed{}})
+		loops = append(loops, livenessCheck{actors.NameRing, &nodeview.CountLed{}})
 	}
 	return loops
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
@@ -97,7 +97,7 @@ func (r *root) Receive(ctx actor.Context) {
 		ctx.Forward(r.pid(backup.Name))
 	case *Repair:
 		ctx.Forward(r.pid(repair.Name))
-	case *wipenotes.News:
+	case *wiping.News:
 		r.tellWiper(ctx)
 	case *GetDiagnosis:
 		r.diagnose(ctx)

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/web/stopping"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 )
@@ -111,7 +111,7 @@ func pages(ctx context.Context, next kindclient.Watch, wait pageWaiter) iter.Seq
 // after that server, which would wait for the watch.
 func untilServerStops(wait pageWaiter) pageWaiter {
 	return func(ctx context.Context, next kindclient.Watch) (*watch.Page, error) {
-		request := stopping.Of(ctx)
+		request := incoming.StopOf(ctx)
 		if request == nil {
 			return wait(ctx, next)
 		}

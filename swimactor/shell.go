@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
 	"github.com/hupe1980/rivven-cluster/swimactor/wire"
 )
@@ -94,7 +94,7 @@ func (a *shell) Receive(ctx actor.Context) {
 			tags = a.cfg.MergeTags(a.core.Self().Record.Tags, tags)
 		}
 		a.updateTags(ctx, tags)
-	case *owntags.Replace:
+	case *nodeview.ReplaceTags:
 		a.updateTags(ctx, msg.Apply(a.core.Self().Record.Tags))
 	case *membership.Leave:
 		a.leave(ctx)

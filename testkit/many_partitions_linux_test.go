@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -177,7 +177,7 @@ func (c *crowd) probe() {
 	c.w.After(100*time.Millisecond, c.probe)
 	if leader, _ := c.w.Leader(); leader != nil && leader.Up() {
 		asked := c.w.Now()
-		leader.Request(actors.NameRing, &topicapi.CountLed{}, time.Minute, func(_ any, err error) {
+		leader.Request(actors.NameRing, &nodeview.CountLed{}, time.Minute, func(_ any, err error) {
 			if err == nil {
 				c.longestWait = max(c.longestWait, c.w.Now()-asked)
 			}

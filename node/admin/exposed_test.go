@@ -21,7 +21,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/web/urlpath"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -307,11 +307,11 @@ func TestCallsLeaveRoomForOperators(t *testing.T) {
 func FuzzPathsOfKinds(f *testing.F) {
 	f.Add("a/b", "%2F|")
 	f.Fuzz(func(t *testing.T, key, raw string) {
-		if u, err := url.ParseRequestURI("/" + raw); err == nil && strings.Join(urlpath.Segments(u), "/") != u.Path {
-			t.Errorf("%q has the segments %q", raw, urlpath.Segments(u))
+		if u, err := url.ParseRequestURI("/" + raw); err == nil && strings.Join(incoming.PathSegments(u), "/") != u.Path {
+			t.Errorf("%q has the segments %q", raw, incoming.PathSegments(u))
 		}
 		u, err := url.ParseRequestURI("/|/" + url.PathEscape(key))
-		if err != nil || !slices.Equal(urlpath.Segments(u), []string{"", "|", key}) {
+		if err != nil || !slices.Equal(incoming.PathSegments(u), []string{"", "|", key}) {
 			t.Errorf("the key %q is read as %v, %v", key, u, err)
 		}
 	})

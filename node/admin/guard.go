@@ -15,8 +15,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/web/callctx"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/internal/web/loopback"
-	"github.com/hupe1980/rivven-cluster/internal/web/origin"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -252,12 +252,12 @@ func (s *Server) identify(r *http.Request, needed need) (access.Principal, *clie
 
 // checkOrigin refuses requests that a browser sends for a page of another site. Links to this server are allowed.
 func checkOrigin(r *http.Request) *client.Error {
-	if err := origin.Check(r); err != nil {
+	if err := incoming.CheckOrigin(r); err != nil {
 		return &client.Error{Code: client.CodeForbidden, Message: err.Error()}
 	}
 	site := r.Header.Get("Sec-Fetch-Site")
 	if (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Mode") != "navigate" {
-		return &client.Error{Code: client.CodeForbidden, Message: origin.ErrOtherSite.Error()}
+		return &client.Error{Code: client.CodeForbidden, Message: incoming.ErrOtherSite.Error()}
 	}
 	return nil
 }

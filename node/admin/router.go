@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hupe1980/rivven-cluster/internal/web/urlpath"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -41,7 +41,7 @@ type match struct {
 }
 
 func (all router) find(r *http.Request) (found match) {
-	sent := urlpath.Segments(r.URL)
+	sent := incoming.PathSegments(r.URL)
 	for i := range all {
 		values, ok := matchPath(all[i].segments, sent)
 		if !ok {

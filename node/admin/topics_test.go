@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -21,17 +21,17 @@ import (
 
 // answerTopicClient stands for the partition manager. The faults of the metadata group also hit its calls.
 func (w *world) answerTopicClient(message any) any {
-	out := &topicapi.Answer[metadata.State]{Cluster: "c1", State: new(any(w.machine).(consensus.Viewer).View().(metadata.State))}
+	out := &nodeview.TopicsAnswer[metadata.State]{Cluster: "c1", State: new(any(w.machine).(consensus.Viewer).View().(metadata.State))}
 	var call, reply any
 	switch m := message.(type) {
-	case *topicapi.Read:
+	case *nodeview.ReadTopics:
 		call = consensus.NewQuery(m.Query)
-	case *topicapi.Write:
+	case *nodeview.WriteTopics:
 		if track, ok := m.Command.(*metadata.TrackTopic); ok {
 			track.Cluster = out.Cluster
 		}
 		call = consensus.NewPropose(m.Command)
-	case *topicapi.Await[metadata.State]:
+	case *nodeview.AwaitTopics[metadata.State]:
 		if m.Seen == nil {
 			return out
 		}

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/internal/web/sse"
-	"github.com/hupe1980/rivven-cluster/internal/web/stopping"
 )
 
 // downloadGrace is for how long a stream that is not one of server-sent events may go on. It may be
@@ -19,8 +19,8 @@ const downloadGrace = 10 * time.Second
 // endingStreams cancels the requests whose responses are streams once server has ended.
 func endingStreams(server context.Context, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		request := &stopping.Request{Server: server}
-		ctx, cancel := context.WithCancel(stopping.With(r.Context(), request))
+		request := &incoming.Stop{Server: server}
+		ctx, cancel := context.WithCancel(incoming.WithStop(r.Context(), request))
 		defer cancel()
 		if plain, ok := w.(http1Writer); ok { // unless the app has put TLS with HTTP/2 on its listener
 			detector := &streamDetector{http1Writer: plain, request: request, cancel: cancel}
@@ -47,7 +47,7 @@ type http1Writer interface {
 // streamDetector takes a response for a stream if it is flushed and has no Content-Length.
 type streamDetector struct {
 	http1Writer
-	request *stopping.Request
+	request *incoming.Stop
 	cancel  context.CancelFunc
 
 	first   sync.Once

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
-	"github.com/hupe1980/rivven-cluster/node/internal/pointstate"
+	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
@@ -26,7 +26,7 @@ func RestorePoint(ctx context.Context, point *points.Reader, t Target) (*NewClus
 // metadata are needed here, so they are applied at once.
 func (st *staging) readPoint(ctx context.Context, point *points.Reader) (*NewCluster, error) {
 	machine := &metadata.Machine{}
-	replayed, err := pointstate.Replay(ctx, point, point.Chains[0], machine, nil)
+	replayed, err := statewiring.Replay(ctx, point, point.Chains[0], machine, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func (st *staging) readPoint(ctx context.Context, point *points.Reader) (*NewClu
 		}
 		cluster.Groups = append(cluster.Groups, chain.Group)
 	}
-	cluster.Gaps = Gaps{Missing: pointstate.Missing(point, state), SilentNodes: point.SilentNodes, TrackedTopics: trackedTopics(state)}
+	cluster.Gaps = Gaps{Missing: statewiring.MissingInPoint(point, state), SilentNodes: point.SilentNodes, TrackedTopics: trackedTopics(state)}
 	return cluster, nil
 }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/internal/status/serving"
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
 
@@ -150,7 +150,7 @@ func (h *host) Receive(ctx actor.Context) {
 		h.nodeStops = true
 	case *DeleteFenced:
 		h.deleteFenced(ctx)
-	case *wipenotes.GetLeftovers:
+	case *wiping.GetLeftovers:
 		ctx.Respond(h.leftovers())
 	case *GetGroups:
 		ctx.Respond(h.describe())

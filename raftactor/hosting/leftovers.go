@@ -1,10 +1,10 @@
 package hosting
 
-import "github.com/hupe1980/rivven-cluster/internal/wipenotes"
+import "github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 
 // leftovers lists the replicas that a wipe can't ask, because they will never run again.
-func (h *host) leftovers() *wipenotes.Leftovers {
-	left := &wipenotes.Leftovers{}
+func (h *host) leftovers() *wiping.Leftovers {
+	left := &wiping.Leftovers{}
 	for _, r := range h.replicas {
 		switch {
 		case r.deleted, r.removed:

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -27,7 +27,7 @@ type Delta struct {
 // to find out whether a partition has changed, it describes the partition in both states.
 type watch struct {
 	pattern string
-	seen    *topicapi.Answer[metadata.State] // nil before the first answer
+	seen    *nodeview.TopicsAnswer[metadata.State] // nil before the first answer
 	// unknown counts, by topic, the partitions that make its UnknownID true. It has no entries for 0.
 	unknown map[string]int
 }
@@ -40,23 +40,23 @@ func newWatch(pattern string) (*watch, error) {
 }
 
 // request asks for the next copy of the metadata.
-func (w *watch) request() *topicapi.Await[metadata.State] {
+func (w *watch) request() *nodeview.AwaitTopics[metadata.State] {
 	if w.seen == nil {
-		return &topicapi.Await[metadata.State]{}
+		return &nodeview.AwaitTopics[metadata.State]{}
 	}
-	return &topicapi.Await[metadata.State]{Seen: w.seen.State, MayBeStale: w.seen.MayBeStale}
+	return &nodeview.AwaitTopics[metadata.State]{Seen: w.seen.State, MayBeStale: w.seen.MayBeStale}
 }
 
 // advance moves on to the state of an answer. It returns the deletions and then the other changes, each sorted by
 // name, and reports whether the watcher must be told.
-func (w *watch) advance(a *topicapi.Answer[metadata.State]) (deltas []Delta, tell bool) {
+func (w *watch) advance(a *nodeview.TopicsAnswer[metadata.State]) (deltas []Delta, tell bool) {
 	if a.Err != nil || a.State == nil {
 		return nil, false
 	}
 	first := w.seen == nil
 	s := step{before: w.seen, after: a, unknown: w.unknown}
 	if first {
-		s.before = &topicapi.Answer[metadata.State]{State: &metadata.State{}}
+		s.before = &nodeview.TopicsAnswer[metadata.State]{State: &metadata.State{}}
 	}
 	w.seen = a
 	s.findNodes()
@@ -79,7 +79,7 @@ func (w *watch) advance(a *topicapi.Answer[metadata.State]) (deltas []Delta, tel
 
 // step is the way from one copy of the metadata to another.
 type step struct {
-	before, after *topicapi.Answer[metadata.State]
+	before, after *nodeview.TopicsAnswer[metadata.State]
 	nodes         map[uint64]bool // those whose records differ
 	unknown       map[string]int  // see watch
 }

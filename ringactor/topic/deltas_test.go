@@ -16,12 +16,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-type answer = topicapi.Answer[metadata.State]
+type answer = nodeview.TopicsAnswer[metadata.State]
 
 var errEndOfHistory = errors.New("the history has ended")
 
@@ -33,7 +33,7 @@ func clientOf(t testing.TB, next func(message any) *answer) *topic.Client {
 			return
 		}
 		a := *next(ctx.Message())
-		if read, ok := ctx.Message().(*topicapi.Read); ok {
+		if read, ok := ctx.Message().(*nodeview.ReadTopics); ok {
 			a.Result, a.Err = a.State.Query(read.Query)
 		}
 		ctx.Respond(&a)
@@ -319,7 +319,7 @@ func TestLocateFallsBackOnlyForWhatTheNodeLacks(t *testing.T) {
 	h.apply(&metadata.AddPartitions{Name: "t", Assignments: h.assign(1, 1)})
 	queries := make(chan struct{}, 10)
 	c := clientOf(t, func(message any) *answer {
-		if _, ok := message.(*topicapi.Read); ok {
+		if _, ok := message.(*nodeview.ReadTopics); ok {
 			queries <- struct{}{}
 			return &answer{State: &h.state, Cluster: "c"}
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -108,7 +108,7 @@ type Progress struct {
 	Advanced time.Time
 }
 
-func describe(a *topicapi.Answer[metadata.State], view *metadata.TopicView) Description {
+func describe(a *nodeview.TopicsAnswer[metadata.State], view *metadata.TopicView) Description {
 	t := view.GetTopic()
 	d := describeTopic(a, t, false)
 	d.Partitions = make([]Partition, 0, len(view.GetPartitions()))
@@ -120,7 +120,7 @@ func describe(a *topicapi.Answer[metadata.State], view *metadata.TopicView) Desc
 }
 
 // describeTopic leaves out the partitions.
-func describeTopic(a *topicapi.Answer[metadata.State], t *metadata.Topic, unknownID bool) Description {
+func describeTopic(a *nodeview.TopicsAnswer[metadata.State], t *metadata.Topic, unknownID bool) Description {
 	return Description{
 		Name: t.GetName(), ID: hex.EncodeToString(t.GetId()), Tracked: t.GetTracked(), ReplicationFactor: int(t.GetReplicationFactor()),
 		MinInSync: int(t.GetMinIsr()), UncleanElection: t.GetUncleanElection(), Settings: t.SettingsMap(), MayBeStale: a.MayBeStale, UnknownID: unknownID,
@@ -128,11 +128,11 @@ func describeTopic(a *topicapi.Answer[metadata.State], t *metadata.Topic, unknow
 }
 
 // isRestored reports whether a topic's records are from before a restore, so that its recovery is about to begin.
-func isRestored(a *topicapi.Answer[metadata.State], t *metadata.Topic) bool {
+func isRestored(a *nodeview.TopicsAnswer[metadata.State], t *metadata.Topic) bool {
 	return t.Tracked && t.Cluster != a.Cluster
 }
 
-func hasUnknownID(a *topicapi.Answer[metadata.State], t *metadata.Topic, p *metadata.Partition) bool {
+func hasUnknownID(a *nodeview.TopicsAnswer[metadata.State], t *metadata.Topic, p *metadata.Partition) bool {
 	return p.Recovery.GetAdopted() && !isRestored(a, t) && t.StoredPartitions == 0 && len(a.State.Unanswered(p)) == 0
 }
 
@@ -143,7 +143,7 @@ func dependsOn(p *metadata.Partition, nodes map[uint64]bool) bool {
 }
 
 // describePartition copies all lists, because the records belong to the replicated state.
-func describePartition(a *topicapi.Answer[metadata.State], t *metadata.Topic, p *metadata.Partition, key Key) Partition {
+func describePartition(a *nodeview.TopicsAnswer[metadata.State], t *metadata.Topic, p *metadata.Partition, key Key) Partition {
 	s := a.State
 	if isRestored(a, t) {
 		p = &metadata.Partition{Topic: p.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Recovery: &metadata.Recovery{}}

@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
-	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
@@ -62,8 +61,8 @@ func TestRetiringNodeLeadsOnlyWhereNoOtherCan(t *testing.T) {
 			})
 			o.RunFor(20 * time.Second)
 			before, n := o.View().Table(), o.Node(3)
-			n.System().Root.Send(n.Running().Swim(), &owntags.Replace{
-				Owns: func(tag string) bool { return tag == topicapi.TagRetiring }, Tags: map[string]string{topicapi.TagRetiring: "1"},
+			n.System().Root.Send(n.Running().Swim(), &nodeview.ReplaceTags{
+				Owns: func(tag string) bool { return tag == nodeview.TagRetiring }, Tags: map[string]string{nodeview.TagRetiring: "1"},
 			})
 			for _, wait := range []time.Duration{2 * time.Second, time.Minute} { // balancing doesn't bring them back
 				o.RunFor(wait)

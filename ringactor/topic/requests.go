@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -89,7 +89,7 @@ func (c *Client) write(ctx context.Context, name string, command proto.Message) 
 		return err
 	}
 	return c.retry(ctx, func(left time.Duration) error {
-		a, err := ask[*topicapi.Answer[metadata.State]](ctx, c, &topicapi.Write{Command: command, Timeout: managerTimeout(left)}, left)
+		a, err := ask[*nodeview.TopicsAnswer[metadata.State]](ctx, c, &nodeview.WriteTopics{Command: command, Timeout: managerTimeout(left)}, left)
 		if err != nil {
 			return err
 		}
@@ -98,12 +98,12 @@ func (c *Client) write(ctx context.Context, name string, command proto.Message) 
 }
 
 // read sends a query to the metadata. Without a query it only gets the node's copy, which costs nothing.
-func (c *Client) read(ctx context.Context, query proto.Message) (a *topicapi.Answer[metadata.State], err error) {
+func (c *Client) read(ctx context.Context, query proto.Message) (a *nodeview.TopicsAnswer[metadata.State], err error) {
 	err = c.retry(ctx, func(left time.Duration) (err error) {
 		if query == nil {
-			a, err = ask[*topicapi.Answer[metadata.State]](ctx, c, &topicapi.Await[metadata.State]{}, left)
+			a, err = ask[*nodeview.TopicsAnswer[metadata.State]](ctx, c, &nodeview.AwaitTopics[metadata.State]{}, left)
 		} else {
-			a, err = ask[*topicapi.Answer[metadata.State]](ctx, c, &topicapi.Read{Query: query, Stale: c.stale, Timeout: managerTimeout(left)}, left)
+			a, err = ask[*nodeview.TopicsAnswer[metadata.State]](ctx, c, &nodeview.ReadTopics{Query: query, Stale: c.stale, Timeout: managerTimeout(left)}, left)
 		}
 		switch {
 		case errors.Is(err, partition.ErrUnknownOutcome): // a read has no effect

@@ -11,12 +11,12 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // awaitTimeout passes only if the partition manager has stopped or restarted.
-const awaitTimeout = topicapi.MaxWait + time.Second
+const awaitTimeout = nodeview.MaxTopicsWait + time.Second
 
 // Watch yields all topics that match a pattern, sorted by name: first as they are, and again whenever one is
 // created, changed or deleted. The pattern is a name in which "*" stands for any text.
@@ -66,7 +66,7 @@ func (c *Client) WatchDeltas(ctx context.Context, pattern string) iter.Seq2[[]De
 func (c *Client) await(ctx context.Context, w *watch) (deltas []Delta, changed bool, err error) {
 	var failure error
 	err = c.retry(ctx, func(time.Duration) error {
-		a, err := ask[*topicapi.Answer[metadata.State]](ctx, c, w.request(), awaitTimeout)
+		a, err := ask[*nodeview.TopicsAnswer[metadata.State]](ctx, c, w.request(), awaitTimeout)
 		switch {
 		case err == nil:
 			deltas, changed = w.advance(a)
@@ -164,7 +164,7 @@ func (s *subscription) ask(ctx actor.Context) {
 	s.asking = true
 	actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(actors.NameRing), s.request(), awaitTimeout, func(res any, _ error) {
 		s.asking = false
-		switch a, ok := res.(*topicapi.Answer[metadata.State]); {
+		switch a, ok := res.(*nodeview.TopicsAnswer[metadata.State]); {
 		case s.stopped:
 		case !ok || a.Err != nil:
 			actors.EnvOf(ctx).After(5*retryPause, ctx.Self(), &nextAssignments{})

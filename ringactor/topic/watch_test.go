@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
@@ -21,7 +21,7 @@ func TestWatchWithADistantDeadlineEndsWithItsNode(t *testing.T) {
 	system := live.NewSystem(actors.WithLogger(zap.NewNop()))
 	manager, err := system.Root.SpawnNamed(actor.PropsFromFunc(func(ctx actor.Context) {
 		if ctx.Sender() != nil {
-			ctx.Respond(&topicapi.Answer[metadata.State]{State: &metadata.State{}})
+			ctx.Respond(&nodeview.TopicsAnswer[metadata.State]{State: &metadata.State{}})
 		}
 	}), actors.NameRing)
 	if err != nil {

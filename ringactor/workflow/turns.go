@@ -19,7 +19,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/fates"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/journal"
-	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/observe"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/postponed"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/replay"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
@@ -36,7 +35,7 @@ type runTurn struct {
 	effects   effects.Effects
 	callers   callers.Waiting
 	postponed postponed.Queue
-	observer  observe.Observer
+	observer  journal.Observer
 
 	// orStart is stored with the turn's signal, if that may be forwarded.
 	orStart *stored.Start
@@ -44,7 +43,7 @@ type runTurn struct {
 
 func (d *definition) open(t *ringactor.Turn, run *stored.State) *runTurn {
 	book := journal.Open(t, d.code.Name, run, d.items)
-	j := &runTurn{Journal: book, d: d, replayer: replay.For(book, &d.code), effects: effects.For(book), observer: observe.For(book)}
+	j := &runTurn{Journal: book, d: d, replayer: replay.For(book, &d.code), effects: effects.For(book), observer: journal.ObserverOf(book)}
 	j.callers, j.postponed = callers.For(book, &d.answers), postponed.For(book, &j.replayer)
 	return j
 }

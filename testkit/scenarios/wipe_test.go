@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -90,7 +90,7 @@ func (w wipeWorld) overdue() error {
 }
 
 func (w wipeWorld) hasEnded(round int) {
-	note := string(w.View().Table().Config(wipenotes.Key).GetValue())
+	note := string(w.View().Table().Config(wiping.Key).GetValue())
 	ended := strings.Contains(note, fmt.Sprintf(`"round":%d,"last":{"round":%[1]d,`, round)) && !strings.Contains(note, "pending")
 	w.Require("wipes: the round ends", ended, "the note is %s, want the end of round %d", note, round)
 }
@@ -133,7 +133,7 @@ func TestWipeOutlastsCrashes(t *testing.T) {
 		}
 		w.erase("ann")
 		crashAll()
-		w.RunUntil(func() bool { return w.View().Table().Config(wipenotes.ReportPrefix+"1") != nil }, wipeWithin)
+		w.RunUntil(func() bool { return w.View().Table().Config(wiping.ReportPrefix+"1") != nil }, wipeWithin)
 		crashAll()
 		w.RunFor(wipeWithin / 2)
 		w.isInLogsOf("ann")

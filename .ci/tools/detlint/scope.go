@@ -31,8 +31,8 @@ var exempt = []string{
 	"raftactor/logstore/storetest/**", "ringactor/topiclog/storage/storagetest/**", // tests stores that do real I/O
 	"ringactor/internal/replication/fixture/**", // keeps the states of tests in real files
 	"testkit/run.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
-	"ringactor/internal/fronts/gateway/**", "ringactor/internal/fronts/kindadmin/**", "internal/web/sse/**", "internal/web/origin/**", "internal/web/stopping/**", "internal/web/connlimit/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
-	"internal/process/program/build.go",                                           // simulations don't use the build
+	"ringactor/internal/fronts/gateway/**", "ringactor/internal/fronts/kindadmin/**", "internal/web/sse/**", "internal/web/incoming/**", "internal/web/connlimit/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
+	"ringactor/workflow/internal/journal/build.go",                                // simulations don't use the build
 	"ringactor/typed_schema.go",                                                   // a helper for tests, which keeps a file
 	"testkit/await/**",                                                            // tests of goroutines wait with it
 	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file*.go", // the door to goroutines of app actors; their wall clock is the bubble's

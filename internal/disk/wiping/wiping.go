@@ -1,4 +1,5 @@
-// Package wiping has the messages that make a node remove the remains of deleted data from its files.
+// Package wiping has the messages that make a node remove the remains of deleted data from its files. It also names
+// the keys of the metadata that say whether a wipe is owed, and has the [News] by which partitions wake the node's wiper.
 //
 // The caller first sends [Replica] to each replica that may have held the data. When all of them are
 // done, it sends [Node] to the log store and to the snapshot actor. The data has left the node's files

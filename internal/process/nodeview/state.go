@@ -1,5 +1,6 @@
 // Package nodeview lets the actors of a node share one immutable view of the members, and one of a group's state, so that
-// none of them has to keep a copy up to date. All of its messages are local.
+// none of them has to keep a copy up to date. It also has the messages by which they change their node's tags, and reach
+// the topics. All of its messages are local.
 package nodeview
 
 // GetState asks a replica of a group, or what stands for it, for the state that it holds. The answer is a [*State].

@@ -4,17 +4,17 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 )
 
 // BreakChains makes every attempt that begins from now on independent of what earlier attempts have saved of some
 // partitions, whose snapshots and logs may contain erased data. Any node takes it. The answer is a [Noted]. Local message.
-type BreakChains struct{ Of wipenotes.Scope }
+type BreakChains struct{ Of wiping.Scope }
 
 // wiped says that the points up to a ticket may have erased data in the chains of some partitions.
 type wiped struct {
-	Through uint64          `json:"through"`
-	Scope   wipenotes.Scope `json:"scope"`
+	Through uint64       `json:"through"`
+	Scope   wiping.Scope `json:"scope"`
 }
 
 func (b *BreakChains) addTo(n *note) {
@@ -22,7 +22,7 @@ func (b *BreakChains) addTo(n *note) {
 	if n.Wiped.Through > 0 && n.newest().Ticket <= n.Wiped.Through { // no point has followed the previous break yet
 		scope = scope.With(n.Wiped.Scope)
 	}
-	if scope == wipenotes.Everything {
+	if scope == wiping.Everything {
 		n.Renew = n.Ticket
 		return
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
-	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/node/internal/slowness"
@@ -186,7 +185,7 @@ func (c *checkup) publish(ctx actor.Context, v slowness.Verdict) {
 	}
 	if tags := c.members[c.self].GetTags(); tags[vitals.TagSlow] != want[vitals.TagSlow] || tags[vitals.TagDelay] != want[vitals.TagDelay] {
 		owns := func(tag string) bool { return tag == vitals.TagSlow || tag == vitals.TagDelay }
-		ctx.Send(ctx.ActorSystem().NewLocalPID(actors.NameSwim), &owntags.Replace{Owns: owns, Tags: want})
+		ctx.Send(ctx.ActorSystem().NewLocalPID(actors.NameSwim), &nodeview.ReplaceTags{Owns: owns, Tags: want})
 	}
 	if v == c.shown {
 		return

@@ -1,5 +1,6 @@
 // Package statewiring joins a node's snapshot files, its store of checkpoints and the machine of durable
-// kinds, whose states that store keeps.
+// kinds, whose states that store keeps. It also reads the states in a restore point, because package
+// points has only the format, and knows neither Raft's applier nor the metadata.
 package statewiring
 
 import (

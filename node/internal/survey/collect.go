@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/remote"
@@ -222,9 +222,9 @@ func (c *collection) readTopics(next func()) {
 			next()
 			return
 		}
-		ask(c.ctx, c.ctx.ActorSystem().NewLocalPID(actors.NameRing), &topicapi.Await[metadata.State]{}, copyTimeout, func(res any, _ error) {
+		ask(c.ctx, c.ctx.ActorSystem().NewLocalPID(actors.NameRing), &nodeview.AwaitTopics[metadata.State]{}, copyTimeout, func(res any, _ error) {
 			// An entry without a command raises only the group's index, and leaves the digest as it is.
-			a, ok := res.(*topicapi.Answer[metadata.State])
+			a, ok := res.(*nodeview.TopicsAnswer[metadata.State])
 			if !ok || a.State == nil || a.Index < index && a.State.Digest() != digest.GetDigest() {
 				c.queryTopics(next)
 				return

@@ -2,7 +2,7 @@ package swimwiring
 
 import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 )
 
 // tagWeight is ringactor.TagWeight.
@@ -12,7 +12,7 @@ const tagWeight = "weight"
 // them. The runtime's tags are ignored rather than refused, so that an app may send back all tags that it has read.
 func MergeTags(ofRuntime func(tag string) bool) func(current, given map[string]string) map[string]string {
 	return func(current, given map[string]string) map[string]string {
-		change := owntags.Replace{Tags: given, Owns: func(tag string) bool {
+		change := nodeview.ReplaceTags{Tags: given, Owns: func(tag string) bool {
 			if tag == membership.TagZone || tag == membership.TagRack || tag == tagWeight {
 				_, isGiven := given[tag]
 				return isGiven

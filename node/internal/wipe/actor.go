@@ -13,8 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
 
@@ -37,7 +37,7 @@ type Config struct {
 	DataDir fs.FS
 }
 
-// Props returns the props of a node's wiper, which takes [wipenotes.News]. A node needs none before the first news.
+// Props returns the props of a node's wiper, which takes [wiping.News]. A node needs none before the first news.
 func Props(cfg Config) *actor.Props {
 	return actor.PropsFromProducer(func() actor.Actor { return &wiper{cfg: cfg, marks: map[string]string{}} })
 }
@@ -84,7 +84,7 @@ func (w *wiper) Receive(ctx actor.Context) {
 				stop()
 			}
 		}
-	case *wipenotes.News:
+	case *wiping.News:
 		if m.Group != "" {
 			w.marks[m.Group] = m.Mark
 		}
@@ -132,7 +132,7 @@ func (w *wiper) review(ctx actor.Context) {
 	})
 }
 
-func (w *wiper) work(ctx actor.Context, p pass, scope wipenotes.Scope) {
+func (w *wiper) work(ctx actor.Context, p pass, scope wiping.Scope) {
 	if w.stopWorker == nil && !w.worker.reported.finishes(p) {
 		w.stopWorker = w.start(ctx, func(task context.Context) { w.worker.work(task, p, scope) }, func() { w.stopWorker = nil })
 	}

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -45,7 +45,7 @@ func (c Cluster) Begin(ctx context.Context, now time.Time) (*client.WipeStatus, 
 	}
 	if err := c.changeNote(ctx, func(n *note) {
 		if n.begin(now); !knowScopes(nodes) {
-			n.Open.Scope = wipenotes.Everything
+			n.Open.Scope = wiping.Everything
 		}
 	}); err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func hasReason(err error, reason string) bool {
 }
 
 func (c Cluster) note(ctx context.Context) (_ note, revision uint64, _ error) {
-	entry, err := query[*metadata.ConfigEntry](ctx, c, &metadata.GetConfig{Key: wipenotes.Key})
+	entry, err := query[*metadata.ConfigEntry](ctx, c, &metadata.GetConfig{Key: wiping.Key})
 	return decodeNote(entry.GetValue(), c.ID), entry.GetRevision(), err
 }
 
@@ -134,7 +134,7 @@ func (c Cluster) changeNote(ctx context.Context, change func(*note)) error {
 			return nil
 		}
 		value, _ := json.Marshal(after) // it has only strings, numbers and truth values
-		err = c.Propose(ctx, &metadata.SetConfig{Key: wipenotes.Key, Value: value, ExpectedRevision: &revision})
+		err = c.Propose(ctx, &metadata.SetConfig{Key: wiping.Key, Value: value, ExpectedRevision: &revision})
 		if !hasReason(err, metadata.ReasonRevisionMismatch) || conflicts == conflictsMax {
 			return err
 		}
@@ -174,10 +174,10 @@ type member struct {
 	report
 }
 
-func reportKey(node uint64) string { return wipenotes.ReportPrefix + strconv.FormatUint(node, 10) }
+func reportKey(node uint64) string { return wiping.ReportPrefix + strconv.FormatUint(node, 10) }
 
 func (c Cluster) members(ctx context.Context) ([]member, error) {
-	reports, err := c.list(ctx, wipenotes.ReportPrefix)
+	reports, err := c.list(ctx, wiping.ReportPrefix)
 	if err != nil {
 		return nil, err
 	}

@@ -5,17 +5,17 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 )
 
-// note is a stored format: the value of wipenotes.Key, as JSON. Its times are Unix milliseconds.
+// note is a stored format: the value of wiping.Key, as JSON. Its times are Unix milliseconds.
 type note struct {
 	// Cluster is the id of the cluster that wrote the note.
 	Cluster string `json:"cluster"`
 	// Pending is the time of the oldest erasure that no round covers, or 0.
 	Pending int64 `json:"pending,omitempty"`
 	// PendingIn has the partitions with those erasures. Like all scopes, it needs feature level 7.
-	PendingIn wipenotes.Scope `json:"pending_in,omitempty"`
+	PendingIn wiping.Scope `json:"pending_in,omitempty"`
 	// Round counts the rounds that have begun.
 	Round uint64 `json:"round,omitempty"`
 	// Open is the latest round until it ends.
@@ -30,7 +30,7 @@ type openRound struct {
 	// Since is the time of the oldest erasure that the round covers, or Began if none is known.
 	Since int64 `json:"since"`
 	// Scope has the partitions that the round is known to concern. Whoever widens it begins the next pass.
-	Scope wipenotes.Scope `json:"scope,omitempty"`
+	Scope wiping.Scope `json:"scope,omitempty"`
 	// BrokeEarly says that the chains of restore points were broken while some nodes were late.
 	BrokeEarly bool `json:"broke_early,omitempty"`
 	// Wiped says that all nodes have finished. Point is then the last restore point that may contain erased data, or 0.
@@ -57,7 +57,7 @@ type pass struct {
 // round is the same for all passes of a round.
 func (p pass) round() pass { return pass{Round: p.Round, Began: p.Began} }
 
-// report is a stored format: the value of a node's key below wipenotes.ReportPrefix, as JSON.
+// report is a stored format: the value of a node's key below wiping.ReportPrefix, as JSON.
 type report struct {
 	pass
 	// Waits says why the node hasn't finished the pass, and is "" once it has. It never contains users' data.
@@ -99,15 +99,15 @@ func (n *note) pass() pass { return pass{Round: n.Round, Number: n.Open.Pass, Be
 // owedSince returns the time of the oldest erasure that may still be in files, or 0.
 func (n *note) owedSince() int64 { return cmp.Or(n.Open.Since, n.Pending) }
 
-func (n *note) pendingScope() wipenotes.Scope {
+func (n *note) pendingScope() wiping.Scope {
 	if n.Pending == 0 {
-		return wipenotes.Nothing
+		return wiping.Nothing
 	}
 	return n.PendingIn
 }
 
 // addErasures records that a wipe is owed for some partitions.
-func (n *note) addErasures(now time.Time, scope wipenotes.Scope) {
+func (n *note) addErasures(now time.Time, scope wiping.Scope) {
 	n.PendingIn = n.pendingScope().With(scope)
 	n.Pending = cmp.Or(n.Pending, now.UnixMilli())
 }
@@ -124,7 +124,7 @@ func (n *note) begin(now time.Time) {
 }
 
 func (n *note) end(now time.Time, expires int64) {
-	if n.Open.Scope != wipenotes.Nothing { // otherwise the points of the previous round are still the last with erased data
+	if n.Open.Scope != wiping.Nothing { // otherwise the points of the previous round are still the last with erased data
 		n.Last.Point, n.Last.Expires = n.Open.Point, expires
 	}
 	n.Last.Round, n.Last.At = n.Round, now.UnixMilli()

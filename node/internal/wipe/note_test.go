@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 )
 
 // These values are a stored format. Never change them.
@@ -60,7 +60,7 @@ func TestARoundTakesOverTheScopesOfItsErasures(t *testing.T) {
 	if again, _ := json.Marshal(n); string(again) != golden {
 		t.Errorf("the note becomes %s", again)
 	}
-	for value, want := range map[string]wipenotes.Scope{golden: "cart/0/1 shop/0/1 user/1/2", goldenNote: wipenotes.Everything, "": "shop/0/1"} {
+	for value, want := range map[string]wiping.Scope{golden: "cart/0/1 shop/0/1 user/1/2", goldenNote: wiping.Everything, "": "shop/0/1"} {
 		n := decodeNote([]byte(value), "c")
 		n.addErasures(now, "shop/0/1")
 		if n.begin(now); n.Open.Scope != want {

@@ -10,7 +10,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -29,7 +28,7 @@ const (
 type replicas struct {
 	*local
 	pass       pass
-	scope      wipenotes.Scope
+	scope      wiping.Scope
 	byGroup    map[string]*replica
 	rewrote    bool          // in this pass
 	busy       bool          // a replica was at work during the last visit
@@ -40,7 +39,7 @@ type replica struct {
 	ignored bool // its kind isn't durable, so it can't exchange data with erased keys
 	spared  bool // it is outside the scope of this pass
 	id      partition.Group
-	family  wipenotes.Scope
+	family  wiping.Scope
 	// index is a log index by which the group had deleted all that the round covers, or 0. It stays the same in all
 	// passes of a round, so a replica that is already wiped has nothing to do.
 	index     uint64
@@ -56,7 +55,7 @@ type replica struct {
 	waits             string
 }
 
-func (rs *replicas) begin(p pass, scope wipenotes.Scope) {
+func (rs *replicas) begin(p pass, scope wiping.Scope) {
 	rs.rewrote = rs.rewrote && p == rs.pass
 	rs.pass, rs.scope, rs.progressAt = p, scope, rs.system.Env().Boot()
 }
@@ -70,7 +69,7 @@ func (rs *replicas) visit(ctx context.Context) (waits string, setAside []string)
 		return "it can't read the metadata", nil
 	}
 	// This comes after the list, so a replica that is being removed shows up in at least one of the two.
-	left, err := ask[*wipenotes.Leftovers](ctx, rs.local, actors.NameGroups, &wipenotes.GetLeftovers{}, answerTimeout)
+	left, err := ask[*wiping.Leftovers](ctx, rs.local, actors.NameGroups, &wiping.GetLeftovers{}, answerTimeout)
 	if err != nil {
 		return "it hasn't started its replicas", nil
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -15,23 +15,23 @@ func knowScopes(nodes *metadata.NodeList) bool {
 	return !slices.ContainsFunc(nodes.GetNodes(), func(n *metadata.Node) bool { return n.GetFeatureLevel() < featurelevel.NarrowWipes })
 }
 
-func familyOf(g partition.Group, kinds map[string]*metadata.KindView) wipenotes.Scope {
-	return wipenotes.FamilyOf(g.Kind, g.Partition, kinds[g.Kind].GetKind().GetPartitions())
+func familyOf(g partition.Group, kinds map[string]*metadata.KindView) wiping.Scope {
+	return wiping.FamilyOf(g.Kind, g.Partition, kinds[g.Kind].GetKind().GetPartitions())
 }
 
 // scopeOf returns the families of the groups whose leaders have reported erasures.
-func (c Cluster) scopeOf(ctx context.Context, groups []string) (wipenotes.Scope, error) {
+func (c Cluster) scopeOf(ctx context.Context, groups []string) (wiping.Scope, error) {
 	nodes, err := query[*metadata.NodeList](ctx, c, &metadata.ListNodes{})
 	if err != nil || !knowScopes(nodes) {
-		return wipenotes.Everything, err
+		return wiping.Everything, err
 	}
 	kinds, err := c.kinds(ctx)
-	var families []wipenotes.Scope
+	var families []wiping.Scope
 	for _, group := range groups {
 		id, _ := partition.ParseGroup(group)
 		families = append(families, familyOf(id, kinds))
 	}
-	return wipenotes.Nothing.With(families...), err
+	return wiping.Nothing.With(families...), err
 }
 
 // findLateErasures marks the replicas with erasures that had not reached the note when the round began. It reads the
@@ -41,7 +41,7 @@ func (rs *replicas) findLateErasures(ctx context.Context, groups []string) error
 	if len(unchecked) == 0 {
 		return nil
 	}
-	marks, err := rs.cluster.stale().list(ctx, wipenotes.MarkPrefix)
+	marks, err := rs.cluster.stale().list(ctx, wiping.MarkPrefix)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (rs *replicas) findLateErasures(ctx context.Context, groups []string) error
 	pending := n.pendingScope().Members()
 	for _, group := range unchecked {
 		r := rs.byGroup[group]
-		r.hasLateErasure = pending.Has(group) || !wipenotes.Counts(string(marks[wipenotes.MarkPrefix+group]), r.uncheckedErasures)
+		r.hasLateErasure = pending.Has(group) || !wiping.Counts(string(marks[wiping.MarkPrefix+group]), r.uncheckedErasures)
 		r.uncheckedErasures = 0
 	}
 	return nil
@@ -60,10 +60,10 @@ func (rs *replicas) findLateErasures(ctx context.Context, groups []string) error
 
 // widened returns the scope of the pass, together with the replicas of this node that can hold erased data too. Data
 // travels with messages and transactions, and may be passed on, so that is any replica with a peer in the scope.
-func (rs *replicas) widened(groups []string) wipenotes.Scope {
+func (rs *replicas) widened(groups []string) wiping.Scope {
 	for scope := rs.scope; ; {
 		members := scope.Members()
-		var more []wipenotes.Scope
+		var more []wiping.Scope
 		for _, group := range groups {
 			if r := rs.byGroup[group]; !members.Has(group) && (r.hasLateErasure || slices.ContainsFunc(r.peers, members.HasAnyOf)) {
 				more = append(more, r.family)

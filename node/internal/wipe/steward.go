@@ -15,8 +15,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -78,7 +78,7 @@ func (s *steward) noteErasures(ctx context.Context, marks map[string]string) err
 	var changes []*metadata.SetConfig
 	var groups []string
 	for _, group := range slices.Sorted(maps.Keys(marks)) {
-		key := wipenotes.MarkPrefix + group
+		key := wiping.MarkPrefix + group
 		noted, err := query[*metadata.ConfigEntry](ctx, s.cluster.stale(), &metadata.GetConfig{Key: key})
 		if err != nil || string(noted.GetValue()) != marks[group] { // repeated news must not cause another wipe
 			changes, groups = append(changes, &metadata.SetConfig{Key: key, Value: []byte(marks[group])}), append(groups, group)
@@ -174,7 +174,7 @@ func (c Cluster) points(ctx context.Context) (backup.Progress, error) {
 // breakChains makes new restore points independent of what the old ones have of the round's partitions. It then changes
 // the note, given the last old point.
 func (s *steward) breakChains(ctx context.Context, change func(n *note, point uint64)) error {
-	if s.note.Open.Scope == wipenotes.Nothing {
+	if s.note.Open.Scope == wiping.Nothing {
 		return s.step(ctx, func(n *note) { change(n, 0) })
 	}
 	points, err := s.cluster.points(ctx)
@@ -215,8 +215,8 @@ func (s *steward) end(ctx context.Context, members []member) error {
 
 // forgetRemoved deletes the reports of former nodes and the marks of former groups.
 func (s *steward) forgetRemoved(ctx context.Context, members []member) error {
-	reports, reportsErr := s.cluster.list(ctx, wipenotes.ReportPrefix)
-	marks, marksErr := s.cluster.list(ctx, wipenotes.MarkPrefix)
+	reports, reportsErr := s.cluster.list(ctx, wiping.ReportPrefix)
+	marks, marksErr := s.cluster.list(ctx, wiping.MarkPrefix)
 	kinds, kindsErr := s.cluster.kinds(ctx)
 	if err := errors.Join(reportsErr, marksErr, kindsErr); err != nil {
 		return err
@@ -225,7 +225,7 @@ func (s *steward) forgetRemoved(ctx context.Context, members []member) error {
 		delete(reports, reportKey(m.id))
 	}
 	unused := slices.DeleteFunc(slices.Sorted(maps.Keys(marks)), func(key string) bool {
-		group, _ := partition.ParseGroup(strings.TrimPrefix(key, wipenotes.MarkPrefix))
+		group, _ := partition.ParseGroup(strings.TrimPrefix(key, wiping.MarkPrefix))
 		view := kinds[group.Kind]
 		return slices.ContainsFunc(view.GetPartitions(), func(p *metadata.KindPartition) bool { return view.GetKind().Group(p) == group })
 	})

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -76,7 +76,7 @@ func TestRoundEndsAfterAPassWithoutWork(t *testing.T) {
 
 	register(1)
 	register(2)
-	marks := map[string]string{"deleted.7.0": wipenotes.Mark(1, 1)}
+	marks := map[string]string{"deleted.7.0": wiping.Mark(1, 1)}
 	must(s.noteErasures(ctx, marks))
 	_, err := cluster.Begin(ctx, time.Now())
 	must(err)
@@ -102,7 +102,7 @@ func TestRoundEndsAfterAPassWithoutWork(t *testing.T) {
 	if status := finish(3, false); status.Finished != 1 || !status.OwedSince.IsZero() {
 		t.Errorf("the status is %+v, want the end of the wipe", status)
 	}
-	if left, err := cluster.list(ctx, wipenotes.MarkPrefix); len(left) > 0 || err != nil {
+	if left, err := cluster.list(ctx, wiping.MarkPrefix); len(left) > 0 || err != nil {
 		t.Errorf("the marks %v of a deleted kind are left: %v", left, err)
 	}
 }
@@ -130,7 +130,7 @@ func TestReviewFindsAWipeThatTheLocalCopyLacks(t *testing.T) {
 func TestANodeWidensTheScopeByWhatItsReplicasKnow(t *testing.T) {
 	ctx, cluster := t.Context(), inMemory()
 	_, err := cluster.Begin(ctx, time.Now())
-	err = errors.Join(err, cluster.write(ctx, []*metadata.SetConfig{{Key: wipenotes.MarkPrefix + "wiped.4.0", Value: []byte(wipenotes.Mark(1, 2))}}))
+	err = errors.Join(err, cluster.write(ctx, []*metadata.SetConfig{{Key: wiping.MarkPrefix + "wiped.4.0", Value: []byte(wiping.Mark(1, 2))}}))
 	n, _, _ := cluster.note(ctx)
 	rs := replicas{local: &local{cluster: cluster}, pass: n.pass(), scope: n.Open.Scope, byGroup: map[string]*replica{
 		"cart.1.0":  {family: "cart/0/1", peers: []string{"shop"}},

@@ -10,7 +10,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -44,7 +43,7 @@ func newWorker(l *local) worker {
 }
 
 // work returns when the node has reported the end of the pass, or the pass is no longer wanted.
-func (w *worker) work(ctx context.Context, p pass, scope wipenotes.Scope) {
+func (w *worker) work(ctx context.Context, p pass, scope wiping.Scope) {
 	env := w.system.Env()
 	began := env.Boot()
 	reportedAt := began

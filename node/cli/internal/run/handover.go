@@ -7,8 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 )
 
 const (
@@ -26,13 +25,13 @@ func (a App) handOver(ctx context.Context, n *Node, drain time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, drain/4)
 	defer cancel()
 	system := n.System()
-	system.Root.Send(system.NewLocalPID(actors.NameSwim), &owntags.Replace{
-		Owns: func(tag string) bool { return tag == topicapi.TagRetiring }, Tags: map[string]string{topicapi.TagRetiring: "1"},
+	system.Root.Send(system.NewLocalPID(actors.NameSwim), &nodeview.ReplaceTags{
+		Owns: func(tag string) bool { return tag == nodeview.TagRetiring }, Tags: map[string]string{nodeview.TagRetiring: "1"},
 	})
 	left := math.MaxInt
 	for until := time.Now().Add(handOverPatience); time.Now().Before(until); {
-		answer, _ := live.AskWithin(ctx, system, system.NewLocalPID(actors.NameRing), &topicapi.CountLed{}, handOverPatience)
-		led, answered := answer.(*topicapi.Led)
+		answer, _ := live.AskWithin(ctx, system, system.NewLocalPID(actors.NameRing), &nodeview.CountLed{}, handOverPatience)
+		led, answered := answer.(*nodeview.Led)
 		if !answered || led.Transferable == 0 { // a node that has no cluster yet doesn't answer
 			return
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
-	"github.com/hupe1980/rivven-cluster/node/internal/pointstate"
 	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
@@ -60,7 +59,7 @@ type bench struct {
 // withBench calls use once the metadata are rebuilt.
 func (p *Point) withBench(ctx context.Context, use func(*bench) error) (err error) {
 	b, machine := &bench{Point: p}, &metadata.Machine{}
-	if b.meta, err = pointstate.Replay(ctx, p.Reader, p.Chains[0], machine, nil); err != nil {
+	if b.meta, err = statewiring.Replay(ctx, p.Reader, p.Chains[0], machine, nil); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp(p.tempDir, "rivven-backup-*")
@@ -107,7 +106,7 @@ func (b *bench) rebuild(ctx context.Context, c *points.Chain, machine consensus.
 	if err != nil {
 		return err
 	}
-	replayer, err := pointstate.Replay(ctx, b.Reader, c, machine, disk)
+	replayer, err := statewiring.Replay(ctx, b.Reader, c, machine, disk)
 	if err == nil {
 		err = use(replayer)
 	}
@@ -128,7 +127,7 @@ type Verified struct {
 func (p *Point) Verify(ctx context.Context) (v Verified, err error) {
 	p.ShowProgress(p.Chains)
 	err = p.withBench(ctx, func(b *bench) error {
-		if missing := pointstate.Missing(p.Reader, b.metadata); len(missing) > 0 {
+		if missing := statewiring.MissingInPoint(p.Reader, b.metadata); len(missing) > 0 {
 			return fmt.Errorf("the point lacks the groups %q", missing)
 		}
 		for i, c := range p.Chains {

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/web/stopping"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/footprint"
 )
@@ -187,7 +187,7 @@ func waitUpTo(w http.ResponseWriter, r *http.Request, wait time.Duration) (conte
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + server.WriteTimeout))
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
-	if request := stopping.Of(ctx); request != nil {
+	if request := incoming.StopOf(ctx); request != nil {
 		unwatch := context.AfterFunc(request.Server, cancel)
 		return ctx, func() {
 			unwatch()

@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/internal/web/sse"
-	"github.com/hupe1980/rivven-cluster/internal/web/stopping"
 )
 
 const (
@@ -48,7 +48,7 @@ func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request, k Kind, ke
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(h.serverContext(r), cancel)()
-	if request := stopping.Of(ctx); request != nil {
+	if request := incoming.StopOf(ctx); request != nil {
 		request.EndsItself.Store(true)
 	}
 	s := &stream{out: sse.NewWriter(ctx, w), exposed: k.Exposed}

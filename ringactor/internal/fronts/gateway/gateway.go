@@ -18,9 +18,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/web/callctx"
-	"github.com/hupe1980/rivven-cluster/internal/web/origin"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
-	"github.com/hupe1980/rivven-cluster/internal/web/urlpath"
 )
 
 // Kind describes one kind to the gateway: what it exposes, and the functions that call and watch its keys. These return
@@ -132,7 +131,7 @@ func (h *handler) requests(kind, code string) actors.Counter {
 
 // serve routes a request and writes the answer. If it returns a failure, the caller must write that instead.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request, to target) *failure {
-	if err := origin.Check(r); err != nil {
+	if err := incoming.CheckOrigin(r); err != nil {
 		return failf(codeForbidden, "%v", err)
 	}
 	if to.last == documentName && to.kind == "" {
@@ -170,7 +169,7 @@ type target struct {
 }
 
 func parsePath(u *url.URL) (target, *failure) {
-	s := urlpath.Segments(u)
+	s := incoming.PathSegments(u)
 	switch {
 	case len(s) == 3 && s[0] == "" && s[1] == "v1" && s[2] == transactionsName:
 		return target{last: transactionsName}, nil

@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/clientsession"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -51,16 +51,16 @@ func (c *topicClients) receive(ctx actor.Context) {
 	sender := ctx.Sender()
 	answer := func(result proto.Message, err error) { ctx.Send(sender, c.answer(result, err)) }
 	switch msg := ctx.Message().(type) {
-	case *topicapi.Read:
+	case *nodeview.ReadTopics:
 		query := &consensus.Query{Request: consensus.Pack(msg.Query), Stale: msg.Stale}
 		c.call(ctx, &clientsession.Call{Message: query}, c.m.env.Boot()+msg.Timeout, func(result proto.Message, err error) {
 			a := c.answer(result, err)
 			a.MayBeStale = a.MayBeStale && msg.Stale
 			ctx.Send(sender, a)
 		})
-	case *topicapi.Write:
+	case *nodeview.WriteTopics:
 		c.write(ctx, msg, answer)
-	case *topicapi.Await[metadata.State]:
+	case *nodeview.AwaitTopics[metadata.State]:
 		switch {
 		case c.differsFrom(msg.Seen), c.m.cache.loaded && msg.MayBeStale != c.m.links.own.OutOfTouch:
 			answer(nil, nil)
@@ -76,8 +76,8 @@ func (c *topicClients) receive(ctx actor.Context) {
 	}
 }
 
-func (c *topicClients) answer(result proto.Message, err error) *topicapi.Answer[metadata.State] {
-	a := &topicapi.Answer[metadata.State]{Result: result, Err: err, Cluster: c.m.cfg.ClusterID, MayBeStale: c.m.links.own.OutOfTouch}
+func (c *topicClients) answer(result proto.Message, err error) *nodeview.TopicsAnswer[metadata.State] {
+	a := &nodeview.TopicsAnswer[metadata.State]{Result: result, Err: err, Cluster: c.m.cfg.ClusterID, MayBeStale: c.m.links.own.OutOfTouch}
 	if c.m.cache.loaded {
 		a.State, a.Index = new(c.m.cache.state), c.m.cache.index
 	}
@@ -100,7 +100,7 @@ func (c *topicClients) onTableChanged(ctx actor.Context) {
 }
 
 func (c *topicClients) onTick(ctx actor.Context) {
-	if c.m.ticks%int(topicapi.MaxWait/tickInterval) == 0 {
+	if c.m.ticks%int(nodeview.MaxTopicsWait/tickInterval) == 0 {
 		c.m.metrics.source.Gauge("rivven_ring_topic_watchers", "Watchers that wait for a change of the topics; at most 4,096.").Set(float64(len(c.watchers)))
 		c.wake(ctx)
 	}
@@ -116,7 +116,7 @@ func (c *topicClients) wake(ctx actor.Context) {
 // write proposes a command for a topic once it knows that all nodes understand it. It reads the feature
 // levels from the group, because the cache may not know yet that an older node has joined. That node's
 // replica would halt at the command.
-func (c *topicClients) write(ctx actor.Context, w *topicapi.Write, done func(proto.Message, error)) {
+func (c *topicClients) write(ctx actor.Context, w *nodeview.WriteTopics, done func(proto.Message, error)) {
 	deadline, command := c.m.env.Boot()+w.Timeout, w.Command
 	if track, ok := command.(*metadata.TrackTopic); ok {
 		epoch := metadata.NewEpoch(c.m.cfg.topicCluster(), c.m.env.Now())

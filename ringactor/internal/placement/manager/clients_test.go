@@ -11,7 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -26,15 +26,15 @@ func TestClientsOfTopics(t *testing.T) {
 	w.elect(first)
 	w.run(2 * time.Second)
 	w.ask(1, &partition.CreateTopic{Name: "t", Partitions: 1, ReplicationFactor: 3}, time.Second)
-	var last *topicapi.Answer[metadata.State]
+	var last *nodeview.TopicsAnswer[metadata.State]
 	answers := 0
 	client := first.system.Root.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
-		if a, ok := ctx.Message().(*topicapi.Answer[metadata.State]); ok {
+		if a, ok := ctx.Message().(*nodeview.TopicsAnswer[metadata.State]); ok {
 			last, answers = a, answers+1
 		}
 	}))
 	elect := func(node uint64) error {
-		first.system.Root.RequestWithCustomSender(first.ring, &topicapi.Write{Command: &metadata.ElectLeader{Topic: "t", NodeId: node}, Timeout: time.Second}, client)
+		first.system.Root.RequestWithCustomSender(first.ring, &nodeview.WriteTopics{Command: &metadata.ElectLeader{Topic: "t", NodeId: node}, Timeout: time.Second}, client)
 		w.run(5 * time.Second)
 		return last.Err
 	}
@@ -52,12 +52,12 @@ func TestClientsOfTopics(t *testing.T) {
 
 	answers = 0
 	for range maxWatchers + 1 {
-		first.system.Root.RequestWithCustomSender(first.ring, &topicapi.Await[metadata.State]{Seen: new(first.machine.State())}, client)
+		first.system.Root.RequestWithCustomSender(first.ring, &nodeview.AwaitTopics[metadata.State]{Seen: new(first.machine.State())}, client)
 	}
 	if w.run(100 * time.Millisecond); answers != 1 || !errors.Is(last.Err, partition.ErrBusy) {
 		t.Errorf("one watcher too many: %d answers, error %v", answers, last.Err)
 	}
-	if w.run(topicapi.MaxWait); answers != maxWatchers+1 {
+	if w.run(nodeview.MaxTopicsWait); answers != maxWatchers+1 {
 		t.Errorf("only %d watchers were let go", answers)
 	}
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -119,5 +119,5 @@ func (d *directory) wipeRevision() uint64 {
 	if d == nil {
 		return 0
 	}
-	return d.state.Config(wipenotes.Key).GetRevision()
+	return d.state.Config(wiping.Key).GetRevision()
 }

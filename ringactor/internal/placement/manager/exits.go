@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -106,7 +106,7 @@ func (w *exitWatch) presence(n *metadata.Node) topicelections.Presence {
 		return topicelections.Unheard
 	case member.GetState() == membership.StateLeft:
 		return topicelections.Leaving
-	case member.Up() && member.Tags[topicapi.TagRetiring] != "":
+	case member.Up() && member.Tags[nodeview.TagRetiring] != "":
 		return topicelections.Retiring
 	case member.Up():
 		return topicelections.Up

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -46,7 +46,7 @@ func (r *kindReporter) announce(ctx actor.Context) {
 		return
 	}
 	if tags := r.tags(self, state); !maps.Equal(tags, self.GetTags()) {
-		ctx.Send(m.cfg.Membership, &owntags.Replace{Owns: announcesKinds, Tags: tags})
+		ctx.Send(m.cfg.Membership, &nodeview.ReplaceTags{Owns: announcesKinds, Tags: tags})
 	}
 	if m.leader == nil || m.ticks < r.nextTick || state.MinFeatureLevel() < metadata.LevelManyKinds || r.isKnown(self, state) {
 		return

@@ -11,7 +11,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -113,7 +112,7 @@ func (m *manager) Receive(ctx actor.Context) {
 		m.controller.schedulePlan(ctx)
 	case *backgroundDone:
 		m.onBackgroundDone(ctx, msg)
-	case *topicapi.CountLed:
+	case *nodeview.CountLed:
 		ctx.Respond(m.own.count(m))
 	case *planRetry:
 		m.controller.onRetry(ctx, msg)
@@ -122,7 +121,7 @@ func (m *manager) Receive(ctx actor.Context) {
 	case *requestRetry:
 		m.requests.send(ctx, msg.request)
 
-	case *topicapi.Read, *topicapi.Write, *topicapi.Await[metadata.State], *clientRetry:
+	case *nodeview.ReadTopics, *nodeview.WriteTopics, *nodeview.AwaitTopics[metadata.State], *clientRetry:
 		m.clients.receive(ctx)
 
 	// Events of the groups that this node leads.

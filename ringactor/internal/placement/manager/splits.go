@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -28,7 +28,7 @@ func (g *kindGroups) setDirectory(ctx actor.Context, kindsChanged bool) {
 	g.directory = old.next(g.m.cache.state, g.m.cache.index, kindsChanged, g.m.env.Boot())
 	g.opened.servers.SetDirectory(g.directory)
 	if g.directory.wipeRevision() != old.wipeRevision() {
-		wipenotes.Tell(ctx, &wipenotes.News{})
+		wiping.Tell(ctx, &wiping.News{})
 	}
 	if old == nil || !kindsChanged {
 		return

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/topicapi"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topichost"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -103,12 +103,12 @@ func (c *Config) topicCluster() string { return cmp.Or(c.ClusterID, "unnamed") }
 // ownPartitions counts the partitions of topics that this node leads, and those that it shares with each other node.
 type ownPartitions struct {
 	seen   metadata.State
-	led    topicapi.Led
+	led    nodeview.Led
 	shared map[uint64]int
 }
 
 // count catches up with the metadata.
-func (o *ownPartitions) count(m *manager) *topicapi.Led {
+func (o *ownPartitions) count(m *manager) *nodeview.Led {
 	if o.shared == nil {
 		o.shared = map[uint64]int{}
 	}

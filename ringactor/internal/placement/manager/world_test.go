@@ -14,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
-	"github.com/hupe1980/rivven-cluster/internal/process/owntags"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
 )
@@ -173,7 +172,7 @@ func (w *world) announce(event any) {
 }
 
 func (n *node) membership(c actor.Context) {
-	if update, ok := c.Message().(*owntags.Replace); ok {
+	if update, ok := c.Message().(*nodeview.ReplaceTags); ok {
 		n.tags = update.Apply(n.directory(membership.StateAlive).GetTags())
 		n.w.announce(&membership.Updated{Member: n.directory(membership.StateAlive)})
 	}

@@ -3,7 +3,7 @@ package leader
 import (
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/wipenotes"
+	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/erasures"
 )
 
@@ -17,8 +17,8 @@ func (s *shared) reportErasures(ctx actor.Context) {
 	if completed == 0 {
 		return
 	}
-	mark := wipenotes.Mark(s.p.Origin, completed)
-	if noted, _ := s.p.Directory().Config(wipenotes.MarkPrefix + s.name); string(noted) != mark {
-		wipenotes.Tell(ctx, &wipenotes.News{Group: s.name, Mark: mark})
+	mark := wiping.Mark(s.p.Origin, completed)
+	if noted, _ := s.p.Directory().Config(wiping.MarkPrefix + s.name); string(noted) != mark {
+		wiping.Tell(ctx, &wiping.News{Group: s.name, Mark: mark})
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
-	"github.com/hupe1980/rivven-cluster/internal/process/program"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
@@ -57,5 +56,5 @@ func (s Surroundings) Build() uint32 {
 	if s.Test() != nil && !turn.IsInHarness(s.t) {
 		return 0
 	}
-	return program.Build
+	return programBuild
 }

@@ -1,4 +1,4 @@
-package wipenotes
+package wiping
 
 import (
 	"fmt"

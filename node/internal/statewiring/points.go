@@ -1,6 +1,4 @@
-// Package pointstate reads the states in a restore point. Package points has only the format, and knows neither
-// Raft's applier nor the metadata.
-package pointstate
+package statewiring
 
 import (
 	"context"
@@ -17,8 +15,8 @@ func Replay(ctx context.Context, r *points.Reader, c *points.Chain, machine cons
 	return points.Replay(ctx, r, c, machine, disk, applier.ReplayerOfSnapshot)
 }
 
-// Missing returns the groups of the partitions that the metadata of a point name, and that it lacks.
-func Missing(m *points.Reader, state metadata.State) (groups []string) {
+// MissingInPoint returns the groups of the partitions that the metadata of a point name, and that it lacks.
+func MissingInPoint(m *points.Reader, state metadata.State) (groups []string) {
 	has := make(map[string]bool, len(m.Chains))
 	for _, c := range m.Chains {
 		has[c.Group] = true

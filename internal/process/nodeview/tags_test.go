@@ -1,4 +1,4 @@
-package owntags
+package nodeview
 
 import (
 	"maps"
@@ -7,7 +7,7 @@ import (
 )
 
 func TestStaleViewUndoesNoOtherChange(t *testing.T) {
-	change := Replace{
+	change := ReplaceTags{
 		Owns: func(tag string) bool { return strings.HasPrefix(tag, "kind.") },
 		Tags: map[string]string{"kind.b": "1", "role": "old", "removed": "old"},
 	}

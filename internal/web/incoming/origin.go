@@ -1,4 +1,4 @@
-package origin
+package incoming
 
 import (
 	"errors"
@@ -11,11 +11,11 @@ var ErrOtherSite = errors.New("the request comes from a page of another site")
 
 var protection = http.NewCrossOriginProtection()
 
-// Check refuses a request from another origin that may change something.
+// CheckOrigin refuses a request from another origin that may change something.
 //
 // Over plain HTTP a browser only names the page's origin, which then has to match the header Host.
 // A proxy that replaces Host makes a site's own pages look foreign, so the error names that remedy.
-func Check(r *http.Request) error {
+func CheckOrigin(r *http.Request) error {
 	switch {
 	case protection.Check(r) == nil:
 		return nil

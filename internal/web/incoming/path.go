@@ -1,15 +1,16 @@
-// Package urlpath splits the path of a request. The admin API checks the permission for a path and
-// then passes the request to the gateway, so both must find the same kind and key in it.
-package urlpath
+package incoming
 
 import (
 	"net/url"
 	"strings"
 )
 
-// Segments returns the unescaped parts between the slashes. It avoids URL.EscapedPath, which would
+// PathSegments returns the unescaped parts between the slashes. It avoids URL.EscapedPath, which would
 // turn %2F into a slash if the client left another character unescaped.
-func Segments(u *url.URL) []string {
+//
+// The admin API checks the permission for a path and then passes the request to the gateway, so both
+// must find the same kind and key in it.
+func PathSegments(u *url.URL) []string {
 	if plain, err := url.PathUnescape(u.RawPath); err != nil || plain != u.Path {
 		return strings.Split(u.Path, "/")
 	}

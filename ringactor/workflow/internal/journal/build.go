@@ -1,5 +1,4 @@
-// Package program says which build of a program is running.
-package program
+package journal
 
 import (
 	"hash/crc32"
@@ -7,9 +6,9 @@ import (
 	"os"
 )
 
-// Build is the same in all processes of one executable, and 0 if that can't be read. It is read at the start,
+// programBuild is the same in all processes of one executable, and 0 if that can't be read. It is read at the start,
 // because a deployment may replace the file later.
-var Build = readBuild()
+var programBuild = readBuild()
 
 // headBytes is the part of an executable in which Go's linker puts the build id, which is a hash of the rest.
 const headBytes = 32 << 10

@@ -1,6 +1,4 @@
-// Package wipenotes names the keys of the metadata that say whether erased data may still be in files. It also has the
-// local messages between the node's wiper, which acts on these keys, and the parts that run partitions.
-package wipenotes
+package wiping
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package observe
+package journal
 
 import (
 	"cmp"
@@ -6,18 +6,16 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/journal"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
 // Observer gives metrics, traces and tests the events of a run's life. They leave the leader only after the commit,
 // so a turn that is evaluated twice reports once. It owns the fields Trace and Parent, which no replay reads.
-type Observer struct{ run *journal.Journal }
+type Observer struct{ run *Journal }
 
-// For returns the observer of a turn.
-func For(run *journal.Journal) Observer { return Observer{run} }
+// ObserverOf returns the observer of a turn.
+func ObserverOf(run *Journal) Observer { return Observer{run} }
 
 // Start reports that a run has started, and stores its trace and its parent. Call it before the first replay.
 func (o Observer) Start() {
@@ -26,7 +24,7 @@ func (o Observer) Start() {
 		o.run.Trace = turn.TraceOf(inner(o.run.Turn))
 	}
 	if o.run.IsUpgraded && o.run.Scheduled == nil {
-		o.run.Parent = journal.SenderOf(o.run.Turn)
+		o.run.Parent = SenderOf(o.run.Turn)
 	}
 }
 
@@ -70,6 +68,3 @@ func (o Observer) TellPhase() {
 		turn.Tell(inner(o.run.Turn), fmt.Sprintf("the run completes with %.120s", o.run.Result))
 	}
 }
-
-// inner returns the runtime's view of a turn.
-func inner(t *ringactor.Turn) *turn.Turn { return (*turn.Turn)(t) }

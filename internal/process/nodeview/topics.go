@@ -1,6 +1,4 @@
-// Package topicapi defines the local messages between a topic.Client and the partition manager of its node.
-// Their type parameter is metadata.State, which this layer can't import.
-package topicapi
+package nodeview
 
 import (
 	"time"
@@ -8,33 +6,36 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// MaxWait is the time after which an [Await] is answered even without a change. That is how the manager
-// gets rid of watchers that have gone away.
-const MaxWait = 5 * time.Second
+// These messages pass between a topic.Client, or the node, and the partition manager of that node. Their type parameter
+// is metadata.State, which this layer can't import.
 
-// Read sends a query to the metadata.
-type Read struct {
+// MaxTopicsWait is the time after which an [AwaitTopics] is answered even without a change. That is how the manager
+// gets rid of watchers that have gone away.
+const MaxTopicsWait = 5 * time.Second
+
+// ReadTopics sends a query to the metadata.
+type ReadTopics struct {
 	Query   proto.Message
 	Stale   bool
 	Timeout time.Duration
 }
 
-// Write applies a command to the metadata at most once, provided that all nodes have its feature level, and at least level 6.
-type Write struct {
+// WriteTopics applies a command to the metadata at most once, provided that all nodes have its feature level, and at least level 6.
+type WriteTopics struct {
 	Command proto.Message
 	Timeout time.Duration
 }
 
-// Await waits until the node's topics or nodes differ from those of a state. With nil, it waits until the node
+// AwaitTopics waits until the node's topics or nodes differ from those of a state. With nil, it waits until the node
 // has loaded the metadata.
-type Await[S any] struct {
+type AwaitTopics[S any] struct {
 	Seen *S
 	// MayBeStale is the value in the last answer. A change of it also ends the wait.
 	MayBeStale bool
 }
 
-// Answer answers all three.
-type Answer[S any] struct {
+// TopicsAnswer answers all three.
+type TopicsAnswer[S any] struct {
 	// Err matches an error of package partition.
 	Err error
 	// Result is the result of the query or the command.
@@ -49,7 +50,7 @@ type Answer[S any] struct {
 }
 
 // IgnoreDeadLetterLogging keeps an answer that came too late out of the log.
-func (*Answer[S]) IgnoreDeadLetterLogging() {}
+func (*TopicsAnswer[S]) IgnoreDeadLetterLogging() {}
 
 // TagRetiring is the member tag of a node that is about to stop, but still serves its clients. The controller gives the
 // partitions of topics that it leads to other replicas. An older controller ignores the tag.
