@@ -20,7 +20,7 @@ const modulePath = "github.com/hupe1980/rivven-cluster"
 
 // rule forbids direct imports. Its lists are patterns, separated by spaces: a package of this module by its folder,
 // or another one by its path. "a/..." includes the packages below a, and "ours" is all of this module.
-// A pattern after "!" is an exception. "~" stands for "ringactor/internal/".
+// A pattern after "!" is an exception. "~" stands for "ringactor/internal/durable/".
 type rule struct {
 	packages, mayNotImport, because string
 }
@@ -41,11 +41,19 @@ var rules = []rule{
 	{"node/client/... node/coord node/internal/coordapi node/internal/coordwire", "node actors/... !actors/inspection raftactor/... swimactor/... ringactor/... remote", "programs that only use the HTTP API don't link a node"},
 	{"node/raftnode node/swimnode node/internal/part node/internal/wiring node/internal/raftwiring node/internal/swimwiring node/internal/joining node/internal/datadir", "node node/config node/bootstrap node/recovery ringactor/... actors/partition", "a program with one part doesn't link the others"},
 
+	// The two halves of ringactor. All that the first half may import of ringactor belongs to it, so it has no indirect way either.
+	{
+		"ringactor/... !ringactor !ringactor/topiclog !ringactor/durable !ringactor/router/... !ringactor/workflow/... !ringactor/internal/durable/...",
+		"ringactor ringactor/topiclog ringactor/durable ringactor/router/... ringactor/workflow/... ringactor/internal/durable/...",
+		"the partition manager and the topics know nothing of the durable actors that are built on them",
+	},
+	{"ringactor/internal/storage/... ringactor/internal/keymap ringactor/internal/logsettings", "ringactor/... !ringactor/internal/storage/...", "what several parts share knows none of them"},
+
 	// The layers of a durable partition.
-	{"~storage/... ~wire/... ~values/...", "ringactor/... !~storage/... !~wire/... !~values/...", "tables, messages and codecs know no sort of record"},
-	{"~state/...", "ringactor/... !~storage/... !~wire/... !~state/...", "a sort has its records and their rules, and knows no entry and no leader"},
-	{"~replication/...", "ringactor/... !~storage/... !~wire/... !~state/... !~replication/...", "a replica applies results, and knows neither turns nor an app's types"},
-	{"~serving/...", "~placement/... ~fronts/...", "a server knows neither who has placed it nor how callers reach it"},
+	{"~storage/... ~wire/... ~values/...", "ringactor/... !~storage/... !~wire/... !~values/..." + exceptShared, "tables, messages and codecs know no sort of record"},
+	{"~state/...", "ringactor/... !~storage/... !~wire/... !~state/..." + exceptShared, "a sort has its records and their rules, and knows no entry and no leader"},
+	{"~replication/...", "ringactor/... !~storage/... !~wire/... !~state/... !~replication/..." + exceptShared, "a replica applies results, and knows neither turns nor an app's types"},
+	{"~serving/...", "ringactor/internal/placement/... ~fronts/...", "a server knows neither who has placed it nor how callers reach it"},
 
 	// The parts of a workflow.
 	{"ringactor/workflow/internal/...", "ringactor/workflow/internal/replay ringactor/workflow/internal/callers ringactor/workflow/internal/postponed ringactor/workflow/internal/schedules", "only the turn of a run brings these parts together"},
@@ -56,7 +64,7 @@ var rules = []rule{
 
 	// Pure cores, and seams.
 	{
-		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ~placement/autoscale ~placement/topicelections ~runs/... ~values/cron ~storage/... ~state/... ~serving/gate ~serving/views ~serving/limits " +
+		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ringactor/internal/placement/autoscale ringactor/internal/placement/topicelections ~runs/... ~values/cron ringactor/internal/storage/... ~storage/... ~state/... ~serving/gate ~serving/views ~serving/limits " +
 			"~replication/entry ~replication/split raftactor/members raftactor/guard raftactor/elections raftactor/readindex node/internal/slowness internal/leaderrank",
 		"actors github.com/asynkron/protoactor-go/... go.uber.org/zap/...", "a pure core has no actor, no clock and no log",
 	},
@@ -70,6 +78,7 @@ var rules = []rule{
 
 const (
 	subsystemsMeet = "subsystems meet through the messages under actors/, node wires them"
+	exceptShared   = " !ringactor/internal/storage/... !ringactor/internal/keymap"
 	protoactorCore = "!github.com/asynkron/protoactor-go/actor !github.com/asynkron/protoactor-go/ctxext !github.com/asynkron/protoactor-go/eventstream !github.com/asynkron/protoactor-go/extensions"
 
 	// folders are those that the root may have.
@@ -214,7 +223,7 @@ func local(importPath string) string {
 }
 
 func matches(patterns, path string) (found bool) {
-	for pattern := range strings.FieldsSeq(strings.ReplaceAll(patterns, "~", "ringactor/internal/")) {
+	for pattern := range strings.FieldsSeq(strings.ReplaceAll(patterns, "~", "ringactor/internal/durable/")) {
 		pattern, isException := strings.CutPrefix(pattern, "!")
 		prefix, below := strings.CutSuffix(pattern, "...")
 		if pattern == path || below && strings.HasPrefix(path+"/", prefix) || pattern == "ours" && !hasHost(path) {
@@ -227,7 +236,7 @@ func matches(patterns, path string) (found bool) {
 // A rule whose package has moved would silently check nothing.
 func TestImportRulesNameFoldersThatExist(t *testing.T) {
 	for _, r := range slices.Concat(rules, testRules) {
-		folders := strings.NewReplacer("~", "ringactor/internal/", "!", "", "/...", "", "ours", ".").Replace(r.packages + " " + r.mayNotImport)
+		folders := strings.NewReplacer("~", "ringactor/internal/durable/", "!", "", "/...", "", "ours", ".").Replace(r.packages + " " + r.mayNotImport)
 		for folder := range strings.FieldsSeq(folders) {
 			if _, err := os.Stat(folder); err != nil && !hasHost(folder) {
 				t.Errorf("the rule that %s: %v", r.because, err)
@@ -278,7 +287,7 @@ func TestImportLawCatchesWhatBreaksIt(t *testing.T) {
 			{ImportPath: m + "swimactor/swim", Imports: []string{"fmt"}},
 			{ImportPath: m + "remote", Imports: []string{m + "actors/live"}},
 			{ImportPath: m + "remote/internal/quictransport", Imports: []string{"github.com/quic-go/quic-go"}},
-			{ImportPath: m + "ringactor/internal/state/new", Imports: []string{m + "ringactor/internal/storage/store", m + "internal/text/new"}},
+			{ImportPath: m + "ringactor/internal/durable/state/new", Imports: []string{m + "ringactor/internal/durable/storage/store", m + "internal/text/new"}},
 			{ImportPath: m + "internal/text/new", Imports: []string{"strings"}},
 			{ImportPath: m + "node/rivven-node", Imports: []string{m + "node/cli", "github.com/spf13/cobra"}},
 		}, nil},
@@ -297,7 +306,8 @@ func TestImportLawCatchesWhatBreaksIt(t *testing.T) {
 		"kit in product": {[]goPackage{{ImportPath: m + "node", Imports: []string{m + "testkit"}}}, []string{"node imports testkit: the product never carries its test kit"}},
 		"kit and cli":    {[]goPackage{{ImportPath: m + "testkit", Imports: []string{m + "node/cli"}}}, []string{"testkit imports node/cli: "}},
 		"upwards":        {[]goPackage{{ImportPath: m + "internal/text/new", Imports: []string{m + "raftactor/wire"}}}, []string{"internal/text/new imports raftactor/wire: "}},
-		"sort and turn":  {[]goPackage{{ImportPath: m + "ringactor/internal/state/new", Imports: []string{m + "ringactor/internal/serving/turn"}}}, []string{"ringactor/internal/state/new imports "}},
+		"sort and turn":  {[]goPackage{{ImportPath: m + "ringactor/internal/durable/state/new", Imports: []string{m + "ringactor/internal/durable/serving/turn"}}}, []string{"ringactor/internal/durable/state/new imports "}},
+		"two halves":     {[]goPackage{{ImportPath: m + "ringactor/internal/placement/manager", Imports: []string{m + "ringactor/router"}}}, []string{"ringactor/internal/placement/manager imports ringactor/router: the partition manager"}},
 		"new folder":     {[]goPackage{{ImportPath: m + "common"}}, []string{"common imports anything: the root has no such folder"}},
 		"root":           {[]goPackage{{ImportPath: modulePath, XTestImports: []string{m + "node"}}}, []string{". imports in its tests node: "}},
 	} {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 )
 
 // Failure is the message that a handler receives in place of the answer to Turn.Call or the result

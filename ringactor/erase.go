@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // ReasonErased is the [RefusalReason] of a request, and the reason of a call's [Failure], whose key was erased.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // The errors of requests, for errors.Is. After all but the first two, the request had no effect.

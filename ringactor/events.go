@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
 )
 
 // Event is a message that a key has published.

@@ -7,12 +7,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindclient"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // harnessReader reads the kinds of a harness, each of which has one partition.

@@ -3,7 +3,7 @@ package ringactor
 import (
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 )
 
 // History makes a durable kind keep the last turns of each key for "rivven-node kinds history": up to

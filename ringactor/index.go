@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
 )
 
 // Tuple is the values of one entry of an index. Entries are in the order of their first values, then of

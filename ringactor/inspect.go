@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/gateway"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/kindadmin"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/gateway"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindadmin"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 )
 
 // Inspect opens a durable kind for the admin API. Apps don't need it, and its result may change in

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limits"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 )
 
 // ClusterLimit is what [Limit] returns.

@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
 )
 
 // Step is one message of a transaction. [Method.On] and [On] return one.

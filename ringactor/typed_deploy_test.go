@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // The types of an old program. The new one has given garment and parcel a Color.

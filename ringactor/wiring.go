@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/manager"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/activityrunner"
 )
 
 // Tags of a member that are registered with its node.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limiter"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limiter"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limits"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

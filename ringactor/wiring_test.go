@@ -12,7 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limiter"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limiter"
 )
 
 func TestEveryFieldReachesTheManager(t *testing.T) {

@@ -24,7 +24,7 @@ func slowSplits(t *testing.T) string {
 		{"replication/split/walk.go", `stepRecords += \d+`, "stepRecords = 16"},
 		{"serving/leader/split_fill.go", `s\.afterRest\(sentAt, copyRest\)`, "max(${0}, sentAt+30*time.Millisecond)"},
 	} {
-		source, err := filepath.Abs("../../ringactor/internal/" + edit.file)
+		source, err := filepath.Abs("../../ringactor/internal/durable/" + edit.file)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -7,14 +7,14 @@
 package durable
 
 import (
-	entry "github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	replica "github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	backupholds "github.com/hupe1980/rivven-cluster/ringactor/internal/state/backupholds"
-	keystates "github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
-	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
-	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
-	sessions "github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
-	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+	entry "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
+	replica "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
+	backupholds "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/backupholds"
+	keystates "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
+	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
+	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	sessions "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -28,12 +28,12 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Symbols defined in public import of ringactor/internal/replication/entry/entry.proto.
+// Symbols defined in public import of ringactor/internal/durable/replication/entry/entry.proto.
 
 type Entry = entry.Entry
 type Clock = entry.Clock
 
-// Symbols defined in public import of ringactor/internal/state/backupholds/command.proto.
+// Symbols defined in public import of ringactor/internal/durable/state/backupholds/command.proto.
 
 type Hold_Step = backupholds.Hold_Step
 
@@ -47,11 +47,11 @@ var Hold_Step_value = backupholds.Hold_Step_value
 type Hold = backupholds.Hold
 type Held = backupholds.Held
 
-// Symbols defined in public import of ringactor/internal/state/keystates/keystates.proto.
+// Symbols defined in public import of ringactor/internal/durable/state/keystates/keystates.proto.
 
 type Key = keystates.Key
 
-// Symbols defined in public import of ringactor/internal/wire/protocol/requests.proto.
+// Symbols defined in public import of ringactor/internal/durable/wire/protocol/requests.proto.
 
 type Requests = protocol.Requests
 type Request = protocol.Request
@@ -59,22 +59,22 @@ type Replies = protocol.Replies
 type Reply = protocol.Reply
 type Redirect = protocol.Redirect
 
-// Symbols defined in public import of ringactor/internal/state/reminders/reminders.proto.
+// Symbols defined in public import of ringactor/internal/durable/state/reminders/reminders.proto.
 
 type Reminder = reminders.Reminder
 type ReminderID = reminders.ReminderID
 
-// Symbols defined in public import of ringactor/internal/replication/replica/replica.proto.
+// Symbols defined in public import of ringactor/internal/durable/replication/replica/replica.proto.
 
 type SnapshotEnd = replica.SnapshotEnd
 type GetInfo = replica.GetInfo
 type Info = replica.Info
 
-// Symbols defined in public import of ringactor/internal/state/requestids/requestids.proto.
+// Symbols defined in public import of ringactor/internal/durable/state/requestids/requestids.proto.
 
 type RequestID = requestids.RequestID
 
-// Symbols defined in public import of ringactor/internal/state/sessions/sessions.proto.
+// Symbols defined in public import of ringactor/internal/durable/state/sessions/sessions.proto.
 
 type Answered = sessions.Answered
 type Session = sessions.Session
@@ -84,7 +84,7 @@ var File_ringactor_durable_durable_proto protoreflect.FileDescriptor
 
 const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\n" +
-	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a0ringactor/internal/replication/entry/entry.proto\x1a2ringactor/internal/state/backupholds/command.proto\x1a2ringactor/internal/state/keystates/keystates.proto\x1a/ringactor/internal/wire/protocol/requests.proto\x1a2ringactor/internal/state/reminders/reminders.proto\x1a4ringactor/internal/replication/replica/replica.proto\x1a4ringactor/internal/state/requestids/requestids.proto\x1a0ringactor/internal/state/sessions/sessions.protoB6Z4github.com/hupe1980/rivven-cluster/ringactor/durableP\x00P\x01P\x02P\x03P\x04P\x05P\x06P\ab\x06proto3"
+	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a8ringactor/internal/durable/replication/entry/entry.proto\x1a:ringactor/internal/durable/state/backupholds/command.proto\x1a:ringactor/internal/durable/state/keystates/keystates.proto\x1a7ringactor/internal/durable/wire/protocol/requests.proto\x1a:ringactor/internal/durable/state/reminders/reminders.proto\x1a<ringactor/internal/durable/replication/replica/replica.proto\x1a<ringactor/internal/durable/state/requestids/requestids.proto\x1a8ringactor/internal/durable/state/sessions/sessions.protoB6Z4github.com/hupe1980/rivven-cluster/ringactor/durableP\x00P\x01P\x02P\x03P\x04P\x05P\x06P\ab\x06proto3"
 
 var file_ringactor_durable_durable_proto_goTypes = []any{}
 var file_ringactor_durable_durable_proto_depIdxs = []int32{

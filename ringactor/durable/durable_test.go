@@ -14,8 +14,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 )
 
 var add durable.Handler = fixture.Add[*durable.Turn]

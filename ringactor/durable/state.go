@@ -6,11 +6,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 )
 
 // ReasonStale is the reason of a refusal: the entry was evaluated on another state, or in another term.

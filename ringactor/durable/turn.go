@@ -5,12 +5,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // Limits of a partition. All replicas must have the same.

@@ -3,7 +3,7 @@ package durable
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 )
 
 // TurnReply is what a handler has given to [Turn.Reply] or [Turn.Reject].

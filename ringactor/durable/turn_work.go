@@ -3,7 +3,7 @@ package durable
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 )
 
 // WorkOption configures a call or an activity. Named, Timeout and Tenant of package ringactor return one.

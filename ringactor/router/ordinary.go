@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/ordinary"
 )
 
 // The partitions of ordinary actors remember nothing across a change of leader. So a request that a

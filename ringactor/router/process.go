@@ -7,7 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/pubsub"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/pubsub"
 )
 
 // PID returns the address of a key of a kind. It is valid on every node, also after it travelled in a message.

@@ -7,7 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/postponed"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"

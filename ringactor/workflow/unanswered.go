@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/replay"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )

@@ -29,9 +29,9 @@ var exempt = []string{
 	"internal/disk/boltfile/**", "internal/disk/filesystem/**", "internal/disk/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
 	"internal/backups/bucket/directory.go", "internal/backups/bucket/outage.go", // behind bucket.Bucket
 	"raftactor/logstore/storetest/**", "ringactor/topiclog/storage/storagetest/**", // tests stores that do real I/O
-	"ringactor/internal/replication/fixture/**", // keeps the states of tests in real files
+	"ringactor/internal/durable/replication/fixture/**", // keeps the states of tests in real files
 	"testkit/run.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
-	"ringactor/internal/fronts/gateway/**", "ringactor/internal/fronts/kindadmin/**", "internal/web/sse/**", "internal/web/incoming/**", "internal/web/connlimit/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
+	"ringactor/internal/durable/fronts/gateway/**", "ringactor/internal/durable/fronts/kindadmin/**", "internal/web/sse/**", "internal/web/incoming/**", "internal/web/connlimit/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
 	"ringactor/workflow/internal/journal/build.go",                                // simulations don't use the build
 	"ringactor/typed_schema.go",                                                   // a helper for tests, which keeps a file
 	"testkit/await/**",                                                            // tests of goroutines wait with it
@@ -49,10 +49,10 @@ var allowed = map[string][]string{
 	"remote/remote.go": {"context.WithTimeout"},
 	"remote/spawn.go":  {"actor.RootContext.RequestFuture", "actor.Future.Result"},
 	// It compacts the JSON and cuts the heading off errors, which are the parts that vary.
-	"ringactor/internal/serving/views/payloads.go": {"protojson.Marshal", "protojson.Unmarshal"},
-	"ringactor/internal/values/plain/codec.go":     {"protojson.MarshalOptions", "protojson.UnmarshalOptions"},
+	"ringactor/internal/durable/serving/views/payloads.go": {"protojson.Marshal", "protojson.Unmarshal"},
+	"ringactor/internal/durable/values/plain/codec.go":     {"protojson.MarshalOptions", "protojson.UnmarshalOptions"},
 	// It sorts the keys at once.
-	"ringactor/internal/values/plain/maps.go": {"reflect.Value.MapKeys"},
+	"ringactor/internal/durable/values/plain/maps.go": {"reflect.Value.MapKeys"},
 }
 
 func isChecked(file string) bool {

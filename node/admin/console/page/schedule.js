@@ -1,4 +1,4 @@
-// The schedules of a workflow, each of which is one of its keys. ringactor/internal/runs/schedulepolicy describes their state.
+// The schedules of a workflow, each of which is one of its keys. ringactor/internal/durable/runs/schedulepolicy describes their state.
 
 import { scheduleButtons } from "./actions.js";
 import { kindPath } from "./api.js";

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/openwork"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/fates"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )

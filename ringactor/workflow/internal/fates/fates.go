@@ -1,7 +1,7 @@
 package fates
 
 import (
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/openwork"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 

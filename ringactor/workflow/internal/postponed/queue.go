@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/deferredreplies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/journal"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )

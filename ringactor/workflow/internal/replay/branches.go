@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/coroutine"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/coroutine"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 

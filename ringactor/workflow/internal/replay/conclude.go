@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/openwork"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/fates"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )

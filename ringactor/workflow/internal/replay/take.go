@@ -1,7 +1,7 @@
 package replay
 
 import (
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )

@@ -3,7 +3,7 @@ package rewind
 import (
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/runs/openwork"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/fates"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/journal"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"

@@ -1,0 +1,85 @@
+package replica
+
+import (
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
+)
+
+// Everything in this file is a stored format.
+
+const (
+	snapshotMagic = "RVDU"
+	// The head of a checkpoint has the form of a snapshot. It contains the records that are always in memory, and the
+	// digests and sizes of all tables.
+	headMagic = "RVDH"
+)
+
+// The formats of snapshots. A state is written in the oldest format that can hold it, so nodes of an older version read
+// it for as long as the cluster's feature level keeps newer records out.
+const (
+	snapshotFirst   = 1
+	snapshotClock   = 2 // has a Clock
+	snapshotEffects = 3 // has messages, activities, events, holds, or reminders with names
+	snapshotItems   = 4 // has items
+	snapshotShare   = 5 // has a keymap.Share, because of a split
+	snapshotModuli  = 6 // has message streams that name a partition's modulus
+	// snapshotPlain is the format for states with records of plain tables. Such records are tagged with the id of their
+	// table, so a further table needs no further format.
+	snapshotPlain  = 7
+	snapshotNewest = snapshotPlain
+)
+
+// The formats of checkpoints' heads. As with snapshots, the oldest format that can hold the state is used.
+const (
+	headFirst  = 1
+	headPlain  = 2 // has the sums of plain tables
+	headNewest = headPlain
+)
+
+func (s *State) snapshotFormat() uint32 {
+	switch tx := &s.tables; {
+	case tx.Totals() != nil:
+		return snapshotPlain
+	case messages.HasModuli(tx):
+		return snapshotModuli
+	case s.Share != nil:
+		return snapshotShare
+	case items.TotalsOf(tx) != nil:
+		return snapshotItems
+	case s.HasEffects() || reminders.ByName.Rows(tx).Len() > 0:
+		return snapshotEffects
+	case s.Clock != nil:
+		return snapshotClock
+	}
+	return snapshotFirst
+}
+
+// These tags mark values that are hashed into the digest although they aren't records. Further tags are taken by the
+// declarations of tables, and by kindOfSums.
+const (
+	kindClock    = 6
+	kindShare    = 8
+	kindCounters = 21
+)
+
+// sums describes one record in a checkpoint's head. The record stores the digest and size of a family of tables, and
+// then some counters, as varints.
+type sums struct {
+	kind     byte
+	family   store.Family
+	counters []store.Counter
+	// optional leaves the record out while the family has no records.
+	optional bool
+}
+
+// kindOfSums lists the records with digests and sizes, in the order in which a checkpoint's head stores them. The last
+// record ends with the number of records in each table.
+var kindOfSums = []sums{
+	{kind: 23, family: store.Effects, counters: append([]store.Counter{events.Bytes}, messages.UsageCounters[:]...)},
+	{kind: 35, family: store.Items, optional: true},
+	{kind: 9, family: store.Plain, optional: true},
+	{kind: 7, family: store.Keys, counters: []store.Counter{reminders.Failing}},
+}

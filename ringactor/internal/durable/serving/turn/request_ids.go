@@ -1,0 +1,142 @@
+package turn
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+)
+
+// sharedAnswerBytes is the size from which an entry contains an answer only once, and the record of the request id
+// refers to the copy in the client session.
+const sharedAnswerBytes = 64 << 10
+
+// reasonReusedID is documented with ringactor.StrictRequestIDs.
+const reasonReusedID = "request_id_reused"
+
+// requestIDs remembers answers under the ids that callers give their requests. A client session only covers the
+// repetitions of one router, whereas an id also covers a caller that tries again later or through another node.
+type requestIDs struct {
+	*builder
+	report *report
+}
+
+// checkID returns the earlier answer if the key has already seen a request's id, or an error if the id can't be used. It
+// returns nil if the request is to be handled.
+func (ri *requestIDs) checkID(r *Request) *protocol.Reply {
+	if len(r.ID) == 0 {
+		return nil
+	}
+	first := requestids.Get(ri.tx, r.Key, r.ID)
+	if protocol.IsAborted(first.GetReply().GetMessage()) { // an aborted transaction had no effect, so its id may be reused
+		first = nil
+	}
+	if open := deferredreplies.ByID(ri.tx, r.Key, r.ID); open != nil {
+		first = &requestids.RequestID{MessageType: requestids.TypeOf(open.GetRequest().GetMessage()), Reply: &protocol.Reply{Message: deferredAnswer(open)}}
+		first.Input = open.GetInput()
+	}
+	switch {
+	case first.GetMessageType() != 0 && first.GetMessageType() != requestids.TypeOf(r.Message) && !ri.isRenamed(r.Message, first.GetMessageType()):
+		return &protocol.Reply{Number: r.Number, Failed: protocol.Failedf(partition.CodeInvalid,
+			"key %q has had the request id %q with another type of message than %s: give each request an id of its own", r.Key, r.ID, r.Message.MessageName())}
+	case first != nil:
+		if failed := ri.compareInputs(r, first.GetInput()); failed != nil {
+			return &protocol.Reply{Number: r.Number, Failed: failed}
+		}
+		return &protocol.Reply{Number: r.Number, Message: first.GetReply().GetMessage(), Failed: first.GetReply().GetFailed()}
+	case ri.Entry.Clock == nil && requestids.Table.Len(ri.tx) >= requestids.MaxWithoutClock:
+		return &protocol.Reply{Number: r.Number, Failed: protocol.Failedf(partition.CodeBusy,
+			"the partition has %d request ids, which is the limit until all nodes are upgraded: try again later", requestids.MaxWithoutClock)}
+	}
+	return nil
+}
+
+// compareInputs warns if a request reuses an id with a different input. first is the hash of the earlier input. It
+// returns an error only if the kind has strict request ids.
+func (ri *requestIDs) compareInputs(r *Request, first uint64) *partition.Failed {
+	if hash := ri.inputHash(r); first == 0 || hash == 0 || hash == first {
+		return nil
+	}
+	ri.report.Observed = append(ri.report.Observed, ReusedID{Key: r.Key, Message: string(r.Message.MessageName())})
+	if !ri.p.Settings.StrictIDs {
+		return nil
+	}
+	return protocol.NewFailed(partition.CodeInvalid, reasonReusedID,
+		fmt.Sprintf("key %q has already accepted a request with the id %q and another input: if this is a retry, don't send it again; a new request needs a new id", r.Key, r.ID))
+}
+
+// inputHash returns the hash that is stored in RequestID.Input, so its result must never change. It leaves out all that
+// may differ between two attempts of one request: the description of the sender's Go type, and the run that a workflow's
+// handle names.
+func (ri *requestIDs) inputHash(r *Request) uint64 {
+	if len(r.ID) == 0 || ri.level < featurelevel.Senders {
+		return 0
+	}
+	value := r.Message.GetValue()
+	switch flow := &ri.p.Settings.Workflow; {
+	case transactions.Is(r.Message):
+		return transactions.HashOfInputs(value)
+	case !flow.Is():
+	case r.Message.MessageName() == flow.Await:
+		return 0
+	case strings.HasPrefix(string(r.Message.MessageName().Name()), settings.ForRun):
+		value = valueForRun(value)
+	}
+	return xxhash.Sum64(value)
+}
+
+// valueForRun extracts the app's value from the JSON envelope that addresses a message to one particular run of a workflow.
+func valueForRun(text []byte) []byte {
+	for name, value := range jsonsplit.Members(text) {
+		if string(name) == `"Value"` {
+			return value
+		}
+	}
+	return []byte("null")
+}
+
+// isRenamed reports whether a stored RequestID.MessageType stands for another name of a message's type.
+func (ri *requestIDs) isRenamed(message *anypb.Any, stored uint64) bool {
+	if ri.p.Settings.Workflow.Is() && requestids.TypeOf(settings.Named(settings.TwinOf(message.MessageName()), nil)) == stored {
+		return true
+	}
+	renames := ri.p.Settings.Renames
+	if len(renames) == 0 {
+		return false
+	}
+	current := renames.Current(message)
+	return slices.ContainsFunc(append(renames.Former(current), current), func(m *anypb.Any) bool { return requestids.TypeOf(m) == stored })
+}
+
+// storesID reports whether a request that succeeds is remembered under an id.
+func (ri *requestIDs) storesID(r *Request, hasEffect bool) bool {
+	return len(r.ID) > 0 && (hasEffect || !r.IDOnlyForChanges || !ri.hasLevelRuns())
+}
+
+// addID remembers the answer to a request with an id.
+func (ri *requestIDs) addID(r *Request, reply *protocol.Reply) {
+	id := &requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: ri.Entry.TimeMs, Input: ri.inputHash(r), Reply: reply}
+	clock := ri.Entry.Clock
+	if clock != nil {
+		id.TimeMs, id.MessageType = clock.ElapsedMs, requestids.TypeOf(r.Message)
+	}
+	id.TimeMs += (ri.p.IDRetention - requestids.Retention).Milliseconds()
+	requestids.Table.Put(ri.tx, id)
+	if clock != nil && len(reply.GetMessage().GetValue()) >= ri.p.Low.Int(lowered.SharedAnswerBytes, sharedAnswerBytes) {
+		id = &requestids.RequestID{Key: id.Key, Id: id.Id, TimeMs: id.TimeMs, MessageType: id.MessageType, Input: id.Input, Reply: &protocol.Reply{Number: r.Number}, AnsweredTo: r.Caller.Node}
+	}
+	ri.edited(id.SizeVT())
+	ri.Entry.Ids = append(ri.Entry.Ids, id)
+}

@@ -1,0 +1,35 @@
+package turn
+
+import (
+	"fmt"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+)
+
+// This is golden data of feature level 6.
+func TestWritersInputsAndPrincipalsKeepTheirFormats(t *testing.T) {
+	pay, _ := protocol.Pack(plain.NewType("go.till.Pay", plain.For[struct{ Cents, Tax int }]()).Of([]byte(`{"Cents":5}`), nil))
+	if _, err := consensus.Unpack(pay); err != nil || pay.GetTypeUrl() != "~1F6HjoG6/go.till.Pay" {
+		t.Errorf("a program that knows no writers gets %s: %v", pay.GetTypeUrl(), err)
+	}
+	b := NewBatch(&Partition{}, Start{Level: featurelevel.Senders})
+	both := consensus.Pack(&transactions.Transaction{Steps: []*transactions.Step{{Kind: "till", Key: "a", Message: pay}}})
+	for golden, record := range map[string]proto.Message{
+		"39e47a0fffff6f7005": &requestids.RequestID{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: pay})},
+		"41ebaf6ab0472d487b": &deferredreplies.OpenRequest{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: both})},
+		"5a03616e6e6001":     &transactions.Hop{Principal: "ann", FromKey: true},
+	} {
+		if got := fmt.Sprintf("%x", consensus.Pack(record).GetValue()); got != golden {
+			t.Errorf("%T is now %s", record, got)
+		}
+	}
+}

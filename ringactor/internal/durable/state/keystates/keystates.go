@@ -1,0 +1,85 @@
+// Package keystates stores the state of each key of a durable partition, as its handler has encoded it.
+package keystates
+
+import (
+	"iter"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
+)
+
+// Table stores a record for each key whose state is not empty. Its position is the key.
+var Table = store.Declare(store.Spec[*Key]{
+	ID:      1,
+	Key:     (*Key).GetKey,
+	OwnerAt: func(key string) string { return key },
+	Reads:   func(key string, _ []byte) (string, bool) { return key, true },
+	Format:  &store.Format[*Key]{Kind: 1, Rank: 1, Family: store.Keys, Overhead: 80},
+})
+
+// Get returns the state of a key, which is empty if it has none.
+func Get(tx *store.Tx, key string) []byte {
+	encoded, _ := Table.Rows(tx).Get(key)
+	return StateIn(encoded)
+}
+
+// StateIn returns the state in an encoded Key, without a copy.
+func StateIn(encoded []byte) []byte {
+	const stateField = 2
+	return records.BytesField(encoded, stateField)
+}
+
+// From iterates over the keys that have a state, in their order, starting at first.
+func From(tx *store.Tx, first string) iter.Seq2[string, []byte] {
+	all := Table.Rows(tx).Range("", first)
+	return func(yield func(string, []byte) bool) {
+		all(func(key string, encoded []byte) bool { return yield(key, StateIn(encoded)) })
+	}
+}
+
+// With is like From, but merges in further keys, which may have no state. next returns the first further key at or
+// after from, or "" if there is none.
+func With(tx *store.Tx, first string, next func(from string) string) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		other := next(first)
+		visit := func(key string, state []byte) bool {
+			if key == other {
+				other = next(key + "\x00")
+			}
+			return yield(key, state)
+		}
+		for key, state := range From(tx, first) {
+			for other != "" && other < key {
+				if !visit(other, nil) {
+					return
+				}
+			}
+			if !visit(key, state) {
+				return
+			}
+		}
+		for other != "" {
+			if !visit(other, nil) {
+				return
+			}
+		}
+	}
+}
+
+// Set replaces the state of a key. An empty state removes its record.
+func Set(tx *store.Tx, k *Key) {
+	if len(k.GetState()) == 0 {
+		Table.Delete(tx, k.GetKey())
+	} else {
+		Table.Put(tx, k)
+	}
+}
+
+// Memory estimates the bytes of memory that the record of a key with this state takes. An empty state takes none.
+func Memory(key string, state []byte) int64 {
+	if len(state) == 0 {
+		return 0
+	}
+	k := Key{Key: key, State: state}
+	return Table.MemoryOf(k.SizeVT())
+}
