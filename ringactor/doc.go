@@ -1,4 +1,20 @@
-// Package ringactor provides durable actors, which any node reaches by key. Apps are written with this package.
+// Package ringactor assigns partitions to the nodes of a cluster, and runs durable actors on them. Apps are written
+// with this package, and may use either half without the other.
+//
+// # Partitions and topics
+//
+// The partition manager decides which nodes store each partition, and repairs that when nodes fail, join or leave.
+// Its decisions are in the metadata, which Raft replicates. A topic is a set of partitions whose data your app
+// stores. The manager chooses their leaders too, and knows which replicas are in sync.
+//
+//   - Replicate a log of events: [github.com/hupe1980/rivven-cluster/ringactor/topiclog].
+//   - Replicate data of your own: [Topics] and [github.com/hupe1980/rivven-cluster/ringactor/topic].
+//   - Map keys to nodes without consensus: [github.com/hupe1980/rivven-cluster/ringactor/ring].
+//
+// # Durable actors
+//
+// A kind is a set of partitions whose data the cluster stores, each in a Raft group of its own. It holds
+// durable actors, which any node reaches by key. The rest of this page is about kinds.
 //
 // [Define] declares a kind of actor with its state, and [Handle] gives it a method. States, inputs and
 // results are plain Go values:
@@ -87,7 +103,8 @@
 // # What apps don't need
 //
 // These names only wire the node. Package node starts the partition manager with [Props], [Config],
-// [Reconfigure], [Replica], [DrainAttempts], [KindTags], [WireTypes] and the tags. The admin API and the
+// [Reconfigure], [Replica], [DrainAttempts], [KindTags], [TopicTags], [Kind.IsForTopics], [WireTypes]
+// and the tags. The admin API and the
 // commands use [Inspect], [InspectedKind], [InspectLimits], [InspectSaved], [InspectProgram],
 // [HandlerForOperators], [HandlerForServices] and [DefaultHistory]. Package workflow uses [AsWorkflow].
 package ringactor
