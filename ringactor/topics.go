@@ -26,13 +26,13 @@ func Topics(pattern string, props func(topic.Replica) *actor.Props, stored func(
 }
 
 // IsForTopics reports whether the kind comes from [Topics] or has partition actors. Such a kind has no keys,
-// and the cluster doesn't list it among its kinds.
+// and the cluster doesn't list it among its kinds. Apps don't need it.
 func (k Kind) IsForTopics() bool { return k.Props != nil || k.replicas != nil }
 
 // TopicTags returns the tags by which a node declares the topics among its kinds. Package node calls it.
 //
 // fits says whether the membership has room for some tags. A node that has no room to list its partition actors
-// counts as running all of them. Patterns can't be left out, so with any the result may not fit.
+// counts as running all of them. Patterns can't be left out, so with any the result may not fit. Apps don't need it.
 func TopicTags(kinds []Kind, fits func(map[string]string) bool) map[string]string {
 	tags := manager.TopicTags(declarations(kinds), topicKindsForManager(kinds))
 	if len(tags) == 0 || tags[manager.TagTopics] != "" || fits(tags) {

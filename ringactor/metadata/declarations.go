@@ -12,11 +12,12 @@ import (
 const maxDeclared = 1_024
 
 // ValidTopicPattern returns an error unless a pattern is a valid name of a topic, in which "*" stands for any text.
+// Apps don't need it.
 func ValidTopicPattern(pattern string) error {
 	return ValidTopicName(strings.ReplaceAll(pattern, "*", "x"))
 }
 
-// MatchTopic reports whether a valid pattern matches the name of a topic.
+// MatchTopic reports whether a valid pattern matches the name of a topic. Apps don't need it.
 func MatchTopic(pattern, topic string) bool {
 	matches, _ := path.Match(pattern, topic)
 	return matches
@@ -34,17 +35,18 @@ func checkDeclarations(n *Node) error {
 	return nil
 }
 
-// Declares reports whether the node has a pattern for a topic, and so can run its replicas.
+// Declares reports whether the node has a pattern for a topic, and so can run its replicas. Apps don't need it.
 func (x *Node) Declares(topic string) bool {
 	return slices.ContainsFunc(x.GetTopicPatterns(), func(pattern string) bool { return MatchTopic(pattern, topic) })
 }
 
 // RunsActorsOf reports whether the node runs the partition actors of a topic. A node that can't say counts as running them.
+// Apps don't need it.
 func (x *Node) RunsActorsOf(topic string) bool {
 	return x.GetFeatureLevel() < featurelevel.Tracking || slices.Contains(x.GetActorTopics(), topic) || slices.Contains(x.GetActorTopics(), "*")
 }
 
-// HasActors reports whether any node declares partition actors for a topic.
+// HasActors reports whether any node declares partition actors for a topic. Apps don't need it.
 func (s State) HasActors(topic string) bool {
 	for n := range s.Nodes() {
 		if slices.Contains(n.ActorTopics, topic) {
@@ -54,7 +56,7 @@ func (s State) HasActors(topic string) bool {
 	return false
 }
 
-// WouldTrack reports whether a new topic with this name is tracked.
+// WouldTrack reports whether a new topic with this name is tracked. Apps don't need it.
 func (s State) WouldTrack(topic string) bool {
 	return len(s.declaring(topic)) > 0 && !s.HasActors(topic)
 }
@@ -70,6 +72,7 @@ func (s State) declaring(topic string) (nodes []uint64) {
 }
 
 // Runs reports whether a node has the code that a topic needs. Every node can hold a topic that nobody declares.
+// Apps don't need it.
 func (s State) Runs(n *Node, t *Topic) bool {
 	if t.GetTracked() {
 		return n.Declares(t.GetName())

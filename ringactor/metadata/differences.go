@@ -14,7 +14,7 @@ import (
 // ChangedTopics yields the old and the new record of each topic that differs from an earlier state, in the order of
 // their names. A topic that doesn't exist is nil.
 //
-//go:noinline
+//go:noinline Apps don't need it.
 func (s State) ChangedTopics(before State) iter.Seq2[*Topic, *Topic] {
 	return func(yield func(old, now *Topic) bool) {
 		tree.Diff(treeOf(before.topics), treeOf(s.topics), func(_ name, old, now *Topic) bool {
@@ -34,7 +34,7 @@ func (x *Topic) ifComplete() *Topic {
 // ChangedPartitions is like [State.ChangedTopics] for the partitions of topics. If a topic was deleted and created
 // again, all its old partitions are yielded with nil, and then its new ones.
 //
-//go:noinline
+//go:noinline Apps don't need it.
 func (s State) ChangedPartitions(before State) iter.Seq2[*Partition, *Partition] {
 	return func(yield func(old, now *Partition) bool) {
 		var replaced map[string]bool
@@ -66,18 +66,18 @@ func (s State) ChangedPartitions(before State) iter.Seq2[*Partition, *Partition]
 
 // ChangedKindPartitions is like [State.ChangedTopics] for the partitions of kinds.
 //
-//go:noinline
+//go:noinline Apps don't need it.
 func (s State) ChangedKindPartitions(before State) iter.Seq2[*KindPartition, *KindPartition] {
 	return func(yield func(old, now *KindPartition) bool) {
 		tree.Diff(treeOf(before.kindPartitions), treeOf(s.kindPartitions), func(_ partitionKey, old, now *KindPartition) bool { return yield(old, now) })
 	}
 }
 
-// SameKindRecords is like [State.SameNodes] for the records of kinds, without their partitions.
+// SameKindRecords is like [State.SameNodes] for the records of kinds, without their partitions. Apps don't need it.
 func (s State) SameKindRecords(before State) bool { return s.kinds == before.kinds }
 
-// SameNodes reports whether no command has changed a node since an earlier state. It takes no time.
+// SameNodes reports whether no command has changed a node since an earlier state. It takes no time. Apps don't need it.
 func (s State) SameNodes(before State) bool { return s.nodes == before.nodes }
 
-// SameLeaderZones is like [State.SameNodes] for the zones that operators prefer for leaders.
+// SameLeaderZones is like [State.SameNodes] for the zones that operators prefer for leaders. Apps don't need it.
 func (s State) SameLeaderZones(before State) bool { return s.zoneChanges == before.zoneChanges }

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// SettingsMap returns the topic's settings in a new map, or nil if it has none.
+// SettingsMap returns the topic's settings in a new map, or nil if it has none. Apps don't need it.
 func (x *Topic) SettingsMap() map[string]string {
 	if len(x.GetSettings()) == 0 {
 		return nil

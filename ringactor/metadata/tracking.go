@@ -156,7 +156,7 @@ func (s *draft) checkPartition(t *Topic, p *Partition) error {
 	return nil
 }
 
-// CopyOn returns what is known about a node's data of a tracked partition, or nil.
+// CopyOn returns what is known about a node's data of a tracked partition, or nil. Apps don't need it.
 func (x *Partition) CopyOn(node uint64) *Copy {
 	for _, c := range x.GetCopies() {
 		if c.GetNodeId() == node {
@@ -167,7 +167,7 @@ func (x *Partition) CopyOn(node uint64) *Copy {
 }
 
 // IsOpen reports whether a copy's node is alive, and has shown the copy's id in its present process. Only
-// then do we know that the data is still there.
+// then do we know that the data is still there. Apps don't need it.
 func (s State) IsOpen(c *Copy) bool { return c.IsOpenOn(s.Node(c.GetNodeId())) }
 
 // IsOpenOn is [State.IsOpen] for a caller that has the record of the copy's node.

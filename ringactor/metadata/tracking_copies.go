@@ -56,7 +56,7 @@ func (e edit) forgetEnds() {
 	}
 }
 
-// HasToldEnd reports whether a copy is open, and the metadata knows where its log ends.
+// HasToldEnd reports whether a copy is open, and the metadata knows where its log ends. Apps don't need it.
 func (s State) HasToldEnd(c *Copy) bool { return c.GetEnd() != nil && s.IsOpen(c) }
 
 // compareAnswers puts the copies that have told their ends above the others, in the order of those ends.
@@ -77,6 +77,7 @@ func (s State) compareAnswers(t *Topic, a, b *Copy) int {
 
 // BestCopies returns the nodes whose logs end highest, among the members of the in-sync set that have told their ends.
 // A former member takes their place if its log ends still higher. The result is empty until a member has answered.
+// Apps don't need it.
 func (s State) BestCopies(p *Partition) (nodes []uint64) {
 	var best *Copy
 	for _, node := range p.Isr {
@@ -118,7 +119,7 @@ func (e edit) confirmWinner(node uint64) error {
 
 // IsBeyondRecovery reports whether a log ends in a record that was written before the topic's last restore, but after
 // all that the recovery has found. Such a copy was on a node that the restored metadata didn't know, and it may be the
-// only one with acknowledged writes.
+// only one with acknowledged writes. Apps don't need it.
 func (x *Topic) IsBeyondRecovery(p *Partition, end *LogEnd) bool {
 	if x.GetRestoredFloor() == 0 || p.Recovery != nil || end.GetEpoch() == 0 || end.compare(p.Found) <= 0 {
 		return false

@@ -8,13 +8,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// DeletedTopic returns the deleted topic with an id while nodes may still store its data, or else nil.
+// DeletedTopic returns the deleted topic with an id while nodes may still store its data, or else nil. Apps don't need it.
 func (s State) DeletedTopic(id []byte) *DeletedTopic {
 	d, _ := treeOf(s.deleted).Get(name(id))
 	return d
 }
 
 // DeletedTopics iterates over the deleted topics whose data nodes may still store, in the order of their ids.
+// Apps don't need it.
 func (s State) DeletedTopics() iter.Seq[*DeletedTopic] { return values(treeOf(s.deleted).All()) }
 
 func (s *draft) putDeletedTopic(d *DeletedTopic) {

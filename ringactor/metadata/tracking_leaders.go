@@ -121,7 +121,7 @@ func (e edit) acceptLoss(node uint64) error {
 }
 
 // BestLeft returns the node with which an offline partition is likely to lose least, among those that are up.
-// That may be a node without any of its data. It returns 0 if none of them runs the topic.
+// That may be a node without any of its data. It returns 0 if none of them runs the topic. Apps don't need it.
 func (s State) BestLeft(p *Partition, isUp func(node uint64) bool) (best uint64) {
 	rank := func(node uint64) int {
 		switch c := p.CopyOn(node); {

@@ -2,7 +2,7 @@ package metadata
 
 import "slices"
 
-// Target returns the replicas that the partition has once its move, if any, has ended.
+// Target returns the replicas that the partition has once its move, if any, has ended. Apps don't need it.
 func (x *Partition) Target() []uint64 {
 	if x.GetMove() != nil {
 		return x.Move.Target
@@ -10,12 +10,13 @@ func (x *Partition) Target() []uint64 {
 	return x.GetReplicas()
 }
 
-// Incoming returns the new replicas of the partition's move that have not caught up.
+// Incoming returns the new replicas of the partition's move that have not caught up. Apps don't need it.
 func (x *Partition) Incoming() []uint64 {
 	return without(without(x.GetMove().GetTarget(), x.GetMove().GetOrigin()...), x.GetIsr()...)
 }
 
 // TargetIsInSync reports whether the replicas outside the move's target can go without reducing the redundancy.
+// Apps don't need it.
 func (x *Partition) TargetIsInSync(minISR uint32) bool {
 	move := x.GetMove()
 	if move == nil || len(x.Incoming()) > 0 {

@@ -78,6 +78,7 @@ func recovering(t *Topic, old *Partition, floor uint64, adopted bool) *Partition
 }
 
 // Unanswered returns the nodes that may store a recovering partition, and have not said whether they do.
+// Apps don't need it.
 func (s State) Unanswered(p *Partition) []uint64 {
 	if p.GetRecovery() == nil {
 		return nil
@@ -86,7 +87,7 @@ func (s State) Unanswered(p *Partition) []uint64 {
 	return without(append(nodes, without(p.Replicas, nodes...)...), p.Recovery.Answered...)
 }
 
-// HasRecovered reports whether a recovering partition has all the answers and copies that it waits for.
+// HasRecovered reports whether a recovering partition has all the answers and copies that it waits for. Apps don't need it.
 func (s State) HasRecovered(p *Partition) bool {
 	if p.GetRecovery().GetAdopted() && s.Topic(p.Topic).GetStoredPartitions() == 0 {
 		return false // the id is probably mistyped

@@ -15,6 +15,7 @@ type Load struct{ Replicas, Leaders int }
 // whose shares are rounded up, so that a balanced cluster stays balanced. A node that isn't in canLead leads a partition only if none of its replicas is. If canLead is empty, all nodes can lead.
 //
 // The plan contains an [Assign] move for each new partition, or lists it as stuck if there are too few nodes. AssignTopic does not change its arguments. All errors wrap [ErrInput].
+// Apps don't need it.
 func AssignTopic(partitions []Partition, nodes []Node, others map[uint64]Load, canLead []uint64) (Plan, error) {
 	for i := range partitions {
 		if partitions[i].Topic != partitions[0].Topic {

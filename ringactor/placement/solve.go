@@ -20,7 +20,7 @@ func Solve(partitions []Partition, nodes []Node, cfg Config) (Plan, error) {
 }
 
 // SolveFavouring is [Solve] for partitions that only some nodes should lead. Another node leads only while none of
-// a partition's favourites can. Without any favourites, all nodes are equally welcome.
+// a partition's favourites can. Without any favourites, all nodes are equally welcome. Apps don't need it.
 func SolveFavouring(partitions []Partition, nodes []Node, cfg Config, favourites func(topic string, index uint32) []uint64) (Plan, error) {
 	s, err := newSolver(partitions, nodes)
 	if err != nil {
