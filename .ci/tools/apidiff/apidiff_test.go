@@ -80,7 +80,7 @@ func TestFindings(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var got, want strings.Builder
-			if err := run(&got, write(t, "new", c.present), []string{write(t, "v1", c.old)}); err != nil {
+			if err := run(&got, write(t, "new", c.present), []string{write(t, "v1", c.old)}, ""); err != nil {
 				t.Fatal(err)
 			}
 			for _, line := range c.want {
@@ -90,5 +90,40 @@ func TestFindings(t *testing.T) {
 				t.Errorf("got:\n%swant:\n%s", got.String(), want.String())
 			}
 		})
+	}
+}
+
+func TestNewNamesMustBeListed(t *testing.T) {
+	type files = map[string]string
+	first := files{"a": `func F() {}`}
+	last := files{
+		"a":          `import "m/internal/c"; type T struct{ N int }; type I interface{ m() }; type Moved = c.T; func F() {}; func Released() {}`,
+		"b":          `import "m/a"; type T = a.T`,
+		"internal/c": `type T struct{}`,
+	}
+	present := files{
+		"a": `import "m/internal/c"; type T struct{ N, M, m int }; func (*T) GetM() {}; func (*T) GetN() {}; func (T) Do() {}
+			type I interface{ m(); Do() }; type Moved = c.T; func F() {}; func Released() {}
+			type U struct{ N int }; const Meant = 1; var Slipped, hidden int`,
+		"b":          last["b"],
+		"d":          `func F() {}`,
+		"empty":      `func f() {}`,
+		"internal/c": `type T struct{ N int }; func F() {}`,
+		"main":       `func F() {}; func main() {}`,
+	}
+	list := t.TempDir() + "/list"
+	if err := os.WriteFile(list, []byte("# a comment\n\na.Meant  with a reason\na.Released\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var got, want strings.Builder
+	if err := run(&got, write(t, "new", present), []string{write(t, "v1", first), write(t, "v2", last)}, list); err != nil {
+		t.Fatal(err)
+	}
+	for name := range strings.FieldsSeq("a.I.Do a.Moved.N a.Slipped a.T.Do a.T.GetN a.T.M a.U d") {
+		want.WriteString("v2 " + name + ": new, but not listed\n")
+	}
+	want.WriteString("v2 a.Released: listed, but not new\n")
+	if got.String() != want.String() {
+		t.Errorf("got:\n%swant:\n%s", got.String(), want.String())
 	}
 }

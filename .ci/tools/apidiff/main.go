@@ -1,10 +1,12 @@
 // Command apidiff prints what keeps programs that were written for earlier releases of a module from
 // compiling with its present version.
 //
-//	apidiff NEW OLD...
+//	apidiff [-new FILE] NEW OLD...
 //
 // The arguments are directories with the module. Each line of the output begins with the last element
 // of an OLD. The rest is an incompatible change of the API, or an error in one of OLD's examples.
+//
+// With -new it also prints where FILE differs from the exported names that the last OLD lacks.
 //
 // The rules are those of golang.org/x/exp/apidiff. Its own command compares one package at a time, so
 // it reports a type that has moved behind an alias, and doesn't look at that type's members.
@@ -12,6 +14,7 @@ package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"go/types"
 	"io"
@@ -24,19 +27,21 @@ import (
 )
 
 func main() {
-	if len(os.Args) < 3 {
-		fmt.Fprintln(os.Stderr, "usage: apidiff NEW OLD...")
+	intended := flag.String("new", "", "the file that lists the intended new names")
+	flag.Parse()
+	if flag.NArg() < 2 {
+		fmt.Fprintln(os.Stderr, "usage: apidiff [-new FILE] NEW OLD...")
 		os.Exit(2)
 	}
 	out := os.Stdout
 	os.Stdout = os.Stderr // The library prints warnings there.
-	if err := run(out, os.Args[1], os.Args[2:]); err != nil {
+	if err := run(out, flag.Arg(0), flag.Args()[1:], *intended); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func run(out io.Writer, newDir string, oldDirs []string) error {
+func run(out io.Writer, newDir string, oldDirs []string, intended string) error {
 	olds, samples := make([]*module, len(oldDirs)), make([][]example, len(oldDirs))
 	loader := source.NewLoader()
 	var imports []string
@@ -62,7 +67,15 @@ func run(out io.Writer, newDir string, oldDirs []string) error {
 			findings[i] = append(findings[i], e.check(present)...)
 		}
 	}
-	api := flatten(present) // It renames the types, so the examples come first.
+	if intended != "" {
+		list, err := os.ReadFile(intended)
+		if err != nil {
+			return err
+		}
+		last := len(olds) - 1
+		findings[last] = append(findings[last], unintended(added(olds[last], present), string(list))...)
+	}
+	api := flatten(present) // It renames the types, so the examples and the new names come first.
 	for i, old := range olds {
 		for _, finding := range append(findings[i], breaks(flatten(old), api)...) {
 			if _, err := fmt.Fprintln(out, filepath.Base(oldDirs[i]), finding); err != nil {
