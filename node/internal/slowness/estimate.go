@@ -34,7 +34,7 @@ func (j *Judge) estimate(causes []Cause, peers Peers) leaderrank.Slowness {
 	for _, c := range causes {
 		switch c {
 		case Processor: // the node's own work is drawn out, too
-			delay = max(delay, scale(j.lateness.frequent(), trips+min(j.used.mean().Seconds(), 1)))
+			delay = max(delay, scale(j.lateness.frequent(), trips+(1-own)*min(j.used.mean().Seconds(), 1)))
 		case Disk:
 			delay = max(delay, j.diskDelay(distance))
 		case Delay:
@@ -47,7 +47,7 @@ func (j *Judge) estimate(causes []Cause, peers Peers) leaderrank.Slowness {
 	switch {
 	case j.verdict.Yields(): // as with the other limits, so that a node near them doesn't come and go
 		detour, least = detour-detour/3, least-least/3
-	case !slices.Contains(causes, Processor): // a starved node has even less room than its peers
+	case !slices.Contains(causes, Processor) || own > 0.5: // a starved node has even less room than its peers, but its own callers wait for it anyway
 		delay -= j.crowding()
 	}
 	if delay < least {
