@@ -223,3 +223,23 @@ func TestAdoptingAnUnknownIDServesNothing(t *testing.T) {
 		})
 	})
 }
+
+func TestRestoreRevivesNoShorterRetention(t *testing.T) {
+	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, func(d drill) {
+		keepFor := func(age string) {
+			d.operate("a topic can be changed", func(c *topic.Client) error {
+				return c.Update(d.ctx, "orders", topic.Update{Settings: &topic.SettingsChange{Set: map[string]string{"log.max_age": age}}})
+			})
+		}
+		keepFor("30s")
+		var install func(*testkit.Node) (metadata.State, bool)
+		d.now(func() { install = d.w.BackupNow() })
+		d.sleep(3 * time.Second)
+		keepFor("30d")
+		d.mustWrite(3)
+		d.sleep(time.Minute)
+		d.restore(install) // it reads all events
+		settings := d.w.View().Table().Topic("orders").SettingsMap()
+		d.w.Require("the backup's value is shown", len(settings) == 1 && settings["old.max_age"] == "30s", "%v", settings)
+	})
+}

@@ -94,6 +94,19 @@ func changedSettings(old, set []*TopicSetting, remove []string) (settings []*Top
 	return settings
 }
 
+// withoutRetention renames the settings that delete events, from "log.max_age" to "old.max_age" and so on. Those in a
+// backup may have been raised since, and the logs still have the events. The new names are no longer than the old ones.
+func withoutRetention(settings []*TopicSetting) []*TopicSetting {
+	var renamed []*TopicSetting
+	var removed []string
+	for _, s := range settings {
+		if s.Key == "log.max_age" || s.Key == "log.max_bytes" {
+			renamed, removed = append(renamed, &TopicSetting{Key: "old" + s.Key[len("log"):], Value: s.Value}), append(removed, s.Key)
+		}
+	}
+	return changedSettings(settings, renamed, removed)
+}
+
 // settingsGrow reports whether a command makes the settings of a topic larger.
 func (s State) settingsGrow(c *UpdateTopicConfig) bool {
 	if len(c.GetSetSettings()) == 0 || c.validate() != nil {

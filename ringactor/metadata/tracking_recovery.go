@@ -42,6 +42,9 @@ func (s *transition) recoverTopics(c *RecoverTopics) {
 		if t.RanksCopies {
 			t.RestoredFloor = c.Floor
 		}
+		if !adopted {
+			t.Settings = withoutRetention(t.Settings)
+		}
 		s.putTopic(t)
 		s.epochFloor = max(s.epochFloor, c.Floor)
 		records := make([]*Partition, 0, t.Partitions)
