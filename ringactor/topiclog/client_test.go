@@ -30,6 +30,8 @@ func TestEventsAreReadThroughAnyNode(t *testing.T) {
 		second := c.append(c.Node(2), "orders", "honey")
 		for _, n := range c.Nodes() {
 			c.expect(n, "orders", fromStart, "tea", "", "milk", "honey")
+			first, _ := topiclog.ParseCursor("0")
+			c.expect(n, "orders", first, "tea", "", "milk", "honey")
 			c.expect(n, "orders", topiclog.Cursor{Offset: 2}, "milk", "honey")
 			next := c.expect(n, "orders", second, "honey")
 			start, end, err := c.logs(n).Bounds(c.ctx, "orders", 0)

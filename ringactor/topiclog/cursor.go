@@ -15,8 +15,8 @@ import (
 
 // Cursor is a place between two events of a partition. It stays valid through failovers, moves and restarts, so you can store it.
 //
-// The zero value stands for the oldest event that the log still has. If you know only an offset, leave Epoch at 0. You then
-// aren't told if an accepted loss has given that offset to another event, and without TopicID you aren't told of a new topic either.
+// The zero value stands for the oldest event that the log still has. If you know only an offset, leave Epoch at 0, but set
+// TopicID. You then aren't told if an accepted loss has given that offset to another event.
 type Cursor struct {
 	// TopicID tells a topic from an earlier one with the same name.
 	TopicID string
@@ -40,10 +40,14 @@ func (c Cursor) String() string {
 	return fmt.Sprintf("%d-%d-%s", c.Offset, c.Epoch, c.TopicID)
 }
 
-// ParseCursor reads what [Cursor.String] returns, or a bare offset. Errors: [partition.ErrInvalid].
+// ParseCursor reads what [Cursor.String] returns, or a bare offset. "0" stands for that very offset, and "" for the
+// oldest event. Errors: [partition.ErrInvalid].
 func ParseCursor(text string) (Cursor, error) {
 	if text == "" {
 		return Cursor{}, nil
+	}
+	if strings.Trim(text, "0") == "" { // every log has been at offset 0, so the epoch only tells this from the zero value
+		return Cursor{Epoch: 1}, nil
 	}
 	fields := strings.Split(text, "-")
 	if len(fields) == 1 {

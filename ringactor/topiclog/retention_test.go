@@ -90,6 +90,9 @@ func TestTrimRemovesWholeBatchesEverywhere(t *testing.T) {
 			start, err := c.logs(n).Trim(c.ctx, "orders", 0, topiclog.Cursor{Offset: before})
 			c.check(err == nil && start.Offset == 1, "the log starts at %v; error %v", start, err)
 		}
+		first, err := topiclog.ParseCursor("0")
+		c.must(err)
+		c.expectLost(n, "orders", first, 1)
 		old := c.leader("orders")
 		c.now(func() { old.Crash(testkit.LoseUnsynced) })
 		c.expect(n, "orders", fromStart, "milk", "honey")

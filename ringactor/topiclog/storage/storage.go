@@ -86,6 +86,8 @@ type Log interface {
 	// Read returns consecutive batches, beginning with the first that contains the event at offset, or that has no events and
 	// stands at that offset. offset lies within Bounds. Read may stop once it has returned one batch with events, and should stop
 	// before the events exceed maxBytes. The caller keeps the batches, but doesn't change them.
+	//
+	// If a batch is damaged, Read returns the intact ones before it. It returns [ErrDamaged] only if there are none.
 	Read(ctx context.Context, offset uint64, maxBytes int) ([]Batch, error)
 	// EpochEnd returns the end of the last batch whose epoch is at most epoch, or the log's start if there is none.
 	EpochEnd(ctx context.Context, epoch uint64) (topic.Position, error)

@@ -72,7 +72,7 @@ func (rs *reads) check(r *reader) proto.Message {
 		return failure(partition.CodeNoLeader, "the cursor comes from a later leader than the one that this node knows")
 	case r.from.Offset < l.disk.start.Offset:
 		return l.lost(l.disk.start, "the events before offset %d have been removed", l.disk.start.Offset)
-	case r.from.Epoch != 0 && r.from.Epoch != l.epoch:
+	case r.from.Epoch != 0 && r.from.Epoch != l.epoch && r.from.Offset > 0:
 	case r.from.Offset > l.tail.Offset:
 		return l.lost(l.committed(), "the log ends at offset %d", l.high)
 	default:
