@@ -145,6 +145,19 @@ func TestReplicasOnAFullDiskAreReplaced(t *testing.T) {
 	brokerCluster{nodes: 4}.drill(t, topic.Config{Partitions: 8}, func(d drill) { d.fullDisk(2, 8) })
 }
 
+func TestHandoversDoNotPostponeARepair(t *testing.T) {
+	brokerCluster{nodes: 4, logs: true}.drill(t, topic.Config{Partitions: 1}, func(d drill) {
+		roles := d.roles()
+		d.expect("a follower is left behind", d.leaveBehind(roles[2]))
+		for i := range 4 {
+			d.keepWriting(10 * time.Second)
+			d.choose(roles[(i+1)%2])
+		}
+		d.expect("it is replaced", !slices.Contains(d.p().Target(), roles[2]))
+		d.mend()
+	})
+}
+
 func TestPlanListsTheBrokenReplicasThatWait(t *testing.T) {
 	brokerCluster{nodes: 4}.drill(t, topic.Config{Partitions: 16}, func(d drill) {
 		d.disk(2).full = func(string) bool { return true }

@@ -104,7 +104,7 @@ func (m *brokerModel) loseDisk(n *testkit.Node) {
 
 // isLost reports whether a copy is on a disk whose loss the cluster can't know of yet.
 func (m *brokerModel) isLost(c *metadata.Copy) bool {
-	return c.Generation <= m.disk(c.NodeId).lostIn
+	return c != nil && c.Generation <= m.disk(c.NodeId).lostIn
 }
 
 // noteChange follows the minimum of a partition, and allows the one loss that needs nobody's consent: a replica with a

@@ -59,7 +59,7 @@ func (r *round) findTroubles(p *part) {
 	switch {
 	case len(p.electable) == len(p.Replicas) && p.Move == nil && len(p.Lagging) == 0:
 		r.forgetTroubles(key)
-	case p.vacant || slices.Contains(p.Failing, p.Leader): // there is nothing to copy from, and nothing says that the nodes are to blame
+	case p.vacant && p.Handover == nil || slices.Contains(p.Failing, p.Leader): // there is nothing to copy from, and nothing says that the nodes are to blame
 		r.setTroubles(key, 0, nil)
 	default:
 		var blamed uint64
