@@ -103,7 +103,9 @@ type Step struct {
 	// The sender's replica is short of room: its disk is nearly full, or it can't write its state. Earlier versions ignore it.
 	Short bool `protobuf:"varint,21,opt,name=short,proto3" json:"short,omitempty"`
 	// The sender leads, and has a majority with room without the receiver, which is short of it.
-	Spared        bool `protobuf:"varint,22,opt,name=spared,proto3" json:"spared,omitempty"`
+	Spared bool `protobuf:"varint,22,opt,name=spared,proto3" json:"spared,omitempty"`
+	// budget_level is 1 only for the sake of earlier versions, which learn of a full disk in that way.
+	OnlyDiskFull  bool `protobuf:"varint,23,opt,name=only_disk_full,json=onlyDiskFull,proto3" json:"only_disk_full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -211,6 +213,13 @@ func (x *Step) GetShort() bool {
 func (x *Step) GetSpared() bool {
 	if x != nil {
 		return x.Spared
+	}
+	return false
+}
+
+func (x *Step) GetOnlyDiskFull() bool {
+	if x != nil {
+		return x.OnlyDiskFull
 	}
 	return false
 }
@@ -1017,7 +1026,7 @@ var File_raftactor_wire_raft_proto protoreflect.FileDescriptor
 const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\n" +
 	"\x19raftactor/wire/raft.proto\x12\x0erivven.raft.v1\x1a actors/consensus/consensus.proto\x1a\x19google/protobuf/any.proto\x1a\n" +
-	"raft.proto\"\x95\x03\n" +
+	"raft.proto\"\xbb\x03\n" +
 	"\x04Step\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x04R\binstance\x12\x1f\n" +
 	"\vto_instance\x18\x02 \x01(\x04R\n" +
@@ -1030,7 +1039,8 @@ const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\arebuild\x18\t \x01(\bR\arebuild\x12!\n" +
 	"\fbudget_level\x18\x14 \x01(\rR\vbudgetLevel\x12\x14\n" +
 	"\x05short\x18\x15 \x01(\bR\x05short\x12\x16\n" +
-	"\x06spared\x18\x16 \x01(\bR\x06sparedJ\x04\b\a\x10\b\"3\n" +
+	"\x06spared\x18\x16 \x01(\bR\x06spared\x12$\n" +
+	"\x0eonly_disk_full\x18\x17 \x01(\bR\fonlyDiskFullJ\x04\b\a\x10\b\"3\n" +
 	"\aQuiesce\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd3\x01\n" +

@@ -17,7 +17,7 @@ func (*Step) CompleteVT() {}
 // plain reports whether a Step has only instances and messages.
 func (x *Step) plain() bool {
 	return x.GetQuiesce() == nil && !x.GetUnquiesce() && !x.GetRebuild() && x.GetSurvey() == nil && x.GetState() == nil &&
-		x.GetBudgetLevel() == 0 && !x.GetShort() && !x.GetSpared() && len(x.ProtoReflect().GetUnknown()) == 0
+		x.GetBudgetLevel() == 0 && !x.GetShort() && !x.GetSpared() && !x.GetOnlyDiskFull() && len(x.ProtoReflect().GetUnknown()) == 0
 }
 
 // SizeVT returns the size of the encoded Step.
