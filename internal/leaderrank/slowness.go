@@ -23,6 +23,9 @@ const unknownDelay = time.Hour
 // Yields reports whether a healthy node in any zone would answer sooner.
 func (s Slowness) Yields() bool { return s.Delay > s.Detour }
 
+// HandsBack reports whether the node is of an earlier version, and leads nothing while it is slow.
+func (s Slowness) HandsBack() bool { return s.Delay == unknownDelay }
+
 // Tag returns the value of [vitals.TagDelay].
 func (s Slowness) Tag() string {
 	return fmt.Sprintf("%d %d", s.Delay.Milliseconds(), s.Detour.Milliseconds())

@@ -52,7 +52,7 @@ func (h *host) standing(r *replica, p *consensus.Peer) (s leaderrank.Standing) {
 		s = h.standings.Of(r.group, p.GetNodeId())
 	}
 	now := h.env.Boot()
-	if s.Unable = now < r.leader.unable[p.GetReplica()]; p.GetReplica() == h.cfg.Replica.Replica {
+	if s.Unable = now < r.leader.unable[p.GetReplica()] || s.HandsBack(); p.GetReplica() == h.cfg.Replica.Replica {
 		s.Unable = h.isShort(r.group) || r.failure.isRecent(now)
 	}
 	return s
@@ -121,7 +121,7 @@ func (h *host) handOver(ctx actor.Context, r *replica, to *consensus.Peer, lost 
 		now := h.env.Boot()
 		switch {
 		case r.pid == nil || r.leader.term == 0:
-		case answer.GetUnable() || r.failure.isRecent(now) && answer.failedWithin(retryFailedAfter):
+		case answer.GetUnable() || wouldHandBack(answer, r.failure.isRecent(now), lost):
 			r.leader.unable[to.GetReplica()] = now + unableFor
 			h.workNow(ctx, r)
 		case lost.IsUrgent():
@@ -138,6 +138,12 @@ func (h *host) handOver(ctx actor.Context, r *replica, to *consensus.Peer, lost 
 			h.transfer(ctx, r, to, lost.String())
 		}
 	})
+}
+
+// wouldHandBack reports whether a replica on which the app has failed lately is no remedy. It would fail again, and the
+// leadership would go back and forth.
+func wouldHandBack(answer *ReplicaProbed, failsHere bool, lost leaderrank.Criterion) bool {
+	return (failsHere || lost == leaderrank.Speed) && answer.failedWithin(retryFailedAfter)
 }
 
 func (h *host) transfer(ctx actor.Context, r *replica, to *consensus.Peer, reason string) {

@@ -69,3 +69,10 @@ func TestWhoTakesOverAtOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestASlowLeaderKeepsWhatFailsOnTheOtherNode(t *testing.T) {
+	failed, works := &ReplicaProbed{FailedAgoMs: 5000}, &ReplicaProbed{}
+	if !wouldHandBack(failed, false, leaderrank.Speed) || wouldHandBack(works, false, leaderrank.Speed) || wouldHandBack(failed, false, leaderrank.Drain) {
+		t.Error("want only a handover for speed to a failing node refused")
+	}
+}
