@@ -10,11 +10,9 @@ import (
 // CarryOver returns the chains that a point can continue after some groups were wiped. It leaves out the chains of those
 // groups. The others must not keep an object with erased data from expiring, so it copies each of their extents that may share
 // its object with a wiped group, or with a group that no longer exists. That needs no key.
-func (r *Reader) CarryOver(ctx context.Context, w *Writer, isWiped func(group string) bool) (kept []*Chain, _ error) {
-	hasWiped := map[string]bool{}
-	for _, c := range r.Chains {
-		hasWiped[kindOf(c.Group)] = hasWiped[kindOf(c.Group)] || isWiped(c.Group)
-	}
+//
+// hasWiped must also know of the wiped groups whose chains the point has dropped.
+func (r *Reader) CarryOver(ctx context.Context, w *Writer, isWiped func(group string) bool, hasWiped func(kind string) bool) (kept []*Chain, _ error) {
 	moves := map[string][]move{} // by kind
 	for _, c := range r.Chains {
 		if isWiped(c.Group) {
@@ -24,7 +22,7 @@ func (r *Reader) CarryOver(ctx context.Context, w *Writer, isWiped func(group st
 		kind := kindOf(c.Group)
 		for _, extents := range [][]Extent{c.Snapshot.Extents, c.Log} {
 			for i, e := range extents {
-				if e.Only != onlyGroup && (e.Only != onlyKind || hasWiped[kind]) {
+				if e.Only != onlyGroup && (e.Only != onlyKind || hasWiped(kind)) {
 					moves[kind] = append(moves[kind], move{c.Group, &extents[i]})
 				}
 			}

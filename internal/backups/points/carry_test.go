@@ -23,7 +23,7 @@ func TestChainsThatAreCarriedOverShareNoObjectWithAWipedGroup(t *testing.T) {
 		_, _ = random.Read(plain[g.name])
 		e, err := first.Add(ctx, g.name, plain[g.name])
 		must(err)
-		isGone := g.name == "gone.9.0"
+		isGone := g.name == "gone.9.0" || g.name == "user.2.0" // the chain of the second was too long
 		if tainted[e.Object] = tainted[e.Object] || isGone || isWiped(g.name); !isGone {
 			r.Chains = append(r.Chains, &Chain{Group: g.name, Log: []Extent{e}})
 		}
@@ -31,7 +31,7 @@ func TestChainsThatAreCarriedOverShareNoObjectWithAWipedGroup(t *testing.T) {
 	must(first.flush(ctx))
 
 	second := &Writer{Bucket: b, Series: "c", Ticket: 2}
-	kept, err := r.CarryOver(ctx, second, isWiped)
+	kept, err := r.CarryOver(ctx, second, isWiped, func(kind string) bool { return kind == "user" })
 	must(err)
 	must(second.flush(ctx))
 	var got []string

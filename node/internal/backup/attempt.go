@@ -169,7 +169,8 @@ func (a *attempt) continueFrom(ctx context.Context, last points.Point) error {
 	}
 	before.DropLongChains()
 	if last.Ticket <= a.note.Wiped.Through {
-		if before.Chains, err = before.CarryOver(ctx, &a.writer, a.note.Wiped.Scope.Members().Has); points.IsLoss(err) {
+		wiped := a.note.Wiped.Scope.Members()
+		if before.Chains, err = before.CarryOver(ctx, &a.writer, wiped.Has, wiped.HasAnyOf); points.IsLoss(err) {
 			return a.noteLoss(ctx, oneLine(err))
 		} else if err != nil {
 			return err

@@ -59,13 +59,15 @@ func (rs *replicas) findLateErasures(ctx context.Context, groups []string) error
 }
 
 // widened returns the scope of the pass, together with the replicas of this node that can hold erased data too. Data
-// travels with messages and transactions, and may be passed on, so that is any replica with a peer in the scope.
-func (rs *replicas) widened(groups []string) wiping.Scope {
+// travels with messages and transactions, and may be passed on, so that is any replica with a peer in the scope. A kind that
+// was deleted can't tell from where it has passed data on, so it counts as in the scope.
+func (rs *replicas) widened(groups []string, kinds map[string]*metadata.KindView) wiping.Scope {
 	for scope := rs.scope; ; {
 		members := scope.Members()
+		mayHavePassedOn := func(kind string) bool { return members.HasAnyOf(kind) || kinds[kind] == nil }
 		var more []wiping.Scope
 		for _, group := range groups {
-			if r := rs.byGroup[group]; !members.Has(group) && (r.hasLateErasure || slices.ContainsFunc(r.peers, members.HasAnyOf)) {
+			if r := rs.byGroup[group]; !members.Has(group) && (r.hasLateErasure || slices.ContainsFunc(r.peers, mayHavePassedOn)) {
 				more = append(more, r.family)
 			}
 		}
@@ -79,10 +81,11 @@ func (rs *replicas) widened(groups []string) wiping.Scope {
 
 // widen starts another pass if this node finds that the scope is too narrow. It returns what the node then waits for.
 func (rs *replicas) widen(ctx context.Context, groups []string) (waits string) {
-	if rs.findLateErasures(ctx, groups) != nil {
+	kinds, err := rs.cluster.stale().kinds(ctx)
+	if err != nil || rs.findLateErasures(ctx, groups) != nil {
 		return "it can't read the metadata"
 	}
-	scope := rs.widened(groups)
+	scope := rs.widened(groups, kinds)
 	if scope == rs.scope {
 		return ""
 	}

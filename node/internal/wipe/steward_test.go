@@ -144,3 +144,15 @@ func TestANodeWidensTheScopeByWhatItsReplicasKnow(t *testing.T) {
 		t.Errorf("the round is %+v, and the node waits because %q: %v", n.Open, waits, err)
 	}
 }
+
+func TestAPeerThatWasDeletedWidensTheScope(t *testing.T) {
+	rs := replicas{scope: "a/0/1", byGroup: map[string]*replica{
+		"c.3.0": {family: "c/0/1", peers: []string{"deleted"}},
+		"b.2.0": {family: "b/0/1", peers: []string{"c"}},
+		"d.4.0": {family: "d/0/1", peers: []string{"e"}},
+	}}
+	kinds := map[string]*metadata.KindView{"a": {}, "b": {}, "c": {}, "d": {}, "e": {}}
+	if got := rs.widened(slices.Sorted(maps.Keys(rs.byGroup)), kinds); got != "a/0/1 b/0/1 c/0/1" {
+		t.Errorf("the scope is %q", got)
+	}
+}
