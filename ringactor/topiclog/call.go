@@ -177,8 +177,11 @@ func (c *call) send(ctx context.Context, r route, request *logpb.Request) (*logp
 	request.TopicId, request.Partition = r.key.TopicID, r.key.Partition
 	left := c.deadline - c.env.Boot()
 	limit := min(left, attemptTimeout)
-	if request.Append != nil { // it is more likely waiting in a slow link than lost, and a repeat would only add to that queue
-		limit = max(limit, left/2)
+	switch {
+	case c.isReading: // it may wait at the end of the log, however long the outage before it was
+		limit = attemptTimeout
+	case request.Append != nil: // it is more likely waiting in a slow link than lost, and a repeat would only add to that queue
+		limit = max(limit, min(left/2, defaultTimeout))
 	}
 	res, err := live.AskWithin(ctx, c.system, r.exchange, request, limit)
 	switch {

@@ -193,8 +193,11 @@ func TestOnlyCopyKeepsWhatIsNotDamaged(t *testing.T) {
 			"the reader got %q and, after %v, %v", got, c.Now()-began, err)
 		c.append(n, "orders", "jam")
 		c.expect(n, "orders", after, "honey", "jam")
+		c.must(c.topics().Update(c.ctx, "orders", topic.Update{ReplicationFactor: 2, MinInSync: 1}))
+		c.sleep(2 * time.Second) // the new replica has stopped at the damage
 		_, err = c.logs(n).Trim(c.ctx, "orders", 0, after)
 		c.must(err)
+		c.await("it has a second copy", 40*time.Second, func() bool { return len(c.View().Table().Partition("orders", 0).Isr) == 2 })
 		c.expect(n, "orders", fromStart, "honey", "jam")
 	})
 }
@@ -227,5 +230,31 @@ func TestManyReadersShareOneLog(t *testing.T) {
 		c.append(n, "orders", "tea")
 		c.await("all have read the log", 5*time.Second, func() bool { return done == 500 })
 		c.check(largest > 0 && 500*largest <= 32<<20, "each reader asks for %d bytes", largest)
+	})
+}
+
+func TestManyReadersKeepUpWithABusyLog(t *testing.T) {
+	await.Medium(t)
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", topic.Config{Partitions: 1})
+		n, done := c.follower("orders"), 0
+		for _, n := range c.Nodes() {
+			n.AppDisk().SetModel(testkit.AppDiskModel{Latency: testkit.Dist{Min: 5 * time.Millisecond}})
+		}
+		c.append(n, "orders", "tea")
+		for range 3000 {
+			c.Go("reader", func(ctx context.Context) {
+				for event, err := range c.logs(n).Read(ctx, "orders", 0, fromStart) {
+					if c.check(err == nil, "%v", err); event.Offset == 10 {
+						break
+					}
+				}
+				done++
+			})
+		}
+		for began := c.Now(); done < 3000 && c.ctx.Err() == nil && c.Now() < began+2*time.Second; {
+			c.append(n, "orders", "milk")
+		}
+		c.check(done == 3000, "%d readers have kept up", done)
 	})
 }

@@ -70,8 +70,12 @@ func (in *incoming) take(frame *logpb.Frame) []*logpb.Note {
 	if frame.WholeSize > 0 {
 		in.pieces = make([]byte, 0, min(frame.WholeSize, maxPieces))
 	}
-	if in.pieces == nil || len(frame.Piece) == 0 {
+	if len(frame.Piece) == 0 {
 		return frame.Notes
+	}
+	if in.pieces == nil { // an earlier piece is lost, even if it had its receipt before this exchange restarted
+		in.intactFrom = frame.Number + 1
+		return nil
 	}
 	if len(in.pieces)+len(frame.Piece) < cap(in.pieces) {
 		in.pieces = append(in.pieces, frame.Piece...)

@@ -149,7 +149,7 @@ func (fs *feeds) onReport(ctx actor.Context, node uint64, report *logpb.Report) 
 		return
 	}
 	if end := report.End.Position(); end != f.end {
-		f.end, fs.l.watchUntil = end, fs.l.env.Boot()+3*slowLook
+		f.end, fs.l.watchUntil = end, max(fs.l.watchUntil, fs.l.env.Boot()+3*slowLook)
 	}
 	f.start = report.Start.Position()
 	fs.l.onSynced(f.Peer, f.end)
@@ -272,7 +272,7 @@ func (fs *feeds) nextJob(ctx actor.Context) *job {
 			fs.endGrant(ctx, f, nil)
 			fs.wish(ctx, f)
 		}
-		if f.phase == comparing {
+		if f.phase == comparing && fs.l.env.Boot() >= f.pausedUntil {
 			return fs.compare(f)
 		}
 	}
@@ -300,6 +300,7 @@ func (fs *feeds) compare(f *feed) *job {
 				fs.ask(ctx, f, &logpb.Order{After: logpb.MarkOf(end), TruncateTo: logpb.MarkOf(own)})
 			}
 		},
+		damaged: func(ctx actor.Context) { fs.pause(ctx, f) },
 	}
 }
 
@@ -320,12 +321,14 @@ func (fs *feeds) read(f *feed) *job {
 			}
 			fs.endGrant(ctx, f, note)
 		},
-		damaged: func(ctx actor.Context) {
-			f.pausedUntil = fs.l.env.Boot() + damagePause
-			fs.l.watchUntil, fs.l.lookAt = f.pausedUntil+slowLook, 0
-			fs.endGrant(ctx, f, nil)
-		},
+		damaged: func(ctx actor.Context) { fs.pause(ctx, f) },
 	}
+}
+
+func (fs *feeds) pause(ctx actor.Context, f *feed) {
+	f.pausedUntil = fs.l.env.Boot() + damagePause
+	fs.l.watchUntil, fs.l.lookAt = f.pausedUntil+slowLook, 0
+	fs.endGrant(ctx, f, nil)
 }
 
 // readAfter returns at least one batch that follows a position.

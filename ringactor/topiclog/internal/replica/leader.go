@@ -84,7 +84,7 @@ func (l *leader) receive(ctx actor.Context) {
 }
 
 func (l *leader) onChange(ctx actor.Context) {
-	l.lookAt, l.watchUntil = 0, l.env.Boot()+3*slowLook
+	l.lookAt, l.watchUntil = 0, max(l.watchUntil, l.env.Boot()+3*slowLook)
 	l.feeds.onChange(ctx)
 	l.retention.onChange()
 	if l.isolated {

@@ -15,16 +15,20 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
-// maxReaders limits the reads that wait in one partition.
-const maxReaders = 16384
+const (
+	// maxReaders limits the reads that wait in one partition.
+	maxReaders = 16384
+	// One job serves so many readers, or fewer once their pages have so many bytes. Writes wait meanwhile.
+	jobReaders, jobPageBytes = 256, 1 << 20
+)
 
 // reads is the part of a leader that serves readers. They see only what is below the watermark, because the next
 // leader may lack the rest.
 type reads struct {
 	l *leader
-	// queued has the readers that wait for the storage, and parked those that wait at the end of the log.
+	// queued has the readers that wait for the storage, and parked those that wait at the end of the log. The running
+	// job works on the first of the queue.
 	queued, parked []*reader
-	serving        *reader
 }
 
 type reader struct {
@@ -35,7 +39,8 @@ type reader struct {
 	// isChecked means that from is known to lie in this log.
 	isChecked bool
 	maxBytes  int
-	parkedAt  time.Duration
+	// since is when it has entered its list.
+	since time.Duration
 }
 
 func (rs *reads) admit(ctx actor.Context, m *logpb.Read) {
@@ -50,6 +55,7 @@ func (rs *reads) admit(ctx actor.Context, m *logpb.Read) {
 // place answers a reader, or puts it into one of the two lists.
 func (rs *reads) place(ctx actor.Context, r *reader) {
 	l := rs.l
+	r.since = l.env.Boot()
 	switch refusal := rs.check(r); {
 	case refusal != nil:
 		ctx.Send(r.caller, refusal)
@@ -58,7 +64,7 @@ func (rs *reads) place(ctx actor.Context, r *reader) {
 	case l.isolated || l.superseded || l.resigned: // the log may go on elsewhere
 		ctx.Send(r.caller, cutOff())
 	default:
-		r.fromStart, r.parkedAt, rs.parked = false, l.env.Boot(), append(rs.parked, r)
+		r.fromStart, rs.parked = false, append(rs.parked, r)
 	}
 }
 
@@ -102,54 +108,96 @@ func (l *leader) parted(at topic.Position) *logpb.Answer {
 	return l.lost(at, "a loss of events was accepted, and the log has gone on differently from offset %d", at.Offset)
 }
 
-func (rs *reads) nextJob(ctx actor.Context) *job {
-	for len(rs.queued) > 0 {
-		r := rs.queued[0]
-		rs.queued[0], rs.queued = nil, rs.queued[1:]
-		if refusal := rs.check(r); refusal != nil { // the start may have moved
-			ctx.Send(r.caller, refusal)
-			continue
-		}
-		return rs.serve(r)
-	}
-	return nil
+// errand is the part of a job that is for one reader.
+type errand struct {
+	reader
+	parted *topic.Position
+	page   []*logpb.Batch
 }
 
-func (rs *reads) serve(r *reader) *job {
-	var parted *topic.Position
-	var page []*logpb.Batch
-	l, high, asked := rs.l, rs.l.high, *r
-	rs.serving = r
+func (rs *reads) nextJob(ctx actor.Context) *job {
+	var errands []errand
+	for len(errands) < min(len(rs.queued), jobReaders) {
+		i, r := len(errands), rs.queued[len(errands)]
+		refusal := rs.check(r) // the start may have moved
+		if rs.l.env.Boot()-r.since > logpb.MaxPark {
+			rs.l.node.refusals.Add(1)
+			refusal = failure(partition.CodeBusy, "too many readers are waiting")
+		}
+		if refusal == nil {
+			errands = append(errands, errand{reader: *r})
+			continue
+		}
+		ctx.Send(r.caller, refusal)
+		copy(rs.queued[1:], rs.queued[:i])
+		rs.queued[0], rs.queued = nil, rs.queued[1:]
+	}
+	if len(errands) == 0 {
+		return nil
+	}
+	return rs.serve(errands)
+}
+
+func (rs *reads) serve(errands []errand) *job {
+	l, high, done := rs.l, rs.l.high, 0
+	finish := func(ctx actor.Context) {
+		for _, e := range errands[:done] {
+			switch r := rs.takeFirst(); {
+			case e.parted != nil:
+				ctx.Send(r.caller, l.parted(*e.parted))
+			case len(e.page) > 0:
+				ctx.Send(r.caller, rs.answer(r, e.page))
+			default:
+				r.isChecked = true
+				rs.place(ctx, r)
+			}
+		}
+	}
 	return &job{
 		pool: &l.node.reading,
 		work: func(ctx context.Context, log storage.Log) (err error) {
-			if !asked.isChecked {
-				parted, err = findCursor(ctx, log, asked.from)
+			var last []storage.Batch
+			for size := 0; done < len(errands) && size < jobPageBytes; done++ {
+				if last, err = errands[done].run(ctx, log, high, last); err != nil {
+					return err
+				}
+				for _, b := range errands[done].page {
+					size += len(b.Events)
+				}
 			}
-			if err != nil || parted != nil || asked.from.Offset >= high {
-				return err
-			}
-			batches, err := log.Read(ctx, asked.from.Offset, asked.maxBytes)
-			if page = pageOf(batches, &asked, high); err == nil && len(page) == 0 {
-				err = fmt.Errorf("the storage has not returned the event at offset %d", asked.from.Offset)
-			}
-			return err
+			return nil
 		},
-		then: func(ctx actor.Context) {
-			switch rs.serving, r.isChecked = nil, true; {
-			case parted != nil:
-				ctx.Send(r.caller, l.parted(*parted))
-			case len(page) > 0:
-				ctx.Send(r.caller, rs.answer(r, page))
-			default:
-				rs.place(ctx, r)
-			}
-		},
+		then: finish,
 		damaged: func(ctx actor.Context) {
-			rs.serving = nil
+			finish(ctx)
+			r := rs.takeFirst()
 			ctx.Send(r.caller, damagedAt(r.from.Offset))
 		},
 	}
+}
+
+func (rs *reads) takeFirst() (r *reader) {
+	r, rs.queued[0] = rs.queued[0], nil
+	rs.queued = rs.queued[1:]
+	return r
+}
+
+// run returns the batches that were read last, in which the next reader may find its events too.
+func (e *errand) run(ctx context.Context, log storage.Log, high uint64, last []storage.Batch) (_ []storage.Batch, err error) {
+	if !e.isChecked {
+		e.parted, err = findCursor(ctx, log, e.from)
+	}
+	if err != nil || e.parted != nil || e.from.Offset >= high {
+		return last, err
+	}
+	if e.page = pageOf(last, &e.reader, high); len(e.page) > 0 {
+		return last, nil
+	}
+	last, err = log.Read(ctx, e.from.Offset, e.maxBytes)
+	if e.page = pageOf(last, &e.reader, high); err == nil && len(e.page) == 0 {
+		err = fmt.Errorf("the storage has not returned the event at offset %d", e.from.Offset)
+	}
+	return last, err
 }
 
 func damagedAt(offset uint64) *partition.Failed {
@@ -202,7 +250,7 @@ func (rs *reads) wake(ctx actor.Context, passed []storage.Batch) {
 		if len(answer.Batches) > 0 {
 			ctx.Send(r.caller, answer)
 		} else {
-			rs.queued = append(rs.queued, r)
+			r.since, rs.queued = rs.l.env.Boot(), append(rs.queued, r)
 		}
 		return true
 	})
@@ -212,8 +260,8 @@ func (rs *reads) wake(ctx actor.Context, passed []storage.Batch) {
 func (rs *reads) advance(ctx actor.Context, now time.Duration) time.Duration {
 	for len(rs.parked) > 0 {
 		r := rs.parked[0]
-		if now < r.parkedAt+logpb.MaxPark {
-			return r.parkedAt + logpb.MaxPark
+		if now < r.since+logpb.MaxPark {
+			return r.since + logpb.MaxPark
 		}
 		ctx.Send(r.caller, rs.answer(r, nil))
 		rs.parked[0], rs.parked = nil, rs.parked[1:]
@@ -229,8 +277,6 @@ func (rs *reads) dismissParked(ctx actor.Context) {
 }
 
 func (rs *reads) end(ctx actor.Context) {
-	if rs.parked, rs.queued = rs.queued, nil; rs.serving != nil {
-		rs.parked = append(rs.parked, rs.serving)
-	}
+	rs.parked, rs.queued = rs.queued, nil
 	rs.dismissParked(ctx)
 }
