@@ -40,6 +40,9 @@ func TestARetryWaitsForAnAnswerInTheInbox(t *testing.T) {
 		if err := run.Retry(t.Context()); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
+		if status, err := run.Status(t.Context()); err != nil || status.Phase == workflow.Parked {
+			t.Errorf("seed %d: the run is %+v; error %v", seed, status, err)
+		}
 		h.Advance(10 * time.Minute)
 		if result, err := run.Result(t.Context()); result != "debit" || err != nil {
 			t.Errorf("seed %d: the run has ended with %q and %v", seed, result, err)

@@ -100,13 +100,15 @@ func (e Effects) Stranded() []int {
 	if !e.run.IsUpgraded || !e.run.Phase.IsOpen() || len(e.run.AllSteps) == 0 {
 		return nil
 	}
-	isOpen := map[string]bool{}
+	isOpen, hasNews := map[string]bool{}, map[string]bool{}
 	for _, w := range turn.WorkOf(inner(e.run.Turn)) {
 		isOpen[w.Name] = isOpen[w.Name] || w.Stage == turn.Open
+		hasNews[w.Name] = hasNews[w.Name] || w.HasNews
 	}
 	return slices.DeleteFunc(e.run.OpenSteps(), func(number int) bool {
 		s, name := e.run.AllSteps[number], e.run.WorkName(number)
-		return s.Again || s.Sort == stored.Wait || isOpen[name] || s.Sort == stored.Timer && turn.HasReminder(inner(e.run.Turn), name)
+		return s.Again || s.Sort == stored.Wait || isOpen[name] || s.Sort == stored.Called && hasNews[name] ||
+			s.Sort == stored.Timer && turn.HasReminder(inner(e.run.Turn), name)
 	})
 }
 

@@ -110,6 +110,8 @@ const (
 type Work struct {
 	Name  string
 	Stage Stage
+	// HasNews means that a message about the work has come, and waits for its turn.
+	HasNews bool
 }
 
 // WorkOf returns the unfinished calls and activities of a turn's key, with their names. That includes what the turn has
@@ -119,25 +121,25 @@ func WorkOf(t *Turn) (all []Work) {
 	for a := range awaited.Of(tx, t.key) {
 		switch {
 		case a.GetLingering().GetHandled():
-			all = append(all, Work{a.GetName(), Deferred})
+			all = append(all, Work{Name: a.GetName(), Stage: Deferred})
 		case a.Lingers():
-			all = append(all, Work{a.GetName(), Lingering})
+			all = append(all, Work{Name: a.GetName(), Stage: Lingering})
 		case a.GetName() != t.cause || isLate(handled): // the record of a call stays until after the turn of its answer
-			all = append(all, Work{a.GetName(), Open})
+			all = append(all, Work{Name: a.GetName(), Stage: Open})
 		}
 	}
 	for it := range messages.KeptFor(tx, t.key) {
 		switch {
 		case !isOutcome(it) || it.GetNumber() == handled.GetNumber():
 		case isLate(it):
-			all = append(all, Work{it.GetName(), Lingering})
+			all = append(all, Work{Name: it.GetName(), Stage: Lingering, HasNews: true})
 		default:
-			all = append(all, Work{it.GetName(), Open})
+			all = append(all, Work{Name: it.GetName(), Stage: Open, HasNews: true})
 		}
 	}
 	for _, started := range [...]map[int]*work{t.sentWith, t.startedWith} {
 		for _, i := range slices.Sorted(maps.Keys(started)) {
-			all = append(all, Work{started[i].name, Open})
+			all = append(all, Work{Name: started[i].name, Stage: Open})
 		}
 	}
 	return all
