@@ -187,6 +187,9 @@ func (f *feed) onStatus(ctx actor.Context, status *consensus.Status) {
 func (f *feed) answer(after uint64, status *consensus.Status) *Followed {
 	status = proto.CloneOf(status)
 	status.Progress = nil
+	if status.GetLoading() || status.GetHalted() != "" { // it may count a snapshot of which no event has told
+		status.Applied = 0
+	}
 	a := &Followed{Status: status, Compacted: after < f.after}
 	if a.Compacted {
 		return a

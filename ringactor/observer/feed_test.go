@@ -65,3 +65,21 @@ func TestFeedSendsNoStateThatIsTooOld(t *testing.T) {
 		t.Error("there is no state")
 	}
 }
+
+// A replica that starts counts its snapshot as applied before it has loaded it. An observer must not take the commands in it for entries without a command.
+func TestObserverSkipsNothingWhileAReplicaLoads(t *testing.T) {
+	for _, c := range []struct {
+		status *consensus.Status
+		want   uint64
+	}{
+		{&consensus.Status{Applied: 104, Loading: true}, 40},
+		{&consensus.Status{Applied: 104, Halted: "its log is damaged"}, 40},
+		{&consensus.Status{Applied: 41}, 41},
+	} {
+		o := &observer{index: 40}
+		o.apply(nil, (&feed{}).answer(o.index, c.status))
+		if o.index != c.want {
+			t.Errorf("after %v the observer is at index %d, want %d", c.status, o.index, c.want)
+		}
+	}
+}

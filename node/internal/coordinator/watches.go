@@ -90,8 +90,10 @@ func (w *watches) probe(ctx actor.Context, c *call) {
 	}
 }
 
+// onStatus passes over a replica that loads its state or has halted, which may count a snapshot of
+// which no event has told.
 func (w *watches) onStatus(ctx actor.Context, status *consensus.Status) {
-	if w.self != nil {
+	if w.self != nil && !status.GetLoading() && status.GetHalted() == "" {
 		w.seen = max(w.seen, status.GetApplied())
 		w.history.Skip(status.GetApplied())
 		w.wake(ctx, status.GetApplied(), nil)
