@@ -177,6 +177,32 @@ func TestLogsGoOnAfterTheExchangeHasFailed(t *testing.T) {
 	})
 }
 
+// The cluster has no spare node, so the copy can't simply be replaced.
+func TestDamagedCopyIsMendedInPlace(t *testing.T) {
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", topic.Config{Partitions: 1})
+		n := c.leader("orders")
+		disk := n.AppDisk()
+		holds := func(text string) bool {
+			return slices.ContainsFunc(disk.Names(), func(name string) bool { return bytes.Contains(disk.Content(name), []byte(text)) })
+		}
+		want := []string{"fresh milk"}
+		for i := range 16 { // so that the damage lies before the part that a start reads
+			want = append(want, numbered(i, 1024))
+		}
+		for _, event := range want {
+			c.append(n, "orders", event)
+		}
+		for _, name := range disk.Names() {
+			disk.SetContent(name, bytes.Replace(disk.Content(name), []byte("fresh"), []byte("stale"), 1))
+		}
+		c.check(holds("stale milk"), "the leader's copy is not damaged")
+		c.expect(n, "orders", fromStart, want...)
+		c.await("the copy is mended", time.Minute, func() bool { return holds("fresh milk") && !holds("stale milk") })
+		c.awaitInSync("orders", time.Minute)
+	})
+}
+
 func TestOnlyCopyKeepsWhatIsNotDamaged(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1, ReplicationFactor: 1})

@@ -31,6 +31,7 @@ var huntingTests = map[string]string{
 	"work":            "TestWork",
 
 	"../ringactor/topiclog/catchup":  "TestCatchingUpTakesWhatLiveTrafficLeaves",
+	"../ringactor/topiclog/damage":   "TestDamagedCopyIsMendedInPlace",
 	"../ringactor/topiclog/deletion": "TestCursorOfADeletedTopicIsLost",
 	"../ringactor/topiclog/errors":   "TestErrorsSayWhetherEventsMayBeStored",
 	"../ringactor/topiclog/expiry":   "TestOnlyAcknowledgedEventsExpire",
