@@ -139,16 +139,18 @@ func (d drill) acceptLoss(unclean bool) {
 }
 
 // absence kills all replicas of a topic with unclean elections for a while. They are merely away, so nothing may be lost.
-func (d drill) absence(duration time.Duration) {
+// It reports whether the metadata noticed, which it can't if most of its voters were among them.
+func (d drill) absence(duration time.Duration) (noticed bool) {
 	d.setUnclean(true)
 	d.crash(d.p().Replicas...)
 	d.sleep(duration / 2)
 	d.w.ExcuseMembership()
 	d.sleep(duration / 2)
-	d.w.Sometimes("all replicas are away while the metadata works", d.p().Leader == 0)
+	noticed = d.p().Leader == 0
 	d.restart(0, d.allNodes()...)
 	d.mend()
 	d.setUnclean(false)
+	return noticed
 }
 
 // belowMinimum takes the files of one follower while the other is behind. Nothing may be acknowledged then.
