@@ -257,7 +257,8 @@ func TestProbesCostTheSameAtAnySize(t *testing.T) {
 					pass(time.Second)
 				}
 			}
-			probe(nodes) // every pair has met
+			pass(time.Second) // a probe that overtook the addresses would open a main connection to ask for them
+			probe(nodes)      // every pair has met
 			before := l.packets()
 			probe(nodes)
 			cost[nodes] = float64(l.packets()-before) / float64(nodes*nodes)
