@@ -113,22 +113,28 @@ func (d drill) damage() {
 	holds := func() bool {
 		return slices.ContainsFunc(d.disk(victim).namesOf(d.key), func(name string) bool { return bytes.Contains(d.disk(victim).Content(name), event) })
 	}
+	last, isInOlderSegment := []byte(d.log(d.key).events[d.end(d.key)-1]), false
 	d.now(func() {
 		for name, content := range d.disk(victim).files(d.key) {
 			if i := bytes.Index(content, event); i >= 0 {
+				isInOlderSegment = !bytes.Contains(content, last)
 				content[i+1] ^= 1
 				d.disk(victim).SetContent(name, content)
 			}
 		}
 	})
+	isMended := func() bool { return holds() || !slices.Contains(d.p().Replicas, victim) }
 	if d.coin() {
 		d.crash(victim)
 		d.restart(0, victim)
+		if isInOlderSegment && !d.within(time.Minute, isMended) { // a start verifies only the last segment, so a reader has to find it
+			d.choose(victim)
+			d.auditPartition(d.ctx, d.key)
+		}
 	} else {
 		d.auditPartition(d.ctx, d.key)
 	}
-	isMended := d.within(time.Minute, func() bool { return holds() || !slices.Contains(d.p().Replicas, victim) })
-	d.expect("topics: damage is mended from another replica", isMended)
+	d.expect("topics: damage is mended from another replica", d.within(time.Minute, isMended))
 	d.w.Count("damage mended")
 	d.mend()
 }
