@@ -2,7 +2,6 @@ package workflow
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/replay"
@@ -97,14 +96,10 @@ func startError(err error) error {
 	return withReason(err)
 }
 
-// oversizedInput begins the text of a start's refusal, also in released versions.
-const oversizedInput = "the input has "
-
-// isRefusedStart tells an Execute without an effect from an Execute whose run has failed. Both arrive as refusals, and
-// a run may fail with any reason.
+// isRefusedStart tells an Execute without an effect from an Execute whose run has failed. A run may fail with any
+// reason, but every version reports that as a rejection.
 func isRefusedStart(err error) bool {
 	e, ok := errors.AsType[*ringactor.Error](err)
 	return ok && errors.Is(e, ringactor.ErrRefused) &&
-		(e.Reason == ErrConflict.Reason && e.Message == ErrConflict.Text || e.Reason == ErrErased.Reason && e.Message == ErrErased.Text ||
-			e.Reason == stored.ReasonTooLarge && strings.HasPrefix(e.Message, oversizedInput))
+		(e.Reason == ErrConflict.Reason || e.Reason == ErrErased.Reason || e.Reason == stored.ReasonTooLarge)
 }

@@ -65,6 +65,18 @@ func TestExecuteSaysThatAnErasedIDStartsNothing(t *testing.T) {
 	}
 }
 
+func TestAFailedRunNeverLooksLikeARefusedStart(t *testing.T) {
+	for _, failure := range []*workflow.Error{workflow.ErrConflict, workflow.ErrErased, {Reason: "too_large", Text: "the input has grown"}} {
+		r := newRig(t, func(*workflow.Run, int) (string, error) { return "", failure })
+		for range 2 { // the second call finds the run ended
+			_, err := r.flow.Execute(t.Context(), r.Harness, "a", 0)
+			if !errors.Is(err, failure) || errors.Is(err, ringactor.ErrRefused) || errors.Is(err, ringactor.ErrTooLarge) {
+				t.Errorf("got %#v, want only the run's failure %q", err, failure.Reason)
+			}
+		}
+	}
+}
+
 func TestARetriedParentLeavesAnotherCallersRunAlone(t *testing.T) {
 	d := newDesk(t, func(d *desk, w *workflow.Run, in int) (string, error) {
 		if in == 0 {

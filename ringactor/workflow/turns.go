@@ -81,7 +81,8 @@ func (j *runTurn) create(o opening) *Error {
 		return ErrConflict
 	case len(input) > stored.MaxValue:
 		turn.ObserveRefusal(inner(j.Turn), turn.TooLarge)
-		return newError(stored.ReasonTooLarge, fmt.Sprintf(oversizedInput+"%d bytes, allowed are %d%s", len(input), stored.MaxValue, protocol.Base64Hint(input)))
+		// Callers of 0.6 recognize this refusal by its first three words.
+		return newError(stored.ReasonTooLarge, fmt.Sprintf("the input has %d bytes, allowed are %d%s", len(input), stored.MaxValue, protocol.Base64Hint(input)))
 	}
 	now := j.Turn.Time()
 	if last := max(j.Generation, j.Lifetime); last != 0 && last >= now.UnixMilli() { // of the run that this one replaces
