@@ -2,6 +2,7 @@ package quictransport
 
 import (
 	"encoding/binary"
+	"errors"
 	"net"
 	"syscall"
 
@@ -20,9 +21,9 @@ const (
 type groConn struct {
 	*net.UDPConn
 	losses
-	batch    *ipv4.PacketConn
-	messages []ipv4.Message
-	read     []ipv4.Message // the part of messages that is not returned yet
+	reader   *rawReader
+	writer   *rawWriter
+	read     []ipv4.Message // the messages of the last read that are not returned yet
 	rest     []byte         // the rest of the first message in read
 	segment  int            // bytes of a packet in rest
 	refusals refusals
@@ -34,26 +35,22 @@ func listenUDP(address *net.UDPAddr) (net.PacketConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !enableOffload(conn) {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	if !enableOffload(raw) {
 		return conn, nil
 	}
-	c := &groConn{UDPConn: conn, batch: ipv4.NewPacketConn(conn), messages: make([]ipv4.Message, groMessages)}
+	c := &groConn{UDPConn: conn, reader: newRawReader(raw), writer: newRawWriter(conn, raw)}
 	c.refusals.enable(conn)
-	for i := range c.messages {
-		c.messages[i].Buffers = [][]byte{make([]byte, groBytes)}
-		c.messages[i].OOB = make([]byte, groControl)
-	}
 	return c, nil
 }
 
 // enableOffload turns generic receive offload on.
-func enableOffload(conn *net.UDPConn) bool {
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return false
-	}
+func enableOffload(raw syscall.RawConn) bool {
 	var refused error
-	err = raw.Control(func(fd uintptr) {
+	err := raw.Control(func(fd uintptr) {
 		refused = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_UDP, udpGRO, 1)
 	})
 	return err == nil && refused == nil
@@ -63,14 +60,14 @@ func enableOffload(conn *net.UDPConn) bool {
 // buffer is truncated, as the kernel does.
 func (c *groConn) ReadBatch(out []ipv4.Message, flags int) (int, error) {
 	for failures := 0; len(c.read) == 0; {
-		n, err := c.batch.ReadBatch(c.messages, flags)
+		messages, err := c.reader.read(flags)
 		if err != nil {
 			if failures++; !c.refusals.wait(err, failures) {
 				return 0, err
 			}
 			continue
 		}
-		c.read = c.messages[:n]
+		c.read = messages
 		c.next()
 	}
 	n := 0
