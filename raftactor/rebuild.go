@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -44,7 +45,7 @@ type rebuild struct {
 
 func isDamage(err error) bool {
 	var damage *logstore.DamageError
-	return errors.As(err, &damage) || errors.Is(err, snapshots.ErrNotFound)
+	return errors.As(err, &damage) || errors.Is(err, snapshots.ErrNotFound) || errors.Is(err, stored.ErrDiverged)
 }
 
 // haltOrRebuild halts the replica: until it is rebuilt if the cause is damage, otherwise for good.

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
 )
 
 // shopRelease is a version of the app of TestDeployments: a set of changes to the first one.
@@ -191,7 +192,8 @@ func (l colouredLine) oneMore() colouredLine { l.Count++; return l }
 
 type shopBasket[L any] struct {
 	Open, Shipped []L
-	Log           []int // the numbers of its changes
+	Log           []int  // the numbers of its changes
+	Notes         string `json:",omitempty"`
 }
 
 type basketChange[L any] struct {
@@ -226,7 +228,9 @@ func defineBaskets[L shopLine[L]](r shopRelease) basketKind[L] {
 	saved := ringactor.DefineItems[uint64, L](k, "saved")
 	return basketKind[L]{k, ringactor.Handle(k, "Change", func(t *ringactor.Turn, b *shopBasket[L], c basketChange[L]) (basketView[L], error) {
 		changeBasket(t, b, saved, c)
+		b.Notes = load.Ballast(t.Key())
 		view := basketView[L]{Basket: *b, Leader: r}
+		view.Basket.Notes = ""
 		for slot, line := range saved.All(t) {
 			view.Saved[slot] = line
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
 )
 
 const (
@@ -52,6 +53,7 @@ type memo struct {
 	Group string
 	Rank  int
 	Tags  []string
+	Text  string `json:",omitempty"`
 }
 
 // memoAfter is the model. It returns nil where the key has no state.
@@ -60,7 +62,7 @@ func memoAfter(key string, writes int) *memo {
 	if writes == 0 || r.IntN(6) == 0 {
 		return nil
 	}
-	m := &memo{Write: writes, Group: []string{"", "a", "a", "b"}[r.IntN(4)], Rank: r.IntN(5)}
+	m := &memo{Write: writes, Group: []string{"", "a", "a", "b"}[r.IntN(4)], Rank: r.IntN(5), Text: load.Ballast(key)}
 	for range r.IntN(4) {
 		m.Tags = append(m.Tags, string(rune('a'+r.IntN(3))))
 	}

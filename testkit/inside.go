@@ -32,6 +32,8 @@ func (w insideWorld) LowerLimits(inbox int64) {
 
 func (w insideWorld) SetApplyTimes(byNode map[int]time.Duration) { w.applyTimes = byNode }
 
+func (w insideWorld) OnHalt(f func()) { w.log.takers[replicaHalted] = func(map[string]any) { f() } }
+
 func (w insideWorld) TakeBackup() []byte {
 	parts := w.readBackup()
 	saved := &backup{cluster: w.Node(1).disk.ClusterID()}

@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
 )
 
 // The invariants of TestTransactions.
@@ -68,8 +69,9 @@ func varyTransactions(r *rand.Rand, s *testkit.Scenario) {
 type purse struct {
 	Balance  int
 	Name     string
-	Log      []int // the operations that have changed it
-	Reminded []int // those whose reminders have come
+	Log      []int  // the operations that have changed it
+	Reminded []int  // those whose reminders have come
+	Notes    string `json:",omitempty"`
 }
 
 type purseKey struct {
@@ -175,7 +177,7 @@ func (p *purses) apply(t *ringactor.Turn, x *purse, c purseChange) {
 		t.Delete()
 	default:
 		p.setReminders(t, x, c)
-		x.Balance, x.Log = x.Balance+c.Amount, append(x.Log, c.Operation)
+		x.Balance, x.Log, x.Notes = x.Balance+c.Amount, append(x.Log, c.Operation), load.Ballast(t.Key())
 		if c.Rename != nil {
 			x.Name = *c.Rename
 		}

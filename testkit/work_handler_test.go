@@ -17,6 +17,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
 )
 
 // desk is the state of a key of an [office]. Each turn checks its message against it, because every
@@ -25,6 +26,7 @@ type desk struct {
 	Tokens   map[int]string // of the open orders
 	Outcomes map[int]string
 	Counted  int
+	Notes    string `json:",omitempty"`
 }
 
 func readDesk(state string) *desk {
@@ -55,6 +57,7 @@ func (o *office) newKind(r *rand.Rand) ringactor.Kind {
 		default:
 			o.conclude(t, l, "done")
 		}
+		l.Notes = load.Ballast(t.Key())
 		encoded, _ := json.Marshal(l)
 		state.Value = string(encoded)
 		return state, err

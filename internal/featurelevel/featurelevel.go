@@ -134,4 +134,6 @@ const (
 	SharedAnswers = 7
 	// NarrowWipes limits a wipe, and the new chains of restore points after it, to the partitions that can hold erased data.
 	NarrowWipes = 7
+	// Patches lets an entry of a durable partition carry a large state as its difference from the state before.
+	Patches = 7
 )

@@ -230,7 +230,7 @@ func (a *applier) batch(ctx actor.Context, m *Batch) {
 			*r, out.Results = Result{}, out.Results[:i]
 			out.Usage = a.measured // the machine may be broken
 			ctx.Send(ctx.Parent(), out)
-			if errors.Is(err, checkpoint.ErrPostponed) {
+			if errors.Is(err, checkpoint.ErrPostponed) || errors.Is(err, stored.ErrDiverged) {
 				a.stop(ctx, "command at index %d: %w", e.GetIndex(), err)
 			} else if !a.stopAtDamage(ctx) {
 				a.stop(ctx, "command at index %d: %v", e.GetIndex(), err)

@@ -50,6 +50,8 @@ type Chain struct {
 	End Position `json:"end"`
 	// Digest is that of the state at the end, 0 if it is unknown.
 	Digest uint64 `json:"digest,omitempty,string"`
+	// Patched is the size of all states that the log has as patches, and that a restore has to compute.
+	Patched int64 `json:"patched,omitempty"`
 }
 
 // Snapshot is the beginning of a chain.
@@ -121,6 +123,12 @@ func (c *Chain) smallExtents() int { return len(c.Log) - int(plainBytes(c.Log)/E
 // Outgrown reports whether a new snapshot is better than so many further bytes of entries.
 func (c *Chain) Outgrown(further int64) bool {
 	return plainBytes(c.Log)+further > plainBytes(c.Snapshot.Extents)+logSlack || c.smallExtents() >= maxChainExtents
+}
+
+// SlowToReplay reports whether the chain's patches, though small, would make a restore take much longer than its snapshot does.
+func (c *Chain) SlowToReplay() bool {
+	const factor, slack = 4, 64 << 20
+	return c.Patched > factor*plainBytes(c.Snapshot.Extents)+slack
 }
 
 // DropLongChains removes the chains with more than their share of extents, if the point has too many.

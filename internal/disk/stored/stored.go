@@ -79,6 +79,7 @@ type Machine interface {
 	// Rebase forgets the changes of the last Freeze, which base contains.
 	Rebase(base *Version)
 	// Unwritten returns the memory of all changes, and how many were made since the last Freeze.
+	// A change counts as several if it takes much longer to replay than its size in the log suggests.
 	Unwritten() (bytes uint64, changes int)
 }
 
@@ -104,6 +105,10 @@ type Tree interface {
 
 // ErrRetired is the fault of a read from a version that later checkpoints have replaced.
 var ErrRetired = errors.New("the state is older than what the store keeps")
+
+// ErrDiverged is the error of a machine whose records differ from those of its leader. The replica counts as damaged,
+// and is rebuilt.
+var ErrDiverged = errors.New("the replica is damaged")
 
 // A Fault is the panic of a read that failed. The code that reads is pure, and no value that a read
 // could return would be safe to go on with.

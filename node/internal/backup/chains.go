@@ -11,6 +11,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
+	"github.com/hupe1980/rivven-cluster/raftactor/wire"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
 // snapshotRounds is how often new groups may appear while the snapshots of others are uploaded, before
@@ -25,6 +27,19 @@ var (
 // extendChains gives each group a chain that ends at a cut. The cut comes after all snapshots, so
 // that nothing has to be kept for them but the logs. After an error the chains are shorter, but valid.
 func (a *attempt) extendChains(ctx context.Context) (*view, error) {
+	v, err := a.extendToCut(ctx)
+	// What patches cost is known only once they have been read.
+	if err == nil && slices.ContainsFunc(v.marks, a.isSlowToReplay) {
+		return a.extendToCut(ctx)
+	}
+	return v, err
+}
+
+func (a *attempt) isSlowToReplay(m *mark) bool {
+	return !a.renewed[m.name] && a.chains[m.name].SlowToReplay()
+}
+
+func (a *attempt) extendToCut(ctx context.Context) (*view, error) {
 	for range snapshotRounds {
 		v, err := a.look(ctx)
 		if err != nil {
@@ -62,6 +77,9 @@ func (a *attempt) look(ctx context.Context) (*view, error) {
 func (a *attempt) continues(ctx context.Context, m *mark) bool {
 	chain := a.chains[m.name]
 	if chain == nil || chain.End.Index > m.index { // an app may have replaced its group
+		return false
+	}
+	if a.isSlowToReplay(m) {
 		return false
 	}
 	further := int64(m.entryBytes * (m.index - chain.End.Index))
@@ -142,6 +160,7 @@ func (a *attempt) saveLog(ctx context.Context, m *mark, held bool) error {
 	chain := a.chains[m.name]
 	mayWait := held && m.durable && chain.Digest != 0 && m.index-chain.End.Index < idleEntriesMax
 	var data []byte
+	patched := chain.Patched
 	for at := chain.End; at.Index < m.index; {
 		chunk, err := a.readLog(ctx, m, at)
 		if err != nil {
@@ -151,6 +170,9 @@ func (a *attempt) saveLog(ctx context.Context, m *mark, held bool) error {
 			return nil
 		}
 		mayWait, chain.Digest = false, 0
+		if m.durable {
+			patched += patchedBytes(chunk, at)
+		}
 		last := chunk.GetLast()
 		data, at = append(data, chunk.GetData()...), points.Position{Index: last.GetIndex(), Term: last.GetTerm(), Sum: last.GetSum()}
 		if len(data) >= points.ExtentBytes || at.Index == m.index {
@@ -158,9 +180,24 @@ func (a *attempt) saveLog(ctx context.Context, m *mark, held bool) error {
 			if err != nil {
 				return err
 			}
-			chain.Log, chain.End, data = append(chain.Log, extent), at, data[:0]
+			chain.Log, chain.End, chain.Patched, data = append(chain.Log, extent), at, patched, data[:0]
 		}
 	}
 	chain.Digest = m.digest
 	return nil
+}
+
+// patchedBytes returns the size of the states that a chunk of a durable partition's log has as patches. It is only an
+// estimate of work, so it skips what it can't decode.
+func patchedBytes(chunk *Chunk, after points.Position) (size int64) {
+	entries, _ := points.DecodeEntries(chunk.GetData(), after)
+	for _, e := range entries {
+		results := &durable.Entry{}
+		if logged, err := wire.DecodeEntry(e.GetData()); err == nil && hasCommand(e, results) && results.UnmarshalVT(logged.Command.Value) == nil {
+			for _, p := range results.GetPatches() {
+				size += p.StateBytes()
+			}
+		}
+	}
+	return size
 }

@@ -14,6 +14,8 @@ type World interface {
 	LowerLimits(inbox int64)
 	// SetApplyTimes makes the state machines of nodes take a time for each message, and all others none.
 	SetApplyTimes(byNode map[int]time.Duration)
+	// OnHalt calls f when a replica halts, which then doesn't fail the seed.
+	OnHalt(f func())
 	// TakeBackup runs the world until a backup through node 1 has succeeded, and returns its file.
 	TakeBackup() []byte
 	// ScheduleBackups restarts all nodes with a schedule of backups. It asks for the settings of a node at each start.

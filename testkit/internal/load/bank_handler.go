@@ -132,7 +132,9 @@ func (t *bankTurn) String() string {
 	return fmt.Sprintf("turn %d", t.number)
 }
 
-func (t *bankTurn) state() string { return fmt.Sprintf("%d %d", t.number, t.balance) }
+func (t *bankTurn) state() string {
+	return fmt.Sprintf("%d %d%s", t.number, t.balance, Ballast(t.account.key))
+}
 
 // turnOf is the inverse of state. It returns nil for the empty state.
 func (b *Bank) turnOf(a *account, state string) *bankTurn {

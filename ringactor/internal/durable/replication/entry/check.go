@@ -14,7 +14,7 @@ const RecordBytes = 32
 // Changes reports whether an entry changes records or the partition's share of the keys, and doesn't just advance the clock.
 func Changes(e *Entry) bool {
 	return e.Share != nil || len(e.Keys)+len(e.Answered)+len(e.Ids)+len(e.Added)+len(e.Removed)+len(e.Closed)+
-		len(e.Cancelled)+len(e.Effects)+len(e.Items)+len(e.Parts)+len(e.Records) > 0
+		len(e.Cancelled)+len(e.Effects)+len(e.Items)+len(e.Parts)+len(e.Records)+len(e.Patches) > 0
 }
 
 // Check refuses a malformed entry, without looking at any state. Its error is a *consensus.Refusal.
@@ -30,12 +30,17 @@ func Check(e *Entry) error {
 			return err
 		}
 	}
+	for _, p := range e.GetPatches() {
+		if size := p.StateBytes(); len(p.GetKey()) > protocol.MaxKey || size == 0 || size > protocol.MaxState {
+			return Invalid("the patch for key %.100q gives a state of %d bytes, allowed are 1 to %d", p.GetKey(), size, protocol.MaxState)
+		}
+	}
 	return checkRecords(e)
 }
 
 // CheckPart is like Check for one of Entry.Parts.
 func CheckPart(part *Entry) error {
-	if part.GetId()|part.GetBase()|part.GetTerm() != 0 || part.GetTimeMs() != 0 || part.GetClock() != nil || part.GetShare() != nil || len(part.GetParts()) > 0 {
+	if part.GetId()|part.GetBase()|part.GetTerm() != 0 || part.GetTimeMs() != 0 || part.GetClock() != nil || part.GetShare() != nil || len(part.GetParts())+len(part.GetPatches()) > 0 {
 		return Invalid("a part of the entry has more than records")
 	}
 	return checkRecords(part)

@@ -64,7 +64,10 @@ type Entry struct {
 	// Feature level 3, only in parts. The keys and ids of requests to forget.
 	Forgotten []*requestids.RequestID `protobuf:"bytes,23,rep,name=forgotten,proto3" json:"forgotten,omitempty"`
 	// Feature level 4. The puts and deletes of all tables that have no field of their own, in order.
-	Records       []*store.Change `protobuf:"bytes,24,rep,name=records,proto3" json:"records,omitempty"`
+	Records []*store.Change `protobuf:"bytes,24,rep,name=records,proto3" json:"records,omitempty"`
+	// Feature level 7, never in parts. Further changed keys, whose states are large. Each patch refers to the state before
+	// this entry. A replica replaces the patches with keys before it shows the entry to subscribers.
+	Patches       []*keystates.Patch `protobuf:"bytes,25,rep,name=patches,proto3" json:"patches,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -225,6 +228,13 @@ func (x *Entry) GetRecords() []*store.Change {
 	return nil
 }
 
+func (x *Entry) GetPatches() []*keystates.Patch {
+	if x != nil {
+		return x.Patches
+	}
+	return nil
+}
+
 // Clock is the time of a partition at an entry.
 type Clock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -294,7 +304,7 @@ var File_ringactor_internal_durable_replication_entry_entry_proto protoreflect.F
 
 const file_ringactor_internal_durable_replication_entry_entry_proto_rawDesc = "" +
 	"\n" +
-	"8ringactor/internal/durable/replication/entry/entry.proto\x12\x11rivven.durable.v1\x1a9ringactor/internal/durable/replication/entry/change.proto\x1a2ringactor/internal/durable/state/items/items.proto\x1a%ringactor/internal/keymap/share.proto\x1a:ringactor/internal/durable/state/keystates/keystates.proto\x1a:ringactor/internal/durable/state/reminders/reminders.proto\x1a<ringactor/internal/durable/state/requestids/requestids.proto\x1a8ringactor/internal/durable/state/sessions/sessions.proto\x1a4ringactor/internal/durable/storage/store/store.proto\"\xfe\x05\n" +
+	"8ringactor/internal/durable/replication/entry/entry.proto\x12\x11rivven.durable.v1\x1a9ringactor/internal/durable/replication/entry/change.proto\x1a2ringactor/internal/durable/state/items/items.proto\x1a%ringactor/internal/keymap/share.proto\x1a:ringactor/internal/durable/state/keystates/keystates.proto\x1a6ringactor/internal/durable/state/keystates/patch.proto\x1a:ringactor/internal/durable/state/reminders/reminders.proto\x1a<ringactor/internal/durable/state/requestids/requestids.proto\x1a8ringactor/internal/durable/state/sessions/sessions.proto\x1a4ringactor/internal/durable/storage/store/store.proto\"\xb2\x06\n" +
 	"\x05Entry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x06R\x04base\x12\x12\n" +
@@ -314,7 +324,8 @@ const file_ringactor_internal_durable_replication_entry_entry_proto_rawDesc = ""
 	"\x05share\x18\x15 \x01(\v2\x18.rivven.effects.v1.ShareR\x05share\x12.\n" +
 	"\x05parts\x18\x16 \x03(\v2\x18.rivven.durable.v1.EntryR\x05parts\x12:\n" +
 	"\tforgotten\x18\x17 \x03(\v2\x1c.rivven.durable.v1.RequestIDR\tforgotten\x121\n" +
-	"\arecords\x18\x18 \x03(\v2\x17.rivven.store.v1.ChangeR\arecordsJ\x04\b\r\x10\x13\"\\\n" +
+	"\arecords\x18\x18 \x03(\v2\x17.rivven.store.v1.ChangeR\arecords\x122\n" +
+	"\apatches\x18\x19 \x03(\v2\x18.rivven.durable.v1.PatchR\apatchesJ\x04\b\r\x10\x13\"\\\n" +
 	"\x05Clock\x12\x1d\n" +
 	"\n" +
 	"elapsed_ms\x18\x01 \x01(\x03R\telapsedMs\x12\x1b\n" +
@@ -346,6 +357,7 @@ var file_ringactor_internal_durable_replication_entry_entry_proto_goTypes = []an
 	(*items.Change)(nil),         // 8: rivven.collections.v1.Change
 	(*keymap.Share)(nil),         // 9: rivven.effects.v1.Share
 	(*store.Change)(nil),         // 10: rivven.store.v1.Change
+	(*keystates.Patch)(nil),      // 11: rivven.durable.v1.Patch
 }
 var file_ringactor_internal_durable_replication_entry_entry_proto_depIdxs = []int32{
 	2,  // 0: rivven.durable.v1.Entry.keys:type_name -> rivven.durable.v1.Key
@@ -360,11 +372,12 @@ var file_ringactor_internal_durable_replication_entry_entry_proto_depIdxs = []in
 	0,  // 9: rivven.durable.v1.Entry.parts:type_name -> rivven.durable.v1.Entry
 	4,  // 10: rivven.durable.v1.Entry.forgotten:type_name -> rivven.durable.v1.RequestID
 	10, // 11: rivven.durable.v1.Entry.records:type_name -> rivven.store.v1.Change
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	11, // 12: rivven.durable.v1.Entry.patches:type_name -> rivven.durable.v1.Patch
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_durable_replication_entry_entry_proto_init() }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
@@ -21,6 +22,7 @@ func (x *Entry) HasUnknownFields() bool {
 	return x != nil && (len(x.unknownFields) > 0 || unknown(x.Clock) || unknown(x.Share) ||
 		slices.ContainsFunc(x.Parts, (*Entry).HasUnknownFields) ||
 		slices.ContainsFunc(x.Keys, unknown) ||
+		slices.ContainsFunc(x.Patches, func(p *keystates.Patch) bool { return unknown(p) || slices.ContainsFunc(p.GetPieces(), unknown) }) ||
 		slices.ContainsFunc(x.Answered, func(a *sessions.Answered) bool {
 			return unknown(a) || slices.ContainsFunc(a.GetReplies(), unknownInReply)
 		}) ||

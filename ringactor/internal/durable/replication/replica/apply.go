@@ -23,7 +23,8 @@ import (
 const ReasonStale = "stale"
 
 // Apply returns the state after an entry that was appended to the log in the given term. It is a pure function, so all
-// replicas get the same result. On an error, which is a *consensus.Refusal, it returns the state unchanged.
+// replicas get the same result. On an error it returns the state unchanged. The error is a *consensus.Refusal, or
+// consensus.ErrHalt if a patch shows that this state differs from the leader's.
 //
 // An entry contains the results of turns that ran on one state, so it applies only to that state. It must also have
 // been appended in the term in which it was evaluated: a deposed leader may have missed a read that its successor has
@@ -32,6 +33,13 @@ func (s State) Apply(term uint64, e *entry.Entry) (State, error) {
 	if !s.fits(term, e) {
 		return s, &consensus.Refusal{Reason: ReasonStale, Message: fmt.Sprintf("the requests were evaluated on entry %x in term %d, the state is at entry %x in term %d",
 			e.GetBase(), e.GetTerm(), s.Last, term)}
+	}
+	patched, err := s.patched(e)
+	if err != nil {
+		return s, err
+	}
+	for _, k := range patched {
+		keystates.Set(&s.tables, k)
 	}
 	s.Last, s.TimeMs = e.GetId(), max(s.TimeMs, e.GetTimeMs())
 	s.Clock, s.Share = cmp.Or(e.GetClock(), s.Clock), cmp.Or(e.GetShare(), s.Share)

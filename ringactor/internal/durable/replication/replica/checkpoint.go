@@ -118,7 +118,7 @@ func (*machine) Export(base *stored.Version, head []byte, to io.Writer) error {
 
 func (m *machine) Freeze() (head []byte, changes stored.Changes) {
 	s := m.state
-	changes = s.tables.Freeze()
+	changes, m.patchedBytes = s.tables.Freeze(), 0
 	m.store(m.onNewFooting(s))
 	return s.head(), changes
 }
@@ -129,4 +129,7 @@ func (m *machine) Rebase(base *stored.Version) {
 	m.store(m.onNewFooting(s))
 }
 
-func (m *machine) Unwritten() (bytes uint64, changes int) { return m.state.tables.Unwritten() }
+func (m *machine) Unwritten() (bytes uint64, changes int) {
+	bytes, changes = m.state.tables.Unwritten()
+	return bytes, changes + int(m.patchedBytes/patchedBytesPerChange)
+}

@@ -25,6 +25,8 @@ type machine struct {
 	// givenAway estimates the bytes of the records that a split has moved away, but that are still stored here. It
 	// isn't replicated. See StateBytes.
 	givenAway int64
+	// patchedBytes is the size of all states that patches have produced since the last checkpoint began.
+	patchedBytes int64
 }
 
 var (
@@ -53,6 +55,7 @@ func (m *machine) Apply(e consensus.Entry) (proto.Message, error) {
 		return nil, err
 	}
 	m.publish(next)
+	m.expand(results)
 	return nil, nil
 }
 

@@ -90,7 +90,7 @@ func (m *machine) after(term uint64, e *entry.Entry) (State, error) {
 		return m.state.Apply(term, e)
 	}
 	if verify {
-		applied, _ := m.state.Apply(term, e) // can't fail, because the entry's term and base match
+		applied, _ := m.state.Apply(term, e) // after an error, the digests differ
 		if offered.Digest() != applied.Digest() || offered.TimeMs != applied.TimeMs || offered.tables.Summary() != applied.tables.Summary() {
 			panic(fmt.Sprintf("the leader's server has another state after entry %x than its replica: %+v, not %+v", e.GetId(), offered.tables.Summary(), applied.tables.Summary()))
 		}

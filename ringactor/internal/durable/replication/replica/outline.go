@@ -52,7 +52,7 @@ func (o *outline) Apply(e consensus.Entry) (proto.Message, error) {
 	}
 	result, err := o.machine.Apply(e)
 	if err == nil && full != nil {
-		o.used = o.used || len(full.GetKeys())+len(full.GetAdded())+len(full.GetItems())+len(full.GetRecords()) > 0
+		o.used = o.used || len(full.GetKeys())+len(full.GetPatches())+len(full.GetAdded())+len(full.GetItems())+len(full.GetRecords()) > 0
 		o.report(e.Index)
 	}
 	return result, err

@@ -26,6 +26,9 @@ func (m *machine) ColdReads(command proto.Message) []prefetch.Read {
 	for _, part := range e.GetParts() {
 		prefetchRecords(&p, part)
 	}
+	for _, patch := range e.GetPatches() {
+		keystates.Table.PrefetchRecord(&p, &keystates.Key{Key: patch.GetKey()})
+	}
 	prefetchRecords(&p, e)
 	return p.Reads
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
@@ -73,6 +75,9 @@ func TestApplyFindsWhatAnEntryNamesInTheCache(t *testing.T) {
 		"reminders": {putReminder, putReminder},
 		"items":     {putItem, putItem},
 		"messages":  {putMessage, putMessage},
+		"patches": {putKey, func(e *entry.Entry, _ int, key string) {
+			e.Patches = append(e.Patches, &keystates.Patch{Key: key, OldHash: xxhash.Sum64String("s"), Pieces: []*keystates.Patch_Piece{{Length: 1}}})
+		}},
 		"a sweep": {putKey, func(e *entry.Entry, _ int, key string) {
 			e.Parts = append(e.Parts, &entry.Entry{Keys: []*keystates.Key{{Key: key}}})
 		}},

@@ -16,7 +16,7 @@ const pendingPlaces = len(messages.Places) + 8
 
 // instruments are the metrics of all partitions of a kind on this node.
 type instruments struct {
-	requests, entries, restarts, redirects, busy, panics, reminders, remindersFailed actors.Counter
+	requests, entries, patches, restarts, redirects, busy, panics, reminders, remindersFailed actors.Counter
 
 	expired    actors.Counter
 	blocked    actors.Counter
@@ -77,6 +77,7 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 
 		requests:        counter("requests_total", "Requests that the leader answered."),
 		entries:         counter("entries_total", "Entries that replicate the results of requests."),
+		patches:         counter("patches_total", "Large states that were replicated as their changes."),
 		restarts:        counter("restarts_total", "Times that requests were evaluated again because an entry had no effect, or an unknown one."),
 		reusedIDs:       counter("reused_ids_total", "Requests whose id the key has had with another input."),
 		linesDropped:    counter("log_lines_dropped_total", "Lines that handlers logged beyond the limit of a turn."),

@@ -271,12 +271,13 @@ func (p *pipeline) propose(ctx actor.Context, b *batch) {
 	p.room.count(&p.head)
 	p.splits.passOn(b.Entry)
 	p.replica.Unsettled.Store(p.term)
-	proposal := consensus.NewPropose(b.Entry)
+	proposal, patches := b.Proposal()
 	b.since, b.worked, b.bytes = p.env.Boot(), p.workedAll, len(proposal.GetCommand().GetValue())
 	p.gathering.bytes += b.bytes
 	p.gathering.proposed(b.since)
 	p.inFlight = append(p.inFlight, b)
 	p.metrics.entries.Add(1)
+	p.metrics.patches.Add(uint64(patches))
 	resets := p.resets
 	p.ask(ctx, p.group, actors.WithTrace(b.Trace, proposal), proposeTimeout, func(res any, err error) {
 		if resets != p.resets {

@@ -1,6 +1,7 @@
 package turn
 
 import (
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
@@ -36,8 +37,9 @@ type builder struct {
 	size     int // the approximate size of the entry and the replies, in bytes
 	edits    int // rises with each change of the entry
 
-	keys  map[string]*keystates.Key // the states in the entry, which lists each key once
-	epoch *epochs.Epoch             // nil until a record needs a number
+	keys      map[string]*keystates.Key // the states in the entry, which lists each key once
+	oldStates [][]byte                  // for each of Entry.Keys, its state before the batch
+	epoch     *epochs.Epoch             // nil until a record needs a number
 }
 
 // Tx returns the state after the changes so far. What a job writes to its plain tables becomes part of the entry.
@@ -88,13 +90,35 @@ func (b *builder) Change(c *entry.Change) {
 
 func (b *builder) setState(key string, state []byte) {
 	k := b.keys[key]
-	if k == nil {
+	isFirst := k == nil
+	if isFirst {
 		k = &keystates.Key{Key: key}
 		b.keys[key], b.Entry.Keys = k, append(b.Entry.Keys, k)
 	}
 	b.edited(len(key) + len(state) - len(k.State))
 	k.State = state
-	keystates.Set(b.tx, k)
+	if old := keystates.Set(b.tx, k); isFirst {
+		b.oldStates = append(b.oldStates, old)
+	}
+}
+
+// Proposal encodes the finished entry for the log. A large state of which little has changed goes in as a patch, and
+// patches says how many did. Entry keeps the whole states, which a split has to pass on.
+func (b *builder) Proposal() (proposal *consensus.Propose, patches int) {
+	e, whole := b.Entry, b.Entry.Keys
+	if b.level < featurelevel.Patches || len(e.Parts) > 0 { // a part could overwrite a patched state
+		return consensus.NewPropose(e), 0
+	}
+	defer func() { e.Keys, e.Patches = whole, nil }()
+	e.Keys = make([]*keystates.Key, 0, len(whole))
+	for i, k := range whole {
+		if patch := keystates.Diff(k.Key, b.oldStates[i], k.State); patch != nil {
+			e.Patches = append(e.Patches, patch)
+		} else {
+			e.Keys = append(e.Keys, k)
+		}
+	}
+	return consensus.NewPropose(e), len(e.Patches)
 }
 
 // join merges into the batch what a turn has written to its own fork of the state: items, and the records of plain tables.

@@ -66,13 +66,14 @@ func With(tx *store.Tx, first string, next func(from string) string) iter.Seq2[s
 	}
 }
 
-// Set replaces the state of a key. An empty state removes its record.
-func Set(tx *store.Tx, k *Key) {
+// Set replaces the state of a key, and returns the old state. An empty state removes its record.
+func Set(tx *store.Tx, k *Key) (old []byte) {
 	if len(k.GetState()) == 0 {
-		Table.Delete(tx, k.GetKey())
+		old, _ = Table.Delete(tx, k.GetKey())
 	} else {
-		Table.Put(tx, k)
+		old, _ = Table.Put(tx, k)
 	}
+	return StateIn(old)
 }
 
 // Memory estimates the bytes of memory that the record of a key with this state takes. An empty state takes none.

@@ -1,0 +1,140 @@
+package scenarios_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+	"github.com/hupe1980/rivven-cluster/raftactor"
+	"github.com/hupe1980/rivven-cluster/raftactor/applier"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
+)
+
+// scrollKind gives a key so many random bytes. Each request adds one more, and is told how many were added so far.
+func scrollKind(size int) ringactor.Kind {
+	return ringactor.Durable("scroll", func(_ *ringactor.Turn, state *wrapperspb.BytesValue, _ proto.Message) (proto.Message, error) {
+		if len(state.Value) == 0 {
+			state.Value = make([]byte, size)
+			rand.NewChaCha8([32]byte{}).Read(state.Value)
+		}
+		state.Value = append(state.Value, 1)
+		return wrapperspb.Int64(int64(len(state.Value) - size)), nil
+	}, ringactor.Partitions(1))
+}
+
+func extendScroll(w *testkit.World, kind ringactor.Kind, key, want int) {
+	r := send(w, w.Node(1), kind, fmt.Sprint(key), wrapperspb.Int64(1))
+	answered(w, r)
+	w.Require("a scroll keeps all additions", r.err == nil && r.sum == int64(want), "key %d has %d, want %d: %v", key, r.sum, want, r.err)
+}
+
+// The states are much larger than the cache, and the nodes take turns in checkpoints and crashes.
+func TestLargeStatesTravelAsTheirChanges(t *testing.T) {
+	const keys, rounds = 10, 6
+	withStates(t, scrollKind(50_000), func(w budgetWorld) {
+		largest := 0
+		w.On(testkit.Match{Message: (*raftactor.Step)(nil), Actor: actors.RaftName(w.firstGroup())}, func(e testkit.Event) {
+			for _, m := range e.Message.(*raftactor.Step).GetMessages() {
+				for _, entry := range m.GetEntries() {
+					largest = max(largest, len(entry.GetData()))
+				}
+			}
+		})
+		for round := range rounds {
+			largest = 0
+			for key := range keys {
+				extendScroll(w.World, w.kind, key, round+1)
+			}
+			w.Require("only the first write carries the state", largest > 0 && (largest > 500) == (round == 0), "round %d has an entry of %d bytes", round, largest)
+			w.checkpoint(1 + round%3)
+			w.Node(1 + round/2).Crash(testkit.LoseUnsynced)
+			w.Node(1 + round/2).Restart()
+			w.RunFor(10 * time.Second)
+		}
+		w.Eventually("all replicas agree", time.Minute, testkit.SameIndexes)
+	})
+}
+
+type scrollMachine interface {
+	consensus.Machine
+	consensus.Digester
+	stored.Machine
+}
+
+// mismatchingMachine makes the third replica that applies the first patch believe that its state differs.
+type mismatchingMachine struct {
+	scrollMachine
+	patches *int
+}
+
+func (m mismatchingMachine) Apply(e consensus.Entry) (proto.Message, error) {
+	if entry, _ := e.Command.(*durable.Entry); len(entry.GetPatches()) > 0 {
+		if *m.patches++; *m.patches == 3 {
+			entry.Patches[0].OldHash++
+		}
+	}
+	return m.scrollMachine.Apply(e)
+}
+
+func TestReplicaThatAPatchDoesNotFitIsRebuilt(t *testing.T) {
+	kind, patches := scrollKind(50_000), 0
+	open := kind.Open
+	kind.Open = func(g partition.Group) ringactor.Replica {
+		r := open(g)
+		newMachine := r.Machine
+		r.Machine = func() consensus.Machine { return mismatchingMachine{newMachine().(scrollMachine), &patches} }
+		return r
+	}
+	withStates(t, kind, func(w budgetWorld) {
+		patches = 0
+		halts, rebuilds := 0, 0
+		inside.Of(w.World).OnHalt(func() { halts++ })
+		w.On(testkit.Match{Message: (*applier.Verified)(nil)}, func(testkit.Event) { rebuilds++ })
+		for want := 1; want <= 4; want++ {
+			extendScroll(w.World, kind, 0, want)
+			w.RunFor(5 * time.Second)
+		}
+		w.Require("the replica is rebuilt", halts == 1 && rebuilds == 1, "there were %d halts and %d rebuilds", halts, rebuilds)
+		w.Eventually("all replicas agree", time.Minute, testkit.SameIndexes)
+	})
+}
+
+// The log of 100 patches is tiny beside its snapshot, but a restore would have to compute 100 MB from it.
+func TestManyPatchesBeginANewChain(t *testing.T) {
+	await.Medium(t)
+	kind := scrollKind(1_000_000)
+	withPoints(t, kind, func(w *pointsWorld) {
+		added := 1
+		extendScroll(w.World, kind, 0, added)
+		w.roll(w.usual, 1, 2, 3)
+		snapshotAfter := func(patches int) uint64 {
+			for range patches {
+				added++
+				extendScroll(w.World, kind, 0, added)
+			}
+			w.goesOn(w.first, w.key)
+			r, err := points.Open(context.Background(), w.first, w.first.newest())
+			if err != nil {
+				t.Fatal(err)
+			}
+			return r.Chains[1].Snapshot.Index
+		}
+		first, few, many := snapshotAfter(0), snapshotAfter(10), snapshotAfter(90)
+		w.Require("points: a restore takes bounded time", few == first && many > first, "the chain begins at %d, then at %d and %d", first, few, many)
+		w.reports()
+	})
+}
