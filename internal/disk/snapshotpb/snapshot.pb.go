@@ -240,9 +240,11 @@ func (x *Offer) GetRef() *Ref {
 
 // Accept asks for the data from an offset on.
 type Accept struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Transfer      uint64                 `protobuf:"fixed64,1,opt,name=transfer,proto3" json:"transfer,omitempty"`
-	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Transfer uint64                 `protobuf:"fixed64,1,opt,name=transfer,proto3" json:"transfer,omitempty"`
+	Offset   uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	// How many bytes the sender may send ahead of the acknowledgements. Every receiver takes 1 MiB, also if this is missing.
+	Window        uint32 `protobuf:"varint,3,opt,name=window,proto3" json:"window,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -287,6 +289,13 @@ func (x *Accept) GetTransfer() uint64 {
 func (x *Accept) GetOffset() uint64 {
 	if x != nil {
 		return x.Offset
+	}
+	return 0
+}
+
+func (x *Accept) GetWindow() uint32 {
+	if x != nil {
+		return x.Window
 	}
 	return 0
 }
@@ -536,10 +545,11 @@ const file_internal_disk_snapshotpb_snapshot_proto_rawDesc = "" +
 	"\bchecksum\x18\a \x01(\x06R\bchecksum\"O\n" +
 	"\x05Offer\x12\x1a\n" +
 	"\btransfer\x18\x01 \x01(\x06R\btransfer\x12*\n" +
-	"\x03ref\x18\x02 \x01(\v2\x18.rivven.snapshots.v1.RefR\x03ref\"<\n" +
+	"\x03ref\x18\x02 \x01(\v2\x18.rivven.snapshots.v1.RefR\x03ref\"T\n" +
 	"\x06Accept\x12\x1a\n" +
 	"\btransfer\x18\x01 \x01(\x06R\btransfer\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\x04R\x06offset\"k\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
+	"\x06window\x18\x03 \x01(\rR\x06window\"k\n" +
 	"\x05Chunk\x12\x1a\n" +
 	"\btransfer\x18\x01 \x01(\x06R\btransfer\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +

@@ -6,7 +6,8 @@ import "time"
 type Config struct {
 	// ChunkBytes is the amount of data in one message, 4 to 256 KiB. The default is 128 KiB.
 	ChunkBytes int
-	// WindowChunks is how many chunks a sender sends ahead of the receiver's acknowledgement, at most 1 MiB in total. The default is 8.
+	// WindowChunks is how many chunks a sender sends ahead of the receiver's acknowledgement, at most 4 MiB in total. The default is 32.
+	// A sender uses more than 1 MiB only on a fast link, and transfers to the same node share the 4 MiB.
 	WindowChunks int
 	// MaxSaves, MaxSends and MaxReceives limit what runs at the same time; the defaults are 2, 4 and 4. Further saves and sends wait, up to
 	// MaxWaiting of each (default 1,024), and then fail with ErrBusy. A further receive is refused, and its sender offers the snapshot again.
@@ -19,9 +20,11 @@ type Config struct {
 	StallTimeout time.Duration
 }
 
-// Fixed limits. A receiver enforces maxWindow and maxChunk whatever its own configuration is.
+// Fixed limits. A receiver enforces maxUnstored and maxChunk whatever its own configuration is.
 const (
-	maxWindow   = 2 << 20
+	baseWindow  = 1 << 20 // what every receiver takes
+	maxWindow   = 4 << 20
+	maxUnstored = 2 * maxWindow
 	maxChunk    = 256 << 10
 	minChunk    = 4 << 10
 	maxReceived = 3 // snapshots per group that were received from peers and not installed yet
@@ -37,13 +40,13 @@ func (c Config) withDefaults() Config {
 		}
 	}
 	set(&c.ChunkBytes, 128<<10)
-	set(&c.WindowChunks, 8)
+	set(&c.WindowChunks, 32)
 	set(&c.MaxSaves, 2)
 	set(&c.MaxSends, 4)
 	set(&c.MaxReceives, 4)
 	set(&c.MaxWaiting, 1024)
 	c.ChunkBytes = min(max(c.ChunkBytes, minChunk), maxChunk)
-	c.WindowChunks = max(1, min(c.WindowChunks, (1<<20)/c.ChunkBytes))
+	c.WindowChunks = max(1, min(c.WindowChunks, maxWindow/c.ChunkBytes))
 	if c.MaxBytes == 0 {
 		c.MaxBytes = 64 << 30
 	}

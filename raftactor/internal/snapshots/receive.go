@@ -100,9 +100,9 @@ func (s *manager) receiveChunk(ctx actor.Context, peer *actors.PeerInfo, msg *sn
 		s.refuse(ctx, peer, msg.GetTransfer(), snapshotpb.Reason_REASON_UNKNOWN, "unknown transfer")
 		return
 	}
-	if len(msg.GetData()) == 0 || len(msg.GetData()) > maxChunk || job.unstored+len(msg.GetData()) > maxWindow {
+	if len(msg.GetData()) == 0 || len(msg.GetData()) > maxChunk || job.unstored+len(msg.GetData()) > maxUnstored {
 		s.refuse(ctx, peer, msg.GetTransfer(), snapshotpb.Reason_REASON_INVALID,
-			fmt.Sprintf("a chunk of %d bytes after %d unacknowledged bytes, want at most %d, and %d in total", len(msg.GetData()), job.unstored, maxChunk, maxWindow))
+			fmt.Sprintf("a chunk of %d bytes after %d unacknowledged bytes, want at most %d, and %d in total", len(msg.GetData()), job.unstored, maxChunk, maxUnstored))
 		ctx.Stop(job.child)
 		return
 	}
@@ -254,7 +254,7 @@ func (r *receiver) startTransfer(ctx actor.Context, msg *startTransfer) {
 		}
 		r.file = file
 	}
-	r.respond(ctx, &snapshotpb.Accept{Transfer: r.transfer, Offset: r.offset})
+	r.respond(ctx, &snapshotpb.Accept{Transfer: r.transfer, Offset: r.offset, Window: maxWindow})
 }
 
 func (r *receiver) chunk(ctx actor.Context, msg *snapshotpb.Chunk) {

@@ -40,6 +40,7 @@ type sendJob struct {
 	refusals int    // as busy, in a row
 	waiters  []sendWaiter
 	size     *atomic.Uint64 // of the data, once the child has opened it
+	sharers  atomic.Uint64  // the running transfers to the same node, including this one
 }
 
 type sendWaiter struct {
@@ -110,12 +111,24 @@ func (s *manager) startSends(ctx actor.Context) {
 		}
 		parent := ctx.Self()
 		job.child = ctx.Spawn(actor.PropsFromProducer(func() actor.Actor {
-			return &sender{files: s.files, cfg: s.cfg, parent: parent, transfer: job.transfer, ref: job.ref, size: job.size, to: job.to}
+			return &sender{files: s.files, cfg: s.cfg, parent: parent, transfer: job.transfer, ref: job.ref, size: job.size, to: job.to, window: window{sharers: &job.sharers}}
 		}))
 		ctx.Watch(job.child)
 		s.sends[job.transfer] = job
 	}
+	s.shareWindows()
 	s.meter.sending.Set(float64(len(s.sends)))
+}
+
+func (s *manager) shareWindows() {
+	transfers, byAddress := slices.Sorted(maps.Keys(s.sends)), map[string]uint64{}
+	for _, transfer := range transfers {
+		byAddress[s.sends[transfer].to.GetAddress()]++
+	}
+	for _, transfer := range transfers {
+		job := s.sends[transfer]
+		job.sharers.Store(byAddress[job.to.GetAddress()])
+	}
 }
 
 func (s *manager) finishSend(ctx actor.Context, transfer uint64, err error) {
@@ -175,6 +188,7 @@ type sender struct {
 	file         io.ReadCloser
 	offset       uint64 // offset of the next byte to read from file
 	acked        uint64
+	window       window
 	accepted     bool
 	attempts     int
 	progressed   bool // since the last progress check
@@ -198,9 +212,11 @@ func (s *sender) Receive(ctx actor.Context) {
 	case *checkProgress:
 		s.checkProgress(ctx)
 	case *snapshotpb.Accept:
+		s.window.granted = uint64(msg.GetWindow())
 		s.accept(ctx, msg.GetOffset())
 	case *snapshotpb.Ack:
 		if s.accepted && msg.GetOffset() > s.acked && msg.GetOffset() <= s.offset {
+			s.window.acknowledged(s.env.Boot(), msg.GetOffset()-s.acked)
 			s.acked, s.progressed = msg.GetOffset(), true
 			s.sendChunks(ctx)
 		}
@@ -291,8 +307,8 @@ func (s *sender) seek(offset uint64) error {
 
 // sendChunks sends as much as the window allows.
 func (s *sender) sendChunks(ctx actor.Context) {
-	window := uint64(s.cfg.ChunkBytes * s.cfg.WindowChunks)
-	for s.offset < s.ref.Size && s.offset-s.acked < window {
+	limit := min(uint64(s.cfg.ChunkBytes*s.cfg.WindowChunks), s.window.size(s.env.Boot()))
+	for s.offset < s.ref.Size && s.offset-s.acked+uint64(s.cfg.ChunkBytes) <= limit {
 		n := min(uint64(s.cfg.ChunkBytes), s.ref.Size-s.offset)
 		data := make([]byte, n)
 		if _, err := io.ReadFull(s.file, data); err != nil {

@@ -55,6 +55,7 @@ type testNetwork struct {
 	nodes map[string]*testNode
 	// onWire changes or drops (nil) what travels.
 	onWire func(from, to string, msg proto.Message) proto.Message
+	link
 }
 
 func newTestNetwork(t *testing.T, cfg Config, names ...string) *testNetwork {
@@ -120,7 +121,7 @@ func (w *testRemote) SendClass(class actors.Class, pid *actor.PID, envelope *act
 		panic(err)
 	}
 	to := w.net.nodes[w.to]
-	w.net.After(0, func() { to.Deliver(to.pid, &actors.Inbound{Peer: w.from.info, Class: class, Message: got}) })
+	w.net.After(w.net.travelTime(len(data)), func() { to.Deliver(to.pid, &actors.Inbound{Peer: w.from.info, Class: class, Message: got}) })
 }
 
 func (n *testNode) save(t *testing.T, index uint64, data []byte) logbase.SnapshotRef {
@@ -386,7 +387,7 @@ func TestSnapshotReceiverBoundsTransfersAndWindow(t *testing.T) {
 		}
 		return msg
 	}
-	for range 20 {
+	for range 2 * maxUnstored / maxChunk {
 		c.Deliver(c.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &snapshotpb.Chunk{Transfer: 99, Data: make([]byte, maxChunk)}})
 	}
 	net.Settle()
