@@ -20,6 +20,8 @@ const (
 	lockPath      = "/v1/locks/"
 )
 
+var errNoCoordination = &client.Error{Code: client.CodeUnavailable, Message: "this server has no leases, locks and transactions"}
+
 // coordHandlers serve transactions, changes, leases and locks.
 type coordHandlers struct {
 	*Server
@@ -46,7 +48,7 @@ func (s *Server) coordinationTable() []route {
 	for i, r := range table {
 		table[i].serve = func(w http.ResponseWriter, req *http.Request) error {
 			if h.service == nil {
-				return &client.Error{Code: client.CodeUnavailable, Message: "this server has no leases, locks and transactions"}
+				return errNoCoordination
 			}
 			return coordError(req, r.serve(w, req))
 		}

@@ -205,7 +205,7 @@ func testTokensAreLimitedToPrefixes(t *testing.T, shop *shoptest.Shop) {
 	expect(shoptest.WorkerToken, 204, "DELETE /v1/locks/jobs/shared?lease=FOREIGN&number=2")
 	must(root.Txn(ctx, coord.Txn{If: []coord.Condition{shared.Held(), coord.Exists("secret")}, Then: []coord.Op{coord.Delete("none")}}))(t)
 
-	open := []string{"/v1/config", "/v1/read", "/v1/watch", "/v1/changes", "/v1/txn", "/v1/leases", "/v1/keepalive", "/v1/locks", "/v1/kinds/openapi.json"}
+	open := []string{"/v1/config", "/v1/read", "/v1/write", "/v1/watch", "/v1/changes", "/v1/txn", "/v1/leases", "/v1/keepalive", "/v1/locks", "/v1/kinds/openapi.json"}
 	for _, route := range append(newWorld(t).server.Routes(), "GET /debug/pprof/heap") {
 		_, path, _ := strings.Cut(route, " ")
 		if !slices.ContainsFunc(open, func(p string) bool { return strings.HasPrefix(path, p) }) && route != "POST /v1/join/{id}" {

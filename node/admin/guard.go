@@ -27,11 +27,14 @@ import (
 // holder from releasing its lock, and no lease ends because the API is busy with other requests.
 func (s *Server) limitByClass(next http.Handler) http.Handler {
 	most := s.cfg.MaxRequests
-	keepAlives, waits, others := s.limitRequests(next, most), s.limitRequests(next, waitsPerRequest*most), s.limitRequests(next, most)
+	keepAlives, waits := s.limitRequests(next, make(requestSlots, most)), s.limitRequests(next, make(requestSlots, waitsPerRequest*most))
+	carriers, others := s.limitRequests(next, make(requestSlots, most)), s.limitRequests(next, s.slots)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case isKeepAlive(r):
 			keepAlives.ServeHTTP(w, r)
+		case carriesWrites(r): // each of its writes takes one of the other slots
+			carriers.ServeHTTP(w, r)
 		case mayWait(r), isRelayed(r, relay.Calls), isRelayed(r, relay.Events):
 			waits.ServeHTTP(w, r)
 		default:
@@ -50,17 +53,19 @@ func mayWait(r *http.Request) bool {
 	return (r.URL.Path == changesPath || strings.HasPrefix(r.URL.Path, lockPath)) && strings.Contains(r.URL.RawQuery, "wait_ms=")
 }
 
+// requestSlots contains an element for each running request of a class.
+type requestSlots chan struct{}
+
 // limitRequests limits concurrent requests, and answers requests whose handler panics. Refused requests are counted by reason, here
 // and in authorize.
-func (s *Server) limitRequests(next http.Handler, most int) http.Handler {
-	slots := make(chan struct{}, most)
+func (s *Server) limitRequests(next http.Handler, slots requestSlots) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
 		default:
 			w.Header().Set("Retry-After", "1")
-			s.refuse(w, r, client.CodeBusy, fmt.Sprintf("%d requests are being served already: try again", most))
+			s.refuse(w, r, client.CodeBusy, fmt.Sprintf("%d requests are being served already: try again", cap(slots)))
 			return
 		}
 		defer s.recoverPanic(w, r)
@@ -99,7 +104,7 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 				w.Header().Set("WWW-Authenticate", `Bearer realm="rivven"`)
 			}
 			s.refuse(w, r, refusal.Code, refusal.Message)
-		case needed.audited() && s.cfg.Audit != nil && !isKeepAlive(r):
+		case needed.audited() && s.cfg.Audit != nil && !isKeepAlive(r) && !carriesWrites(r):
 			s.serveAudited(w, r, serve, record)
 		default:
 			serve.ServeHTTP(w, r)

@@ -3323,6 +3323,28 @@ paths:
         '409': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
+  /v1/write:
+    post:
+      operationId: writeConfigKeys
+      summary: Apply up to 32 independent puts, deletions and transactions, in any order.
+      description: Each write is authorized, limited, counted and audited as a request to its own route would be. The node sends each result when it is known, without waiting for slower writes. The body has at most 388 KiB.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Writes'}
+      responses:
+        '200':
+          description: For each write its revision, or an error such as revision_mismatch or unknown_outcome.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/WriteResults'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '413': {$ref: '#/components/responses/Error'}
+        '415': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
 components:
   securitySchemes:
     bearer: {description: 'The content of admin.token_file, if that is configured.', scheme: bearer, type: http}
@@ -3506,6 +3528,12 @@ components:
       type: object
       required: [name, partitions]
       description: CreateTopic is the request for a new topic.
+    Deletion:
+      properties:
+        revision: {type: integer, minimum: 0, description: Delete only if the key has this revision.}
+      additionalProperties: false
+      type: object
+      description: Deletion deletes the key of a Write.
     DevNode:
       properties:
         id: {type: integer, minimum: 0}
@@ -5381,6 +5409,43 @@ components:
       type: object
       required: [id, waits]
       description: WipingNode is a node that hasn't finished its part of a wipe.
+    Write:
+      properties:
+        key: {type: string}
+        put: {$ref: '#/components/schemas/ConfigWrite'}
+        delete: {$ref: '#/components/schemas/Deletion'}
+        txn: {$ref: '#/components/schemas/Txn'}
+        timeout_ms: {type: integer, minimum: 0, description: 'The node stops trying after this time, or at its own time limit if that comes first.'}
+      additionalProperties: false
+      type: object
+      description: Write has a key with put or delete, or else a transaction.
+    WriteResult:
+      properties:
+        index: {type: integer, description: 'Of the write in the request, from 0.'}
+        revision: {type: integer, minimum: 0, description: Absent if there was nothing to delete.}
+        deleted: {type: integer, description: The number of keys that a transaction has deleted.}
+        error: {$ref: '#/components/schemas/Error'}
+      type: object
+      required: [index]
+      description: WriteResult is the outcome of one write, which is committed unless there is an error.
+    WriteResults:
+      properties:
+        results:
+          items: {$ref: '#/components/schemas/WriteResult'}
+          type: array
+      type: object
+      required: [results]
+      description: WriteResults answers POST /v1/write, in the order in which the writes have ended.
+    Writes:
+      properties:
+        writes:
+          items: {$ref: '#/components/schemas/Write'}
+          type: array
+          maxItems: 32
+      additionalProperties: false
+      type: object
+      required: [writes]
+      description: Writes is the body of POST /v1/write.
     ZoneNote:
       properties:
         reason: {type: string, description: '`reason` is "depends_on_zone", "zone_missing", "shares_rack" or "preference_unmet".'}

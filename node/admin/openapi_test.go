@@ -385,6 +385,10 @@ var exchanges = []exchange{
 	{operation: "GET /v1/config/{key}", path: "/v1/config/nil", want: 404, code: client.CodeNotFound},
 	{operation: "GET /v1/config/{key}", path: "/v1/config/a/b", fault: closing, want: 503, code: client.CodeShuttingDown},
 	{operation: "GET /v1/config/{key}", path: "/v1/config/a/b", fault: muteChanges, want: 504, code: client.CodeTimeout},
+	{operation: "POST /v1/write", path: "/v1/write", body: `{"writes":[{"key":"nil","delete":{}},{"key":"nil","put":{"value":"","revision":1}}]}`, want: 200},
+	{operation: "POST /v1/write", path: "/v1/write", body: `{"writes":[{}` + strings.Repeat(",{}", 32) + `]}`, want: 400, code: client.CodeInvalid},
+	{operation: "POST /v1/write", path: "/v1/write", body: strings.Repeat(" ", 388<<10+1), want: 413, code: client.CodeTooLarge},
+	{operation: "POST /v1/write", path: "/v1/write", body: `x`, header: map[string]string{"Content-Type": "text/plain"}, want: 415, code: client.CodeMediaType},
 	{operation: "GET /v1/read", path: "/v1/read?keys=a/b&keys=nil&keys=%FF", want: 200},
 	{operation: "GET /v1/read", path: "/v1/read?keys=a" + strings.Repeat("&keys=a", 32), want: 400, code: client.CodeInvalid},
 	{operation: "GET /v1/read", path: "/v1/read?keys=a/b&keys=nil", fault: closing, want: 503, code: client.CodeShuttingDown},
@@ -597,6 +601,12 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 		}
 		judge(operation, w.url, request{method: method, path: path, host: "evil.example"}, 403, client.CodeForbidden)
 		if operation == postRelayed+"calls" || operation == postRelayed+"events" { // see exchangeWhileServicesWait
+			continue
+		}
+		if operation == "POST /v1/write" { // its writes take the slots: see TestSharedWriteCountsAsARequest
+			draining := newWorld(t)
+			must(0, draining.server.Drain(t.Context()))(t)
+			judge(operation, draining.url, request{method: method, path: path}, 503, client.CodeShuttingDown)
 			continue
 		}
 		refusal := client.CodeBusy

@@ -75,6 +75,7 @@ func (s *Server) routeTable() []route {
 		accepts(api.PutConfig(), configs.putConfig),
 		answers(api.DeleteConfig(), configs.deleteConfig),
 		answers(api.ReadConfigKeys(), configs.readKeys),
+		s.writeRoute(),
 		writes(api.WatchEvents().Spec, events.getEvents),
 		writes(api.WatchConfig().Spec, events.watchConfig),
 		writes(api.GetBackup().Spec, backup.getBackup),
@@ -150,6 +151,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, route route) {
 	rec := &recorder{ResponseWriter: w, status: http.StatusOK, last: s.requests.draining}
 	if err := route.serve(rec, r.WithContext(ctx)); err != nil {
 		s.fail(rec, r, s.addQuorumLoss(backend.APIError(err)))
+	}
+	if carriesWrites(r) && rec.status == http.StatusOK {
+		return
 	}
 	observed.end(rec.status)
 	s.metrics.Counter("rivven_admin_requests_total", "Requests to the admin API.",

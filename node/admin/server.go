@@ -39,6 +39,7 @@ type Server struct {
 	router router
 
 	requests    requests     // requests to the API, without health, metrics and profiles
+	slots       requestSlots // of the requests that have no limit of their own
 	connections atomic.Int64 // to the API
 	streams     *streams.Streams
 	currency    *streams.Currency
@@ -70,6 +71,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.PIDs.Health == nil {
 		s.cluster.startSurvey()
 	}
+	s.slots = make(requestSlots, cfg.MaxRequests)
 	s.router = newRouter(s.routeTable())
 	failures := errorLog(s.log)
 	s.api = s.httpServer(s.guardedRoutes(), failures)
@@ -77,7 +79,7 @@ func New(cfg Config) (*Server, error) {
 	if s.dev != nil {
 		s.dev.API = s.api
 	}
-	s.health = s.httpServer(s.limitRequests(s.healthRoutes(), maxHealthRequests), failures) // with its own limit, so that health checks succeed while the API is busy
+	s.health = s.httpServer(s.limitRequests(s.healthRoutes(), make(requestSlots, maxHealthRequests)), failures) // with its own limit, so that health checks succeed while the API is busy
 	return s, nil
 }
 

@@ -27,7 +27,7 @@ type observer struct {
 // observe begins the span of a request, which continues the client's trace.
 func (s *Server) observe(r *http.Request, route route) (*http.Request, observer) {
 	o := observer{s: s, route: route.Route, start: time.Now()}
-	if !strings.HasPrefix(r.URL.Path, "/v1/") || route.Slow {
+	if !strings.HasPrefix(r.URL.Path, "/v1/") || route.Slow || carriesWrites(r) {
 		return r, o
 	}
 	ctx := propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))

@@ -145,25 +145,26 @@ func (c *Client) GetConfigStale(ctx context.Context, key string) (*ConfigEntry, 
 	return c.getConfig(ctx, key, url.Values{"stale": {"true"}})
 }
 
-// PutConfig sets a key unconditionally.
+// PutConfig sets a key unconditionally. Small writes, deletions and transactions that overlap may share a request,
+// in which each keeps its own result and deadline.
 func (c *Client) PutConfig(ctx context.Context, key string, value []byte) (*ConfigChanged, error) {
-	return Invoke(ctx, c, Operations.PutConfig(), &ConfigWrite{Value: value}, nil, key)
+	return c.putConfig(ctx, key, value, nil)
 }
 
 // CompareAndSetConfig sets a key if its revision is the given one; with revision 0, if the key does not exist. Otherwise it returns
 // CodeRevisionMismatch.
 func (c *Client) CompareAndSetConfig(ctx context.Context, key string, value []byte, revision uint64) (*ConfigChanged, error) {
-	return Invoke(ctx, c, Operations.PutConfig(), &ConfigWrite{Value: value, Revision: &revision}, nil, key)
+	return c.putConfig(ctx, key, value, &revision)
 }
 
 // DeleteConfig deletes a key. Deleting a key that does not exist is not an error.
 func (c *Client) DeleteConfig(ctx context.Context, key string) (*ConfigChanged, error) {
-	return Invoke(ctx, c, Operations.DeleteConfig(), nil, nil, key)
+	return c.deleteConfig(ctx, key, nil)
 }
 
 // CompareAndDeleteConfig deletes a key if its revision is the given one. Otherwise it returns CodeRevisionMismatch.
 func (c *Client) CompareAndDeleteConfig(ctx context.Context, key string, revision uint64) (*ConfigChanged, error) {
-	return Invoke(ctx, c, Operations.DeleteConfig(), nil, url.Values{"revision": {strconv.FormatUint(revision, 10)}}, key)
+	return c.deleteConfig(ctx, key, &revision)
 }
 
 // ListConfig returns one page of the configuration.

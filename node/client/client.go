@@ -107,7 +107,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	c.pools = make([]atomic.Pointer[pool], len(c.bases))
 	for i := range c.pools {
-		c.pools[i].Store(c.newPool(time.Time{}))
+		c.pools[i].Store(c.newPool(i, time.Time{}))
 	}
 	if strings.ContainsAny(cfg.Token, "\x00\r\n") {
 		faults = append(faults, errors.New("the token has a line break or a zero byte: want one line of UTF-8"))
@@ -172,6 +172,7 @@ type call struct {
 	isPoll bool
 	// repeatable lets a write with an unknown outcome go to the next node, because it does no harm twice.
 	repeatable bool
+	shared     shareable
 }
 
 func (n *nodes) do(ctx context.Context, r call, out any) error {
@@ -220,7 +221,7 @@ func (n *nodes) attempt(caller context.Context, node int, r call, body []byte, o
 	}
 	used := n.pools[node].Load()
 	defer n.release(node, used)
-	connected, failure := n.exchange(ctx, used, n.bases[node], r, body, out)
+	connected, failure := used.writes.exchange(ctx, r, body, out)
 	if failure == nil || !failure.blamesNode() || isCancelled(ctx) || r.isPoll && caller.Err() != nil {
 		return failure
 	}

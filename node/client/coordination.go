@@ -58,7 +58,9 @@ func (b backend) Txn(ctx context.Context, t coord.Txn) (coordapi.TxnResult, erro
 	if err != nil {
 		return coordapi.TxnResult{}, coordError(&Error{Code: CodeInvalid, Message: err.Error()})
 	}
-	result, err := Invoke(ctx, b.Client, Operations.ApplyTxn(), &body, nil)
+	r := prepare(Operations.ApplyTxn(), &body, nil)
+	r.shared.field = txnField
+	result, err := r.send(ctx, b.Client)
 	if err != nil {
 		return coordapi.TxnResult{}, coordError(err)
 	}

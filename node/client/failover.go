@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 )
 
 const (
@@ -23,21 +24,25 @@ const (
 // pool owns the connections to one address, for all requests but streams. Only their contexts limit the time.
 type pool struct {
 	*http.Client
+	writes    *writes
 	keepUntil time.Time
 	reached   atomic.Pointer[time.Time] // when a watch last checked that the node reaches the others
 }
 
-func (n *nodes) newPool(keepUntil time.Time) *pool {
+func (n *nodes) newPool(node int, keepUntil time.Time) *pool {
 	transport := n.transport.Clone()
 	transport.ResponseHeaderTimeout = 0
-	return &pool{Client: &http.Client{Transport: transport, CheckRedirect: n.http.CheckRedirect}, keepUntil: keepUntil}
+	p := &pool{Client: &http.Client{Transport: transport, CheckRedirect: n.http.CheckRedirect}, keepUntil: keepUntil}
+	p.writes = &writes{nodes: n, node: node, pool: p}
+	p.writes.gatherer = gatherer[*sharedWrite, struct{}]{most: coordwire.MaxWrites, send: p.writes.writeAll}
+	return p
 }
 
 // reconnect gives later requests to an address new connections. Behind a balancer, the old connections may be dead or
 // lead to a node that can't serve. Requests that are under way on them go on.
 func (n *nodes) reconnect(node int, used *pool) {
 	if now := time.Now(); now.After(used.keepUntil) && n.pools[node].Load() == used {
-		n.pools[node].CompareAndSwap(used, n.newPool(now.Add(reconnectInterval)))
+		n.pools[node].CompareAndSwap(used, n.newPool(node, now.Add(reconnectInterval)))
 	}
 }
 

@@ -3,15 +3,16 @@ package client
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"sync"
 	"time"
 )
 
-// gatherer puts the calls that come while a request is on its way into the next request, because a
+// gatherer puts the calls that come together, or while a request is on its way, into the next request, because a
 // request costs far more than an item in it. No call joins a request that was sent before it began.
 type gatherer[In, Out any] struct {
 	most int           // items of one request
-	wait time.Duration // the longest that calls wait for the request before them
+	wait time.Duration // the longest that calls wait for the request before them; with 0, only simultaneous calls share one
 	// send returns a result for each item, or an error for all.
 	send func(ctx context.Context, items []In) ([]Out, *Error)
 
@@ -44,12 +45,17 @@ func (g *gatherer[In, Out]) call(ctx context.Context, item In) (none Out, failur
 		return r.results[index], nil
 	case <-ctx.Done():
 	}
+	g.giveUp(ctx, r)
+	return none, &Error{Code: CodeUnreachable, Message: fmt.Sprintf("no node has answered: %v", ctx.Err()), Cause: ctx.Err()}
+}
+
+// giveUp is for a caller whose context has ended.
+func (g *gatherer[In, Out]) giveUp(ctx context.Context, r *gathered[In, Out]) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if r.callers--; r.callers == 0 {
 		r.cancel(ctx.Err())
 	}
-	return none, &Error{Code: CodeUnreachable, Message: fmt.Sprintf("no node has answered: %v", ctx.Err()), Cause: ctx.Err()}
 }
 
 func (g *gatherer[In, Out]) join(ctx context.Context, item In) (r *gathered[In, Out], index int) {
@@ -74,6 +80,9 @@ func (g *gatherer[In, Out]) join(ctx context.Context, item In) (r *gathered[In, 
 
 func (g *gatherer[In, Out]) sendAll() {
 	for {
+		if g.wait == 0 {
+			runtime.Gosched() // callers that are ready to run join first
+		}
 		g.mu.Lock()
 		queue := g.queue
 		g.queue = nil
@@ -84,6 +93,9 @@ func (g *gatherer[In, Out]) sendAll() {
 		}
 		for _, r := range queue {
 			go g.complete(r)
+		}
+		if g.wait == 0 {
+			continue
 		}
 		select {
 		case <-queue[0].done:

@@ -86,6 +86,20 @@ func (operations) ReadConfigKeys() (op operation.Of[none, *coordwire.Reads[Error
 	return op
 }
 
+func (operations) WriteConfigKeys() (op operation.Of[*coordwire.Writes, *coordwire.WriteResults[Error]]) {
+	op.Spec = declare(spec{
+		Route:   "POST /v1/write",
+		Needs:   operation.Admin,
+		Scoped:  true,
+		Summary: "Apply up to 32 independent puts, deletions and transactions, in any order.",
+		Description: "Each write is authorized, limited, counted and audited as a request to its own route would be. " +
+			"The node sends each result when it is known, without waiting for slower writes. The body has at most 388 KiB.",
+		Answer: "For each write its revision, or an error such as revision_mismatch or unknown_outcome.",
+		Errors: []int{413, 415},
+	})
+	return op
+}
+
 func (operations) WatchConfig() (op operation.Of[none, *ConfigEvent]) {
 	op.Spec = declare(spec{
 		Route:   "GET /v1/watch",
