@@ -99,7 +99,7 @@ type Tree interface {
 	Scan(span Span, visit func(k, v []byte) bool) error
 	// Warm reports whether Get would answer without waiting for the disk.
 	Warm(key string) bool
-	// WarmSpan reports the same of the first record of a forward Walk.
+	// WarmSpan estimates the same for the first record of a forward Walk.
 	WarmSpan(span Span) bool
 }
 

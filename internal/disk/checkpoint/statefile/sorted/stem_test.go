@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
@@ -88,4 +89,23 @@ func TestLastTenItemsTakeFewBlocks(t *testing.T) {
 			t.Errorf("collection %d: %d items in %d blocks: %v", c, len(got)/2, misses.sum, err)
 		}
 	}
+}
+
+func TestOldestEntryDecidesWhetherASpanIsWarm(t *testing.T) {
+	s := newSubject(t, 1)
+	check(t, s.write(stretch(0, 2, 10)))
+	expect := func(i int, want bool) {
+		t.Helper()
+		s.dir.cache.DelayReads(time.Nanosecond) // all that the cache lacks is cold
+		defer s.dir.cache.DelayReads(0)
+		if got := s.Tree().WarmSpan(stored.Prefixed(key(i))); got != want {
+			t.Errorf("key %d: warm is %v with %d layers", i, got, s.Size().Layers)
+		}
+	}
+	expect(1, false)
+	_, _, err := s.Tree().Get(key(1))
+	check(t, errors.Join(err, s.write(stretch(1, 2, 10))))
+	expect(1, true)
+	expect(2, false)
+	expect(3, true)
 }

@@ -70,8 +70,22 @@ func (t *tree) Scan(span stored.Span, visit func(k, v []byte) bool) error {
 	return t.walk(span, scanning, visit)
 }
 
+// WarmSpan stops at the oldest layer with an entry in the span. Newer layers are smaller and were written later, so
+// they are more likely to be in memory, and looking at them would cost a block each.
 func (t *tree) WarmSpan(span stored.Span) bool {
-	return !errors.Is(t.walk(span, probing, func(_, _ []byte) bool { return false }), ErrCold)
+	l, err := t.hold()
+	if err != nil {
+		return true // a read fails without waiting
+	}
+	defer l.release()
+	t.file.newSearches.Add(1)
+	for i := range l.layers {
+		c := cursor{layer: &l.layers[i], how: probing, by: 1}
+		if err := c.seek(span); err != nil || c.key != nil && string(c.key) < span.To {
+			return !errors.Is(err, ErrCold)
+		}
+	}
+	return true
 }
 
 func (t *tree) walk(span stored.Span, how access, visit func(k, v []byte) bool) error {

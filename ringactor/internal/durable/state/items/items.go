@@ -75,7 +75,8 @@ func CollectionOf(tx *store.Tx, key, name string) *Collection {
 // fetch reads what most turns of a key need: its collections, and the last item of each.
 func fetch(tx *store.Tx, collections *table.Table, prefix string) {
 	for _, encoded := range collections.Range(prefix, "") {
-		Table.Rows(tx).Before(prefixOfID(records.Decode(encoded, &Collection{}).GetId() + 1).String())
+		last := In(tx, records.Decode(encoded, &Collection{}), Range{Name: AboveAll, Backward: true})
+		last(func(string, []byte) bool { return false })
 	}
 }
 

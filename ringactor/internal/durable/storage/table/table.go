@@ -92,7 +92,7 @@ func (t *Table) Warm(k string) bool {
 	return t.below.base.Warm(t.below.prefix + k)
 }
 
-// WarmRange reports whether the first stored record with a prefix can be read without waiting for the disk.
+// WarmRange estimates whether the first stored record with a prefix can be read without waiting for the disk.
 func (t *Table) WarmRange(prefix string) bool {
 	switch {
 	case t.below == nil:
