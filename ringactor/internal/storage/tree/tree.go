@@ -8,6 +8,7 @@ package tree
 import (
 	"cmp"
 	"iter"
+	"sort"
 )
 
 // Key is the constraint for the keys of a tree: they must have an order.
@@ -105,6 +106,11 @@ func (t Tree[K, V]) Swap(k K, v V) (with Tree[K, V], old V, had bool) {
 	return Tree[K, V]{root}, old, root.size == count(t.root)
 }
 
+// WithAll is like With for each of the keys, which must be ascending. It copies a node once, and not for each key below it.
+func (t Tree[K, V]) WithAll(keys []K, values []V) Tree[K, V] {
+	return Tree[K, V]{insertAll(t.root, keys, values)}
+}
+
 // Without returns a tree from which the key k is removed.
 func (t Tree[K, V]) Without(k K) Tree[K, V] { return Tree[K, V]{remove(t.root, k)} }
 
@@ -174,6 +180,21 @@ func insert[K Key[K], V any](b *node[K, V], k K, v V, old *V) *node[K, V] {
 	}
 	*old = b.value
 	return &node[K, V]{k, v, b.left, b.right, b.height, b.size}
+}
+
+func insertAll[K Key[K], V any](b *node[K, V], keys []K, values []V) *node[K, V] {
+	if len(keys) == 0 {
+		return b
+	}
+	if b == nil {
+		return treeOf(keys, values)
+	}
+	below, found := sort.Find(len(keys), func(i int) int { return b.key.Compare(keys[i]) })
+	k, v, above := b.key, b.value, below
+	if found {
+		k, v, above = keys[below], values[below], below+1
+	}
+	return join(k, v, insertAll(b.left, keys[:below], values[:below]), insertAll(b.right, keys[above:], values[above:]))
 }
 
 // withLeft returns b with another left subtree. Unless the subtree's height has changed, it doesn't read the right

@@ -22,7 +22,7 @@ func TestTreeIsAPersistentSortedMap(t *testing.T) {
 		var versions []version
 		for step := range rapid.IntRange(0, 120).Draw(rt, "steps") {
 			k := intKey(rapid.IntRange(0, 40).Draw(rt, "key"))
-			switch rapid.IntRange(0, 7).Draw(rt, "change") {
+			switch rapid.IntRange(0, 8).Draw(rt, "change") {
 			case 0, 1:
 				current = current.Without(k)
 				delete(model, k)
@@ -37,6 +37,13 @@ func TestTreeIsAPersistentSortedMap(t *testing.T) {
 					}
 				}
 				current = current.Replace(k, end, keys, values)
+			case 8:
+				var keys []intKey
+				var values []int
+				for ; k <= 40; k += intKey(rapid.IntRange(1, 20).Draw(rt, "gap")) {
+					keys, values, model[k] = append(keys, k), append(values, step+int(k)), step+int(k)
+				}
+				current = current.WithAll(keys, values)
 			case 7:
 				current = current.Below(k)
 				maps.DeleteFunc(model, func(other intKey, _ int) bool { return other >= k })

@@ -64,9 +64,7 @@ func (s *State) fits(term uint64, e *entry.Entry) bool {
 // the same entry adds.
 func (s *State) applyRecords(e *entry.Entry) {
 	tx := &s.tables
-	for _, k := range e.GetKeys() {
-		keystates.Set(tx, k)
-	}
+	keystates.SetAll(tx, e.GetKeys())
 	for _, node := range e.GetClosed() {
 		sessions.Close(tx, node)
 	}

@@ -3,6 +3,8 @@ package keystates
 
 import (
 	"iter"
+	"slices"
+	"strings"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
@@ -83,4 +85,29 @@ func Memory(key string, state []byte) int64 {
 	}
 	k := Key{Key: key, State: state}
 	return Table.MemoryOf(k.SizeVT())
+}
+
+// manyKeys is the number of keys from which it pays to sort them and store them together.
+const manyKeys = 128
+
+// SetAll has the effect of calling [Set] for each key in turn.
+func SetAll(tx *store.Tx, keys []*Key) {
+	if len(keys) < manyKeys {
+		for _, k := range keys {
+			Set(tx, k)
+		}
+		return
+	}
+	keys, puts := slices.Clone(keys), make([]*Key, 0, len(keys))
+	slices.SortStableFunc(keys, func(a, b *Key) int { return strings.Compare(a.GetKey(), b.GetKey()) })
+	for i, k := range keys {
+		switch {
+		case i+1 < len(keys) && keys[i+1].GetKey() == k.GetKey(): // the later state counts
+		case len(k.GetState()) == 0:
+			Set(tx, k)
+		default:
+			puts = append(puts, k)
+		}
+	}
+	Table.PutAll(tx, puts)
 }

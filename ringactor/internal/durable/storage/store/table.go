@@ -137,6 +137,23 @@ func (t *Table[R]) Range(tx *Tx, prefix, from string) iter.Seq[R] {
 func (t *Table[R]) Put(tx *Tx, r R) (old []byte, had bool) {
 	at, encoded := t.key(r), records.Encode(r)
 	old, had = tx.edit(t.slot).Put(at, encoded)
+	t.notePut(tx, r, at, encoded, old, had)
+	return old, had
+}
+
+// PutAll is like Put for each of the records, whose positions must be ascending. It is cheaper if there are many.
+func (t *Table[R]) PutAll(tx *Tx, all []R) {
+	positions, encoded := make([]string, len(all)), make([][]byte, len(all))
+	for i, r := range all {
+		positions[i], encoded[i] = t.key(r), records.Encode(r)
+	}
+	tx.edit(t.slot).PutAll(positions, encoded, func(i int, old []byte, had bool) {
+		t.notePut(tx, all[i], positions[i], encoded[i], old, had)
+	})
+}
+
+// notePut updates all that follows from the rows: the digest, the size, the indexes, the counters and the journal.
+func (t *Table[R]) notePut(tx *Tx, r R, at string, encoded, old []byte, had bool) {
 	if had {
 		t.forget(tx, at, old)
 	}
@@ -146,7 +163,6 @@ func (t *Table[R]) Put(tx *Tx, r R) (old []byte, had bool) {
 	if tx.journals(t.Declaration) {
 		tx.journal.add(t.PutOf(encoded))
 	}
-	return old, had
 }
 
 // Delete removes the record at a position, and returns its encoding.

@@ -107,6 +107,25 @@ func (t *Table) WarmRange(prefix string) bool {
 func (t *Table) Put(k string, v []byte) (old []byte, had bool) {
 	puts, old, had := tree.Of(t.puts).Swap(key(k), v)
 	t.puts = puts.Root()
+	return t.countSwap(k, v, old, had)
+}
+
+// PutAll sets records whose keys are ascending. It passes the results that Put would return for each of them to visit,
+// which must not use the table.
+func (t *Table) PutAll(keys []string, values [][]byte, visit func(i int, old []byte, had bool)) {
+	puts, typed := tree.Of(t.puts), make([]key, len(keys))
+	for i, k := range keys {
+		typed[i] = key(k)
+		old, had := puts.Get(key(k))
+		old, had = t.countSwap(k, values[i], old, had)
+		visit(i, old, had)
+	}
+	t.puts = puts.WithAll(typed, values).Root()
+}
+
+// countSwap updates the sizes for a put. It takes the key's previous value in t.puts, and returns its previous value
+// in the whole table.
+func (t *Table) countSwap(k string, v, old []byte, had bool) ([]byte, bool) {
 	if had {
 		t.bytes -= memoryOf(k, old)
 	} else {

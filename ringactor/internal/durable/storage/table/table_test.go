@@ -107,6 +107,13 @@ func TestTablesEqualAMap(t *testing.T) {
 			want, wantHad := models[i][k]
 			old, had := []byte(want), wantHad
 			switch choice := r.IntN(20); {
+			case choice < 2:
+				keys := slices.Compact(slices.Sorted(slices.Values([]string{k, randomKey(), randomKey(), randomKey()})))
+				tables[i].PutAll(keys, slices.Repeat([][]byte{fmt.Append(nil, step)}, len(keys)), func(j int, value []byte, ok bool) {
+					if models[i][keys[j]] = fmt.Sprint(step); keys[j] == k {
+						old, had = value, ok
+					}
+				})
 			case choice < 8:
 				old, had = tables[i].Put(k, fmt.Append(nil, step))
 				models[i][k] = fmt.Sprint(step)
