@@ -6,6 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/views"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/footprint"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -25,6 +26,9 @@ func (im *importer) decodeRecord(record *protocol.KeyRecord, check bool) (e chan
 	}
 	if e, err = im.changesOf(record); err != nil {
 		return e, err
+	}
+	if len(record.GetCollections()) == 0 && items.Collections.Len(im.tx) == 0 { // there are no items to write or to replace
+		return e, nil
 	}
 	e.tx = im.tx.Fork()
 	e.draft, err = im.importItems(e.tx, record, check)

@@ -192,17 +192,22 @@ func ParseState(s *settings.Settings, p *protocol.Payload) ([]byte, error) {
 	if p == nil {
 		return nil, nil
 	}
-	known, what := s.State, "the state"
+	known := s.State
 	if known != nil {
 		want := known.Descriptor().FullName()
 		if p.GetType() != "" && s.Renames.CurrentName(p.GetType()) != want {
 			return nil, protocol.Invalid("the state is of type %.200q, and those of the kind are %s", p.GetType(), want)
 		}
-		what = fmt.Sprintf("the state is no %s", want)
 	}
 	state, err := EncodingOf(p, known)
+	if err == nil {
+		return state, nil
+	}
+	what := "the state"
 	if _, isPlain := known.(*plain.Type); isPlain {
 		what = "the state is refused"
+	} else if known != nil {
+		what = fmt.Sprintf("the state is no %s", known.Descriptor().FullName())
 	}
 	return state, protocol.Prefixed(what, err)
 }

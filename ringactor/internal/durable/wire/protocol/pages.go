@@ -2,13 +2,15 @@ package protocol
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// The states in a page of a scan or query are decoded and then dropped, so consensus.Unpack doesn't copy them. It does
-// copy the states in a log entry: a replica keeps those, and each would keep the whole entry in memory.
+// The states in a page of a scan, a query or an import are decoded and then dropped, so consensus.Unpack doesn't copy
+// them. It does copy the states in a log entry: a replica keeps those, and each would keep the whole entry in
+// memory.
 
-// The protobuf field numbers of a row and of its state, which are the same in KeyPage and IndexPage.
+// The protobuf field numbers of a row and of its state, which are the same in KeyPage, IndexPage and ImportKeys.
 const (
 	rowsField  = 1
 	stateField = 2
+	jsonField  = 2 // of a Payload
 )
 
 // UnmarshalShared is UnmarshalVT, except that the states point into encoded.
@@ -26,6 +28,20 @@ func (x *IndexPage) UnmarshalShared(encoded []byte) error {
 		h := &IndexHit{}
 		x.Hits = append(x.Hits, h)
 		return splitFields(row, stateField, h.UnmarshalVT, func(state []byte) error { h.State = state; return nil })
+	})
+}
+
+// UnmarshalShared is UnmarshalVT, except that the JSON of the states points into encoded.
+func (x *ImportKeys) UnmarshalShared(encoded []byte) error {
+	return splitFields(encoded, rowsField, x.UnmarshalVT, func(row []byte) error {
+		r := &KeyRecord{}
+		x.Records = append(x.Records, r)
+		return splitFields(row, stateField, r.UnmarshalVT, func(state []byte) error {
+			if r.State == nil {
+				r.State = &Payload{}
+			}
+			return splitFields(state, jsonField, r.State.UnmarshalVT, func(text []byte) error { r.State.Json = text; return nil })
+		})
 	})
 }
 

@@ -42,7 +42,23 @@ func TestIndexPagesAreDecodedInPlace(t *testing.T) {
 	}
 }
 
+func importOf(text string) *ImportKeys {
+	return &ImportKeys{Check: true, Records: []*KeyRecord{
+		{Key: "a", State: &Payload{Type: "t", Json: []byte(text)}}, {Key: "b", State: &Payload{Binary: []byte{}}}, {Key: "b", Continues: true},
+	}}
+}
+
+func TestImportsAreDecodedInPlace(t *testing.T) {
+	packed := consensus.Pack(importOf("1"))
+	got, err := consensus.Unpack(packed)
+	clear(packed.GetValue())
+	if want := importOf("\x00"); !proto.Equal(got, want) {
+		t.Errorf("got %v and %v, want %v", got, err, want)
+	}
+}
+
 func FuzzUnpackPage(f *testing.F) {
+	f.Add(consensus.Pack(importOf("{}")).GetValue())
 	for _, page := range keyPages {
 		encoded := consensus.Pack(page).GetValue()
 		f.Add(encoded)
@@ -51,7 +67,7 @@ func FuzzUnpackPage(f *testing.F) {
 	}
 	f.Add([]byte("\x0a\x06\x0a\x01\xff\x12\x01a"))
 	f.Fuzz(func(t *testing.T, encoded []byte) {
-		for _, want := range []proto.Message{&KeyPage{}, &IndexPage{}} {
+		for _, want := range []proto.Message{&KeyPage{}, &IndexPage{}, &ImportKeys{}} {
 			got, err := consensus.Unpack(&anypb.Any{TypeUrl: consensus.Pack(want).GetTypeUrl(), Value: encoded})
 			wantErr := proto.Unmarshal(encoded, want)
 			if (err == nil) != (wantErr == nil) || err == nil && !proto.Equal(got, want) {
