@@ -4,8 +4,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordinator"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordinator"
 )
 
 // Coordination returns the cluster's keys, leases, locks and elections. Its requests wait for up to

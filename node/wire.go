@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/internal/checkup"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordinator"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordinator"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 	"github.com/hupe1980/rivven-cluster/raftactor"

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
-	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 

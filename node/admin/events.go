@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/streams"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

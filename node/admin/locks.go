@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 func (s coordHandlers) listLocks(_ http.ResponseWriter, r *http.Request) (*client.LockList, error) {

@@ -18,7 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/enroll"
 	"github.com/hupe1980/rivven-cluster/node/events"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

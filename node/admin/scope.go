@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
 
 // isScoped reports whether a path belongs to the routes that admit tokens for prefixes. Such a token is then

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 

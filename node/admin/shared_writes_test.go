@@ -22,8 +22,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 // writeAll sends writes in one request, and returns the code of each.

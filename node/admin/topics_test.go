@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

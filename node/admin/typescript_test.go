@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )

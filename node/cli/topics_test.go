@@ -3,7 +3,7 @@ package cli_test
 import (
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 )
 
 func TestCommandsChangeATopic(t *testing.T) {

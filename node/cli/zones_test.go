@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 )
 
 func TestCommandsPreferAZone(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/web/callctx"
 	"github.com/hupe1980/rivven-cluster/internal/web/loopback"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 const (

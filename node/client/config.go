@@ -3,7 +3,7 @@ package client
 import (
 	"encoding/json"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 // ConfigEntry is one key of the cluster's replicated configuration. In JSON the value is the string "value" if it is UTF-8, and

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 // Event is something that a node has seen happen in the cluster. Fields that don't apply to its type are empty.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 func clientOfHandlers(t *testing.T, timeout time.Duration, nodes ...http.HandlerFunc) *client.Client {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 const (

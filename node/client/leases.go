@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 // Lease describes a lease.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 // Lock describes a lock, a semaphore or an election.

@@ -1,7 +1,7 @@
 package client
 
 import (
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/callctx"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 const (

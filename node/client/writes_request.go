@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
 // writeRequest is one POST /v1/write. It belongs to the goroutine that sends it.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/callctx"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
 
 // The errors of this package, for errors.Is. They also match the errors with their names in packages ringactor,

@@ -3,7 +3,7 @@ package coord
 import (
 	"context"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
 
 // holderContext is the context of a lease or a lock. A timer may be late, so it also looks at the

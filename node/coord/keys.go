@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
 
 // Entry is a key with its value.

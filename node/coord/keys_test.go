@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
 
 // restorable is a cluster at revision 7, which has a change after every revision.

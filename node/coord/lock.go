@@ -6,7 +6,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
 
 // Lock is the grant of a lock, of a place in a semaphore, or of the leadership in an election. All

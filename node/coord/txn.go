@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
 
 // Txn is a transaction. It changes nothing unless all of its conditions are true.

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/browser"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/browser"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 

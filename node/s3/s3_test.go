@@ -13,7 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/internal/s3test"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/s3test"
 )
 
 const alphabet = "abcdefghijklmnopqrstuvwxyz"

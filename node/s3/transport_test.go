@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
-	"github.com/hupe1980/rivven-cluster/node/internal/s3test"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/s3test"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 

@@ -16,7 +16,7 @@ const module = "github.com/hupe1980/rivven-cluster"
 var deterministic = []string{
 	"node/internal/backup/**", "node/internal/survey/**", "node/internal/joining/**", "node/examples/broker/eventlog/**",
 	"actors/**", "raftactor/**", "swimactor/**", "ringactor/**", "remote/**", "node/bootstrap/**", "testkit/**",
-	"node/internal/repair/**", "node/internal/coordinator/**", "node/coord/**", "internal/**",
+	"node/internal/repair/**", "node/internal/locks/coordinator/**", "node/coord/**", "internal/**",
 	"node/internal/checkup/**", "node/internal/slowness/**", "node/internal/wipe/**",
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/access"
-	"github.com/hupe1980/rivven-cluster/node/internal/browser"
-	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/browser"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 )
 
 // shownFault is shoptest.Fault as the page must show it.

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
-	"github.com/hupe1980/rivven-cluster/node/internal/browser"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/browser"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )

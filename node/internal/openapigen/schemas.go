@@ -13,7 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 

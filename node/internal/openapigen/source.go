@@ -15,7 +15,7 @@ import (
 )
 
 // packages lists the folders that declare the types of bodies.
-var packages = []string{"node/client", "node/internal/coordwire", "actors/inspection", "internal/status/schema", "internal/web/adminwire"}
+var packages = []string{"node/client", "node/internal/locks/coordwire", "actors/inspection", "internal/status/schema", "internal/web/adminwire"}
 
 // source contains what reflection can't tell about the types of bodies.
 type source struct {

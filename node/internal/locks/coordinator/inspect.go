@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

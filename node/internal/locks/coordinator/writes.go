@@ -7,7 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
 
 // writeKeys keeps a write of keys waiting while the group is slow to answer. A proposal can't be taken

@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: node/internal/coordinator/coordinator.proto
+// source: node/internal/locks/coordinator/coordinator.proto
 
 package coordinator
 
@@ -31,7 +31,7 @@ type KeepAlive struct {
 
 func (x *KeepAlive) Reset() {
 	*x = KeepAlive{}
-	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[0]
+	mi := &file_node_internal_locks_coordinator_coordinator_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43,7 +43,7 @@ func (x *KeepAlive) String() string {
 func (*KeepAlive) ProtoMessage() {}
 
 func (x *KeepAlive) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[0]
+	mi := &file_node_internal_locks_coordinator_coordinator_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -56,7 +56,7 @@ func (x *KeepAlive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepAlive.ProtoReflect.Descriptor instead.
 func (*KeepAlive) Descriptor() ([]byte, []int) {
-	return file_node_internal_coordinator_coordinator_proto_rawDescGZIP(), []int{0}
+	return file_node_internal_locks_coordinator_coordinator_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *KeepAlive) GetLeases() []uint64 {
@@ -76,7 +76,7 @@ type KeptAlive struct {
 
 func (x *KeptAlive) Reset() {
 	*x = KeptAlive{}
-	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[1]
+	mi := &file_node_internal_locks_coordinator_coordinator_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -88,7 +88,7 @@ func (x *KeptAlive) String() string {
 func (*KeptAlive) ProtoMessage() {}
 
 func (x *KeptAlive) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[1]
+	mi := &file_node_internal_locks_coordinator_coordinator_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -101,7 +101,7 @@ func (x *KeptAlive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptAlive.ProtoReflect.Descriptor instead.
 func (*KeptAlive) Descriptor() ([]byte, []int) {
-	return file_node_internal_coordinator_coordinator_proto_rawDescGZIP(), []int{1}
+	return file_node_internal_locks_coordinator_coordinator_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *KeptAlive) GetTtlMs() []uint32 {
@@ -122,7 +122,7 @@ type AwaitGrant struct {
 
 func (x *AwaitGrant) Reset() {
 	*x = AwaitGrant{}
-	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[2]
+	mi := &file_node_internal_locks_coordinator_coordinator_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -134,7 +134,7 @@ func (x *AwaitGrant) String() string {
 func (*AwaitGrant) ProtoMessage() {}
 
 func (x *AwaitGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[2]
+	mi := &file_node_internal_locks_coordinator_coordinator_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -147,7 +147,7 @@ func (x *AwaitGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitGrant.ProtoReflect.Descriptor instead.
 func (*AwaitGrant) Descriptor() ([]byte, []int) {
-	return file_node_internal_coordinator_coordinator_proto_rawDescGZIP(), []int{2}
+	return file_node_internal_locks_coordinator_coordinator_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *AwaitGrant) GetLock() string {
@@ -174,7 +174,7 @@ type Granted struct {
 
 func (x *Granted) Reset() {
 	*x = Granted{}
-	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[3]
+	mi := &file_node_internal_locks_coordinator_coordinator_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -186,7 +186,7 @@ func (x *Granted) String() string {
 func (*Granted) ProtoMessage() {}
 
 func (x *Granted) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[3]
+	mi := &file_node_internal_locks_coordinator_coordinator_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -199,7 +199,7 @@ func (x *Granted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Granted.ProtoReflect.Descriptor instead.
 func (*Granted) Descriptor() ([]byte, []int) {
-	return file_node_internal_coordinator_coordinator_proto_rawDescGZIP(), []int{3}
+	return file_node_internal_locks_coordinator_coordinator_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Granted) GetTicket() uint64 {
@@ -216,11 +216,11 @@ func (x *Granted) GetToken() uint64 {
 	return 0
 }
 
-var File_node_internal_coordinator_coordinator_proto protoreflect.FileDescriptor
+var File_node_internal_locks_coordinator_coordinator_proto protoreflect.FileDescriptor
 
-const file_node_internal_coordinator_coordinator_proto_rawDesc = "" +
+const file_node_internal_locks_coordinator_coordinator_proto_rawDesc = "" +
 	"\n" +
-	"+node/internal/coordinator/coordinator.proto\x12\x15rivven.coordinator.v1\"#\n" +
+	"1node/internal/locks/coordinator/coordinator.proto\x12\x15rivven.coordinator.v1\"#\n" +
 	"\tKeepAlive\x12\x16\n" +
 	"\x06leases\x18\x01 \x03(\x04R\x06leases\"\"\n" +
 	"\tKeptAlive\x12\x15\n" +
@@ -231,28 +231,28 @@ const file_node_internal_coordinator_coordinator_proto_rawDesc = "" +
 	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\"7\n" +
 	"\aGranted\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\x04R\x06ticket\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\x04R\x05tokenB>Z<github.com/hupe1980/rivven-cluster/node/internal/coordinatorb\x06proto3"
+	"\x05token\x18\x02 \x01(\x04R\x05tokenBDZBgithub.com/hupe1980/rivven-cluster/node/internal/locks/coordinatorb\x06proto3"
 
 var (
-	file_node_internal_coordinator_coordinator_proto_rawDescOnce sync.Once
-	file_node_internal_coordinator_coordinator_proto_rawDescData []byte
+	file_node_internal_locks_coordinator_coordinator_proto_rawDescOnce sync.Once
+	file_node_internal_locks_coordinator_coordinator_proto_rawDescData []byte
 )
 
-func file_node_internal_coordinator_coordinator_proto_rawDescGZIP() []byte {
-	file_node_internal_coordinator_coordinator_proto_rawDescOnce.Do(func() {
-		file_node_internal_coordinator_coordinator_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_node_internal_coordinator_coordinator_proto_rawDesc), len(file_node_internal_coordinator_coordinator_proto_rawDesc)))
+func file_node_internal_locks_coordinator_coordinator_proto_rawDescGZIP() []byte {
+	file_node_internal_locks_coordinator_coordinator_proto_rawDescOnce.Do(func() {
+		file_node_internal_locks_coordinator_coordinator_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_node_internal_locks_coordinator_coordinator_proto_rawDesc), len(file_node_internal_locks_coordinator_coordinator_proto_rawDesc)))
 	})
-	return file_node_internal_coordinator_coordinator_proto_rawDescData
+	return file_node_internal_locks_coordinator_coordinator_proto_rawDescData
 }
 
-var file_node_internal_coordinator_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
-var file_node_internal_coordinator_coordinator_proto_goTypes = []any{
+var file_node_internal_locks_coordinator_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_node_internal_locks_coordinator_coordinator_proto_goTypes = []any{
 	(*KeepAlive)(nil),  // 0: rivven.coordinator.v1.KeepAlive
 	(*KeptAlive)(nil),  // 1: rivven.coordinator.v1.KeptAlive
 	(*AwaitGrant)(nil), // 2: rivven.coordinator.v1.AwaitGrant
 	(*Granted)(nil),    // 3: rivven.coordinator.v1.Granted
 }
-var file_node_internal_coordinator_coordinator_proto_depIdxs = []int32{
+var file_node_internal_locks_coordinator_coordinator_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
 	0, // [0:0] is the sub-list for method input_type
 	0, // [0:0] is the sub-list for extension type_name
@@ -260,26 +260,26 @@ var file_node_internal_coordinator_coordinator_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for field type_name
 }
 
-func init() { file_node_internal_coordinator_coordinator_proto_init() }
-func file_node_internal_coordinator_coordinator_proto_init() {
-	if File_node_internal_coordinator_coordinator_proto != nil {
+func init() { file_node_internal_locks_coordinator_coordinator_proto_init() }
+func file_node_internal_locks_coordinator_coordinator_proto_init() {
+	if File_node_internal_locks_coordinator_coordinator_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_coordinator_coordinator_proto_rawDesc), len(file_node_internal_coordinator_coordinator_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_locks_coordinator_coordinator_proto_rawDesc), len(file_node_internal_locks_coordinator_coordinator_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_node_internal_coordinator_coordinator_proto_goTypes,
-		DependencyIndexes: file_node_internal_coordinator_coordinator_proto_depIdxs,
-		MessageInfos:      file_node_internal_coordinator_coordinator_proto_msgTypes,
+		GoTypes:           file_node_internal_locks_coordinator_coordinator_proto_goTypes,
+		DependencyIndexes: file_node_internal_locks_coordinator_coordinator_proto_depIdxs,
+		MessageInfos:      file_node_internal_locks_coordinator_coordinator_proto_msgTypes,
 	}.Build()
-	File_node_internal_coordinator_coordinator_proto = out.File
-	file_node_internal_coordinator_coordinator_proto_goTypes = nil
-	file_node_internal_coordinator_coordinator_proto_depIdxs = nil
+	File_node_internal_locks_coordinator_coordinator_proto = out.File
+	file_node_internal_locks_coordinator_coordinator_proto_goTypes = nil
+	file_node_internal_locks_coordinator_coordinator_proto_depIdxs = nil
 }

@@ -1,6 +1,6 @@
 package coordwire
 
-import "github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+import "github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 
 // Codes has each error of package coordapi with its code in the admin API.
 var Codes = []struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/topictest"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/topictest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"

@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

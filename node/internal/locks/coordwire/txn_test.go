@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
 
 func parse(text string) (coord.Txn, error) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
 
 // NewRuntime returns the runtime of a node, which is simulated if the node is.

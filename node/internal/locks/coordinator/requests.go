@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/clientsession"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
 
 // MaxTxnBytes fits the largest transaction, even if JSON escapes every byte of it.
