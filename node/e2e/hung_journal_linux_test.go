@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"testing"
 )
 
@@ -35,9 +36,10 @@ func TestAHungJournalStallsNothingElse(t *testing.T) {
 
 	dead := c.others()[1]
 	dead.kill()
-	c.until("the patient notices that a member has died", patience, func(ctx context.Context) error {
-		if alive := c.patient.metric(ctx, `rivven_swim_members{state="alive"}`); alive != 2 {
-			return fmt.Errorf("it counts %v living members", alive)
+	verdict := regexp.MustCompile(fmt.Sprintf(`"member declared dead".*"node":%d\b`, dead.id))
+	c.until("the patient notices that a member has died", patience, func(context.Context) error {
+		if !verdict.MatchString(c.patient.log.String()) {
+			return errors.New("its log doesn't say so")
 		}
 		return nil
 	})
