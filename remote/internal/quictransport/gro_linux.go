@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
+	"runtime"
 	"syscall"
 
 	"golang.org/x/net/ipv4"
@@ -14,6 +15,9 @@ const (
 	groBytes    = 64 << 10 // the size limit of merged packets
 	groMessages = 4        // read with one system call
 	groControl  = 128
+	// groBurst is the number of merged packets after which the reader lets their connections run. quic-go drops a packet
+	// if 256 are waiting for its connection, and on a long link the sender needs many seconds to recover from that.
+	groBurst = 64
 )
 
 // groConn reads packets that the kernel has merged (generic receive offload) and returns them one by one. System calls are the main cost
@@ -26,6 +30,7 @@ type groConn struct {
 	read     []ipv4.Message // the messages of the last read that are not returned yet
 	rest     []byte         // the rest of the first message in read
 	segment  int            // bytes of a packet in rest
+	burst    int            // merged packets since the reader last yielded
 	refusals refusals
 }
 
@@ -70,6 +75,10 @@ func (c *groConn) ReadBatch(out []ipv4.Message, flags int) (int, error) {
 		c.read = messages
 		c.next()
 	}
+	if c.burst >= groBurst {
+		c.burst = 0
+		runtime.Gosched()
+	}
 	n := 0
 	for ; n < len(out) && len(c.read) > 0; n++ {
 		m := &c.read[0]
@@ -80,6 +89,8 @@ func (c *groConn) ReadBatch(out []ipv4.Message, flags int) (int, error) {
 		if c.rest = c.rest[len(packet):]; len(c.rest) == 0 {
 			c.read = c.read[1:]
 			c.next()
+		} else {
+			c.burst++
 		}
 	}
 	return n, nil
