@@ -17,6 +17,7 @@ import (
 type heldEntries struct {
 	message *raftpb.Message // a MsgStorageApply
 	commit  uint64          // 0: they only wait for the entries before them
+	applied uint64          // the index up to which the state machine must have reported
 }
 
 // applyWhenDurable applies committed entries. A configuration change waits until the commit index
@@ -29,19 +30,28 @@ func (g *group) applyWhenDurable(ctx actor.Context, m *raftpb.Message) {
 			change = e.GetIndex()
 		}
 	}
-	if change <= g.writes.durableCommit && len(g.writes.held) == 0 && !g.snapshots.holdsEntries() {
-		g.apply(ctx, m)
-		return
+	for m != nil {
+		next := heldEntries{commit: change, applied: g.writes.portions.end}
+		next.message, m = g.writes.portions.cut(m)
+		if len(g.writes.held) == 0 && g.mayApply(next) {
+			g.apply(ctx, next.message)
+			continue
+		}
+		g.writes.held = append(g.writes.held, next)
+		g.writes.writeCommit(ctx, change)
 	}
-	g.writes.held = append(g.writes.held, heldEntries{message: m, commit: change})
-	g.writes.writeCommit(ctx, change)
+}
+
+func (g *group) mayApply(h heldEntries) bool {
+	isNext := h.applied <= g.applied || g.writes.installing() > 0 // a leader's snapshot must not overtake them
+	return isNext && h.commit <= g.writes.durableCommit && !g.snapshots.holdsEntries()
 }
 
 // applyHeld applies the held entries whose commit index has become durable. Their write precedes
 // that of any later snapshot of the leader, so the state machine gets both in the right order.
 func (g *group) applyHeld(ctx actor.Context) {
 	w := &g.writes
-	for len(w.held) > 0 && w.held[0].commit <= w.durableCommit && !g.snapshots.holdsEntries() {
+	for len(w.held) > 0 && g.mayApply(w.held[0]) {
 		m := w.held[0].message
 		w.held = slices.Delete(w.held, 0, 1)
 		g.apply(ctx, m)

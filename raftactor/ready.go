@@ -301,6 +301,9 @@ func (g *group) handleApplier(ctx actor.Context, m applier.Answer) {
 		g.batchApplied(ctx, m)
 		g.budget.applied(m.Usage, g.snapshots.bytes)
 		m.Release()
+		if g.phase == running {
+			g.applyHeld(ctx)
+		}
 	case *applier.Captured:
 		g.snapshots.captured(ctx, m)
 	case *applier.Verified:

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/backups/logretention"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/text/groupname"
@@ -48,6 +49,7 @@ func (g *group) start(ctx actor.Context) {
 	}
 	machine := g.cfg.Machine()
 	g.proposals.checker, _ = machine.(consensus.Checker)
+	g.writes.portions.machine, _ = machine.(stored.Expander)
 	g.budget.start(ctx, &g.groupState, machine)
 	g.applier = applier.Spawn(ctx, g.cfg.Group, g.cfg.Store.Files, g.cfg.Store.Reader, g.cfg.Machine, g.meter.Evicted)
 	g.open(ctx)

@@ -37,6 +37,7 @@ type logWriter struct {
 	durableCommit uint64        // the commit index on disk
 	lastWritten   uint64        // in ticks
 	held          []heldEntries // limited by what RawNode hands out before any of it is applied
+	portions      portions
 }
 
 // logWrite is a MsgStorageAppend, or a change of the log's start by this replica, that is not durable yet. The messages of all writes are released
@@ -64,7 +65,7 @@ type logWrite struct {
 // reset forgets the writes of an earlier instance. Tokens are never used twice.
 func (w *logWriter) reset() {
 	w.queue, w.hard, w.notice = nil, nil, 0
-	w.held = nil
+	w.held, w.portions = nil, portions{machine: w.portions.machine}
 	w.received = 0
 }
 

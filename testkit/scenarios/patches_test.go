@@ -69,6 +69,32 @@ func TestLargeStatesTravelAsTheirChanges(t *testing.T) {
 	})
 }
 
+// The node misses 20 KB of log, which change 30 MB of states.
+func TestCatchingUpWithPatchesNeedsLittleMemory(t *testing.T) {
+	await.Medium(t)
+	const keys = 150
+	withStates(t, scrollKind(200_000), func(w budgetWorld) {
+		extendAll := func(want int) {
+			for key := range keys {
+				extendScroll(w.World, w.kind, key, want)
+			}
+			w.RunFor(5 * time.Second)
+		}
+		extendAll(1)
+		w.Node(3).Crash(testkit.KeepPageCache)
+		extendAll(2)
+		most, applied := uint64(0), 0
+		w.On(testkit.Match{Node: 3, Message: (*applier.Applied)(nil), Actor: actors.RaftName(w.firstGroup())}, func(e testkit.Event) {
+			m := e.Message.(*applier.Applied)
+			most, applied = max(most, m.Usage.Unwritten), applied+len(m.Results)
+		})
+		w.Node(3).Restart()
+		w.RunFor(20 * time.Second)
+		w.Require("changes in memory are bounded", applied >= keys && most < 10<<20, "%d entries have left up to %d bytes", applied, most)
+		w.Eventually("all replicas agree", time.Minute, testkit.SameIndexes)
+	})
+}
+
 type scrollMachine interface {
 	consensus.Machine
 	consensus.Digester

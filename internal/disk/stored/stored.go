@@ -83,6 +83,12 @@ type Machine interface {
 	Unwritten() (bytes uint64, changes int)
 }
 
+// An Expander is a machine whose commands can write much more than their own size.
+type Expander interface {
+	// ExpandedBytes returns how many bytes an encoded command writes that it doesn't contain. It reads no state.
+	ExpandedBytes(command []byte) int64
+}
+
 // An Exporter writes the snapshot of a checkpoint, as the machine would at that index.
 type Exporter interface {
 	Export(base *Version, head []byte, to io.Writer) error

@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
@@ -191,12 +192,10 @@ func (a *attempt) saveLog(ctx context.Context, m *mark, held bool) error {
 // estimate of work, so it skips what it can't decode.
 func patchedBytes(chunk *Chunk, after points.Position) (size int64) {
 	entries, _ := points.DecodeEntries(chunk.GetData(), after)
+	machine := new(durable.Replica).NewMachine().(stored.Expander)
 	for _, e := range entries {
-		results := &durable.Entry{}
-		if logged, err := wire.DecodeEntry(e.GetData()); err == nil && hasCommand(e, results) && results.UnmarshalVT(logged.Command.Value) == nil {
-			for _, p := range results.GetPatches() {
-				size += p.StateBytes()
-			}
+		if logged, err := wire.DecodeEntry(e.GetData()); err == nil {
+			size += machine.ExpandedBytes(logged.Command.Value)
 		}
 	}
 	return size

@@ -49,14 +49,10 @@ func hasOnlyHolds(chunk *Chunk, after points.Position, m *mark) bool {
 	if chunk.GetLast().GetIndex() != m.index {
 		return false
 	}
+	hold := proto.MessageName(&durable.Hold{})
 	entries, err := points.DecodeEntries(chunk.GetData(), after)
 	return err == nil && !slices.ContainsFunc(entries, func(e *raftpb.Entry) bool {
-		return len(e.GetData()) > 0 && !hasCommand(e, &durable.Hold{})
+		url := wire.CommandType(e)
+		return len(e.GetData()) > 0 && url[strings.LastIndexByte(url, '/')+1:] != string(hold)
 	})
-}
-
-// hasCommand reports whether an entry contains a command of the same type as sample.
-func hasCommand(e *raftpb.Entry, sample proto.Message) bool {
-	url := wire.CommandType(e)
-	return url[strings.LastIndexByte(url, '/')+1:] == string(proto.MessageName(sample))
 }

@@ -129,6 +129,7 @@ type partitionMachine interface {
 	consensus.Sizer
 	consensus.Budgeted
 	stored.Machine
+	stored.Expander
 }
 
 // observedMachine shows the bank each entry as it is applied. The group's event would come too

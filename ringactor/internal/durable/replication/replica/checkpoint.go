@@ -16,6 +16,7 @@ const importBytes = 1 << 20
 
 var (
 	_ stored.Machine  = (*machine)(nil)
+	_ stored.Expander = (*machine)(nil)
 	_ stored.Exporter = (*machine)(nil)
 )
 

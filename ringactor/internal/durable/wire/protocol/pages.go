@@ -15,39 +15,39 @@ const (
 
 // UnmarshalShared is UnmarshalVT, except that the states point into encoded.
 func (x *KeyPage) UnmarshalShared(encoded []byte) error {
-	return splitFields(encoded, rowsField, x.UnmarshalVT, func(row []byte) error {
+	return SplitFields(encoded, rowsField, x.UnmarshalVT, func(row []byte) error {
 		k := &KeyState{}
 		x.Keys = append(x.Keys, k)
-		return splitFields(row, stateField, k.UnmarshalVT, func(state []byte) error { k.State = state; return nil })
+		return SplitFields(row, stateField, k.UnmarshalVT, func(state []byte) error { k.State = state; return nil })
 	})
 }
 
 // UnmarshalShared is UnmarshalVT, except that the states point into encoded.
 func (x *IndexPage) UnmarshalShared(encoded []byte) error {
-	return splitFields(encoded, rowsField, x.UnmarshalVT, func(row []byte) error {
+	return SplitFields(encoded, rowsField, x.UnmarshalVT, func(row []byte) error {
 		h := &IndexHit{}
 		x.Hits = append(x.Hits, h)
-		return splitFields(row, stateField, h.UnmarshalVT, func(state []byte) error { h.State = state; return nil })
+		return SplitFields(row, stateField, h.UnmarshalVT, func(state []byte) error { h.State = state; return nil })
 	})
 }
 
 // UnmarshalShared is UnmarshalVT, except that the JSON of the states points into encoded.
 func (x *ImportKeys) UnmarshalShared(encoded []byte) error {
-	return splitFields(encoded, rowsField, x.UnmarshalVT, func(row []byte) error {
+	return SplitFields(encoded, rowsField, x.UnmarshalVT, func(row []byte) error {
 		r := &KeyRecord{}
 		x.Records = append(x.Records, r)
-		return splitFields(row, stateField, r.UnmarshalVT, func(state []byte) error {
+		return SplitFields(row, stateField, r.UnmarshalVT, func(state []byte) error {
 			if r.State == nil {
 				r.State = &Payload{}
 			}
-			return splitFields(state, jsonField, r.State.UnmarshalVT, func(text []byte) error { r.State.Json = text; return nil })
+			return SplitFields(state, jsonField, r.State.UnmarshalVT, func(text []byte) error { r.State.Json = text; return nil })
 		})
 	})
 }
 
-// splitFields goes through an encoded protobuf message. It calls take with the content of each field whose number is
+// SplitFields goes through an encoded protobuf message. It calls take with the content of each field whose number is
 // wanted, and merge with each other field, including its tag.
-func splitFields(encoded []byte, wanted protowire.Number, merge, take func([]byte) error) (err error) {
+func SplitFields(encoded []byte, wanted protowire.Number, merge, take func([]byte) error) (err error) {
 	for len(encoded) > 0 && err == nil {
 		number, wire, size := protowire.ConsumeField(encoded)
 		switch {
