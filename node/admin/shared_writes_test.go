@@ -72,6 +72,7 @@ func TestSharedWritesHaveTheirOwnResultsAndAuditLines(t *testing.T) {
 			t.Errorf("%s: %s, want %s", writes[i], code, cases[i].code)
 		}
 	}
+	audit.Flush()
 	for line := range strings.Lines(string(must(os.ReadFile(file))(t))) {
 		var r access.Record
 		must(0, json.Unmarshal([]byte(line), &r))(t)
