@@ -130,15 +130,14 @@ func (g *group) settled(ctx actor.Context, m *applier.Settled) {
 }
 
 // holdsEntries reports whether committed entries must wait for a checkpoint. They stay in the log
-// meanwhile, and a leader's callers wait until it answers that it is busy. A leader's snapshot
-// must not overtake them.
+// meanwhile, and a leader's callers wait until it answers that it is busy.
 func (s *snapshotter) holdsEntries() bool {
 	u, factor := s.budget.usage, 2
 	if s.budget.account.NoRoom() { // deletes must get through
 		factor = 8
 	}
 	return u.OnDisk && (s.budget.account.MustWait() || u.Changes >= factor*s.changesLimit()) &&
-		(s.applied > s.snapshotIndex() || s.taking || s.settling) && s.writes.installing() == 0
+		(s.applied > s.snapshotIndex() || s.taking || s.settling)
 }
 
 // trailingForCheckpoint returns how many entries stay before a checkpoint. A leader keeps those

@@ -12,8 +12,8 @@ import (
 // A new commit index usually goes with the next write, because Raft finds it again after a restart.
 // This file has the exceptions.
 
-// heldEntries are committed entries that are not applied before a commit index is durable, or
-// before a checkpoint has made room.
+// heldEntries are committed entries that are not applied before a commit index is durable, a
+// checkpoint has made room, and the portion before them is applied.
 type heldEntries struct {
 	message *raftpb.Message // a MsgStorageApply
 	commit  uint64          // 0: they only wait for the entries before them
@@ -43,19 +43,31 @@ func (g *group) applyWhenDurable(ctx actor.Context, m *raftpb.Message) {
 }
 
 func (g *group) mayApply(h heldEntries) bool {
-	isNext := h.applied <= g.applied || g.writes.installing() > 0 // a leader's snapshot must not overtake them
-	return isNext && h.commit <= g.writes.durableCommit && !g.snapshots.holdsEntries()
+	return h.applied <= g.applied && h.commit <= g.writes.durableCommit && !g.snapshots.holdsEntries()
 }
 
-// applyHeld applies the held entries whose commit index has become durable. Their write precedes
-// that of any later snapshot of the leader, so the state machine gets both in the right order.
+// applyHeld applies the held entries that no longer have to wait.
 func (g *group) applyHeld(ctx actor.Context) {
 	w := &g.writes
+	if len(w.held) > 0 && w.installing() > 0 {
+		g.skipHeld()
+	}
 	for len(w.held) > 0 && g.mayApply(w.held[0]) {
 		m := w.held[0].message
 		w.held = slices.Delete(w.held, 0, 1)
 		g.apply(ctx, m)
 	}
+}
+
+// skipHeld drops the held entries, because the leader's snapshot that is being installed contains their results.
+// RawNode gets their responses all the same, or it would count them against its limit for ever.
+func (g *group) skipHeld() {
+	for _, h := range g.writes.held {
+		for _, response := range h.message.GetResponses() {
+			g.step(response)
+		}
+	}
+	g.writes.held = nil
 }
 
 // writeCommit writes a commit index, unless a write that was submitted before covers it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
+	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/testkit"
@@ -92,6 +94,72 @@ func TestCatchingUpWithPatchesNeedsLittleMemory(t *testing.T) {
 		w.RunFor(20 * time.Second)
 		w.Require("changes in memory are bounded", applied >= keys && most < 10<<20, "%d entries have left up to %d bytes", applied, most)
 		w.Eventually("all replicas agree", time.Minute, testkit.SameIndexes)
+	})
+}
+
+// The node's checkpoints fail, so patches for 20 MB of states wait in its log. Then it misses so much that it needs a snapshot.
+func TestSnapshotReplacesPatchesThatWait(t *testing.T) {
+	await.Medium(t)
+	const keys = 100
+	withStates(t, scrollKind(200_000), func(w budgetWorld) {
+		extend := func(first, end, want int) {
+			for key := first; key < end; key++ {
+				extendScroll(w.World, w.kind, key, want)
+			}
+			w.RunFor(2 * time.Second)
+		}
+		extend(0, keys, 1)
+		n, group := w.Node(3), actors.RaftName(w.firstGroup())
+		n.Crash(testkit.KeepPageCache)
+		extend(0, keys, 2)
+		healthy, failing := n.Disk().Model(), n.Disk().Model()
+		failing.SnapshotErr = 1
+		n.Disk().SetModel(failing)
+		n.Restart()
+		w.RunFor(5 * time.Second)
+		w.Net().Isolate(n.ID())
+		w.RunFor(3 * time.Second)
+		extend(keys, 2*keys+keys/2, 1)
+		w.checkpoint(1)
+		w.checkpoint(2)
+
+		var most, waiting, applied uint64
+		before := w.statusOn(n.ID())
+		w.On(testkit.Match{Node: n.ID(), Message: (*applier.Applied)(nil), Actor: group}, func(e testkit.Event) {
+			m := e.Message.(*applier.Applied)
+			most, applied = max(most, m.Usage.Unwritten), applied+uint64(len(m.Results))
+		})
+		w.On(testkit.Match{Node: n.ID(), Message: (*applier.Verified)(nil), Actor: group}, func(testkit.Event) {
+			waiting = before.GetCommit() - min(before.GetCommit(), before.GetApplied()+applied)
+		})
+		w.On(testkit.Match{Message: (*snapshots.Send)(nil)}, func(testkit.Event) { n.Disk().SetModel(healthy) })
+		w.Net().ClearFaults()
+		w.Await("all replicas agree", time.Minute, testkit.SameIndexes)
+		w.Require("changes in memory are bounded", waiting > keys/2 && most < 10<<20, "%d entries waited for the snapshot, and up to %d bytes were in memory", waiting, most)
+		extend(0, keys, 3)
+		w.Eventually("all replicas go on", time.Minute, testkit.SameIndexes)
+	})
+}
+
+// The street is only in a patch. After the erasure, the key's patches must begin from its new state.
+func TestErasureWipesPatches(t *testing.T) {
+	withAddresses(t, func(w wipeWorld) {
+		directions := strings.Repeat("straight on, ", 1000)
+		w.add("joe", directions)
+		w.add("joe", "street of joe")
+		w.RunFor(time.Second)
+		w.isInLogsOf("joe", 1, 2, 3)
+		w.add("joe", "'s friend")
+		w.RunFor(time.Second)
+		w.isInLogsOf("joe's friend") // no entry has the whole state
+		w.erase("joe")
+		w.add("joe", directions)
+		w.add("joe", "left")
+		w.RunFor(wipeWithin)
+		w.isInLogsOf("joe")
+		w.hasEnded(1)
+		got := w.add("joe", "")
+		w.Require("erasing: the key begins again", got == directions+"left", "the address ends in %q", strings.TrimPrefix(got, directions))
 	})
 }
 

@@ -25,8 +25,12 @@ import (
 const wipeWithin = time.Minute
 
 var addresses = ringactor.Durable("address", func(_ *ringactor.Turn, address *wrapperspb.StringValue, m proto.Message) (proto.Message, error) {
-	address.Value += m.(*wrapperspb.StringValue).GetValue()
-	return address, nil
+	text := m.(*wrapperspb.StringValue).GetValue()
+	if text == "" {
+		return address, nil
+	}
+	address.Value += text
+	return m, nil // a write's answer goes into the log too
 }, ringactor.Partitions(2))
 
 // wipeWorld is a cluster of three nodes that stores the addresses of ann, bob and eve. Only a wipe shortens its logs.
