@@ -138,7 +138,7 @@ type interpreter struct {
 	program
 	*flowApp
 	w        *workflow.Run
-	write    *ringactor.Method[[]entry, entry, []entry]
+	write    *ringactor.Method[entryBook, entry, []entry]
 	release  flowRelease
 	extended bool
 	current  observation

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
 )
 
 // This file has what the runs of TestWorkflows act on: a payment service outside of the cluster, and a durable
@@ -19,6 +20,11 @@ type entry struct {
 	Run    string
 	Number int
 	Undo   bool
+}
+
+type entryBook struct {
+	Entries []entry
+	Notes   string
 }
 
 type payment struct {
@@ -144,20 +150,20 @@ func (f *flows) mayHaveRestarted(r *flowRun) bool {
 }
 
 func (f *flows) defineBooks() {
-	f.books = ringactor.Define[[]entry]("book")
-	f.write = ringactor.Handle(f.books, "Write", func(_ *ringactor.Turn, all *[]entry, e entry) ([]entry, error) {
+	f.books = ringactor.Define[entryBook]("book")
+	f.write = ringactor.Handle(f.books, "Write", func(t *ringactor.Turn, b *entryBook, e entry) ([]entry, error) {
 		if e == (entry{}) {
-			return *all, nil
+			return b.Entries, nil
 		}
 		r := f.runNamed(e.Run)
-		f.Require(flowsOnce, !slices.Contains(*all, e) || f.hasLostRuns(), "%+v is written twice: %v", e, r)
+		f.Require(flowsOnce, !slices.Contains(b.Entries, e) || f.hasLostRuns(), "%+v is written twice: %v", e, r)
 		isFirstTurn := !slices.Contains(r.effects, e) // one that wasn't committed runs again
 		mayBeForgotten := f.lost != nil || r.action == doDrop && r.disturbed
 		if isFirstTurn && !mayBeForgotten {
 			f.checkNotOvertaken(r, e)
 		}
 		r.noticeEffect(e)
-		*all = append(*all, e)
+		b.Entries, b.Notes = append(b.Entries, e), load.Ballast(t.Key())
 		return nil, nil
 	})
 }

@@ -122,8 +122,8 @@ type flows struct {
 	sideEra  *sideEra
 
 	app      *flowApp // for the nodes that start from now on
-	books    *ringactor.Typed[[]entry]
-	write    *ringactor.Method[[]entry, entry, []entry]
+	books    *ringactor.Typed[entryBook]
+	write    *ringactor.Method[entryBook, entry, []entry]
 	payments map[string]*paymentKey // by idempotency key
 
 	numbers int

@@ -68,6 +68,7 @@ var stateSorts = []stateSort{
 	{name: "paused-schedule", level: 5, items: 2, write: pausedSchedule.write, check: pausedSchedule.check},
 	{name: "tracked", level: 6, items: 2, write: writeTracked, check: checkTracked, resize: resizeTracked},
 	{name: "settings", level: 7, items: 1, write: writeSettings, check: checkSettings, resize: resizeSettings},
+	{name: "patched", level: 7, items: 3, write: writePatched, check: readFrom("padded"), increment: incrementAt("padded")},
 }
 
 // batch is a set of items of all sorts that a feature level has.
@@ -194,6 +195,16 @@ func checkSettings(ctx context.Context, c *appCluster, i item) error {
 
 func resizeSettings(ctx context.Context, c *appCluster, i item) error {
 	return errors.Join(c.api.DeleteTopic(ctx, i.key), writeSettings(ctx, c, i))
+}
+
+// writePatched counts in steps. Only the first one puts the whole state into the log.
+func writePatched(ctx context.Context, c *appCluster, i item) error {
+	for step := (item{i.key, 1}); step.value <= i.value; step.value++ {
+		if err := step.is(incrementAt("padded")(ctx, c, step)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func addTo(route string) func(context.Context, *appCluster, item) error {

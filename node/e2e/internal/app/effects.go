@@ -73,6 +73,8 @@ func countWithEffects(t *ringactor.Turn, counter number, message proto.Message) 
 		t.Cron("yearly", "@yearly", wrapperspb.Int64(0))
 	case *Append:
 		return counter, appendSteps(t, counter, m.GetAmount())
+	case *wrapperspb.UInt64Value:
+		return addPadded(counter, m.GetValue())
 	case *Announce:
 		t.Publish(m)
 	default:
