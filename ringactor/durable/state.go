@@ -35,7 +35,8 @@ func ReadState(r io.Reader) (State, error) {
 func (s State) WriteTo(w io.Writer) (int64, error) { return s.inner.WriteTo(w) }
 
 // Apply returns the state after an entry that is in the log with a term. It is a pure function, so all
-// replicas get the same. After an error, a *consensus.Refusal, the state is the old one.
+// replicas get the same. After an error the state is the old one. The error is a *consensus.Refusal, or
+// consensus.ErrHalt if the entry has a patch that was made for another state.
 func (s State) Apply(term uint64, e *Entry) (State, error) {
 	next, err := s.inner.Apply(term, e)
 	return State{next}, err

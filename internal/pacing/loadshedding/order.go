@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 )
 
-// oldestEvery says that one turn in so many goes to whoever has waited longest.
+// oldestEvery is how often the caller that has waited longest goes first: once in this many turns.
 const oldestEvery = 4
 
 // Order says who has the next turn in a queue whose callers have different timeouts. Its zero value is empty.

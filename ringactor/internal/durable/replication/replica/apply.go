@@ -38,9 +38,7 @@ func (s State) Apply(term uint64, e *entry.Entry) (State, error) {
 	if err != nil {
 		return s, err
 	}
-	for _, k := range patched {
-		keystates.Set(&s.tables, k)
-	}
+	keystates.SetAll(&s.tables, patched)
 	s.Last, s.TimeMs = e.GetId(), max(s.TimeMs, e.GetTimeMs())
 	s.Clock, s.Share = cmp.Or(e.GetClock(), s.Clock), cmp.Or(e.GetShare(), s.Share)
 	for _, part := range e.GetParts() {
