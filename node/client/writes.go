@@ -18,6 +18,9 @@ import (
 const (
 	// minOverlap is how many writes must be running before they share requests. Fewer rarely begin at the same moment.
 	minOverlap = 4
+	// maxSharing is how many writes may be in shared requests at once. A burst arrives more densely that way, so more of
+	// them would reach the node's limit of 256 requests sooner than single ones do.
+	maxSharing = 96
 	// maxSharedWrite is the size of the largest write that shares a request: its key and its JSON, in bytes.
 	maxSharedWrite = 2 << 10
 	// singleWriteTime is how long writes are sent one by one after an address has refused a shared request.
@@ -65,6 +68,7 @@ type writes struct {
 	pool  *pool
 
 	running   atomic.Int64
+	sharing   atomic.Int64              // the running writes that share a request
 	supported atomic.Bool               // the address has answered a probe, and has refused no shared request since
 	tried     atomic.Pointer[time.Time] // the time of the last probe or refusal
 }
@@ -80,7 +84,7 @@ type sharedWrite struct {
 
 type writeOutcome struct {
 	coordwire.WriteResult[Error]
-	refused bool // the whole request was refused without effect, so the write is to be sent alone
+	refused bool // too many share requests, or the whole request was refused without effect, so the write is to be sent alone
 }
 
 // exchange is like [nodes.exchange], but shares a request if it can.
@@ -123,6 +127,10 @@ func (w *writes) probe(ctx context.Context) bool {
 }
 
 func (w *writes) share(ctx context.Context, r call, body []byte) writeOutcome {
+	defer w.sharing.Add(-1)
+	if w.sharing.Add(1) > maxSharing {
+		return writeOutcome{refused: true}
+	}
 	write := &sharedWrite{text: r.shared.encode(ctx, body), outcome: make(chan writeOutcome, 1)}
 	request, _ := w.join(ctx, write)
 	select {

@@ -127,6 +127,29 @@ func TestWritesThatStayAlone(t *testing.T) {
 	put("the only one", t.Context(), "a", "")
 }
 
+func TestExcessOfABurstIsNotShared(t *testing.T) {
+	const excess = 20
+	client, singles := sharingClient(t, func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		<-r.Context().Done()
+	})
+	ended := make(chan error, maxSharing+excess)
+	for range cap(ended) {
+		go func() {
+			_, err := client.PutConfig(t.Context(), "a", nil)
+			ended <- err
+		}()
+	}
+	for range excess {
+		if err := await.Value(t, ended); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := singles.Load(); got != excess {
+		t.Errorf("%d writes had a request of their own, want %d", got, excess)
+	}
+}
+
 func TestCallersOfOneRequestEndIndependently(t *testing.T) {
 	arrived := make(chan []coordwire.Write, 1)
 	c, _ := sharingClient(t, func(w http.ResponseWriter, r *http.Request) {
