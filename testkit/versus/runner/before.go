@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // before is the system that the flag of the same name adds.
@@ -12,8 +13,12 @@ const before = "before"
 
 // withBefore adds the suite's first system once more, with its processes run by another build of this
 // program. The speed of a machine drifts, so two builds can be compared only if they take turns.
-func (s Suite) withBefore(program string) Suite {
+// If that system isn't chosen, but a variant of it is named first, it adds the variant.
+func (s Suite) withBefore(program string, chosen []string) Suite {
 	own := s.Systems[0].Name
+	if len(chosen) > 0 && !slices.Contains(chosen, own) && strings.HasPrefix(chosen[0], own+"-") {
+		own = chosen[0]
+	}
 	s.Systems = slices.Insert(slices.Clone(s.Systems), 1, System{Name: before, Settings: "as " + own, Version: func() string { return program }})
 	s.Cases = slices.Clone(s.Cases)
 	for i := range s.Cases {

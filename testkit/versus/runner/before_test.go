@@ -37,6 +37,13 @@ func TestAnotherBuildTakesTurns(t *testing.T) {
 		t.Errorf("heard %s, want %s", got, want)
 	}
 
+	heard = nil
+	variants := Suite{Name: "echo", Systems: []System{{Name: "ours"}, {Name: "ours-large"}}, Cases: []Case{{Name: "x", Measure: Each(measure, "ours", "ours-large")}}}
+	code := Main(t.Context(), []Suite{variants}, []string{"echo", "--before", other, "--system", "ours-large,before"}, io.Discard, t.Output())
+	if got, want := strings.Join(heard, ",")+",", strings.Repeat("other ours-large,started with ours-large,", roundsMin); code != 0 || got != want {
+		t.Errorf("with a variant, the exit code is %d, and we heard %s, want %s", code, got, want)
+	}
+
 	inPlace := func(context.Context, Round) (Sample, error) { return Sample{Value: 1}, nil }
 	suite.Cases = append(suite.Cases, Case{Name: "y", Measure: Each(inPlace, "ours")})
 	var said strings.Builder

@@ -125,7 +125,7 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 	o.Cases, o.Systems = list(cases), list(systems)
 	s, err := choose(suites, name)
 	if err == nil && *other != "" {
-		s = s.withBefore(*other)
+		s = s.withBefore(*other, o.Systems)
 	}
 	if err == nil && o.distance.IsFar() {
 		s, err = s.atDistance(o.Cases)

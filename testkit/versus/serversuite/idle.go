@@ -25,7 +25,7 @@ func Idle() runner.Suite {
 }
 
 func measureIdle(ctx context.Context, r runner.Round) (sample runner.Sample, err error) {
-	s, err := start(ctx, r.System)
+	s, err := start(ctx, r)
 	if err != nil {
 		return sample, err
 	}

@@ -58,7 +58,7 @@ type job struct {
 }
 
 func measureKV(ctx context.Context, r runner.Round) (sample runner.Sample, err error) {
-	s, err := start(ctx, r.System)
+	s, err := start(ctx, r)
 	if err != nil {
 		return sample, err
 	}

@@ -94,8 +94,9 @@ func consulArguments(dir string, addresses []string) (out [nodes][]string, err e
 }
 
 // find returns the path of a program. It builds the program if it is not one that must be installed; Go's build cache makes that fast from the second time on.
-func find(ctx context.Context, name string) (string, error) {
-	p := programs[name]
+// For a round of another build, it builds the program in that build's folder.
+func find(ctx context.Context, r runner.Round) (string, error) {
+	name, p := r.System, programs[r.System]
 	if p.pkg == "" {
 		return exec.LookPath(name)
 	}
@@ -103,11 +104,14 @@ func find(ctx context.Context, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(cache, "rivven-versus", name)
-	c := exec.CommandContext(ctx, "go", "build", "-o", path, p.pkg)
+	path, module := filepath.Join(cache, "rivven-versus", name), "."
+	if r.Program != "" {
+		path, module = path+"-before", filepath.Dir(r.Program)
+	}
+	c := exec.CommandContext(ctx, "go", "build", "-C", module, "-o", path, p.pkg)
 	c.Env = append(os.Environ(), "CGO_ENABLED=0") // as in the releases of these programs
 	if out, err := c.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building %s in the folder of this module: %w: %s", p.pkg, err, out)
+		return "", fmt.Errorf("building %s in %q, which must be the folder testkit/versus of a checkout: %w: %s", p.pkg, module, err, out)
 	}
 	return path, nil
 }
@@ -120,7 +124,7 @@ type servers struct {
 }
 
 // start runs a cluster and waits until it is ready.
-func start(ctx context.Context, name string) (s *servers, err error) {
+func start(ctx context.Context, r runner.Round) (s *servers, err error) {
 	s = &servers{}
 	defer func() {
 		if err != nil {
@@ -130,7 +134,7 @@ func start(ctx context.Context, name string) (s *servers, err error) {
 	if s.dir, err = os.MkdirTemp("", "versus-servers-*"); err != nil {
 		return s, err
 	}
-	path, err := find(ctx, name)
+	path, err := find(ctx, r)
 	if err != nil {
 		return s, err
 	}
@@ -139,7 +143,7 @@ func start(ctx context.Context, name string) (s *servers, err error) {
 		return s, err
 	}
 	s.addresses = addresses[:nodes]
-	arguments, err := programs[name].arguments(s.dir, addresses)
+	arguments, err := programs[r.System].arguments(s.dir, addresses)
 	if err != nil {
 		return s, err
 	}
@@ -152,7 +156,7 @@ func start(ctx context.Context, name string) (s *servers, err error) {
 		s.commands = append(s.commands, c)
 	}
 	for _, address := range s.addresses {
-		if err := awaitReady(ctx, address, programs[name].ready); err != nil {
+		if err := awaitReady(ctx, address, programs[r.System].ready); err != nil {
 			return s, err
 		}
 	}
