@@ -728,7 +728,7 @@ func (x *Note) GetReport() *Report {
 // Order goes from the leader to a follower, which answers each with a Report.
 type Order struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The leader begins a new round whenever it has to learn anew where the follower's log ends.
+	// The leader begins a new round whenever it has to find out again where the follower's log ends.
 	Round uint64 `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"`
 	// The leader sends nothing more until a Report restarts this round.
 	Asks bool `protobuf:"varint,2,opt,name=asks,proto3" json:"asks,omitempty"`
