@@ -23,7 +23,7 @@ const (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
+	code := run(ctx, os.Args[1:], covered, os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
 }
@@ -69,7 +69,10 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	return o, errors.Join(faults...)
 }
 
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+// coverScope returns the packages whose coverage is measured while the tests of pkg run.
+type coverScope func(ctx context.Context, pkg string) ([]string, error)
+
+func run(ctx context.Context, args []string, scope coverScope, stdout, stderr io.Writer) int {
 	o, err := parse(args, stderr)
 	if errors.Is(err, flag.ErrHelp) {
 		return 0
@@ -78,7 +81,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		_, _ = fmt.Fprintln(stderr, "soak:", err)
 		return exitBroken
 	}
-	binary, dir, remove, err := build(ctx, o)
+	binary, dir, remove, err := build(ctx, o, scope)
 	if err != nil {
 		_, _ = fmt.Fprintln(stderr, "soak:", err)
 		return exitBroken
@@ -107,7 +110,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 }
 
 // build makes the test binary of a package; what it returns besides is the package's folder, where the test must run.
-func build(ctx context.Context, o options) (binary, dir string, remove func(), err error) {
+func build(ctx context.Context, o options, scope coverScope) (binary, dir string, remove func(), err error) {
 	out, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", o.pkg).Output() //nolint:gosec // the user's own package
 	if err != nil {
 		return "", "", nil, fmt.Errorf("find package %s: %w%s", o.pkg, err, said(err))
@@ -118,9 +121,9 @@ func build(ctx context.Context, o options) (binary, dir string, remove func(), e
 	}
 	remove = func() { _ = os.RemoveAll(tmp) }
 	binary = filepath.Join(tmp, "soak.test")
-	args := []string{"test", "-c", "-o", binary}
+	args := []string{"test", "-c", "-vet=off", "-o", binary} // vet would read every dependency again
 	if o.cover {
-		packages, err := covered(ctx, o.pkg)
+		packages, err := scope(ctx, o.pkg)
 		if err != nil {
 			remove()
 			return "", "", nil, err

@@ -115,7 +115,7 @@ func TestATestThatRunsNoSeedsIsNoSuccess(t *testing.T) {
 
 func TestFaultsOfTheCommandLineAreToldAtOnce(t *testing.T) {
 	var stderr bytes.Buffer
-	if code := run(t.Context(), []string{"--jobs", "0", "--batch", "0", "--for", "-1s", "x"}, io.Discard, &stderr); code != exitBroken {
+	if code := run(t.Context(), []string{"--jobs", "0", "--batch", "0", "--for", "-1s", "x"}, covered, io.Discard, &stderr); code != exitBroken {
 		t.Errorf("exit code %d", code)
 	}
 	for _, want := range []string{"--jobs 0", "--batch 0", "--for -1s", `unexpected ["x"]`} {
@@ -128,9 +128,18 @@ func TestFaultsOfTheCommandLineAreToldAtOnce(t *testing.T) {
 // The real thing, once: the kit's own test binary, two seeds.
 func TestSoakRunsTheClusterInProcesses(t *testing.T) {
 	await.Long(t)
+	const module = "github.com/hupe1980/rivven-cluster"
+	// Go compiles a covered package again, and all that import it. For the whole product that would take minutes.
+	onlyNode := func(ctx context.Context, pkg string) ([]string, error) {
+		packages, err := covered(ctx, pkg)
+		if !slices.Contains(packages, module+"/raftactor") || slices.Contains(packages, module+"/testkit/world") {
+			t.Errorf("covered are %v, want the product without the test kit", packages)
+		}
+		return slices.DeleteFunc(packages, func(name string) bool { return name != module+"/node" }), err
+	}
 	var out, stderr bytes.Buffer
-	code := run(t.Context(), []string{"--package", "github.com/hupe1980/rivven-cluster/testkit", "--seed", "1", "--jobs", "1", "--batch", "1", "--for", "1s"}, &out, &stderr)
-	for _, want := range []string{"% of github.com/hupe1980/rivven-cluster/raftactor", "no seed reached", "points"} {
+	code := run(t.Context(), []string{"--package", module + "/testkit", "--seed", "1", "--jobs", "1", "--batch", "1", "--for", "1s"}, onlyNode, &out, &stderr)
+	for _, want := range []string{"% of " + module + "/node", "no seed reached", "points"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in:\n%s", want, &out)
 		}
