@@ -102,7 +102,9 @@ func buildPlatform(ctx context.Context, root, platform string, committed time.Ti
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // a temporary directory that is left does no harm
 	environment := []string{"CGO_ENABLED=0", "GOOS=" + system, "GOARCH=" + architecture, "GOFLAGS=-buildvcs=true"}
-	if _, err := run(ctx, root, environment, "go", "build", "-trimpath", "-ldflags=-s -w", "-o", dir+string(filepath.Separator), "./node/"+program); err != nil {
+	// The linker drops debug information, so the compiler needn't produce any. CI has the same flags, and shares the build cache.
+	args := []string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-s -w", "-o", dir + string(filepath.Separator), "./node/" + program}
+	if _, err := run(ctx, root, environment, "go", args...); err != nil {
 		return nil, err
 	}
 	name := program
