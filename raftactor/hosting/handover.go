@@ -122,8 +122,10 @@ func (h *host) handOver(ctx actor.Context, r *replica, to *consensus.Peer, lost 
 		switch {
 		case r.pid == nil || r.leader.term == 0:
 		case answer.GetUnable() || wouldHandBack(answer, r.failure.isRecent(now), lost):
+			if now >= r.leader.unable[to.GetReplica()] { // if it was chosen although that was known, it would be again
+				h.workNow(ctx, r)
+			}
 			r.leader.unable[to.GetReplica()] = now + unableFor
-			h.workNow(ctx, r)
 		case lost.IsUrgent():
 			h.transfer(ctx, r, to, lost.String())
 		case answer.failedWithin(balanceFailedAfter):

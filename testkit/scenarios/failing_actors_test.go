@@ -286,3 +286,24 @@ func TestScenarioCallerHearsThatAnActorCannotStart(t *testing.T) {
 		})
 	}
 }
+
+// If no replica can lead, the preferred one is still the best. The leader must pause before it asks that one again.
+func TestScenarioLeaderThatNobodyRelievesStaysCalm(t *testing.T) {
+	await.Medium(t)
+	t.Parallel()
+	playFragile(t, (*fragile).function, func(w *testkit.World, f *fragile, first *testkit.Node) {
+		turnsIn := func(d time.Duration) uint64 {
+			before := w.Steps()
+			w.RunFor(d)
+			return w.Steps() - before
+		}
+		healthy := turnsIn(20 * time.Second)
+		f.broken = map[int]bool{first.ID(): true}
+		restartSingleton(w, first)
+		f.broken = map[int]bool{1: true, 2: true, 3: true}
+		w.RunFor(time.Minute)
+		failing := turnsIn(20 * time.Second)
+		t.Logf("%d turns, and %d while it was healthy", failing, healthy)
+		w.Require("the nodes are hardly busier", failing < 2*healthy, "%d turns", failing)
+	})
+}
