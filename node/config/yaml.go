@@ -75,6 +75,7 @@ type parser struct {
 	at         map[string]position // keys and sections of the file
 	fromEnv    map[string]string   // key → the variable that overrode it
 	failed     map[string]bool     // keys that already have a fault
+	secrets    map[int]bool        // line → whether it has a secret
 	unreadable bool                // the content is too broken to be validated
 }
 
@@ -87,11 +88,19 @@ func (p *parser) fault(key string, at position, format string, args ...any) {
 	f := &Fault{Key: key, Message: fmt.Sprintf(format, args...), at: at}
 	if p.name != "" {
 		f.Source = fmt.Sprintf("%s:%d:%d", p.name, at.line, at.column)
-		if at.line <= len(p.lines) && !secret.MatchString(p.lines[at.line-1]) {
+		if at.line <= len(p.lines) && !p.hasSecret(at.line) {
 			f.Excerpt = excerpt(p.lines[at.line-1], at.line, at.column)
 		}
 	}
 	p.faults = append(p.faults, f)
+}
+
+// hasSecret searches each line only once, because one long line may have all the faults.
+func (p *parser) hasSecret(line int) bool {
+	if _, searched := p.secrets[line]; !searched {
+		p.secrets[line] = secret.MatchString(p.lines[line-1])
+	}
+	return p.secrets[line]
 }
 
 func (p *parser) file(b []byte) {
@@ -101,7 +110,7 @@ func (p *parser) file(b []byte) {
 		return
 	}
 	b = bytes.TrimPrefix(b, []byte("\ufeff"))
-	p.lines = strings.Split(string(b), "\n")
+	p.lines, p.secrets = strings.Split(string(b), "\n"), map[int]bool{}
 	if !utf8.Valid(b) {
 		p.unreadable = true
 		for i, line := range p.lines {
