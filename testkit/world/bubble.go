@@ -2,7 +2,6 @@ package world
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -20,7 +19,6 @@ type bubble struct {
 	world   *World
 	id      atomic.Pointer[string] // by which the runtime knows the bubble
 	own     uint64                 // the world's goroutine
-	entry   uintptr                // a return address that only that goroutine has on its stack
 	arrived chan struct{}
 
 	// waits is odd while the world's goroutine waits for the others, and grows with each wait.
@@ -63,10 +61,8 @@ func (w *World) RunInBubble(t testing.TB, run func()) {
 			b.arrived, w.bubble = make(chan struct{}, 1), b
 			time.Sleep(time.Until(Epoch.Add(w.now)))
 			defer b.wait(func() { time.Sleep(lingerFor) })
-			b.enter(func() {
-				defer w.Close()
-				WithSeededCrypto(w.Seed(), run)
-			})
+			defer w.Close()
+			WithSeededCrypto(w.Seed(), run)
 		})
 		returned = true
 	}()
@@ -134,29 +130,8 @@ func (b *bubble) remaining() []goroutine {
 	})
 }
 
-// enter notes its own return address, and calls run.
-//
-//go:noinline
-func (b *bubble) enter(run func()) {
-	var caller [1]uintptr
-	runtime.Callers(2, caller[:])
-	b.entry = caller[0]
-	run()
-}
-
-// onOwnGoroutine reports whether the world's goroutine calls. It is asked for every message, and
-// the number of a goroutine costs twenty times as much as its return addresses.
-func (b *bubble) onOwnGoroutine() bool {
-	if b.waits.Load()%2 == 1 {
-		return false
-	}
-	var callers [128]uintptr
-	n := runtime.Callers(2, callers[:])
-	if n == len(callers) {
-		return goroutineID() == b.own
-	}
-	return slices.Contains(callers[:n], b.entry)
-}
+// onOwnGoroutine reports whether the world's goroutine calls, outside of wait.
+func (b *bubble) onOwnGoroutine() bool { return b.waits.Load()%2 == 0 && goroutineID() == b.own }
 
 // InBubble reports whether the world runs in bubble mode.
 func (w *World) InBubble() bool { return w.bubble != nil }

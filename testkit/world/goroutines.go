@@ -5,10 +5,19 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/petermattis/goid"
 )
 
-// goroutineID is the number of the calling goroutine; the runtime only prints it.
+// goidWorks is false if this version of Go keeps the number elsewhere than package goid expects.
+var goidWorks = uint64(goid.Get()) == thisGoroutine().id
+
+// goroutineID is the number of the calling goroutine. The runtime only prints it, with the whole
+// stack, which is slow.
 func goroutineID() uint64 {
+	if goidWorks {
+		return uint64(goid.Get())
+	}
 	g := thisGoroutine()
 	if g.id == 0 {
 		panic("testkit: no goroutine number in " + g.text)

@@ -55,13 +55,7 @@ func (r *cryptoReader) Read(b []byte) (int, error) {
 }
 
 func (r *cryptoReader) own() *rand2.ChaCha8 {
-	r.mu.Lock()
-	none := len(r.worlds) == 0
-	r.mu.Unlock()
-	if none {
-		return nil
-	}
-	id := goroutineID() // it is slow, and other worlds must not wait for it
+	id := goroutineID()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.worlds[id]

@@ -227,18 +227,27 @@ func (w *World) handOver(t *task, what any, wake func()) {
 	w.tasks.running.Store(nil)
 }
 
+// lookForMistakeAfter delays the look at a task that can't be waiting in <-ctx.Done(). Such a task
+// has made a mistake, or more likely waits for a processor. A look stops all worlds, so that their
+// tasks seem slow too.
+const lookForMistakeAfter = 250 * time.Millisecond
+
 // awaitYield waits until the task waits for the world. If that takes long, it looks at what the
 // task's goroutine does.
 func (t *task) awaitYield(firstLook time.Duration) {
-	looks := backoff.Policy{Min: firstLook, Max: 100 * firstLook}
-	pause, heldUp := looks.Min, time.Duration(0)
-	timer := time.NewTimer(pause)
+	looks := backoff.Policy{Min: time.Millisecond, Max: 100 * firstLook}
+	var waited, heldUp time.Duration // sums of pauses, so that a stall of the whole program counts little
+	timer := time.NewTimer(looks.Min)
 	defer timer.Stop()
-	for {
+	for pause := looks.Min; ; pause = looks.After(pause) {
+		timer.Reset(pause)
 		select {
 		case <-t.yield:
 			return
 		case <-timer.C:
+		}
+		if waited += pause; waited < firstLook || waited < lookForMistakeAfter && t.ctx.lastDone() == "" {
+			continue
 		}
 		g := findGoroutine(allGoroutines(), t.goroutine.Load())
 		if heldUp += pause; !g.waitsForResource() {
@@ -256,8 +265,6 @@ func (t *task) awaitYield(firstLook time.Duration) {
 				"mutex while you wait, and replace I/O by a fake:\n%s", t, g.text)
 			return
 		}
-		pause = looks.After(pause)
-		timer.Reset(pause)
 	}
 }
 
