@@ -169,7 +169,7 @@ func moduleVersions() map[string]string {
 	}
 	for _, m := range info.Deps {
 		version := m.Version
-		if m.Replace != nil {
+		if m.Replace != nil || version == "(devel)" {
 			version = "of this tree"
 		}
 		versions[m.Path] = version
