@@ -31,7 +31,9 @@ func TestGoDoc(t *testing.T) {
 	t.Run("command", func(t *testing.T) {
 		await.Long(t)
 		for s := range named {
-			if out, err := exec.CommandContext(t.Context(), "go", "doc", "-c", "./"+s.dir, s.name).CombinedOutput(); err != nil {
+			cmd := exec.CommandContext(t.Context(), "go", "doc", "-c", "./"+s.dir, s.name)
+			cmd.Env = append(os.Environ(), "GO111MODULE=off") // or each call lists all modules, though it reads only this directory
+			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("go doc ./%s %s: %v\n%s", s.dir, s.name, err, out)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -116,6 +117,9 @@ func (r release) buildIn(t *testing.T, bin string, kills ...killPoint) programs 
 // the dependencies are compiled only once. With -trimpath the cache also works for another directory.
 func goIn(t *testing.T, dir, command string, args ...string) []byte {
 	t.Helper()
+	if !strings.HasPrefix(dir, repositoryRoot(t)) { // a release is in no cache, and compiles faster without inlining
+		args = append([]string{"-gcflags=" + modulePath + "/...=-l -dwarf=false"}, args...)
+	}
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), "go", append([]string{command, "-trimpath", "-buildvcs=false", "-ldflags=-s -w"}, args...)...)
 	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), "CGO_ENABLED=0"), &stderr

@@ -78,7 +78,10 @@ func (n *node) Create(group string, format checkpoint.Format) (checkpoint.File, 
 }
 
 func (n *node) Free() (uint64, bool) {
-	return n.capacity - min(n.capacity, n.size("*")), n.capacity > 0
+	if n.capacity == 0 {
+		return 0, false
+	}
+	return n.capacity - min(n.capacity, n.size("*")), true
 }
 
 func (n *node) size(pattern string) (bytes uint64) {
