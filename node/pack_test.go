@@ -63,7 +63,7 @@ func TestPackAgreesWithTheProtobufLibrary(t *testing.T) {
 	for of := range protoregistry.GlobalTypes.RangeMessages {
 		if strings.HasPrefix(string(of.Descriptor().FullName()), "rivven.") {
 			types++
-			for seed := range await.Scale[uint64](10, 300) {
+			for seed := range await.ScaleLong[uint64](10, 300) {
 				checkPack(t, rand.New(rand.NewPCG(seed, 0)), of)
 			}
 		}
