@@ -11,7 +11,7 @@
 package featurelevel
 
 // Latest is the level that this version announces.
-const Latest = 7
+const Latest = 8
 
 // Level 2.
 const (
@@ -136,4 +136,14 @@ const (
 	NarrowWipes = 7
 	// Patches lets an entry of a durable partition carry a large state as its difference from the state before.
 	Patches = 7
+)
+
+// Level 8.
+const (
+	// LogRepair adds the second version of a log's files, gaps, chained stamps and compression. It also allows further
+	// settings of logs, and further spellings of their values.
+	LogRepair = 8
+	// ConfirmedDrops lets a tracked topic drop a copy only after the replicas that stay have confirmed that their disks
+	// work. Replicas also report their gaps and full disks, which count in elections.
+	ConfirmedDrops = 8
 )
