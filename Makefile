@@ -9,7 +9,7 @@ race: ; RIVVEN_LONG_TESTS=1 go test -race -timeout 60m ./actors/... ./raftactor/
 lint: ; bash .ci/run lint lint_versus
 fuzz: ; bash .ci/fuzz $(FUZZTIME)
 bench: ; go test -run '^$$' -bench . -benchmem ./...
-sim: ; go test -count=1 -v -timeout 60m ./testkit -run '^Test(Cluster|Durable|Bank|Topics)$$' -testkit.seeds=150 -testkit.twice
+sim: ; go test -count=1 -v -timeout 60m ./testkit/worlds -run '^Test(Cluster|Durable|Bank|Topics)$$' -testkit.seeds=150 -testkit.twice
 e2e: ; RIVVEN_LONG_TESTS=1 go test -count=1 -v ./node/e2e -timeout 60m -e2e.kills=$(KILLS)
 proto: ; bash .ci/proto
 upgrades: ; bash .ci/run upgrades

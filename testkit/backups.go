@@ -1,49 +1,24 @@
 package testkit
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/recovery"
-	"github.com/hupe1980/rivven-cluster/raftactor/applier"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
 // backups is an operator who takes backups through any node, and checks each one that succeeds.
 type backups struct {
 	world   *World
 	rand    *rand.Rand
-	taken   []*backup
+	taken   []*inside.Backup
 	running int
 	healed  bool  // one has succeeded that began after the faults
 	err     error // of the last one that failed
-}
-
-// backup is one backup, with what was acknowledged before it began.
-type backup struct {
-	cluster  string
-	applied  map[string]uint64 // the highest index, by group
-	answered map[string]int64  // the highest sum, by key
-	idle     map[string]bool   // the groups of a restore point that have not changed since it began
-	repaired bool              // disks were lost before it ended
-
-	restore func(recovery.Target) (*recovery.NewCluster, error) // nil restores the file
-
-	file  bytes.Buffer
-	table metadata.State
-	sums  load.SavedSums
-	calls *load.SavedCalls // nil without Workload.Callers
-	bank  *load.SavedBank  // nil without Workload.Accounts
 }
 
 // startBackups takes backups at a mean interval while there are faults, and one after them.
@@ -66,8 +41,8 @@ func startBackups(w *World, every time.Duration) *backups {
 // checkCalls compares all backups with the model, which is complete once the calls have settled.
 func (b *backups) checkCalls() {
 	for _, one := range b.taken {
-		if one.calls != nil {
-			one.calls.Check()
+		if one.Calls != nil {
+			one.Calls.Check()
 		}
 	}
 }
@@ -98,8 +73,8 @@ func (b *backups) take() {
 		}
 		w.Count("backup")
 		w.Sometimes("a backup succeeds under faults", !w.chaos.faultsOver)
-		one.repaired = w.chaos.hasLost
-		if err := one.check(parts); err != nil {
+		one.Repaired = w.chaos.hasLost
+		if err := one.Check(parts); err != nil {
 			w.Fail("backup: whole", "through node %d: %v", n.ID(), err)
 		}
 		b.taken, b.healed = append(b.taken, one), b.healed || healed
@@ -107,22 +82,22 @@ func (b *backups) take() {
 }
 
 // beginBackup notes all that has been acknowledged in the node's cluster.
-func (n *Node) beginBackup() *backup {
+func (n *Node) beginBackup() *inside.Backup {
 	w := n.world
-	one := &backup{cluster: n.disk.ClusterID(), applied: map[string]uint64{}}
+	one := &inside.Backup{Cluster: n.disk.ClusterID(), Applied: map[string]uint64{}}
 	for _, holder := range w.nodes {
 		for _, group := range holder.disk.Groups() {
-			one.applied[group] = w.observed.groupIn(one.cluster, group).Last()
+			one.Applied[group] = w.observed.groupIn(one.Cluster, group).Last()
 		}
 	}
 	if w.sums != nil {
-		one.answered = w.sums.Highest()
+		one.Answered = w.sums.Highest()
 	}
 	if w.calls != nil {
-		one.calls = w.calls.BeginBackup()
+		one.Calls = w.calls.BeginBackup()
 	}
 	if w.bank != nil {
-		one.bank = w.bank.BeginBackup()
+		one.Bank = w.bank.BeginBackup()
 	}
 	return one
 }
@@ -147,75 +122,4 @@ func (n *Node) readBackup(id uint64, groups []*node.BackupPart, end func([]*node
 		// The pause lets faults happen in the middle of a backup.
 		n.world.After(50*time.Millisecond, func() { n.readBackup(part.ID, groups, end) })
 	})
-}
-
-// check writes the file, and checks that it has all groups with all that was acknowledged.
-func (b *backup) check(groups []*node.BackupPart) error {
-	out, err := recovery.NewWriter(&b.file, recovery.Header{ClusterID: b.cluster})
-	if err != nil {
-		return err
-	}
-	for _, g := range groups {
-		ref := g.Snapshot
-		if ref.Index < b.applied[ref.Group] {
-			return fmt.Errorf("group %s has index %d, and %d was applied before", ref.Group, ref.Index, b.applied[ref.Group])
-		}
-		if err := errors.Join(out.Add(ref, bytes.NewReader(g.Data)), b.decode(ref, bytes.NewReader(g.Data))); err != nil {
-			return err
-		}
-	}
-	if err := out.Close(); err != nil {
-		return err
-	}
-	summary, err := recovery.Inspect(bytes.NewReader(b.file.Bytes()))
-	if err != nil {
-		return err
-	}
-	if len(summary.Missing) > 0 || summary.Unchecked != "" {
-		return fmt.Errorf("it lacks %+v", summary.Gaps)
-	}
-	if b.bank != nil {
-		b.bank.Check()
-	}
-	return b.sums.Contain(b.answered)
-}
-
-// decode reads the metadata, which come first, and the keys of the workloads.
-func (b *backup) decode(ref *logstore.SnapshotRef, data io.Reader) error {
-	if ref.Group == actors.GroupMeta {
-		machine := &metadata.Machine{}
-		err := applier.Replay(machine, ref, data, nil)
-		b.table = machine.State()
-		return err
-	}
-	group, ok := partition.ParseGroup(ref.Group)
-	if !ok {
-		return nil
-	}
-	kind, p := b.table.Kind(group.Kind), b.table.KindPartition(group.Kind, group.Partition)
-	if p == nil || kind.Group(p) != group {
-		return fmt.Errorf("its metadata don't name group %s", ref.Group)
-	}
-	ofCalls := b.calls != nil && group.Kind == load.CallsKind
-	ofBank := b.bank != nil && b.bank.Has(group.Kind)
-	if group.Kind != "sum" && !ofCalls && !ofBank {
-		return nil
-	}
-	if b.repaired { // that may lose what was answered
-		b.answered = nil
-	}
-	replica := &durable.Replica{}
-	if err := applier.Replay(replica.NewMachine(), ref, data, nil); err != nil {
-		return err
-	}
-	saved := load.SavedPartition{State: replica.State(), Kind: kind, Partition: p}
-	if ofCalls {
-		return b.calls.Add(saved)
-	}
-	if ofBank {
-		b.bank.Add(saved, b.idle[ref.Group])
-		return nil
-	}
-	b.sums = append(b.sums, saved)
-	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 	"github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
@@ -26,11 +27,11 @@ func (b *backups) restore() {
 		w.Fail("restore: it succeeds", "%v", err)
 		return
 	}
-	if from.calls != nil {
-		from.calls.Restore()
+	if from.Calls != nil {
+		from.Calls.Restore()
 	}
-	if from.bank != nil {
-		from.bank.Restore()
+	if from.Bank != nil {
+		from.Bank.Restore()
 	}
 	served := func(name string) {
 		if w.bank != nil {
@@ -42,7 +43,7 @@ func (b *backups) restore() {
 			w.Await(name, 2*time.Minute, func(View) error { return check() })
 		}
 		if w.sums != nil {
-			check := w.sums.Restored(from.sums)
+			check := w.sums.Restored(from.Sums)
 			w.Await(name, 2*time.Minute, func(View) error { return check() })
 		}
 	}
@@ -68,16 +69,16 @@ func (b *backups) restore() {
 }
 
 // restore fills the empty disk of a node from a backup, and lets the checks follow the new cluster.
-func (n *Node) restore(from *backup) error {
+func (n *Node) restore(from *inside.Backup) error {
 	w := n.world
 	cfg := node.Config{ID: n.NodeID()}
 	if w.scenario.Configure != nil {
 		w.scenario.Configure(n.ID(), &cfg)
 	}
 	cfg.EnsureDefaults()
-	restore := from.restore
+	restore := from.Restore
 	if restore == nil {
-		restore = func(t recovery.Target) (*recovery.NewCluster, error) { return recovery.Restore(&from.file, t) }
+		restore = func(t recovery.Target) (*recovery.NewCluster, error) { return recovery.Restore(&from.File, t) }
 	}
 	return n.disk.Install(func(dir string) error {
 		cluster, err := restore(recovery.Target{
@@ -88,7 +89,7 @@ func (n *Node) restore(from *backup) error {
 			return err
 		}
 		w.observed.cluster, w.observed.initialMembers = cluster.ClusterID, nil
-		w.observed.table().Restored(from.table)
+		w.observed.table().Restored(from.Table)
 		return nil
 	})
 }

@@ -57,7 +57,10 @@ var huntingTests = map[string]string{
 func testOf(hunt string) string { return cmp.Or(huntingTests[hunt], "TestHunt/"+path.Base(hunt)) }
 
 // packageOf returns the package that contains the test of a hunt.
-func packageOf(hunt string) string { return "./" + path.Join("testkit", path.Dir(hunt)) }
+func packageOf(hunt string) string {
+	folder, _ := path.Split(hunt)
+	return "./" + path.Join("testkit", cmp.Or(folder, "worlds"))
+}
 
 func TestEveryHuntExists(t *testing.T) {
 	sources := map[string][]byte{} // of the tests, by package

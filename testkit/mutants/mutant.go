@@ -16,7 +16,7 @@ type Mutant struct {
 	Name string
 	// Breaks describes the bug in a sentence.
 	Breaks string
-	// Hunt names the test that looks for it: "bank" in package testkit, or "scenarios/locks" in package scenarios. It is
+	// Hunt names the test that looks for it: "bank" in package worlds, or "scenarios/locks" in package scenarios. It is
 	// a subtest of TestHunt, unless hunts_test.go lists another test for it.
 	Hunt string
 	// CaughtBy are the invariants of which one must fail.

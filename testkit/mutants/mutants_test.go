@@ -206,7 +206,7 @@ func (r *table) control(t *testing.T) {
 func build(t *testing.T, root, pkg, overlay string) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "testkit.test")
-	args := []string{"test", "-c", "-vet=off", "-ldflags=-w", "-o", binary}
+	args := []string{"test", "-c", "-vet=off", "-tags=long", "-ldflags=-w", "-o", binary}
 	if overlay != "" {
 		args = append(args, "-overlay", overlay)
 	}
@@ -237,9 +237,9 @@ func run(t *testing.T, binary, active, hunt string, seeds int, budget time.Durat
 func huntFolder(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
-	dir := filepath.Join(root, "testkit")
+	dir := filepath.Join(root, "testkit", "worlds")
 	docs, err := filepath.Abs(filepath.Join("..", "..", "docs"))
-	if err = errors.Join(err, os.Mkdir(dir, 0o700), os.Symlink(docs, filepath.Join(root, "docs"))); err != nil {
+	if err = errors.Join(err, os.MkdirAll(dir, 0o700), os.Symlink(docs, filepath.Join(root, "docs"))); err != nil {
 		t.Fatal(err)
 	}
 	return dir
