@@ -2,21 +2,26 @@
 package logsettings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
+	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
 )
 
 // These keys are stored in the metadata, so they never change.
 const (
-	prefix   = "log."
-	MaxAge   = prefix + "max_age"
-	MaxBytes = prefix + "max_bytes"
+	prefix      = "log."
+	MaxAge      = prefix + "max_age"
+	MaxBytes    = prefix + "max_bytes"
+	Compression = prefix + "compression"
 )
 
 // A smaller limit is more likely a slip than a wish, and it would delete nearly everything.
@@ -27,10 +32,12 @@ const (
 	leastWithoutUnit = 1 << 20
 )
 
-// Retention says how much of its log a partition keeps. A field that is 0 sets no limit.
+// Retention says how much of its log a partition keeps, and in what form. A field that is 0 sets no limit.
 type Retention struct {
 	MaxAge   time.Duration
 	MaxBytes int64
+	// Compress means that new batches are compressed with S2.
+	Compress bool
 }
 
 // Parse returns the retention that a topic's settings ask for. It ignores the app's own keys. After a bad value or an
@@ -47,6 +54,10 @@ func Parse(settings map[string]string) (Retention, error) {
 			r.MaxAge, err = parseAge(settings[key])
 		case MaxBytes:
 			r.MaxBytes, err = parseBytes(settings[key])
+		case Compression:
+			if r.Compress = settings[key] == "s2"; !r.Compress && settings[key] != "none" {
+				return Retention{}, fmt.Errorf("the setting %s is %.50q: want none or s2", key, settings[key])
+			}
 		}
 		if err != nil {
 			return Retention{}, fmt.Errorf("the setting %s is %.50q: %w; for no limit, leave it out or remove it", key, settings[key], err)
@@ -57,14 +68,44 @@ func Parse(settings map[string]string) (Retention, error) {
 
 // CheckKey refuses a key that begins with "log.", in upper or lower case, unless this version knows it.
 func CheckKey(key string) error {
-	if key != MaxAge && key != MaxBytes && strings.HasPrefix(strings.ToLower(key), prefix) {
-		return fmt.Errorf("the setting %.50q is unknown: keys that begin with %q belong to the library, which has %s and %s", key, prefix, MaxAge, MaxBytes)
+	if key != MaxAge && key != MaxBytes && key != Compression && strings.HasPrefix(strings.ToLower(key), prefix) {
+		return fmt.Errorf("the setting %.50q is unknown: keys that begin with %q belong to the library, which has %s, %s and %s", key, prefix, MaxAge, MaxBytes, Compression)
 	}
 	return nil
 }
 
+// Level returns the feature level that a valid setting needs, or 0 if every version with settings can read it. A leader
+// that can't read one of the library's settings ignores them all.
+func Level(key, value string) uint32 {
+	if _, err := spelling.Duration(value); key == Compression || key == MaxAge && err != nil {
+		return featurelevel.LogRepair
+	}
+	return 0
+}
+
+var (
+	// lowerUnits leaves out M, which could mean months.
+	lowerUnits = strings.NewReplacer("W", "w", "D", "d", "H", "h", "S", "s")
+	withWeeks  = regexp.MustCompile(`^([0-9.]+)w([0-9.].*)?$`)
+)
+
+// parseDuration is [spelling.Duration] with a leading number of weeks, and with units in upper case.
+func parseDuration(text string) (time.Duration, error) {
+	text = lowerUnits.Replace(strings.TrimSpace(text))
+	weeks, rest := "0", text
+	if parts := withWeeks.FindStringSubmatch(text); parts != nil {
+		weeks, rest = parts[1], cmp.Or(parts[2], "0")
+	}
+	seventh, badWeeks := spelling.Duration(weeks + "d")
+	d, badRest := spelling.Duration(rest)
+	if badWeeks != nil || badRest != nil || seventh > (math.MaxInt64-max(d, 0))/7 {
+		return 0, errors.New("want a duration with the unit s, m, h, d or w, such as 90s, 1h30m or 7d")
+	}
+	return 7*seventh + d, nil
+}
+
 func parseAge(text string) (time.Duration, error) {
-	age, err := spelling.Duration(text)
+	age, err := parseDuration(text)
 	if err == nil && age < leastAge {
 		err = fmt.Errorf("want at least %v", leastAge)
 	}

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
 )
 
 func TestGoodSettings(t *testing.T) {
@@ -13,9 +15,9 @@ func TestGoodSettings(t *testing.T) {
 	}{
 		{nil, Retention{}},
 		{map[string]string{"owner": "0", "logging": "-1"}, Retention{}},
-		{map[string]string{MaxAge: "1s", MaxBytes: "1KiB"}, Retention{time.Second, 1024}},
-		{map[string]string{MaxAge: "90s", MaxBytes: "500MiB"}, Retention{90 * time.Second, 500 << 20}},
-		{map[string]string{MaxAge: "7d12h", MaxBytes: "10GB"}, Retention{180 * time.Hour, 10e9}},
+		{map[string]string{MaxAge: "1s", MaxBytes: "1KiB"}, Retention{time.Second, 1024, false}},
+		{map[string]string{MaxAge: "90s", MaxBytes: "500MiB"}, Retention{90 * time.Second, 500 << 20, false}},
+		{map[string]string{MaxAge: "7d12h", MaxBytes: "10GB"}, Retention{180 * time.Hour, 10e9, false}},
 		{map[string]string{MaxAge: "12h"}, Retention{MaxAge: 12 * time.Hour}},
 		{map[string]string{MaxBytes: "1.1 gb"}, Retention{MaxBytes: 1.1e9}},
 		{map[string]string{MaxBytes: "1048576"}, Retention{MaxBytes: 1 << 20}},
@@ -29,8 +31,9 @@ func TestGoodSettings(t *testing.T) {
 
 func TestBadSettingSetsNoLimitAtAll(t *testing.T) {
 	for key, values := range map[string][]string{
-		MaxAge:        {"", "0", "0s", "-1", "-7d", "7", "604800000", "999ms", "1w", "forever", "106752d", "106751d24h", "9999999h"},
+		MaxAge:        {"", "0", "0s", "-1", "-7d", "7", "604800000", "999ms", "1M", "w", "-1w", "1w-1d", "1d1w", "1w7", "15251w", "15250w2d", "forever", "106752d", "106751d24h", "9999999h"},
 		MaxBytes:      {"", "0", "0GB", "-1", "-1GB", "500", "1048575", "1023B", "10G", "10M", "1e9", "NaN", "1,000MB", "8388608TiB", "9223372036854775808", strings.Repeat("9", 400)},
+		Compression:   {"", "gzip", "true"},
 		"log.max_ago": {"7d"},
 		"Log.max_age": {"7d"},
 		"log.":        {""},
@@ -43,4 +46,41 @@ func TestBadSettingSetsNoLimitAtAll(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestNewSettingsNeedTheirLevel(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, c := range []struct {
+		key, value string
+		want       Retention
+		level      uint32
+	}{
+		{MaxAge, "7d", Retention{MaxAge: 7 * day}, 0},
+		{MaxBytes, "1GB", Retention{MaxBytes: 1e9}, 0},
+		{"owner", "1w", Retention{}, 0},
+		{MaxAge, "7D", Retention{MaxAge: 7 * day}, 8},
+		{MaxAge, "1w", Retention{MaxAge: 7 * day}, 8},
+		{MaxAge, "1.5W2d12H", Retention{MaxAge: 13 * day}, 8},
+		{Compression, "s2", Retention{Compress: true}, 8},
+		{Compression, "none", Retention{}, 8},
+	} {
+		got, err := Parse(map[string]string{c.key: c.value})
+		if level := Level(c.key, c.value); got != c.want || level != c.level || err != nil {
+			t.Errorf("got %+v, level %d and error %v, want %+v", got, level, err, c)
+		}
+	}
+}
+
+// FuzzMaxAge checks that an age which needs no new level means the same to the versions that know only [spelling.Duration].
+func FuzzMaxAge(f *testing.F) {
+	for _, seed := range []string{"7d", "1W2D", " 90s", "15250w1d", "-1h"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		age, err := parseAge(text)
+		old, _ := spelling.Duration(text)
+		if (old >= leastAge || err == nil && Level(MaxAge, text) == 0) && age != old {
+			t.Errorf("%q is %v with error %v, and was %v", text, age, err, old)
+		}
+	})
 }

@@ -128,13 +128,15 @@ func (c *topicClients) write(ctx actor.Context, w *nodeview.WriteTopics, done fu
 			election.Topic, election.Partition, featurelevel.BestCopies))
 		return
 	}
+	level, _ := metadata.CommandLevel(command)
 	if update, ok := command.(*metadata.UpdateTopicConfig); ok {
 		if err := checkSettings(c.m.cache.state.Topic(update.Name), update.SetSettings, update.RemoveSettings); err != nil {
 			done(nil, c.refuse(partition.CodeInvalid, "topic %q: %v", update.Name, err))
 			return
 		}
+		_, needed := newestSetting(update.SetSettings)
+		level = max(level, needed)
 	}
-	level, _ := metadata.CommandLevel(command)
 	c.call(ctx, &clientsession.Call{Message: consensus.NewQuery(&metadata.ListNodes{})}, deadline, func(result proto.Message, err error) {
 		if err == nil {
 			list, _ := result.(*metadata.NodeList)

@@ -101,7 +101,9 @@ func (r *topicRequests) checkLevel(change topicChange) *partition.Failed {
 	case *partition.GrowTopic:
 		what = "adding partitions"
 	case *partition.CreateTopic:
-		switch {
+		switch newest, itsLevel := newestSetting(settingsOf(c)); {
+		case newest != nil:
+			needed, what = itsLevel, "the setting "+newest.Key+"="+newest.Value
 		case len(c.GetSettings()) > 0:
 			needed, what = featurelevel.TopicSettings, "giving it settings"
 		case level >= needed:

@@ -32,3 +32,14 @@ func checkSettings(t *metadata.Topic, set []*metadata.TopicSetting, remove []str
 	}
 	return err
 }
+
+// newestSetting returns the setting that needs the highest feature level, and that level. It returns nil and 0 if every
+// version with settings can read them all.
+func newestSetting(settings []*metadata.TopicSetting) (newest *metadata.TopicSetting, level uint32) {
+	for _, s := range settings {
+		if needed := logsettings.Level(s.GetKey(), s.GetValue()); needed > level {
+			newest, level = s, needed
+		}
+	}
+	return newest, level
+}
