@@ -1,3 +1,5 @@
+//go:build long
+
 package node_test
 
 import (
@@ -20,14 +22,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func waitInHandler(release <-chan struct{}) { <-release }
 
 // Many blocked handlers are reported, and hold up neither other partitions nor the end of the node.
 func TestBlockedHandlers(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	const partitions = 32
 	var blocked atomic.Int32
@@ -104,7 +104,6 @@ func (m blockedMachine) Apply(consensus.Entry) (proto.Message, error) {
 }
 
 func TestShutdownReturnsWhileAMachineBlocks(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	ctx, entered := context.WithTimeout(t.Context(), time.Minute)
 	defer entered()
@@ -122,7 +121,6 @@ func TestShutdownReturnsWhileAMachineBlocks(t *testing.T) {
 }
 
 func TestABlockedBranchIsReportedWithItsStack(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	release := make(chan struct{})
 	flow := workflow.Define("stuck", func(w *workflow.Run, _ int) (int, error) {

@@ -1,3 +1,5 @@
+//go:build long
+
 package node_test
 
 import (
@@ -22,7 +24,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // command runs rivven-node and returns its output and exit code.
@@ -77,7 +78,6 @@ func (c *wrongClock) Now() time.Time { return c.Env.Now().Add(time.Duration(c.of
 // A cluster gets one fault after the other, the least urgent first. The command status reports each with its exit code, and with a remedy
 // that works.
 func TestStatusNamesTheFaultsOfACluster(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 3)
 	expiring, err := f.ca.IssueNode(1, time.Now(), 5*time.Minute, "127.0.0.1", "localhost")
@@ -191,7 +191,6 @@ func (d *hangingDisk) hang(hangs bool) {
 }
 
 func TestStatusNamesASlowDisk(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 1)
 	disk := &hangingDisk{hangs: true}

@@ -1,3 +1,5 @@
+//go:build long
+
 package node_test
 
 import (
@@ -20,7 +22,6 @@ import (
 // When a node shuts down, an app's own Raft groups get other leaders and stop. An actor on another node that watches a replica is
 // notified immediately, not only when the node is declared dead.
 func TestShutdownTransfersAndStopsAppGroups(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range f.nodes {

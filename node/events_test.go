@@ -1,3 +1,5 @@
+//go:build long
+
 package node_test
 
 import (
@@ -30,7 +32,6 @@ func awaitJoined(ctx context.Context, t *testing.T, n *node.Node, other uint64) 
 
 // A client sees a node die and a new leader, and every change of a key, while the nodes that it is connected to stop one after the other.
 func TestEventsAndChangesOfARunningCluster(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range 3 {

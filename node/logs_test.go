@@ -1,3 +1,5 @@
+//go:build long
+
 package node_test
 
 import (
@@ -10,12 +12,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The other tests of package topiclog are simulated. This one has goroutines and files, for the race detector.
 func TestLogsOnRealNodes(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	const producers, each, partitions = 8, 40, 2
 	f, kind := newFleet(t, 3), node.WithKinds(topiclog.Topics("*", topiclog.Files("events")))

@@ -1,3 +1,5 @@
+//go:build long
+
 package node_test
 
 import (
@@ -29,7 +31,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // marker is part of every key, state and error of the kinds below.
@@ -118,7 +119,6 @@ func routesToRead(t *testing.T, kinds, groups []string) (paths []string) {
 }
 
 func TestUsersDataReachesOnlyThoseWhoMayReadStates(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

@@ -1,3 +1,5 @@
+//go:build long
+
 package node_test
 
 import (
@@ -7,11 +9,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestRaftCommandsWorkOnAnyNode(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range 3 {

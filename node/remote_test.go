@@ -1,3 +1,5 @@
+//go:build long
+
 package node_test
 
 import (
@@ -9,12 +11,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/remote"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The remote uses the network settings of the configuration.
 func TestRemoteFollowsTheConfiguration(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 1)
 	for name, c := range map[string]struct {
@@ -53,7 +53,6 @@ func TestRemoteFollowsTheConfiguration(t *testing.T) {
 
 // The admin API reports the connections of a node, and which peer is down.
 func TestPeersOverTheAdminAPI(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range 3 {

@@ -1,3 +1,5 @@
+//go:build long
+
 package node_test
 
 import (
@@ -43,7 +45,6 @@ func panicky(name string, isBroken *atomic.Bool) *workflow.Workflow[int, int] {
 }
 
 func TestThePanicOfARunReachesTheLogAndNoService(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	var isBroken atomic.Bool
 	var kinds []ringactor.Kind

@@ -97,7 +97,19 @@ func reproduce(test, flags string, r result) string {
 	if !r.hasStory {
 		flags += fmt.Sprintf(" -testkit.stop=%d -testkit.trace", r.failure.Step)
 	}
-	return fmt.Sprintf("go test %s -run '%s' %s", packagePath(), strings.Join(parts, "/"), flags)
+	return fmt.Sprintf("go test %s -run '%s' %s%s", packagePath(), strings.Join(parts, "/"), tagsFlag(), flags)
+}
+
+// tagsFlag repeats the build tags of the running test, which may not exist without them.
+func tagsFlag() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, s := range info.Settings {
+			if s.Key == "-tags" {
+				return "-tags=" + s.Value + " "
+			}
+		}
+	}
+	return ""
 }
 
 // packagePath is that of the package whose test runs.

@@ -313,7 +313,7 @@ func TestFailureIsCutDownSavedAndReplayed(t *testing.T) {
 	if out, ok := planted(t, dir, "fixed", "-testkit.seeds=1"); !ok {
 		t.Fatalf("the saved plan fails without the bug:\n%s", out)
 	}
-	line := regexp.MustCompile(`reproduce: go test (\S+) -run '\^TestPlanted\$' (.*)`).FindStringSubmatch(out)
+	line := regexp.MustCompile(`reproduce: go test (\S+) -run '\^TestPlanted\$' ` + tagsFlag() + `(.*)`).FindStringSubmatch(out)
 	reported := regexp.MustCompile(`the number never goes back at step \d+`).FindString(out)
 	if line == nil || line[1] != "github.com/hupe1980/rivven-cluster/testkit" || reported == "" {
 		t.Fatalf("no line that reproduces it:\n%s", out)

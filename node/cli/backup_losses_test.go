@@ -1,3 +1,5 @@
+//go:build long
+
 package cli_test
 
 import (
@@ -9,11 +11,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestCommandsForBrokenPoints(t *testing.T) {
-	await.Medium(t)
 	dir, shop := t.TempDir(), shoptest.Start(t)
 	if err := shop.Admin.RenewBackup(t.Context(), client.RenewOptions{}); err == nil || !strings.Contains(err.Error(), "backup.to") {
 		t.Errorf("without a schedule: %v", err)

@@ -1,3 +1,5 @@
+//go:build long
+
 package cli_test
 
 import (
@@ -19,7 +21,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // devCluster is a running dev of an app that counts, which its test always asks at the admin address of node 1.
@@ -150,7 +151,6 @@ func (c *devCluster) drains(node int) int {
 }
 
 func TestDevLetsUsersBreakNodes(t *testing.T) {
-	await.Medium(t)
 	c := startDevCluster(t)
 	c.dev("list", "123")
 
@@ -204,7 +204,6 @@ func TestDevLetsUsersBreakNodes(t *testing.T) {
 }
 
 func TestDevShowsANodeThatIsDown(t *testing.T) {
-	await.Medium(t)
 	out, interrupt := startApp(t, cli.App{Name: "demo"}, "dev", "--nodes", "1", "--admin-port", "0", "--ephemeral")
 	out.await(t, "demo   5") // the last partition of its topic
 	_, rest, _ := strings.Cut(out.String(), "console: http://")

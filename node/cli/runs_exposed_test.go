@@ -1,3 +1,5 @@
+//go:build long
+
 package cli_test
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 var nudge = workflow.DefineSignal[int]("Nudge")
@@ -47,7 +48,6 @@ func lacksExposure(t *testing.T, name string, errs ...error) {
 }
 
 func TestExposeOpensNeitherSchedulesNorTheReplacementOfRuns(t *testing.T) {
-	await.Medium(t)
 	flow, _, service := startLetters(t, workflow.Expose())
 	ctx, daily := t.Context(), flow.Scheduled(service, "daily")
 	_, reused := flow.Using(workflow.ReuseID()).Start(ctx, service, "a", true)
@@ -62,7 +62,6 @@ func TestExposeOpensNeitherSchedulesNorTheReplacementOfRuns(t *testing.T) {
 }
 
 func TestACallerSeesWhatIsExposedOfARun(t *testing.T) {
-	await.Medium(t)
 	flow, shop, service := startLetters(t, workflow.ExposeOnly("Status", "_Start"))
 	lacksExposure(t, "Nudge", nudge.Send(t.Context(), flow.OrStart(true).Run(service, "a"), 1))
 	_, err := flow.Run(service, "a").Result(t.Context())
@@ -74,7 +73,6 @@ func TestACallerSeesWhatIsExposedOfARun(t *testing.T) {
 }
 
 func TestRunsShowDetachedChildrenAndSignals(t *testing.T) {
-	await.Medium(t)
 	_, shop, _ := startLetters(t, workflow.Expose())
 	expect := commandsFor(t, shop)
 	expect("runs show letter a", 0, " detached\n", "confirmation  of step 0", " signal ", " letter.Nudge ")

@@ -1,3 +1,5 @@
+//go:build long
+
 package cli_test
 
 import (
@@ -12,12 +14,10 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The commands for support, with a real node.
 func TestSupportCommands(t *testing.T) {
-	await.Medium(t)
 	p := &program{t, t.TempDir()}
 	p.must("tls", "ca", "create", "--out", filepath.Join(p.dir, "ca"))
 	config, data := p.config("node")

@@ -1,3 +1,5 @@
+//go:build long
+
 package deploy_test
 
 import (
@@ -8,8 +10,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func output(t *testing.T, dir string, command ...string) string {
@@ -49,7 +49,6 @@ func create(t *testing.T, dir string, files map[string]string) {
 // TestBuildContext checks what the compiler in the image gets to see. It marks the version as dirty
 // if git reports a change, and a tracked file that is left out is one.
 func TestBuildContext(t *testing.T) {
-	await.Long(t)
 	t.Parallel()
 	if _, err := exec.LookPath("buildah"); err != nil && os.Getenv("RIVVEN_REQUIRE_PROGRAMS") == "" {
 		t.Skip("buildah is not installed")

@@ -1,3 +1,5 @@
+//go:build long
+
 // Package deploy_test checks the files with which operators run nodes. Those for Kubernetes are checked by the module in the folder kubetest.
 package deploy_test
 
@@ -17,7 +19,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/config"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func read(t *testing.T, path string) string {
@@ -112,7 +113,6 @@ func TestKubernetesConfiguration(t *testing.T) {
 
 // TestImage puts the file system of the image together, as the Dockerfile says, and runs the program in it.
 func TestImage(t *testing.T) {
-	await.Long(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("the image is for Linux")
 	}

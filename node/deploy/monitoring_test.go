@@ -1,3 +1,5 @@
+//go:build long
+
 package deploy_test
 
 import (
@@ -15,7 +17,6 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // promtool runs Prometheus's tool, which parses queries with Prometheus's own parser.
@@ -94,7 +95,6 @@ func findingTests() string {
 }
 
 func TestAlertsFire(t *testing.T) {
-	await.Medium(t)
 	tests := string(readFile(t, "alerts_test.yaml")) + findingTests()
 	for _, a := range alerts(t) {
 		if !strings.Contains(tests, `alertname="`+a.Alert+`",alertstate="firing"`) {

@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -19,7 +21,6 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/browser"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // heldModel is a model's server that writes only as many words as the test has allowed.
@@ -152,7 +153,6 @@ func (p *agentPage) showsAnswer() {
 
 // TestExampleAgentInBrowser follows the page of the agent through a kill and a rolling restart.
 func TestExampleAgentInBrowser(t *testing.T) {
-	await.Long(t)
 	t.Parallel()
 	p := openAgentPage(t)
 

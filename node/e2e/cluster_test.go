@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -25,7 +27,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestMain(m *testing.M) {
@@ -86,7 +87,6 @@ type member struct {
 
 func newCluster(t testing.TB, count int) *cluster {
 	t.Helper()
-	await.Long(t)
 	ca, err := certs.NewCA("rivven", time.Now(), time.Hour)
 	if err != nil {
 		t.Fatal(err)

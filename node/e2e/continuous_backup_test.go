@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -31,7 +33,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/node/s3"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const (
@@ -101,7 +102,6 @@ type savedBank struct {
 // TestContinuousBackup lets the bank write encrypted restore points to an S3 store, while its nodes are
 // killed and partitions split. Each point that is kept has all the money, and all that was acknowledged.
 func TestContinuousBackup(t *testing.T) {
-	await.Long(t)
 	if _, err := exec.LookPath("weed"); err != nil { // of SeaweedFS
 		skipOutsideCI(t, "%v", err)
 	}

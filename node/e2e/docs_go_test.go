@@ -1,4 +1,4 @@
-//go:build unix
+//go:build long && unix
 
 package e2e
 
@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const framesPackage = "github.com/hupe1980/rivven-cluster/node/e2e/testdata/docs"
@@ -38,7 +36,6 @@ var namedGoBlocks = map[string]int{
 // surrounding code. Each frame becomes a package together with common.go, and one program imports
 // them all. These packages exist only in an overlay, so nothing is written to the repository.
 func runGoBlocks(t *testing.T) {
-	await.Long(t)
 	needPrograms(t, "protoc")
 	root, temp := repositoryRoot(t), t.TempDir()
 	frames := filepath.Join(root, "node", "e2e", "testdata", "docs")

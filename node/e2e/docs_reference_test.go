@@ -1,4 +1,4 @@
-//go:build unix
+//go:build long && unix
 
 package e2e
 
@@ -29,7 +29,7 @@ var writeReference = flag.Bool("e2e.docs", false, "write docs/reference again")
 
 // checkReference compares the pages in docs/reference with what the code says now.
 func checkReference(t *testing.T) {
-	const command = "go test ./node/e2e -run TestDocs/reference -e2e.docs"
+	const command = "go test -tags long ./node/e2e -run TestDocs/reference -e2e.docs"
 	for _, name := range []string{"RIVVEN_SERVER", "RIVVEN_TOKEN_FILE", "RIVVEN_CA_FILE"} {
 		_ = os.Unsetenv(name) // they change the defaults of flags; a parallel test can't use t.Setenv
 	}

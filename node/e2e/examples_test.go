@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -15,8 +17,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const (
@@ -46,7 +46,6 @@ func startExample(t *testing.T, name string, flags ...string) *example {
 
 func newExample(t *testing.T, name string) *example {
 	t.Helper()
-	await.Long(t)
 	return newExampleOf(t, mustBuild(t, "node/examples/"+name))
 }
 

@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -12,8 +14,6 @@ import (
 	"testing"
 
 	"golang.org/x/net/dns/dnsmessage"
-
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // namespaceEnvironment has the path of the app, in a test process with namespaces of its own.
@@ -45,7 +45,6 @@ func inNamespaceWith(t *testing.T, folder string, test func(*network)) {
 		test(n)
 		return
 	}
-	await.Long(t)
 	t.Parallel()
 	unshare := func(args ...string) *exec.Cmd {
 		flags := []string{"--map-root-user", "--net", "--mount", "--pid", "--kill-child"}

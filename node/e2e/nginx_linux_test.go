@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -13,7 +15,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const nginxProgram = "/usr/sbin/nginx"
@@ -74,7 +75,6 @@ func (s *tillService) leavesCutOffNode() {
 }
 
 func TestAServiceBehindNginx(t *testing.T) {
-	await.Long(t)
 	if _, err := os.Stat(nginxProgram); err != nil && os.Getenv("RIVVEN_REQUIRE_PROGRAMS") == "" {
 		t.Skipf("needs nginx: %v", err)
 	}

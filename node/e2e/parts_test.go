@@ -1,4 +1,4 @@
-//go:build unix
+//go:build long && unix
 
 package e2e
 
@@ -11,8 +11,6 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
-
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // buildOutside builds programs of the repository in a module of their own, and returns the directory of the binaries.
@@ -61,7 +59,6 @@ func (m *member) awaitLine(pattern string) (group string) {
 
 // TestPartsAlone runs the programs of docs/cluster/raft.md and membership.md.
 func TestPartsAlone(t *testing.T) {
-	await.Long(t)
 	t.Parallel()
 	bin := buildOutside(t, "node/examples/counter", "node/examples/members", "node/e2e/testdata/remoteonly")
 	counter, members := filepath.Join(bin, "counter"), filepath.Join(bin, "members")

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build long && unix
 
 package e2e
 
@@ -16,8 +16,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const readmeTimeout = 15 * time.Minute
@@ -145,7 +143,6 @@ func TestReadme(t *testing.T) {
 // because a copy would not share its build cache, and must write nothing there.
 func runCommands(t *testing.T, script string) string {
 	t.Helper()
-	await.Long(t)
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		t.Skip("bash is missing")

@@ -1,3 +1,5 @@
+//go:build long
+
 package logstore_test
 
 import (

@@ -3,6 +3,10 @@ package await
 import (
 	"flag"
 	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
 	"testing"
 )
 
@@ -23,9 +27,20 @@ func chosenEffort() effort {
 		return long
 	case setting == "medium":
 		return medium
+	case hasOurLongTag():
+		return long
 	}
 	return quick
 }
+
+// hasOurLongTag reports whether this module's own tests were built with the tag "long". In an app, that tag may
+// mean something else. A tagged file here would make Go compile all tests again.
+var hasOurLongTag = sync.OnceValue(func() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && info.Main.Path == "github.com/hupe1980/rivven-cluster" && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
+		return s.Key == "-tags" && slices.Contains(strings.Split(s.Value, ","), "long")
+	})
+})
 
 // Long skips a test that takes long, unless RIVVEN_LONG_TESTS is 1 or tests were chosen with -run.
 // With -short it always skips.

@@ -15,13 +15,16 @@ type skipper struct {
 
 func (s *skipper) Skip(...any) { s.skipped = true }
 
+// tagged is true in a build with the tag "long".
+var tagged bool
+
 func TestWhichTestsRun(t *testing.T) {
 	for _, c := range []struct {
 		setting, run, short string
 		medium, long        bool
 		size                int
 	}{
-		{"", "", "false", false, false, 1},
+		{"", "", "false", tagged, tagged, map[bool]int{false: 1, true: 9}[tagged]},
 		{"medium", "", "false", true, false, 9},
 		{"1", "", "false", true, true, 9},
 		{"", "TestX", "false", true, true, 9},

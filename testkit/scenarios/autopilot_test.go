@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
@@ -76,7 +77,6 @@ func TestScenarioDeadVoterIsReplaced(t *testing.T) {
 
 // Without anybody to take its place a dead voter stays one: the number of voters doesn't shrink by itself.
 func TestScenarioDeadVoterWithoutReplacementStays(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Configure: impatient}, func(w *testkit.World) {
 		leader := formed(w)
 		others := w.NodesWithout(leader)
@@ -94,7 +94,6 @@ func TestScenarioDeadVoterWithoutReplacementStays(t *testing.T) {
 // The leader of the change dies in the middle of it: its successor ends the joint configuration, and replaces the dead leader too once
 // somebody can take its place.
 func TestScenarioLeaderDiesWhileItReplacesAVoter(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5, Configure: impatient}, func(w *testkit.World) {
 		leader := formed(w)
 		spare := joined(w, leader)
@@ -135,7 +134,6 @@ func TestScenarioLeaderDiesWhileItReplacesAVoter(t *testing.T) {
 
 // A learner that doesn't come back is forgotten, and taken in again if it does after all.
 func TestScenarioDeadLearnerIsForgotten(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Configure: impatient}, func(w *testkit.World) {
 		leader := formed(w)
 		voting := append(w.NodesWithout(leader), leader)

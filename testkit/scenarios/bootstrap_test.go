@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -6,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // oneCluster is an invariant: no two disks ever belong to different clusters.
@@ -28,7 +29,6 @@ func oneCluster(w *testkit.World) {
 
 // Nodes may be started in any order and with any time in between: they wait for each other and form one cluster.
 func TestScenarioBootstrapInAnyOrder(t *testing.T) {
-	await.Medium(t)
 	for _, gap := range []time.Duration{0, 300 * time.Millisecond, 7 * time.Second} {
 		t.Run(gap.String(), func(t *testing.T) {
 			play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {
@@ -54,7 +54,6 @@ func TestScenarioBootstrapInAnyOrder(t *testing.T) {
 
 // A node that dies at any point of the first start, and those that it was about to agree with, end in one cluster all the same.
 func TestScenarioBootstrapCrashAtAnyPoint(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 3}, func(w *testkit.World) {
 		oneCluster(w)
 		random := w.Rand("points")

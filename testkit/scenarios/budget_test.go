@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -21,7 +23,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const (
@@ -100,7 +101,6 @@ func (w budgetWorld) propose(group string, command proto.Message) error {
 }
 
 func TestBudgetBoundsTheLogsOfAllGroups(t *testing.T) {
-	await.Medium(t)
 	withBudgets(t, blobKind(16), nil, func(w budgetWorld) {
 		for i := range 60 { // this group is idle afterwards, and has the longest log
 			w.expect("a key is set", w.propose(actors.GroupMeta, &metadata.SetConfig{Key: "k", Value: make([]byte, blobBytes+i)}), nil)
@@ -131,7 +131,6 @@ func (w budgetWorld) overwrite(i int) {
 
 // Logs are kept for a restore point only as far as the budget allows.
 func TestBudgetComesBeforeRestorePoints(t *testing.T) {
-	await.Medium(t)
 	withBudgets(t, blobKind(4), nil, func(w budgetWorld) {
 		bucket := addFullBucket(w.World)
 		w.RunFor(20 * time.Second)
@@ -145,7 +144,6 @@ func TestBudgetComesBeforeRestorePoints(t *testing.T) {
 
 // With a tiny budget, replicas compact and hold back entries all the time.
 func TestBudgetForLogsUnderFaults(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	testkit.Run(t, testkit.Scenario{
 		For: 15 * time.Second, Chaos: testkit.Mixed,
@@ -160,7 +158,6 @@ func TestBudgetForLogsUnderFaults(t *testing.T) {
 }
 
 func TestBudgetRefusesOnlyGrowth(t *testing.T) {
-	await.Medium(t)
 	withBudgets(t, blobKind(4), map[int]bool{1: true, 2: true, 3: true}, func(w budgetWorld) {
 		keys := w.fill(w.addBlob)
 		w.Require("the refused write had no effect", *w.blob(keys, readBlob) == reply{done: true}, "key %d", keys)
@@ -181,7 +178,6 @@ func TestBudgetRefusesOnlyGrowth(t *testing.T) {
 }
 
 func TestBudgetOfAFollower(t *testing.T) {
-	await.Medium(t)
 	withBudgets(t, blobKind(1), map[int]bool{3: true}, func(w budgetWorld) {
 		transfer := &consensus.TransferLeadership{ToReplica: w.Node(1).Replica()}
 		keys := w.fill(func(i int) error {

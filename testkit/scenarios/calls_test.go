@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
@@ -139,7 +140,6 @@ func TestScenarioErrorsOfRequests(t *testing.T) {
 
 // Whatever a state machine returns, its caller is told in time, and the group goes on.
 func TestScenarioOddValuesOfAMachine(t *testing.T) {
-	await.Medium(t)
 	for text, want := range map[string]struct{ apply, read error }{
 		"error":       {partition.ErrRefused, partition.ErrRefused},
 		"long error":  {partition.ErrRefused, partition.ErrRefused},

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -9,7 +11,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // startAhead lets a node run once with its clock two hours ahead, and corrects the clock.
@@ -59,7 +60,6 @@ func TestScenarioNewDiskAfterAClockThatWasAhead(t *testing.T) {
 
 // The backup has the generation of the node, and the session of its router.
 func TestScenarioRestoreAfterAClockThatWasAhead(t *testing.T) {
-	await.Medium(t)
 	s := testkit.Scenario{For: 10 * time.Second, Workload: testkit.Workload{Sums: 3, Rate: 10, Backups: 3 * time.Second, Restore: true}}
 	s.Setup = func(w *testkit.World) {
 		formed(w)

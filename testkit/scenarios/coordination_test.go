@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // coordinated is a cluster that has formed, for scripts with leases and locks.
@@ -301,7 +302,6 @@ func TestScenarioElectionIsFirstComeFirstServed(t *testing.T) {
 
 // A hand-over needs one write. It may wait for another one, with which the last holder queues again.
 func TestScenarioHandOversDoNotWaitForDeferredAppends(t *testing.T) {
-	await.Medium(t)
 	const sync, hop, handOvers = time.Millisecond, 100 * time.Microsecond, 200
 	steady := testkit.Scenario{Net: testkit.NetModel{Latency: testkit.Dist{Min: hop}}, Disk: testkit.DiskModel{SyncLatency: testkit.Dist{Min: sync}}}
 	playCoordinated(t, steady, func(s coordinated) {
@@ -370,7 +370,6 @@ func TestScenarioListOfSeveralPagesHasOneRevision(t *testing.T) {
 }
 
 func TestScenarioWatchBeyondTheHistoryIsLost(t *testing.T) {
-	await.Medium(t)
 	playCoordinated(t, testkit.Scenario{Nodes: 1}, func(s coordinated) {
 		c := coordinationOf(s.leader)
 		_, revision, err := c.List(s.ctx, "")

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -186,7 +188,6 @@ func (a *crashingApp) resolve(drop bool) {
 }
 
 func TestScenarioSuspectedWorkWaitsForAnOperator(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	for work, cause := range map[string]client.Cause{
 		"activity": client.CauseActivitiesFailing, "message": client.CauseMessagesFailing,
@@ -212,7 +213,6 @@ func TestScenarioSuspectedWorkWaitsForAnOperator(t *testing.T) {
 }
 
 func TestScenarioCrashingActivityFailsOnceItIsDropped(t *testing.T) {
-	await.Medium(t)
 	playCrashes(t, nil, func(a *crashingApp) {
 		for range 5 {
 			mustCommand(a.w, a.w.Node(1), a.kind, "bystander", "innocent")
@@ -232,7 +232,6 @@ func TestScenarioCrashingActivityFailsOnceItIsDropped(t *testing.T) {
 }
 
 func TestScenarioCrashingMessageIsADeadLetter(t *testing.T) {
-	await.Medium(t)
 	playCrashes(t, nil, func(a *crashingApp) {
 		mustCommand(a.w, a.w.Node(1), a.kind, "bystander", "innocent")
 		a.start("sender", "send")
@@ -252,7 +251,6 @@ func TestScenarioCrashingCallFails(t *testing.T) {
 }
 
 func TestScenarioCrashingReminderOrResultIsADeadLetter(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	for _, command := range []string{"remind", "result"} {
 		t.Run(command, func(t *testing.T) {
@@ -275,7 +273,6 @@ func TestScenarioCrashingRequestIsRefused(t *testing.T) {
 }
 
 func TestScenarioCrashingOrdinaryActorIsRefused(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	for text, fatal := range map[string]any{"set aside": &wrapperspb.StringValue{}, "died while it started": &actor.Started{}} {
 		rooms := func(a *crashingApp, id int) ringactor.Kind {
@@ -295,7 +292,6 @@ func TestScenarioCrashingOrdinaryActorIsRefused(t *testing.T) {
 }
 
 func TestScenarioCrashingSingletonIsNotStarted(t *testing.T) {
-	await.Medium(t)
 	playCrashes(t, func(a *crashingApp, id int) ringactor.Kind {
 		return ringactor.SingletonFunc("sweeper", func(ctx context.Context, _ ringactor.Node, _ uint64) error {
 			for !a.finish {
@@ -324,7 +320,6 @@ func (m crashingMachine) Apply(consensus.Entry) (proto.Message, error) {
 }
 
 func TestScenarioCrashingCommandHaltsOnlyItsGroup(t *testing.T) {
-	await.Medium(t)
 	playCrashes(t, func(a *crashingApp, id int) ringactor.Kind {
 		return ringactor.Machine("ledger", func() consensus.Machine {
 			return crashingMachine{metadata.New(), func() { a.die(id, testkit.KeepPageCache) }}
@@ -344,7 +339,6 @@ func TestScenarioCrashingCommandHaltsOnlyItsGroup(t *testing.T) {
 
 // Each fault hits the node on which the same activity is running.
 func TestScenarioKillsAndPowerFailuresCondemnNothing(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	for how, pause := range map[testkit.CrashKind]time.Duration{testkit.LoseUnsynced: 600 * time.Millisecond, testkit.KeepPageCache: 1500 * time.Millisecond} {
 		t.Run(how.String(), func(t *testing.T) {

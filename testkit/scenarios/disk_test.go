@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // A sync that failed may have dropped what it was to write, and the next one succeeds without it: a store must not
@@ -130,7 +131,6 @@ func TestScenarioFullDisksFreeThemselves(t *testing.T) {
 // A vote waits for two writes, the candidate's and the voter's. Where these take longer than an election timeout, candidates must give an
 // election more time, or none ever ends.
 func TestScenarioElectionOnSlowDisks(t *testing.T) {
-	await.Medium(t)
 	for _, write := range []time.Duration{140 * time.Millisecond, 500 * time.Millisecond} {
 		t.Run(write.String(), func(t *testing.T) {
 			play(t, testkit.Scenario{}, func(w *testkit.World) {
@@ -200,7 +200,6 @@ func TestScenarioOneSlowWriteMovesNoLeadership(t *testing.T) {
 
 // A leader with a slow disk is better than one that can't reach a majority. Leadership moves to a voter that reaches one, in a single transfer, and to no other.
 func TestScenarioSlowLeaderYieldsToConnectedVoter(t *testing.T) {
-	await.Medium(t)
 	for _, nodes := range []int{3, 5} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			play(t, testkit.Scenario{Nodes: nodes}, func(w *testkit.World) {

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -24,7 +26,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // adder is a durable kind with one partition. An Int64Value is added to the key's sum by a function, and the answer is the new sum.
@@ -192,7 +193,6 @@ func TestScenarioUpgradeWithANewMessage(t *testing.T) {
 
 // A node loses its disk after it has voted for an entry. Together with a replica that missed the entry it must not form a majority: the entry was acknowledged.
 func TestScenarioWipedReplicaOfAKeyDoesNotVote(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	play(t, testkit.Scenario{Nodes: 6, Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
 		formed(w)
@@ -230,7 +230,6 @@ func TestScenarioWipedReplicaOfAKeyDoesNotVote(t *testing.T) {
 
 // Two of three replicas are replaced at once, and one of the removed comes back, while requests are answered.
 func TestScenarioReplicasOfAKeyAreReplacedAndComeBack(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	play(t, testkit.Scenario{Nodes: 5, Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
 		formed(w)
@@ -385,7 +384,6 @@ func TestScenarioLeaderPausedDuringEvaluation(t *testing.T) {
 
 // Replicas receive a state of many keys as a snapshot, while requests change it. Nobody waits for long, and the state is the same everywhere.
 func TestScenarioSnapshotOfManyKeysUnderLoad(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	limits := node.Limits{Raft: func(c *raftactor.Config) { c.SnapshotThreshold, c.SnapshotTrailing = 20, 2 }}
 	play(t, testkit.Scenario{Nodes: 4, Kinds: []ringactor.Kind{kind}, Limits: limits}, func(w *testkit.World) {
@@ -431,7 +429,6 @@ func TestScenarioSnapshotOfManyKeysUnderLoad(t *testing.T) {
 
 // protoactor logs a dead letter with its content, and the messages between nodes contain the keys and the states.
 func TestScenarioOutageLogsNoDeadLetters(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	kind.Partitions = 6
 	play(t, testkit.Scenario{Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
@@ -470,7 +467,6 @@ func TestScenarioOutageLogsNoDeadLetters(t *testing.T) {
 
 // The leader of a partition runs its handlers, so each node should lead its share, also after a restart.
 func TestScenarioLeadersOfAKindAreBalanced(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	kind.Partitions = 9
 	play(t, testkit.Scenario{Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // tally is a kind whose keys add an Int64Value to their sum and publish the new one. For a
@@ -45,7 +46,6 @@ func awaitSum(w *testkit.World, from *testkit.Node, kind ringactor.Kind, key str
 }
 
 func TestScenarioActivitiesEndWithTheirTimeAndTheirLeader(t *testing.T) {
-	await.Medium(t)
 	var running, most int
 	var causes map[error]int
 	hang := true
@@ -140,7 +140,6 @@ func TestScenarioUpgradeWithNewMessagesAndActivitiesLosesNothing(t *testing.T) {
 }
 
 func TestScenarioWatchersMissNothingInAFailover(t *testing.T) {
-	await.Medium(t)
 	kind := tally.With(ringactor.Partitions(2))
 	play(t, testkit.Scenario{Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
 		formed(w)

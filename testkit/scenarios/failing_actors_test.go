@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -21,7 +23,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // fragile is app code that fails on some nodes.
@@ -116,7 +117,6 @@ func restartSingleton(w *testkit.World, on *testkit.Node) {
 }
 
 func TestScenarioSingletonLeavesTheNodeOnWhichItFails(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	for name, kindOn := range map[string]func(*fragile, int) ringactor.Kind{
 		"function": (*fragile).function,
@@ -144,7 +144,6 @@ func TestScenarioSingletonLeavesTheNodeOnWhichItFails(t *testing.T) {
 }
 
 func TestScenarioSingletonThatFailsEverywhereSettles(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	playFragile(t, (*fragile).function, func(w *testkit.World, f *fragile, first *testkit.Node) {
 		f.broken = map[int]bool{first.ID(): true}
@@ -164,7 +163,6 @@ func TestScenarioSingletonThatFailsEverywhereSettles(t *testing.T) {
 
 func TestScenarioSingletonReturnsToItsNodeAfterAnHour(t *testing.T) {
 	t.Parallel()
-	await.Long(t)
 	playFragile(t, (*fragile).function, func(w *testkit.World, f *fragile, first *testkit.Node) {
 		f.broken = map[int]bool{first.ID(): true}
 		restartSingleton(w, first)
@@ -179,7 +177,6 @@ func TestScenarioSingletonReturnsToItsNodeAfterAnHour(t *testing.T) {
 }
 
 func TestScenarioSingletonThatReturnsStays(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	calls := 0
 	playFragile(t, func(f *fragile, id int) ringactor.Kind {
@@ -257,9 +254,6 @@ func TestScenarioCallerHearsThatAnActorCannotStart(t *testing.T) {
 		"singleton, producer":   func(f *fragile, id int) ringactor.Kind { return ringactor.Singleton("fragile", f.props(id, true)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			if name != "middleware" {
-				await.Medium(t)
-			}
 			f := &fragile{broken: map[int]bool{1: true, 2: true, 3: true}}
 			s := testkit.Scenario{AllowPanics: true, KindsOf: func(id int) []ringactor.Kind { return []ringactor.Kind{kindOn(f, id)} }}
 			once(t, s, func(w *testkit.World) {
@@ -289,7 +283,6 @@ func TestScenarioCallerHearsThatAnActorCannotStart(t *testing.T) {
 
 // If no replica can lead, the preferred one is still the best. The leader must pause before it asks that one again.
 func TestScenarioLeaderThatNobodyRelievesStaysCalm(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	playFragile(t, (*fragile).function, func(w *testkit.World, f *fragile, first *testkit.Node) {
 		turnsIn := func(d time.Duration) uint64 {

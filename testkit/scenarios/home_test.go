@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // ledger is a kind with three partitions, and one caller whose transactions each add 1 to all of its keys.
@@ -72,7 +73,6 @@ func (l *ledger) awaitLeaders(want int, limit time.Duration) {
 }
 
 func TestScenarioTransactionsBringLeadersTogether(t *testing.T) {
-	await.Medium(t)
 	for name, then := range map[string]func(*ledger){
 		"the home gets busy": func(l *ledger) {
 			l.cost = 80 * time.Millisecond

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // voters waits until the metadata has exactly these voters.
@@ -61,7 +62,6 @@ func TestScenarioWipedVoterRejoins(t *testing.T) {
 
 // A disk that is wiped after the membership has noticed the death, or before, comes back either way, without an operator.
 func TestScenarioWipedVoterRejoinsLate(t *testing.T) {
-	await.Medium(t)
 	for _, away := range []time.Duration{0, 100 * time.Millisecond, 2 * time.Second, 12 * time.Second} {
 		t.Run(away.String(), func(t *testing.T) {
 			play(t, testkit.Scenario{}, func(w *testkit.World) {
@@ -147,7 +147,6 @@ func TestScenarioReusedID(t *testing.T) {
 // A node with a good certificate that says it lives where a member lives that is down: until the membership has declared that one dead,
 // no node believes that it lives there; after that the address is free.
 func TestScenarioClaimedAddress(t *testing.T) {
-	await.Medium(t)
 	claims := false
 	configure := func(id int, cfg *node.Config) {
 		if id == 4 && claims {

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -19,7 +21,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // shelf is a world with a kind of numbers, whose program a test can replace.
@@ -143,7 +144,6 @@ func (s *shelf) split() {
 func itself(n int64) int64 { return n }
 
 func TestScenarioIndexIsFilledThroughASplitAndACrash(t *testing.T) {
-	await.Medium(t)
 	playShelf(t, func(s *shelf) {
 		const keys = 120
 		s.fill(keys)
@@ -214,7 +214,6 @@ func TestScenarioIndexWaitsForAFunctionThatTakesAllStates(t *testing.T) {
 }
 
 func TestScenarioKeysExpireThroughASplitAndAnOutage(t *testing.T) {
-	await.Medium(t)
 	playShelf(t, func(s *shelf) {
 		const lifetime = time.Minute
 		s.fill(10)

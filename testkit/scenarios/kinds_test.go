@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // store is a kind of replicated state machines that store keys.
@@ -68,7 +69,6 @@ func askPartition(w *testkit.World, kind string, index uint32, request any) (ans
 
 // The partitions of a kind keep their state while their replicas leave nodes that drain, stay away or have lost their disk.
 func TestScenarioReplicasOfKindsMove(t *testing.T) {
-	await.Medium(t)
 	kind := store(6)
 	play(t, testkit.Scenario{Nodes: 5, Kinds: []ringactor.Kind{kind}, Configure: func(_ int, cfg *node.Config) {
 		cfg.Partitioning.FailoverGrace, cfg.Partitioning.ReplacementDelay = time.Second, 10*time.Second

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const (
@@ -212,7 +213,6 @@ func moveUnderALimit(w *testkit.World, s *service) {
 }
 
 func TestScenarioLimitHoldsThroughPlannedMoves(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	testkit.Run(t, limitsHunt())
 }
@@ -241,7 +241,6 @@ func TestScenarioTenantWithManyKeysLeavesRoomInALane(t *testing.T) {
 }
 
 func TestScenarioRateOutlastsRestartsAndCrashes(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		(&service{starts: 10, per: time.Minute, takes: time.Second}).playOnce(t, nodes, func(w *testkit.World, s *service) {
@@ -265,7 +264,6 @@ func TestScenarioRateOutlastsRestartsAndCrashes(t *testing.T) {
 }
 
 func TestScenarioAttemptWithoutAPermitEndsBeforeTheNext(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	for _, withLimiter := range []bool{false, true} {
 		(&service{running: 2, takes: 40 * time.Second}).play(t, func(w *testkit.World, s *service) {
@@ -289,7 +287,6 @@ func TestScenarioAttemptWithoutAPermitEndsBeforeTheNext(t *testing.T) {
 
 // Only the limit's own partition loses its majority, so nothing but the permits can end the attempts.
 func TestScenarioLostPermitIsNoFailedAttempt(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	(&service{running: 2, takes: 30 * time.Second}).playOnce(t, 3, func(w *testkit.World, s *service) {
 		s.add("a", 1, 2)
@@ -310,7 +307,6 @@ func TestScenarioLostPermitIsNoFailedAttempt(t *testing.T) {
 }
 
 func TestScenarioOverrideOfALimitOutlastsACrash(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	(&service{running: 2, takes: time.Second}).playOnce(t, 3, func(w *testkit.World, s *service) {
 		s.add("a", 2, 1)
@@ -335,7 +331,6 @@ func TestScenarioOverrideOfALimitOutlastsACrash(t *testing.T) {
 }
 
 func TestScenarioLongWaitForALimitIsReported(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	(&service{starts: 1, per: time.Hour}).playOnce(t, 1, func(w *testkit.World, s *service) {
 		s.add("a", 1, 2)

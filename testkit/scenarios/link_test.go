@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -19,7 +21,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // brokenLink is a cluster of five nodes in which one node is going to lose its link to the leader of
@@ -137,7 +138,6 @@ func isSplit(kind string) func(testkit.View) error {
 
 // The lone node gets a replica, leads the parent of a split, and then the child.
 func TestScenarioSplitBehindABrokenLink(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	playBrokenLink(t, kind, func(_ *testing.T, l brokenLink) {
 		l.allKeysAnswer(kind, 1)
@@ -154,7 +154,6 @@ func TestScenarioSplitBehindABrokenLink(t *testing.T) {
 
 // The lone node starts during the cut, and serves the partition that it has a replica of.
 func TestScenarioStartBehindABrokenLink(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	playBrokenLink(t, kind, func(_ *testing.T, l brokenLink) {
 		l.placeAtLone(kind)
@@ -169,7 +168,6 @@ func TestScenarioStartBehindABrokenLink(t *testing.T) {
 
 // Only the controller creates topics, and plans moves.
 func TestScenarioRequestsBehindABrokenLink(t *testing.T) {
-	await.Medium(t)
 	playBrokenLink(t, adder(plus), func(_ *testing.T, l brokenLink) {
 		l.cutAndWait()
 		_, err := partition.Reply[*partition.TopicCreated](l.lone.Ask(actors.NameRing, &partition.CreateTopic{Name: "t", Partitions: 1}, 5*time.Second))
@@ -180,7 +178,6 @@ func TestScenarioRequestsBehindABrokenLink(t *testing.T) {
 }
 
 func TestScenarioLeaseBehindABrokenLink(t *testing.T) {
-	await.Medium(t)
 	playBrokenLink(t, adder(plus), func(t *testing.T, l brokenLink) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -13,12 +15,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The repairs of TestBank lose nothing. Here the only survivor has missed a transfer.
 func TestScenarioRepairThatLosesATransferIsReported(t *testing.T) {
-	await.Medium(t)
 	t.Run("sender", func(t *testing.T) { loseTransfer(t, true) })
 	t.Run("receiver", func(t *testing.T) { loseTransfer(t, false) })
 }

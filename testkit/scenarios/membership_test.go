@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
@@ -219,7 +220,6 @@ func crashInJoint(t *testing.T, at int) {
 // A change that leaves no majority of voters that run would take effect and could never be taken back. It is refused, also right after a crash
 // that the leader can't have noticed, in a group in use and in a quiesced one.
 func TestScenarioChangeWithoutQuorumIsRefused(t *testing.T) {
-	await.Medium(t)
 	for _, idle := range []time.Duration{0, 3 * time.Second} {
 		for _, down := range []time.Duration{5 * time.Millisecond, 150 * time.Millisecond, 2 * time.Second} {
 			t.Run(fmt.Sprintf("idle %v, down %v", idle, down), func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // missingKind has a kind whose keys call the kind "callee", which nodes can gain and lose.
@@ -117,7 +118,6 @@ func (m *missingKind) changeLeader() {
 }
 
 func TestScenarioNoSuchKindComesAfter30s(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	durable := []ringactor.Kind{neverAnswers}
 	ordinary := []ringactor.Kind{ringactor.Actors("callee", actor.PropsFromFunc(func(actor.Context) {}), ringactor.Partitions(1))}
@@ -176,7 +176,6 @@ func TestScenarioNoSuchKindComesAfter30s(t *testing.T) {
 }
 
 func TestScenarioAcceptedCallFailsWhenItsKindIsDeleted(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	for _, again := range []bool{false, true} {
 		t.Run(fmt.Sprint("created again ", again), func(t *testing.T) {

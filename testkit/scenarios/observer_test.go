@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // joinThree makes the first three nodes found the cluster, and all others join it.
@@ -35,7 +36,6 @@ func awaitRole(w *testkit.World, n *testkit.Node, role consensus.Role) {
 
 // Nodes without a replica of the metadata run replicas of kinds, reach all keys, and read and write the metadata. They do so again after a restart and with an empty disk.
 func TestScenarioNodesWithoutMetadata(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	limits := node.Limits{MetadataReplicas: 3}
 	play(t, testkit.Scenario{Nodes: 6, Kinds: []ringactor.Kind{kind}, Configure: joinThree, Limits: limits}, func(w *testkit.World) {
@@ -102,7 +102,6 @@ var manyNodes = flag.Int("scenario.nodes", 65, "nodes of the cluster in TestScen
 
 // A cluster may have more nodes than replicas of the metadata. All start at once, also if one of the first three is late, and all of them reach the keys of kinds.
 func TestScenarioManyNodes(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	s := testkit.Scenario{Nodes: *manyNodes, Kinds: []ringactor.Kind{kind}, Configure: joinThree, For: time.Millisecond, Setup: func(w *testkit.World) {
 		late, connections := w.Node(3), 0

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -19,7 +21,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // desks is a world with the kinds desk and other, which an operator looks after. Their keys count the
@@ -263,7 +264,6 @@ func (d *desks) failOver() {
 }
 
 func TestScenarioTwoKeysThatAnswerEachOtherAreStopped(t *testing.T) {
-	await.Medium(t)
 	playDesks(t, func(d *desks) {
 		r := d.Rand("moments")
 		for _, c := range []struct {
@@ -291,7 +291,6 @@ func TestScenarioTwoKeysThatAnswerEachOtherAreStopped(t *testing.T) {
 }
 
 func TestScenarioAPauseLosesNothingThroughFailoversAndSplits(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	// The partitions of a kind are resumed from several goroutines.
 	testkit.Run(t, testkit.Scenario{Bubble: true, Vary: varyDesks(func(d *desks) {
@@ -327,7 +326,6 @@ func TestScenarioAPauseLosesNothingThroughFailoversAndSplits(t *testing.T) {
 }
 
 func TestScenarioALongBacklogIsReleasedAndPurgedInSteps(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	err := testkit.Find(testkit.Scenario{Vary: varyDesks(func(d *desks) {
 		for _, key := range [...]string{"kept", "purged"} {
@@ -413,7 +411,6 @@ func TestScenarioPendingWorkKeepsItsID(t *testing.T) {
 }
 
 func TestScenarioAHistoryIsBoundedAndGoesWithItsKey(t *testing.T) {
-	await.Medium(t)
 	playDesks(t, func(d *desks) {
 		requireHistory := func(key string, want ...string) {
 			var got []string

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // rooms records what the actors of a kind do in one world.
@@ -288,7 +289,6 @@ func (r *rooms) requireRisingTokens(w *testkit.World, key string, leaders int) {
 
 // The leadership is transferred, the leader stops in good order, and its replica moves away.
 func TestScenarioOrdinaryHandOverLosesNothing(t *testing.T) {
-	await.Medium(t)
 	playRooms(t, testkit.Scenario{Nodes: 5}, nil, func(w *testkit.World, r *rooms, _ *testkit.Node) {
 		move(w, r.kind, 1, 2, 3)
 		from := w.Node(5)
@@ -334,7 +334,6 @@ func TestScenarioOrdinaryGraceEnds(t *testing.T) {
 
 // The answers of the leader get lost. First the link returns, then another node takes over.
 func TestScenarioOrdinaryRequestIsNotRepeated(t *testing.T) {
-	await.Medium(t)
 	playRooms(t, testkit.Scenario{Nodes: 4}, nil, func(w *testkit.World, r *rooms, _ *testkit.Node) {
 		move(w, r.kind, 1, 2, 3)
 		from, leader := w.Node(4), leaderOf(w, "room", 0)
@@ -413,7 +412,6 @@ func TestScenarioOrdinaryServerRestarts(t *testing.T) {
 
 // One node runs the kind. The others have replicas, and only send.
 func TestScenarioOrdinaryKindOnOneNode(t *testing.T) {
-	await.Medium(t)
 	onThird := func(id int) []ringactor.Kind { return make([]ringactor.Kind, id/3) }
 	playRooms(t, testkit.Scenario{KindsOf: onThird}, nil, func(w *testkit.World, r *rooms, leader *testkit.Node) {
 		w.Require("it leads", leader.ID() == 3, "node %d does", leader.ID())

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -22,7 +24,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
@@ -73,7 +74,6 @@ func TestLargeStatesTravelAsTheirChanges(t *testing.T) {
 
 // The node misses 20 KB of log, which change 30 MB of states.
 func TestCatchingUpWithPatchesNeedsLittleMemory(t *testing.T) {
-	await.Medium(t)
 	const keys = 150
 	withStates(t, scrollKind(200_000), func(w budgetWorld) {
 		extendAll := func(want int) {
@@ -99,7 +99,6 @@ func TestCatchingUpWithPatchesNeedsLittleMemory(t *testing.T) {
 
 // The node's checkpoints fail, so patches for 20 MB of states wait in its log. Then it misses so much that it needs a snapshot.
 func TestSnapshotReplacesPatchesThatWait(t *testing.T) {
-	await.Medium(t)
 	const keys = 100
 	withStates(t, scrollKind(200_000), func(w budgetWorld) {
 		extend := func(first, end, want int) {
@@ -209,7 +208,6 @@ func TestReplicaThatAPatchDoesNotFitIsRebuilt(t *testing.T) {
 
 // The log of 100 patches is tiny beside its snapshot, but a restore would have to compute 100 MB from it.
 func TestManyPatchesBeginANewChain(t *testing.T) {
-	await.Medium(t)
 	kind := scrollKind(1_000_000)
 	withPoints(t, kind, func(w *pointsWorld) {
 		added := 1

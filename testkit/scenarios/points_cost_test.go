@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/memory"
 )
 
@@ -65,7 +66,6 @@ func (w *pointsWorld) extents() (n int) {
 }
 
 func TestIdlePartitionsUploadAlmostNothing(t *testing.T) {
-	await.Medium(t)
 	withPoints(t, noiseKind(), func(w *pointsWorld) {
 		const idle = "points: idle partitions upload almost nothing"
 		w.fill(40)
@@ -88,7 +88,6 @@ var hoursOfPoints = flag.Int("scenario.hours", 1, "how much of its day TestADayO
 // TestADayOfPoints has 24 MB that don't compress, and an encrypted point each minute. Of what the app adds to
 // the logs it counts only the values, which makes the bound a little stricter.
 func TestADayOfPoints(t *testing.T) {
-	await.Long(t)
 	const blobs = 400
 	minutes := 60 * *hoursOfPoints
 	for _, c := range []struct {

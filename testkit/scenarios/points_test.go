@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/memory"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
@@ -161,9 +162,6 @@ func TestLossesInTheBucketAreReportedAndHealed(t *testing.T) {
 		memory.Garbled: checkedWithin, memory.Refused: checkedWithin + 6*pointsEvery,
 	} {
 		t.Run(string(harm), func(t *testing.T) {
-			if harm != memory.Garbled {
-				await.Medium(t)
-			}
 			withPoints(t, blobKind(2), func(w *pointsWorld) {
 				w.roll(w.usual, 1, 2, 3)
 				w.reports()
@@ -186,7 +184,6 @@ func TestLossesInTheBucketAreReportedAndHealed(t *testing.T) {
 }
 
 func TestLossesOfOlderPointsAreReported(t *testing.T) {
-	await.Medium(t)
 	for _, folder := range []string{"data", "points"} {
 		for _, harm := range []memory.Harm{memory.Deleted, memory.Garbled} {
 			t.Run(fmt.Sprint(folder, " ", harm), func(t *testing.T) {
@@ -209,7 +206,6 @@ func TestLossesOfOlderPointsAreReported(t *testing.T) {
 }
 
 func TestASecondLossIsReportedWithItsOwnCause(t *testing.T) {
-	await.Medium(t)
 	withPoints(t, blobKind(2), func(w *pointsWorld) {
 		w.roll(w.usual, 1, 2, 3)
 		w.first.Harms[w.first.names("data")[0]] = memory.Deleted
@@ -225,7 +221,6 @@ func TestASecondLossIsReportedWithItsOwnCause(t *testing.T) {
 
 // That is also what nodes see whose directories have one path, but aren't shared.
 func TestAnEmptiedDestinationIsReported(t *testing.T) {
-	await.Medium(t)
 	withPoints(t, blobKind(2), func(w *pointsWorld) {
 		w.roll(w.usual, 1, 2, 3)
 		clear(w.first.Bucket)
@@ -244,9 +239,6 @@ func TestOneNodeCannotChangeTheBackups(t *testing.T) {
 		"a longer backup.every":     func(_ *pointsWorld, b *config.Backup) { b.Every = b.Keep },
 	} {
 		t.Run(text, func(t *testing.T) {
-			if text != "no backup.encrypt_to" {
-				await.Medium(t)
-			}
 			withPoints(t, blobKind(2), func(w *pointsWorld) {
 				w.roll(w.usual, 1, 2, 3)
 				odd, oldest := w.usual, w.first.points()[0]
@@ -265,7 +257,6 @@ func TestOneNodeCannotChangeTheBackups(t *testing.T) {
 }
 
 func TestRollingRestartsChangeTheBackups(t *testing.T) {
-	await.Medium(t)
 	withPoints(t, blobKind(2), func(w *pointsWorld) {
 		w.usual.Keep = 640 * time.Second
 		plain, rotated, moved := w.usual, w.usual, w.usual

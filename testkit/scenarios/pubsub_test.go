@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // listener is an actor that subscribes to subjects.
@@ -143,7 +144,6 @@ func TestScenarioPublishKeepsOrderUnderFaults(t *testing.T) {
 }
 
 func TestScenarioPublishIsBounded(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{}, func(w *testkit.World) {
 		formed(w)
 		from := w.Node(1)

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // playCutLink runs a script with the leader of a kind's partition and another node. cut cuts the
@@ -34,7 +35,6 @@ func playCutLink(t *testing.T, kind ringactor.Kind, script func(w *testkit.World
 
 // Requests are in flight when the link fails and when it returns.
 func TestScenarioCutLinkKeepsOnceAndOrder(t *testing.T) {
-	await.Medium(t)
 	playCutLink(t, callSums, func(w *testkit.World, from, leader *testkit.Node, cut func()) {
 		const requests = 200
 		answered := 0
@@ -76,7 +76,6 @@ func TestScenarioCutLinkAtTheStart(t *testing.T) {
 
 // As many calls as there are replicas fail together. Once a replica is found, calls are quick.
 func TestScenarioCutLinkOfAMachine(t *testing.T) {
-	await.Medium(t)
 	playCutLink(t, oddMachines, func(w *testkit.World, from, _ *testkit.Node, cut func()) {
 		type number = *wrapperspb.Int64Value
 		cut()

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func repairThrough(n *testkit.Node, lost ...uint64) node.Repaired {
@@ -42,7 +43,6 @@ func setFactor(w *testkit.World, kind ringactor.Kind, factor uint32) {
 // Two of three replicas are given up, and return after the repair without a link to the others.
 // They are a majority of the old group, and must not acknowledge anything.
 func TestScenarioRepairFencesTheLostReplicas(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	play(t, testkit.Scenario{Nodes: 5, Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
 		formed(w)
@@ -92,7 +92,6 @@ func TestScenarioRepairFencesTheLostReplicas(t *testing.T) {
 
 // Of two survivors, one has missed a write.
 func TestScenarioRepairUsesTheBestSurvivor(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	play(t, testkit.Scenario{Nodes: 5, Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
 		formed(w)
@@ -117,7 +116,6 @@ func TestScenarioRepairUsesTheBestSurvivor(t *testing.T) {
 // Each step adds or removes several replicas of each partition.
 // At the end one node serves alone.
 func TestScenarioReplicationFactorChanges(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	kind.Partitions, kind.ReplicationFactor = 12, 1
 	play(t, testkit.Scenario{Nodes: 5, Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
@@ -171,7 +169,6 @@ func TestScenarioMoveToAFailedNodeIsTakenBack(t *testing.T) {
 // A replica is to move between two nodes that have both just failed. An operator drains its target, and
 // doesn't wait for the five minutes after which the replica would be replaced anyway.
 func TestScenarioDrainEndsAMoveToAFailedNode(t *testing.T) {
-	await.Medium(t)
 	kind := adder(plus)
 	play(t, testkit.Scenario{Nodes: 5, Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
 		formed(w)

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const grace = 4 * time.Second
@@ -77,7 +78,6 @@ func unmoved(before map[string]uint64, by uint64) func(testkit.View) error {
 // The leader dies when a request has taken effect and is not answered yet. Sent again to its successor the request must neither fail for what it did itself
 // nor be said to have had no effect.
 func TestScenarioTopicRequestsDuringFailover(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{}, func(w *testkit.World) {
 		formed(w)
 		topic(w, "first", 1) // all nodes are registered
@@ -143,7 +143,6 @@ func TestScenarioDeletionOfDeletedTopic(t *testing.T) {
 // The largest topic there may be is made and deleted in commands that each take a replica little time: the leader keeps its quorum, and readers see
 // all partitions or none.
 func TestScenarioLargestTopic(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{}, func(w *testkit.World) {
 		formed(w)
 		topic(w, "first", 1) // all nodes are registered
@@ -177,7 +176,6 @@ func TestScenarioLargestTopic(t *testing.T) {
 
 // A node that leads partitions dies: they stay its own for the grace period, and then belong to others in higher epochs.
 func TestScenarioPartitionLeaderDies(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5, Configure: shortGrace}, func(w *testkit.World) {
 		formed(w)
 		together(w, 10*time.Second)
@@ -227,7 +225,6 @@ func TestScenarioPartitionLeaderRestarts(t *testing.T) {
 
 // A death that is reported while the metadata has no leader must not be forgotten: the next leader acts on it.
 func TestScenarioFailureReportedWithoutRaftLeader(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5, Configure: shortGrace}, func(w *testkit.World) {
 		leader := formed(w)
 		together(w, 10*time.Second)

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // playPrograms starts three nodes with kinds. The script's deploy restarts all of them at once with other kinds.
@@ -43,7 +44,6 @@ func playPrograms(t *testing.T, first []ringactor.Kind, script func(w *testkit.W
 }
 
 func TestScenarioRollingAKindBackLeavesNoLock(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	early, late := ringactor.Durable("early", keepWords, ringactor.Partitions(2)), ringactor.Durable("late", keepWords, ringactor.Partitions(2))
 	for _, kinds := range [][]ringactor.Kind{{early, late}, {late, early}} {
@@ -86,7 +86,6 @@ func TestScenarioRollingAKindBackLeavesNoLock(t *testing.T) {
 }
 
 func TestScenarioAProgramWithoutUniqueIndexesReleasesValues(t *testing.T) {
-	await.Medium(t)
 	playRegistry(t, true, func(g *registry) {
 		g.deploy(usersWith())
 		err := g.operate(func(ctx context.Context, n *node.Node) error {

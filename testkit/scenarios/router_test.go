@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
@@ -76,7 +77,6 @@ func TestScenarioLeaderOfAKeyCrashes(t *testing.T) {
 
 // Commands for a replicated state machine are applied once, although the leaders that got them crash.
 func TestScenarioApplyWhileLeadersCrash(t *testing.T) {
-	await.Medium(t)
 	kind := ringactor.Machine("sum", func() consensus.Machine { return &stage.Counter{} })
 	play(t, testkit.Scenario{Nodes: 4, Kinds: []ringactor.Kind{kind}, Bubble: true}, func(w *testkit.World) {
 		formed(w)

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -8,7 +10,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // Where the machine of a node that was killed tells its peers so, they all begin to probe it at once rather than when it is its turn:
@@ -33,7 +34,6 @@ func TestScenarioResetConnectionsAreProbedAtOnce(t *testing.T) {
 // Members that have nothing to say to each other hold no connection but those of probes: the mesh that forms with a cluster goes, but for
 // the leader's.
 func TestScenarioIdleMembersPart(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 9}, func(w *testkit.World) {
 		formed(w)
 		together(w, 20*time.Second)

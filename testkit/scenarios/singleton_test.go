@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // singletonRun is one call of a singleton's function.
@@ -150,7 +151,6 @@ func TestScenarioSingletonGetsItsTokenThroughAnotherNode(t *testing.T) {
 
 // Both make a group whose terms begin again, and the clocks are wrong.
 func TestScenarioSingletonTokensRiseAfterRepairAndDeletion(t *testing.T) {
-	await.Medium(t)
 	playSingleton(t, 5, func(w *testkit.World, s *singletonRuns, _ *singletonRun) {
 		for _, n := range w.Nodes() {
 			n.JumpClock(-time.Hour)
@@ -173,7 +173,6 @@ func TestScenarioSingletonTokensRiseAfterRepairAndDeletion(t *testing.T) {
 }
 
 func TestScenarioSingletonTokensRiseAfterARestore(t *testing.T) {
-	await.Medium(t)
 	s := &singletonRuns{}
 	s.kind = ringactor.SingletonFunc("only", s.run)
 	testkit.Run(t, testkit.Scenario{

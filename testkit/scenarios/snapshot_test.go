@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // behind is more entries than a log keeps below its snapshot.
@@ -107,7 +108,6 @@ func contains(list []uint64, x uint64) bool {
 
 // A snapshot is stepped only when its data is there, whole: a receiver that dies at any point of it starts again from what it had.
 func TestScenarioCrashWhileInstallingSnapshot(t *testing.T) {
-	await.Medium(t)
 	for _, kind := range []testkit.CrashKind{testkit.KeepPageCache, testkit.LoseUnsynced, testkit.TornTail} {
 		t.Run(kind.String(), func(t *testing.T) {
 			play(t, testkit.Scenario{}, func(w *testkit.World) {

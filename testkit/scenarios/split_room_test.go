@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The invariants of splits that lack room.
@@ -34,7 +35,6 @@ const smallBlob = 10_000
 
 // TestSplitsAtTheBudget splits a kind that takes most or all of the budget of some node.
 func TestSplitsAtTheBudget(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	testkit.Run(t, testkit.Scenario{Vary: varyRoom})
 }
@@ -151,7 +151,6 @@ func (w budgetWorld) splitWithoutRoom(first int) {
 // A partition that splits several times deletes the moved keys once, at the end. That takes room, so
 // a node that has little deletes them after each split.
 func TestScenarioCopyOvertakesTheSweep(t *testing.T) {
-	await.Medium(t)
 	const keys = 250
 	for name, stateMiB := range map[string]uint64{"with room": 64, "without": 1} {
 		t.Run(name, func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 var growTo = flag.Int("scenario.grow", 6, "number of nodes to which TestScenarioKindGrowsWithTheCluster grows from 3")
@@ -109,7 +110,6 @@ func (ws *workers) rateAfter(t *testing.T, minutes int) (rate float64) {
 
 // Each node has one processor. With -scenario.grow=30 this is the simulated figure of the manual.
 func TestScenarioKindGrowsWithTheCluster(t *testing.T) {
-	await.Long(t)
 	playWorkers(t, nil, func(ws *workers) {
 		w := ws.w
 		ws.keys = manyKeys
@@ -135,7 +135,6 @@ func TestScenarioKindGrowsWithTheCluster(t *testing.T) {
 }
 
 func TestScenarioNoSplitWithoutAGain(t *testing.T) {
-	await.Medium(t)
 	stays := func(t *testing.T, options []ringactor.KindOption, load func(*workers)) {
 		playWorkers(t, options, func(ws *workers) {
 			load(ws)

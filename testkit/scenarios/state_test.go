@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // withStates runs a script on three nodes with a kind, whose cache has 64 KiB.
@@ -97,7 +98,6 @@ func TestScenarioOnlyCopyOfAStateHaltsAtDamage(t *testing.T) {
 }
 
 func TestScenarioChangesInMemoryStayNearTheCache(t *testing.T) {
-	await.Medium(t)
 	withStates(t, blobKind(4), func(w budgetWorld) {
 		var most uint64
 		var sample func()
@@ -117,7 +117,6 @@ func TestScenarioChangesInMemoryStayNearTheCache(t *testing.T) {
 
 // A leader keeps the log for a follower that is away, up to half the size of the state.
 func TestScenarioFollowerGetsASnapshotOnlyIfThatCostsLess(t *testing.T) {
-	await.Medium(t)
 	withStates(t, blobKind(1), func(w budgetWorld) {
 		w.setBlobs(0, 200)
 		w.Await("all replicas agree", time.Minute, testkit.SameIndexes)

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -18,7 +20,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // follower has what a watch of a kind like tally has yielded.
@@ -51,7 +52,6 @@ func (f *follower) require(w *testkit.World, what string, err error, sums ...int
 }
 
 func TestScenarioWatchEndsOnANodeThatIsCutOff(t *testing.T) {
-	await.Medium(t)
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			play(t, testkit.Scenario{Kinds: []ringactor.Kind{tally}}, func(w *testkit.World) {
@@ -106,7 +106,6 @@ func TestScenarioWatchEndsOnANodeThatStartsCutOff(t *testing.T) {
 }
 
 func TestScenarioWatchOutlastsRestartsAndSplits(t *testing.T) {
-	await.Medium(t)
 	defaults := func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" }
 	play(t, testkit.Scenario{Kinds: []ringactor.Kind{tally}, Configure: defaults}, func(w *testkit.World) {
 		formed(w)
@@ -138,7 +137,6 @@ func TestScenarioWatchOutlastsRestartsAndSplits(t *testing.T) {
 }
 
 func TestScenarioStreamOfAQuietKeyResumes(t *testing.T) {
-	await.Medium(t)
 	kind := tally.With(ringactor.EventRetention(10*time.Second, 0), ringactor.ExposeEvent[*wrapperspb.Int64Value]())
 	ids := regexp.MustCompile(`(?m)^id: (.*)$`)
 	play(t, testkit.Scenario{Kinds: []ringactor.Kind{kind}, Bubble: true}, func(w *testkit.World) {

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -10,13 +12,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/swimactor/wire"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
 // Loss of datagrams, and streams that are late for it, kill nobody.
 func TestScenarioLoss(t *testing.T) {
-	await.Medium(t)
 	for _, loss := range []float64{0.03, 0.10, 0.25} {
 		t.Run(fmt.Sprint(loss), func(t *testing.T) {
 			play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {
@@ -37,7 +37,6 @@ func TestScenarioLoss(t *testing.T) {
 
 // Lifeguard's anomaly: nodes that stand still again and again hear nothing meanwhile, and take nobody for dead for it; nor are they.
 func TestScenarioStalledNodesAccuseNobody(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {
 		formed(w)
 		together(w, 5*time.Second)
@@ -55,7 +54,6 @@ func TestScenarioStalledNodesAccuseNobody(t *testing.T) {
 // A node that sends and hears nobody is the one that is unwell: it says so itself, accuses nobody in public, and is well again once
 // it hears.
 func TestScenarioDeafNode(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {
 		formed(w)
 		together(w, 5*time.Second)
@@ -78,7 +76,6 @@ func TestScenarioDeafNode(t *testing.T) {
 
 // Where nothing but streams gets through to a node, it is not dead: a ping over the main connection says so.
 func TestScenarioBlockedDatagrams(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {
 		formed(w)
 		together(w, 5*time.Second)
@@ -151,7 +148,6 @@ func recordOf(w *testkit.World, n *testkit.Node) *wire.Record {
 
 // What a node said of itself before it died does not bring it back, however late it comes.
 func TestScenarioStaleAliveAfterDead(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {
 		formed(w)
 		together(w, 5*time.Second)

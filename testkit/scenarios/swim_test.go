@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -8,7 +10,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // nobodyElseDies fails the seed where anybody but those is declared dead.
@@ -91,7 +92,6 @@ func TestScenarioAsymmetricCut(t *testing.T) {
 
 // Two halves that took each other for dead find each other again once the network lets them, without anybody's help.
 func TestScenarioHalvesPartAndMeet(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 4}, func(w *testkit.World) {
 		formed(w)
 		together(w, 5*time.Second)
@@ -112,7 +112,6 @@ func TestScenarioHalvesPartAndMeet(t *testing.T) {
 
 // All machines lose power at once and come back: nobody is a ghost of its former life, and the cluster goes on with what was durable.
 func TestScenarioMassRestart(t *testing.T) {
-	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {
 		leader := formed(w)
 		together(w, 5*time.Second)

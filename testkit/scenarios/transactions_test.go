@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -18,7 +20,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
@@ -180,7 +181,6 @@ func TestScenarioTheRequestsOfAnActorOutlastALockInOrder(t *testing.T) {
 }
 
 func TestScenarioOperatorsRespectALock(t *testing.T) {
-	await.Medium(t)
 	playTellers(t, func(x *tellers) {
 		x.must(x.say("a", "before"))
 		x.lock("a")
@@ -226,7 +226,6 @@ func TestScenarioOperatorsRespectALock(t *testing.T) {
 
 // Keys stay locked when a partition is down, so that is when operators need their list.
 func TestScenarioLocksAreListedWhileAPartitionIsDown(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	kind := ringactor.Durable("words", keepWords, ringactor.Partitions(3), ringactor.Replicas(1))
 	testkit.Run(t, testkit.Scenario{Nodes: 3, For: time.Millisecond, Bubble: true, Kinds: []ringactor.Kind{kind}, Setup: func(w *testkit.World) {
@@ -283,7 +282,6 @@ func TestScenarioADecisionOvertakesAFullInbox(t *testing.T) {
 }
 
 func TestScenarioADeletedKindAbortsItsTransactions(t *testing.T) {
-	await.Medium(t)
 	playTellers(t, func(x *tellers) {
 		x.lock("a")
 		deleteKind(x.World, x.late)

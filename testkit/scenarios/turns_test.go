@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // scripted is a kind whose messages are a word and a number. Its reminders add 1.
@@ -136,7 +137,6 @@ func (s turns) finding(cause client.Cause) string {
 }
 
 func TestScenarioTurnsKeepTheirOrderInAFailover(t *testing.T) {
-	await.Medium(t)
 	for name, c := range map[string]struct {
 		messages []string
 		first    int64 // the first answer, 0 for a refusal
@@ -159,7 +159,6 @@ func TestScenarioTurnsKeepTheirOrderInAFailover(t *testing.T) {
 }
 
 func TestScenarioTurnsWithLargeAnswersInAFailover(t *testing.T) {
-	await.Medium(t)
 	playTurns(t, func(s turns) {
 		for _, r := range s.withFailover("a", slices.Repeat([]string{"large-answer 100000"}, 50)...) {
 			s.Require("the answer arrives", r.sum == 100_000, "%+v", r)
@@ -183,7 +182,6 @@ func TestScenarioTurnsOfAReminderAreTooLarge(t *testing.T) {
 }
 
 func TestScenarioTurnsIgnoreTheWrongClockOfTheLeader(t *testing.T) {
-	await.Medium(t)
 	for _, jump := range []time.Duration{24 * time.Hour, -24 * time.Hour} {
 		playTurns(t, func(s turns) {
 			began := s.ask("a", "time")
@@ -229,7 +227,6 @@ func TestScenarioTurnsWhenAllClocksAreSet(t *testing.T) {
 
 // The time during which all nodes were down counts, but not the wrong clock of one of them.
 func TestScenarioTurnsAfterAnOutage(t *testing.T) {
-	await.Medium(t)
 	for wrong := 1; wrong <= 3; wrong++ {
 		playTurns(t, func(s turns) {
 			s.ask("a", "after 600")

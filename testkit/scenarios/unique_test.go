@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // registry is a world with one kind of users, whose program a test replaces. A user's state is a name.
@@ -156,7 +157,6 @@ func (g *registry) importNames(names map[string]string) error {
 }
 
 func TestScenarioAUniqueIndexIsAddedRolledBackAndRemoved(t *testing.T) {
-	await.Medium(t)
 	playRegistry(t, false, func(g *registry) {
 		names := map[string]string{"twin-1": "twin", "twin-2": "twin"}
 		for i := range 900 {
@@ -200,7 +200,6 @@ func TestScenarioAUniqueIndexIsAddedRolledBackAndRemoved(t *testing.T) {
 }
 
 func TestScenarioOperatorsKeepUniqueValuesRight(t *testing.T) {
-	await.Medium(t)
 	playRegistry(t, true, func(g *registry) {
 		names := map[string]string{}
 		for i := range 300 {

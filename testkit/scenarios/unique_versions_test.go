@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 type handleState struct {
@@ -121,7 +122,6 @@ func (h *handles) requireOwners(app handleApp) {
 }
 
 func TestScenarioUniqueValuesKeepTheirOwners(t *testing.T) {
-	await.Long(t)
 	t.Parallel()
 	lower, upper := newHandleApp(2, strings.ToLower, nil), newHandleApp(3, strings.ToUpper, nil)
 	migrated := newHandleApp(1, strings.Clone, strings.ToLower)

@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/memory"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
@@ -73,7 +74,6 @@ func (w *pointsWorld) placesOf(text string) (places []string) {
 
 // The erased key is the last of three in a transaction, so its data is also in a kind that it has no messages from.
 func TestAWipeCostsWhatItErases(t *testing.T) {
-	await.Medium(t)
 	const secret, mostUploaded = "12 Secret Street", 100 << 10
 	account, basket, user := textKind("account", 1), textKind("basket", 1), textKind("user", 2)
 	for _, blobs := range []int{20, 80} {

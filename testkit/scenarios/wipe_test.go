@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -18,7 +20,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
@@ -127,7 +128,6 @@ func TestErasuresShareOneWipeInTime(t *testing.T) {
 }
 
 func TestWipeOutlastsCrashes(t *testing.T) {
-	await.Medium(t)
 	withAddresses(t, func(w wipeWorld) {
 		crashAll := func() {
 			for _, n := range w.Nodes() {
@@ -146,7 +146,6 @@ func TestWipeOutlastsCrashes(t *testing.T) {
 }
 
 func TestStoppedNodeDelaysOnlyItsOwnWipe(t *testing.T) {
-	await.Medium(t)
 	withAddresses(t, func(w wipeWorld) {
 		w.Node(3).Crash(testkit.KeepPageCache)
 		w.erase("ann")

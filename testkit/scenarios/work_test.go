@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -21,7 +23,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // once plays a script for a single seed, because it is large.
@@ -91,7 +92,6 @@ func awaitCount(w *testkit.World, what string, limit time.Duration, count func()
 }
 
 func TestScenarioBroadcastWaitsForRoom(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	const groups, members = 100, 1000
 	reached := map[string]bool{}
@@ -117,7 +117,6 @@ func TestScenarioBroadcastWaitsForRoom(t *testing.T) {
 }
 
 func TestScenarioBacklogOfOnePairStaysWithIt(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	broken := true
 	kind := commanded("relay", func(t *ringactor.Turn, command string) error {
@@ -159,7 +158,6 @@ func TestScenarioBacklogOfOnePairStaysWithIt(t *testing.T) {
 }
 
 func TestScenarioEndlessFanOutLeavesRoomAndEnds(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	var turns int
 	var givenUp time.Duration
@@ -300,7 +298,6 @@ func transferDuringWork(w *testkit.World, s *slowWork) {
 }
 
 func TestScenarioAttemptsOutlastARollingRestart(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	playSlowWork(t, func(w *testkit.World, s *slowWork) {
 		for range 3 {
@@ -317,7 +314,6 @@ func TestScenarioAttemptsOutlastARollingRestart(t *testing.T) {
 }
 
 func TestScenarioAttemptsOutlastSplits(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	playSlowWork(t, func(w *testkit.World, s *slowWork) {
 		s.start(w, w.Node(1))
@@ -334,7 +330,6 @@ func TestScenarioAttemptsOutlastSplits(t *testing.T) {
 
 // The attempt ignores its context, so only the partition can silence it.
 func TestScenarioAnAttemptThatLosesItsLeaseIsReplacedAndSilenced(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	var emitted []string
 	var ended, replaced time.Duration
@@ -369,7 +364,6 @@ func TestScenarioAnAttemptThatLosesItsLeaseIsReplacedAndSilenced(t *testing.T) {
 }
 
 func TestScenarioDeferredRequestsWaitThroughAFailoverAndASplit(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	const keys, each = 8, 625 // more than a router has in flight
 	kind := ringactor.Durable("gate", func(t *ringactor.Turn, tokens *wrapperspb.StringValue, message proto.Message) (proto.Message, error) {

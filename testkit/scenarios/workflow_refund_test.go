@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 type payment struct{ Cents int }
@@ -42,7 +43,6 @@ const (
 )
 
 func TestScenarioARefundWaitsForItsCharge(t *testing.T) {
-	await.Long(t)
 	t.Parallel()
 	cases := map[string]slowCharge{"no fault": {}, "no fault in a child": {inChild: true}, "a late success": {onSuccess: true}}
 	for name, fault := range map[string]leaderFault{

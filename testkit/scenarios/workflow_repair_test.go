@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
@@ -70,7 +71,6 @@ func (c repairCase) play(w *testkit.World) {
 }
 
 func playRepairCases(t *testing.T, scenario func(repairCase) testkit.Scenario, cases map[string]repairCase) {
-	await.Long(t)
 	t.Parallel()
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

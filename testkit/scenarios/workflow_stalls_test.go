@@ -1,3 +1,5 @@
+//go:build long
+
 package scenarios_test
 
 import (
@@ -12,13 +14,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // Each attempt reports for longer than its progress timeout, and then hangs. The first two ignore their context,
 // one of them after its partition has moved.
 func TestScenarioStalledAttemptsAreReplaced(t *testing.T) {
-	await.Medium(t)
 	t.Parallel()
 	crawl := ringactor.DefineActivity[payment, int]("Crawl")
 	pages := ringactor.DefineProgress[int](crawl)

@@ -1,3 +1,5 @@
+//go:build long
+
 package console_test
 
 import (
@@ -8,11 +10,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestCoordinationInBrowser(t *testing.T) {
-	await.Medium(t)
 	u := newUser(t)
 	shop := shoptest.StartWithLimit(t, ringactor.Limit("bank", ringactor.Running(4)))
 	const odd, shown = "eu/../<img src=x>\u202e?#", `eu/../<img src=x>\u202e?#`

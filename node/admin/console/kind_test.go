@@ -1,3 +1,5 @@
+//go:build long
+
 package console_test
 
 import (
@@ -8,13 +10,11 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const oddKey, shownOddKey = "eu/<img src=x>\u202e?#", `eu/<img src=x>\u202e?#`
 
 func TestKindInBrowser(t *testing.T) {
-	await.Medium(t)
 	u := newUser(t)
 	shop := shoptest.Start(t)
 	shop.Do(oddKey, "note "+shoptest.Fault, "hourly report", "charge", "send refuse", "send fail", "send note later")

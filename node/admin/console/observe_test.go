@@ -1,3 +1,5 @@
+//go:build long
+
 package console_test
 
 import (
@@ -11,13 +13,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func jamTheFranker(*workflow.Run) (string, error) { panic(shoptest.Fault) }
 
 func TestInputsAttemptsStacksAndParentsInBrowser(t *testing.T) {
-	await.Medium(t)
 	u := newUser(t)
 	var attempts atomic.Int64
 	var mended atomic.Bool

@@ -1,3 +1,5 @@
+//go:build long
+
 package console_test
 
 import (
@@ -9,7 +11,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // depot has a workflow whose activity Locate is wrong until it is mended. It refuses the run oddKey, which then
@@ -71,7 +72,6 @@ func (u *user) chooseActivity(index int) {
 }
 
 func TestRewindInBrowser(t *testing.T) {
-	await.Medium(t)
 	u, d := newUser(t), startDepot(t)
 	d.mended.Store(true)
 	u.Open("http://" + d.AdminAddress() + "/#/kinds/parcel")

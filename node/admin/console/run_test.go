@@ -1,3 +1,5 @@
+//go:build long
+
 package console_test
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 type letter struct {
@@ -86,7 +87,6 @@ func startPostOffice(t *testing.T, mended *atomic.Bool, runs map[string]letter) 
 }
 
 func TestRunsInBrowser(t *testing.T) {
-	await.Medium(t)
 	u := newUser(t)
 	var mended atomic.Bool
 	shop := startPostOffice(t, &mended, map[string]letter{
@@ -172,7 +172,6 @@ func steerRuns(u *user, shop *shoptest.Shop) {
 }
 
 func TestRunsThatNeedAnOperatorInBrowser(t *testing.T) {
-	await.Medium(t)
 	u := newUser(t)
 	trips := shoptest.StartTrips(t)
 	u.Open("http://" + trips.AdminAddress() + "/#/kinds/trip/keys/nightly")

@@ -1,3 +1,5 @@
+//go:build long
+
 package console_test
 
 import (
@@ -7,11 +9,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestSchedulesInBrowser(t *testing.T) {
-	await.Medium(t)
 	u := newUser(t)
 	flow := workflow.Define("letter", func(w *workflow.Run, _ int) (int, error) {
 		if w.Due().Year() > 2004 {

@@ -1,3 +1,5 @@
+//go:build long
+
 package console_test
 
 import (
@@ -7,11 +9,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/topictest"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestOfflineTopicInBrowser(t *testing.T) {
-	await.Medium(t)
 	u, app := newUser(t), &topictest.App{}
 	shop := shoptest.StartWithKind(t, app.Kind("log"))
 	for _, name := range []string{"log", "plain"} {

@@ -1,3 +1,5 @@
+//go:build long
+
 package main
 
 import (
@@ -44,7 +46,6 @@ func dev(t *testing.T, dir string, port int) (n *cli.Node, stop func()) {
 
 // TestPageInBrowser chats with the keyboard, while another user talks and the node restarts.
 func TestPageInBrowser(t *testing.T) {
-	await.Long(t)
 	const room = "tea & <b>cake</b>/1"
 	b, dir := browser.New(t), t.TempDir()
 	// The system gives no such port to others while the node is down.

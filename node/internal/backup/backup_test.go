@@ -1,3 +1,5 @@
+//go:build long
+
 package backup_test
 
 import (
@@ -21,7 +23,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const partitions = 6
@@ -122,7 +123,6 @@ func TestBackupThroughAnObserverWhileReplicasMove(t *testing.T) {
 }
 
 func TestBackupNamesGroupsWithoutAQuorum(t *testing.T) {
-	await.Medium(t)
 	play(t, 5, 3, func(w *testkit.World) {
 		replicas := w.View().Table().KindPartition("store", 0).GetReplicas()
 		a, b, n := replicas[0].NodeId, replicas[1].NodeId, w.Node(int(replicas[2].NodeId))
@@ -225,7 +225,6 @@ func TestAbandonedBackupsEnd(t *testing.T) {
 
 // A node's list of groups has several pages here, and an error can't name them all.
 func TestErrorAboutManyGroupsIsBounded(t *testing.T) {
-	await.Medium(t)
 	play(t, 1, 1, func(w *testkit.World) {
 		groupsOn(w)
 		n := w.Node(1)

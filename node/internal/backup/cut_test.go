@@ -1,3 +1,5 @@
+//go:build long
+
 package backup_test
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const runners = 5
@@ -49,7 +50,6 @@ func playRelay(t *testing.T, script func(w *testkit.World, tell func(proto.Messa
 
 // A slow reader gets the snapshots of the cut, although the groups have replaced them since.
 func TestBackupIsACutForMessages(t *testing.T) {
-	await.Medium(t)
 	playRelay(t, func(w *testkit.World, tell func(proto.Message) int64) {
 		tell(wrapperspb.Int32(0))
 		w.RunFor(time.Second)

@@ -1,3 +1,5 @@
+//go:build long
+
 package hostingtest
 
 import (
@@ -11,13 +13,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The wanted replicas of several groups change at random while nodes fail, lists arrive late and clients read and write. The invariants of the test kit hold for each group:
 // one leader a term, one history, nothing acknowledged is lost. When the faults are over, the members are the wanted replicas, and nothing is left elsewhere.
 func TestRandomMoves(t *testing.T) {
-	await.Medium(t)
 	k := &kinds{}
 	testkit.Run(t, testkit.Scenario{
 		Nodes: 5, For: 25 * time.Second,

@@ -1,3 +1,5 @@
+//go:build long
+
 package surveytest
 
 import (
@@ -15,12 +17,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // Each of the three signals alone is enough to replace one disk after the other.
 func TestDisksAreReplacedOneAfterTheOther(t *testing.T) {
-	await.Medium(t)
 	for name, missing := range map[string]func(c cluster, replaced, next int) string{
 		"wait":  func(c cluster, _, next int) string { return c.view(next).Redundancy().Missing },
 		"ready": func(c cluster, replaced, _ int) string { return c.unready(replaced) },
@@ -68,7 +68,6 @@ func TestQuiescedGroupsStaySoAndHideNoKill(t *testing.T) {
 }
 
 func TestLostPartitionsLeaveTheNodesReady(t *testing.T) {
-	await.Medium(t)
 	simulate(t, 5, 10, func(c cluster) {
 		c.RunFor(30 * time.Second) // for the balance
 		c.wait(1)
@@ -115,7 +114,6 @@ func TestFailingSnapshots(t *testing.T) {
 }
 
 func TestLogsStayAboveTheirBudget(t *testing.T) {
-	await.Medium(t)
 	simulateWith(t, 3, 1, func(_ int, cfg *node.Config) { cfg.Budget.LogMiB = 8 }, func(c cluster) {
 		c.noSnapshot = true
 		for range 145 {
@@ -150,7 +148,6 @@ func TestStuckMove(t *testing.T) {
 
 // The copies take minutes, and most groups wait for their turn.
 func TestSlowMoveIsNotStuck(t *testing.T) {
-	await.Long(t)
 	s := testkit.Scenario{Nodes: 3}
 	s.Limits.Snapshots.ChunkBytes, s.Limits.Snapshots.WindowChunks = 4<<10, 1
 	simulateIn(t, s, 12, func(c cluster) {
@@ -187,7 +184,6 @@ func TestReportedProblems(t *testing.T) {
 }
 
 func TestANodeThatIsCutOffAdvisesNoRepair(t *testing.T) {
-	await.Medium(t)
 	simulate(t, 3, 2, func(c cluster) {
 		c.Net().Isolate(3)
 		c.RunFor(time.Minute)

@@ -1,3 +1,5 @@
+//go:build long
+
 package store_test
 
 import (
@@ -25,7 +27,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // tagged is a kind that stores nothing but tags. Any other message than a command is answered with
@@ -156,7 +157,6 @@ func (c *cluster) restart() {
 
 // A table needs only its declaration to take part in all that happens to a partition.
 func TestNewSort(t *testing.T) {
-	await.Medium(t)
 	t.Run("restart", func(t *testing.T) { play(t, testkit.Scenario{}, surviveRestarts) })
 	t.Run("snapshot", func(t *testing.T) { play(t, testkit.Scenario{}, surviveTheLossOfEachDisk) })
 	t.Run("split", func(t *testing.T) { play(t, testkit.Scenario{}, surviveASplit) })

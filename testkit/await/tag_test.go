@@ -1,0 +1,5 @@
+//go:build long
+
+package await_test
+
+func init() { tagged = true }
