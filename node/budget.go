@@ -11,6 +11,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/room"
+	"github.com/hupe1980/rivven-cluster/internal/status/logstatus"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
@@ -63,6 +65,7 @@ type budgetMonitor struct {
 	budget   *raftactor.Budget
 	limits   budgetLimits
 	store    *checkpoint.Store // nil if all states are in memory
+	disks    *room.Disks
 	logs     budgetReport
 	state    budgetReport
 	logsFull int // checks in a row
@@ -94,6 +97,16 @@ func (m *budgetMonitor) start(ctx actor.Context, n *Node, storage Storage) *raft
 	if m.store != nil {
 		m.store.SetReserve(limits.diskReserve())
 	}
+	dataDir, self := "", ctx.Self()
+	if storage.dataDir != nil {
+		dataDir = n.cfg.DataDir
+	}
+	m.disks = room.Install(n.system.ActorSystem, dataDir)
+	logstatus.Install(n.system.ActorSystem, func() {
+		if limits == (budgetLimits{}) {
+			n.system.Root.Send(self, &budgetCheck{})
+		}
+	})
 	m.budget = raftactor.NewBudget(n.cfg.ID, limits.log, limits.state, metrics)
 	m.budget.LimitMemory(limits.memory, limits.changes())
 	m.usedLog, m.usedState, m.usedMemory = gauge("log", limits.log), gauge("state", limits.state), gauge("memory", limits.memory)
@@ -127,6 +140,9 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 	cramped := m.store != nil && m.store.Cramped()
 	m.budget.SetDiskFull(cramped)
 	m.noteDiskFree()
+	for _, d := range m.disks.All() {
+		d.Tick()
+	}
 	ofState, ofMemory := describeState(state, m.limits.state, "state"), describeState(memory, m.limits.memory, "state in memory")
 	conversion := m.followConversion()
 	switch {
@@ -168,6 +184,7 @@ func (m *budgetMonitor) noteDiskFree() {
 	if m.store == nil {
 		return
 	}
+	m.disks.Data().SetReserve(m.store.Needed())
 	if free, known := m.store.Free(); known {
 		m.budget.SetDiskFree(free)
 	}

@@ -58,6 +58,10 @@ const (
 	CauseNodeSlow           Cause = "node_slow"            // 61: a node is much slower than its peers, and avoids leading
 	CauseQueriesFailing     Cause = "queries_failing"      // 62: a workflow can't replay runs for their queries
 	CauseWipeOverdue        Cause = "wipe_overdue"         // 63: erased data has not left all files in time
+	CauseTopicEventsLost    Cause = "topic_events_lost"    // 64: no replica of a log can read some of its events
+	CauseTopicCopyDamaged   Cause = "topic_copy_damaged"   // 65: a copy of a log has damage that isn't mended yet
+	CauseTopicExpiryWaits   Cause = "topic_expiry_waits"   // 66: old events are kept because the clocks disagree
+	CauseTopicDiskLow       Cause = "topic_disk_low"       // 67: a disk has little room left for the logs of topics
 
 	// End of what is generated.
 )

@@ -443,6 +443,42 @@ groups:
           description: The data can't be read through the cluster, but it may still be on a disk.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenwipeoverdue
 
+      - alert: RivvenTopicEventsLost
+        expr: max by (job) (rivven_health_findings{cause="topic_events_lost"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No replica of a log can read some of its events
+          description: Readers get an error at the gap. Appends and all other reads work.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopiceventslost
+
+      - alert: RivvenTopicCopyDamaged
+        expr: max by (job) (max_over_time(rivven_health_findings{cause="topic_copy_damaged"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A copy of a log has damage that isn't mended yet
+          description: Damage that stays or keeps returning means a bad disk.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopiccopydamaged
+
+      - alert: RivvenTopicExpiryWaits
+        expr: max by (job) (rivven_health_findings{cause="topic_expiry_waits"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Old events are kept because the clocks disagree
+          description: Events outlive log.max_age until a majority of the clocks agrees.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopicexpirywaits
+
+      - alert: RivvenTopicDiskLow
+        expr: max by (job) (rivven_health_findings{cause="topic_disk_low"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A disk has little room left for the logs of topics
+          description: Appends are refused when the room is used up.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopicdisklow
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
@@ -30,6 +31,9 @@ type AppModel struct {
 	Err float64
 	// Stalled makes all calls wait until another model is set.
 	Stalled bool
+	// Capacity is how many bytes all files together may have; 0 is no limit. Growth beyond it fails with syscall.ENOSPC,
+	// and such a Write stores the bytes that fit.
+	Capacity int64
 }
 
 // App is a disk for the files that an app writes itself. It outlives the node's processes. After a power loss,
@@ -51,7 +55,13 @@ type App struct {
 type appFile struct {
 	visible, synced []byte
 	unsynced        []appChange
+	unreadable      []byteRange
 }
+
+// byteRange excludes its end.
+type byteRange struct{ from, to int }
+
+func (r byteRange) overlaps(o byteRange) bool { return max(r.from, o.from) < min(r.to, o.to) }
 
 // appChange writes data at an offset, or makes the file end there.
 type appChange struct {
@@ -71,6 +81,15 @@ func (c appChange) apply(content []byte) []byte {
 
 func (f *appFile) change(c appChange) {
 	f.visible, f.unsynced = c.apply(f.visible), append(f.unsynced, c)
+	end := c.offset + len(c.data)
+	if c.truncate {
+		end = maxAppFile
+	}
+	var left []byteRange
+	for _, r := range f.unreadable {
+		left = append(left, byteRange{r.from, min(r.to, c.offset)}, byteRange{max(r.from, end), r.to})
+	}
+	f.unreadable = slices.DeleteFunc(left, func(r byteRange) bool { return r.from >= r.to })
 }
 
 func (f *appFile) sync() {
@@ -104,6 +123,39 @@ func (d *App) SetContent(name string, content []byte) {
 	if delete(d.files, name); content != nil {
 		d.files[name] = &appFile{visible: slices.Clone(content), synced: slices.Clone(content)}
 	}
+}
+
+// SetUnreadable makes every Read that touches a range of a file fail with syscall.EIO, as a bad block does, until
+// those bytes are overwritten or cut off. It does nothing if the file is missing.
+func (d *App) SetUnreadable(name string, offset int64, length int) {
+	if f := d.files[name]; f != nil {
+		f.unreadable = append(f.unreadable, byteRange{int(offset), int(offset) + length})
+	}
+}
+
+// Room returns the free bytes and the capacity at once. They are unknown if the model has no capacity.
+func (d *App) Room() (free, size int64, known bool) {
+	if d.model.Capacity <= 0 {
+		return 0, 0, false
+	}
+	free = d.model.Capacity
+	for _, name := range d.Names() {
+		free -= int64(len(d.files[name].visible))
+	}
+	return max(free, 0), d.model.Capacity, true
+}
+
+// largest returns the size to which a file can grow.
+func (d *App) largest(f *appFile) int64 {
+	if free, _, known := d.Room(); known {
+		return int64(len(f.visible)) + free
+	}
+	return maxAppFile
+}
+
+func (d *App) noSpace(op, name string) error {
+	d.host.World().Count("app's disk was full")
+	return &fs.PathError{Op: op, Path: name, Err: syscall.ENOSPC}
 }
 
 // Format deletes all files.
@@ -205,7 +257,11 @@ func (d *App) Read(ctx context.Context, name string, offset int64, length int) (
 		return nil, err
 	}
 	rest := f.visible[min(int(offset), len(f.visible)):]
-	return slices.Clone(rest[:min(length, len(rest))]), nil
+	length = min(length, len(rest))
+	if slices.ContainsFunc(f.unreadable, byteRange{int(offset), int(offset) + length}.overlaps) {
+		return nil, &fs.PathError{Op: "read", Path: name, Err: syscall.EIO}
+	}
+	return slices.Clone(rest[:length]), nil
 }
 
 // Write stores data at an offset. It isn't durable until Sync has returned.
@@ -214,15 +270,26 @@ func (d *App) Write(ctx context.Context, name string, offset int64, data []byte)
 	if errors.Is(err, errSync) {
 		f, data = d.files[name], d.tear(data)
 	}
-	if f != nil {
-		f.change(appChange{offset: int(offset), data: slices.Clone(data)})
+	if f == nil {
+		return err
 	}
+	if fits := d.largest(f) - offset; fits < int64(len(data)) {
+		err = d.noSpace("write", name)
+		if fits <= 0 {
+			return err
+		}
+		data = data[:fits]
+	}
+	f.change(appChange{offset: int(offset), data: slices.Clone(data)})
 	return err
 }
 
 // Truncate sets the size of a file. It isn't durable until Sync has returned.
 func (d *App) Truncate(ctx context.Context, name string, size int64) error {
 	f, err := d.access(ctx, "truncate", name, size, 0)
+	if err == nil && size > d.largest(f) {
+		err = d.noSpace("truncate", name)
+	}
 	if err == nil {
 		f.change(appChange{offset: int(size), truncate: true})
 	}

@@ -56,6 +56,9 @@ func (s *Store) Cramped() bool {
 	return known && free+min(c.bytes, room+c.reserve/4) < room+c.reserve
 }
 
+// Needed returns how many bytes must be free so that the disk isn't cramped.
+func (s *Store) Needed() uint64 { return roomForCopy(s.largest.Load()) + s.scratch.reserved() }
+
 func (s *Store) freeBytes() uint64 {
 	if free, known := s.disk.Free(); known {
 		return free

@@ -3,6 +3,7 @@
 package filesystem
 
 import (
+	"fmt"
 	"os"
 	"syscall"
 )
@@ -28,4 +29,14 @@ func FreeAt(path string) (int64, bool) {
 // available is never negative, although FreeBSD says so once root has used its reserve.
 func available(s *syscall.Statfs_t) int64 {
 	return max(int64(s.Bavail), 0) * int64(s.Bsize) //nolint:unconvert // the types differ between systems
+}
+
+// VolumeOf measures the volume of a directory, and returns false if that fails.
+func VolumeOf(dir string) (Volume, bool) {
+	var s syscall.Statfs_t
+	var file syscall.Stat_t
+	if syscall.Statfs(dir, &s) != nil || syscall.Stat(dir, &file) != nil {
+		return Volume{}, false
+	}
+	return Volume{ID: fmt.Sprint(file.Dev), Free: available(&s), Size: int64(s.Blocks * uint64(s.Bsize))}, true
 }

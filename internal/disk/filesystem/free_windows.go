@@ -20,3 +20,14 @@ func FreeAt(dir string) (int64, bool) {
 	}
 	return int64(free), true
 }
+
+// VolumeOf measures the volume of a directory, and returns false if that fails.
+func VolumeOf(dir string) (Volume, bool) {
+	name, err := windows.UTF16PtrFromString(strings.TrimSuffix(dir, `\`) + `\`)
+	var free, size uint64
+	root := make([]uint16, len(dir)+windows.MAX_PATH)
+	if err != nil || windows.GetDiskFreeSpaceEx(name, &free, &size, nil) != nil || windows.GetVolumePathName(name, &root[0], uint32(len(root))) != nil {
+		return Volume{}, false
+	}
+	return Volume{ID: strings.ToLower(windows.UTF16ToString(root)), Free: int64(free), Size: int64(size)}, true
+}

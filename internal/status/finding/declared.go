@@ -452,4 +452,41 @@ var (
 			Description: "The data can't be read through the cluster, but it may still be on a disk.",
 		},
 	})
+	TopicEventsLost = declare(Type{
+		Cause: "topic_events_lost", ExitCode: 64,
+		Summary: "no replica of a log can read some of its events",
+		Detail:  "This is reported until they are trimmed, or you run `topics accept-loss`.",
+		Link:    "operate/logs.md#lost-events",
+		Alert: &Alert{
+			Name: "RivvenTopicEventsLost", For: time.Minute, Critical: true,
+			Description: "Readers get an error at the gap. Appends and all other reads work.",
+		},
+	})
+	TopicCopyDamaged = declare(Type{
+		Cause: "topic_copy_damaged", ExitCode: 65,
+		Summary: "a copy of a log has damage that isn't mended yet",
+		Link:    "operate/logs.md#a-damaged-copy",
+		Alert: &Alert{
+			Name: "RivvenTopicCopyDamaged", For: 10 * time.Minute, Window: 5 * time.Minute,
+			Description: "Damage that stays or keeps returning means a bad disk.",
+		},
+	})
+	TopicExpiryWaits = declare(Type{
+		Cause: "topic_expiry_waits", ExitCode: 66, Impact: Advisory,
+		Summary: "old events are kept because the clocks disagree",
+		Link:    "operate/logs.md#wrong-clocks",
+		Alert: &Alert{
+			Name: "RivvenTopicExpiryWaits", For: 15 * time.Minute,
+			Description: "Events outlive log.max_age until a majority of the clocks agrees.",
+		},
+	})
+	TopicDiskLow = declare(Type{
+		Cause: "topic_disk_low", ExitCode: 67, Impact: Advisory,
+		Summary: "a disk has little room left for the logs of topics",
+		Link:    "operate/logs.md#a-full-disk",
+		Alert: &Alert{
+			Name: "RivvenTopicDiskLow", For: 5 * time.Minute,
+			Description: "Appends are refused when the room is used up.",
+		},
+	})
 )

@@ -6,6 +6,8 @@ import (
 	"runtime/metrics"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 )
 
 // Capacity is what a process may use. Sizes are in bytes, and 0 if they are unknown.
@@ -20,7 +22,8 @@ func Of(dir string) Capacity {
 	cgroup, _ := memlimit.FromCgroup() // 0 without a cgroup or a limit
 	machine, _ := memlimit.FromSystem()
 	limit := runtimeSetting("/gc/gomemlimit:bytes")
-	c := Capacity{Disk: diskSize(dir), Memory: lowest(cgroup, machine, limit)}
+	volume, _ := filesystem.VolumeOf(dir)
+	c := Capacity{Disk: uint64(volume.Size), Memory: lowest(cgroup, machine, limit)}
 	if limit != c.Memory {
 		c.GCPercent = runtimeSetting("/gc/gogc:percent")
 	}

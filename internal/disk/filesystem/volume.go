@@ -1,0 +1,7 @@
+package filesystem
+
+// Volume is a mounted file system.
+type Volume struct {
+	ID         string // the same for all of its directories
+	Free, Size int64  // in bytes
+}
