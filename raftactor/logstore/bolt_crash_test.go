@@ -176,6 +176,32 @@ func TestBoltSurvivesPowerFailure(t *testing.T) {
 	})
 }
 
+// TestBoltSurvivesATornPage cuts the power in a history with several lives. It keeps a pattern of sectors that
+// leaves a page of the database half written, with its keys out of order.
+func TestBoltSurvivesATornPage(t *testing.T) {
+	t.Parallel()
+	type write = logstore.GroupWrite
+	s := tapeBolt(t, true)
+	s.write(write{Group: "b", Snapshot: storetest.Snapshot("b", 4, 1)}, write{Group: "a", Entries: storetest.Entries(1, 1, 2, 300)}, write{Group: "c"})
+	s.reopen()
+	s.write(write{Group: "c"}, write{Group: "a", Remove: true})
+	s.write(write{Group: "a", Entries: storetest.Entries(1, 1, 5, 300)})
+	s.reopen()
+	s.write(write{Group: "b", Snapshot: storetest.Snapshot("b", 9, 2)}, write{Group: "a"}, write{Group: "b"})
+	s.write(write{Group: "c", Entries: storetest.Entries(1, 0, 18, 10)})
+	s.write(write{Group: "c", Entries: storetest.Entries(1, 1, 5, 300)})
+	s.reopen()
+	s.write(write{Group: "c"})
+	s.write(write{Group: "b", Entries: storetest.Entries(10, 3, 20, 5000)})
+	const kept = "1011111111011001"
+	for n := range s.tape.Len() + 1 {
+		sector := -1
+		if err := s.crash(n, func() bool { sector++; return kept[sector%len(kept)] == '1' }); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 var crashImages = flag.Int("crash.images", 500, "images of a power failure that TestBoltSurvivesPowerFailureAtEveryPoint opens at least")
 
 // TestBoltSurvivesPowerFailureAtEveryPoint goes through the prefixes of a history that begins segments, copies entries and drops segments, while records

@@ -112,6 +112,20 @@ func TestTablesAgree(t *testing.T) {
 	})
 }
 
+// A peer could guess the id of a future, and answer a request that it never got.
+func TestFuturesGetNoMessageUnderTheirOwnIDs(t *testing.T) {
+	for id, want := range map[string]int{"future$1": 0, "ask$2": 0, "actor/1": 1} {
+		s := newSink(t, id)
+		frame, err := wire.NewEncoder("a:1", 2000, true).Append(nil, testItem(actor.NewPID("b:1", id), nil, text("")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := transport.NewDeframer(actors.Default, s).Feed(frame); err != nil || len(s.got) != want {
+			t.Errorf("%s got %d messages, want %d: %v", id, len(s.got), want, err)
+		}
+	}
+}
+
 // FuzzEnvelope feeds a stream with one frame after the other, so that the tables are filled with what came.
 func FuzzEnvelope(f *testing.F) {
 	e := wire.NewEncoder("a:1", transport.StreamFrameMax, true)
