@@ -32,9 +32,27 @@ type service struct {
 	cluster ringactor.Node
 }
 
+// insistent repeats a request that was refused after an attempt without an answer. The client rightly calls that
+// outcome unknown, and on a busy machine any first answer may take longer than the client waits.
+type insistent struct{ *client.Client }
+
+func (c insistent) Relay(ctx context.Context, request relay.Request) (answer *relay.Answer, err error) {
+	for range 10 {
+		attempt := request
+		if request.Call != nil {
+			attempt.Call = new(*request.Call) // the client changes it
+		}
+		answer, err = c.Client.Relay(ctx, attempt)
+		if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != client.CodeUnknownOutcome || !strings.Contains(e.Message, "a later one has failed") {
+			break
+		}
+	}
+	return answer, err
+}
+
 func newService(t *testing.T, ofLetters ...ringactor.KindOption) service {
 	s := service{shop: shoptest.StartWithKind(t, accounts.Kind, echoes, letters.With(ringactor.Replicas(1)).With(ofLetters...))}
-	s.cluster = ringactor.Via(s.client(t, shoptest.ServiceToken, refusedAddress(t)))
+	s.cluster = ringactor.Via(insistent{s.client(t, shoptest.ServiceToken, refusedAddress(t))})
 	s.shop.Until("the indexes are ready", func() bool {
 		return errors.Join(errorOf(byOwner.Lookup(t.Context(), s.shop, "x")), errorOf(byCents.Count(t.Context(), s.shop)),
 			errorOf(letters.Page(t.Context(), s.shop, 1, workflow.Filter{})), errorOf(set.Request(t.Context(), s.shop, "zed", account{Owner: "Zed"}))) == nil
@@ -70,6 +88,7 @@ func TestAServiceCallsWithTheAppsDefinitions(t *testing.T) {
 	t.Run("events", s.events)
 	t.Run("workflows", s.workflows)
 	t.Run("refused starts", s.refusedStarts)
+	t.Run("a refusal after a late answer", s.lateRefusal)
 	t.Run("the header of errors", s.codeHeader)
 	t.Run("queries and updates", s.updates)
 	t.Run("protobuf", s.protobuf)
@@ -161,7 +180,7 @@ func (s service) workflows(t *testing.T) {
 func (s service) refusedStarts(t *testing.T) {
 	ctx, large := t.Context(), strings.Repeat("x ", 300<<10)
 	must(t, errorOf(letters.Start(ctx, s.shop, "taken", "first")))
-	for _, n := range []ringactor.Node{ringactor.Via(s.shop.Admin), s.shop} {
+	for _, n := range []ringactor.Node{ringactor.Via(insistent{s.shop.Admin}), s.shop} {
 		for _, w := range []*workflow.Workflow[string, string]{letters, letters.Using(workflow.Delay(time.Hour))} {
 			is(t, errorOf(w.Start(ctx, n, "taken", "other")), workflow.ErrConflict, ringactor.ErrRefused)
 			is(t, errorOf(w.Execute(ctx, n, "taken", "other")), workflow.ErrConflict, ringactor.ErrRefused)
@@ -173,6 +192,18 @@ func (s service) refusedStarts(t *testing.T) {
 		is(t, err, errOverdraft)
 		same(t, errors.Is(err, ringactor.ErrRefused), false) // the run has started
 	}
+}
+
+func (s service) lateRefusal(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	must(t, errorOf(letters.Start(ctx, s.shop, "late", "first")))
+	silent := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		s.proxy().ServeHTTP(httptest.NewRecorder(), r)
+		<-r.Context().Done()
+	}).URL
+	is(t, errorOf(letters.Start(ctx, ringactor.Via(s.client(t, shoptest.ServiceToken, silent)), "late", "other")), ringactor.ErrUnknownOutcome)
+	is(t, errorOf(letters.Start(ctx, ringactor.Via(insistent{s.client(t, shoptest.ServiceToken, silent)}), "late", "other")), workflow.ErrConflict)
 }
 
 func (s service) codeHeader(t *testing.T) {
