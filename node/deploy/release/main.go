@@ -1,4 +1,4 @@
-// Command release builds the files of a release: for each platform an archive with the program, its man pages and the licenses, and a list
+// Command release builds the files of a release: for each platform an archive with the programs, the man pages and the licenses, and a list
 // of its components (CycloneDX), and the checksums of all.
 //
 //	make release
@@ -19,6 +19,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,7 +27,11 @@ import (
 
 var platforms = []string{"linux/amd64", "linux/arm64", "darwin/arm64", "windows/amd64", "freebsd/amd64"}
 
-const program = "rivven-node"
+const (
+	program = "rivven-node"
+	// example is in the archives so that people can try the log without compiling.
+	example = "events"
+)
 
 func main() {
 	root := flag.String("root", "../../..", "root of the repository")
@@ -103,21 +108,22 @@ func buildPlatform(ctx context.Context, root, platform string, committed time.Ti
 	defer func() { _ = os.RemoveAll(dir) }() // a temporary directory that is left does no harm
 	environment := []string{"CGO_ENABLED=0", "GOOS=" + system, "GOARCH=" + architecture, "GOFLAGS=-buildvcs=true"}
 	// The linker drops debug information, so the compiler needn't produce any. CI has the same flags, and shares the build cache.
-	args := []string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-s -w", "-o", dir + string(filepath.Separator), "./node/" + program}
+	args := []string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-s -w", "-o", dir + string(filepath.Separator), "./node/" + program, "./node/examples/" + example}
 	if _, err := run(ctx, root, environment, "go", args...); err != nil {
 		return nil, err
 	}
-	name := program
-	if system == "windows" {
-		name += ".exe"
-	}
-	binary, err := os.ReadFile(filepath.Join(dir, name)) //nolint:gosec // it was just built
+	node, info, err := readProgram(dir, program, system)
 	if err != nil {
 		return nil, err
 	}
-	info, err := buildinfo.ReadFile(filepath.Join(dir, name))
+	events, eventsInfo, err := readProgram(dir, example, system)
 	if err != nil {
 		return nil, err
+	}
+	for _, m := range eventsInfo.Deps {
+		if !slices.ContainsFunc(info.Deps, func(d *debug.Module) bool { return d.Path == m.Path }) {
+			return nil, fmt.Errorf("%s needs %s, but the licenses and components cover only the modules of %s", example, m.Path, program)
+		}
 	}
 	licenses, err := licensesOf(ctx, root, info)
 	if err != nil {
@@ -131,7 +137,7 @@ func buildPlatform(ctx context.Context, root, platform string, committed time.Ti
 	if err != nil {
 		return nil, err
 	}
-	contents := append([]file{{name, binary, true}, {"LICENSE", license, false}, {"THIRD_PARTY_LICENSES", licenses, false}}, pages...)
+	contents := append([]file{node, events, {"LICENSE", license, false}, {"THIRD_PARTY_LICENSES", licenses, false}}, pages...)
 	if system == "linux" {
 		unit, err := os.ReadFile(filepath.Join(root, "node/deploy/rivven-node.service")) //nolint:gosec // a path of the caller's own
 		if err != nil {
@@ -144,11 +150,23 @@ func buildPlatform(ctx context.Context, root, platform string, committed time.Ti
 	if err != nil {
 		return nil, err
 	}
-	components, err := componentsOf(info, binary, committed)
+	components, err := componentsOf(info, node.content, committed)
 	if err != nil {
 		return nil, err
 	}
 	return []file{archive, {name: base + ".cdx.json", content: components}}, nil
+}
+
+func readProgram(dir, name, system string) (file, *debug.BuildInfo, error) {
+	if system == "windows" {
+		name += ".exe"
+	}
+	binary, err := os.ReadFile(filepath.Join(dir, name)) //nolint:gosec // it was just built
+	if err != nil {
+		return file{}, nil, err
+	}
+	info, err := buildinfo.ReadFile(filepath.Join(dir, name))
+	return file{name, binary, true}, info, err
 }
 
 // licensesOf collects the licenses of Go and of all modules in the program, which have to be distributed with it.
