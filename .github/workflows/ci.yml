@@ -5,17 +5,38 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 4 * * 1" # vulnerabilities also become known while the code stays the same
+    - cron: "17 4 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  check:
+  gate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # earlier releases are built from the history
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache-dependency-path: "**/go.sum"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: bash .ci/run
+      - run: bash .ci/run vulnerabilities
+
+  nightly: # together with the gate, this is .ci/run all
+    if: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
     name: ${{ matrix.steps }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
@@ -23,12 +44,12 @@ jobs:
       fail-fast: false
       matrix:
         steps: # bash .ci/run --list describes them
-          - format modules generated workflow types vet tools lint
-          - api test
-          - worlds builds
-          - lint_versus deploy install versus
-          - race replay
-          - vulnerabilities
+          - app_seeds builds tools ring node
+          - hunts scenarios kit
+          - docs examples networks processes
+          - upgrade_data upgrades
+          - deploy install lint_versus versus
+          - race_ring race_node replay
     steps:
       - uses: actions/checkout@v5
         with:

@@ -24,8 +24,9 @@ import (
 )
 
 var (
-	allFlag  = flag.Bool("mutants.all", false, "hunt every mutant instead of the quick ones")
-	onlyFlag = flag.String("mutants.only", "", "hunt only mutants whose name matches this regular expression")
+	allFlag    = flag.Bool("mutants.all", false, "hunt every mutant instead of the quick ones")
+	onlyFlag   = flag.String("mutants.only", "", "hunt only mutants whose name matches this regular expression")
+	folderFlag = flag.String("mutants.folder", "", "hunt only mutants that edit a file in or below this folder, such as ringactor/topiclog")
 )
 
 const (
@@ -100,7 +101,7 @@ func TestMutants(t *testing.T) {
 	t.Logf("%-38s %-34s %6s %8s  %s\n%s", "mutant", "caught by", "seeds", "seconds", "what it breaks", strings.Join(results.rows, "\n"))
 	t.Logf("found %d/%d, %d of them by random clusters", results.found, len(chosen), results.random)
 	slices.Sort(results.missed)
-	switch all := *allFlag && *onlyFlag == ""; {
+	switch all := *allFlag && len(chosen) == len(readAll(t)); {
 	case all && 100*results.found < wantFound*len(chosen), !all && len(results.missed) > 0:
 		t.Errorf("not found: %s", strings.Join(results.missed, ", "))
 	case all && 100*results.random < wantRandom*len(chosen):
@@ -121,14 +122,28 @@ func choose(t *testing.T) []*mutants.Mutant {
 	}
 	var chosen []*mutants.Mutant
 	for _, m := range readAll(t) {
-		if only.MatchString(m.Name) && (m.Quick || *allFlag || *onlyFlag != "") {
+		if only.MatchString(m.Name) && editsFolder(m, *folderFlag) && (m.Quick || *allFlag || *onlyFlag != "" || *folderFlag != "") {
 			chosen = append(chosen, m)
 		}
 	}
 	if len(chosen) == 0 {
-		t.Fatalf("no mutant has a name that matches %q", *onlyFlag)
+		t.Fatalf("no mutant has a name that matches %q and edits the folder %q", *onlyFlag, filepath.Clean(*folderFlag))
 	}
 	return chosen
+}
+
+func editsFolder(m *mutants.Mutant, folder string) bool {
+	folder = filepath.ToSlash(filepath.Clean(folder))
+	return folder == "." || slices.ContainsFunc(m.Edits, func(e mutants.Edit) bool { return strings.HasPrefix(e.File+"/", folder+"/") })
+}
+
+func TestAFolderChoosesItsMutants(t *testing.T) {
+	m := &mutants.Mutant{Edits: []mutants.Edit{{File: "node/node.go"}, {File: "ringactor/topiclog/call.go"}}}
+	for folder, want := range map[string]bool{"": true, "ringactor": true, "./ringactor/topiclog/": true, "ringactor/topic": false, "remote": false} {
+		if got := editsFolder(m, folder); got != want {
+			t.Errorf("folder %q: got %t, want %t", folder, got, want)
+		}
+	}
 }
 
 func (r *table) hunt(t *testing.T, root string, m *mutants.Mutant) {
