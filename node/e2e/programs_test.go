@@ -159,6 +159,9 @@ func (r release) checkOut(t *testing.T, kills ...killPoint) (tree string) {
 	if r.hasTracking() {
 		share("tracked_numbers.go")
 	}
+	if r.hasLogs() {
+		share("logs.go")
+	}
 	for _, k := range kills {
 		k.insert(t, tree)
 	}

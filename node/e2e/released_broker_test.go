@@ -34,7 +34,7 @@ const (
 
 // halfCopied kills a new replica after its first fetch, of which its leader never learns.
 var halfCopied = killPoint{
-	name: "half-copied", file: "node/examples/broker/eventlog/replica.go", function: "func (r *replica) fetch(", when: "r.disk.end.Offset > 0",
+	name: "half-copied", file: "node/examples/broker/eventlog/replica.go", function: "func (r *replica) answerPoll(", when: "r.disk.end.Offset > 0",
 }
 
 // TestReleasedTopicsGoOn runs this version of the example broker on what a release left when it was killed during

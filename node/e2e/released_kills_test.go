@@ -123,6 +123,12 @@ var killPointsOf40a49b5 = []killPoint{
 	{"half-erased", "ringactor/internal/serving/turn/erase_records.go", "func (e *eraser) removeRecords(", "true", erasing},
 }
 
+var killPointsOf8e39378 = []killPoint{
+	{"locked-committed", "ringactor/internal/durable/serving/turn/decisions.go", "func (ch *chain) settle(", "true", transacting},
+	{"parent-sealed", "ringactor/internal/durable/serving/leader/splits.go", "func (s *splits) reportEnding(", "c.Phase == split.Finishing", splitting},
+	{"half-erased", "ringactor/internal/durable/serving/turn/erase_records.go", "func (e *eraser) removeRecords(", "true", erasing},
+}
+
 // killEnvironment names the kill point at which a process ends.
 const killEnvironment = "E2E_KILL_POINT"
 

@@ -39,6 +39,7 @@ var releases = []release{
 	{commit: "f12a168", level: 4, kills: killPointsOfF12a168},
 	{commit: "11aabf7", level: 5, kills: killPointsOf11aabf7},
 	{commit: "40a49b5", level: 6, kills: killPointsOf40a49b5},
+	{commit: "8e39378", level: 7, kills: killPointsOf8e39378},
 }
 
 func (r release) hasSagas() bool  { return r.level >= 4 }
@@ -48,6 +49,7 @@ func (r release) hasLayers() bool { return r.level >= 5 }
 
 func (r release) hasTracking() bool { return r.level >= 6 }
 func (r release) hasErasure() bool  { return r.level >= 6 }
+func (r release) hasLogs() bool     { return r.level >= 7 }
 
 // enableParts lets the app run internal/app/sagas.go and topics.go, if the release is tested with them.
 func (c *appCluster) enableParts(r release) {
