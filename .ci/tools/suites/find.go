@@ -26,13 +26,13 @@ func (t test) isBenchmark() bool { return strings.HasPrefix(t.name, "Benchmark")
 
 var testName = regexp.MustCompile(`^(Test|Example|Fuzz|Benchmark)($|\P{Ll})`)
 
-// walk visits the files with a suffix, except for test data and hidden folders other than .ci.
+// walk visits the files with a suffix, but skips the folders that the go command ignores, except for .ci.
 func walk(root fs.FS, suffix string, visit func(file string, text []byte) error) error {
 	return fs.WalkDir(root, ".", func(file string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil || file == "." || file == ".ci":
 			return err
-		case entry.IsDir() && (entry.Name() == "testdata" || entry.Name()[0] == '.'):
+		case entry.IsDir() && (entry.Name() == "testdata" || strings.ContainsAny(entry.Name()[:1], "._")):
 			return fs.SkipDir
 		case entry.IsDir() || !strings.HasSuffix(file, suffix):
 			return nil

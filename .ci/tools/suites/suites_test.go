@@ -21,6 +21,7 @@ func repository(t *testing.T, file, text string) (fstest.MapFS, table, []test) {
 		"a/module/go.mod":      {},
 		"a/module/m_test.go":   {Data: []byte("package m\nfunc TestM()")},
 		"a/testdata/x_test.go": {},
+		"a/_overlay/x_test.go": {},
 	}
 	root[file] = &fstest.MapFile{Data: []byte(text)}
 	rules, tableErr := readTable(root)

@@ -110,12 +110,12 @@ func checkArchive(t *testing.T, content []byte) {
 	if !strings.Contains(files["man/man1/rivven-node-kv-put.1"], "Set a key") || !strings.Contains(files["THIRD_PARTY_LICENSES"], "go.etcd.io/raft") {
 		t.Error("the man pages or the licenses are missing")
 	}
-	for name, want := range map[string]string{program: "Usage:", example: "produce"} {
+	for name, want := range map[string]string{program: "--ephemeral", example: "--demo"} {
 		binary := filepath.Join(t.TempDir(), name)
 		if err := os.WriteFile(binary, []byte(files[name]), 0o700); err != nil { //nolint:gosec // to be executed
 			t.Fatal(err)
 		}
-		out, err := exec.CommandContext(t.Context(), binary, "help").CombinedOutput()
+		out, err := exec.CommandContext(t.Context(), binary, "help", "dev").CombinedOutput()
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: %v: %s", name, err, out)
 		}
