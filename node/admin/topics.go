@@ -220,7 +220,7 @@ func (s topicHandlers) elect(_ http.ResponseWriter, r *http.Request, decode func
 func topicOf(d topic.Description) client.Topic {
 	out := client.Topic{
 		Name: d.Name, ID: d.ID, ReplicationFactor: uint32(d.ReplicationFactor), Tracked: d.Tracked, MinInSync: uint32(d.MinInSync),
-		UncleanElection: d.UncleanElection, Settings: d.Settings, MayBeStale: d.MayBeStale, UnknownID: d.UnknownID,
+		UncleanElection: d.UncleanElection, Settings: d.Settings, MayBeStale: d.MayBeStale, UnknownID: d.UnknownID, Warnings: d.Warnings,
 		Partitions: make([]client.Partition, 0, len(d.Partitions)),
 	}
 	for i := range d.Partitions {

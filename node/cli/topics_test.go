@@ -49,4 +49,5 @@ func TestCommandsChangeTheSettingsOfATopic(t *testing.T) {
 	expect("topics update t --set log.max_bytes=10GB --unset note --unset absent", 0)
 	expect("topics describe t -o json", 0, "\"settings\": {\n    \"log.max_age\": \"7d\",\n    \"log.max_bytes\": \"10GB\"\n  }")
 	expect("events", 0, "topic t has changed its settings: absent, log.max_bytes, note")
+	expect("topics update t --set retention.ms=1000 --set log.max_age=1w", 0, "warning: the setting retention.ms has no effect", "warning: the setting log.max_age has no effect")
 }

@@ -128,6 +128,8 @@ type Topic struct {
 	UncleanElection bool   `json:"unclean_election,omitempty"` // an offline partition may lose acknowledged writes in order to get a leader
 	// Settings is the small map that the topic's replicas receive.
 	Settings map[string]string `json:"settings,omitempty"`
+	// Warnings has a sentence for each setting that probably doesn't do what was meant. A watch leaves it out.
+	Warnings []string `json:"warnings,omitempty"`
 	// MayBeStale is true if this comes from a node's own copy of the metadata, and that node hears nothing from a majority.
 	MayBeStale bool `json:"may_be_stale,omitempty"`
 	// UnknownID is true if the topic was to adopt data, but all nodes have said that they store none under its id.

@@ -62,6 +62,9 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 	}
 	switch c := command.(type) {
 	case *RankCopies:
+		if c.GetConfirmDrops() {
+			return featurelevel.ConfirmedDrops, true
+		}
 		return featurelevel.BestCopies, true
 	case *UpdateKind, *RepairKindPartition:
 		return LevelRepair, true

@@ -335,7 +335,9 @@ type Topic struct {
 	// The epochs up to this one are from before the topic's last restore. 0: it was never restored.
 	RestoredFloor uint64 `protobuf:"varint,16,opt,name=restored_floor,json=restoredFloor,proto3" json:"restored_floor,omitempty"`
 	// Feature level 7. Sorted by key.
-	Settings      []*TopicSetting `protobuf:"bytes,17,rep,name=settings,proto3" json:"settings,omitempty"`
+	Settings []*TopicSetting `protobuf:"bytes,17,rep,name=settings,proto3" json:"settings,omitempty"`
+	// Feature level 8. RankCopies has switched on the rules of tracking_rollcalls.go.
+	ConfirmsDrops bool `protobuf:"varint,18,opt,name=confirms_drops,json=confirmsDrops,proto3" json:"confirms_drops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -487,6 +489,13 @@ func (x *Topic) GetSettings() []*TopicSetting {
 		return x.Settings
 	}
 	return nil
+}
+
+func (x *Topic) GetConfirmsDrops() bool {
+	if x != nil {
+		return x.ConfirmsDrops
+	}
+	return false
 }
 
 // TopicSetting is one entry of a topic's settings. They mean nothing to the metadata, which only bounds them.
@@ -4645,7 +4654,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x05kinds\x18\r \x03(\tR\x05kinds\x12%\n" +
 	"\x0etopic_patterns\x18\x0e \x03(\tR\rtopicPatterns\x12!\n" +
 	"\factor_topics\x18\x0f \x03(\tR\vactorTopics\x12\x12\n" +
-	"\x04rack\x18\x10 \x01(\tR\x04rack\"\xb6\x04\n" +
+	"\x04rack\x18\x10 \x01(\tR\x04rack\"\xdd\x04\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x1e\n" +
@@ -4666,7 +4675,8 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x0efactor_changed\x18\x0e \x01(\bR\rfactorChanged\x12!\n" +
 	"\franks_copies\x18\x0f \x01(\bR\vranksCopies\x12%\n" +
 	"\x0erestored_floor\x18\x10 \x01(\x04R\rrestoredFloor\x12<\n" +
-	"\bsettings\x18\x11 \x03(\v2 .rivven.metadata.v1.TopicSettingR\bsettings\"6\n" +
+	"\bsettings\x18\x11 \x03(\v2 .rivven.metadata.v1.TopicSettingR\bsettings\x12%\n" +
+	"\x0econfirms_drops\x18\x12 \x01(\bR\rconfirmsDrops\"6\n" +
 	"\fTopicSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"\xe4\x06\n" +

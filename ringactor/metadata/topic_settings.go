@@ -3,6 +3,7 @@ package metadata
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 )
@@ -107,11 +108,13 @@ func withoutRetention(settings []*TopicSetting) []*TopicSetting {
 	return changedSettings(settings, renamed, removed)
 }
 
-// settingsGrow reports whether a command makes the settings of a topic larger.
+// settingsGrow reports whether a command makes the app's own settings of a topic larger. Those of the library never
+// count, because they are few and setting a retention is how an operator makes room.
 func (s State) settingsGrow(c *UpdateTopicConfig) bool {
 	if len(c.GetSetSettings()) == 0 || c.validate() != nil {
 		return false
 	}
 	old := s.Topic(c.Name).GetSettings()
-	return settingBytes(changedSettings(old, c.SetSettings, c.RemoveSettings)) > settingBytes(old)
+	own := slices.DeleteFunc(slices.Clone(c.SetSettings), func(s *TopicSetting) bool { return strings.HasPrefix(s.Key, "log.") })
+	return settingBytes(changedSettings(old, own, c.RemoveSettings)) > settingBytes(old)
 }

@@ -74,10 +74,12 @@ func TestSettingsAreBounded(t *testing.T) {
 func TestSettingsNeedTheirLevelAndRoom(t *testing.T) {
 	w := withSettings(t, settings("k", "ab"))
 	for command, grows := range map[proto.Message]bool{
-		&CreateTopic{Name: "other", Settings: settings("k", "")}:              true,
-		&UpdateTopicConfig{Name: "orders", SetSettings: settings("k", "abc")}: true,
-		&UpdateTopicConfig{Name: "orders", SetSettings: settings("k", "cd")}:  false,
-		&UpdateTopicConfig{Name: "orders", RemoveSettings: []string{"k"}}:     false,
+		&CreateTopic{Name: "other", Settings: settings("k", "")}:                                   true,
+		&UpdateTopicConfig{Name: "orders", SetSettings: settings("k", "abc")}:                      true,
+		&UpdateTopicConfig{Name: "orders", SetSettings: settings("log.max_age", "7d")}:             false,
+		&UpdateTopicConfig{Name: "orders", SetSettings: settings("log.max_bytes", "1GB", "x", "")}: true,
+		&UpdateTopicConfig{Name: "orders", SetSettings: settings("k", "cd")}:                       false,
+		&UpdateTopicConfig{Name: "orders", RemoveSettings: []string{"k"}}:                          false,
 	} {
 		if level, _ := CommandLevel(command); level != featurelevel.TopicSettings || w.state.Grows(command) != grows {
 			t.Errorf("%v has level %d and grows: %t", command, level, w.state.Grows(command))

@@ -111,6 +111,7 @@ func (s *transition) edit(c partitionCommand, change func(edit) error) (proto.Me
 	if err := s.checkPartition(t, p); err != nil {
 		return nil, err
 	}
+	edit{s, t, p}.forgetVoidRollCall()
 	s.putPartition(p)
 	return &PartitionChanged{Partition: p}, nil
 }

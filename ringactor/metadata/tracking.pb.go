@@ -42,6 +42,8 @@ const (
 	ReplicaReport_DROPPED ReplicaReport_Type = 9
 	// Ranked. The leader says which replicas hold it up. It needs the leader epoch.
 	ReplicaReport_TROUBLE ReplicaReport_Type = 10
+	// Confirmed. A replica describes its own copy. It needs the sequence of its OPENED.
+	ReplicaReport_CONDITION ReplicaReport_Type = 11
 )
 
 // Enum value maps for ReplicaReport_Type.
@@ -58,6 +60,7 @@ var (
 		8:  "PROGRESS",
 		9:  "DROPPED",
 		10: "TROUBLE",
+		11: "CONDITION",
 	}
 	ReplicaReport_Type_value = map[string]int32{
 		"UNSPECIFIED": 0,
@@ -71,6 +74,7 @@ var (
 		"PROGRESS":    8,
 		"DROPPED":     9,
 		"TROUBLE":     10,
+		"CONDITION":   11,
 	}
 )
 
@@ -98,7 +102,7 @@ func (x ReplicaReport_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReplicaReport_Type.Descriptor instead.
 func (ReplicaReport_Type) EnumDescriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{10, 0}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type PartitionStep_Type int32
@@ -119,20 +123,26 @@ const (
 	PartitionStep_ACCEPT_LOSS PartitionStep_Type = 7
 	// Ranked. The partition is offline, and its replicas should say where their logs end.
 	PartitionStep_SEARCH PartitionStep_Type = 8
+	// Confirmed. A roll call begins.
+	PartitionStep_CALL_ROLL PartitionStep_Type = 9
+	// Confirmed. The leaving copies of an answered roll call are dropped, and the move goes on.
+	PartitionStep_DROP_SURPLUS PartitionStep_Type = 10
 )
 
 // Enum value maps for PartitionStep_Type.
 var (
 	PartitionStep_Type_name = map[int32]string{
-		0: "UNSPECIFIED",
-		1: "ELECT",
-		2: "SHRINK",
-		3: "HAND_OVER",
-		4: "MOVE",
-		5: "FINISH_MOVE",
-		6: "FINISH_RECOVERY",
-		7: "ACCEPT_LOSS",
-		8: "SEARCH",
+		0:  "UNSPECIFIED",
+		1:  "ELECT",
+		2:  "SHRINK",
+		3:  "HAND_OVER",
+		4:  "MOVE",
+		5:  "FINISH_MOVE",
+		6:  "FINISH_RECOVERY",
+		7:  "ACCEPT_LOSS",
+		8:  "SEARCH",
+		9:  "CALL_ROLL",
+		10: "DROP_SURPLUS",
 	}
 	PartitionStep_Type_value = map[string]int32{
 		"UNSPECIFIED":     0,
@@ -144,6 +154,8 @@ var (
 		"FINISH_RECOVERY": 6,
 		"ACCEPT_LOSS":     7,
 		"SEARCH":          8,
+		"CALL_ROLL":       9,
+		"DROP_SURPLUS":    10,
 	}
 )
 
@@ -171,7 +183,7 @@ func (x PartitionStep_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PartitionStep_Type.Descriptor instead.
 func (PartitionStep_Type) EnumDescriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{12, 0}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{14, 0}
 }
 
 // Copy describes the data that one node stores for a partition of a tracked topic.
@@ -193,7 +205,12 @@ type Copy struct {
 	// Set only while the copy takes a while to catch up.
 	Progress *CopyProgress `protobuf:"bytes,8,opt,name=progress,proto3" json:"progress,omitempty"`
 	// Ranked. The copy has turned up after a recovery, and may have records that the leader lacks. It gets no role.
-	Held          bool `protobuf:"varint,9,opt,name=held,proto3" json:"held,omitempty"`
+	Held bool `protobuf:"varint,9,opt,name=held,proto3" json:"held,omitempty"`
+	// Confirmed. The events that the copy has lost, in order, and whether its disk is too full for appends.
+	Gaps []*Gap `protobuf:"bytes,10,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	Full bool   `protobuf:"varint,11,opt,name=full,proto3" json:"full,omitempty"`
+	// Confirmed. The replica is an actor of the app, and not of a replicated log. Only partition 0 records this.
+	OwnProtocol   bool `protobuf:"varint,12,opt,name=own_protocol,json=ownProtocol,proto3" json:"own_protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -291,6 +308,80 @@ func (x *Copy) GetHeld() bool {
 	return false
 }
 
+func (x *Copy) GetGaps() []*Gap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *Copy) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
+func (x *Copy) GetOwnProtocol() bool {
+	if x != nil {
+		return x.OwnProtocol
+	}
+	return false
+}
+
+// Gap is a range of offsets, which includes from, but not to.
+type Gap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gap) Reset() {
+	*x = Gap{}
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gap) ProtoMessage() {}
+
+func (x *Gap) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gap.ProtoReflect.Descriptor instead.
+func (*Gap) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Gap) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *Gap) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
 type LogEnd struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The leader epoch of the last record, and the offset after that record.
@@ -302,7 +393,7 @@ type LogEnd struct {
 
 func (x *LogEnd) Reset() {
 	*x = LogEnd{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[1]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -314,7 +405,7 @@ func (x *LogEnd) String() string {
 func (*LogEnd) ProtoMessage() {}
 
 func (x *LogEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[1]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -327,7 +418,7 @@ func (x *LogEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEnd.ProtoReflect.Descriptor instead.
 func (*LogEnd) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{1}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *LogEnd) GetEpoch() uint64 {
@@ -357,7 +448,7 @@ type CopyProgress struct {
 
 func (x *CopyProgress) Reset() {
 	*x = CopyProgress{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[2]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -369,7 +460,7 @@ func (x *CopyProgress) String() string {
 func (*CopyProgress) ProtoMessage() {}
 
 func (x *CopyProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[2]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -382,7 +473,7 @@ func (x *CopyProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyProgress.ProtoReflect.Descriptor instead.
 func (*CopyProgress) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{2}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CopyProgress) GetOffset() uint64 {
@@ -416,7 +507,7 @@ type CopyID struct {
 
 func (x *CopyID) Reset() {
 	*x = CopyID{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[3]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -428,7 +519,7 @@ func (x *CopyID) String() string {
 func (*CopyID) ProtoMessage() {}
 
 func (x *CopyID) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[3]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -441,7 +532,7 @@ func (x *CopyID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyID.ProtoReflect.Descriptor instead.
 func (*CopyID) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CopyID) GetNodeId() uint64 {
@@ -466,14 +557,16 @@ type PartitionMove struct {
 	Target []uint64 `protobuf:"varint,2,rep,packed,name=target,proto3" json:"target,omitempty"`
 	Reason string   `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// When the new replicas were added, in Unix milliseconds. 0: the move waits for its turn.
-	StartedMs     int64 `protobuf:"varint,4,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
+	StartedMs int64 `protobuf:"varint,4,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
+	// Confirmed.
+	RollCall      *RollCall `protobuf:"bytes,5,opt,name=roll_call,json=rollCall,proto3" json:"roll_call,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PartitionMove) Reset() {
 	*x = PartitionMove{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[4]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -485,7 +578,7 @@ func (x *PartitionMove) String() string {
 func (*PartitionMove) ProtoMessage() {}
 
 func (x *PartitionMove) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[4]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -498,7 +591,7 @@ func (x *PartitionMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionMove.ProtoReflect.Descriptor instead.
 func (*PartitionMove) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PartitionMove) GetOrigin() []uint64 {
@@ -529,6 +622,92 @@ func (x *PartitionMove) GetStartedMs() int64 {
 	return 0
 }
 
+func (x *PartitionMove) GetRollCall() *RollCall {
+	if x != nil {
+		return x.RollCall
+	}
+	return nil
+}
+
+// RollCall asks the in-sync replicas that stay to check their disks, before the leaving ones are dropped. Apps don't need it.
+type RollCall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The partition epoch at which it began.
+	Number   uint64   `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Leaving  []uint64 `protobuf:"varint,2,rep,packed,name=leaving,proto3" json:"leaving,omitempty"`
+	Staying  []uint64 `protobuf:"varint,3,rep,packed,name=staying,proto3" json:"staying,omitempty"`
+	Answered []uint64 `protobuf:"varint,4,rep,packed,name=answered,proto3" json:"answered,omitempty"`
+	// When it began, in Unix milliseconds.
+	CalledMs      int64 `protobuf:"varint,5,opt,name=called_ms,json=calledMs,proto3" json:"called_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RollCall) Reset() {
+	*x = RollCall{}
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RollCall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RollCall) ProtoMessage() {}
+
+func (x *RollCall) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RollCall.ProtoReflect.Descriptor instead.
+func (*RollCall) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RollCall) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *RollCall) GetLeaving() []uint64 {
+	if x != nil {
+		return x.Leaving
+	}
+	return nil
+}
+
+func (x *RollCall) GetStaying() []uint64 {
+	if x != nil {
+		return x.Staying
+	}
+	return nil
+}
+
+func (x *RollCall) GetAnswered() []uint64 {
+	if x != nil {
+		return x.Answered
+	}
+	return nil
+}
+
+func (x *RollCall) GetCalledMs() int64 {
+	if x != nil {
+		return x.CalledMs
+	}
+	return 0
+}
+
 // Handover asks a leader to resign. It ends with the leader's epoch.
 type Handover struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -541,7 +720,7 @@ type Handover struct {
 
 func (x *Handover) Reset() {
 	*x = Handover{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[5]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -553,7 +732,7 @@ func (x *Handover) String() string {
 func (*Handover) ProtoMessage() {}
 
 func (x *Handover) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[5]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -566,7 +745,7 @@ func (x *Handover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Handover.ProtoReflect.Descriptor instead.
 func (*Handover) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Handover) GetTo() uint64 {
@@ -598,7 +777,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[6]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -610,7 +789,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[6]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -623,7 +802,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Recovery) GetAnswered() []uint64 {
@@ -658,7 +837,7 @@ type Search struct {
 
 func (x *Search) Reset() {
 	*x = Search{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[7]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +849,7 @@ func (x *Search) String() string {
 func (*Search) ProtoMessage() {}
 
 func (x *Search) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[7]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +862,7 @@ func (x *Search) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Search.ProtoReflect.Descriptor instead.
 func (*Search) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Search) GetAcceptLoss() bool {
@@ -707,7 +886,7 @@ type DeletedTopic struct {
 
 func (x *DeletedTopic) Reset() {
 	*x = DeletedTopic{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[8]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +898,7 @@ func (x *DeletedTopic) String() string {
 func (*DeletedTopic) ProtoMessage() {}
 
 func (x *DeletedTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[8]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +911,7 @@ func (x *DeletedTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedTopic.ProtoReflect.Descriptor instead.
 func (*DeletedTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeletedTopic) GetId() []byte {
@@ -777,7 +956,7 @@ type ReportReplicas struct {
 
 func (x *ReportReplicas) Reset() {
 	*x = ReportReplicas{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[9]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -789,7 +968,7 @@ func (x *ReportReplicas) String() string {
 func (*ReportReplicas) ProtoMessage() {}
 
 func (x *ReportReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[9]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -802,7 +981,7 @@ func (x *ReportReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReplicas.ProtoReflect.Descriptor instead.
 func (*ReportReplicas) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReportReplicas) GetNodeId() uint64 {
@@ -851,15 +1030,21 @@ type ReplicaReport struct {
 	Copies   []*CopyID     `protobuf:"bytes,11,rep,name=copies,proto3" json:"copies,omitempty"`
 	Progress *CopyProgress `protobuf:"bytes,12,opt,name=progress,proto3" json:"progress,omitempty"`
 	// For TROUBLE. See Partition.
-	Lagging       []uint64 `protobuf:"varint,13,rep,packed,name=lagging,proto3" json:"lagging,omitempty"`
-	Unreachable   []uint64 `protobuf:"varint,14,rep,packed,name=unreachable,proto3" json:"unreachable,omitempty"`
+	Lagging     []uint64 `protobuf:"varint,13,rep,packed,name=lagging,proto3" json:"lagging,omitempty"`
+	Unreachable []uint64 `protobuf:"varint,14,rep,packed,name=unreachable,proto3" json:"unreachable,omitempty"`
+	// For CONDITION. See Copy.
+	Gaps        []*Gap `protobuf:"bytes,15,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	Full        bool   `protobuf:"varint,16,opt,name=full,proto3" json:"full,omitempty"`
+	OwnProtocol bool   `protobuf:"varint,17,opt,name=own_protocol,json=ownProtocol,proto3" json:"own_protocol,omitempty"`
+	// For CONDITION: the number of the last roll call for which the replica has checked its disk.
+	RollCall      uint64 `protobuf:"varint,18,opt,name=roll_call,json=rollCall,proto3" json:"roll_call,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[10]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +1056,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[10]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -884,7 +1069,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReplicaReport) GetType() ReplicaReport_Type {
@@ -985,6 +1170,34 @@ func (x *ReplicaReport) GetUnreachable() []uint64 {
 	return nil
 }
 
+func (x *ReplicaReport) GetGaps() []*Gap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *ReplicaReport) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
+func (x *ReplicaReport) GetOwnProtocol() bool {
+	if x != nil {
+		return x.OwnProtocol
+	}
+	return false
+}
+
+func (x *ReplicaReport) GetRollCall() uint64 {
+	if x != nil {
+		return x.RollCall
+	}
+	return 0
+}
+
 // SteerPartitions carries the controller's decisions. Each is applied or refused on its own.
 type SteerPartitions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -997,7 +1210,7 @@ type SteerPartitions struct {
 
 func (x *SteerPartitions) Reset() {
 	*x = SteerPartitions{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[11]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1222,7 @@ func (x *SteerPartitions) String() string {
 func (*SteerPartitions) ProtoMessage() {}
 
 func (x *SteerPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[11]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1235,7 @@ func (x *SteerPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerPartitions.ProtoReflect.Descriptor instead.
 func (*SteerPartitions) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SteerPartitions) GetSteps() []*PartitionStep {
@@ -1056,7 +1269,7 @@ type PartitionStep struct {
 
 func (x *PartitionStep) Reset() {
 	*x = PartitionStep{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[12]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1281,7 @@ func (x *PartitionStep) String() string {
 func (*PartitionStep) ProtoMessage() {}
 
 func (x *PartitionStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[12]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1294,7 @@ func (x *PartitionStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStep.ProtoReflect.Descriptor instead.
 func (*PartitionStep) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PartitionStep) GetType() PartitionStep_Type {
@@ -1154,7 +1367,7 @@ type RecoverTopics struct {
 
 func (x *RecoverTopics) Reset() {
 	*x = RecoverTopics{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[13]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1379,7 @@ func (x *RecoverTopics) String() string {
 func (*RecoverTopics) ProtoMessage() {}
 
 func (x *RecoverTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[13]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1392,7 @@ func (x *RecoverTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverTopics.ProtoReflect.Descriptor instead.
 func (*RecoverTopics) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RecoverTopics) GetCluster() string {
@@ -1205,15 +1418,17 @@ func (x *RecoverTopics) GetTopics() []string {
 
 // RankCopies makes tracked topics compare the ends of their logs whenever an election is in doubt. It needs feature level 7.
 type RankCopies struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Topics        []string               `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Topics []string               `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	// Feature level 8. The topics also drop copies only after a roll call.
+	ConfirmDrops  bool `protobuf:"varint,2,opt,name=confirm_drops,json=confirmDrops,proto3" json:"confirm_drops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RankCopies) Reset() {
 	*x = RankCopies{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[14]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1440,7 @@ func (x *RankCopies) String() string {
 func (*RankCopies) ProtoMessage() {}
 
 func (x *RankCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[14]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1453,7 @@ func (x *RankCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RankCopies.ProtoReflect.Descriptor instead.
 func (*RankCopies) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RankCopies) GetTopics() []string {
@@ -1246,6 +1461,13 @@ func (x *RankCopies) GetTopics() []string {
 		return x.Topics
 	}
 	return nil
+}
+
+func (x *RankCopies) GetConfirmDrops() bool {
+	if x != nil {
+		return x.ConfirmDrops
+	}
+	return false
 }
 
 // PartlyApplied is the result of ReportReplicas and SteerPartitions.
@@ -1261,7 +1483,7 @@ type PartlyApplied struct {
 
 func (x *PartlyApplied) Reset() {
 	*x = PartlyApplied{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[15]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1273,7 +1495,7 @@ func (x *PartlyApplied) String() string {
 func (*PartlyApplied) ProtoMessage() {}
 
 func (x *PartlyApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[15]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1286,7 +1508,7 @@ func (x *PartlyApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartlyApplied.ProtoReflect.Descriptor instead.
 func (*PartlyApplied) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PartlyApplied) GetRefused() uint32 {
@@ -1324,7 +1546,7 @@ type MovePartition struct {
 
 func (x *MovePartition) Reset() {
 	*x = MovePartition{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[16]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1336,7 +1558,7 @@ func (x *MovePartition) String() string {
 func (*MovePartition) ProtoMessage() {}
 
 func (x *MovePartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[16]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1349,7 +1571,7 @@ func (x *MovePartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovePartition.ProtoReflect.Descriptor instead.
 func (*MovePartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MovePartition) GetTopic() string {
@@ -1393,7 +1615,7 @@ type CancelMove struct {
 
 func (x *CancelMove) Reset() {
 	*x = CancelMove{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[17]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1627,7 @@ func (x *CancelMove) String() string {
 func (*CancelMove) ProtoMessage() {}
 
 func (x *CancelMove) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[17]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1418,7 +1640,7 @@ func (x *CancelMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelMove.ProtoReflect.Descriptor instead.
 func (*CancelMove) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CancelMove) GetTopic() string {
@@ -1458,7 +1680,7 @@ type ElectLeader struct {
 
 func (x *ElectLeader) Reset() {
 	*x = ElectLeader{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[18]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1692,7 @@ func (x *ElectLeader) String() string {
 func (*ElectLeader) ProtoMessage() {}
 
 func (x *ElectLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[18]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1705,7 @@ func (x *ElectLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeader.ProtoReflect.Descriptor instead.
 func (*ElectLeader) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ElectLeader) GetTopic() string {
@@ -1538,7 +1760,7 @@ type TrackTopic struct {
 
 func (x *TrackTopic) Reset() {
 	*x = TrackTopic{}
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[19]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1772,7 @@ func (x *TrackTopic) String() string {
 func (*TrackTopic) ProtoMessage() {}
 
 func (x *TrackTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_tracking_proto_msgTypes[19]
+	mi := &file_ringactor_metadata_tracking_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1785,7 @@ func (x *TrackTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackTopic.ProtoReflect.Descriptor instead.
 func (*TrackTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{19}
+	return file_ringactor_metadata_tracking_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TrackTopic) GetTopic() string {
@@ -1605,7 +1827,7 @@ var File_ringactor_metadata_tracking_proto protoreflect.FileDescriptor
 
 const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\n" +
-	"!ringactor/metadata/tracking.proto\x12\x12rivven.metadata.v1\"\x9c\x02\n" +
+	"!ringactor/metadata/tracking.proto\x12\x12rivven.metadata.v1\"\x80\x03\n" +
 	"\x04Copy\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x1e\n" +
@@ -1617,7 +1839,14 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\aleft_at\x18\x06 \x01(\x04R\x06leftAt\x12,\n" +
 	"\x03end\x18\a \x01(\v2\x1a.rivven.metadata.v1.LogEndR\x03end\x12<\n" +
 	"\bprogress\x18\b \x01(\v2 .rivven.metadata.v1.CopyProgressR\bprogress\x12\x12\n" +
-	"\x04held\x18\t \x01(\bR\x04held\"6\n" +
+	"\x04held\x18\t \x01(\bR\x04held\x12+\n" +
+	"\x04gaps\x18\n" +
+	" \x03(\v2\x17.rivven.metadata.v1.GapR\x04gaps\x12\x12\n" +
+	"\x04full\x18\v \x01(\bR\x04full\x12!\n" +
+	"\fown_protocol\x18\f \x01(\bR\vownProtocol\")\n" +
+	"\x03Gap\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\x04R\x02to\"6\n" +
 	"\x06LogEnd\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\"O\n" +
@@ -1627,13 +1856,20 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\x05at_ms\x18\x03 \x01(\x03R\x04atMs\"1\n" +
 	"\x06CopyID\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x06R\x02id\"v\n" +
+	"\x02id\x18\x02 \x01(\x06R\x02id\"\xb1\x01\n" +
 	"\rPartitionMove\x12\x16\n" +
 	"\x06origin\x18\x01 \x03(\x04R\x06origin\x12\x16\n" +
 	"\x06target\x18\x02 \x03(\x04R\x06target\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"started_ms\x18\x04 \x01(\x03R\tstartedMs\"6\n" +
+	"started_ms\x18\x04 \x01(\x03R\tstartedMs\x129\n" +
+	"\troll_call\x18\x05 \x01(\v2\x1c.rivven.metadata.v1.RollCallR\brollCall\"\x8f\x01\n" +
+	"\bRollCall\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
+	"\aleaving\x18\x02 \x03(\x04R\aleaving\x12\x18\n" +
+	"\astaying\x18\x03 \x03(\x04R\astaying\x12\x1a\n" +
+	"\banswered\x18\x04 \x03(\x04R\banswered\x12\x1b\n" +
+	"\tcalled_ms\x18\x05 \x01(\x03R\bcalledMs\"6\n" +
 	"\bHandover\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\x04R\x02to\x12\x1a\n" +
 	"\bresigned\x18\x02 \x01(\bR\bresigned\"X\n" +
@@ -1655,7 +1891,7 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12;\n" +
 	"\areports\x18\x03 \x03(\v2!.rivven.metadata.v1.ReplicaReportR\areports\x12%\n" +
-	"\x0edropped_topics\x18\x04 \x03(\fR\rdroppedTopics\"\xb8\x05\n" +
+	"\x0edropped_topics\x18\x04 \x03(\fR\rdroppedTopics\"\xc8\x06\n" +
 	"\rReplicaReport\x12:\n" +
 	"\x04type\x18\x01 \x01(\x0e2&.rivven.metadata.v1.ReplicaReport.TypeR\x04type\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x19\n" +
@@ -1671,7 +1907,11 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\x06copies\x18\v \x03(\v2\x1a.rivven.metadata.v1.CopyIDR\x06copies\x12<\n" +
 	"\bprogress\x18\f \x01(\v2 .rivven.metadata.v1.CopyProgressR\bprogress\x12\x18\n" +
 	"\alagging\x18\r \x03(\x04R\alagging\x12 \n" +
-	"\vunreachable\x18\x0e \x03(\x04R\vunreachable\"\x9a\x01\n" +
+	"\vunreachable\x18\x0e \x03(\x04R\vunreachable\x12+\n" +
+	"\x04gaps\x18\x0f \x03(\v2\x17.rivven.metadata.v1.GapR\x04gaps\x12\x12\n" +
+	"\x04full\x18\x10 \x01(\bR\x04full\x12!\n" +
+	"\fown_protocol\x18\x11 \x01(\bR\vownProtocol\x12\x1b\n" +
+	"\troll_call\x18\x12 \x01(\x04R\brollCall\"\xa9\x01\n" +
 	"\x04Type\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -1687,10 +1927,11 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\bPROGRESS\x10\b\x12\v\n" +
 	"\aDROPPED\x10\t\x12\v\n" +
 	"\aTROUBLE\x10\n" +
-	"\"a\n" +
+	"\x12\r\n" +
+	"\tCONDITION\x10\v\"a\n" +
 	"\x0fSteerPartitions\x127\n" +
 	"\x05steps\x18\x01 \x03(\v2!.rivven.metadata.v1.PartitionStepR\x05steps\x12\x15\n" +
-	"\x06now_ms\x18\x02 \x01(\x03R\x05nowMs\"\x97\x03\n" +
+	"\x06now_ms\x18\x02 \x01(\x03R\x05nowMs\"\xb8\x03\n" +
 	"\rPartitionStep\x12:\n" +
 	"\x04type\x18\x01 \x01(\x0e2&.rivven.metadata.v1.PartitionStep.TypeR\x04type\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x19\n" +
@@ -1699,7 +1940,7 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\x0fpartition_epoch\x18\x05 \x01(\x04R\x0epartitionEpoch\x12\x17\n" +
 	"\anode_id\x18\x06 \x01(\x04R\x06nodeId\x12\x14\n" +
 	"\x05nodes\x18\a \x03(\x04R\x05nodes\x12\x16\n" +
-	"\x06reason\x18\b \x01(\tR\x06reason\"\x8a\x01\n" +
+	"\x06reason\x18\b \x01(\tR\x06reason\"\xab\x01\n" +
 	"\x04Type\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05ELECT\x10\x01\x12\n" +
@@ -1711,14 +1952,18 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\x0fFINISH_RECOVERY\x10\x06\x12\x0f\n" +
 	"\vACCEPT_LOSS\x10\a\x12\n" +
 	"\n" +
-	"\x06SEARCH\x10\b\"W\n" +
+	"\x06SEARCH\x10\b\x12\r\n" +
+	"\tCALL_ROLL\x10\t\x12\x10\n" +
+	"\fDROP_SURPLUS\x10\n" +
+	"\"W\n" +
 	"\rRecoverTopics\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05floor\x18\x02 \x01(\x04R\x05floor\x12\x16\n" +
-	"\x06topics\x18\x03 \x03(\tR\x06topics\"$\n" +
+	"\x06topics\x18\x03 \x03(\tR\x06topics\"I\n" +
 	"\n" +
 	"RankCopies\x12\x16\n" +
-	"\x06topics\x18\x01 \x03(\tR\x06topics\"[\n" +
+	"\x06topics\x18\x01 \x03(\tR\x06topics\x12#\n" +
+	"\rconfirm_drops\x18\x02 \x01(\bR\fconfirmDrops\"[\n" +
 	"\rPartlyApplied\x12\x18\n" +
 	"\arefused\x18\x01 \x01(\rR\arefused\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
@@ -1761,46 +2006,51 @@ func file_ringactor_metadata_tracking_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_metadata_tracking_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ringactor_metadata_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_ringactor_metadata_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_ringactor_metadata_tracking_proto_goTypes = []any{
 	(ReplicaReport_Type)(0), // 0: rivven.metadata.v1.ReplicaReport.Type
 	(PartitionStep_Type)(0), // 1: rivven.metadata.v1.PartitionStep.Type
 	(*Copy)(nil),            // 2: rivven.metadata.v1.Copy
-	(*LogEnd)(nil),          // 3: rivven.metadata.v1.LogEnd
-	(*CopyProgress)(nil),    // 4: rivven.metadata.v1.CopyProgress
-	(*CopyID)(nil),          // 5: rivven.metadata.v1.CopyID
-	(*PartitionMove)(nil),   // 6: rivven.metadata.v1.PartitionMove
-	(*Handover)(nil),        // 7: rivven.metadata.v1.Handover
-	(*Recovery)(nil),        // 8: rivven.metadata.v1.Recovery
-	(*Search)(nil),          // 9: rivven.metadata.v1.Search
-	(*DeletedTopic)(nil),    // 10: rivven.metadata.v1.DeletedTopic
-	(*ReportReplicas)(nil),  // 11: rivven.metadata.v1.ReportReplicas
-	(*ReplicaReport)(nil),   // 12: rivven.metadata.v1.ReplicaReport
-	(*SteerPartitions)(nil), // 13: rivven.metadata.v1.SteerPartitions
-	(*PartitionStep)(nil),   // 14: rivven.metadata.v1.PartitionStep
-	(*RecoverTopics)(nil),   // 15: rivven.metadata.v1.RecoverTopics
-	(*RankCopies)(nil),      // 16: rivven.metadata.v1.RankCopies
-	(*PartlyApplied)(nil),   // 17: rivven.metadata.v1.PartlyApplied
-	(*MovePartition)(nil),   // 18: rivven.metadata.v1.MovePartition
-	(*CancelMove)(nil),      // 19: rivven.metadata.v1.CancelMove
-	(*ElectLeader)(nil),     // 20: rivven.metadata.v1.ElectLeader
-	(*TrackTopic)(nil),      // 21: rivven.metadata.v1.TrackTopic
+	(*Gap)(nil),             // 3: rivven.metadata.v1.Gap
+	(*LogEnd)(nil),          // 4: rivven.metadata.v1.LogEnd
+	(*CopyProgress)(nil),    // 5: rivven.metadata.v1.CopyProgress
+	(*CopyID)(nil),          // 6: rivven.metadata.v1.CopyID
+	(*PartitionMove)(nil),   // 7: rivven.metadata.v1.PartitionMove
+	(*RollCall)(nil),        // 8: rivven.metadata.v1.RollCall
+	(*Handover)(nil),        // 9: rivven.metadata.v1.Handover
+	(*Recovery)(nil),        // 10: rivven.metadata.v1.Recovery
+	(*Search)(nil),          // 11: rivven.metadata.v1.Search
+	(*DeletedTopic)(nil),    // 12: rivven.metadata.v1.DeletedTopic
+	(*ReportReplicas)(nil),  // 13: rivven.metadata.v1.ReportReplicas
+	(*ReplicaReport)(nil),   // 14: rivven.metadata.v1.ReplicaReport
+	(*SteerPartitions)(nil), // 15: rivven.metadata.v1.SteerPartitions
+	(*PartitionStep)(nil),   // 16: rivven.metadata.v1.PartitionStep
+	(*RecoverTopics)(nil),   // 17: rivven.metadata.v1.RecoverTopics
+	(*RankCopies)(nil),      // 18: rivven.metadata.v1.RankCopies
+	(*PartlyApplied)(nil),   // 19: rivven.metadata.v1.PartlyApplied
+	(*MovePartition)(nil),   // 20: rivven.metadata.v1.MovePartition
+	(*CancelMove)(nil),      // 21: rivven.metadata.v1.CancelMove
+	(*ElectLeader)(nil),     // 22: rivven.metadata.v1.ElectLeader
+	(*TrackTopic)(nil),      // 23: rivven.metadata.v1.TrackTopic
 }
 var file_ringactor_metadata_tracking_proto_depIdxs = []int32{
-	3,  // 0: rivven.metadata.v1.Copy.end:type_name -> rivven.metadata.v1.LogEnd
-	4,  // 1: rivven.metadata.v1.Copy.progress:type_name -> rivven.metadata.v1.CopyProgress
-	12, // 2: rivven.metadata.v1.ReportReplicas.reports:type_name -> rivven.metadata.v1.ReplicaReport
-	0,  // 3: rivven.metadata.v1.ReplicaReport.type:type_name -> rivven.metadata.v1.ReplicaReport.Type
-	3,  // 4: rivven.metadata.v1.ReplicaReport.end:type_name -> rivven.metadata.v1.LogEnd
-	5,  // 5: rivven.metadata.v1.ReplicaReport.copies:type_name -> rivven.metadata.v1.CopyID
-	4,  // 6: rivven.metadata.v1.ReplicaReport.progress:type_name -> rivven.metadata.v1.CopyProgress
-	14, // 7: rivven.metadata.v1.SteerPartitions.steps:type_name -> rivven.metadata.v1.PartitionStep
-	1,  // 8: rivven.metadata.v1.PartitionStep.type:type_name -> rivven.metadata.v1.PartitionStep.Type
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	4,  // 0: rivven.metadata.v1.Copy.end:type_name -> rivven.metadata.v1.LogEnd
+	5,  // 1: rivven.metadata.v1.Copy.progress:type_name -> rivven.metadata.v1.CopyProgress
+	3,  // 2: rivven.metadata.v1.Copy.gaps:type_name -> rivven.metadata.v1.Gap
+	8,  // 3: rivven.metadata.v1.PartitionMove.roll_call:type_name -> rivven.metadata.v1.RollCall
+	14, // 4: rivven.metadata.v1.ReportReplicas.reports:type_name -> rivven.metadata.v1.ReplicaReport
+	0,  // 5: rivven.metadata.v1.ReplicaReport.type:type_name -> rivven.metadata.v1.ReplicaReport.Type
+	4,  // 6: rivven.metadata.v1.ReplicaReport.end:type_name -> rivven.metadata.v1.LogEnd
+	6,  // 7: rivven.metadata.v1.ReplicaReport.copies:type_name -> rivven.metadata.v1.CopyID
+	5,  // 8: rivven.metadata.v1.ReplicaReport.progress:type_name -> rivven.metadata.v1.CopyProgress
+	3,  // 9: rivven.metadata.v1.ReplicaReport.gaps:type_name -> rivven.metadata.v1.Gap
+	16, // 10: rivven.metadata.v1.SteerPartitions.steps:type_name -> rivven.metadata.v1.PartitionStep
+	1,  // 11: rivven.metadata.v1.PartitionStep.type:type_name -> rivven.metadata.v1.PartitionStep.Type
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_metadata_tracking_proto_init() }
@@ -1814,7 +2064,7 @@ func file_ringactor_metadata_tracking_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_tracking_proto_rawDesc), len(file_ringactor_metadata_tracking_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

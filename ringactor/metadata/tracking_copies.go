@@ -16,9 +16,9 @@ import (
 
 func (s *transition) rankCopies(c *RankCopies) {
 	for _, topic := range c.Topics {
-		if t := s.Topic(topic); t.GetTracked() && !t.RanksCopies {
+		if t := s.Topic(topic); t.GetTracked() && (!t.RanksCopies || c.ConfirmDrops && !t.ConfirmsDrops) {
 			t = proto.CloneOf(t)
-			t.RanksCopies, t.Revision = true, s.index
+			t.RanksCopies, t.ConfirmsDrops, t.Revision = true, c.ConfirmDrops, s.index
 			s.putTopic(t)
 		}
 	}

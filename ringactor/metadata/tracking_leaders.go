@@ -43,6 +43,10 @@ func (e edit) step(step *PartitionStep, nowMs int64) error {
 			return e.refuse(ReasonNotInSync, "it has a leader, or the topic doesn't allow unclean elections")
 		}
 		return e.continueFrom(step.NodeId)
+	case PartitionStep_CALL_ROLL:
+		return e.callRoll(nowMs)
+	case PartitionStep_DROP_SURPLUS:
+		return e.dropSurplus()
 	case PartitionStep_SEARCH:
 		if e.t.RanksCopies {
 			e.search(false)

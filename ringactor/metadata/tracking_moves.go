@@ -30,7 +30,8 @@ func (x *Partition) TargetIsInSync(minISR uint32) bool {
 }
 
 // setTarget queues a move, which replaces the present one. The replicas that the earlier move has added in
-// vain go at once, unless they are in sync or the partition may need what they have copied.
+// vain go at once, unless they are in sync or the partition may need what they have copied. With ConfirmsDrops,
+// those that have opened their data wait for a roll call.
 func (e edit) setTarget(target []uint64, reason string) error {
 	p := e.p
 	if p.Recovery != nil {
@@ -42,7 +43,8 @@ func (e edit) setTarget(target []uint64, reason string) error {
 	}
 	p.Move = &PartitionMove{Origin: slices.Clone(origin), Target: slices.Clone(target), Reason: reason}
 	if p.Leader != 0 && len(p.Isr) >= int(e.t.MinIsr) {
-		e.drop(without(p.Replicas, slices.Concat(origin, target, p.Isr)...))
+		inVain := without(p.Replicas, slices.Concat(origin, target, p.Isr)...)
+		e.drop(slices.DeleteFunc(inVain, func(node uint64) bool { return e.t.ConfirmsDrops && p.CopyOn(node) != nil }))
 	}
 	if len(p.Replicas) == len(target) && len(without(p.Replicas, target...))+len(p.Incoming()) == 0 {
 		p.Move = nil
@@ -61,10 +63,14 @@ func (e edit) startMove(target []uint64, reason string, nowMs int64) error {
 
 func (e edit) finishMove() error {
 	p := e.p
-	if !p.TargetIsInSync(e.t.MinIsr) || !slices.Contains(p.Move.Target, p.Leader) || len(inBoth(p.Unconfirmed, p.Move.Target)) > 0 {
+	if !e.t.TargetIsInSync(p) || !slices.Contains(p.Move.Target, p.Leader) || len(inBoth(p.Unconfirmed, p.Move.Target)) > 0 {
 		return e.refuse(ReasonNotInSync, "the move to %v can't end with the in-sync set %v and leader %d", p.Target(), p.Isr, p.Leader)
 	}
-	e.drop(without(p.Replicas, p.Move.Target...))
+	if leaving := without(p.Replicas, p.Move.Target...); !e.t.ConfirmsDrops || len(leaving) == 0 {
+		e.drop(leaving)
+	} else if err := e.dropSurplus(); err != nil {
+		return err
+	}
 	p.Move = nil
 	return nil
 }

@@ -63,6 +63,10 @@ func (e edit) reportData(from *Node, r *ReplicaReport) error {
 	case ReplicaReport_DROPPED:
 		p.Dropping = without(p.Dropping, from.NodeId)
 		return e.checkEpoch("partition", p.PartitionEpoch, r.PartitionEpoch)
+	case ReplicaReport_CONDITION:
+		if e.t.ConfirmsDrops {
+			return e.reportCondition(from, r)
+		}
 	case ReplicaReport_TROUBLE:
 		if e.t.RanksCopies {
 			p.Lagging, p.Unreachable = inBoth(p.Isr, r.Lagging), inBoth(p.Replicas, r.Unreachable)

@@ -74,7 +74,7 @@ func (c *Client) Describe(ctx context.Context, name string) (Description, error)
 		return Description{}, err
 	}
 	view, _ := a.Result.(*metadata.TopicView)
-	return describe(a, view), nil
+	return describeWithWarnings(a, view), nil
 }
 
 // Locate returns one partition with its leader, at a cost that doesn't depend on the size of its topic. If the key has
@@ -126,7 +126,7 @@ func (c *Client) List(ctx context.Context, page Page) (topics []Description, mor
 	}
 	list, _ := a.Result.(*metadata.TopicList)
 	for _, view := range list.GetTopics() {
-		topics = append(topics, describe(a, view))
+		topics = append(topics, describeWithWarnings(a, view))
 	}
 	return topics, list.GetMore(), nil
 }

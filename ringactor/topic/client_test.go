@@ -27,6 +27,8 @@ type operator struct {
 	slow     uint64 // the node whose replicas don't catch up
 	// told, if set, sees each message of a replica.
 	told func(r topic.Replica, message any)
+	// received does the same with the actor's context.
+	received func(actor.Context, topic.Replica)
 }
 
 func operate(t *testing.T, declared bool, script func(o *operator)) {
@@ -55,6 +57,9 @@ func operate(t *testing.T, declared bool, script func(o *operator)) {
 type checkFollowers struct{}
 
 func (o *operator) replicate(ctx actor.Context, r topic.Replica) {
+	if o.received != nil {
+		o.received(ctx, r)
+	}
 	if o.told != nil {
 		o.told(r, ctx.Message())
 	}

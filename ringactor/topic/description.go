@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -30,6 +31,9 @@ type Description struct {
 	// UnknownID is true if the topic was created with [Config.Adopt], but all nodes have said that they store nothing
 	// under that id. Its partitions stay [Recovering]. Delete it, and adopt the right id.
 	UnknownID bool
+	// Warnings has a sentence for each setting that probably doesn't do what was meant, such as retention.ms. Only
+	// [Client.Describe] and [Client.List] set it.
+	Warnings []string
 }
 
 // Partition says where a partition is, and whether it can serve.
@@ -116,6 +120,18 @@ func describe(a *nodeview.TopicsAnswer[metadata.State], view *metadata.TopicView
 		d.Partitions = append(d.Partitions, describePartition(a, t, p, Key{d.Name, d.ID, p.Partition}))
 		d.UnknownID = d.UnknownID || hasUnknownID(a, t, p)
 	}
+	return d
+}
+
+func describeWithWarnings(a *nodeview.TopicsAnswer[metadata.State], view *metadata.TopicView) Description {
+	d, storage := describe(a, view), logsettings.Log
+	switch partitions := view.GetPartitions(); {
+	case !d.Tracked:
+		storage = logsettings.Untracked
+	case len(partitions) > 0 && slices.ContainsFunc(partitions[0].Copies, (*metadata.Copy).GetOwnProtocol):
+		storage = logsettings.OwnProtocol
+	}
+	d.Warnings = logsettings.Warnings(d.Settings, storage)
 	return d
 }
 

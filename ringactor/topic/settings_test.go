@@ -148,3 +148,29 @@ func TestSettingsNeedAllNodesUpgraded(t *testing.T) {
 		})
 	})
 }
+
+func TestNewSettingsAndRollCallsWaitForTheLastNode(t *testing.T) {
+	operate(t, true, func(o *operator) {
+		o.Node(3).Crash(testkit.KeepPageCache)
+		o.RunFor(time.Minute)
+		o.propose(&metadata.UpdateNode{NodeId: 3, Generation: o.View().Table().Node(3).Generation, FeatureLevel: new(uint32(featurelevel.TopicSettings))})
+		o.RunFor(time.Second)
+		o.do("refusals", func(ctx context.Context, c *topic.Client) {
+			o.expect(nil, c.Create(ctx, "t", topic.Config{Partitions: 1, Settings: &topic.Settings{"log.max_age": "7d"}}))
+			for _, settings := range []topic.Settings{{"log.max_age": "7D"}, {"log.max_age": "1w"}, {"log.compression": "none"}} {
+				o.expectRefusal("needs feature level 8", c.Create(ctx, "u", topic.Config{Partitions: 1, Settings: &settings}))
+				o.expectRefusal("needs feature level 8", c.Update(ctx, "t", changing(settings)))
+			}
+		})
+		o.later()
+		before := o.View().Table().Topic("t")
+		o.Node(3).Restart()
+		o.RunFor(20 * time.Second)
+		if after := o.View().Table().Topic("t"); !before.RanksCopies || before.ConfirmsDrops || !after.ConfirmsDrops {
+			t.Errorf("the topic is %v before the upgrade, and %v after it", before, after)
+		}
+		o.do("upgraded", func(ctx context.Context, c *topic.Client) {
+			o.expect(nil, c.Update(ctx, "t", changing(topic.Settings{"log.max_age": "1w", "log.compression": "s2"})))
+		})
+	})
+}

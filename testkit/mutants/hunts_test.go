@@ -30,6 +30,15 @@ var huntingTests = map[string]string{
 	"transactions":    "TestTransactions",
 	"work":            "TestWork",
 
+	"brokenrestart":  "TestRestartWithABrokenDiskMendsLikeADeath",
+	"brokensurvivor": "TestLowerFactorBesideABrokenDiskKeepsAGoodCopy",
+	"cancelledmove":  "TestCancelledMoveKeepsThreeCopiesInSync",
+	"deadsurvivor":   "TestLowerFactorAfterAnUnnoticedDeathKeepsAGoodCopy",
+
+	"../ringactor/topic/flaws":    "TestFlawedCopiesAreSecondChoice",
+	"../ringactor/topic/full":     "TestLeadersAreNotBalancedAmongFullDisks",
+	"../ringactor/topic/rollcall": "TestCopiesStayUntilTheRollCallIsAnswered",
+
 	"../ringactor/topiclog/catchup":  "TestCatchingUpTakesWhatLiveTrafficLeaves",
 	"../ringactor/topiclog/damage":   "TestDamagedCopyIsMendedInPlace",
 	"../ringactor/topiclog/deletion": "TestCursorOfADeletedTopicIsLost",

@@ -175,17 +175,33 @@ func (p *trackedPartition) isComplete(wanted int) bool {
 		slices.Contains(p.Isr, p.Leader) && !slices.ContainsFunc(p.Isr, func(id uint64) bool { return p.copyState(id) != copyInSync })
 }
 
-// awaited returns the replicas that must catch up before the move can end.
+// awaited returns the replicas that must catch up, fill their gaps or check their disks before the move can end.
 func (p *trackedPartition) awaited() []uint64 {
-	if incoming := p.Incoming(); len(incoming) > 0 || p.Move == nil || p.TargetIsInSync(p.topic.config.MinIsr) {
+	if incoming := p.Incoming(); len(incoming) > 0 || p.Move == nil {
 		return incoming
 	}
-	return p.lacking(p.Move.Target)
+	switch {
+	case !p.topic.config.TargetIsInSync(p.Partition):
+		return p.lacking(p.Move.Target)
+	case p.awaitsMending():
+		return slices.DeleteFunc(slices.Clone(p.Move.Target), func(id uint64) bool { return len(p.CopyOn(id).GetGaps()) == 0 })
+	}
+	return p.Move.RollCall.Unanswered()
+}
+
+// awaitsMending reports whether the move keeps its old copies, because they may have events that the others have lost.
+func (p *trackedPartition) awaitsMending() bool {
+	return p.topic.config.TargetIsInSync(p.Partition) && p.CouldFillGaps(p.topic.config.Surplus(p.Partition))
+}
+
+// awaitsRollCall reports whether the move ends as soon as some replicas have checked their disks.
+func (p *trackedPartition) awaitsRollCall() bool {
+	return p.topic.config.TargetIsInSync(p.Partition) && len(p.Move.RollCall.Unanswered()) > 0
 }
 
 // stalled returns for how long a move that has started has made no progress.
 func (p *trackedPartition) stalled() time.Duration {
-	latest := p.Move.GetStartedMs()
+	latest := max(p.Move.GetStartedMs(), p.Move.GetRollCall().GetCalledMs())
 	for _, id := range p.awaited() {
 		latest = max(latest, p.CopyOn(id).GetProgress().GetAtMs())
 	}

@@ -69,6 +69,10 @@ func (p *trackedPartition) detail() string {
 	switch stuck := p.state == client.PartitionMoveStuck; {
 	case len(p.among(p.awaited(), copyHeld)) > 0:
 		return because(move+" waits", lacking)
+	case p.awaitsMending():
+		return because(move+" waits until the gaps on "+plural.Nodes(p.awaited())+" are filled", lacking)
+	case p.awaitsRollCall():
+		return because(move+" waits for a check of the disk on "+plural.Nodes(p.awaited()), lacking)
 	case stuck && p.Move.StartedMs == 0:
 		return because(move+" can't start", p.describe(p.awaited()))
 	case stuck:
@@ -145,7 +149,10 @@ func (p *trackedPartition) nextStep() string {
 		return fmt.Sprintf(`%s; to write with less redundancy meanwhile, run "rivven-node topics update %s --min-in-sync %d"`,
 			cmp.Or(p.remedy(p.Replicas), "add nodes that declare the topic"), p.Topic, max(1, len(p.serving())))
 	case client.PartitionMoveStuck:
-		return p.remedy(p.awaited()) + `; "rivven-node topics reassign --help" says how to choose other nodes`
+		if p.awaitsMending() {
+			return cmp.Or(p.remedy(p.Replicas), "look at the app's disk on "+plural.Nodes(p.awaited())) + "; the old copies stay until the gaps are filled, trimmed or accepted"
+		}
+		return cmp.Or(p.remedy(p.awaited()), "look at the app's disk on "+plural.Nodes(p.awaited())) + `; "rivven-node topics reassign --help" says how to choose other nodes`
 	case client.PartitionUnknown:
 		return askAgain
 	default:

@@ -84,3 +84,24 @@ func FuzzMaxAge(f *testing.F) {
 		}
 	})
 }
+
+func TestSettingsWithoutEffectGetAWarning(t *testing.T) {
+	const noLog = "is not a replicated log"
+	for key, want := range map[string][3]string{
+		"retention.ms":     {Log: MaxAge, Untracked: noLog},
+		"retention.bytes":  {Log: MaxBytes, Untracked: noLog},
+		"max_age":          {Log: MaxAge, Untracked: noLog},
+		"Log-Max-Bytes":    {Log: MaxBytes, Untracked: noLog},
+		"compression.type": {Log: Compression, Untracked: noLog},
+		MaxAge:             {OwnProtocol: noLog, Untracked: noLog},
+		Compression:        {OwnProtocol: noLog, Untracked: noLog},
+		"owner":            {},
+	} {
+		for storage, ending := range want {
+			got := strings.Join(Warnings(map[string]string{key: "1"}, Storage(storage)), "")
+			if strings.Contains(got, key) != (ending != "") || !strings.HasSuffix(got, ending) {
+				t.Errorf("%s in storage %d: got %q, want the ending %q", key, storage, got, ending)
+			}
+		}
+	}
+}

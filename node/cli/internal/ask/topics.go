@@ -43,6 +43,7 @@ func (a topicCommands) create(o *command.Connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			created.Warnings = awaitWarnings(ctx, c, created)
 			return a.Print(created, func(b *bytes.Buffer) { a.table(b, *created) })
 		}),
 	}
@@ -73,6 +74,21 @@ func awaitAdoption(ctx context.Context, c *client.Client, t *client.Topic) (*cli
 		}
 	}
 	return t, nil
+}
+
+// awaitWarnings gives a new topic with settings up to a second to start, because only its replicas know whether it is a log.
+func awaitWarnings(ctx context.Context, c *client.Client, t *client.Topic) []string {
+	const attempts, pause = 5, 200 * time.Millisecond
+	for range attempts {
+		if len(t.Settings) == 0 || len(t.Partitions) == 0 || t.Partitions[0].State != string(topic.Starting) {
+			break
+		}
+		_ = live.Sleep(ctx, nil, pause)
+		if now, err := c.Topic(ctx, t.Name); err == nil {
+			t = now
+		}
+	}
+	return t.Warnings
 }
 
 func (a topicCommands) list(o *command.Connection) *cobra.Command {

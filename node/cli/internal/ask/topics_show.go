@@ -34,6 +34,9 @@ func (a topicCommands) table(b *bytes.Buffer, topic client.Topic) {
 		b.WriteByte('\n')
 		settings.Write(b, a.Color)
 	}
+	for _, warning := range topic.Warnings {
+		_, _ = fmt.Fprintln(a.Err, "warning:", command.Escape(warning))
+	}
 }
 
 func inSyncOf(topic client.Topic, p *client.Partition) string {

@@ -105,6 +105,8 @@ func (c *Cluster) Shrink(p *metadata.Partition, set placement.ReplicaSet) (kept 
 		best := filter(set.Replicas, func(id uint64) bool { return !slices.Contains(kept, id) })
 		best = prefer(best, func(id uint64) bool { return c.IsUp(id) && slices.Contains(p.Isr, id) })
 		best = prefer(best, func(id uint64) bool { return !c.mustLeave(id, set.Kind) })
+		best = prefer(best, func(id uint64) bool { return c.isSound(p, id) })
+		best = leastFlawed(p, best)
 		best = prefer(best, func(id uint64) bool {
 			return !slices.ContainsFunc(kept, func(other uint64) bool { return c.node(other).Zone == c.node(id).Zone })
 		})

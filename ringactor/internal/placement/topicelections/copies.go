@@ -43,19 +43,26 @@ func (r *round) hasAnswered(p *part, node uint64) bool {
 }
 
 // couldWriteWithout reports whether an election would get the partition anywhere while some members of its in-sync
-// set are missing: either enough other replicas are open, or the missing ones are about to be replaced.
+// set are missing: either enough other replicas are open, or the missing ones are about to be replaced. That happens
+// to a replica that doesn't open after the same delay as to that of a dead node.
 func (r *round) couldWriteWithout(p *part, missing []uint64) bool {
 	minimum := int(p.topic.MinIsr)
 	if len(filter(p.Replicas, func(node uint64) bool { return r.hasAnswered(p, node) && !p.CopyOn(node).Held })) >= minimum {
 		return true
 	}
+	var broken []uint64
+	for _, node := range missing {
+		if r.IsUp(node) && r.isBeyondHope(p, node) {
+			broken = append(broken, node)
+		}
+	}
 	takers := 0
 	for _, n := range r.Nodes {
-		if r.IsUp(n.ID) && r.State.Node(n.ID).Declares(p.Topic) && (!n.Drain && n.Weight > 0 || slices.Contains(p.Replicas, n.ID)) {
+		if r.IsUp(n.ID) && !slices.Contains(broken, n.ID) && r.State.Node(n.ID).Declares(p.Topic) && (!n.Drain && n.Weight > 0 || slices.Contains(p.Replicas, n.ID)) {
 			takers++
 		}
 	}
-	return takers >= minimum && !slices.ContainsFunc(missing, func(node uint64) bool { return !r.mustLeave(node, "") })
+	return takers >= minimum && !slices.ContainsFunc(missing, func(node uint64) bool { return !r.mustLeave(node, "") && !slices.Contains(broken, node) })
 }
 
 // acceptLoss lets an offline partition go on with the best copy that is left, if an operator or the topic's setting

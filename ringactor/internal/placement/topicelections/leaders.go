@@ -41,7 +41,22 @@ func (r *round) favourites(p *part) []uint64 {
 
 // rank returns the best of the candidates for leading a partition, among those that could write at all.
 func (r *round) rank(p *part, candidates []uint64, zone string) []uint64 {
-	return r.best(p.Partition, zone, r.writers(p, candidates), r.reach(p))
+	candidates = r.writers(p, candidates)
+	if slices.ContainsFunc(p.Copies, func(c *metadata.Copy) bool { return c.Full || len(c.Gaps) > 0 }) {
+		candidates = leastFlawed(p.Partition, prefer(candidates, func(node uint64) bool { return !slices.Contains(p.Failing, node) }))
+		// If nobody has room, each election would use up more of the little that is left. Only an operator can ask for one.
+		if !p.vacant && p.CopyOn(p.Leader).GetFull() && r.isEligible(p.Leader) && slices.Contains(candidates, p.Leader) {
+			candidates = filter(candidates, func(node uint64) bool { return node == p.Leader || node == p.PreferredLeader })
+		}
+	}
+	return r.best(p.Partition, zone, candidates, r.reach(p))
+}
+
+// leastFlawed prefers the nodes whose disks have room, and then those whose copies have no gaps. Room comes first
+// because a leader can fetch what it has lost from its followers.
+func leastFlawed(p *metadata.Partition, nodes []uint64) []uint64 {
+	nodes = prefer(nodes, func(node uint64) bool { return !p.CopyOn(node).GetFull() })
+	return prefer(nodes, func(node uint64) bool { return len(p.CopyOn(node).GetGaps()) == 0 })
 }
 
 // fill finds a leader for a partition that has none.
@@ -102,8 +117,10 @@ func (r *round) maintain(p *part) {
 	case r.Presence[p.Leader] == Leaving:
 		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_HAND_OVER})
 	default:
-		if p.TargetIsInSync(p.topic.MinIsr) {
+		if p.topic.TargetIsInSync(p.Partition) {
 			r.finishMove(p)
+		} else {
+			r.dropAfterRollCall(p, metadata.PartitionStep_DROP_SURPLUS)
 		}
 		if better := r.successor(p); better != 0 {
 			r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_HAND_OVER, NodeId: better})

@@ -109,9 +109,13 @@ func (r *round) noteMove(p *part) {
 	if set.Pinned {
 		return
 	}
+	kept := r.betterSurvivors(p, set)
 	if len(set.Replicas) > set.Factor {
 		set.Kind = r.Restrict(r.declaring(p.topic))
-		if !r.startMove(p, r.Shrink(p.Partition, set), placement.ReplicaSurplus.String()) {
+		kept = r.Shrink(p.Partition, set)
+	}
+	if kept != nil {
+		if !r.startMove(p, kept, placement.ReplicaSurplus.String()) {
 			r.waits.reached(r.waits.now + refusalPause)
 		}
 	} else if p.Move != nil && p.Move.StartedMs == 0 {
@@ -208,20 +212,4 @@ func (r *round) startMove(p *part, target []uint64, reason string) bool {
 	r.giveUp(p, target)
 	r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_MOVE, Nodes: target, Reason: reason})
 	return true
-}
-
-// finishMove ends a move whose target is in sync, after moving the leadership there. A member of the target
-// that is down may have lost its data, so the old replicas stay until it is back or has left the set.
-func (r *round) finishMove(p *part) {
-	staying := filter(p.Isr, func(node uint64) bool { return slices.Contains(p.Move.Target, node) })
-	switch {
-	case slices.ContainsFunc(staying, func(node uint64) bool { return !slices.Contains(p.electable, node) }):
-	case slices.Contains(staying, p.Leader):
-		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_FINISH_MOVE})
-	default:
-		best := prefer(r.rank(p, staying, p.leaderZone), func(node uint64) bool { return !slices.Contains(p.Move.Origin, node) })
-		if !slices.Contains(p.Failing, best[0]) && slices.Contains(r.Staying(r.writers(p, p.electable)), best[0]) {
-			r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_HAND_OVER, NodeId: best[0]})
-		}
-	}
 }

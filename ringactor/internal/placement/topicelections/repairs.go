@@ -56,10 +56,11 @@ func newRepairs() repairs {
 // findTroubles looks for the replicas of a partition that have been broken for the replacement delay.
 func (r *round) findTroubles(p *part) {
 	key := keyOf(p.Partition)
+	failsToBegin := p.Unused && len(p.electable) > 0 && len(p.Failing) > 0 // it has nothing to copy, and opens elsewhere
 	switch {
 	case len(p.electable) == len(p.Replicas) && p.Move == nil && len(p.Lagging) == 0:
 		r.forgetTroubles(key)
-	case p.vacant && p.Handover == nil || slices.Contains(p.Failing, p.Leader): // there is nothing to copy from, and nothing says that the nodes are to blame
+	case p.vacant && p.Handover == nil && !failsToBegin || slices.Contains(p.Failing, p.Leader): // there is nothing to copy from, and nothing says that the nodes are to blame
 		r.setTroubles(key, 0, nil)
 	default:
 		var blamed uint64
@@ -146,12 +147,18 @@ func (r *round) unfitFor(p *part, broken []uint64) []uint64 {
 	unfit := filter(before, func(node uint64) bool { return !slices.Contains(p.Target(), node) })
 	room := max(maxGivenUp, int(p.topic.ReplicationFactor)) - len(before)
 	for _, node := range broken {
-		stage := goal{cause: repair, node: node, stage: p.CopyOn(node).GetProgress().GetOffset()}
-		if slices.Contains(p.Target(), node) && r.waits.isOver(key, stage, max(r.ReplacementDelay, leastRepairDelay)) && room > 0 {
+		if slices.Contains(p.Target(), node) && r.isBeyondHope(p, node) && room > 0 {
 			unfit, room = append(unfit, node), room-1
 		}
 	}
 	return unfit
+}
+
+// isBeyondHope reports whether a broken replica has made no progress for the replacement delay. The wait goes on
+// through elections.
+func (r *round) isBeyondHope(p *part, node uint64) bool {
+	stage := goal{cause: repair, node: node, stage: p.CopyOn(node).GetProgress().GetOffset()}
+	return r.waits.isOver(keyOf(p.Partition), stage, max(r.ReplacementDelay, leastRepairDelay))
 }
 
 // giveUp remembers the broken replicas that a move leaves.

@@ -17,8 +17,9 @@ type tally struct {
 	handovers int
 	moving    map[partitionKey]*metadata.Partition
 	// clusters counts the tracked topics by their cluster, and unranked has those for which RankCopies is missing.
-	clusters map[string]int
-	unranked map[string]bool
+	// unconfirming has those for which it is missing with ConfirmDrops.
+	clusters               map[string]int
+	unranked, unconfirming map[string]bool
 }
 
 // Update moves on to another state. The first call leaves the partitions to include and finish.
@@ -27,6 +28,7 @@ func (t *tally) Update(s metadata.State) {
 	if first {
 		t.tracked, t.untracked = map[uint64]placement.Load{}, map[uint64]placement.Load{}
 		t.moving, t.clusters, t.unranked = map[partitionKey]*metadata.Partition{}, map[string]int{}, map[string]bool{}
+		t.unconfirming = map[string]bool{}
 	}
 	for old, now := range s.ChangedTopics(t.seen) {
 		t.countTopic(old, -1)
@@ -86,6 +88,9 @@ func (t *tally) countTopic(topic *metadata.Topic, by int) {
 	if delete(t.unranked, topic.Name); by > 0 && !topic.RanksCopies {
 		t.unranked[topic.Name] = true
 	}
+	if delete(t.unconfirming, topic.Name); by > 0 && !topic.ConfirmsDrops {
+		t.unconfirming[topic.Name] = true
+	}
 }
 
 func (t *tally) count(topic *metadata.Topic, p *metadata.Partition, by int) {
@@ -140,9 +145,10 @@ func (pl *Planner) Loads(s metadata.State, tracked bool) map[uint64]placement.Lo
 	return pl.tally.loads(tracked)
 }
 
-// Pending reports whether any tracked topic belongs to another cluster, and which don't rank their copies yet.
-func (pl *Planner) Pending(s metadata.State, cluster string) (foreign bool, unranked map[string]bool) {
+// Pending reports whether any tracked topic belongs to another cluster, and which don't rank their copies or
+// confirm their drops yet.
+func (pl *Planner) Pending(s metadata.State, cluster string) (foreign bool, unranked, unconfirming map[string]bool) {
 	pl.tally.Update(s)
 	_, hasOwn := pl.tally.clusters[cluster]
-	return len(pl.tally.clusters) > 1 || len(pl.tally.clusters) == 1 && !hasOwn, pl.tally.unranked
+	return len(pl.tally.clusters) > 1 || len(pl.tally.clusters) == 1 && !hasOwn, pl.tally.unranked, pl.tally.unconfirming
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/copyhealth"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
@@ -129,6 +130,8 @@ func (h *host) Receive(ctx actor.Context) {
 		h.replicas.onListed(m)
 	case *news:
 		h.replicas.onNews(ctx, m)
+	case *copyhealth.Report:
+		h.replicas.onHealth(m)
 	case *passDue:
 		h.alarm.Stop()
 		h.pass(ctx)

@@ -26,21 +26,26 @@ type inventory struct {
 	// awaited receives the result of the listing in progress, and cancel aborts that listing. Both are nil while none runs.
 	awaited *listed
 	cancel  func()
+	// queued has the checks that wait for the next listing to begin.
+	queued []diskCheck
 }
 
 type listed struct {
 	quiet
 	keys []topic.Key
 	err  error
+	// checks belongs to the host.
+	checks []diskCheck
 }
 
 // refresh asks the app in the background for its stored partitions, unless a listing is running or has just finished.
+// A check waits only after a failure.
 func (i *inventory) refresh(ctx actor.Context, s *pass, cfg *Config) {
-	if i.awaited != nil || s.waitsUntil(i.nextAt) {
+	if i.awaited != nil || (len(i.queued) == 0 || i.err != nil) && s.waitsUntil(i.nextAt) {
 		return
 	}
 	answer, root, self := &listed{err: errors.New("it panicked")}, ctx.ActorSystem().Root, ctx.Self()
-	i.awaited = answer
+	i.awaited, answer.checks, i.queued = answer, i.queued, nil
 	i.cancel = actors.Go(ctx, listTimeout, func(ctx context.Context) {
 		defer root.Send(self, answer)
 		var failures []error
@@ -57,4 +62,8 @@ func (i *inventory) stop() {
 		i.cancel()
 	}
 	i.awaited, i.cancel = nil, nil
+}
+
+func (i *inventory) hasChecks() bool {
+	return len(i.queued) > 0 || i.awaited != nil && len(i.awaited.checks) > 0
 }

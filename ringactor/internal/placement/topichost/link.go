@@ -49,6 +49,8 @@ type statement struct {
 	end     topic.Position
 	err     error
 	dropped bool
+	// rollCall is the number of the last roll call that has reached the actor.
+	rollCall uint64
 
 	// Only a leader sets the remaining fields. They are ignored unless leaderEpoch is the partition's current leader epoch.
 	leaderEpoch uint64
@@ -170,6 +172,10 @@ func (l *link) take() any {
 	if l.epoch != before {
 		l.term = nil
 	}
+	if number := p.GetMove().GetRollCall().GetNumber(); number > l.said.rollCall {
+		l.said.rollCall = number
+		l.say()
+	}
 	switch {
 	case l.said.err != nil:
 	case v.drop:
@@ -188,7 +194,7 @@ func (l *link) take() any {
 }
 
 func (l *link) lead() any {
-	l.said = statement{id: l.said.id, end: l.said.end, leaderEpoch: l.epoch}
+	l.said = statement{id: l.said.id, end: l.said.end, rollCall: l.said.rollCall, leaderEpoch: l.epoch}
 	l.term = &term{}
 	l.term.update(l.view)
 	if l.view.partition.Handover != nil { // asked to resign before the actor has heard of its election

@@ -70,10 +70,11 @@ type replica struct {
 	startAt  time.Duration
 
 	// These fields belong to the running actor, and are reset when it terminates.
-	pid  *actor.PID
-	link *link
-	said statement
-	told view
+	pid    *actor.PID
+	link   *link
+	said   statement
+	told   view
+	health health
 }
 
 func newReplicas(cfg *Config, sys *actors.System) *replicas {
@@ -117,6 +118,7 @@ func (r *replicas) onListed(m *listed) {
 		return
 	}
 	i.stop()
+	r.endChecks(m)
 	if i.err, i.nextAt = m.err, r.sys.Env().Boot()+relistPause; m.err != nil {
 		r.sys.Log().Named("topics").Error("listing the stored partitions failed, retrying", zap.Error(m.err))
 		return
@@ -163,7 +165,7 @@ func (r *replicas) tend(ctx actor.Context, s *pass) {
 	r.agenda.endPass()
 	s.waitsUntil(r.agenda.timers.First())
 	r.reportDroppedTopics(s)
-	if r.unknown.Len() > 0 {
+	if r.unknown.Len()+len(r.inventory.queued) > 0 {
 		r.inventory.refresh(ctx, s, r.cfg)
 	}
 	r.running.Set(float64(len(r.byActor)))
@@ -199,7 +201,7 @@ func (r *replicas) concerns(s *pass, t *metadata.Topic, p *metadata.Partition) b
 }
 
 func (r *replicas) summary(s *pass) (sum summary) {
-	if err := r.inventory.err; err != nil && (!r.inventory.complete || r.unknown.Len() > 0) {
+	if err := r.inventory.err; err != nil && (!r.inventory.complete || r.unknown.Len() > 0 || r.inventory.hasChecks()) {
 		sum.failing.add(1, "listing the stored partitions", describe(err))
 	}
 	if _, first, ok := r.failing.Ceiling(orderedKey{}); ok {
@@ -242,6 +244,7 @@ func (r *replicas) tendPartition(ctx actor.Context, s *pass, t *metadata.Topic, 
 		}
 		own.tell(ctx, view{topic: t, partition: p, nodes: r.nodes, counts: counts && !recorded.Held, isolated: p.Leader == s.self && s.isolates(p)})
 		own.said.report(s, t, p)
+		r.tendHealth(ctx, s, t, p, own)
 	default:
 		if recorded.GetGeneration() == s.Generation && !recorded.GetClosed() {
 			s.report(t, p, status(metadata.ReplicaReport_CLOSED))
@@ -260,7 +263,8 @@ func (r *replicas) open(ctx actor.Context, s *pass, own *replica) {
 		own.stored = true
 		r.enter(own, opening)
 		id := r.sys.Env().NewID()
-		ctx.Send(own.pid, &topic.Open{NewID: topic.ID(binary.LittleEndian.Uint64(id[:]) | 1)})
+		own.health.instance = topic.ID(binary.LittleEndian.Uint64(id[:]) | 1)
+		ctx.Send(own.pid, &topic.Open{NewID: own.health.instance})
 	}
 }
 
@@ -419,5 +423,5 @@ func (r *replicas) onTerminated(who *actor.PID) {
 	delete(r.byActor, who.GetId())
 	r.enter(own, idle)
 	r.agenda.add(own, changed)
-	own.pid, own.link, own.said, own.told = nil, nil, statement{}, view{}
+	own.pid, own.link, own.said, own.told, own.health = nil, nil, statement{}, view{}, health{}
 }
