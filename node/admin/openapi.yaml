@@ -3812,6 +3812,10 @@ components:
           - node_slow
           - queries_failing
           - wipe_overdue
+          - topic_events_lost
+          - topic_copy_damaged
+          - topic_expiry_waits
+          - topic_disk_low
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -5132,6 +5136,10 @@ components:
           additionalProperties: {type: string}
           type: object
           description: '`settings` is the small map that the topic''s replicas receive.'
+        warnings:
+          items: {type: string}
+          type: array
+          description: '`warnings` has a sentence for each setting that probably doesn''t do what was meant. A watch leaves it out.'
         may_be_stale: {type: boolean, description: '`may_be_stale` is true if this comes from a node''s own copy of the metadata, and that node hears nothing from a majority.'}
         unknown_id: {type: boolean, description: '`unknown_id` is true if the topic was to adopt data, but all nodes have said that they store none under its id.'}
       type: object
