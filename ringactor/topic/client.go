@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -81,17 +82,18 @@ func (c *Client) Describe(ctx context.Context, name string) (Description, error)
 // no TopicID, it stands for the present topic with that name.
 //
 // The answer comes from this node's copy of the metadata, so it needs no majority, but may miss the latest election.
-// Only if that copy lacks the partition does Locate read like [Client.Describe], because the partition may be new.
+// Locate reads like [Client.Describe] only if that copy lacks the partition, or a creation or deletion through this node.
 func (c *Client) Locate(ctx context.Context, key Key) (Partition, error) {
 	if err := checkName(key.Topic); err != nil {
 		return Partition{}, err
 	}
+	lags := c.system != nil && topicview.Of(c.system).Lags(key.Topic)
 	a, err := c.read(ctx, nil)
 	if err != nil {
 		return Partition{}, err
 	}
 	t, p := a.State.Topic(key.Topic), a.State.Partition(key.Topic, key.Partition)
-	if id := hex.EncodeToString(t.GetId()); p != nil && cmp.Or(key.TopicID, id) == id {
+	if id := hex.EncodeToString(t.GetId()); p != nil && !lags && cmp.Or(key.TopicID, id) == id {
 		return describePartition(a, t, p, Key{key.Topic, id, key.Partition}), nil
 	}
 	if a, err = c.read(ctx, &metadata.GetTopic{Name: key.Topic}); err != nil {

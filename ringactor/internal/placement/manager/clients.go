@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/clientsession"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -69,6 +70,8 @@ func (c *topicClients) receive(ctx actor.Context) {
 		default:
 			c.watchers, c.watched = append(c.watchers, sender), msg.Seen
 		}
+	case *topicview.Refresh:
+		c.m.view.refresh(ctx, msg.Topic, sender)
 	case *clientRetry:
 		if msg.owner == c {
 			msg.again()

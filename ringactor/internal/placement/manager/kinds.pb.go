@@ -163,6 +163,51 @@ func (x *ReportLinks) GetUnreachable() []uint64 {
 	return nil
 }
 
+// Clock asks for the receiver's wall clock, and is also the answer. It needs feature level 8.
+type Clock struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	UnixMs        int64                  `protobuf:"varint,1,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Clock) Reset() {
+	*x = Clock{}
+	mi := &file_ringactor_internal_placement_manager_kinds_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Clock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Clock) ProtoMessage() {}
+
+func (x *Clock) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_placement_manager_kinds_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Clock.ProtoReflect.Descriptor instead.
+func (*Clock) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_placement_manager_kinds_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Clock) GetUnixMs() int64 {
+	if x != nil {
+		return x.UnixMs
+	}
+	return 0
+}
+
 var File_ringactor_internal_placement_manager_kinds_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_placement_manager_kinds_proto_rawDesc = "" +
@@ -175,7 +220,9 @@ const file_ringactor_internal_placement_manager_kinds_proto_rawDesc = "" +
 	"\x05kinds\x18\x02 \x03(\v2\x18.rivven.metadata.v1.KindR\x05kinds\"\x06\n" +
 	"\x04Ping\"/\n" +
 	"\vReportLinks\x12 \n" +
-	"\vunreachable\x18\x01 \x03(\x04R\vunreachableBIZGgithub.com/hupe1980/rivven-cluster/ringactor/internal/placement/managerb\x06proto3"
+	"\vunreachable\x18\x01 \x03(\x04R\vunreachable\" \n" +
+	"\x05Clock\x12\x17\n" +
+	"\aunix_ms\x18\x01 \x01(\x03R\x06unixMsBIZGgithub.com/hupe1980/rivven-cluster/ringactor/internal/placement/managerb\x06proto3"
 
 var (
 	file_ringactor_internal_placement_manager_kinds_proto_rawDescOnce sync.Once
@@ -189,15 +236,16 @@ func file_ringactor_internal_placement_manager_kinds_proto_rawDescGZIP() []byte 
 	return file_ringactor_internal_placement_manager_kinds_proto_rawDescData
 }
 
-var file_ringactor_internal_placement_manager_kinds_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_ringactor_internal_placement_manager_kinds_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_ringactor_internal_placement_manager_kinds_proto_goTypes = []any{
 	(*ReportKinds)(nil),   // 0: rivven.manager.v1.ReportKinds
 	(*Ping)(nil),          // 1: rivven.manager.v1.Ping
 	(*ReportLinks)(nil),   // 2: rivven.manager.v1.ReportLinks
-	(*metadata.Kind)(nil), // 3: rivven.metadata.v1.Kind
+	(*Clock)(nil),         // 3: rivven.manager.v1.Clock
+	(*metadata.Kind)(nil), // 4: rivven.metadata.v1.Kind
 }
 var file_ringactor_internal_placement_manager_kinds_proto_depIdxs = []int32{
-	3, // 0: rivven.manager.v1.ReportKinds.kinds:type_name -> rivven.metadata.v1.Kind
+	4, // 0: rivven.manager.v1.ReportKinds.kinds:type_name -> rivven.metadata.v1.Kind
 	1, // [1:1] is the sub-list for method output_type
 	1, // [1:1] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
@@ -216,7 +264,7 @@ func file_ringactor_internal_placement_manager_kinds_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_placement_manager_kinds_proto_rawDesc), len(file_ringactor_internal_placement_manager_kinds_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/observer"
 )
@@ -59,6 +60,8 @@ type manager struct {
 	exits      exitWatch
 	links      linkWatch
 	own        ownPartitions
+	view       sharedView
+	clocks     clockPoll
 	// previews counts the answers to GetPlan that are being computed.
 	previews int
 }
@@ -78,6 +81,7 @@ func newManager(cfg Config, opened *openedReplicas) *manager {
 	m.actors = topicActors{m: m, creating: map[string]bool{}}
 	m.exits = exitWatch{m: m}
 	m.links = newLinkWatch(m)
+	m.view, m.clocks = sharedView{m: m, next: map[string][]*actor.PID{}}, clockPoll{m: m}
 	return m
 }
 
@@ -89,6 +93,7 @@ func (m *manager) Receive(ctx actor.Context) {
 	case *actor.Stopping:
 		m.groups.stopping = true
 		m.groups.opened.release()
+		m.view.Publish(&topicview.Table{})
 	case *actor.Terminated:
 		m.groups.onTerminated(ctx, msg.Who)
 		m.actors.onTerminated(msg.Who)
@@ -121,7 +126,7 @@ func (m *manager) Receive(ctx actor.Context) {
 	case *requestRetry:
 		m.requests.send(ctx, msg.request)
 
-	case *nodeview.ReadTopics, *nodeview.WriteTopics, *nodeview.AwaitTopics[metadata.State], *clientRetry:
+	case *nodeview.ReadTopics, *nodeview.WriteTopics, *nodeview.AwaitTopics[metadata.State], *topicview.Refresh, *clientRetry:
 		m.clients.receive(ctx)
 
 	// Events of the groups that this node leads.
@@ -166,6 +171,7 @@ func (m *manager) Receive(ctx actor.Context) {
 func (m *manager) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
 	m.log, m.env, m.metrics = sys.Log().Named("ring"), sys.Env(), newInstruments(sys.Metrics())
+	m.view.View = topicview.Of(ctx.ActorSystem())
 	m.groups.opened.paused.Store(crashes.Of(ctx.ActorSystem()).Paused())
 	if m.cfg.Meta == nil {
 		m.cfg.Meta = sys.NewLocalPID(actors.RaftName(actors.GroupMeta))
@@ -203,6 +209,7 @@ func (m *manager) onTick(ctx actor.Context) {
 	m.groups.raiseReplicas(ctx)
 	m.reporter.announce(ctx)
 	m.links.onTick(ctx)
+	m.clocks.advance(ctx)
 	m.actors.onTick(ctx)
 	if m.ticks%loadTicks == 0 {
 		m.reportLoad(ctx)
@@ -233,6 +240,7 @@ func (m *manager) onTableChanged(ctx actor.Context) {
 	m.clients.onTableChanged(ctx)
 	m.confirmFreshness(ctx)
 	m.groups.update(ctx, false)
+	m.clocks.advance(ctx)
 	m.actors.sync(ctx)
 	m.exits.ping(ctx, nil)
 	m.reporter.announce(ctx)

@@ -52,6 +52,8 @@ func (m *manager) onRequest(ctx actor.Context, request any, peer *actors.PeerInf
 		if peer != nil {
 			m.links.onReport(peer.NodeID, request)
 		}
+	case *Clock:
+		done(ctx, &Clock{UnixMs: m.env.Now().UnixMilli()})
 	case *partition.GetPlan:
 		m.previewPlan(ctx, request, done)
 	case *partition.ListTopics:
