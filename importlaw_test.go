@@ -60,7 +60,7 @@ var rules = []rule{
 	{"ringactor/workflow/internal/schedules", "ringactor/workflow/internal/journal", "a schedule reaches its runs only through messages"},
 
 	// The parts of a replicated log.
-	{"ringactor/topiclog/storage/... ringactor/topiclog/internal/segments", "ringactor/topiclog/... !ringactor/topiclog/storage", "a storage knows no leader and no follower"},
+	{"ringactor/topiclog/storage/... ringactor/topiclog/internal/segments", "ringactor/topiclog/... !ringactor/topiclog/storage !ringactor/topiclog/internal/logpb", "a storage knows no leader and no follower"},
 
 	// Pure cores, and seams.
 	{

@@ -9,11 +9,11 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/sameerror"
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
 
 // Cursor is a place between two events of a partition. It stays valid through failovers, moves and restarts, so you can store it.
+// It doesn't name its partition, and another partition of the topic may take it for one of its own, so store that number too.
 //
 // The zero value stands for the oldest event that the log still has. If you know only an offset, leave Epoch at 0, but set
 // TopicID. You then aren't told if an accepted loss has given that offset to another event.
@@ -24,10 +24,6 @@ type Cursor struct {
 	Epoch uint64
 	// Offset is the offset of the next event. The events of a partition are numbered from 0, without gaps.
 	Offset uint64
-}
-
-func cursorAt(key topic.Key, m *logpb.Mark) Cursor {
-	return Cursor{TopicID: key.TopicID, Epoch: m.GetEpoch(), Offset: m.GetOffset()}
 }
 
 func (c Cursor) mark() *logpb.Mark { return &logpb.Mark{Epoch: c.Epoch, Offset: c.Offset} }
@@ -73,7 +69,8 @@ type Event struct {
 	Time time.Time
 	// Next is the cursor after this event. Store it once you have handled the event.
 	Next Cursor
-	// Behind is the number of events that followed this one when it was read. At 0 the reader has caught up.
+	// Behind is the number of events that followed this one when it was read. At 0 the reader has caught up. While no
+	// leader knows where the log ends, it is an estimate, and never 0.
 	Behind uint64
 }
 
@@ -91,4 +88,22 @@ func (e *LostError) Error() string { return "the cursor can't be continued: " + 
 // Is reports whether target is [partition.ErrCursorLost], or [partition.ErrInvalid], of which that is a case.
 func (e *LostError) Is(target error) bool {
 	return target == partition.ErrCursorLost || sameerror.Has(target, sameerror.Invalid)
+}
+
+// GapError says that the events at a cursor are damaged in all copies that have answered. A replica that is down may still
+// have them. It matches [partition.ErrUnavailable]. Once an operator has accepted the loss, readers get a *[LostError] instead.
+type GapError struct {
+	// From is the offset of the first damaged event.
+	From uint64
+	// Next is the cursor after the last one, where a reader can go on if it accepts that it misses them.
+	Next Cursor
+}
+
+func (e *GapError) Error() string {
+	return fmt.Sprintf("the events from offset %d up to %d are damaged in all copies; the log goes on at the cursor %v", e.From, e.Next.Offset, e.Next)
+}
+
+// Unwrap returns a *[partition.Error].
+func (e *GapError) Unwrap() error {
+	return &partition.Error{Code: partition.CodeUnavailable, Message: e.Error(), Reason: logpb.ReasonDamaged}
 }

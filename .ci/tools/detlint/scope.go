@@ -38,6 +38,7 @@ var exempt = []string{
 	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file*.go", // the door to goroutines of app actors; their wall clock is the bubble's
 	"node/examples/broker/eventlog/disk.go", "node/examples/broker/eventlog/folders.go", // behind eventlog.Disk
 	"ringactor/topiclog/internal/segments/directory.go", "ringactor/topiclog/internal/segments/session.go", // behind storage.Disk
+	"ringactor/topiclog/internal/segments/link_*.go", "ringactor/topiclog/internal/segments/hole_*.go",
 	"node/coord/context.go", // a context has a channel; it waits for none
 	// They schedule the goroutines of tasks.
 	"testkit/world/task.go", "testkit/world/wait.go", "testkit/world/context.go", "testkit/world/content.go",

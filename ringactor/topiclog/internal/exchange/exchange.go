@@ -8,6 +8,7 @@ package exchange
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -16,18 +17,23 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
 
 // Name is the id of the exchange on every node.
 const Name = "topiclog"
 
-// Props returns the actor. It is restarted whenever it fails, and keeps only its list of replicas.
-func Props() *actor.Props {
-	e := &exchange{ports: map[partitionID]*Port{}}
-	return actor.PropsFromProducer(func() actor.Actor { return e }, actors.Named(Name),
-		actor.WithGuardian(actors.Supervise(actors.Supervision{MaxRestarts: math.MaxInt})))
+// Start returns the exchange of an actor system, and starts it unless it runs. The actor is restarted whenever it fails,
+// and keeps only its replicas and its callers.
+func Start(system *actor.ActorSystem) (*actor.PID, error) {
+	e := &exchange{ports: map[partitionID]*Port{}, awaited: map[uint64]*actor.PID{}, view: topicview.Of(system)}
+	pid, err := system.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return e }, actors.Named(Name),
+		actor.WithGuardian(actors.Supervise(actors.Supervision{MaxRestarts: math.MaxInt}))), Name)
+	if errors.Is(err, actor.ErrNameExists) {
+		return system.NewLocalPID(Name), nil
+	}
+	return pid, err
 }
 
 type partitionID struct {
@@ -47,12 +53,18 @@ type exchange struct {
 	env     actors.Env
 	ports   map[partitionID]*Port
 	links   []*link
+	view    *topicview.View
+	// awaited has the callers on this node by their tickets, and replies the answers that wait for other nodes.
+	awaited map[uint64]*actor.PID
+	replies map[uint64]*reply
+	// relaying is the size of the requests that this node has passed on, and that have no answer yet.
+	relaying int
 	// flushing means that a flush is in the mailbox. All that arrives before it shares its frames.
 	flushing bool
 	alarm    actors.Alarm
 
-	sentBytes [lanes]actors.Counter
-	losses    actors.Counter
+	sentBytes       [lanes]actors.Counter
+	losses, relayed actors.Counter
 }
 
 type (
@@ -83,6 +95,13 @@ func (e *exchange) Receive(ctx actor.Context) {
 		}
 	case *logpb.Request:
 		e.forward(ctx, m)
+	case *Await:
+		e.node, e.awaited[m.Request.Ticket] = cmp.Or(m.Request.Node, e.node), ctx.Sender()
+		ctx.RequestWithCustomSender(m.To, m.Request, ctx.Sender())
+	case *Forget:
+		e.forget(ctx, m)
+	case *Reply:
+		e.link(ctx, Peer{m.To[0].Node, m.To[0].PID.Address}).enqueue(ctx, m)
 	case tick:
 		e.alarm.Stop()
 		e.flush(ctx)
@@ -96,25 +115,16 @@ func (e *exchange) start(ctx actor.Context) {
 	system := actors.Of(ctx)
 	id, metrics := system.Env().NewID(), system.Metrics()
 	e.env, e.session, e.links, e.flushing = system.Env(), binary.LittleEndian.Uint64(id[:])|1, nil, false
-	for lane, name := range [lanes]string{"live", "bulk"} {
-		e.sentBytes[lane] = metrics.Counter("rivven_topiclog_sent_bytes_total", "Bytes that the replicas of logs have sent to other nodes. The lane bulk is for catching up.", "lane", name)
+	e.replies = map[uint64]*reply{}
+	e.relayed = metrics.Counter("rivven_topiclog_relayed_total", "Requests that this node has passed on to the leader of a log, because their senders couldn't reach it.")
+	for lane, name := range [lanes]string{"live", "bulk", "pages"} {
+		e.sentBytes[lane] = metrics.Counter("rivven_topiclog_sent_bytes_total", "Bytes that the replicas of logs have sent to other nodes. The lane bulk is for catching up, and pages for readers and for mending.", "lane", name)
 	}
 	e.losses = metrics.Counter("rivven_topiclog_losses_total", "Times that messages between the replicas of logs were lost, or that more than 64 MiB waited for one node. The leaders send them again.")
 	for _, id := range slices.SortedFunc(maps.Keys(e.ports), compareIDs) {
 		p := e.ports[id]
 		p.shares = nil
 		ctx.Send(p.PID, &Lost{Port: p})
-	}
-}
-
-// forward answers for a replica that doesn't run. A dead letter couldn't tell the client that its request had no effect.
-func (e *exchange) forward(ctx actor.Context, m *logpb.Request) {
-	switch p := e.ports[partitionID{m.TopicId, m.Partition}]; {
-	case ctx.Sender() == nil:
-	case p == nil:
-		ctx.Respond(&partition.Failed{Code: partition.CodeNoLeader, Message: "its leader's node runs no log for it"})
-	default:
-		ctx.RequestWithCustomSender(p.PID, m, ctx.Sender())
 	}
 }
 

@@ -34,9 +34,12 @@ func (l *link) receive(ctx actor.Context, frame *logpb.Frame) {
 	now := l.exchange.env.Boot()
 	l.onReceipt(ctx, Live, frame.LiveReceipt, now)
 	l.onReceipt(ctx, Bulk, frame.BulkReceipt, now)
+	l.onReceipt(ctx, pages, frame.PagesReceipt, now)
 	lane := Live
 	if frame.Bulk {
 		lane = Bulk
+	} else if frame.Pages {
+		lane = pages
 	}
 	in := &l.in[lane]
 	if in.session != frame.Session {
@@ -48,17 +51,20 @@ func (l *link) receive(ctx actor.Context, frame *logpb.Frame) {
 	if frame.Number == 0 {
 		return
 	}
-	notes := in.take(frame)
-	if l.receiptAt = min(l.receiptAt, now+receiptDelay); frame.Probe || frame.Bulk || len(notes) >= receiptNotes {
+	whole := in.take(frame)
+	if l.receiptAt = min(l.receiptAt, now+receiptDelay); frame.Probe || lane != Live || len(whole.GetNotes()) >= receiptNotes {
 		l.receiptAt = now
 	}
-	for _, note := range notes {
+	for _, note := range whole.GetNotes() {
 		l.deliver(ctx, lane, note)
+	}
+	for _, r := range whole.GetReplies() {
+		l.exchange.onReply(ctx, r)
 	}
 }
 
-// take notes the number of a frame, and returns the notes that are complete with it.
-func (in *incoming) take(frame *logpb.Frame) []*logpb.Note {
+// take notes the number of a frame, and returns the content that is complete with it, or nil.
+func (in *incoming) take(frame *logpb.Frame) *logpb.Frame {
 	previous := frame.Number - 1
 	if frame.Probe {
 		previous = frame.Number
@@ -71,7 +77,7 @@ func (in *incoming) take(frame *logpb.Frame) []*logpb.Note {
 		in.pieces = make([]byte, 0, min(frame.WholeSize, maxPieces))
 	}
 	if len(frame.Piece) == 0 {
-		return frame.Notes
+		return frame
 	}
 	if in.pieces == nil { // an earlier piece is lost, even if it had its receipt before this exchange restarted
 		in.intactFrom = frame.Number + 1
@@ -81,12 +87,12 @@ func (in *incoming) take(frame *logpb.Frame) []*logpb.Note {
 		in.pieces = append(in.pieces, frame.Piece...)
 		return nil
 	}
-	var whole logpb.Frame
+	whole := &logpb.Frame{}
 	if whole.UnmarshalVT(append(in.pieces, frame.Piece...)) != nil {
-		in.intactFrom, whole.Notes = frame.Number+1, nil
+		in.intactFrom, whole = frame.Number+1, nil
 	}
 	in.pieces = nil
-	return whole.Notes
+	return whole
 }
 
 // deliver drops a note for a replica that doesn't run. That replica speaks first once it has a role.

@@ -41,11 +41,7 @@ type link struct {
 	// receiptAt is when the peer gets its receipts, unless a frame takes them along earlier.
 	receiptAt time.Duration
 	losses    uint64
-
-	pace pace
-	// unsent is the rest of some notes of the bulk lane that travel in pieces, and unsentOf lists their senders.
-	unsent   []byte
-	unsentOf []*share
+	replies   replyQueue
 }
 
 // outgoing is the sender's side of a lane.
@@ -59,6 +55,11 @@ type outgoing struct {
 
 	// heardAt is the time of the last receipt, or since when one is awaited. probeAt is 0 while none is.
 	heardAt, probeAt, probePause time.Duration
+
+	// Only the paced lanes use these. unsent is the rest of a frame that travels in pieces, and unsentOf lists its senders.
+	pace     pace
+	unsent   []byte
+	unsentOf []*share
 }
 
 type parcel struct {
@@ -75,17 +76,21 @@ type flight struct {
 	from   []*share
 }
 
-func newLink(e *exchange) *link { return &link{exchange: e, receiptAt: never, pace: newPace()} }
+func newLink(e *exchange) *link {
+	return &link{exchange: e, receiptAt: never, out: [lanes]outgoing{Bulk: {pace: newPace()}, pages: {pace: newPace()}}}
+}
 
 // flush sends what the windows allow, and returns when it has to be called again.
 func (l *link) flush(ctx actor.Context, now time.Duration) time.Duration {
 	for l.sendLive(ctx, now) {
 	}
-	for l.sendBulk(ctx, now) {
+	for l.sendPiece(ctx, Bulk, now) {
+	}
+	for l.sendPiece(ctx, pages, now) {
 	}
 	l.grant(ctx, Live, liveGrant, 4*liveGrant)
-	l.grant(ctx, Bulk, l.pace.grant(), 4*l.pace.grant())
-	wakeAt := min(l.probe(ctx, Live, now), l.probe(ctx, Bulk, now))
+	l.grant(ctx, Bulk, l.out[Bulk].pace.grant(), 4*l.out[Bulk].pace.grant())
+	wakeAt := min(l.probe(ctx, Live, now), l.probe(ctx, Bulk, now), l.probe(ctx, pages, now))
 	if l.receiptAt <= now {
 		l.post(ctx, Live, &logpb.Frame{})
 	}
@@ -135,24 +140,30 @@ func (l *link) sendLive(ctx actor.Context, now time.Duration) bool {
 	return len(b.notes) > 0
 }
 
-// sendBulk cuts large notes into pieces, because a whole batch could fill the queue of a slow link for all other traffic.
-func (l *link) sendBulk(ctx actor.Context, now time.Duration) bool {
-	out, piece := &l.out[Bulk], l.pace.piece()
-	if out.flying >= l.pace.window || len(l.unsent) == 0 && (len(out.queue) == 0 || !out.hasRoom()) {
+// sendPiece cuts large content into pieces, because a whole batch could fill the queue of a slow link for all other traffic.
+func (l *link) sendPiece(ctx actor.Context, lane Lane, now time.Duration) bool {
+	out, piece, wholeSize := &l.out[lane], l.out[lane].pace.piece(), 0
+	if out.flying >= out.pace.window {
 		return false
 	}
-	frame := &logpb.Frame{}
-	if len(l.unsent) == 0 {
+	if len(out.unsent) == 0 {
 		var b bundle
-		out.fill(&b, piece)
-		l.unsent, _ = (&logpb.Frame{Notes: b.notes}).MarshalVT() // numbers and bytes can't fail
-		l.unsentOf, frame.WholeSize = b.from, uint32(len(l.unsent))
+		var replies []*logpb.Reply
+		if lane == pages {
+			replies = l.takeReplies(now, piece)
+		} else if out.hasRoom() {
+			out.fill(&b, piece)
+		}
+		if len(b.notes)+len(replies) == 0 {
+			return false
+		}
+		out.unsent, _ = (&logpb.Frame{Notes: b.notes, Replies: replies}).MarshalVT() // numbers and bytes can't fail
+		out.unsentOf, wholeSize = b.from, len(out.unsent)
 	}
-	size := min(piece, len(l.unsent))
-	frame.Piece = l.unsent[:size]
-	l.launch(ctx, Bulk, frame, flight{size: size, sentAt: now, from: l.unsentOf})
-	if l.unsent = l.unsent[size:]; len(l.unsent) == 0 {
-		l.unsent, l.unsentOf = nil, nil
+	size := min(piece, len(out.unsent))
+	l.launch(ctx, lane, &logpb.Frame{Piece: out.unsent[:size], WholeSize: uint32(wholeSize)}, flight{size: size, sentAt: now, from: out.unsentOf})
+	if out.unsent = out.unsent[size:]; len(out.unsent) == 0 {
+		out.unsent, out.unsentOf = nil, nil
 	}
 	return true
 }
@@ -168,11 +179,16 @@ func (l *link) launch(ctx actor.Context, lane Lane, frame *logpb.Frame, f flight
 
 // post sends a frame. Each frame of the live lane takes the receipts along.
 func (l *link) post(ctx actor.Context, lane Lane, frame *logpb.Frame) {
-	frame.Node, frame.Session, frame.Bulk = l.exchange.node, l.exchange.session, lane == Bulk
-	class := actors.Bulk
-	if lane == Live {
-		class, l.receiptAt = actors.Default, never
-		frame.LiveReceipt, frame.BulkReceipt = l.in[Live].receipt(), l.in[Bulk].receipt()
+	frame.Node, frame.Session = l.exchange.node, l.exchange.session
+	class := actors.Default
+	switch lane {
+	case Bulk:
+		class, frame.Bulk = actors.Bulk, true
+	case pages: // an operator's limit for the bulk class doesn't apply to readers
+		frame.Pages = true
+	default:
+		l.receiptAt = never
+		frame.LiveReceipt, frame.BulkReceipt, frame.PagesReceipt = l.in[Live].receipt(), l.in[Bulk].receipt(), l.in[pages].receipt()
 	}
 	actors.Request(class, ctx, l.pid, frame)
 }
@@ -229,10 +245,10 @@ func (l *link) onReceipt(ctx actor.Context, lane Lane, r *logpb.Receipt, now tim
 	if arrived == 0 {
 		return
 	}
-	if lane == Bulk {
-		isFull := out.flying >= l.pace.window/2
+	if lane != Live {
+		isFull := out.flying >= out.pace.window/2
 		for _, f := range out.flights[:arrived] {
-			l.pace.measure(f.sentAt, now, f.size, isFull)
+			out.pace.measure(f.sentAt, now, f.size, isFull)
 		}
 	}
 	out.land(arrived)
@@ -273,12 +289,10 @@ func (l *link) lose(ctx actor.Context, lane Lane, flights int) {
 	for _, p := range out.queue {
 		tell(p.from)
 	}
-	if lane == Bulk {
-		for _, s := range l.unsentOf {
-			tell(s)
-		}
-		l.unsent, l.unsentOf = nil, nil
+	for _, s := range out.unsentOf {
+		tell(s)
 	}
+	out.unsent, out.unsentOf = nil, nil
 	out.land(flights)
 	out.queue, out.queued = nil, 0
 }

@@ -1,13 +1,15 @@
 package exchange
 
 import (
+	"time"
+
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
 
-// Lane is one of the two ways to another node. Within a lane, the notes of [Send] arrive in order.
+// Lane is one of the ways to another node. Within a lane, the notes of [Send] arrive in order.
 type Lane uint8
 
 // The lanes.
@@ -16,6 +18,8 @@ const (
 	Live Lane = iota
 	// Bulk carries the batches of followers that catch up.
 	Bulk
+	// pages carries the answers for readers and for copies that are being mended. It is paced like Bulk.
+	pages
 	lanes
 )
 
@@ -106,3 +110,36 @@ type Lost struct {
 	*Port
 	Node uint64
 }
+
+// Await passes a request on to another node's exchange, whose answer may then come on the lane for pages. The sender
+// gets the answer, and must send a [Forget] in any case.
+type Await struct {
+	To      *actor.PID
+	Request *logpb.Request
+}
+
+// Forget ends the [Await] for the request with a ticket. Unless CancelAt is nil, that exchange stops working on the request.
+type Forget struct {
+	Request  *logpb.Request
+	CancelAt *actor.PID
+}
+
+// Caller is the sender of a request.
+type Caller struct {
+	PID *actor.PID
+	// Node is 0 unless the answer may be paced.
+	Node, Ticket uint64
+	// Deadline is when it stops waiting, on this node's Env.Boot.
+	Deadline time.Duration
+}
+
+// Reply sends an answer to callers on one node, with the bandwidth that live writes leave.
+type Reply struct {
+	To     []Caller
+	Answer *logpb.Answer
+	// Fresh means that the callers are at the end of the log, and so shouldn't queue up after readers of old events.
+	Fresh bool
+}
+
+// IgnoreDeadLetterLogging keeps users' events out of protoactor's log.
+func (*Reply) IgnoreDeadLetterLogging() {}

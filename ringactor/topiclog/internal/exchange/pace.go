@@ -12,7 +12,7 @@ const (
 	rebaseAfter = 30 * time.Second
 )
 
-// pace sizes the window of the bulk lane by delay, in the manner of LEDBAT (RFC 6817). QUIC alone slows down only when
+// pace sizes the window of a lane by delay, in the manner of LEDBAT (RFC 6817). QUIC alone slows down only when
 // packets are lost, by which time the queue of the narrowest link is full.
 type pace struct {
 	window int
@@ -50,3 +50,8 @@ func (p *pace) piece() int { return min(max(p.window/4, minPace/2), 192<<10) }
 
 // grant returns how much a replica reads at once.
 func (p *pace) grant() int { return min(p.window, 1<<20) }
+
+// takes estimates how long so many bytes need to arrive, after those that are on their way.
+func (p *pace) takes(bytes int) time.Duration {
+	return (p.base + queueTarget) * time.Duration(bytes+p.window) / time.Duration(p.window)
+}

@@ -4,7 +4,11 @@ package logpb
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
+	"sync"
 	"time"
+
+	"github.com/klauspost/compress/s2"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -16,10 +20,21 @@ const (
 	ReasonDamaged = "damaged"
 	// ReasonForgotten means that a repeat has come too late to be recognized.
 	ReasonForgotten = "forgotten"
+	// ReasonOutOfSequence and ReasonUnknownWriter refuse an append that names the sequence it must follow.
+	ReasonOutOfSequence, ReasonUnknownWriter = "out_of_sequence", "unknown_writer"
 )
 
-// MaxPark is how long a leader lets a Read wait at the end of the log, before it answers without events.
-const MaxPark = 10 * time.Second
+// MaxPark is how long a leader lets a Read wait at the end of the log, before it answers without events. A reader
+// can ask for up to LongPark.
+const MaxPark, LongPark = 10 * time.Second, 30 * time.Second
+
+// MaxBody is the largest size of a batch's events together with their lengths, of which each takes at most three bytes.
+const MaxBody = storage.MaxBytes + 3*storage.MaxEvents
+
+// minCompressed is the size below which compression saves too little to be worth a try.
+const minCompressed = 256
+
+var scratch = sync.Pool{New: func() any { return new([]byte) }}
 
 // MarkOf returns a position as a message.
 func MarkOf(p topic.Position) *Mark { return &Mark{Epoch: p.Epoch, Offset: p.Offset} }
@@ -29,40 +44,141 @@ func (x *Mark) Position() topic.Position {
 	return topic.Position{Epoch: x.GetEpoch(), Offset: x.GetOffset()}
 }
 
+// Position returns the zero position for nil.
+func (x *Place) Position() topic.Position { return x.GetMark().Position() }
+
+// Offsets returns the range of the events that are missing. It is empty if the gap has cost only the beginning of an epoch.
+func (x *Gap) Offsets() (from, to uint64) {
+	return x.GetFrom().Position().Offset, x.GetTo().Position().Offset
+}
+
 // Pack copies a batch into a message.
 func Pack(b *storage.Batch) *Batch {
+	return &Batch{Epoch: b.Epoch, Offset: b.Offset, Time: b.Time, Writer: b.Writer, Sequence: b.Sequence, Count: uint32(len(b.Events)), Events: AppendEvents(nil, b.Events...)}
+}
+
+// AppendEvents adds events to the body of a batch.
+func AppendEvents(body []byte, events ...[]byte) []byte {
 	size := 0
-	for _, event := range b.Events {
-		size += 3 + len(event) // the length of an event takes at most three bytes
+	for _, event := range events {
+		size += 3 + len(event)
 	}
-	events := make([]byte, 0, size)
-	for _, event := range b.Events {
-		events = append(binary.AppendUvarint(events, uint64(len(event))), event...)
+	body = slices.Grow(body, size)
+	for _, event := range events {
+		body = append(binary.AppendUvarint(body, uint64(len(event))), event...)
 	}
-	return &Batch{Epoch: b.Epoch, Offset: b.Offset, Time: b.Time, Writer: b.Writer, Sequence: b.Sequence, Count: uint32(len(b.Events)), Events: events}
+	return body
+}
+
+// Encode returns a batch with a copy of some events, which is compressed if that is wanted and saves an eighth.
+func Encode(events [][]byte, compress bool) *Batch {
+	b := &Batch{Count: uint32(len(events))}
+	if !compress {
+		b.Events = AppendEvents(nil, events...)
+		return b
+	}
+	buffer := scratch.Get().(*[]byte)
+	defer scratch.Put(buffer)
+	*buffer = AppendEvents((*buffer)[:0], events...)
+	b.Events = *buffer
+	b.Compress()
+	if !b.Compressed {
+		b.Events = slices.Clone(b.Events)
+	}
+	return b
+}
+
+// Compress gives a plain batch a compressed body in new memory, if that saves an eighth.
+func (x *Batch) Compress() {
+	if len(x.Events) < minCompressed {
+		return
+	}
+	buffer := scratch.Get().(*[]byte)
+	defer scratch.Put(buffer)
+	*buffer = s2.Encode((*buffer)[:cap(*buffer)], x.Events)
+	if len(*buffer) <= len(x.Events)/8*7 {
+		x.Events, x.Compressed = slices.Clone(*buffer), true
+	}
+}
+
+// Weight is the size of the body without compression. All limits of memory count it, because a reader or an app's
+// own storage unpacks the events.
+func (x *Batch) Weight() int {
+	if !x.GetCompressed() {
+		return len(x.GetEvents())
+	}
+	size, _ := s2.DecodedLen(x.Events) // 0 if it is malformed
+	return max(size, len(x.Events))
 }
 
 var errMalformed = errors.New("the events of a batch are malformed, or exceed its limits")
 
-// Unpack returns the batch, whose events share the message's memory.
-func (x *Batch) Unpack() (storage.Batch, error) {
-	rest, count := x.GetEvents(), int(x.GetCount())
-	if count < 0 || count > min(storage.MaxEvents, len(rest)) {
-		return storage.Batch{}, errMalformed
+// plain returns the body without compression, in buffer if that is needed and large enough.
+func (x *Batch) plain(buffer []byte) ([]byte, error) {
+	if x.Weight() > MaxBody || x.GetCount() > storage.MaxEvents || int(x.GetCount()) > x.Weight() {
+		return nil, errMalformed
 	}
-	events, total := make([][]byte, count), 0
-	for i := range events {
-		length, n := binary.Uvarint(rest)
-		if n <= 0 || length > uint64(len(rest)-n) {
-			return storage.Batch{}, errMalformed
+	if !x.GetCompressed() {
+		return x.GetEvents(), nil
+	}
+	body, err := s2.Decode(buffer, x.Events)
+	if err != nil {
+		return nil, errMalformed
+	}
+	return body, nil
+}
+
+// split checks a plain body, and fills events unless that is nil.
+func split(body []byte, count uint32, events [][]byte) error {
+	total := 0
+	for i := range count {
+		length, n := binary.Uvarint(body)
+		// A padded length would give a batch different sizes in the two versions of the files.
+		if n <= 0 || length > uint64(len(body)-n) || n > 1 && body[n-1] == 0 {
+			return errMalformed
 		}
 		end := n + int(length)
-		events[i], rest, total = rest[n:end:end], rest[end:], total+int(length)
+		if events != nil {
+			events[i] = body[n:end:end]
+		}
+		body, total = body[end:], total+int(length)
 	}
-	if len(rest) > 0 || total > storage.MaxBytes {
-		return storage.Batch{}, errMalformed
+	if len(body) > 0 || total > storage.MaxBytes {
+		return errMalformed
 	}
-	return storage.Batch{Epoch: x.GetEpoch(), Offset: x.GetOffset(), Time: x.GetTime(), Writer: x.GetWriter(), Sequence: x.GetSequence(), Events: events}, nil
+	return nil
+}
+
+// Check returns the error that Unpack would, without keeping any memory.
+func (x *Batch) Check() error {
+	buffer := scratch.Get().(*[]byte)
+	defer scratch.Put(buffer)
+	body, err := x.plain((*buffer)[:cap(*buffer)])
+	if err != nil {
+		return err
+	}
+	if x.GetCompressed() {
+		*buffer = body
+	}
+	return split(body, x.GetCount(), nil)
+}
+
+// Unpack returns the batch. Unless it is compressed, its events share the message's memory.
+func (x *Batch) Unpack() (storage.Batch, error) {
+	b := storage.Batch{Epoch: x.GetEpoch(), Offset: x.GetOffset(), Time: x.GetTime(), Writer: x.GetWriter(), Sequence: x.GetSequence()}
+	body, err := x.plain(nil)
+	if err != nil {
+		return b, err
+	}
+	if x.GetCount() > 0 {
+		b.Events = make([][]byte, x.Count)
+	}
+	return b, split(body, x.GetCount(), b.Events)
+}
+
+// Begin returns the position before the batch's first event.
+func (x *Batch) Begin() topic.Position {
+	return topic.Position{Epoch: x.GetEpoch(), Offset: x.GetOffset()}
 }
 
 // End returns the position of a log that ends with this batch.

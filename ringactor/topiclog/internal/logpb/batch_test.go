@@ -1,10 +1,12 @@
 package logpb_test
 
 import (
+	"bytes"
 	"reflect"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 func FuzzUnpack(f *testing.F) {
@@ -20,6 +22,23 @@ func FuzzUnpack(f *testing.F) {
 		packed := logpb.Pack(&batch)
 		if again, err := packed.Unpack(); err != nil || !reflect.DeepEqual(again, batch) || packed.Count != count || len(packed.Events) > len(events) {
 			t.Fatalf("%d events in %q are %+v, and then %+v; error %v", count, events, batch, again, err)
+		}
+	})
+}
+
+// FuzzCompressed checks that a leader accepts just the bodies that a reader can unpack, and that these keep the limits.
+func FuzzCompressed(f *testing.F) {
+	f.Add(uint32(2), logpb.Encode([][]byte{make([]byte, 1000), []byte("tea")}, true).Events)
+	f.Add(uint32(1), logpb.Encode([][]byte{make([]byte, storage.MaxBytes+1)}, true).Events)
+	f.Add(uint32(1), []byte("\xff\xff\xff\xff\x0f"))
+	f.Fuzz(func(t *testing.T, count uint32, body []byte) {
+		packed := &logpb.Batch{Count: count, Events: body, Compressed: true}
+		batch, err := packed.Unpack()
+		if checked := packed.Check(); (checked == nil) != (err == nil) {
+			t.Fatalf("Check says %v, and Unpack %v", checked, err)
+		}
+		if size := len(bytes.Join(batch.Events, nil)); err == nil && (size > min(storage.MaxBytes, packed.Weight()) || len(batch.Events) != int(count)) {
+			t.Fatalf("%d events with the weight %d have %d bytes", count, packed.Weight(), size)
 		}
 	})
 }

@@ -21,6 +21,57 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Room says what a follower's disk can take.
+type Room int32
+
+const (
+	Room_ROOM_ENOUGH Room = 0
+	// Only what the partition can't do without.
+	Room_ROOM_MARGIN Room = 1
+	Room_ROOM_NONE   Room = 2
+)
+
+// Enum value maps for Room.
+var (
+	Room_name = map[int32]string{
+		0: "ROOM_ENOUGH",
+		1: "ROOM_MARGIN",
+		2: "ROOM_NONE",
+	}
+	Room_value = map[string]int32{
+		"ROOM_ENOUGH": 0,
+		"ROOM_MARGIN": 1,
+		"ROOM_NONE":   2,
+	}
+)
+
+func (x Room) Enum() *Room {
+	p := new(Room)
+	*p = x
+	return p
+}
+
+func (x Room) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Room) Descriptor() protoreflect.EnumDescriptor {
+	return file_ringactor_topiclog_internal_logpb_log_proto_enumTypes[0].Descriptor()
+}
+
+func (Room) Type() protoreflect.EnumType {
+	return &file_ringactor_topiclog_internal_logpb_log_proto_enumTypes[0]
+}
+
+func (x Room) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Room.Descriptor instead.
+func (Room) EnumDescriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{0}
+}
+
 // Mark is a topic.Position. Two logs that contain a batch with the same end are equal up to it.
 type Mark struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -76,14 +127,18 @@ func (x *Mark) GetOffset() uint64 {
 
 // Batch is a storage.Batch with its events in one piece.
 type Batch struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
-	Writer        uint64                 `protobuf:"fixed64,4,opt,name=writer,proto3" json:"writer,omitempty"`
-	Sequence      uint64                 `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	Count         uint32                 `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
-	Events        []byte                 `protobuf:"bytes,7,opt,name=events,proto3" json:"events,omitempty"` // each after its length as a varint
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Epoch    uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Offset   uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Time     int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
+	Writer   uint64                 `protobuf:"fixed64,4,opt,name=writer,proto3" json:"writer,omitempty"`
+	Sequence uint64                 `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Count    uint32                 `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
+	Events   []byte                 `protobuf:"bytes,7,opt,name=events,proto3" json:"events,omitempty"` // each after its length as a varint
+	// The events are one block of S2. It needs feature level 8, like the next field.
+	Compressed bool `protobuf:"varint,8,opt,name=compressed,proto3" json:"compressed,omitempty"`
+	// A gap of so many bytes lies between this batch and the previous one.
+	Skip          int64 `protobuf:"varint,9,opt,name=skip,proto3" json:"skip,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -167,15 +222,46 @@ func (x *Batch) GetEvents() []byte {
 	return nil
 }
 
-// Request is what a client asks a partition's leader. Without one of the last three fields it only asks for the bounds.
-// The answer is an Answer or a Failed.
+func (x *Batch) GetCompressed() bool {
+	if x != nil {
+		return x.Compressed
+	}
+	return false
+}
+
+func (x *Batch) GetSkip() int64 {
+	if x != nil {
+		return x.Skip
+	}
+	return 0
+}
+
+// Request is what a client asks a partition's leader. If it names no operation, it only asks for the bounds.
+// The answer is an Answer or a Failed. A leader below feature level 8 knows only the first five fields.
 type Request struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TopicId       string                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	Partition     uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	Append        *Append                `protobuf:"bytes,3,opt,name=append,proto3" json:"append,omitempty"`
-	Read          *Read                  `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
-	Trim          *Mark                  `protobuf:"bytes,5,opt,name=trim,proto3" json:"trim,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	TopicId   string                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Partition uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Append    *Append                `protobuf:"bytes,3,opt,name=append,proto3" json:"append,omitempty"`
+	Read      *Read                  `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
+	Trim      *Mark                  `protobuf:"bytes,5,opt,name=trim,proto3" json:"trim,omitempty"`
+	// Several appends, of which each gets an Outcome.
+	Appends []*Append `protobuf:"bytes,6,rep,name=appends,proto3" json:"appends,omitempty"`
+	// It asks for the first event that wasn't written before this time.
+	SeekMs     *int64 `protobuf:"varint,7,opt,name=seek_ms,json=seekMs,proto3,oneof" json:"seek_ms,omitempty"`
+	AcceptGaps bool   `protobuf:"varint,8,opt,name=accept_gaps,json=acceptGaps,proto3" json:"accept_gaps,omitempty"`
+	// Any replica answers this.
+	Mend *Mend `protobuf:"bytes,9,opt,name=mend,proto3" json:"mend,omitempty"`
+	// The bounds may be out of date.
+	Hint bool `protobuf:"varint,10,opt,name=hint,proto3" json:"hint,omitempty"`
+	// The caller of the request with this ticket has left. There is no answer.
+	Cancel bool   `protobuf:"varint,11,opt,name=cancel,proto3" json:"cancel,omitempty"`
+	Ticket uint64 `protobuf:"fixed64,12,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// If it is set, a page may return to this node as a Reply.
+	Node      uint64 `protobuf:"varint,13,opt,name=node,proto3" json:"node,omitempty"`
+	TimeoutMs uint32 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// The receiver passes the request on to this node, which the sender can't reach.
+	RelayTo       uint64 `protobuf:"varint,15,opt,name=relay_to,json=relayTo,proto3" json:"relay_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -245,6 +331,76 @@ func (x *Request) GetTrim() *Mark {
 	return nil
 }
 
+func (x *Request) GetAppends() []*Append {
+	if x != nil {
+		return x.Appends
+	}
+	return nil
+}
+
+func (x *Request) GetSeekMs() int64 {
+	if x != nil && x.SeekMs != nil {
+		return *x.SeekMs
+	}
+	return 0
+}
+
+func (x *Request) GetAcceptGaps() bool {
+	if x != nil {
+		return x.AcceptGaps
+	}
+	return false
+}
+
+func (x *Request) GetMend() *Mend {
+	if x != nil {
+		return x.Mend
+	}
+	return nil
+}
+
+func (x *Request) GetHint() bool {
+	if x != nil {
+		return x.Hint
+	}
+	return false
+}
+
+func (x *Request) GetCancel() bool {
+	if x != nil {
+		return x.Cancel
+	}
+	return false
+}
+
+func (x *Request) GetTicket() uint64 {
+	if x != nil {
+		return x.Ticket
+	}
+	return 0
+}
+
+func (x *Request) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *Request) GetTimeoutMs() uint32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *Request) GetRelayTo() uint64 {
+	if x != nil {
+		return x.RelayTo
+	}
+	return 0
+}
+
 type Append struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The leader assigns the epoch, the offset and the time.
@@ -256,7 +412,12 @@ type Append struct {
 	// The app has chosen the writer and the sequence, so any attempt may be a repeat. The writer's sequences rise.
 	Stamped bool `protobuf:"varint,4,opt,name=stamped,proto3" json:"stamped,omitempty"`
 	// If it is set, no earlier attempt has been stored up to here.
-	Floor         *Mark `protobuf:"bytes,5,opt,name=floor,proto3" json:"floor,omitempty"`
+	Floor *Mark `protobuf:"bytes,5,opt,name=floor,proto3" json:"floor,omitempty"`
+	// The batch is stored only if this is its writer's last sequence. It waits hold_ms for that.
+	Follows *uint64 `protobuf:"varint,6,opt,name=follows,proto3,oneof" json:"follows,omitempty"`
+	HoldMs  uint32  `protobuf:"varint,7,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`
+	// No other call has used this stamp, so repeat and floor mean what they do without a stamp.
+	OnlyCall      bool `protobuf:"varint,8,opt,name=only_call,json=onlyCall,proto3" json:"only_call,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -326,18 +487,124 @@ func (x *Append) GetFloor() *Mark {
 	return nil
 }
 
+func (x *Append) GetFollows() uint64 {
+	if x != nil && x.Follows != nil {
+		return *x.Follows
+	}
+	return 0
+}
+
+func (x *Append) GetHoldMs() uint32 {
+	if x != nil {
+		return x.HoldMs
+	}
+	return 0
+}
+
+func (x *Append) GetOnlyCall() bool {
+	if x != nil {
+		return x.OnlyCall
+	}
+	return false
+}
+
+// Outcome is where an append was stored, or else the fields of a Failed.
+type Outcome struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Code          int32                  `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`
+	Message       string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outcome) Reset() {
+	*x = Outcome{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outcome) ProtoMessage() {}
+
+func (x *Outcome) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
+func (*Outcome) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Outcome) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Outcome) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Outcome) GetCode() int32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *Outcome) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *Outcome) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type Read struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without it the leader begins at the log's start. With the epoch 0 only the offset counts.
-	From          *Mark  `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	MaxBytes      uint32 `protobuf:"varint,2,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	From     *Mark  `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	MaxBytes uint32 `protobuf:"varint,2,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	// How long to wait at the end of the log. Only a reader that sets it understands the fields of an Answer from 6 on.
+	WaitMs *uint32 `protobuf:"varint,3,opt,name=wait_ms,json=waitMs,proto3,oneof" json:"wait_ms,omitempty"`
+	// The reader's node has a replica that is in sync.
+	HasCopy bool `protobuf:"varint,4,opt,name=has_copy,json=hasCopy,proto3" json:"has_copy,omitempty"`
+	// The receiver needn't lead, and serves the events that it knows to be safe.
+	FromCopy bool `protobuf:"varint,5,opt,name=from_copy,json=fromCopy,proto3" json:"from_copy,omitempty"`
+	// With from_copy: the leader has checked from, and this is its high watermark.
+	High          *Mark `protobuf:"bytes,6,opt,name=high,proto3" json:"high,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -349,7 +616,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -362,7 +629,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Read) GetFrom() *Mark {
@@ -379,6 +646,34 @@ func (x *Read) GetMaxBytes() uint32 {
 	return 0
 }
 
+func (x *Read) GetWaitMs() uint32 {
+	if x != nil && x.WaitMs != nil {
+		return *x.WaitMs
+	}
+	return 0
+}
+
+func (x *Read) GetHasCopy() bool {
+	if x != nil {
+		return x.HasCopy
+	}
+	return false
+}
+
+func (x *Read) GetFromCopy() bool {
+	if x != nil {
+		return x.FromCopy
+	}
+	return false
+}
+
+func (x *Read) GetHigh() *Mark {
+	if x != nil {
+		return x.High
+	}
+	return nil
+}
+
 type Answer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Start *Mark                  `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
@@ -387,14 +682,22 @@ type Answer struct {
 	At      *Mark    `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
 	Batches []*Batch `protobuf:"bytes,4,rep,name=batches,proto3" json:"batches,omitempty"`
 	// Why a Read or a trim can't use its position.
-	Lost          string `protobuf:"bytes,5,opt,name=lost,proto3" json:"lost,omitempty"`
+	Lost     string     `protobuf:"bytes,5,opt,name=lost,proto3" json:"lost,omitempty"`
+	Outcomes []*Outcome `protobuf:"bytes,6,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	// The log is safe up to end, but the sender doesn't know where it really ends.
+	GoesOn bool `protobuf:"varint,7,opt,name=goes_on,json=goesOn,proto3" json:"goes_on,omitempty"`
+	// The reader should take the page from its own node's replica.
+	UseCopy bool `protobuf:"varint,8,opt,name=use_copy,json=useCopy,proto3" json:"use_copy,omitempty"`
+	// The events from the reader's position up to at are damaged in the sender's copy.
+	Gap           *Gap   `protobuf:"bytes,9,opt,name=gap,proto3" json:"gap,omitempty"`
+	Patch         *Patch `protobuf:"bytes,10,opt,name=patch,proto3" json:"patch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -406,7 +709,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -419,7 +722,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Answer) GetStart() *Mark {
@@ -457,6 +760,407 @@ func (x *Answer) GetLost() string {
 	return ""
 }
 
+func (x *Answer) GetOutcomes() []*Outcome {
+	if x != nil {
+		return x.Outcomes
+	}
+	return nil
+}
+
+func (x *Answer) GetGoesOn() bool {
+	if x != nil {
+		return x.GoesOn
+	}
+	return false
+}
+
+func (x *Answer) GetUseCopy() bool {
+	if x != nil {
+		return x.UseCopy
+	}
+	return false
+}
+
+func (x *Answer) GetGap() *Gap {
+	if x != nil {
+		return x.Gap
+	}
+	return nil
+}
+
+func (x *Answer) GetPatch() *Patch {
+	if x != nil {
+		return x.Patch
+	}
+	return nil
+}
+
+// Place is a Mark with its distance in bytes from the beginning of one copy. The distance between two marks is the same in all copies.
+type Place struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mark          *Mark                  `protobuf:"bytes,1,opt,name=mark,proto3" json:"mark,omitempty"`
+	Pos           int64                  `protobuf:"varint,2,opt,name=pos,proto3" json:"pos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Place) Reset() {
+	*x = Place{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Place) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Place) ProtoMessage() {}
+
+func (x *Place) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Place.ProtoReflect.Descriptor instead.
+func (*Place) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Place) GetMark() *Mark {
+	if x != nil {
+		return x.Mark
+	}
+	return nil
+}
+
+func (x *Place) GetPos() int64 {
+	if x != nil {
+		return x.Pos
+	}
+	return 0
+}
+
+// Gap stands for the batches that a copy has lost: those that end after from, and not after to. It is also stored.
+type Gap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	From  *Place                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	// Its epoch is only an upper bound if the batch after the gap begins a new epoch.
+	To *Place `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	// The end of the batch after the gap, or to if there is none.
+	Next *Place `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	Why  string `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
+	// An operator has accepted the loss.
+	Accepted      bool `protobuf:"varint,5,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gap) Reset() {
+	*x = Gap{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gap) ProtoMessage() {}
+
+func (x *Gap) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gap.ProtoReflect.Descriptor instead.
+func (*Gap) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Gap) GetFrom() *Place {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *Gap) GetTo() *Place {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *Gap) GetNext() *Place {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *Gap) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *Gap) GetAccepted() bool {
+	if x != nil {
+		return x.Accepted
+	}
+	return false
+}
+
+// Mend asks another replica for the batches of a gap.
+type Mend struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Gap   *Gap                   `protobuf:"bytes,1,opt,name=gap,proto3" json:"gap,omitempty"`
+	// Places that the asking copy is sure of. Any one that both copies have tells where the batches belong.
+	Anchors       []*Place `protobuf:"bytes,2,rep,name=anchors,proto3" json:"anchors,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Mend) Reset() {
+	*x = Mend{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Mend) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Mend) ProtoMessage() {}
+
+func (x *Mend) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Mend.ProtoReflect.Descriptor instead.
+func (*Mend) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Mend) GetGap() *Gap {
+	if x != nil {
+		return x.Gap
+	}
+	return nil
+}
+
+func (x *Mend) GetAnchors() []*Place {
+	if x != nil {
+		return x.Anchors
+	}
+	return nil
+}
+
+// Patch answers a Mend with the first batches of the gap that the sender has, if any.
+type Patch struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Batches []*Batch               `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
+	Pos     int64                  `protobuf:"varint,2,opt,name=pos,proto3" json:"pos,omitempty"` // in the asking copy
+	// They are the first batches after the gap's from.
+	Adjoins bool `protobuf:"varint,3,opt,name=adjoins,proto3" json:"adjoins,omitempty"`
+	// The sender lacks them too, and an operator has accepted that.
+	Accepted      bool `protobuf:"varint,4,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Patch) Reset() {
+	*x = Patch{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Patch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Patch) ProtoMessage() {}
+
+func (x *Patch) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Patch.ProtoReflect.Descriptor instead.
+func (*Patch) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Patch) GetBatches() []*Batch {
+	if x != nil {
+		return x.Batches
+	}
+	return nil
+}
+
+func (x *Patch) GetPos() int64 {
+	if x != nil {
+		return x.Pos
+	}
+	return 0
+}
+
+func (x *Patch) GetAdjoins() bool {
+	if x != nil {
+		return x.Adjoins
+	}
+	return false
+}
+
+func (x *Patch) GetAccepted() bool {
+	if x != nil {
+		return x.Accepted
+	}
+	return false
+}
+
+// Stamps is what a log remembers of the batches before its start. It is also stored.
+type Stamps struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The last batches of each writer without their events, the newest first.
+	Batches []*Batch `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
+	// No writer is missing whose last batch ends after this mark.
+	Since         *Mark `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Stamps) Reset() {
+	*x = Stamps{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Stamps) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Stamps) ProtoMessage() {}
+
+func (x *Stamps) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Stamps.ProtoReflect.Descriptor instead.
+func (*Stamps) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Stamps) GetBatches() []*Batch {
+	if x != nil {
+		return x.Batches
+	}
+	return nil
+}
+
+func (x *Stamps) GetSince() *Mark {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+// Memo is the stored part of a log's state that varies in size.
+type Memo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stamps        *Stamps                `protobuf:"bytes,1,opt,name=stamps,proto3" json:"stamps,omitempty"`
+	Gaps          []*Gap                 `protobuf:"bytes,2,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Memo) Reset() {
+	*x = Memo{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Memo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Memo) ProtoMessage() {}
+
+func (x *Memo) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Memo.ProtoReflect.Descriptor instead.
+func (*Memo) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Memo) GetStamps() *Stamps {
+	if x != nil {
+		return x.Stamps
+	}
+	return nil
+}
+
+func (x *Memo) GetGaps() []*Gap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
 // Frame is one message of the exchange between two nodes.
 type Frame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -470,17 +1174,21 @@ type Frame struct {
 	Probe bool    `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"`
 	Notes []*Note `protobuf:"bytes,6,rep,name=notes,proto3" json:"notes,omitempty"`
 	// The notes of the bulk lane travel as pieces of an encoded Frame. Only the first piece has the size of the whole.
-	Piece         []byte   `protobuf:"bytes,7,opt,name=piece,proto3" json:"piece,omitempty"`
-	WholeSize     uint32   `protobuf:"varint,8,opt,name=whole_size,json=wholeSize,proto3" json:"whole_size,omitempty"`
-	LiveReceipt   *Receipt `protobuf:"bytes,9,opt,name=live_receipt,json=liveReceipt,proto3" json:"live_receipt,omitempty"`
-	BulkReceipt   *Receipt `protobuf:"bytes,10,opt,name=bulk_receipt,json=bulkReceipt,proto3" json:"bulk_receipt,omitempty"`
+	Piece       []byte   `protobuf:"bytes,7,opt,name=piece,proto3" json:"piece,omitempty"`
+	WholeSize   uint32   `protobuf:"varint,8,opt,name=whole_size,json=wholeSize,proto3" json:"whole_size,omitempty"`
+	LiveReceipt *Receipt `protobuf:"bytes,9,opt,name=live_receipt,json=liveReceipt,proto3" json:"live_receipt,omitempty"`
+	BulkReceipt *Receipt `protobuf:"bytes,10,opt,name=bulk_receipt,json=bulkReceipt,proto3" json:"bulk_receipt,omitempty"`
+	// The frame belongs to the lane for pages, which works like the bulk lane but carries replies.
+	Pages         bool     `protobuf:"varint,11,opt,name=pages,proto3" json:"pages,omitempty"`
+	PagesReceipt  *Receipt `protobuf:"bytes,12,opt,name=pages_receipt,json=pagesReceipt,proto3" json:"pages_receipt,omitempty"`
+	Replies       []*Reply `protobuf:"bytes,13,rep,name=replies,proto3" json:"replies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +1200,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +1213,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Frame) GetNode() uint64 {
@@ -578,6 +1286,80 @@ func (x *Frame) GetBulkReceipt() *Receipt {
 	return nil
 }
 
+func (x *Frame) GetPages() bool {
+	if x != nil {
+		return x.Pages
+	}
+	return false
+}
+
+func (x *Frame) GetPagesReceipt() *Receipt {
+	if x != nil {
+		return x.PagesReceipt
+	}
+	return nil
+}
+
+func (x *Frame) GetReplies() []*Reply {
+	if x != nil {
+		return x.Replies
+	}
+	return nil
+}
+
+// Reply answers the requests with these tickets.
+type Reply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tickets       []uint64               `protobuf:"fixed64,1,rep,packed,name=tickets,proto3" json:"tickets,omitempty"`
+	Answer        *Answer                `protobuf:"bytes,2,opt,name=answer,proto3" json:"answer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reply) Reset() {
+	*x = Reply{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reply) ProtoMessage() {}
+
+func (x *Reply) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reply.ProtoReflect.Descriptor instead.
+func (*Reply) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Reply) GetTickets() []uint64 {
+	if x != nil {
+		return x.Tickets
+	}
+	return nil
+}
+
+func (x *Reply) GetAnswer() *Answer {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
+}
+
 // Receipt says that the frames from intact_from to through have arrived, and that no earlier one is still on its way.
 type Receipt struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -592,7 +1374,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -604,7 +1386,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -617,7 +1399,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Receipt) GetSession() uint64 {
@@ -662,7 +1444,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -674,7 +1456,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -687,7 +1469,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Note) GetTopicId() string {
@@ -738,15 +1520,23 @@ type Order struct {
 	TruncateTo *Mark    `protobuf:"bytes,5,opt,name=truncate_to,json=truncateTo,proto3" json:"truncate_to,omitempty"`
 	ResetTo    *Mark    `protobuf:"bytes,6,opt,name=reset_to,json=resetTo,proto3" json:"reset_to,omitempty"`
 	// The follower with this instance should let its log start here.
-	Start         *Mark  `protobuf:"bytes,7,opt,name=start,proto3" json:"start,omitempty"`
-	Instance      uint64 `protobuf:"fixed64,8,opt,name=instance,proto3" json:"instance,omitempty"`
+	Start    *Mark  `protobuf:"bytes,7,opt,name=start,proto3" json:"start,omitempty"`
+	Instance uint64 `protobuf:"fixed64,8,opt,name=instance,proto3" json:"instance,omitempty"`
+	// The events below this offset of the leader's log are safe.
+	Safe uint64 `protobuf:"varint,9,opt,name=safe,proto3" json:"safe,omitempty"`
+	// The follower repeats the highest probe in its reports, which shows that it still followed when it got this order.
+	Probe uint64 `protobuf:"varint,10,opt,name=probe,proto3" json:"probe,omitempty"`
+	// They go with reset_to.
+	Stamps *Stamps `protobuf:"bytes,11,opt,name=stamps,proto3" json:"stamps,omitempty"`
+	// The leader has just read its whole log, so the follower with this instance may drop its damaged one.
+	Discard       bool `protobuf:"varint,12,opt,name=discard,proto3" json:"discard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +1548,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +1561,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Order) GetRound() uint64 {
@@ -830,6 +1620,34 @@ func (x *Order) GetInstance() uint64 {
 	return 0
 }
 
+func (x *Order) GetSafe() uint64 {
+	if x != nil {
+		return x.Safe
+	}
+	return 0
+}
+
+func (x *Order) GetProbe() uint64 {
+	if x != nil {
+		return x.Probe
+	}
+	return 0
+}
+
+func (x *Order) GetStamps() *Stamps {
+	if x != nil {
+		return x.Stamps
+	}
+	return nil
+}
+
+func (x *Order) GetDiscard() bool {
+	if x != nil {
+		return x.Discard
+	}
+	return false
+}
+
 // Report tells the leader what a follower has synced.
 type Report struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -839,14 +1657,18 @@ type Report struct {
 	Start    *Mark  `protobuf:"bytes,3,opt,name=start,proto3" json:"start,omitempty"`
 	End      *Mark  `protobuf:"bytes,4,opt,name=end,proto3" json:"end,omitempty"`
 	// The latest round in which the follower was asked, or has missed batches.
-	Restarts      uint64 `protobuf:"varint,5,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	Restarts uint64 `protobuf:"varint,5,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	Probe    uint64 `protobuf:"varint,6,opt,name=probe,proto3" json:"probe,omitempty"`
+	Room     Room   `protobuf:"varint,7,opt,name=room,proto3,enum=rivven.topiclog.v1.Room" json:"room,omitempty"`
+	// Its log is damaged, and can only be copied as a whole.
+	Damaged       bool `protobuf:"varint,8,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +1680,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +1693,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Report) GetId() uint64 {
@@ -909,6 +1731,27 @@ func (x *Report) GetRestarts() uint64 {
 	return 0
 }
 
+func (x *Report) GetProbe() uint64 {
+	if x != nil {
+		return x.Probe
+	}
+	return 0
+}
+
+func (x *Report) GetRoom() Room {
+	if x != nil {
+		return x.Room
+	}
+	return Room_ROOM_ENOUGH
+}
+
+func (x *Report) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
+}
+
 var File_ringactor_topiclog_internal_logpb_log_proto protoreflect.FileDescriptor
 
 const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
@@ -916,7 +1759,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"+ringactor/topiclog/internal/logpb/log.proto\x12\x12rivven.topiclog.v1\"4\n" +
 	"\x04Mark\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\x04R\x06offset\"\xab\x01\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\"\xdf\x01\n" +
 	"\x05Batch\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
@@ -924,28 +1767,93 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x06writer\x18\x04 \x01(\x06R\x06writer\x12\x1a\n" +
 	"\bsequence\x18\x05 \x01(\x04R\bsequence\x12\x14\n" +
 	"\x05count\x18\x06 \x01(\rR\x05count\x12\x16\n" +
-	"\x06events\x18\a \x01(\fR\x06events\"\xd2\x01\n" +
+	"\x06events\x18\a \x01(\fR\x06events\x12\x1e\n" +
+	"\n" +
+	"compressed\x18\b \x01(\bR\n" +
+	"compressed\x12\x12\n" +
+	"\x04skip\x18\t \x01(\x03R\x04skip\"\x93\x04\n" +
 	"\aRequest\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x122\n" +
 	"\x06append\x18\x03 \x01(\v2\x1a.rivven.topiclog.v1.AppendR\x06append\x12,\n" +
 	"\x04read\x18\x04 \x01(\v2\x18.rivven.topiclog.v1.ReadR\x04read\x12,\n" +
-	"\x04trim\x18\x05 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04trim\"\xb1\x01\n" +
+	"\x04trim\x18\x05 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04trim\x124\n" +
+	"\aappends\x18\x06 \x03(\v2\x1a.rivven.topiclog.v1.AppendR\aappends\x12\x1c\n" +
+	"\aseek_ms\x18\a \x01(\x03H\x00R\x06seekMs\x88\x01\x01\x12\x1f\n" +
+	"\vaccept_gaps\x18\b \x01(\bR\n" +
+	"acceptGaps\x12,\n" +
+	"\x04mend\x18\t \x01(\v2\x18.rivven.topiclog.v1.MendR\x04mend\x12\x12\n" +
+	"\x04hint\x18\n" +
+	" \x01(\bR\x04hint\x12\x16\n" +
+	"\x06cancel\x18\v \x01(\bR\x06cancel\x12\x16\n" +
+	"\x06ticket\x18\f \x01(\x06R\x06ticket\x12\x12\n" +
+	"\x04node\x18\r \x01(\x04R\x04node\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x0e \x01(\rR\ttimeoutMs\x12\x19\n" +
+	"\brelay_to\x18\x0f \x01(\x04R\arelayToB\n" +
+	"\n" +
+	"\b_seek_ms\"\x92\x02\n" +
 	"\x06Append\x12/\n" +
 	"\x05batch\x18\x01 \x01(\v2\x19.rivven.topiclog.v1.BatchR\x05batch\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06repeat\x18\x03 \x01(\bR\x06repeat\x12\x18\n" +
 	"\astamped\x18\x04 \x01(\bR\astamped\x12.\n" +
-	"\x05floor\x18\x05 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05floor\"Q\n" +
+	"\x05floor\x18\x05 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05floor\x12\x1d\n" +
+	"\afollows\x18\x06 \x01(\x04H\x00R\afollows\x88\x01\x01\x12\x17\n" +
+	"\ahold_ms\x18\a \x01(\rR\x06holdMs\x12\x1b\n" +
+	"\tonly_call\x18\b \x01(\bR\bonlyCallB\n" +
+	"\n" +
+	"\b_follows\"}\n" +
+	"\aOutcome\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
+	"\x04code\x18\x03 \x01(\x05R\x04code\x12\x18\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xe1\x01\n" +
 	"\x04Read\x12,\n" +
 	"\x04from\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04from\x12\x1b\n" +
-	"\tmax_bytes\x18\x02 \x01(\rR\bmaxBytes\"\xd7\x01\n" +
+	"\tmax_bytes\x18\x02 \x01(\rR\bmaxBytes\x12\x1c\n" +
+	"\await_ms\x18\x03 \x01(\rH\x00R\x06waitMs\x88\x01\x01\x12\x19\n" +
+	"\bhas_copy\x18\x04 \x01(\bR\ahasCopy\x12\x1b\n" +
+	"\tfrom_copy\x18\x05 \x01(\bR\bfromCopy\x12,\n" +
+	"\x04high\x18\x06 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04highB\n" +
+	"\n" +
+	"\b_wait_ms\"\xa0\x03\n" +
 	"\x06Answer\x12.\n" +
 	"\x05start\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05start\x12*\n" +
 	"\x03end\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x03end\x12(\n" +
 	"\x02at\x18\x03 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x02at\x123\n" +
 	"\abatches\x18\x04 \x03(\v2\x19.rivven.topiclog.v1.BatchR\abatches\x12\x12\n" +
-	"\x04lost\x18\x05 \x01(\tR\x04lost\"\xdc\x02\n" +
+	"\x04lost\x18\x05 \x01(\tR\x04lost\x127\n" +
+	"\boutcomes\x18\x06 \x03(\v2\x1b.rivven.topiclog.v1.OutcomeR\boutcomes\x12\x17\n" +
+	"\agoes_on\x18\a \x01(\bR\x06goesOn\x12\x19\n" +
+	"\buse_copy\x18\b \x01(\bR\auseCopy\x12)\n" +
+	"\x03gap\x18\t \x01(\v2\x17.rivven.topiclog.v1.GapR\x03gap\x12/\n" +
+	"\x05patch\x18\n" +
+	" \x01(\v2\x19.rivven.topiclog.v1.PatchR\x05patch\"G\n" +
+	"\x05Place\x12,\n" +
+	"\x04mark\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04mark\x12\x10\n" +
+	"\x03pos\x18\x02 \x01(\x03R\x03pos\"\xbc\x01\n" +
+	"\x03Gap\x12-\n" +
+	"\x04from\x18\x01 \x01(\v2\x19.rivven.topiclog.v1.PlaceR\x04from\x12)\n" +
+	"\x02to\x18\x02 \x01(\v2\x19.rivven.topiclog.v1.PlaceR\x02to\x12-\n" +
+	"\x04next\x18\x03 \x01(\v2\x19.rivven.topiclog.v1.PlaceR\x04next\x12\x10\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\x12\x1a\n" +
+	"\baccepted\x18\x05 \x01(\bR\baccepted\"f\n" +
+	"\x04Mend\x12)\n" +
+	"\x03gap\x18\x01 \x01(\v2\x17.rivven.topiclog.v1.GapR\x03gap\x123\n" +
+	"\aanchors\x18\x02 \x03(\v2\x19.rivven.topiclog.v1.PlaceR\aanchors\"\x84\x01\n" +
+	"\x05Patch\x123\n" +
+	"\abatches\x18\x01 \x03(\v2\x19.rivven.topiclog.v1.BatchR\abatches\x12\x10\n" +
+	"\x03pos\x18\x02 \x01(\x03R\x03pos\x12\x18\n" +
+	"\aadjoins\x18\x03 \x01(\bR\aadjoins\x12\x1a\n" +
+	"\baccepted\x18\x04 \x01(\bR\baccepted\"m\n" +
+	"\x06Stamps\x123\n" +
+	"\abatches\x18\x01 \x03(\v2\x19.rivven.topiclog.v1.BatchR\abatches\x12.\n" +
+	"\x05since\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05since\"g\n" +
+	"\x04Memo\x122\n" +
+	"\x06stamps\x18\x01 \x01(\v2\x1a.rivven.topiclog.v1.StampsR\x06stamps\x12+\n" +
+	"\x04gaps\x18\x02 \x03(\v2\x17.rivven.topiclog.v1.GapR\x04gaps\"\xe9\x03\n" +
 	"\x05Frame\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x12\n" +
@@ -958,7 +1866,13 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"whole_size\x18\b \x01(\rR\twholeSize\x12>\n" +
 	"\flive_receipt\x18\t \x01(\v2\x1b.rivven.topiclog.v1.ReceiptR\vliveReceipt\x12>\n" +
 	"\fbulk_receipt\x18\n" +
-	" \x01(\v2\x1b.rivven.topiclog.v1.ReceiptR\vbulkReceipt\"r\n" +
+	" \x01(\v2\x1b.rivven.topiclog.v1.ReceiptR\vbulkReceipt\x12\x14\n" +
+	"\x05pages\x18\v \x01(\bR\x05pages\x12@\n" +
+	"\rpages_receipt\x18\f \x01(\v2\x1b.rivven.topiclog.v1.ReceiptR\fpagesReceipt\x123\n" +
+	"\areplies\x18\r \x03(\v2\x19.rivven.topiclog.v1.ReplyR\areplies\"U\n" +
+	"\x05Reply\x12\x18\n" +
+	"\atickets\x18\x01 \x03(\x06R\atickets\x122\n" +
+	"\x06answer\x18\x02 \x01(\v2\x1a.rivven.topiclog.v1.AnswerR\x06answer\"r\n" +
 	"\aReceipt\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1f\n" +
 	"\vintact_from\x18\x02 \x01(\x04R\n" +
@@ -970,7 +1884,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12/\n" +
 	"\x05order\x18\x04 \x01(\v2\x19.rivven.topiclog.v1.OrderR\x05order\x122\n" +
-	"\x06report\x18\x05 \x01(\v2\x1a.rivven.topiclog.v1.ReportR\x06report\"\xd2\x02\n" +
+	"\x06report\x18\x05 \x01(\v2\x1a.rivven.topiclog.v1.ReportR\x06report\"\xca\x03\n" +
 	"\x05Order\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x12\n" +
 	"\x04asks\x18\x02 \x01(\bR\x04asks\x12.\n" +
@@ -980,13 +1894,25 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"truncateTo\x123\n" +
 	"\breset_to\x18\x06 \x01(\v2\x18.rivven.topiclog.v1.MarkR\aresetTo\x12.\n" +
 	"\x05start\x18\a \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05start\x12\x1a\n" +
-	"\binstance\x18\b \x01(\x06R\binstance\"\xac\x01\n" +
+	"\binstance\x18\b \x01(\x06R\binstance\x12\x12\n" +
+	"\x04safe\x18\t \x01(\x04R\x04safe\x12\x14\n" +
+	"\x05probe\x18\n" +
+	" \x01(\x04R\x05probe\x122\n" +
+	"\x06stamps\x18\v \x01(\v2\x1a.rivven.topiclog.v1.StampsR\x06stamps\x12\x18\n" +
+	"\adiscard\x18\f \x01(\bR\adiscard\"\x8a\x02\n" +
 	"\x06Report\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\x06R\binstance\x12.\n" +
 	"\x05start\x18\x03 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05start\x12*\n" +
 	"\x03end\x18\x04 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x03end\x12\x1a\n" +
-	"\brestarts\x18\x05 \x01(\x04R\brestartsBFZDgithub.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpbb\x06proto3"
+	"\brestarts\x18\x05 \x01(\x04R\brestarts\x12\x14\n" +
+	"\x05probe\x18\x06 \x01(\x04R\x05probe\x12,\n" +
+	"\x04room\x18\a \x01(\x0e2\x18.rivven.topiclog.v1.RoomR\x04room\x12\x18\n" +
+	"\adamaged\x18\b \x01(\bR\adamaged*7\n" +
+	"\x04Room\x12\x0f\n" +
+	"\vROOM_ENOUGH\x10\x00\x12\x0f\n" +
+	"\vROOM_MARGIN\x10\x01\x12\r\n" +
+	"\tROOM_NONE\x10\x02BFZDgithub.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpbb\x06proto3"
 
 var (
 	file_ringactor_topiclog_internal_logpb_log_proto_rawDescOnce sync.Once
@@ -1000,48 +1926,80 @@ func file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP() []byte {
 	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescData
 }
 
-var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_ringactor_topiclog_internal_logpb_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_ringactor_topiclog_internal_logpb_log_proto_goTypes = []any{
-	(*Mark)(nil),    // 0: rivven.topiclog.v1.Mark
-	(*Batch)(nil),   // 1: rivven.topiclog.v1.Batch
-	(*Request)(nil), // 2: rivven.topiclog.v1.Request
-	(*Append)(nil),  // 3: rivven.topiclog.v1.Append
-	(*Read)(nil),    // 4: rivven.topiclog.v1.Read
-	(*Answer)(nil),  // 5: rivven.topiclog.v1.Answer
-	(*Frame)(nil),   // 6: rivven.topiclog.v1.Frame
-	(*Receipt)(nil), // 7: rivven.topiclog.v1.Receipt
-	(*Note)(nil),    // 8: rivven.topiclog.v1.Note
-	(*Order)(nil),   // 9: rivven.topiclog.v1.Order
-	(*Report)(nil),  // 10: rivven.topiclog.v1.Report
+	(Room)(0),       // 0: rivven.topiclog.v1.Room
+	(*Mark)(nil),    // 1: rivven.topiclog.v1.Mark
+	(*Batch)(nil),   // 2: rivven.topiclog.v1.Batch
+	(*Request)(nil), // 3: rivven.topiclog.v1.Request
+	(*Append)(nil),  // 4: rivven.topiclog.v1.Append
+	(*Outcome)(nil), // 5: rivven.topiclog.v1.Outcome
+	(*Read)(nil),    // 6: rivven.topiclog.v1.Read
+	(*Answer)(nil),  // 7: rivven.topiclog.v1.Answer
+	(*Place)(nil),   // 8: rivven.topiclog.v1.Place
+	(*Gap)(nil),     // 9: rivven.topiclog.v1.Gap
+	(*Mend)(nil),    // 10: rivven.topiclog.v1.Mend
+	(*Patch)(nil),   // 11: rivven.topiclog.v1.Patch
+	(*Stamps)(nil),  // 12: rivven.topiclog.v1.Stamps
+	(*Memo)(nil),    // 13: rivven.topiclog.v1.Memo
+	(*Frame)(nil),   // 14: rivven.topiclog.v1.Frame
+	(*Reply)(nil),   // 15: rivven.topiclog.v1.Reply
+	(*Receipt)(nil), // 16: rivven.topiclog.v1.Receipt
+	(*Note)(nil),    // 17: rivven.topiclog.v1.Note
+	(*Order)(nil),   // 18: rivven.topiclog.v1.Order
+	(*Report)(nil),  // 19: rivven.topiclog.v1.Report
 }
 var file_ringactor_topiclog_internal_logpb_log_proto_depIdxs = []int32{
-	3,  // 0: rivven.topiclog.v1.Request.append:type_name -> rivven.topiclog.v1.Append
-	4,  // 1: rivven.topiclog.v1.Request.read:type_name -> rivven.topiclog.v1.Read
-	0,  // 2: rivven.topiclog.v1.Request.trim:type_name -> rivven.topiclog.v1.Mark
-	1,  // 3: rivven.topiclog.v1.Append.batch:type_name -> rivven.topiclog.v1.Batch
-	0,  // 4: rivven.topiclog.v1.Append.floor:type_name -> rivven.topiclog.v1.Mark
-	0,  // 5: rivven.topiclog.v1.Read.from:type_name -> rivven.topiclog.v1.Mark
-	0,  // 6: rivven.topiclog.v1.Answer.start:type_name -> rivven.topiclog.v1.Mark
-	0,  // 7: rivven.topiclog.v1.Answer.end:type_name -> rivven.topiclog.v1.Mark
-	0,  // 8: rivven.topiclog.v1.Answer.at:type_name -> rivven.topiclog.v1.Mark
-	1,  // 9: rivven.topiclog.v1.Answer.batches:type_name -> rivven.topiclog.v1.Batch
-	8,  // 10: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
-	7,  // 11: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
-	7,  // 12: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
-	9,  // 13: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
-	10, // 14: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
-	0,  // 15: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
-	1,  // 16: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
-	0,  // 17: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
-	0,  // 18: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
-	0,  // 19: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
-	0,  // 20: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
-	0,  // 21: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	4,  // 0: rivven.topiclog.v1.Request.append:type_name -> rivven.topiclog.v1.Append
+	6,  // 1: rivven.topiclog.v1.Request.read:type_name -> rivven.topiclog.v1.Read
+	1,  // 2: rivven.topiclog.v1.Request.trim:type_name -> rivven.topiclog.v1.Mark
+	4,  // 3: rivven.topiclog.v1.Request.appends:type_name -> rivven.topiclog.v1.Append
+	10, // 4: rivven.topiclog.v1.Request.mend:type_name -> rivven.topiclog.v1.Mend
+	2,  // 5: rivven.topiclog.v1.Append.batch:type_name -> rivven.topiclog.v1.Batch
+	1,  // 6: rivven.topiclog.v1.Append.floor:type_name -> rivven.topiclog.v1.Mark
+	1,  // 7: rivven.topiclog.v1.Read.from:type_name -> rivven.topiclog.v1.Mark
+	1,  // 8: rivven.topiclog.v1.Read.high:type_name -> rivven.topiclog.v1.Mark
+	1,  // 9: rivven.topiclog.v1.Answer.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 10: rivven.topiclog.v1.Answer.end:type_name -> rivven.topiclog.v1.Mark
+	1,  // 11: rivven.topiclog.v1.Answer.at:type_name -> rivven.topiclog.v1.Mark
+	2,  // 12: rivven.topiclog.v1.Answer.batches:type_name -> rivven.topiclog.v1.Batch
+	5,  // 13: rivven.topiclog.v1.Answer.outcomes:type_name -> rivven.topiclog.v1.Outcome
+	9,  // 14: rivven.topiclog.v1.Answer.gap:type_name -> rivven.topiclog.v1.Gap
+	11, // 15: rivven.topiclog.v1.Answer.patch:type_name -> rivven.topiclog.v1.Patch
+	1,  // 16: rivven.topiclog.v1.Place.mark:type_name -> rivven.topiclog.v1.Mark
+	8,  // 17: rivven.topiclog.v1.Gap.from:type_name -> rivven.topiclog.v1.Place
+	8,  // 18: rivven.topiclog.v1.Gap.to:type_name -> rivven.topiclog.v1.Place
+	8,  // 19: rivven.topiclog.v1.Gap.next:type_name -> rivven.topiclog.v1.Place
+	9,  // 20: rivven.topiclog.v1.Mend.gap:type_name -> rivven.topiclog.v1.Gap
+	8,  // 21: rivven.topiclog.v1.Mend.anchors:type_name -> rivven.topiclog.v1.Place
+	2,  // 22: rivven.topiclog.v1.Patch.batches:type_name -> rivven.topiclog.v1.Batch
+	2,  // 23: rivven.topiclog.v1.Stamps.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 24: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
+	12, // 25: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
+	9,  // 26: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
+	17, // 27: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
+	16, // 28: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
+	16, // 29: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
+	16, // 30: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
+	15, // 31: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
+	7,  // 32: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
+	18, // 33: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
+	19, // 34: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
+	1,  // 35: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
+	2,  // 36: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 37: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 38: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 39: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
+	12, // 40: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
+	1,  // 41: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 42: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
+	0,  // 43: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_topiclog_internal_logpb_log_proto_init() }
@@ -1049,18 +2007,22 @@ func file_ringactor_topiclog_internal_logpb_log_proto_init() {
 	if File_ringactor_topiclog_internal_logpb_log_proto != nil {
 		return
 	}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[2].OneofWrappers = []any{}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3].OneofWrappers = []any{}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc), len(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   11,
+			NumEnums:      1,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_ringactor_topiclog_internal_logpb_log_proto_goTypes,
 		DependencyIndexes: file_ringactor_topiclog_internal_logpb_log_proto_depIdxs,
+		EnumInfos:         file_ringactor_topiclog_internal_logpb_log_proto_enumTypes,
 		MessageInfos:      file_ringactor_topiclog_internal_logpb_log_proto_msgTypes,
 	}.Build()
 	File_ringactor_topiclog_internal_logpb_log_proto = out.File

@@ -1,73 +1,60 @@
 package replica
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
-const (
-	// maxUnreported limits what one follower has been sent and hasn't synced, so that it can't take a lane's whole window.
-	maxUnreported = 8 << 20
-	// An order takes no further batch once it has this size.
-	orderBytes = 1 << 20
-	// damagePause is how long a follower waits whose next batches are damaged in the only complete copy.
-	damagePause = 30 * time.Second
-)
-
 // feeds is the part of a leader that brings its batches to the followers.
 //
 // A follower that writes wait for gets each batch from memory, on the live lane. Any other follower, and one that has
-// missed something, gets batches from the storage whenever the exchange grants room for them.
+// missed something, gets batches from the storage whenever the exchange grants room for them (catchup.go).
 type feeds struct {
-	l   *leader
-	all []*feed
+	l      *leader
+	all    []*feed
+	rounds uint64
+	// doubtsRoom makes all followers report, because an idle one doesn't notice that its disk has become full.
+	doubtsRoom bool
 }
 
-// feed is what the leader knows about one follower.
+// feed is the leader's side of one follower.
 type feed struct {
 	topic.Peer
-	to       exchange.Peer
-	instance uint64
-	round    uint64
-	phase    phase
-	// start and end are from the last report. toldStart is the start that the follower was told in this round.
-	start, end, toldStart topic.Position
+	progress
+	to exchange.Peer
+	// opening changes in the metadata whenever the follower opens its copy.
+	opening [2]uint64
 
-	// sent is where the follower's log will end once all that is unreported has arrived. That is all on one lane,
-	// because the other could overtake it.
-	sent            topic.Position
-	unreported      []sentOrder
-	unreportedBytes int
-	lane            exchange.Lane
+	// probe and room are from the last report. fullAt is where its log ended when the room last changed.
+	probe  uint64
+	room   logpb.Room
+	fullAt uint64
+	// toldSafe is the highest safe offset that was sent. startDueAt is when it must have moved its start, or 0.
+	toldSafe   uint64
+	startDueAt time.Duration
 
 	want        *exchange.Want // nil unless it stands in the exchange's line
 	grant       *exchange.Granted
 	pausedUntil time.Duration
+	// damaged means that it waits for the leader to read its own log through, which may begin at verifyAt.
+	damaged  bool
+	verifyAt time.Duration
 }
 
-type sentOrder struct {
-	end  topic.Position
-	size int
+func (fs *feeds) nextRound() uint64 {
+	fs.rounds++
+	return fs.rounds
 }
 
-type phase uint8
-
-const (
-	asking    phase = iota // the leader waits for a report that restarts the round
-	comparing              // it has to find out whether its own log contains the follower's end
-	copying
-)
-
-func (fs *feeds) onChange(ctx actor.Context) {
+func (fs *feeds) onChange(ctx actor.Context, record *metadata.Partition) {
 	peers := fs.l.Peers()
 	fs.all = slices.DeleteFunc(fs.all, func(f *feed) bool {
 		gone := !slices.Contains(peers, f.Peer)
@@ -77,13 +64,24 @@ func (fs *feeds) onChange(ctx actor.Context) {
 		return gone
 	})
 	for _, p := range peers {
-		f := fs.find(p.Node)
+		f, c := fs.find(p.Node), record.CopyOn(p.Node)
 		if f == nil {
-			f = &feed{Peer: p, round: 1}
+			f = &feed{Peer: p}
 			fs.all = append(fs.all, f)
 		}
-		// The watermark forgets the end of a follower that leaves the in-sync set or can't join it, so it has to hear that again.
-		if f.to = fs.l.peer(p.Node); f.phase == asking || !fs.isRequired(f) {
+		if opening := [2]uint64{c.GetGeneration(), c.GetSequence()}; opening != f.opening || f.round == 0 {
+			f.opening, f.startDueAt = opening, 0
+			f.becomeUnknown(fs.nextRound())
+		}
+		f.to = fs.l.peer(p.Node)
+	}
+	fs.askOutsiders(ctx)
+}
+
+// askOutsiders is needed because the watermark forgets the end of a follower that leaves the in-sync set or can't join it.
+func (fs *feeds) askOutsiders(ctx actor.Context) {
+	for _, f := range fs.all {
+		if f.state == probing || !fs.isRequired(f) {
 			fs.tell(ctx, f)
 		}
 	}
@@ -96,41 +94,29 @@ func (fs *feeds) find(node uint64) *feed {
 	return nil
 }
 
-func (fs *feeds) isRequired(f *feed) bool {
-	required, _ := fs.l.Required()
-	return slices.Contains(required, f.Peer)
-}
-
-func (fs *feeds) anyMissing() bool {
-	return slices.ContainsFunc(fs.all, func(f *feed) bool { return !fs.isRequired(f) })
-}
-
-// haveStart reports whether all required followers have removed what lies before a position.
-func (fs *feeds) haveStart(start topic.Position) bool {
-	return !slices.ContainsFunc(fs.all, func(f *feed) bool { return fs.isRequired(f) && storage.Compare(f.start, start) < 0 })
-}
-
 // tell sends an order without batches, which the follower answers with a report.
 func (fs *feeds) tell(ctx actor.Context, f *feed) { fs.tellWith(ctx, f, &logpb.Order{}) }
 
 func (fs *feeds) tellWith(ctx actor.Context, f *feed, order *logpb.Order) {
-	order.Round, order.Asks = f.round, f.phase == asking
+	order.Asks, order.Probe = f.state == probing, fs.l.confirmations.probe
 	if f.toldStart != (topic.Position{}) {
-		order.Start, order.Instance = logpb.MarkOf(f.toldStart), f.instance
+		order.Start = logpb.MarkOf(f.toldStart)
+	}
+	ctx.Send(fs.l.node.exchange, &exchange.Tell{Port: fs.l.port, To: f.to, Note: fs.noteFor(f, order)})
+}
+
+func (fs *feeds) noteFor(f *feed, order *logpb.Order) *logpb.Note {
+	if order.Round, order.Instance = f.round, f.instance; f.state == copying {
+		order.Safe, f.toldSafe = fs.l.safe, fs.l.safe
 	}
 	note := fs.l.note(fs.l.epoch)
 	note.Order = order
-	ctx.Send(fs.l.node.exchange, &exchange.Tell{Port: fs.l.port, To: f.to, Note: note})
+	return note
 }
 
-// newRound forgets all that is on its way.
-func (f *feed) newRound(next phase) {
-	f.round++
-	f.phase, f.toldStart, f.unreported, f.unreportedBytes = next, topic.Position{}, nil, 0
-}
-
+// ask begins a round, in which the follower first says where its log ends.
 func (fs *feeds) ask(ctx actor.Context, f *feed, order *logpb.Order) {
-	f.newRound(asking)
+	f.becomeProbing(fs.nextRound())
 	fs.tellWith(ctx, f, order)
 }
 
@@ -144,39 +130,36 @@ func (fs *feeds) onLost(ctx actor.Context, node uint64) {
 }
 
 func (fs *feeds) onReport(ctx actor.Context, node uint64, report *logpb.Report) {
-	f := fs.find(node)
+	l, f := fs.l, fs.find(node)
 	if f == nil || f.ID != topic.ID(report.Id) { // the next change of the peers asks it again
 		return
 	}
-	if end := report.End.Position(); end != f.end {
-		f.end, fs.l.watchUntil = end, max(fs.l.watchUntil, fs.l.env.Boot()+3*slowLook)
+	if !f.trusts(report) {
+		if f.state != probing {
+			f.becomeProbing(fs.nextRound())
+		}
+		fs.tell(ctx, f)
+		return
 	}
-	f.start = report.Start.Position()
-	fs.l.onSynced(f.Peer, f.end)
-	if report.Instance != f.instance || report.Restarts >= f.round {
-		f.round = max(f.round, report.Restarts) // it may remember the rounds of an earlier feed
-		f.instance, f.sent = report.Instance, f.end
-		f.newRound(comparing)
+	if report.End.Position() != f.end {
+		l.watchUntil = max(l.watchUntil, l.env.Boot()+3*slowLook)
 	}
-	done := 0
-	for ; done < len(f.unreported) && storage.Compare(f.unreported[done].end, f.end) <= 0; done++ {
-		f.unreportedBytes -= f.unreported[done].size
+	if report.Start.Position() != f.start {
+		f.startDueAt = 0
 	}
-	f.unreported = slices.Delete(f.unreported, 0, done)
-}
-
-func (fs *feeds) onGranted(ctx actor.Context, m *exchange.Granted) {
-	if f := fs.find(m.To.Node); f != nil && f.grant == nil {
-		f.want, f.grant = nil, m
-	} else {
-		fs.l.giveBack(ctx, m, nil)
+	f.update(report)
+	f.probe, f.damaged = report.Probe, report.Damaged
+	l.onSynced(f.Peer, f.end)
+	if report.Restarts >= f.round {
+		f.becomeComparing(fs.nextRound())
+		f.toldSafe = 0
 	}
-}
-
-func (fs *feeds) endGrant(ctx actor.Context, f *feed, note *logpb.Note) {
-	if f.grant != nil {
-		fs.l.giveBack(ctx, f.grant, note)
-		f.want, f.grant = nil, nil
+	if f.end.Epoch == l.epoch {
+		l.retention.adopt(f.start)
+	}
+	if report.Room != f.room {
+		f.room, f.fullAt = report.Room, f.end.Offset
+		fs.askOutsiders(ctx)
 	}
 }
 
@@ -186,28 +169,43 @@ func (fs *feeds) end(ctx actor.Context) {
 	}
 }
 
-// advance does for each follower what needs no storage.
-func (fs *feeds) advance(ctx actor.Context) {
-	l := fs.l
+// advance does for each follower what needs no storage. isQuiet means that no batch will soon take the safe offset along.
+func (fs *feeds) advance(ctx actor.Context, now time.Duration, isQuiet bool) time.Duration {
+	l, wakeAt := fs.l, never
 	if l.marker == nil {
-		return
+		return never
 	}
 	for _, f := range fs.all {
 		switch {
-		case f.phase == asking:
-		case storage.Compare(f.sent, l.disk.start) < 0:
-			fs.ask(ctx, f, &logpb.Order{After: logpb.MarkOf(f.sent), ResetTo: logpb.MarkOf(l.disk.start)})
-		case f.sent == l.beforeMarker && len(f.unreported) == 0: // the usual case after an election
-			f.phase = copying
-			fs.sendLive(ctx, f, []*logpb.Batch{l.marker})
+		case f.state == probing, fs.isBeforeStart(f):
+		case f.sent == l.beforeMarker && len(f.inflight) == 0: // the usual case after an election
+			f.becomeCopying()
+			if f.room != logpb.Room_ROOM_NONE {
+				fs.sendLive(ctx, f, []*logpb.Batch{l.marker})
+			}
 		case f.sent.Epoch == l.epoch && f.sent.Offset <= l.tail.Offset:
-			f.phase = copying
+			f.becomeCopying()
 		}
-		if f.phase == copying {
+		if f.state == copying && !fs.isBeforeStart(f) {
 			fs.shareStart(ctx, f)
 			fs.wish(ctx, f)
+			if isQuiet && f.toldSafe < l.safe || fs.doubtsRoom {
+				fs.tell(ctx, f)
+			}
 		}
+		if f.damaged && now >= f.verifyAt {
+			fs.vouchFor(f)
+		}
+		fs.timeStart(f, now)
+		wakeAt = min(wakeAt, later(f.pausedUntil, now), later(f.verifyAt, now))
 	}
+	fs.doubtsRoom = false
+	return wakeAt
+}
+
+// isBeforeStart reports whether a follower's next batches have been removed.
+func (fs *feeds) isBeforeStart(f *feed) bool {
+	return f.state != probing && storage.Compare(f.sent, fs.l.disk.start) < 0
 }
 
 func (fs *feeds) shareStart(ctx actor.Context, f *feed) {
@@ -222,20 +220,7 @@ func (fs *feeds) laneFor(f *feed) (lane exchange.Lane, isOpen bool) {
 	if lane = exchange.Bulk; fs.isRequired(f) {
 		lane = exchange.Live
 	}
-	return lane, f.phase == copying && (len(f.unreported) == 0 || f.lane == lane && f.unreportedBytes < maxUnreported)
-}
-
-// wish asks the exchange for room, if a follower lacks batches that only the storage has.
-func (fs *feeds) wish(ctx actor.Context, f *feed) {
-	if f.sent == fs.l.tail || f.grant != nil {
-		return
-	}
-	lane, isOpen := fs.laneFor(f)
-	_, canWrite := fs.l.Required()
-	if isOpen && (f.want == nil || f.want.Lane != lane || f.want.Urgent == canWrite) && fs.l.env.Boot() >= f.pausedUntil {
-		f.want = &exchange.Want{Port: fs.l.port, To: f.to, Lane: lane, Urgent: !canWrite, Gap: fs.l.tail.Offset - f.sent.Offset}
-		ctx.Send(fs.l.node.exchange, f.want)
-	}
+	return lane, f.canSend(lane) && fs.mayFill(f)
 }
 
 // push sends new batches to the required followers that have been sent all before them.
@@ -253,102 +238,7 @@ func (fs *feeds) sendLive(ctx actor.Context, f *feed, batches []*logpb.Batch) {
 
 // order returns the note with a follower's next batches, and counts them as sent.
 func (fs *feeds) order(f *feed, lane exchange.Lane, batches []*logpb.Batch) *logpb.Note {
-	note := fs.l.note(fs.l.epoch)
-	note.Order = &logpb.Order{Round: f.round, After: logpb.MarkOf(f.sent), Batches: batches}
-	size := note.SizeVT()
-	f.sent, f.lane = batches[len(batches)-1].End(), lane
-	f.unreported, f.unreportedBytes = append(f.unreported, sentOrder{f.sent, size}), f.unreportedBytes+size
+	note := fs.noteFor(f, &logpb.Order{After: logpb.MarkOf(f.sent), Batches: batches})
+	f.onSent(lane, batches[len(batches)-1].End(), note.SizeVT())
 	return note
-}
-
-func (fs *feeds) nextJob(ctx actor.Context) *job {
-	for range fs.all {
-		f := fs.all[0]
-		fs.all = append(fs.all[:copy(fs.all, fs.all[1:])], f) // the followers take turns
-		if f.grant != nil {
-			if lane, isOpen := fs.laneFor(f); isOpen && lane == f.grant.Lane && f.sent != fs.l.tail {
-				return fs.read(f)
-			}
-			fs.endGrant(ctx, f, nil)
-			fs.wish(ctx, f)
-		}
-		if f.phase == comparing && fs.l.env.Boot() >= f.pausedUntil {
-			return fs.compare(f)
-		}
-	}
-	return nil
-}
-
-// compare looks for a follower's end in the leader's log. If that lacks it, the follower learns the leader's latest
-// epoch that isn't after its own, and where that epoch ends (Kafka's KIP-101). The follower may in turn lack that epoch,
-// so it truncates and reports again until the logs meet (KIP-279).
-func (fs *feeds) compare(f *feed) *job {
-	var own topic.Position
-	round, end := f.round, f.sent
-	return &job{
-		pool: &fs.l.node.reading,
-		work: func(ctx context.Context, log storage.Log) (err error) {
-			own, err = log.EpochEnd(ctx, end.Epoch)
-			return err
-		},
-		then: func(ctx actor.Context) {
-			switch {
-			case f.round != round || fs.find(f.Node) != f:
-			case own.Epoch == end.Epoch && own.Offset >= end.Offset:
-				f.phase = copying
-			default:
-				fs.ask(ctx, f, &logpb.Order{After: logpb.MarkOf(end), TruncateTo: logpb.MarkOf(own)})
-			}
-		},
-		damaged: func(ctx actor.Context) { fs.pause(ctx, f) },
-	}
-}
-
-// read uses a follower's grant.
-func (fs *feeds) read(f *feed) *job {
-	var packed []*logpb.Batch
-	round, sent, grant := f.round, f.sent, f.grant
-	return &job{
-		pool: &fs.l.node.reading,
-		work: func(ctx context.Context, log storage.Log) (err error) {
-			packed, err = readAfter(ctx, log, sent, grant.Bytes)
-			return err
-		},
-		then: func(ctx actor.Context) {
-			var note *logpb.Note
-			if f.round == round && f.sent == sent && f.grant == grant {
-				note = fs.order(f, grant.Lane, packed)
-			}
-			fs.endGrant(ctx, f, note)
-		},
-		damaged: func(ctx actor.Context) { fs.pause(ctx, f) },
-	}
-}
-
-func (fs *feeds) pause(ctx actor.Context, f *feed) {
-	f.pausedUntil = fs.l.env.Boot() + damagePause
-	fs.l.watchUntil, fs.l.lookAt = f.pausedUntil+slowLook, 0
-	fs.endGrant(ctx, f, nil)
-}
-
-// readAfter returns at least one batch that follows a position.
-func readAfter(ctx context.Context, log storage.Log, from topic.Position, maxBytes int) (packed []*logpb.Batch, err error) {
-	batches, err := log.Read(ctx, from.Offset, maxBytes)
-	if err != nil {
-		return nil, err
-	}
-	size, next := 0, from.Offset
-	for i := 0; i < len(batches) && size < orderBytes; i++ {
-		if b := &batches[i]; storage.Compare(b.End(), from) > 0 {
-			if b.Offset != next {
-				return nil, fmt.Errorf("the storage has returned a batch at offset %d, want %d", b.Offset, next)
-			}
-			packed = append(packed, logpb.Pack(b))
-			size, next = size+packed[len(packed)-1].SizeVT(), b.End().Offset
-		}
-	}
-	if len(packed) == 0 {
-		return nil, fmt.Errorf("the storage has returned nothing after offset %d of epoch %d, although the log goes on", from.Offset, from.Epoch)
-	}
-	return packed, nil
 }

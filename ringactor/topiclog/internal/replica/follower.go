@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -12,12 +13,16 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
-var errDroppedDamage = errors.New("the log was damaged and is dropped, so that a new replica can copy it")
+var (
+	errDroppedDamage = errors.New("the log was damaged and is dropped, so that a new replica can copy it")
+	errLostEnd       = errors.New("the log had to be truncated within a gap, and goes on as a new replica")
+)
 
-// follower carries out its leader's orders one after the other, and reports what it has synced. It needs no timer,
+// follower carries out its leader's orders one after the other, and reports what it has synced. It needs no timer for that,
 // because the exchange says when a report was lost.
 //
 // An order changes the log only if it comes from this epoch's leader and names the log's present end. So orders that
@@ -29,11 +34,22 @@ type follower struct {
 	// waiting has the orders that are not carried out yet. The running job works on the first taken of them.
 	waiting []*exchange.Received
 	taken   int
-	// restarts is the field of the report with that name.
-	restarts   uint64
-	owesReport bool
+	// These are the fields of the report with their names.
+	restarts, probe uint64
+	room            logpb.Room
+	damaged         bool
+	owesReport      bool
 	// wantedStart is where the leader's log starts, as far as this replica has been told.
 	wantedStart topic.Position
+	// leaderSafe is the leader's safe offset, which it tells only once this log is a prefix of its own.
+	leaderSafe uint64
+	// If the disk has refused so many bytes, the follower takes no batches until it has room for them, and at least until roomAt.
+	refused int
+	roomAt  time.Duration
+	// resumeAt is when it takes orders again after one that it couldn't carry out.
+	resumeAt time.Duration
+	// last is a job after which the replica fails, or nil.
+	last *job
 }
 
 func follow(r *replica, m *topic.Follow) *follower {
@@ -45,7 +61,7 @@ func (f *follower) receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *exchange.Received:
 		if m.Note.Epoch == f.Epoch && m.From.Node == f.Leader.Node && m.Note.Order != nil {
-			f.waiting = append(f.waiting, m)
+			f.onOrder(m)
 			return
 		}
 		if m.Note.Epoch < f.Epoch && m.From.Node != f.Leader.Node && m.Note.Order != nil { // it may have no other way to find out
@@ -57,28 +73,87 @@ func (f *follower) receive(ctx actor.Context) {
 	f.decline(ctx)
 }
 
-func (f *follower) advance(actor.Context) time.Duration { return never }
+func (f *follower) onOrder(m *exchange.Received) {
+	order := m.Note.Order
+	f.waiting, f.probe = append(f.waiting, m), max(f.probe, order.Probe)
+	if order.Instance != f.instance {
+		return
+	}
+	if f.leaderSafe = max(f.leaderSafe, order.Safe); order.Start != nil {
+		f.wantedStart = order.Start.Position()
+	}
+	if order.Discard && f.isDamaged() {
+		f.last = f.drop(func(ctx actor.Context) { f.fail(ctx, errDroppedDamage) })
+	}
+}
+
+func (f *follower) advance(ctx actor.Context, now time.Duration) time.Duration {
+	if f.disk.worksForRole() { // the log is changing
+		return never
+	}
+	f.safe = max(f.safe, min(f.leaderSafe, f.disk.end.Offset))
+	if f.refused > 0 && now >= f.roomAt {
+		if f.roomAt = now + roomPause; f.disk.room.Spare(f.refused) {
+			f.disk.room.Abandon(f.refused)
+			f.refused = 0
+		}
+	}
+	left := logpb.Room_ROOM_ENOUGH
+	if f.refused > 0 {
+		left = logpb.Room_ROOM_NONE
+	} else if f.disk.room.Full() {
+		left = logpb.Room_ROOM_MARGIN
+	}
+	if f.owesReport || left != f.room || f.damaged != f.isDamaged() {
+		f.owesReport, f.room, f.damaged = false, left, f.isDamaged()
+		f.report(ctx)
+	}
+	return min(later(f.roomAt, now), later(f.resumeAt, now))
+}
 
 func (f *follower) end(ctx actor.Context) { f.release(ctx, f.waiting...) }
 
 func (f *follower) nextJob(ctx actor.Context) *job {
-	if f.node.isDamaged(f.Key()) {
-		return f.drop(func(ctx actor.Context) { f.fail(ctx, errDroppedDamage) })
+	if f.last != nil || f.resumeAt != 0 && f.env.Boot() < f.resumeAt {
+		return f.last
 	}
-	f.report(ctx)
-	work := f.takeOrders()
-	if work == nil {
+	j := f.takeOrders()
+	if j == nil {
 		f.finishOrders(ctx)
-		f.report(ctx)
-		return nil
+		f.advance(ctx, f.env.Boot())
+		return f.saveSafe()
 	}
 	f.owesReport = true
-	return &job{pool: &f.node.writing, work: work, then: f.finishOrders}
+	j.pool, j.then, j.damaged = &f.node.writing, f.finishOrders, f.onDamage
+	j.full = func(ctx actor.Context) {
+		f.refuse(j.granted)
+		f.finishOrders(ctx)
+	}
+	return j
+}
+
+func (f *follower) refuse(bytes int) {
+	if f.refused, f.roomAt = max(bytes, 1), f.env.Boot()+roomPause; !f.hasLevel() { // an older leader would send them again at once
+		f.resumeAt = f.roomAt
+	}
+}
+
+// onDamage gets a gap only if a truncation can't find its place. The log then has to end before the gap, which may lose
+// events that it has reported.
+func (f *follower) onDamage(ctx actor.Context, gap *logpb.Gap) {
+	if f.finishOrders(ctx); gap == nil {
+		f.resumeAt = f.env.Boot() + roomPause
+		return
+	}
+	newID := topic.ID(f.instance)
+	f.last = &job{pool: &f.node.writing, work: func(ctx context.Context, log packedLog) error {
+		return cmp.Or(log.(segments.Log).GiveUpEnd(ctx, gap, newID), errLostEnd)
+	}}
 }
 
 func (f *follower) finishOrders(ctx actor.Context) {
 	for _, m := range f.waiting[:f.taken] {
-		if order := m.Note.Order; order.Asks || hasGap(order, f.disk.end) {
+		if order := m.Note.Order; order.Asks || lacksBatches(order, f.disk.end) {
 			f.restarts = max(f.restarts, order.Round)
 		}
 		f.owesReport = true
@@ -87,24 +162,22 @@ func (f *follower) finishOrders(ctx actor.Context) {
 	f.waiting, f.taken = slices.Delete(f.waiting, 0, f.taken), 0
 }
 
-// hasGap reports whether a log still lacks batches of an order that was carried out.
-func hasGap(order *logpb.Order, end topic.Position) bool {
+// lacksBatches reports whether a log still lacks batches of an order that was carried out.
+func lacksBatches(order *logpb.Order, end topic.Position) bool {
 	return len(order.Batches) > 0 && storage.Compare(end, order.Batches[len(order.Batches)-1].End()) < 0
 }
 
-// report must be called only between jobs.
 func (f *follower) report(ctx actor.Context) {
-	if !f.owesReport {
-		return
-	}
-	f.owesReport = false
 	note := f.note(f.Epoch)
-	note.Report = &logpb.Report{Id: uint64(f.Self().ID), Instance: f.instance, Start: logpb.MarkOf(f.disk.start), End: logpb.MarkOf(f.disk.end), Restarts: f.restarts}
+	note.Report = &logpb.Report{
+		Id: uint64(f.Self().ID), Instance: f.instance, Start: logpb.MarkOf(f.disk.start), End: logpb.MarkOf(f.disk.end),
+		Restarts: f.restarts, Probe: f.probe, Room: f.room, Damaged: f.damaged,
+	}
 	ctx.Send(f.node.exchange, &exchange.Tell{Port: f.port, To: f.peer(f.Leader.Node), Note: note})
 }
 
-// takeOrders takes as many orders as one job can carry out, and returns that job's work, or nil if they need none.
-func (f *follower) takeOrders() func(context.Context, storage.Log) error {
+// takeOrders takes as many orders as one job can carry out, and returns that job, or nil if they need none.
+func (f *follower) takeOrders() *job {
 	var batches []*logpb.Batch
 	end := f.disk.end
 	for _, m := range f.waiting {
@@ -114,39 +187,44 @@ func (f *follower) takeOrders() func(context.Context, storage.Log) error {
 				break
 			}
 			f.taken++
-			return cut
+			return &job{work: cut}
 		}
 		f.taken++
-		if order.Start != nil && order.Instance == f.instance {
-			f.wantedStart = order.Start.Position()
-		}
 		if missing := after(order, end); len(missing) > 0 {
 			batches, end = append(batches, missing...), missing[len(missing)-1].End()
 		}
 	}
-	start := f.wantedStart
+	start, size := f.wantedStart, roomFor(batches...)
+	if size > 0 && !f.disk.room.Spare(size) {
+		f.refuse(min(size, orderBytes))
+		batches, size = nil, 0
+	}
 	trims := storage.Compare(start, f.disk.start) > 0 && storage.Compare(start, f.disk.end) <= 0
-	if len(batches) == 0 && !trims {
+	if len(batches) == 0 && !trims && f.taken == len(f.waiting) {
 		return nil
 	}
-	return func(ctx context.Context, log storage.Log) error {
-		if err := store(ctx, log, batches); err != nil || !trims {
-			return err
+	return &job{granted: size, work: func(ctx context.Context, log packedLog) error {
+		if trims {
+			if err := log.TruncateStart(ctx, start); err != nil {
+				return err
+			}
 		}
-		return log.TruncateStart(ctx, start)
-	}
+		return appendAndSync(ctx, log, batches)
+	}}
 }
 
 // cut returns the work for an order to truncate or reset a log that ends at end, or nil for any other order.
-func (f *follower) cut(order *logpb.Order, end topic.Position) func(context.Context, storage.Log) error {
+func (f *follower) cut(order *logpb.Order, end topic.Position) func(context.Context, packedLog) error {
 	switch to := order.TruncateTo.Position(); {
 	case order.TruncateTo == nil && order.ResetTo == nil, order.After.Position() != end:
 		return nil
 	case order.ResetTo == nil && storage.Compare(to, f.disk.start) >= 0:
-		return func(ctx context.Context, log storage.Log) error { return log.TruncateEnd(ctx, to) }
+		return func(ctx context.Context, log packedLog) error { return log.TruncateEnd(ctx, to) }
 	}
 	// If the logs part before this one's start, a loss was accepted, and nothing of it can be kept.
-	return func(ctx context.Context, log storage.Log) error { return log.Reset(ctx, order.ResetTo.Position()) }
+	return func(ctx context.Context, log packedLog) error {
+		return log.ResetWith(ctx, order.ResetTo.Position(), order.Stamps)
+	}
 }
 
 // after returns the batches of an order that follow a position. After a loss, a log may already have the first ones.
@@ -158,24 +236,4 @@ func after(order *logpb.Order, end topic.Position) []*logpb.Batch {
 		return order.Batches[i+1:]
 	}
 	return nil
-}
-
-func store(ctx context.Context, log storage.Log, packed []*logpb.Batch) (err error) {
-	if len(packed) == 0 {
-		return nil
-	}
-	batches := make([]storage.Batch, len(packed))
-	for i, b := range packed {
-		if batches[i], err = b.Unpack(); err != nil {
-			return err
-		}
-	}
-	return appendAndSync(ctx, log, batches)
-}
-
-func appendAndSync(ctx context.Context, log storage.Log, batches []storage.Batch) error {
-	if err := log.Append(ctx, batches); err != nil {
-		return err
-	}
-	return log.Sync(ctx)
 }

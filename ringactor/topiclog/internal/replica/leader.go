@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -20,12 +21,15 @@ const (
 	maxWait = 10 * time.Second
 	// The watermark has no timer. It is looked at often while writes wait, and seldom while only a follower is missing.
 	quickLook, slowLook = 500 * time.Millisecond, 5 * time.Second
+	// quietAfter is how long after the last append all replicas store the safe offset. Until then it travels with the batches.
+	quietAfter = 500 * time.Millisecond
 )
 
-// leader is a replica's role during one epoch. Its four parts have their own files, and take turns at the storage.
+// leader is a replica's role during one epoch. Its parts have their own files, and take turns at the storage.
 type leader struct {
 	*replica
 	epoch     uint64
+	minimum   int
 	watermark *topic.Watermark
 	// high is the high watermark, if it is known. It always lies at the end of a batch of this epoch.
 	high  uint64
@@ -35,6 +39,9 @@ type leader struct {
 	// marker is the batch without events with which the epoch begins, and beforeMarker where the log ended before it.
 	marker       *logpb.Batch
 	beforeMarker topic.Position
+	// unstored has batches that were sent to the followers, but for which the disk had no room. They are tried again at storeAt.
+	unstored []*logpb.Batch
+	storeAt  time.Duration
 
 	// movedAt is when the watermark last rose or had nothing to wait for. lookAt is when to look at it again, and
 	// watchUntil how long to go on with that for the sake of followers outside the in-sync set.
@@ -44,24 +51,23 @@ type leader struct {
 	// isolated means that another replica has probably taken over, and superseded that one certainly has.
 	isolated, superseded bool
 
-	writes    writes
-	feeds     feeds
-	reads     reads
-	retention retention
-	turn      int
+	writes        writes
+	feeds         feeds
+	confirmations confirmations
+	retention     retention
+	turn          int
 }
 
 func lead(ctx actor.Context, r *replica, epoch uint64) *leader {
-	l := &leader{replica: r, epoch: epoch, watermark: topic.NewWatermark(r.Replica, epoch, maxLag), movedAt: r.env.Boot()}
-	l.writes.l, l.feeds.l, l.reads.l, l.retention.l = l, l, l, l
+	l := &leader{replica: r, epoch: epoch, movedAt: r.env.Boot()}
+	l.watermark = topic.NewWatermark(gatekeeper{r.Replica, &l.feeds}, epoch, maxLag)
+	l.writes.l, l.feeds.l, l.confirmations.l, l.retention.l = l, l, l, l
 	l.onChange(ctx)
 	return l
 }
 
 func (l *leader) receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
-	case *logpb.Request:
-		l.onRequest(ctx, m)
 	case *topic.Changed:
 		l.isolated = m.Isolated
 		l.onChange(ctx)
@@ -85,7 +91,9 @@ func (l *leader) receive(ctx actor.Context) {
 
 func (l *leader) onChange(ctx actor.Context) {
 	l.lookAt, l.watchUntil = 0, max(l.watchUntil, l.env.Boot()+3*slowLook)
-	l.feeds.onChange(ctx)
+	t, p := l.records()
+	l.minimum = int(t.GetMinIsr())
+	l.feeds.onChange(ctx, p)
 	l.retention.onChange()
 	if l.isolated {
 		l.dismiss(ctx)
@@ -93,22 +101,28 @@ func (l *leader) onChange(ctx actor.Context) {
 }
 
 func (l *leader) onRequest(ctx actor.Context, m *logpb.Request) {
-	switch {
-	case l.superseded || l.resigned:
-		ctx.Respond(failure(partition.CodeNoLeader, "its leader is changing"))
-	case m.Append != nil:
-		l.writes.admit(ctx, m.Append)
-	case !l.known:
-		ctx.Respond(failure(partition.CodeUnavailable, "its leader doesn't know the high watermark yet"))
-	case m.Read != nil:
-		l.reads.admit(ctx, m.Read)
-	case l.isolated:
-		ctx.Respond(cutOff())
-	case m.Trim != nil:
+	switch _, doubt := l.authority(); {
+	case l.superseded || l.resigned || l.isolated:
+		ctx.Respond(doubt)
+	case m.Append != nil || len(m.Appends) > 0:
+		l.writes.admit(ctx, m)
+	case m.AcceptGaps:
+		l.mending.acceptAll(ctx, l.answer())
+	case m.Trim != nil && (l.known || m.Trim.Offset <= l.safe):
 		l.retention.admit(ctx, m.Trim.Position())
-	default:
+	case doubt != nil:
+		ctx.Respond(doubt)
+	case m.Hint:
 		ctx.Respond(l.answer())
+	default:
+		l.confirmations.answer(ctx, ctx.Sender(), l.answer())
 	}
+}
+
+func changing() *partition.Failed { return failure(partition.CodeNoLeader, "its leader is changing") }
+
+func laterCursor() *partition.Failed {
+	return failure(partition.CodeNoLeader, "the cursor comes from a later leader than the one that this node knows")
 }
 
 func cutOff() *partition.Failed {
@@ -123,26 +137,45 @@ func (l *leader) answer() *logpb.Answer {
 	return &logpb.Answer{Start: logpb.MarkOf(l.disk.start), End: logpb.MarkOf(l.committed())}
 }
 
-func (l *leader) advance(ctx actor.Context) time.Duration {
-	now := l.env.Boot()
+func (l *leader) lost(next topic.Position, why string, offset uint64) *logpb.Answer {
+	answer := l.answer()
+	answer.At, answer.Lost = logpb.MarkOf(next), fmt.Sprintf(why, offset)
+	return answer
+}
+
+func (l *leader) beyondEnd() *logpb.Answer {
+	return l.lost(l.committed(), "the log ends at offset %d", l.high)
+}
+
+func (l *leader) parted(at topic.Position) *logpb.Answer {
+	return l.lost(at, "a loss of events was accepted, and the log has gone on differently from offset %d", at.Offset)
+}
+
+// timeMs returns the time for new batches.
+func (l *leader) timeMs() int64 { return l.node.view.Time().ForWriting(l.env).UnixMilli() }
+
+func (l *leader) advance(ctx actor.Context, now time.Duration) time.Duration {
 	if now >= l.lookAt {
 		l.look(ctx, now)
 	}
-	if l.resigning && !l.resigned && l.writes.finish(ctx) {
-		l.resigned = true
-		l.Resigned()
-		l.dismiss(ctx)
+	if l.resigning && !l.resigned {
+		if l.writes.refuseAll(ctx, changing()); len(l.writes.placed) == 0 {
+			l.resigned = true
+			l.Resigned()
+			l.dismiss(ctx)
+		}
 	}
-	l.feeds.advance(ctx)
-	return min(l.lookAt, l.writes.advance(ctx, now), l.reads.advance(ctx, now), l.retention.advance(ctx, now))
+	quietAt := l.movedAt + quietAfter
+	wakeAt := min(l.feeds.advance(ctx, now, now >= quietAt), l.writes.advance(ctx, now), l.retention.advance(ctx, now), l.confirmations.advance(ctx, now))
+	return min(wakeAt, l.lookAt, later(quietAt, now), later(l.storeAt, now))
 }
 
 // look moves the watermark, and answers the requests that have waited for it.
 func (l *leader) look(ctx actor.Context, now time.Duration) {
 	high, known := l.watermark.Advance(now)
 	if known && (!l.known || high > l.high) {
-		l.high, l.known, l.movedAt = high, true, now
-		l.reads.wake(ctx, l.writes.acknowledge(ctx))
+		l.high, l.safe, l.known, l.movedAt = high, high, true, now
+		l.reads.wake(ctx, l.writes.acknowledge(ctx), high)
 		l.retention.onGrowth()
 	}
 	switch waits := l.waitsForFollowers(); {
@@ -157,36 +190,51 @@ func (l *leader) look(ctx actor.Context, now time.Duration) {
 
 func (l *leader) waitsForFollowers() bool { return !l.known || l.high < l.tail.Offset }
 
+func (l *leader) isStuck(now time.Duration) bool {
+	return l.waitsForFollowers() && now-l.movedAt > maxWait
+}
+
 func (l *leader) nextJob(ctx actor.Context) *job {
 	if l.marker == nil {
 		l.beforeMarker, l.tail = l.disk.end, l.disk.end
-		marker := storage.Batch{Epoch: l.epoch, Offset: l.tail.Offset, Time: l.env.Now().UnixMilli()}
-		l.marker = logpb.Pack(&marker)
-		return l.append(ctx, []storage.Batch{marker}, []*logpb.Batch{l.marker})
+		l.marker = &logpb.Batch{Epoch: l.epoch, Offset: l.tail.Offset, Time: l.timeMs()}
+		return l.append(ctx, []*logpb.Batch{l.marker})
 	}
-	parts := [...]interface{ nextJob(actor.Context) *job }{&l.writes, &l.feeds, &l.reads, &l.retention}
-	for range parts {
-		l.turn = (l.turn + 1) % len(parts)
-		if j := parts[l.turn].nextJob(ctx); j != nil {
-			return j
-		}
+	if l.unstored != nil && l.env.Boot() >= l.storeAt {
+		return l.store(l.unstored, 0)
 	}
-	return nil
+	j := nextInTurn(ctx, &l.turn, &l.writes, &l.feeds, &l.retention)
+	if j == nil && l.env.Boot() >= l.movedAt+quietAfter {
+		return l.saveSafe()
+	}
+	return j
 }
 
 // append sends batches to the followers, and returns the job that stores them meanwhile. A follower may so have what
 // its leader loses in a crash. That is safe, because the leader's next actor can't lead in the same epoch.
-func (l *leader) append(ctx actor.Context, batches []storage.Batch, packed []*logpb.Batch) *job {
+func (l *leader) append(ctx actor.Context, batches []*logpb.Batch) *job {
 	if !l.waitsForFollowers() {
 		l.movedAt = l.env.Boot()
 	}
 	before := l.tail
 	l.tail = batches[len(batches)-1].End()
-	l.feeds.push(ctx, before, packed)
+	l.feeds.push(ctx, before, batches)
+	return l.store(batches, roomFor(batches...))
+}
+
+func (l *leader) store(batches []*logpb.Batch, granted int) *job {
 	return &job{
-		pool: &l.node.writing,
-		work: func(ctx context.Context, log storage.Log) error { return appendAndSync(ctx, log, batches) },
-		then: func(actor.Context) { l.onSynced(l.Self(), l.disk.end) },
+		pool: &l.node.writing, granted: granted,
+		work: func(ctx context.Context, log packedLog) error { return appendAndSync(ctx, log, batches) },
+		then: func(actor.Context) {
+			l.unstored = nil
+			l.onSynced(l.Self(), l.disk.end)
+		},
+		full: func(ctx actor.Context) {
+			l.unstored, l.storeAt = batches, l.env.Boot()+roomPause
+			l.writes.refuseAll(ctx, l.writes.noRoom())
+		},
+		damaged: func(ctx actor.Context, _ *logpb.Gap) { l.fail(ctx, storage.ErrDamaged) },
 	}
 }
 
@@ -200,11 +248,11 @@ func (l *leader) dismiss(ctx actor.Context) {
 	l.writes.dismiss(ctx)
 	l.reads.dismissParked(ctx)
 	l.retention.dismiss(ctx)
+	l.confirmations.dismiss(ctx)
 }
 
 func (l *leader) end(ctx actor.Context) {
 	l.dismiss(ctx)
 	l.writes.writers.forget(l.node)
-	l.reads.end(ctx)
 	l.feeds.end(ctx)
 }

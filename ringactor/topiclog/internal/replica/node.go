@@ -9,6 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 )
@@ -19,21 +21,26 @@ const maxWriting, maxReading = 64, 16
 // node is what all replicas in one actor system share. It is safe for concurrent use.
 type node struct {
 	exchange *actor.PID
+	view     *topicview.View
 	log      *zap.Logger
 
 	writing, reading pool
 	// waitingBytes is the size of all appends that wait for their answers, and writers that of all tables of writers.
 	waitingBytes, writers atomic.Int64
+	scrubs                scrubLine
+	cut                   cutBatches
+	histories             atomic.Uint64
 
 	mu sync.Mutex
 	// inUse has the partitions whose storage an actor has open, or a job that has outlived its actor.
 	inUse map[topic.Key]bool
-	// damaged has the logs that are dropped as soon as they have a leader to copy from.
-	damaged     map[topic.Key]bool
+	// damaged describes the damage of the logs that can't be mended in place.
+	damaged     map[topic.Key]string
 	lastWarning string
 
-	appendedBytes, repeats, unknowns, refusals, damage actors.Counter
-	waiting                                            actors.Gauge
+	appendedBytes, repeats, unknowns, refusals actors.Counter
+	damage, mendedBytes, scrubbedBytes         actors.Counter
+	waiting                                    actors.Gauge
 }
 
 var (
@@ -53,14 +60,14 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	if n, ok := system.Extensions.Get(extensionID).(*node); ok {
 		return n, nil
 	}
-	pid, err := system.Root.SpawnNamed(exchange.Props(), exchange.Name)
+	pid, err := exchange.Start(ctx.ActorSystem())
 	if err != nil {
 		return nil, err
 	}
 	m := system.Metrics()
 	const waitingJobs = "Calls of the logs' storage that wait for their turn. A node runs 64 that write and 16 that read."
 	n := &node{
-		exchange: pid, log: system.Log().Named("topiclog"), inUse: map[topic.Key]bool{}, damaged: map[topic.Key]bool{},
+		exchange: pid, view: topicview.Of(ctx.ActorSystem()), log: system.Log().Named("topiclog"), inUse: map[topic.Key]bool{}, damaged: map[topic.Key]string{},
 		writing:       pool{free: maxWriting, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "write")},
 		reading:       pool{free: maxReading, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "read")},
 		appendedBytes: m.Counter("rivven_topiclog_appended_bytes_total", "Bytes of the events that this node has appended as a leader."),
@@ -68,28 +75,45 @@ func nodeOf(ctx actor.Context) (*node, error) {
 		unknowns:      m.Counter("rivven_topiclog_unknown_outcomes_total", "Appends that were answered with an unknown outcome."),
 		refusals:      m.Counter("rivven_topiclog_refusals_total", "Requests that were refused because too many appends or readers were waiting."),
 		damage:        m.Counter("rivven_topiclog_damage_total", "Times that a replica has found its log damaged."),
+		mendedBytes:   m.Counter("rivven_topiclog_mended_bytes_total", "Bytes with which this node has filled gaps in its logs from other replicas."),
+		scrubbedBytes: m.Counter("rivven_topiclog_scrubbed_bytes_total", "Bytes of logs that the scrub has read."),
 		waiting:       m.Gauge("rivven_topiclog_waiting_bytes", "Memory of the appends that wait for their answers. Appends are refused at 64 MiB."),
 	}
 	system.Extensions.Register(n)
 	return n, nil
 }
 
-// mark sets or clears a key in one of the node's sets, and reports whether it was set.
-func (n *node) mark(set map[topic.Key]bool, key topic.Key, value bool) (was bool) {
+// setInUse reports whether the partition was in use before.
+func (n *node) setInUse(key topic.Key, value bool) (was bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if was = set[key]; value {
-		set[key] = true
+	if was = n.inUse[key]; value {
+		n.inUse[key] = true
 	} else {
-		delete(set, key)
+		delete(n.inUse, key)
 	}
 	return was
 }
 
-func (n *node) isDamaged(key topic.Key) bool {
+// setDamage takes "" for none.
+func (n *node) setDamage(key topic.Key, damage string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.damaged[key] = damage; damage == "" {
+		delete(n.damaged, key)
+	}
+}
+
+func (n *node) damageOf(key topic.Key) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.damaged[key]
+}
+
+// busy counts and returns the refusal of a request that has met a limit.
+func (n *node) busy(why string) *partition.Failed {
+	n.refusals.Add(1)
+	return failure(partition.CodeBusy, why)
 }
 
 // warn logs a problem of a topic once, although all its partitions have it.

@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -10,7 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -20,263 +22,332 @@ const (
 	maxReaders = 16384
 	// One job serves so many readers, or fewer once their pages have so many bytes. Writes wait meanwhile.
 	jobReaders, jobPageBytes = 256, 1 << 20
+	// A page up to this size that reaches the end of the log is sent at once. All others give way to live writes.
+	smallPage = 16 << 10
 )
 
-// reads is the part of a leader that serves readers. They see only what is below the watermark, because the next
-// leader may lack the rest.
+// reads is the part of a replica that serves readers. They see only safe events, because the next leader may lack the rest.
+//
+// Any replica serves the events that it knows to be safe. But only a leader that knows the high watermark lets a reader
+// wait, or tells it where the log ends or that its cursor is lost.
 type reads struct {
-	l *leader
-	// queued has the readers that wait for the storage, and parked those that wait at the end of the log. The running
-	// job works on the first of the queue.
-	queued, parked []*reader
+	r *replica
+	// queued has the readers that wait for the storage, and parked those that wait at the end of the log.
+	queued  []*reader
+	parked  priority.Queue[*reader]
+	tickets map[uint64]*reader
+	// serving has those of the running job.
+	serving []*reader
+	history uint64 // see cutBatch
+}
+
+// query is what a job needs to know of a reader.
+type query struct {
+	from     topic.Position
+	maxBytes int
+	// seekMs is nil unless the caller only looks for a time.
+	seekMs *int64
+	// isChecked means that from is known to lie in this log, and hasCopy that the reader's node has the events too.
+	isChecked, hasCopy bool
 }
 
 type reader struct {
-	caller *actor.PID
-	from   topic.Position
+	exchange.Caller
+	query
+	request *logpb.Read
 	// fromStart means that the reader takes the oldest event, wherever that is by now.
 	fromStart bool
-	// isChecked means that from is known to lie in this log.
-	isChecked bool
-	maxBytes  int
-	// since is when it has entered its list.
-	since time.Duration
+	gone      bool
+	// since is when it has entered the queue, and waitUntil how long it may be parked.
+	since, waitUntil time.Duration
+	priority.Slot
 }
 
-func (rs *reads) admit(ctx actor.Context, m *logpb.Read) {
-	if len(rs.queued)+len(rs.parked) >= maxReaders {
-		rs.l.node.refusals.Add(1)
-		ctx.Respond(failure(partition.CodeBusy, "too many readers are waiting"))
+// Before orders the parked readers.
+func (r *reader) Before(other *reader) bool { return r.waitUntil < other.waitUntil }
+
+// isOld reports whether the reader's node is below feature level 8.
+func (r *reader) isOld() bool { return r.request != nil && r.request.WaitMs == nil }
+
+func (rs *reads) admit(ctx actor.Context, m *logpb.Request) {
+	if len(rs.queued)+rs.parked.Len() >= maxReaders {
+		ctx.Respond(rs.r.node.busy("too many readers are waiting"))
 		return
 	}
-	rs.place(ctx, &reader{caller: ctx.Sender(), from: m.From.Position(), fromStart: m.From == nil, maxBytes: int(min(m.MaxBytes, storage.MaxBytes))})
+	now, read := rs.r.env.Boot(), m.Read
+	r := &reader{
+		Caller: exchange.CallerOf(ctx, m, now), request: read, fromStart: read.GetFrom() == nil,
+		query: query{
+			from: read.GetFrom().Position(), maxBytes: int(min(read.GetMaxBytes(), storage.MaxBytes)), seekMs: m.SeekMs,
+			isChecked: read.GetHigh() != nil, hasCopy: read.GetHasCopy(),
+		},
+		waitUntil: now + min(time.Duration(read.GetWaitMs())*time.Millisecond, logpb.LongPark),
+	}
+	if r.isOld() {
+		r.waitUntil = now + logpb.MaxPark
+	}
+	if r.Ticket != 0 {
+		if rs.tickets == nil {
+			rs.tickets = map[uint64]*reader{}
+		}
+		rs.tickets[r.Ticket] = r
+	}
+	rs.place(ctx, r)
 }
 
-// place answers a reader, or puts it into one of the two lists.
-func (rs *reads) place(ctx actor.Context, r *reader) {
-	l := rs.l
-	r.since = l.env.Boot()
-	switch refusal := rs.check(r); {
-	case refusal != nil:
-		ctx.Send(r.caller, refusal)
-	case !r.isChecked || r.from.Offset < l.high:
-		rs.queued = append(rs.queued, r)
-	case l.isolated || l.superseded || l.resigned: // the log may go on elsewhere
-		ctx.Send(r.caller, cutOff())
-	default:
-		r.fromStart, rs.parked = false, append(rs.parked, r)
+func (rs *reads) cancel(ticket uint64) {
+	if r := rs.tickets[ticket]; r != nil {
+		r.gone = true
+		rs.parked.Remove(r)
+		delete(rs.tickets, ticket)
 	}
 }
 
-// check returns the answer for a reader whose position isn't in the log, as far as that shows without the storage.
-func (rs *reads) check(r *reader) proto.Message {
-	l := rs.l
-	switch {
-	case r.fromStart:
-		r.from, r.isChecked = l.disk.start, true
-	case r.from.Epoch > l.epoch:
-		return failure(partition.CodeNoLeader, "the cursor comes from a later leader than the one that this node knows")
-	case r.from.Offset < l.disk.start.Offset:
-		return l.lost(l.disk.start, "the events before offset %d have been removed", l.disk.start.Offset)
-	case r.from.Epoch != 0 && r.from.Epoch != l.epoch && r.from.Offset > 0:
-	case r.from.Offset > l.tail.Offset:
-		return l.lost(l.committed(), "the log ends at offset %d", l.high)
-	default:
-		r.isChecked = true
-	}
-	return nil
+func (rs *reads) finish(ctx actor.Context, r *reader, answer proto.Message) {
+	delete(rs.tickets, r.Ticket)
+	ctx.Send(r.PID, answer)
 }
 
-func (l *leader) lost(next topic.Position, why string, offset uint64) *logpb.Answer {
-	answer := l.answer()
-	answer.At, answer.Lost = logpb.MarkOf(next), fmt.Sprintf(why, offset)
+// finishConfirmed is for an answer that only the present leader may give.
+func (rs *reads) finishConfirmed(ctx actor.Context, l *leader, r *reader, answer *logpb.Answer) {
+	delete(rs.tickets, r.Ticket)
+	l.confirmations.answer(ctx, r.PID, answer)
+}
+
+// authority returns the leader if it can speak for the whole log. Otherwise it returns why nobody here can.
+func (rs *reads) authority(r *reader) (*leader, *partition.Failed) {
+	if r.request.GetFromCopy() {
+		return nil, errNoSafeEvent
+	}
+	return rs.r.authority()
+}
+
+var errNoSafeEvent = failure(partition.CodeUnavailable, "this replica has no safe event at the cursor")
+
+// bounds returns an answer with the bounds within which a reader is served.
+func (rs *reads) bounds(r *reader) *logpb.Answer {
+	answer := &logpb.Answer{Start: logpb.MarkOf(rs.r.disk.start), At: logpb.MarkOf(r.from)}
+	end, high := rs.r.disk.end, r.request.GetHigh()
+	switch l, _ := rs.authority(r); {
+	case l != nil:
+		answer.End = logpb.MarkOf(l.committed())
+	case high == nil && r.request.GetFromCopy():
+		answer.End, answer.GoesOn = &logpb.Mark{Offset: rs.r.safe}, true
+	case high != nil && end.Epoch == high.Epoch && end.Offset >= high.Offset: // so this log is the leader's up to there
+		answer.End = high
+	}
 	return answer
 }
 
-// findCursor returns nil if the log contains a position. Otherwise a loss was accepted, and it returns the latest
-// position at which the log can have parted from the one that the cursor was made in.
-func findCursor(ctx context.Context, log storage.Log, at topic.Position) (*topic.Position, error) {
-	own, err := log.EpochEnd(ctx, at.Epoch)
-	if err != nil || own.Epoch == at.Epoch && own.Offset >= at.Offset {
-		return nil, err
+// place answers a reader, or lets it wait for the storage or for events.
+func (rs *reads) place(ctx actor.Context, r *reader) {
+	l, high, ok := rs.check(ctx, r)
+	switch r.since = rs.r.env.Boot(); {
+	case !ok:
+	case r.seekMs != nil, !r.isChecked, r.from.Offset < high && !r.hasCopy:
+		rs.queued = append(rs.queued, r)
+	case r.from.Offset < high:
+		answer := rs.bounds(r)
+		answer.UseCopy = true
+		rs.finish(ctx, r, answer)
+	case r.request.GetWaitMs() == 0 && !r.isOld():
+		rs.finishConfirmed(ctx, l, r, rs.bounds(r))
+	default:
+		r.fromStart = false
+		rs.parked.Push(r)
 	}
-	own.Offset = min(own.Offset, at.Offset)
-	return &own, nil
 }
 
-func (l *leader) parted(at topic.Position) *logpb.Answer {
-	return l.lost(at, "a loss of events was accepted, and the log has gone on differently from offset %d", at.Offset)
-}
-
-// errand is the part of a job that is for one reader.
-type errand struct {
-	reader
-	parted *topic.Position
-	page   []*logpb.Batch
+// check answers a reader whose position isn't in the log, as far as that shows without the storage. Otherwise it returns
+// the offset below which the reader may read. l is nil only if there is an event for the reader.
+func (rs *reads) check(ctx actor.Context, r *reader) (l *leader, high uint64, ok bool) {
+	l, refusal := rs.authority(r)
+	start, high := rs.r.disk.start, rs.bounds(r).End.GetOffset()
+	if r.fromStart {
+		r.from, r.isChecked = start, true
+	}
+	isBare := r.from.Epoch == 0 || r.from.Offset == 0
+	switch {
+	case r.gone:
+	case l == nil && (r.from.Offset < start.Offset || r.from.Offset >= high || r.from.Epoch > rs.r.disk.end.Epoch):
+		rs.finish(ctx, r, refusal)
+	case l == nil:
+		r.isChecked, ok = r.isChecked || isBare, true
+	case r.from.Epoch > l.epoch:
+		rs.finish(ctx, r, laterCursor())
+	case r.from.Offset < start.Offset:
+		rs.finish(ctx, r, l.lost(start, "the events before offset %d have been removed", start.Offset))
+	case !isBare && r.from.Epoch != l.epoch:
+		ok = true
+	case r.from.Offset > l.tail.Offset:
+		rs.finishConfirmed(ctx, l, r, l.beyondEnd())
+	default:
+		r.isChecked, ok = true, true
+	}
+	return l, high, ok
 }
 
 func (rs *reads) nextJob(ctx actor.Context) *job {
-	var errands []errand
-	for len(errands) < min(len(rs.queued), jobReaders) {
-		i, r := len(errands), rs.queued[len(errands)]
-		refusal := rs.check(r) // the start may have moved
-		if rs.l.env.Boot()-r.since > logpb.MaxPark {
-			rs.l.node.refusals.Add(1)
-			refusal = failure(partition.CodeBusy, "too many readers are waiting")
+	var all []errand
+	for ; len(rs.queued) > 0 && len(all) < jobReaders; rs.queued[0], rs.queued = nil, rs.queued[1:] {
+		r := rs.queued[0]
+		if now := rs.r.env.Boot(); !r.gone && now > min(r.since+logpb.MaxPark, r.Deadline) {
+			rs.finish(ctx, r, rs.r.node.busy("too many readers are waiting"))
+		} else if _, high, ok := rs.check(ctx, r); ok { // the start may have moved
+			all, rs.serving = append(all, errand{query: r.query, high: high}), append(rs.serving, r)
 		}
-		if refusal == nil {
-			errands = append(errands, errand{reader: *r})
-			continue
-		}
-		ctx.Send(r.caller, refusal)
-		copy(rs.queued[1:], rs.queued[:i])
-		rs.queued[0], rs.queued = nil, rs.queued[1:]
 	}
-	if len(errands) == 0 {
+	if len(all) == 0 {
 		return nil
 	}
-	return rs.serve(errands)
-}
-
-func (rs *reads) serve(errands []errand) *job {
-	l, high, done := rs.l, rs.l.high, 0
-	finish := func(ctx actor.Context) {
-		for _, e := range errands[:done] {
-			switch r := rs.takeFirst(); {
-			case e.parted != nil:
-				ctx.Send(r.caller, l.parted(*e.parted))
-			case len(e.page) > 0:
-				ctx.Send(r.caller, rs.answer(r, e.page))
-			default:
-				r.isChecked = true
-				rs.place(ctx, r)
-			}
-		}
-	}
+	es := &errands{all: all, cut: &rs.r.node.cut, history: rs.history}
 	return &job{
-		pool: &l.node.reading,
-		work: func(ctx context.Context, log storage.Log) (err error) {
-			var last []storage.Batch
-			for size := 0; done < len(errands) && size < jobPageBytes; done++ {
-				if last, err = errands[done].run(ctx, log, high, last); err != nil {
-					return err
-				}
-				for _, b := range errands[done].page {
-					size += len(b.Events)
-				}
-			}
-			return nil
-		},
-		then: finish,
-		damaged: func(ctx actor.Context) {
-			finish(ctx)
-			r := rs.takeFirst()
-			ctx.Send(r.caller, damagedAt(r.from.Offset))
-		},
+		pool: &rs.r.node.reading, work: es.run,
+		then:    func(ctx actor.Context) { rs.onServed(ctx, es, false, nil) },
+		damaged: func(ctx actor.Context, gap *logpb.Gap) { rs.onServed(ctx, es, true, gap) },
 	}
 }
 
-func (rs *reads) takeFirst() (r *reader) {
-	r, rs.queued[0] = rs.queued[0], nil
-	rs.queued = rs.queued[1:]
-	return r
+func (rs *reads) onServed(ctx actor.Context, es *errands, isDamaged bool, gap *logpb.Gap) {
+	if es.history != rs.history { // the role has ended, and they were sent away
+		return
+	}
+	served := rs.serving
+	rs.serving = nil
+	for i := range es.done {
+		rs.onErrand(ctx, served[i], &es.all[i])
+	}
+	rest := served[es.done:]
+	if isDamaged {
+		rs.onDamage(ctx, rest[0], gap)
+		rest = rest[1:]
+	}
+	rs.queued = slices.Insert(rs.queued, 0, rest...)
 }
 
-// run returns the batches that were read last, in which the next reader may find its events too.
-func (e *errand) run(ctx context.Context, log storage.Log, high uint64, last []storage.Batch) (_ []storage.Batch, err error) {
-	if !e.isChecked {
-		e.parted, err = findCursor(ctx, log, e.from)
+func (rs *reads) onErrand(ctx actor.Context, r *reader, e *errand) {
+	switch l, refusal := rs.authority(r); {
+	case r.gone:
+	case l == nil && (len(e.page) == 0 || !r.request.GetFromCopy()):
+		rs.finish(ctx, r, refusal)
+	case len(e.page) > 0:
+		rs.sendPage(ctx, e.page, r)
+	case e.parted != nil:
+		rs.finishConfirmed(ctx, l, r, l.parted(*e.parted))
+	case r.seekMs != nil:
+		if r.from = e.from; r.from.Offset >= l.high {
+			r.from = l.committed()
+		}
+		rs.finishConfirmed(ctx, l, r, rs.bounds(r))
+	default:
+		r.isChecked = true
+		rs.place(ctx, r)
 	}
-	if err != nil || e.parted != nil || e.from.Offset >= high {
-		return last, err
+}
+
+// onDamage tells a reader where it can go on only once no other replica can fill the gap. gap is nil for an own storage.
+func (rs *reads) onDamage(ctx actor.Context, r *reader, gap *logpb.Gap) {
+	l, refusal := rs.authority(r)
+	if l == nil || gap == nil {
+		rs.finish(ctx, r, cmp.Or(refusal, damagedAt(r.from.Offset)))
+		return
 	}
-	if e.page = pageOf(last, &e.reader, high); len(e.page) > 0 {
-		return last, nil
+	from, to := gap.Offsets()
+	next := topic.Position{Epoch: gap.Next.Position().Epoch, Offset: to}
+	switch {
+	case to > l.high, !rs.r.mending.isLost(gap) && !gap.Accepted:
+		rs.finish(ctx, r, failure(partition.CodeUnavailable, fmt.Sprintf("its leader's copy is damaged from offset %d up to %d, and hasn't been mended yet", from, to)))
+	case gap.Accepted && r.fromStart:
+		r.from, r.fromStart = next, false
+		rs.place(ctx, r)
+	case gap.Accepted:
+		rs.finishConfirmed(ctx, l, r, l.lost(next, "the events before offset %d were damaged in all copies, and their loss was accepted", to))
+	case r.isOld():
+		rs.finish(ctx, r, damagedAt(from))
+	default:
+		answer := l.answer()
+		answer.At, answer.Gap = logpb.MarkOf(next), &logpb.Gap{From: gap.From, To: gap.To}
+		rs.finishConfirmed(ctx, l, r, answer)
 	}
-	last, err = log.Read(ctx, e.from.Offset, e.maxBytes)
-	if e.page = pageOf(last, &e.reader, high); err == nil && len(e.page) == 0 {
-		err = fmt.Errorf("the storage has not returned the event at offset %d", e.from.Offset)
-	}
-	return last, err
 }
 
 func damagedAt(offset uint64) *partition.Failed {
-	refusal := failure(partition.CodeUnavailable, fmt.Sprintf("its only complete copy is damaged at or near offset %d", offset))
-	refusal.Reason = logpb.ReasonDamaged
-	return refusal
+	return because(logpb.ReasonDamaged, partition.CodeUnavailable, fmt.Sprintf("its only complete copy is damaged at or near offset %d", offset))
 }
 
-func (rs *reads) answer(r *reader, page []*logpb.Batch) *logpb.Answer {
-	answer := rs.l.answer()
-	answer.At, answer.Batches = logpb.MarkOf(r.from), page
-	return answer
-}
-
-// pageOf returns the events from a reader's position on, as far as they are consecutive and below high.
-func pageOf(batches []storage.Batch, r *reader, high uint64) (page []*logpb.Batch) {
-	next, room := r.from.Offset, r.maxBytes
-	for _, b := range batches {
-		if b.End().Offset <= next {
-			continue
-		}
-		if b.Offset > next || b.End().Offset > high {
-			break
-		}
-		rest, count := b.Events[next-b.Offset:], 0
-		for room -= batchOverhead; count < len(rest) && (room >= len(rest[count]) || count+len(page) == 0); count++ {
-			room -= len(rest[count]) + 1
-		}
-		if count > 0 {
-			page = append(page, logpb.Pack(&storage.Batch{Epoch: b.Epoch, Offset: next, Time: b.Time, Events: rest[:count]}))
-		}
-		if next += uint64(count); count < len(rest) {
-			break
+// sendPage answers readers on one node that have asked for the same.
+func (rs *reads) sendPage(ctx actor.Context, page []*logpb.Batch, readers ...*reader) {
+	answer, size := rs.bounds(readers[0]), sizeOf(page)
+	answer.Batches = page
+	rs.r.health.state.ReadBytes += uint64(size * len(readers))
+	reply := exchange.Reply{Answer: answer, Fresh: page[len(page)-1].End().Offset == answer.End.GetOffset()}
+	for _, r := range readers {
+		if r.Node == 0 || reply.Fresh && size*len(readers) <= smallPage {
+			rs.finish(ctx, r, answer)
+		} else {
+			delete(rs.tickets, r.Ticket)
+			reply.To = append(reply.To, r.Caller)
 		}
 	}
-	return page
+	if len(reply.To) > 0 {
+		ctx.Send(rs.r.node.exchange, new(reply))
+	}
 }
 
 // wake gives the parked readers the batches that the watermark has just passed, which are still in memory.
-func (rs *reads) wake(ctx actor.Context, passed []storage.Batch) {
-	var last *reader
-	var answer *logpb.Answer
-	rs.parked = slices.DeleteFunc(rs.parked, func(r *reader) bool {
-		if r.from.Offset >= rs.l.high {
-			return false
+func (rs *reads) wake(ctx actor.Context, passed []*logpb.Batch, high uint64) {
+	woken := slices.DeleteFunc(slices.Clone(rs.parked.All()), func(r *reader) bool { return r.from.Offset >= high })
+	order := func(a, b *reader) int {
+		return cmp.Or(storage.Compare(a.from, b.from), cmp.Compare(a.maxBytes, b.maxBytes), cmp.Compare(a.Node, b.Node))
+	}
+	slices.SortFunc(woken, order)
+	for len(woken) > 0 {
+		var same []*reader
+		first := woken[0]
+		page, _, _ := pageOf(passed, first.from.Offset, high, first.maxBytes) // the leader has checked them
+		isLarge := sizeOf(page) > smallPage
+		for ; len(woken) > 0 && order(first, woken[0]) == 0; woken = woken[1:] {
+			r := woken[0]
+			switch rs.parked.Remove(r); {
+			case len(page) == 0, isLarge && r.hasCopy:
+				rs.place(ctx, r)
+			case isLarge && r.isOld(): // it doesn't say when it leaves, so it has to ask again
+				rs.finish(ctx, r, rs.bounds(r))
+			default:
+				same = append(same, r)
+			}
 		}
-		if last == nil || last.from != r.from || last.maxBytes != r.maxBytes {
-			last, answer = r, rs.answer(r, pageOf(passed, r, rs.l.high))
+		if len(same) > 0 {
+			rs.sendPage(ctx, page, same...)
 		}
-		if len(answer.Batches) > 0 {
-			ctx.Send(r.caller, answer)
-		} else {
-			r.since, rs.queued = rs.l.env.Boot(), append(rs.queued, r)
-		}
-		return true
-	})
+	}
 }
 
-// advance sends the readers that have waited for long an empty page. That is how a leader gets rid of those that have left.
+// advance sends an empty page to the readers that have waited long enough.
 func (rs *reads) advance(ctx actor.Context, now time.Duration) time.Duration {
-	for len(rs.parked) > 0 {
-		r := rs.parked[0]
-		if now < r.since+logpb.MaxPark {
-			return r.since + logpb.MaxPark
+	for rs.parked.Len() > 0 {
+		r := rs.parked.First()
+		if now < r.waitUntil {
+			return r.waitUntil
 		}
-		ctx.Send(r.caller, rs.answer(r, nil))
-		rs.parked[0], rs.parked = nil, rs.parked[1:]
+		rs.parked.Remove(r)
+		rs.finish(ctx, r, rs.bounds(r))
 	}
 	return never
 }
 
 func (rs *reads) dismissParked(ctx actor.Context) {
-	for _, r := range rs.parked {
-		ctx.Send(r.caller, failure(partition.CodeNoLeader, "its leader is changing"))
+	for rs.parked.Len() > 0 {
+		r := rs.parked.First()
+		rs.parked.Remove(r)
+		rs.finish(ctx, r, changing())
 	}
-	rs.parked = nil
 }
 
-func (rs *reads) end(ctx actor.Context) {
-	rs.parked, rs.queued = rs.queued, nil
-	rs.dismissParked(ctx)
+// restart sends all readers away, because the role has ended or the log was truncated.
+func (rs *reads) restart(ctx actor.Context) {
+	for _, r := range slices.Concat(rs.serving, rs.queued) {
+		rs.finish(ctx, r, changing())
+	}
+	rs.serving, rs.queued, rs.history = nil, nil, rs.r.node.histories.Add(1)
 }

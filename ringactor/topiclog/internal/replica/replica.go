@@ -4,22 +4,38 @@ package replica
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/disk/room"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/status/logstatus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/copyhealth"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 const never = time.Duration(math.MaxInt64)
+
+// later returns a time if it is still to come, and otherwise never. What is due already waits for its turn at the storage.
+func later(at, now time.Duration) time.Duration {
+	if at > now {
+		return at
+	}
+	return never
+}
 
 // Props returns the actor of a replica.
 func Props(r topic.Replica, s storage.Storage) *actor.Props {
@@ -38,6 +54,34 @@ type replica struct {
 
 	role     role // nil while the partition has no leader
 	dropping bool
+	// The events below the offset safe were acknowledged. It lies at the end of a batch of this log, and may lag.
+	safe uint64
+
+	// These parts work in any role, or without one.
+	reads   reads
+	mending mending
+	scrub   scrub
+	health  health
+	turn    int
+}
+
+// part is anything that has work for the storage.
+type part interface {
+	// nextJob returns nil if there is none.
+	nextJob(actor.Context) *job
+}
+
+// nextInTurn asks the parts in turn, and skips those that are nil.
+func nextInTurn(ctx actor.Context, turn *int, parts ...part) *job {
+	for range parts {
+		if *turn = (*turn + 1) % len(parts); parts[*turn] == nil {
+			continue
+		}
+		if j := parts[*turn].nextJob(ctx); j != nil {
+			return j
+		}
+	}
+	return nil
 }
 
 // role is leading or following in one epoch. A role starts no job itself: it is asked for one whenever the storage is free.
@@ -45,9 +89,8 @@ type role interface {
 	// receive gets the messages that the replica doesn't handle itself.
 	receive(actor.Context)
 	// advance does whatever has become possible, and returns when it has to be called again.
-	advance(actor.Context) time.Duration
-	// nextJob returns nil if the role has no work for the storage.
-	nextJob(actor.Context) *job
+	advance(ctx actor.Context, now time.Duration) time.Duration
+	part
 	end(actor.Context)
 }
 
@@ -79,6 +122,10 @@ func (r *replica) Receive(ctx actor.Context) {
 	case *topic.Drop:
 		r.endRole(ctx)
 		r.dropping = true
+	case *logpb.Request:
+		r.onRequest(ctx, m)
+	case *copyhealth.Check:
+		r.health.check(m)
 	case *actor.Stopping, *actor.Restarting:
 		r.stop(ctx)
 	case *slotFree:
@@ -108,8 +155,67 @@ func (r *replica) start(ctx actor.Context) {
 	}
 	r.env, r.port = actors.EnvOf(ctx), &exchange.Port{PID: ctx.Self(), Key: r.Key()}
 	r.disk.node, r.disk.key = r.node, r.Key()
+	r.reads.r, r.mending.r, r.scrub.r, r.health.r = r, r, r, r
+	r.reads.restart(ctx)
 	ctx.Send(r.node.exchange, &exchange.Attach{Port: r.port, Node: r.Host().Node})
 }
+
+func (r *replica) onRequest(ctx actor.Context, m *logpb.Request) {
+	switch {
+	case m.Cancel:
+		r.reads.cancel(m.Ticket)
+	case !r.disk.isOpen || r.dropping:
+		r.decline(ctx)
+	case m.Mend != nil:
+		r.mending.help(ctx, m)
+	case m.Read != nil || m.SeekMs != nil:
+		r.reads.admit(ctx, m)
+	case r.leading() == nil:
+		r.decline(ctx)
+	default:
+		r.leading().onRequest(ctx, m)
+	}
+}
+
+// leading returns nil unless this replica leads.
+func (r *replica) leading() *leader {
+	l, _ := r.role.(*leader)
+	return l
+}
+
+// authority returns the leader, if this replica leads and has no reason to doubt where the log ends.
+func (r *replica) authority() (*leader, *partition.Failed) {
+	switch l := r.leading(); {
+	case l == nil || l.superseded || l.resigned:
+		return nil, changing()
+	case l.isolated:
+		return nil, cutOff()
+	case !l.known:
+		return nil, failure(partition.CodeUnavailable, "its leader doesn't know the high watermark yet")
+	default:
+		return l, nil
+	}
+}
+
+// records returns the node's newest records of the partition, or nil. They are at least as new as the replica's role.
+func (r *replica) records() (*metadata.Topic, *metadata.Partition) {
+	key := r.Key()
+	t, p := r.node.view.Partition(key.Topic, key.Partition)
+	if p == nil { // the view hides a topic for a moment after a request to create it
+		state := &r.node.view.Table().State
+		t, p = state.Topic(key.Topic), state.Partition(key.Topic, key.Partition)
+	}
+	if hex.EncodeToString(t.GetId()) != key.TopicID {
+		return nil, nil
+	}
+	return t, p
+}
+
+// hasLevel reports whether all nodes know the second version of the files, and the messages that came with it.
+func (r *replica) hasLevel() bool { return r.node.view.Table().Level >= featurelevel.LogRepair }
+
+// isDamaged reports whether the log is in an own storage, and has to be copied as a whole.
+func (r *replica) isDamaged() bool { return r.health.state.Damaged != "" }
 
 // isOwn reports false for what the exchange has sent to an earlier actor with the same name.
 func (r *replica) isOwn(message any) bool {
@@ -121,7 +227,9 @@ func (r *replica) isOwn(message any) bool {
 func (r *replica) decline(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *logpb.Request:
-		ctx.Respond(failure(partition.CodeNoLeader, "this replica doesn't lead"))
+		if !m.Cancel {
+			ctx.Respond(failure(partition.CodeNoLeader, "this replica doesn't lead"))
+		}
 	case *exchange.Granted:
 		if m.IsFor(r.port) {
 			r.giveBack(ctx, m, nil)
@@ -165,14 +273,22 @@ func (r *replica) advance(ctx actor.Context) {
 	if r.port == nil {
 		return
 	}
-	wakeAt := never
+	now, wakeAt := r.env.Boot(), never
 	if r.role != nil {
-		wakeAt = r.role.advance(ctx)
+		wakeAt = r.role.advance(ctx, now)
 	}
 	if !r.disk.busy() {
 		if j := r.nextJob(ctx); j != nil {
+			j.safe, j.hasLevel = r.safe, r.hasLevel()
 			r.disk.begin(ctx, j)
 		}
+		if r.role != nil { // choosing a job may have ended or held back some requests
+			wakeAt = r.role.advance(ctx, now)
+		}
+	}
+	if r.disk.isOpen {
+		_, mendAt := r.mending.due()
+		wakeAt = min(wakeAt, r.reads.advance(ctx, now), r.health.publish(ctx, now), later(mendAt, now), later(r.scrub.dueAt(), now))
 	}
 	if wakeAt = min(wakeAt, r.disk.stallsAt()); wakeAt != never {
 		r.alarm.Set(ctx, wakeAt, tick{})
@@ -182,35 +298,61 @@ func (r *replica) advance(ctx actor.Context) {
 func (r *replica) nextJob(ctx actor.Context) *job {
 	switch {
 	case r.dropping:
-		r.dropping = false
 		return r.drop(func(ctx actor.Context) { r.stop(ctx); r.Dropped() })
-	case r.role != nil:
-		return r.role.nextJob(ctx)
+	case !r.disk.isOpen:
+		return nil
 	}
-	return nil
+	j := nextInTurn(ctx, &r.turn, r.role, &r.reads, &r.mending, &r.scrub)
+	if j != nil {
+		j.ofRole = r.turn == 0
+	}
+	return j
+}
+
+// saveSafe returns a job that only lets the log note the safe offset, or nil if it has that.
+func (r *replica) saveSafe() *job {
+	if !r.disk.isFiles || r.disk.Safe >= r.safe {
+		return nil
+	}
+	return &job{pool: &r.node.writing, work: func(context.Context, packedLog) error { return nil }}
 }
 
 func (r *replica) open(ctx actor.Context, newID topic.ID) {
 	var id topic.ID
-	host, key := r.Host(), r.Key()
+	var disk *room.Disk
+	host, key, system, isFiles := r.Host(), r.Key(), ctx.ActorSystem(), false
 	r.disk.begin(ctx, &job{
-		work: func(ctx context.Context, _ storage.Log) error {
+		work: func(ctx context.Context, _ packedLog) error {
 			if err := r.disk.claim(ctx); err != nil {
 				return err
 			}
 			log, err := r.storage.Open(ctx, host, key, newID)
-			if err == nil {
-				r.disk.log, id = log, log.ID()
+			if err != nil {
+				return err
 			}
-			return err
+			r.disk.log, id = ownLog{log}, log.ID()
+			if files, ok := log.(segments.Log); ok {
+				r.disk.log, disk, isFiles = files, files.Attach(system), true
+			}
+			return nil
 		},
-		then: func(actor.Context) { r.Opened(id, r.disk.end) },
+		then: func(ctx actor.Context) {
+			if r.disk.isOpen, r.disk.isFiles, r.disk.room = true, isFiles, disk; isFiles {
+				r.node.scrubs.schedule(ctx, &r.scrub.turn, r.env.Boot()+firstScrub)
+			}
+			h := &r.health
+			h.entry = logstatus.Register(system, key.Topic, key.TopicID, key.Partition)
+			h.report.Key, h.report.Instance, h.isDue = key, newID, true
+			h.describeGaps()
+			h.publish(ctx, r.env.Boot())
+			r.Opened(id, r.disk.end)
+		},
 	})
 }
 
 func (r *replica) drop(then func(actor.Context)) *job {
 	host, key := r.Host(), r.Key()
-	return &job{then: then, work: func(ctx context.Context, _ storage.Log) error {
+	return &job{then: then, work: func(ctx context.Context, _ packedLog) error {
 		if err := r.disk.claim(ctx); err != nil {
 			return err
 		}
@@ -218,49 +360,82 @@ func (r *replica) drop(then func(actor.Context)) *job {
 		if err := r.storage.Drop(ctx, host, key); err != nil {
 			return err
 		}
-		r.node.mark(r.node.damaged, key, false)
+		r.node.setDamage(key, "")
 		return nil
 	}}
 }
 
 func (r *replica) onJobEnd(ctx actor.Context, j *job) {
+	before := r.disk.logState
+	if !r.disk.onEnd(j) {
+		return
+	}
+	if !leavesLogOpen(j.err) || j.err != nil && j.pool == nil {
+		r.fail(ctx, j.err)
+		return
+	}
+	r.safe = min(max(r.safe, r.disk.Safe, r.disk.start.Offset), r.disk.end.Offset)
+	if !slices.Equal(before.Gaps, r.disk.Gaps) {
+		r.mending.onGaps(before.Gaps)
+	}
+	if r.disk.end.Offset < before.end.Offset {
+		r.reads.restart(ctx)
+	}
+	if before.start != r.disk.start {
+		r.health.onTrim()
+	}
 	switch {
-	case !r.disk.onEnd(j):
 	case errors.Is(j.err, storage.ErrDamaged):
 		r.onDamage(ctx, j)
-	case j.err != nil:
-		r.fail(ctx, j.err)
-	case j.then != nil:
+	case j.err != nil && j.full != nil:
+		j.full(ctx)
+	case j.err == nil && j.then != nil:
 		j.then(ctx)
 	}
 }
 
-// onDamage gives up the log if another replica has all its events. The log is dropped only once this replica follows
-// a leader. The only good copy goes on serving all that it can still read.
+// onDamage deletes nothing. A gap is mended by itself. Where that isn't possible, a leader gives way once, because
+// another copy may be intact. If it is elected again, it serves all that it can still read.
 func (r *replica) onDamage(ctx actor.Context, j *job) {
-	r.node.damage.Add(1)
-	required, _ := r.Required()
-	if len(required) == 1 && j.damaged != nil {
-		r.node.warn("the only complete copy of a log is damaged", r.Key().String(), j.err)
-		j.damaged(ctx)
-		return
+	var gap *logpb.Gap
+	if r.disk.isFiles {
+		gap = segments.GapOf(j.err)
 	}
-	r.node.mark(r.node.damaged, r.Key(), true)
-	r.fail(ctx, j.err)
+	if (gap == nil || !r.hasLevel()) && r.node.damageOf(r.Key()) == "" {
+		r.node.setDamage(r.Key(), j.err.Error())
+		if gap == nil {
+			r.node.damage.Add(1)
+			r.node.warn("a log is damaged", r.Key().String(), j.err)
+		}
+		if required, _ := r.Required(); len(required) > 1 {
+			r.fail(ctx, j.err)
+			return
+		}
+		r.health.describeGaps()
+	}
+	if j.damaged != nil {
+		j.damaged(ctx, gap)
+	}
 }
 
 func (r *replica) endRole(ctx actor.Context) {
 	if role := r.role; role != nil {
 		r.role = nil
 		role.end(ctx)
+	}
+	if r.disk.worksForRole() {
 		r.disk.abandon(ctx)
 	}
+	r.reads.restart(ctx)
 }
 
 func (r *replica) stop(ctx actor.Context) {
 	r.endRole(ctx)
 	r.alarm.Stop()
 	r.disk.stop(ctx)
+	r.mending.stopWaiting(ctx)
+	r.node.scrubs.schedule(ctx, &r.scrub.turn, never)
+	r.health.entry.Remove()
 	ctx.Send(r.node.exchange, &exchange.Detach{Port: r.port})
 	r.port = nil
 }
@@ -273,4 +448,8 @@ func (r *replica) fail(ctx actor.Context, err error) {
 // failure is an answer to a client, which adds the partition's name.
 func failure(code partition.Code, why string) *partition.Failed {
 	return &partition.Failed{Code: code, Message: why}
+}
+
+func because(reason string, code partition.Code, why string) *partition.Failed {
+	return &partition.Failed{Code: code, Message: why, Reason: reason}
 }

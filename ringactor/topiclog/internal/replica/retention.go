@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -21,8 +21,6 @@ const (
 	maxTrims       = 64
 )
 
-var errNoExpirer = errors.New("its storage doesn't implement storage.Expirer")
-
 // retention is the part of a leader that moves the log's start, for the topic's settings and for callers of Trim. The
 // followers take their start from the leader's.
 type retention struct {
@@ -31,6 +29,10 @@ type retention struct {
 	// dueAt is when something may have expired, and notBefore keeps the pause.
 	dueAt, notBefore time.Duration
 	trims            []*trim
+	// adopted is the highest start of any follower. The leader's own is lower if it has missed a trim, or lost its head.
+	adopted topic.Position
+	// waitsForClocks means that events would have expired by some clocks, but that no majority agrees.
+	waitsForClocks bool
 }
 
 // trim is a caller's request to remove the events before a cursor.
@@ -50,16 +52,25 @@ func (rt *retention) onChange() {
 		limits = logsettings.Retention{}
 		rt.l.node.warn("the retention of a topic is ignored", rt.l.Key().Topic, err)
 	}
-	if limits != rt.limits {
-		rt.limits, rt.dueAt = limits, 0
+	if limits.Compress = false; limits != rt.limits {
+		rt.limits, rt.dueAt, rt.waitsForClocks = limits, 0, false
 	}
 }
 
 func (rt *retention) onGrowth() { rt.dueAt = 0 }
 
+func (rt *retention) adopt(start topic.Position) {
+	if storage.Compare(start, rt.adopted) > 0 {
+		rt.adopted = start
+	}
+}
+
 func (rt *retention) nextLook() time.Duration {
-	if l := rt.l; rt.limits == (logsettings.Retention{}) || !l.known || l.isolated || l.superseded {
+	if l := rt.l; rt.limits == (logsettings.Retention{}) || l.isolated || l.superseded {
 		return never
+	}
+	if !rt.l.known { // it usually is in a moment, but not if the disks have no room at all
+		return max(rt.dueAt, rt.notBefore, rt.l.movedAt+roomPause)
 	}
 	return max(rt.dueAt, rt.notBefore)
 }
@@ -67,12 +78,11 @@ func (rt *retention) nextLook() time.Duration {
 func (rt *retention) admit(ctx actor.Context, before topic.Position) {
 	switch l := rt.l; {
 	case before.Epoch > l.epoch:
-		ctx.Respond(failure(partition.CodeNoLeader, "the cursor comes from a later leader than the one that this node knows"))
-	case before.Offset > l.high:
-		ctx.Respond(l.lost(l.committed(), "the log ends at offset %d", l.high))
+		ctx.Respond(laterCursor())
+	case before.Offset > l.safe:
+		l.confirmations.answer(ctx, ctx.Sender(), l.beyondEnd())
 	case len(rt.trims) >= maxTrims:
-		l.node.refusals.Add(1)
-		ctx.Respond(failure(partition.CodeBusy, "too many calls of Trim are waiting"))
+		ctx.Respond(l.node.busy("too many calls of Trim are waiting"))
 	default:
 		rt.trims = append(rt.trims, &trim{caller: ctx.Sender(), before: before, since: l.env.Boot()})
 	}
@@ -105,6 +115,9 @@ func (rt *retention) dismiss(ctx actor.Context) {
 }
 
 func (rt *retention) nextJob(actor.Context) *job {
+	if start := rt.adopted; storage.Compare(start, rt.l.disk.start) > 0 && storage.Compare(start, rt.l.disk.end) <= 0 && !rt.l.isDamaged() {
+		return &job{pool: &rt.l.node.writing, work: func(ctx context.Context, log packedLog) error { return log.TruncateStart(ctx, start) }}
+	}
 	if i := slices.IndexFunc(rt.trims, func(t *trim) bool { return !t.isDone }); i >= 0 {
 		return rt.trim(rt.trims[i])
 	}
@@ -118,15 +131,14 @@ func (rt *retention) nextJob(actor.Context) *job {
 func (rt *retention) trim(t *trim) *job {
 	var parted *topic.Position
 	l, before := rt.l, t.before
-	refuse := func(ctx actor.Context, answer any) {
-		if i := slices.Index(rt.trims, t); i >= 0 {
-			rt.trims = slices.Delete(rt.trims, i, i+1)
-			ctx.Send(t.caller, answer)
-		}
+	withdraw := func() (wasWaiting bool) {
+		count := len(rt.trims)
+		rt.trims = slices.DeleteFunc(rt.trims, func(other *trim) bool { return other == t })
+		return len(rt.trims) < count
 	}
 	return &job{
 		pool: &l.node.writing,
-		work: func(ctx context.Context, log storage.Log) (err error) {
+		work: func(ctx context.Context, log packedLog) (err error) {
 			if start, _ := log.Bounds(); before.Epoch != 0 && before.Offset > start.Offset {
 				parted, err = findCursor(ctx, log, before)
 			}
@@ -136,69 +148,62 @@ func (rt *retention) trim(t *trim) *job {
 			return removeBefore(ctx, log, before.Offset)
 		},
 		then: func(ctx actor.Context) {
-			if t.isDone, t.start = true, l.disk.start; parted != nil {
-				refuse(ctx, l.parted(*parted))
+			if t.isDone, t.start = true, l.disk.start; parted != nil && withdraw() {
+				l.confirmations.answer(ctx, t.caller, l.parted(*parted))
 			}
 		},
-		damaged: func(ctx actor.Context) { refuse(ctx, damagedAt(before.Offset)) },
+		damaged: func(ctx actor.Context, gap *logpb.Gap) {
+			refusal := damagedAt(before.Offset)
+			if gap != nil && !gap.Accepted && !l.mending.isLost(gap) {
+				refusal = failure(partition.CodeUnavailable, "its leader can't check the cursor until it has mended a gap")
+			}
+			if withdraw() {
+				ctx.Send(t.caller, refusal)
+			}
+		},
 	}
 }
 
+// expire removes only what is old by the clocks of a majority.
 func (rt *retention) expire() *job {
 	var before, next time.Time
-	l, limits, high, name := rt.l, rt.limits, rt.l.high, rt.l.Key().Topic
-	if limits.MaxAge > 0 {
-		before = l.env.Now().Add(-limits.MaxAge)
+	l, limits, high, name := rt.l, rt.limits, rt.l.safe, rt.l.Key().Topic
+	clocks := l.node.view.Time()
+	if now, ok := clocks.ForExpiry(l.env); ok && limits.MaxAge > 0 {
+		before = now.Add(-limits.MaxAge)
 	}
 	return &job{
 		pool: &l.node.writing,
-		work: func(ctx context.Context, log storage.Log) (err error) {
-			expirer, ok := log.(storage.Expirer)
-			if !ok {
-				l.node.warn("the retention of a topic is ignored", name, errNoExpirer)
-				return nil
-			}
+		work: func(ctx context.Context, log packedLog) (err error) {
 			var offset uint64
-			if offset, next, err = expirer.Expired(ctx, before, limits.MaxBytes); err != nil {
+			switch offset, next, err = log.Expired(ctx, before, limits.MaxBytes); {
+			case errors.Is(err, errNoExpirer):
+				l.node.warn("the retention of a topic is ignored", name, err)
+				return nil
+			case err != nil:
 				return err
 			}
 			return removeBefore(ctx, log, min(offset, high))
 		},
 		then: func(actor.Context) {
-			if !before.IsZero() && !next.IsZero() {
+			switch rt.waitsForClocks = false; {
+			case limits.MaxAge == 0 || next.IsZero():
+			case !clocks.IsAgreed():
+				rt.dueAt, rt.waitsForClocks = 0, next.Add(limits.MaxAge).Before(clocks.ForWriting(l.env))
+			default:
 				rt.dueAt = min(rt.dueAt, l.env.Boot()+min(next.Sub(before), limits.MaxAge)+time.Millisecond)
 			}
 		},
-		damaged: func(actor.Context) { rt.dueAt = 0 },
+		damaged: func(actor.Context, *logpb.Gap) { rt.dueAt = 0 },
 	}
 }
 
 // removeBefore removes the batches whose events all lie before an offset. The new start is always the end of a batch with
 // events. If it were a later batch without, a reader at the same offset could no longer be told whether it has read this log's events.
-func removeBefore(ctx context.Context, log storage.Log, offset uint64) error {
-	start, cut := log.Bounds()
-	if offset <= start.Offset {
-		return nil
+func removeBefore(ctx context.Context, log packedLog, offset uint64) error {
+	next, err := log.StartFor(ctx, offset)
+	if start, _ := log.Bounds(); err != nil || next == start {
+		return err
 	}
-	if offset < cut.Offset { // this reads only what stays, so that damage can be removed
-		kept, err := log.Read(ctx, offset, 1)
-		if err != nil {
-			return err
-		}
-		if len(kept) == 0 || kept[0].Offset > offset {
-			return fmt.Errorf("the storage has not returned the event at offset %d", offset)
-		}
-		cut = topic.Position{Epoch: kept[0].Epoch, Offset: kept[0].Offset}
-	}
-	for cut.Offset > start.Offset {
-		earlier, err := log.EpochEnd(ctx, cut.Epoch-1)
-		if err != nil {
-			return err
-		}
-		if earlier.Offset < cut.Offset || earlier.Epoch >= cut.Epoch {
-			return log.TruncateStart(ctx, cut)
-		}
-		cut = earlier
-	}
-	return nil
+	return log.TruncateStart(ctx, next)
 }

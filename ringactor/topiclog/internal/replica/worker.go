@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -10,7 +11,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -23,14 +27,34 @@ var errPanicked = errors.New("the storage has panicked")
 type job struct {
 	// pool is nil for opening and dropping, which the host limits, and which may take long.
 	pool *pool
-	work func(context.Context, storage.Log) error
-	// then runs in the actor if work has succeeded, and damaged if the only good copy is damaged. Both may be nil.
-	then, damaged func(actor.Context)
+	work func(context.Context, packedLog) error
+	// One of these runs in the actor when work has ended, unless it is nil: then after a success, full if the disk
+	// had no room, and damaged if the replica goes on with damage. The gap is nil for an own storage.
+	then, full func(actor.Context)
+	damaged    func(actor.Context, *logpb.Gap)
+	// granted is the room that the disk has granted for the job.
+	granted int
+	// ofRole means that the job belongs to the leader or the follower, and is abandoned with it.
+	ofRole bool
+	// safe and hasLevel are what the replica knew when the job began.
+	safe     uint64
+	hasLevel bool
 
-	owner      *actor.PID
-	slot       slotState // guarded by the pool
-	err        error
+	owner *actor.PID
+	slot  slotState // guarded by the pool
+	err   error
+	after logState
+}
+
+// logState is what the actor knows about its log between two jobs.
+type logState struct {
 	start, end topic.Position
+	segments.Status
+}
+
+// leavesLogOpen reports whether the log can still be used after an error, which may be nil.
+func leavesLogOpen(err error) bool {
+	return err == nil || errors.Is(err, storage.ErrDamaged) || errors.Is(err, segments.ErrFull)
 }
 
 // IgnoreDeadLetterLogging keeps the end of a job whose actor has stopped out of protoactor's log.
@@ -40,14 +64,17 @@ func (*job) IgnoreDeadLetterLogging() {}
 type worker struct {
 	node *node
 	key  topic.Key
-	// start and end are the log's bounds after the last job.
-	start, end topic.Position
-	job        *job
-	since      time.Duration
-	cancel     func() // nil while the job waits for a slot
+	logState
+	// These are set once the log is open. room is nil for an own storage.
+	isOpen, isFiles bool
+	room            *room.Disk
+
+	job    *job
+	since  time.Duration
+	cancel func() // nil while the job waits for a slot
 
 	// Only jobs use these two.
-	log     storage.Log
+	log     packedLog
 	claimed bool
 
 	mu               sync.Mutex
@@ -55,6 +82,8 @@ type worker struct {
 }
 
 func (w *worker) busy() bool { return w.job != nil }
+
+func (w *worker) worksForRole() bool { return w.job != nil && w.job.ofRole }
 
 func (w *worker) begin(ctx actor.Context, j *job) {
 	w.job, w.since, j.owner = j, actors.EnvOf(ctx).Boot(), ctx.Self()
@@ -78,12 +107,33 @@ func (w *worker) launch(ctx actor.Context) {
 	w.cancel = actors.Go(ctx, 0, func(ctx context.Context) {
 		defer w.finish(system, j)
 		j.err = errPanicked
-		err := j.work(ctx, w.log)
-		if err == nil && w.log != nil {
-			j.start, j.end = w.log.Bounds()
-		}
-		j.err = err
+		j.err = w.run(ctx, j)
 	})
+}
+
+func (w *worker) run(ctx context.Context, j *job) error {
+	if j.granted > 0 {
+		defer w.room.Done(j.granted)
+	}
+	if j.hasLevel && w.log != nil {
+		w.log.AllowVersion2()
+	}
+	err := j.work(ctx, w.log)
+	if w.log == nil || !leavesLogOpen(err) {
+		return err
+	}
+	if errors.Is(err, segments.ErrFull) {
+		if !w.isFiles { // it wraps the files, and is promised to be closed after any error
+			return errors.New(err.Error())
+		}
+		w.room.Failed()
+	}
+	if j.after.start, j.after.end = w.log.Bounds(); j.after.start != w.start {
+		w.room.Freed()
+	}
+	var failed error
+	j.after.Status, failed = w.log.Settle(ctx, j.safe)
+	return cmp.Or(failed, err)
 }
 
 func (w *worker) finish(system *actors.System, j *job) {
@@ -105,8 +155,8 @@ func (w *worker) onEnd(j *job) bool {
 		return false
 	}
 	w.cancel()
-	if w.job, w.cancel = nil, nil; j.err == nil {
-		w.start, w.end = j.start, j.end
+	if w.job, w.cancel = nil, nil; leavesLogOpen(j.err) {
+		w.logState = j.after
 	}
 	return true
 }
@@ -122,15 +172,16 @@ func (w *worker) stallsAt() time.Duration {
 	return w.since + maxStall
 }
 
-// abandon makes sure that the job of a role that has ended does nothing more than it has begun.
+// abandon makes sure that the job does nothing more than it has begun.
 func (w *worker) abandon(ctx actor.Context) {
 	switch j := w.job; {
 	case j == nil || j.pool == nil:
 	case w.cancel == nil:
 		j.pool.release(actors.Of(ctx), j)
+		w.room.Abandon(j.granted)
 		w.job = nil
 	default:
-		j.then, j.damaged = nil, nil
+		j.then, j.full, j.damaged = nil, nil, nil
 	}
 }
 
@@ -154,7 +205,7 @@ func (w *worker) stop(ctx actor.Context) {
 // can't be interrupted, and its successor must not open the log before that write has ended.
 func (w *worker) claim(ctx context.Context) error {
 	for !w.claimed {
-		if w.claimed = !w.node.mark(w.node.inUse, w.key, true); !w.claimed {
+		if w.claimed = !w.node.setInUse(w.key, true); !w.claimed {
 			if err := live.Sleep(ctx, nil, 20*time.Millisecond); err != nil {
 				return err
 			}
@@ -173,7 +224,7 @@ func (w *worker) closeLog() {
 
 func (w *worker) close() {
 	if w.claimed {
-		defer w.node.mark(w.node.inUse, w.key, false)
+		defer w.node.setInUse(w.key, false)
 		w.closeLog()
 	}
 }

@@ -5,12 +5,10 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 const (
@@ -19,64 +17,101 @@ const (
 	maxWaitingBytes, smallShare = 64 << 20, 1 << 20
 	// maxUncommitted limits the batches above the high watermark. Further appends wait in the queue.
 	maxUncommitted = 6 << 20
-	// writeOverhead and eventOverhead estimate the memory that a request and each of its events take beside their bytes.
+	// writeOverhead and eventOverhead estimate the memory that a request and an unpacked event take beside their bytes.
 	writeOverhead, eventOverhead = 512, 24
+	// handOverTime is how long a leader whose disk is full expects a follower with room to take over.
+	handOverTime = 5 * time.Second
 )
 
 // writes is the part of a leader that takes appends, and answers them once the watermark has passed them.
 type writes struct {
 	l *leader
-	// queued has the appends without a place in the log, and placed those that wait for the watermark.
-	queued, placed []*write
-	// open has both, so that a repeat joins the append that it repeats.
+	// queued has the appends without a place in the log, and placed those that wait for the watermark. held has those
+	// that have overtaken the append that they must follow.
+	queued, placed, held []*write
+	// open has them all, so that a repeat joins the append that it repeats.
 	open                    map[stamp]*write
 	bytes, uncommittedBytes int
 	writers                 writers
+	repeated                repeated
 }
 
 // stamp identifies an append.
 type stamp struct{ writer, sequence uint64 }
 
+func stampOf(b *logpb.Batch) stamp { return stamp{b.Writer, b.Sequence} }
+
 type write struct {
 	*logpb.Append
-	batch   storage.Batch
-	callers []*actor.PID
+	// callers is nil once the append is answered. It begins in first, which saves an allocation.
+	callers []caller
+	first   [1]caller
 	size    int
 	since   time.Duration
 	// isNew means that the log doesn't contain the batch. isRepeat means that it did when the request came.
 	isNew, isRepeat bool
-	// at is where its first event is, and end the offset that the watermark must reach.
-	at  topic.Position
-	end uint64
+	// stored is the batch with its place in the log, or nil.
+	stored *logpb.Batch
 }
 
-func (w *write) stamp() stamp { return stamp{w.batch.Writer, w.batch.Sequence} }
+func (w *write) weight() int { return w.Batch.Weight() + writeOverhead }
 
-func (ws *writes) admit(ctx actor.Context, m *logpb.Append) {
-	batch, err := m.Batch.Unpack()
-	if err != nil || len(batch.Events) == 0 {
-		ctx.Respond(failure(partition.CodeInvalid, "the batch is empty or malformed"))
+// caller waits for one append, which may share its request with others.
+type caller struct {
+	pid     *actor.PID
+	shared  *sharedRequest
+	outcome *logpb.Outcome
+}
+
+// sharedRequest is answered once all its appends have their outcomes.
+type sharedRequest struct {
+	outcomes []*logpb.Outcome
+	open     int
+}
+
+func (ws *writes) admit(ctx actor.Context, m *logpb.Request) {
+	now := ws.l.env.Boot()
+	if m.Append != nil {
+		ws.admitOne(ctx, m.Append, caller{pid: ctx.Sender()}, now)
 		return
 	}
-	w := &write{Append: m, batch: batch, callers: []*actor.PID{ctx.Sender()}, since: ws.l.env.Boot(), isNew: !m.Repeat && !m.Stamped}
-	first, size := ws.open[w.stamp()], writeOverhead
+	outcomes := make([]logpb.Outcome, len(m.Appends))
+	shared := &sharedRequest{outcomes: make([]*logpb.Outcome, len(outcomes)), open: len(outcomes)}
+	for i, a := range m.Appends {
+		shared.outcomes[i] = &outcomes[i]
+		ws.admitOne(ctx, a, caller{ctx.Sender(), shared, &outcomes[i]}, now)
+	}
+}
+
+func (ws *writes) admitOne(ctx actor.Context, m *logpb.Append, c caller, now time.Duration) {
+	if m.GetBatch().GetCount() == 0 || m.Batch.Weight() > logpb.MaxBody {
+		ws.tell(ctx, c, nil, malformed())
+		return
+	}
+	w := &write{Append: m, first: [1]caller{c}, since: now}
+	first, size := ws.open[stampOf(m.Batch)], writeOverhead
 	if first == nil {
-		size += len(m.Batch.Events) + eventOverhead*len(batch.Events)
+		size = w.weight()
 	}
 	if refusal := ws.refusal(w, size); refusal != nil {
-		ctx.Respond(refusal)
+		ws.tell(ctx, c, nil, refusal)
 		return
 	}
 	ws.count(size)
+	w.isNew = ws.repeated.isFirstAttempt(m) && m.Follows == nil
 	if first != nil {
 		ws.l.node.repeats.Add(1)
-		first.callers, first.size = append(first.callers, ctx.Sender()), first.size+size
+		first.callers, first.size = append(first.callers, c), first.size+size
 		return
 	}
 	if ws.open == nil {
 		ws.open = map[stamp]*write{}
 	}
-	w.size, ws.open[w.stamp()], ws.queued = size, w, append(ws.queued, w)
+	w.callers, w.size, ws.open[stampOf(m.Batch)], ws.queued = w.first[:], size, w, append(ws.queued, w)
+}
+
+func malformed() *partition.Failed {
+	return failure(partition.CodeInvalid, "the batch is empty or malformed")
 }
 
 func (ws *writes) refusal(w *write, size int) *partition.Failed {
@@ -84,18 +119,34 @@ func (ws *writes) refusal(w *write, size int) *partition.Failed {
 	_, enough := l.Required()
 	switch total := int(l.node.waitingBytes.Load()) + size; {
 	case w.Epoch != l.epoch || l.resigning:
-		return failure(partition.CodeNoLeader, "its leader is changing")
+		return changing()
 	case l.isolated:
 		return cutOff()
+	case l.unstored != nil, l.isStuck(w.since) && l.feeds.areFull():
+		return ws.noRoom()
 	case !enough:
 		return failure(partition.CodeUnavailable, "fewer replicas than the minimum are in sync")
-	case l.waitsForFollowers() && w.since-l.movedAt > maxWait:
+	case l.isStuck(w.since):
 		return failure(partition.CodeUnavailable, "its replicas have not stored earlier events for "+maxWait.String())
 	case total > maxWaitingBytes, total > maxWaitingBytes*3/4 && ws.bytes >= smallShare:
-		l.node.refusals.Add(1)
-		return failure(partition.CodeBusy, "too many appends are waiting on its leader's node")
+		return l.node.busy("too many appends are waiting on its leader's node")
+	case w.Batch.Compressed && !l.hasLevel():
+		return failure(partition.CodeUnavailable, "its leader knows a node that can't read compressed events")
+	case w.Batch.Check() != nil:
+		return malformed()
 	}
 	return nil
+}
+
+// noRoom lets the caller try again if the partition is about to get a leader with room.
+func (ws *writes) noRoom() *partition.Failed {
+	l := ws.l
+	isRecent := !l.health.report.Full || l.env.Boot() < l.health.fullSince+handOverTime
+	if isRecent && l.feeds.withRoom() >= max(l.minimum, 1) && l.hasLevel() {
+		l.feeds.doubtsRoom = true
+		return failure(partition.CodeNoLeader, "its leader's disk is full, so another replica will take over")
+	}
+	return because(consensus.ReasonOverBudget, partition.CodeBusy, "the disks of its replicas are full, so nothing was stored: set or lower a retention, trim a log, or add disk space")
 }
 
 func (ws *writes) count(bytes int) {
@@ -103,53 +154,82 @@ func (ws *writes) count(bytes int) {
 	ws.l.node.waiting.Set(float64(ws.l.node.waitingBytes.Add(int64(bytes))))
 }
 
-// answer ends an append, which the caller takes out of its list.
-func (ws *writes) answer(ctx actor.Context, w *write, answer proto.Message) {
-	for _, caller := range w.callers {
-		ctx.Send(caller, answer)
+// tell gives a caller the place of its batch, unless there is a refusal.
+func (ws *writes) tell(ctx actor.Context, c caller, stored *logpb.Batch, refusal *partition.Failed) {
+	switch {
+	case c.shared != nil:
+		o := c.outcome
+		o.Epoch, o.Offset, o.Code, o.Message, o.Reason = stored.GetEpoch(), stored.GetOffset(), int32(refusal.GetCode()), refusal.GetMessage(), refusal.GetReason()
+		if c.shared.open--; c.shared.open == 0 {
+			ctx.Send(c.pid, &logpb.Answer{End: logpb.MarkOf(ws.l.committed()), Outcomes: c.shared.outcomes})
+		}
+	case refusal != nil:
+		ctx.Send(c.pid, refusal)
+	default:
+		ctx.Send(c.pid, &logpb.Answer{End: logpb.MarkOf(ws.l.committed()), At: logpb.MarkOf(stored.Begin())})
 	}
-	if w.callers = nil; w.end != 0 && !w.isRepeat {
-		ws.uncommittedBytes -= len(w.Batch.Events) + writeOverhead
-	}
-	ws.count(-w.size)
-	delete(ws.open, w.stamp())
 }
 
-func (ws *writes) answerUnknown(ctx actor.Context, w *write, why string) {
-	ws.l.node.unknowns.Add(1)
-	ws.answer(ctx, w, failure(partition.CodeUnknownOutcome, why))
+// close ends an append, which the caller takes out of its list, and returns who waits for it.
+func (ws *writes) close(w *write) []caller {
+	callers := w.callers
+	if w.callers = nil; w.stored != nil && !w.isRepeat {
+		ws.uncommittedBytes -= w.weight()
+	}
+	ws.count(-w.size)
+	delete(ws.open, stampOf(w.Batch))
+	return callers
+}
+
+// answer acknowledges an append if refusal is nil.
+func (ws *writes) answer(ctx actor.Context, w *write, refusal *partition.Failed) {
+	if refusal.GetCode() == partition.CodeUnknownOutcome {
+		ws.l.node.unknowns.Add(1)
+	}
+	for _, c := range ws.close(w) {
+		ws.tell(ctx, c, w.stored, refusal)
+	}
 }
 
 func isAnswered(w *write) bool { return w.callers == nil }
 
 // nextJob stores the appends that have arrived during the previous job with one sync, unless the first may be a repeat.
 func (ws *writes) nextJob(ctx actor.Context) *job {
-	var batches []storage.Batch
-	var packed []*logpb.Batch
+	if len(ws.queued) == 0 {
+		return nil
+	}
+	var batches []*logpb.Batch
 	l, taken, size := ws.l, 0, 0
-	next := topic.Position{Epoch: l.epoch, Offset: l.tail.Offset}
+	next, now, areFull := l.tail.Offset, l.timeMs(), l.feeds.areFull()
 	for ; taken < len(ws.queued) && size < orderBytes && ws.uncommittedBytes < maxUncommitted; taken++ {
 		w := ws.queued[taken]
 		if ws.mayBeRepeat(w) {
 			break
 		}
-		if w.Stamped && !ws.writers.advance(l.node, w.stamp(), w.since) {
-			ws.answer(ctx, w, outOfOrder())
+		if w.Stamped && !ws.isNextOfWriter(ctx, w) {
 			continue
 		}
-		b := &w.batch
-		b.Epoch, b.Offset, b.Time = next.Epoch, next.Offset, l.env.Now().UnixMilli()
-		w.at, w.end, next = next, b.End().Offset, b.End()
-		batches, ws.placed = append(batches, *b), append(ws.placed, w)
-		packed = append(packed, &logpb.Batch{Epoch: b.Epoch, Offset: b.Offset, Time: b.Time, Writer: b.Writer, Sequence: b.Sequence, Count: w.Batch.Count, Events: w.Batch.Events})
-		size += len(w.Batch.Events) + writeOverhead
-		ws.uncommittedBytes += len(w.Batch.Events) + writeOverhead
-		l.node.appendedBytes.Add(uint64(len(w.Batch.Events)))
+		if areFull || !l.disk.room.Admit(roomFor(w.Batch)) {
+			ws.answer(ctx, w, ws.noRoom())
+			continue
+		}
+		b := w.Batch
+		w.stored = &logpb.Batch{Epoch: l.epoch, Offset: next, Time: now, Writer: b.Writer, Sequence: b.Sequence, Count: b.Count, Events: b.Events, Compressed: b.Compressed}
+		batches, ws.placed = append(batches, w.stored), append(ws.placed, w)
+		next, size, ws.uncommittedBytes = w.stored.End().Offset, size+w.weight(), ws.uncommittedBytes+w.weight()
+		if w.Stamped {
+			ws.writers.advance(l.node, stampOf(b), w.since)
+			ws.queued = slices.Insert(ws.queued, taken+1, ws.release(stampOf(b))...)
+		}
 	}
 	ws.queued = slices.Delete(ws.queued, 0, taken)
 	switch {
 	case len(batches) > 0:
-		return l.append(ctx, batches, packed)
+		bytes := uint64(size - writeOverhead*len(batches))
+		l.node.appendedBytes.Add(bytes)
+		l.health.state.AppendedBytes += bytes
+		l.health.state.AppendedEvents += next - l.tail.Offset
+		return l.append(ctx, batches)
 	case len(ws.queued) > 0 && ws.mayBeRepeat(ws.queued[0]):
 		return ws.search()
 	}
@@ -157,20 +237,16 @@ func (ws *writes) nextJob(ctx actor.Context) *job {
 }
 
 // acknowledge answers the appends below the watermark, and returns the batches that it has just passed.
-func (ws *writes) acknowledge(ctx actor.Context) (passed []storage.Batch) {
+func (ws *writes) acknowledge(ctx actor.Context) (passed []*logpb.Batch) {
 	l := ws.l
-	var bounds *logpb.Answer
 	for _, w := range ws.placed {
-		if !l.known || w.end > l.high {
+		if !l.known || w.stored.End().Offset > l.high {
 			continue
 		}
-		if bounds == nil {
-			bounds = l.answer()
+		if !w.isRepeat && l.reads.parked.Len() > 0 {
+			passed = append(passed, w.stored)
 		}
-		if !w.isRepeat && len(l.reads.parked) > 0 {
-			passed = append(passed, w.batch)
-		}
-		ws.answer(ctx, w, &logpb.Answer{Start: bounds.Start, End: bounds.End, At: logpb.MarkOf(w.at)})
+		ws.answer(ctx, w, nil)
 	}
 	ws.placed = slices.DeleteFunc(ws.placed, isAnswered)
 	return passed
@@ -179,14 +255,14 @@ func (ws *writes) acknowledge(ctx actor.Context) (passed []storage.Batch) {
 // advance ends the appends that have waited too long, so that a stuck partition doesn't keep the node's memory.
 func (ws *writes) advance(ctx actor.Context, now time.Duration) (wakeAt time.Duration) {
 	for len(ws.placed) > 0 && now >= ws.placed[0].since+maxWait {
-		ws.answerUnknown(ctx, ws.placed[0], "its replicas have not all stored the events within "+maxWait.String())
+		ws.answer(ctx, ws.placed[0], failure(partition.CodeUnknownOutcome, "its replicas have not all stored the events within "+maxWait.String()))
 		ws.placed[0], ws.placed = nil, ws.placed[1:]
 	}
 	for len(ws.queued) > 0 && now >= ws.queued[0].since+maxWait {
 		ws.answer(ctx, ws.queued[0], failure(partition.CodeUnavailable, "earlier appends have kept its leader busy for "+maxWait.String()))
 		ws.queued[0], ws.queued = nil, ws.queued[1:]
 	}
-	wakeAt = ws.writers.expire(ws.l.node, now)
+	wakeAt = min(ws.expireHeld(ctx, now), ws.writers.expire(ws.l.node, now))
 	for _, list := range [...][]*write{ws.placed, ws.queued} {
 		if len(list) > 0 {
 			wakeAt = min(wakeAt, list[0].since+maxWait)
@@ -195,20 +271,19 @@ func (ws *writes) advance(ctx actor.Context, now time.Duration) (wakeAt time.Dur
 	return wakeAt
 }
 
-// finish sends the queued appends to the next leader, and reports whether no other is open.
-func (ws *writes) finish(ctx actor.Context) bool {
-	for _, w := range ws.queued {
-		ws.answer(ctx, w, failure(partition.CodeNoLeader, "its leader is changing"))
+// refuseAll answers the appends that have no place in the log.
+func (ws *writes) refuseAll(ctx actor.Context, refusal *partition.Failed) {
+	for _, w := range slices.Concat(ws.queued, ws.held) {
+		ws.answer(ctx, w, refusal)
 	}
-	ws.queued = nil
-	return len(ws.placed) == 0
+	ws.queued, ws.held = nil, nil
 }
 
 // dismiss answers all appends. The next leader may or may not have those that were placed.
 func (ws *writes) dismiss(ctx actor.Context) {
-	ws.finish(ctx)
+	ws.refuseAll(ctx, changing())
 	for _, w := range ws.placed {
-		ws.answerUnknown(ctx, w, "its leader has changed, and the events may be stored")
+		ws.answer(ctx, w, failure(partition.CodeUnknownOutcome, "its leader has changed, and the events may be stored"))
 	}
 	ws.placed = nil
 }

@@ -16,7 +16,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -73,6 +76,10 @@ func newLocation(dir string, host topic.Host) (_ location, err error) {
 
 func (l location) describe(name string) string {
 	return filepath.Join(l.root, filepath.FromSlash(name))
+}
+
+func (l location) room(system *actor.ActorSystem) *room.Disk {
+	return room.ForLogs(system, l.root, nil)
 }
 
 func (l location) list(context.Context) ([]string, error) {

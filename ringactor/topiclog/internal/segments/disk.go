@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -56,3 +59,13 @@ func (d onDisk) size(ctx context.Context, name string) (size int64, _ error) {
 }
 
 func (onDisk) close() error { return nil }
+
+func (onDisk) punch(context.Context, string, int64, int64) {}
+
+func (d onDisk) room(system *actor.ActorSystem) *room.Disk {
+	measure := func() (free, size int64, known bool) { return 0, 0, false }
+	if limited, ok := d.Disk.(interface{ Room() (int64, int64, bool) }); ok {
+		measure = limited.Room
+	}
+	return room.ForLogs(system, "", measure)
+}

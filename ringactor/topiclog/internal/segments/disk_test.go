@@ -2,6 +2,7 @@ package segments
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -44,11 +46,15 @@ type testDisk struct {
 	left  int // calls until all fail, unless negative
 	calls map[string]int
 	read  int // bytes
+	// isFull refuses writes that make a file larger, after their first byte.
+	isFull bool
 }
 
 type testFile struct {
 	visible, synced []byte
 	changes         []change
+	// unreadable is a byte that gives EIO until it is written, or 0.
+	unreadable int
 }
 
 // change writes data at an offset. Without data, it makes the file end there.
@@ -189,23 +195,40 @@ func (d *testDisk) Remove(_ context.Context, name string) error {
 }
 
 func (d *testDisk) Read(_ context.Context, name string, offset int64, length int) (data []byte, _ error) {
+	isBad := false
 	err := d.call("read", name, func(f *testFile, _ bool) {
 		data = f.visible[min(offset, int64(len(f.visible))):]
 		data = slices.Clone(data[:min(length, len(data))])
 		d.read += len(data)
+		isBad = f.isUnreadable(int(offset), len(data))
 	})
+	if isBad {
+		return nil, syscall.EIO
+	}
 	return data, err
+}
+
+func (f *testFile) isUnreadable(offset, length int) bool {
+	return f.unreadable > 0 && offset <= f.unreadable && f.unreadable < offset+length
 }
 
 func (f *testFile) change(c change) { f.visible, f.changes = c.apply(f.visible), append(f.changes, c) }
 
 func (d *testDisk) Write(_ context.Context, name string, offset int64, data []byte) error {
-	return d.call("write", name, func(f *testFile, fails bool) {
+	var full error
+	err := d.call("write", name, func(f *testFile, fails bool) {
+		if d.isFull && int(offset)+len(data) > len(f.visible) {
+			data, full = data[:1], syscall.ENOSPC
+		}
+		if f.isUnreadable(int(offset), len(data)) {
+			f.unreadable = 0
+		}
 		if fails {
 			data = data[:d.rand.IntN(len(data)+1)]
 		}
 		f.change(change{int(offset), append([]byte{}, data...)})
 	})
+	return cmp.Or(err, full)
 }
 
 func (d *testDisk) Truncate(_ context.Context, name string, size int64) error {

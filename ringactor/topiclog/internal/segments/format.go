@@ -5,12 +5,14 @@ import (
 	"hash/crc32"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 // The stored format. The last two characters of a magic are its version. Numbers are little-endian.
 const (
 	headMagic    = "RVTLOG01"
+	headMagic2   = "RVTLOG02"
 	segmentMagic = "RVTSEG01"
 	brokerMagic  = "events1\n" // of the example broker, whose files are refused
 
@@ -18,9 +20,17 @@ const (
 	headSize          = 2 * slotSize
 	segmentHeaderSize = 8 + 5*8 + 4
 	frameHeaderSize   = 72
-	maxBodySize       = storage.MaxBytes + 3*storage.MaxEvents
 
 	flagCut, flagSettled = 1, 2
+)
+
+// layout says how a frame's body is encoded. It is stored in the highest byte of the number of events.
+type layout uint8
+
+const (
+	lengthsFirst layout = iota // the length of each event as a varint, and then the events; the only layout of version 1
+	asSent                     // the field events of a logpb.Batch
+	compressed                 // the same field, of a compressed batch
 )
 
 var (
@@ -52,7 +62,21 @@ type state struct {
 	cut bool
 	// settled means that both slots have been synced, and differ at most in check, synced and run.
 	settled bool
+
+	// The remaining fields belong to version 2. saves counts the changes of the state, and is 0 in version 1.
+	saves uint64
+	// The events below the offset safe were acknowledged. It may lag, and a seal may change it.
+	safe uint64
+	memo extent
 }
+
+// extent is a part of the state file.
+type extent struct {
+	at, size int64
+	sum      uint32
+}
+
+func (s *state) isVersion2() bool { return s.saves > 0 }
 
 // encodeRecord returns a magic, some numbers, and their checksum.
 func encodeRecord(magic string, fields ...uint64) []byte {
@@ -82,9 +106,13 @@ func (s *state) encode() []byte {
 	if s.settled {
 		flags |= flagSettled
 	}
-	return encodeRecord(headMagic, uint64(s.id), s.salt, s.low, s.first, s.last, s.high, uint64(s.base),
+	fields := []uint64{uint64(s.id), s.salt, s.low, s.first, s.last, s.high, uint64(s.base),
 		uint64(s.start.pos), s.start.end.Epoch, s.start.end.Offset, uint64(s.check.pos), s.check.end.Epoch, s.check.end.Offset,
-		uint64(s.synced), uint64(s.run), flags)
+		uint64(s.synced), uint64(s.run), flags}
+	if !s.isVersion2() {
+		return encodeRecord(headMagic, fields...)
+	}
+	return encodeRecord(headMagic2, append(fields, s.saves, s.safe, uint64(s.memo.at), uint64(s.memo.size), uint64(s.memo.sum))...)
 }
 
 func decodeCursor(f []uint64) cursor {
@@ -92,16 +120,17 @@ func decodeCursor(f []uint64) cursor {
 }
 
 func decodeState(data []byte) (s state, ok bool) {
-	var f [16]uint64
-	if !decodeRecord(data, headMagic, f[:]) {
+	var f [21]uint64
+	if !decodeRecord(data, headMagic, f[:16]) && !decodeRecord(data, headMagic2, f[:]) {
 		return s, false
 	}
 	s = state{
 		id: topic.ID(f[0]), salt: f[1], low: f[2], first: f[3], last: f[4], high: f[5], base: int64(f[6]),
 		start: decodeCursor(f[7:]), check: decodeCursor(f[10:]), synced: int64(f[13]), run: uint32(f[14]),
 		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0,
+		saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
 	}
-	return s, s.low <= s.high && s.first <= s.last && s.last <= s.high &&
+	return s, s.low <= s.high && s.first <= s.last && s.last <= s.high && f[18] <= 4*maxMemo && f[19] <= maxMemo &&
 		0 <= s.base && s.base <= s.start.pos && s.start.pos <= s.synced && s.check.pos <= s.synced
 }
 
@@ -109,13 +138,20 @@ func encodeSegmentHeader(salt, number uint64, from cursor) []byte {
 	return encodeRecord(segmentMagic, salt, number, uint64(from.pos), from.end.Epoch, from.end.Offset)
 }
 
-func decodeSegmentHeader(data []byte, salt, number uint64) (from cursor, ok bool) {
-	var f [5]uint64
-	ok = decodeRecord(data, segmentMagic, f[:]) && f[0] == salt && f[1] == number
-	return decodeCursor(f[2:]), ok
+// segmentHeader begins each segment but the first. The position in from only guides searches, because it is a guess
+// if a gap precedes the segment.
+type segmentHeader struct {
+	salt, number uint64
+	from         cursor
 }
 
-// frame is the header of a stored batch. Its body has the length of each event as a varint, and then the events.
+func decodeSegmentHeader(data []byte) (h segmentHeader, ok bool) {
+	var f [5]uint64
+	ok = decodeRecord(data, segmentMagic, f[:])
+	return segmentHeader{f[0], f[1], decodeCursor(f[2:])}, ok
+}
+
+// frame is the header of a stored batch.
 type frame struct {
 	pos                             int64
 	bodySum, bodySize, count        uint32
@@ -125,12 +161,15 @@ type frame struct {
 	run uint32
 	// unsynced is how many bytes before the frame weren't synced yet when it was written.
 	unsynced uint32
+	layout   layout
+	// weight is the size of the body without compression, if its first bytes were read.
+	weight uint32
 }
 
 func (f *frame) size() int { return frameHeaderSize + int(f.bodySize) }
 
 // eventBytes is at least the size of the frame's events.
-func (f *frame) eventBytes() int { return int(f.bodySize - f.count) }
+func (f *frame) eventBytes() int { return int(f.weight) - int(f.count) }
 
 func (f *frame) end() topic.Position {
 	return topic.Position{Epoch: f.epoch, Offset: f.offset + uint64(f.count)}
@@ -146,24 +185,33 @@ func headerSum(header []byte, pos int64) uint32 {
 	return crc32.Update(uint32(pos)^uint32(pos>>32), castagnoli, header[:frameHeaderSize-4])
 }
 
-// appendFrame encodes a batch that will be stored at pos.
-func appendFrame(data []byte, b *storage.Batch, salt uint64, pos int64, run, unsynced uint32) []byte {
-	at := len(data)
+// appendFrame encodes a batch that will be stored at pos. A plain batch has the same size in both versions.
+func (s *state) appendFrame(data []byte, b *logpb.Batch, pos int64, run, unsynced uint32) []byte {
+	at, how := len(data), asSent
 	data = append(data, make([]byte, frameHeaderSize)...)
-	for _, event := range b.Events {
-		data = binary.AppendUvarint(data, uint64(len(event)))
-	}
-	for _, event := range b.Events {
-		data = append(data, event...)
+	switch {
+	case b.Compressed:
+		data, how = append(data, b.Events...), compressed
+	case s.isVersion2():
+		data = append(data, b.Events...)
+	default:
+		plain, _ := b.Unpack() // checkBatches has done so
+		for _, event := range plain.Events {
+			data = binary.AppendUvarint(data, uint64(len(event)))
+		}
+		for _, event := range plain.Events {
+			data = append(data, event...)
+		}
+		how = lengthsFirst
 	}
 	header, body := data[at:at+frameHeaderSize], data[at+frameHeaderSize:]
-	le.PutUint64(header, salt)
+	le.PutUint64(header, s.salt)
 	le.PutUint64(header[8:], b.Epoch)
 	le.PutUint64(header[16:], b.Offset)
 	le.PutUint64(header[24:], uint64(b.Time))
 	le.PutUint64(header[32:], b.Writer)
 	le.PutUint64(header[40:], b.Sequence)
-	le.PutUint32(header[48:], uint32(len(b.Events)))
+	le.PutUint32(header[48:], b.Count|uint32(how)<<24)
 	le.PutUint32(header[52:], run)
 	le.PutUint32(header[56:], unsynced)
 	le.PutUint32(header[60:], uint32(len(body)))
@@ -179,10 +227,14 @@ func decodeFrame(data []byte, salt uint64, pos int64) (f frame, ok bool) {
 	}
 	f = frame{
 		pos: pos, epoch: le.Uint64(data[8:]), offset: le.Uint64(data[16:]), time: int64(le.Uint64(data[24:])),
-		writer: le.Uint64(data[32:]), sequence: le.Uint64(data[40:]), count: le.Uint32(data[48:]), run: le.Uint32(data[52:]),
-		unsynced: le.Uint32(data[56:]), bodySize: le.Uint32(data[60:]), bodySum: le.Uint32(data[64:]),
+		writer: le.Uint64(data[32:]), sequence: le.Uint64(data[40:]), count: le.Uint32(data[48:]) & (1<<24 - 1), run: le.Uint32(data[52:]),
+		unsynced: le.Uint32(data[56:]), bodySize: le.Uint32(data[60:]), bodySum: le.Uint32(data[64:]), layout: layout(data[51]),
 	}
-	return f, f.count <= storage.MaxEvents && f.count <= f.bodySize && f.bodySize <= maxBodySize
+	if f.weight = f.bodySize; f.layout == compressed {
+		size, _ := binary.Uvarint(data[frameHeaderSize:])
+		f.weight = max(f.bodySize, f.count, uint32(min(size, logpb.MaxBody)))
+	}
+	return f, f.layout <= compressed && f.count <= storage.MaxEvents && f.count <= f.weight && f.bodySize <= logpb.MaxBody
 }
 
 // isIntact checks the body of a frame. data has all of the frame's bytes.
@@ -190,30 +242,46 @@ func (f *frame) isIntact(data []byte) bool {
 	return crc32.Checksum(data[frameHeaderSize:f.size()], castagnoli) == f.bodySum
 }
 
-// batch returns the frame's batch, whose events are parts of data.
-func (f *frame) batch(data []byte) (b storage.Batch, ok bool) {
-	b = storage.Batch{Epoch: f.epoch, Offset: f.offset, Time: f.time, Writer: f.writer, Sequence: f.sequence}
+// summary returns the frame's batch without its events.
+func (f *frame) summary() *logpb.Batch {
+	return &logpb.Batch{Epoch: f.epoch, Offset: f.offset, Time: f.time, Writer: f.writer, Sequence: f.sequence, Count: f.count}
+}
+
+// batch returns the frame's batch, which may keep data.
+func (f *frame) batch(data []byte) (_ *logpb.Batch, ok bool) {
 	if !f.isIntact(data) {
-		return b, false
+		return nil, false
 	}
-	lengths := data[frameHeaderSize:f.size()]
-	rest := lengths
+	b := f.summary()
+	b.Events, b.Compressed = data[frameHeaderSize:f.size():f.size()], f.layout == compressed
+	if f.layout != lengthsFirst {
+		return b, true
+	}
+	lengths, rest := b.Events, b.Events
 	for range f.count {
 		_, n := binary.Uvarint(rest)
 		if n <= 0 {
-			return b, false
+			return nil, false
 		}
 		rest = rest[n:]
 	}
-	if f.count > 0 {
-		b.Events = make([][]byte, f.count)
-	}
-	for i := range b.Events {
+	b.Events = make([]byte, 0, f.bodySize)
+	for range f.count {
 		length, n := binary.Uvarint(lengths)
 		if length > uint64(len(rest)) {
-			return b, false
+			return nil, false
 		}
-		b.Events[i], rest, lengths = rest[:length:length], rest[length:], lengths[n:]
+		b.Events, rest, lengths = append(binary.AppendUvarint(b.Events, length), rest[:length]...), rest[length:], lengths[n:]
 	}
 	return b, len(rest) == 0
+}
+
+// before returns the place before the frame. Each epoch begins with a batch without events, and before such a batch
+// the epoch is only an upper bound.
+func (f *frame) before() cursor {
+	at := cursor{f.pos, topic.Position{Epoch: f.epoch, Offset: f.offset}}
+	if f.count == 0 {
+		at.end.Epoch--
+	}
+	return at
 }

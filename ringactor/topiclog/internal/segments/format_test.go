@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -84,12 +85,58 @@ func TestPresentFormatIsTheGoldenOne(t *testing.T) {
 	}
 }
 
+// goldenDisk2 has a log that began in version 1. Its start has moved, and it has plain and compressed batches, a gap
+// whose loss was accepted, and a safe offset.
+func goldenDisk2(t testing.TB) *testDisk {
+	d, ctx := newTestDisk(lost, 0), t.Context()
+	l := open(t, d.storage(), 12)
+	fill(t, l, 1, 10, 300)
+	l.AllowVersion2()
+	fill(t, l, 1, 5, 300)
+	afterGap := logpb.Pack(new(batchAt(18, 300)))
+	afterGap.Skip = 3 * int64(FrameSize(afterGap))
+	// The encoder's output may change, so this is its output for batch 19.
+	small := logpb.Pack(new(batchAt(19, 60)))
+	small.Events, small.Compressed = []byte("\x3d\x10\x3c<19>\xde\x04\x00"), true
+	must(t, errors.Join(l.AppendPacked(ctx, []*logpb.Batch{afterGap, small}), l.Sync(ctx), l.TruncateStart(ctx, topic.Position{Epoch: 1, Offset: 7})))
+	l.Accept(l.gaps...)
+	_, err := l.Settle(ctx, 19)
+	must(t, err)
+	return d
+}
+
+func TestGoldenDataOfVersion2Opens(t *testing.T) {
+	golden := filepath.Join("testdata", headMagic2)
+	_, missing := os.Stat(golden)
+	for name, f := range goldenDisk2(t).files {
+		if name = filepath.Join(golden, name); *record && missing != nil {
+			must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, f.visible, 0o644)))
+		}
+		if want, err := os.ReadFile(name); err != nil || !bytes.Equal(want, f.visible) {
+			t.Errorf("%s differs, so the format needs a new version; error %v", name, err)
+		}
+	}
+	host := topic.Host{Node: 1, DataDir: t.TempDir()}
+	must(t, os.CopyFS(filepath.Join(host.DataDir, "events"), os.DirFS(golden)))
+	opened, err := InDirectory("events").Open(t.Context(), host, testKey, 1)
+	must(t, err)
+	defer opened.Close()
+	l := opened.(*log)
+	status, err := l.Settle(t.Context(), 0)
+	if err != nil || l.ID() != 12 || status.Safe != 19 || status.OldestMs != 8000 || len(status.Gaps) != 1 || !status.Gaps[0].Accepted || intactRanges(t, l) != "7-15 18-20" {
+		t.Errorf("id %d has %s, and %+v; error %v", l.ID(), intactRanges(t, l), status, err)
+	}
+	if stamps, err := l.Stamps(t.Context()); err != nil || len(stamps.GetBatches()) != StampsPerWriter || stamps.Batches[0].Sequence != 6 {
+		t.Errorf("the stamps are %v; error %v", stamps, err)
+	}
+}
+
 func TestOtherFormatsAreRefusedAndKept(t *testing.T) {
 	brokers := "orders/" + testKey.TopicID + "-7.log"
 	for _, tc := range []struct{ name, content, want string }{
 		{brokers, brokerMagic + "12345678", brokers + " is a log of the example broker (format events1)"},
 		{testHead, brokerMagic + "12345678", "example broker"},
-		{testHead, "RVTLOG02 and more", testHead + " has the format RVTLOG02"},
+		{testHead, "RVTLOG03 and more", testHead + " has the format RVTLOG03"},
 	} {
 		d := newTestDisk(lost, 0)
 		d.put(tc.name, []byte(tc.content))
@@ -125,7 +172,7 @@ func FuzzOpen(f *testing.F) {
 		d.put(name, content[:min(int(size), len(content))])
 		l, err := d.storage().Open(t.Context(), topic.Host{}, testKey, 2)
 		if err != nil {
-			if !strings.Contains(err.Error(), "format") {
+			if !strings.Contains(err.Error(), "format") && !strings.Contains(err.Error(), "left as they are") {
 				t.Fatal(err)
 			}
 			return
@@ -149,7 +196,8 @@ func FuzzFrame(f *testing.F) {
 	f.Fuzz(func(t *testing.T, count uint16, body []byte) {
 		data := append(make([]byte, frameHeaderSize), body...)
 		fr := frame{count: uint32(count), bodySize: uint32(len(body)), bodySum: crc32.Checksum(body, castagnoli)}
-		if b, ok := fr.batch(data); ok && (len(b.Events) != int(count) || !bytes.HasSuffix(body, bytes.Join(b.Events, nil))) {
+		packed, ok := fr.batch(data)
+		if b, err := packed.Unpack(); ok && err == nil && (len(b.Events) != int(count) || !bytes.HasSuffix(body, bytes.Join(b.Events, nil))) {
 			t.Errorf("%q has the events %q", body, b.Events)
 		}
 	})

@@ -2,15 +2,29 @@ package segments
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"regexp"
 )
 
-// The head file begins with two slots for the state. Only one of them is changed at a time, and always the newer one
-// first. So a crash leaves at least one intact, and once a change is complete, damage to either loses nothing.
+// A log has two slots for its state. Only one of them is changed at a time, and always the newer one first. So a crash
+// leaves at least one intact, and once a change is complete, damage to either loses nothing. In version 1 both lie at
+// the beginning of the head file. In version 2 the newer one begins the state file, so that they share no sector.
 const olderSlot, newerSlot = 0, slotSize
+
+type slot struct {
+	name   string
+	offset int64
+}
+
+func (l *log) stateName() string { return l.prefix + stateSuffix }
+
+// slots returns the newer slot first.
+func (l *log) slots() [2]slot {
+	if l.state.isVersion2() {
+		return [2]slot{{l.stateName(), 0}, {l.head, olderSlot}}
+	}
+	return [2]slot{{l.head, newerSlot}, {l.head, olderSlot}}
+}
 
 // headCondition is what a head file turns out to be.
 type headCondition int
@@ -25,32 +39,73 @@ const (
 var anyHeadMagic = regexp.MustCompile(`^` + headMagic[:6] + `\d\d`)
 
 // load reads the state.
-func (l *log) load(ctx context.Context) (headCondition, error) {
+func (l *log) load(ctx context.Context) (s state, _ headCondition, _ error) {
 	data := make([]byte, headSize)
-	if _, err := l.files.readAt(ctx, l.head, 0, data); errors.Is(err, fs.ErrNotExist) {
-		return headMissing, nil
-	} else if err != nil {
-		return 0, err
+	_, headErr := l.readFile(ctx, l.head, 0, data)
+	if err := unlessMissing(headErr); err != nil {
+		return s, 0, err
 	}
 	older, hasOlder := decodeState(data[olderSlot:])
 	newer, hasNewer := decodeState(data[newerSlot:])
-	switch magic := string(anyHeadMagic.Find(data)); {
-	case hasNewer && hasOlder && newer.settled:
-		l.state = newer
-		return headSettled, nil
-	case hasNewer:
-		l.state = newer
-	case hasOlder:
-		l.state = older
-	case magic != "" && magic != headMagic:
-		return 0, fmt.Errorf("%s has the format %s, and this program knows only %s: run the newer version that has written it",
-			l.volume.describe(l.head), magic, headMagic)
-	case string(data[:len(brokerMagic)]) == brokerMagic:
-		return 0, brokersFile(l.volume.describe(l.head))
-	default:
-		return headUnreadable, nil
+	if !hasNewer && (!hasOlder || older.isVersion2()) { // any slot of version 1 shows that no upgrade has ended
+		if _, err := l.readFile(ctx, l.stateName(), 0, data[newerSlot:]); unlessMissing(err) != nil {
+			return s, 0, err
+		}
+		newer, hasNewer = decodeState(data[newerSlot:])
+		hasNewer = hasNewer && (!hasOlder || newer.salt == older.salt && newer.saves >= older.saves)
 	}
-	return headUnsettled, nil
+	switch magic := string(anyHeadMagic.Find(data)); {
+	case hasNewer && hasOlder && newer.settled && newer.saves == older.saves:
+		return newer, headSettled, nil
+	case hasNewer:
+		return newer, headUnsettled, nil
+	case hasOlder:
+		return older, headUnsettled, nil
+	case magic != "" && magic != headMagic && magic != headMagic2:
+		return s, 0, fmt.Errorf("%s has the format %s, and this program knows only those up to %s: run the newer version that has written it",
+			l.volume.describe(l.head), magic, headMagic2)
+	case string(data[:len(brokerMagic)]) == brokerMagic:
+		return s, 0, brokersFile(l.volume.describe(l.head))
+	case headErr != nil:
+		return s, headMissing, nil
+	}
+	return s, headUnreadable, nil
+}
+
+// restoreSlots saves the state, although the file of a slot may be missing.
+func (l *log) restoreSlots(ctx context.Context) error {
+	for _, s := range l.slots() {
+		if err := l.files.Create(ctx, s.name); err != nil {
+			return err
+		}
+	}
+	return l.save(ctx)
+}
+
+// upgrade turns a log of version 1 into one of version 2. Its frames stay as they are. Errors: [ErrFull].
+func (l *log) upgrade(ctx context.Context) error {
+	if l.state.isVersion2() {
+		return nil
+	}
+	next, data := l.state, make([]byte, headSize)
+	next.saves, next.settled = 1, false
+	copy(data, next.encode())
+	err := l.files.Create(ctx, l.stateName())
+	if err == nil {
+		err = l.writeDurably(ctx, l.stateName(), 0, data[:slotSize])
+	}
+	if err != nil {
+		return orFull(err)
+	}
+	l.state, l.unsealed = next, true
+	return l.writeDurably(ctx, l.head, 0, data)
+}
+
+func (l *log) writeDurably(ctx context.Context, name string, offset int64, data []byte) error {
+	if err := l.files.Write(ctx, name, offset, data); err != nil {
+		return err
+	}
+	return l.files.Sync(ctx, name)
 }
 
 // create writes the head of an empty log. The file has no state that could be lost.
@@ -76,12 +131,12 @@ func (l *log) create(ctx context.Context, found headCondition) error {
 // save makes the state durable.
 func (l *log) save(ctx context.Context) error {
 	l.state.settled = false
+	if l.state.isVersion2() {
+		l.state.saves++
+	}
 	data := l.state.encode()
-	for _, slot := range []int64{newerSlot, olderSlot} {
-		if err := l.files.Write(ctx, l.head, slot, data); err != nil {
-			return err
-		}
-		if err := l.files.Sync(ctx, l.head); err != nil {
+	for _, s := range l.slots() {
+		if err := l.writeDurably(ctx, s.name, s.offset, data); err != nil {
 			return err
 		}
 	}
@@ -96,7 +151,8 @@ func (l *log) seal(ctx context.Context) error {
 		return nil
 	}
 	l.state.settled, l.unsealed = true, false
-	return l.files.note(ctx, l.head, newerSlot, l.state.encode())
+	newer := l.slots()[0]
+	return l.files.note(ctx, newer.name, newer.offset, l.state.encode())
 }
 
 // sealSoon lets many syncs share one seal, if there is a timer.
@@ -182,17 +238,17 @@ func (l *log) sweep(ctx context.Context) error {
 	return err
 }
 
-func (l *log) drop(ctx context.Context, headless bool) error {
-	found, err := l.load(ctx)
-	if err == nil && found == headUnsettled && l.state.high > 0 {
-		err = l.save(ctx)
+func (l *log) drop(ctx context.Context, seen bool) error {
+	s, found, err := l.load(ctx)
+	if l.state = s; err == nil && found == headUnsettled && l.state.high > 0 {
+		err = l.restoreSlots(ctx)
 	}
 	if err == nil && l.state.id != 0 && l.state.high > 0 { // otherwise the id and the batches go in one step
 		l.state.id = 0
 		err = l.save(ctx)
 	}
 	if err == nil {
-		err = l.clear(ctx, found, headless)
+		err = l.clear(ctx, found, seen)
 	}
 	if err != nil {
 		return err
@@ -201,12 +257,15 @@ func (l *log) drop(ctx context.Context, headless bool) error {
 }
 
 // clear deletes all files of the log but the head.
-func (l *log) clear(ctx context.Context, found headCondition, headless bool) error {
+func (l *log) clear(ctx context.Context, found headCondition, seen bool) error {
 	switch {
-	case headless || found == headUnreadable:
+	case seen && found == headMissing, found == headUnreadable:
 		return l.sweep(ctx)
 	case found == headMissing:
 		return nil
 	}
-	return l.removeAllSegments(ctx)
+	if err := l.removeAllSegments(ctx); err != nil {
+		return err
+	}
+	return l.files.Remove(ctx, l.stateName())
 }

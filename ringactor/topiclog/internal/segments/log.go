@@ -1,12 +1,17 @@
 package segments
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -21,8 +26,8 @@ var errClosed = errors.New("the log is closed")
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// log is a storage.Log. Its frames follow each other without gaps, from state.start to tail, in one or more segments.
-// Only the last segment can have frames that aren't synced.
+// log is a [Log]. Its frames follow each other from state.start to tail, in one or more segments. A frame that is
+// lost keeps its room, as a gap. Only the last segment can have frames that aren't synced.
 type log struct {
 	store        *store
 	volume       volume
@@ -41,12 +46,24 @@ type log struct {
 	unsealed, sealDue bool
 	// err ends the log's use. What the files show after a failed change may not be what the disk has.
 	err error
+
+	mayUpgrade bool
+	room       *room.Disk
+	// gaps has those that were found, in order. A change replaces the slice, and sets gapsChanged until it is saved.
+	gaps        []*logpb.Gap
+	gapsChanged bool
+	// unreadable is the last error for which a read has returned zeros.
+	unreadable error
+	// oldestMs is the time of the first event, or 0 if it has to be looked up.
+	oldestMs int64
 }
 
+// segment reaches up to the next one. So it takes the place of a file that was missing when the log was opened.
 type segment struct {
-	name string
-	from cursor
-	skip int64 // the bytes of the file before its first frame
+	number uint64
+	name   string
+	from   cursor
+	skip   int64 // the bytes of the file before its first frame
 }
 
 // offsetOf returns where the file has a pos.
@@ -76,16 +93,11 @@ func (l *log) change(ctx context.Context, method func() error) error {
 		if err == nil {
 			err = l.sealSoon(ctx)
 		}
-		if !errors.Is(err, storage.ErrDamaged) { // that is found before anything is written
+		if !errors.Is(err, storage.ErrDamaged) && !errors.Is(err, ErrFull) { // these leave the files in order
 			l.err = err
 		}
 		return err
 	})
-}
-
-func (l *log) damaged(pos int64, offset uint64) error {
-	s := &l.segments[l.segmentAt(pos)]
-	return fmt.Errorf("%w: %s has no intact batch at byte %d, near offset %d", storage.ErrDamaged, l.volume.describe(s.name), s.offsetOf(pos), offset)
 }
 
 // ID implements [storage.Log].
@@ -96,30 +108,50 @@ func (l *log) Bounds() (start, end topic.Position) { return l.state.start.end, l
 
 // Append implements [storage.Log].
 func (l *log) Append(ctx context.Context, batches []storage.Batch) error {
+	packed := make([]*logpb.Batch, len(batches))
+	for i := range batches {
+		packed[i] = logpb.Pack(&batches[i])
+	}
+	return l.AppendPacked(ctx, packed)
+}
+
+// AppendPacked implements [Log].
+func (l *log) AppendPacked(ctx context.Context, batches []*logpb.Batch) error {
 	return l.change(ctx, func() error {
-		err := checkBatches(l.tail.end, batches)
+		err := l.prepareFor(ctx, l.tail.end, batches)
 		for err == nil && len(batches) > 0 {
-			if l.room() <= 0 {
-				if err := l.roll(ctx); err != nil {
-					return err
-				}
+			switch {
+			case batches[0].Skip > 0:
+				batches, err = batches[1:], l.leap(ctx, batches[0])
+			case l.segmentRoom() <= 0:
+				err = l.roll(ctx)
+			default:
+				batches, err = l.write(ctx, batches)
 			}
-			batches, err = l.write(ctx, batches)
 		}
 		return err
 	})
 }
 
-func checkBatches(end topic.Position, batches []storage.Batch) error {
-	for i := range batches {
-		b, size := &batches[i], 0
-		for _, event := range b.Events {
-			size += len(event)
+// prepareFor checks batches that follow a position, and upgrades the log for them. A log without events stays in
+// version 1, so that creating a partition takes only one file.
+func (l *log) prepareFor(ctx context.Context, end topic.Position, batches []*logpb.Batch) error {
+	if err := checkBatches(end, batches); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(batches, func(b *logpb.Batch) bool { return b.Compressed || b.Skip > 0 || b.Count > 0 && l.mayUpgrade }) {
+		return l.upgrade(ctx)
+	}
+	return nil
+}
+
+func checkBatches(end topic.Position, batches []*logpb.Batch) error {
+	for _, b := range batches {
+		// Only the leader unpacks a compressed body to check it.
+		if b.Count > storage.MaxEvents || b.Weight() > logpb.MaxBody || !b.Compressed && b.Check() != nil {
+			return fmt.Errorf("a batch has %d events in %d bytes, want at most %d with %d", b.Count, b.Weight(), storage.MaxEvents, storage.MaxBytes)
 		}
-		if size > storage.MaxBytes || len(b.Events) > storage.MaxEvents {
-			return fmt.Errorf("a batch has %d events with %d bytes, want at most %d with %d", len(b.Events), size, storage.MaxEvents, storage.MaxBytes)
-		}
-		if b.Offset != end.Offset || storage.Compare(b.End(), end) <= 0 {
+		if b.Skip < 0 || b.Offset < end.Offset || b.Offset > end.Offset && b.Skip == 0 || storage.Compare(b.End(), end) <= 0 {
 			return fmt.Errorf("a batch from offset %d to %+v can't follow %+v", b.Offset, b.End(), end)
 		}
 		end = b.End()
@@ -127,9 +159,9 @@ func checkBatches(end topic.Position, batches []storage.Batch) error {
 	return nil
 }
 
-// room returns how many more bytes the last segment takes. A log that loses batches at its start gets
+// segmentRoom returns how many more bytes the last segment takes. A log that loses batches at its start gets
 // segments of half its size, so that deleting them gives space back soon.
-func (l *log) room() int64 {
+func (l *log) segmentRoom() int64 {
 	limit := l.store.segmentBytes
 	if l.state.start.pos > 0 {
 		limit = min(limit, max(l.liveBytes()/2, limit/64, 2*l.store.slackBytes))
@@ -138,53 +170,88 @@ func (l *log) room() int64 {
 }
 
 // write stores at least one batch, with one write.
-func (l *log) write(ctx context.Context, batches []storage.Batch) (rest []storage.Batch, _ error) {
+func (l *log) write(ctx context.Context, batches []*logpb.Batch) (rest []*logpb.Batch, _ error) {
 	buffer := buffers.Get().(*[]byte)
 	defer buffers.Put(buffer)
-	data, at, limit := (*buffer)[:0], l.tail.pos, min(l.room(), maxWrite)
+	data, at, limit := (*buffer)[:0], l.tail.pos, min(l.segmentRoom(), maxWrite)
 	tail, beforeTail := l.tail, l.beforeTail
-	for ; len(batches) > 0 && int64(len(data)) < limit; batches = batches[1:] {
-		b := &batches[0]
+	for ; len(batches) > 0 && batches[0].Skip == 0 && int64(len(data)) < limit; batches = batches[1:] {
+		b := batches[0]
 		if b.Time < l.lastTime {
 			l.state.run++
 		}
 		l.lastTime = b.Time
-		data = appendFrame(data, b, l.state.salt, tail.pos, l.state.run, uint32(tail.pos-l.state.synced))
+		data = l.state.appendFrame(data, b, tail.pos, l.state.run, uint32(tail.pos-l.state.synced))
 		tail, beforeTail = cursor{at + int64(len(data)), b.End()}, tail
-		if len(b.Events) > 0 && (len(batches) == 1 || tail.pos-beforeTail.pos >= largeFrame) {
+		if b.Count > 0 && (len(batches) == 1 || tail.pos-beforeTail.pos >= largeFrame) {
 			l.store.cache.put(l.token, tail.end.Offset, tail.pos)
 		}
 	}
 	*buffer = data
 	if err := l.files.Write(ctx, l.active().name, l.active().offsetOf(at), data); err != nil {
-		return nil, err
+		return nil, l.takeBack(ctx, err)
 	}
 	l.tail, l.beforeTail = tail, beforeTail
 	return batches, nil
 }
 
+// takeBack removes what a write has left before the disk was full, so that the log stays open.
+func (l *log) takeBack(ctx context.Context, cause error) error {
+	if !filesystem.IsNoSpace(cause) {
+		return cause
+	}
+	if err := l.files.Truncate(ctx, l.active().name, l.active().offsetOf(l.tail.pos)); err != nil {
+		return err
+	}
+	return cmp.Or(l.files.Sync(ctx, l.active().name), orFull(cause))
+}
+
 // roll begins a new segment.
 func (l *log) roll(ctx context.Context) error {
+	if err := l.addSegment(ctx, l.tail, nil); err != nil {
+		return err
+	}
+	return l.save(ctx)
+}
+
+// leap stores a batch after a gap. It begins a segment, so that the gap takes no room on the disk until it is filled.
+func (l *log) leap(ctx context.Context, b *logpb.Batch) error {
+	before, at := l.tail, cursor{l.tail.pos + b.Skip, topic.Position{Epoch: l.tail.end.Epoch, Offset: b.Offset}}
+	l.state.run, l.lastTime = l.state.run+1, b.Time
+	data := l.state.appendFrame(nil, b, at.pos, l.state.run, 0)
+	if err := l.addSegment(ctx, at, data); err != nil {
+		return err
+	}
+	l.tail = cursor{at.pos + int64(len(data)), b.End()}
+	l.beforeTail, l.state.check, l.state.synced = l.tail, l.tail, l.tail.pos
+	if err := l.save(ctx); err != nil {
+		return err
+	}
+	_, _, err := l.gapAround(ctx, before.pos)
+	return err
+}
+
+// addSegment durably creates the next segment with some frames. The caller saves the state.
+func (l *log) addSegment(ctx context.Context, from cursor, frames []byte) error {
 	if err := l.sync(ctx); err != nil {
 		return err
 	}
-	next, err := l.createSegment(ctx, l.tail)
-	if err != nil {
-		return err
+	next, err := l.createSegment(ctx, from)
+	if err == nil && len(frames) > 0 {
+		err = l.files.Write(ctx, next.name, next.skip, frames)
 	}
-	if err := l.files.Sync(ctx, next.name); err != nil {
-		return err
+	if err != nil {
+		return orFull(err)
 	}
 	l.segments = append(l.segments, next)
-	l.state.last++
-	l.state.high = l.state.last
-	return l.save(ctx)
+	l.state.last, l.state.high = next.number, next.number
+	return l.files.Sync(ctx, next.name)
 }
 
 // createSegment makes the file that follows the last segment. A crash may have left one of that name.
 func (l *log) createSegment(ctx context.Context, from cursor) (segment, error) {
 	number := l.state.last + 1
-	s := segment{segmentName(l.prefix, number), from, segmentHeaderSize}
+	s := segment{number, segmentName(l.prefix, number), from, segmentHeaderSize}
 	if err := l.files.Create(ctx, s.name); err != nil {
 		return s, err
 	}
@@ -204,7 +271,7 @@ func (l *log) Sync(ctx context.Context) error {
 		if err := l.seal(ctx); err != nil {
 			return err
 		}
-		return l.files.Sync(ctx, l.head)
+		return l.files.Sync(ctx, l.slots()[0].name)
 	})
 }
 

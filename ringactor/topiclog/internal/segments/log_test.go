@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -77,101 +76,14 @@ func realSizes(d *testDisk) storage.Storage {
 	return newStore(o, d.storage().(*store).volume)
 }
 
-func TestDamageToAnyByteIsFound(t *testing.T) {
-	whole := newTestDisk(lost, 0)
-	l := open(t, whole.storage(), 1)
-	l.store.segmentBytes = 300
-	fill(t, l, 5, 2, 20)
-	must(t, whole.Sync(t.Context(), testHead))
-	if len(whole.files) != 3 {
-		t.Fatalf("the log has the files %v, want three", whole.names())
-	}
-	for name, f := range whole.files {
-		for at := range f.visible {
-			d := whole.clone()
-			d.flip(name, at)
-			l := open(t, d.storage(), 2)
-			reached, err := readFrom(t, l, 0, 1000)
-			number := uint64(slices.Index(whole.names(), name)+1) % 3 // the head sorts last
-			first := 4*number + uint64(max(0, at-int(map[bool]int64{true: headSize, false: segmentHeaderSize}[number == 0])))/93
-			switch {
-			case name == testHead && at < headSize:
-				if l.ID() != 1 || reached != 10 || err != nil {
-					t.Fatalf("byte %d of a slot: id %d up to %d, error %v", at, l.ID(), reached, err)
-				}
-			case reached != first || (l.ID() == 2) == (err != nil) || err != nil && !errors.Is(err, storage.ErrDamaged):
-				t.Fatalf("byte %d of %s: id %d up to %d, error %v; want a new id or ErrDamaged at %d", at, name, l.ID(), reached, err, first)
-			case err != nil:
-				b := batchAt(first, 20)
-				must(t, l.TruncateStart(t.Context(), b.End()))
-				first++
-				fallthrough
-			default:
-				fill(t, l, 1, 1, 20)
-				id := l.ID()
-				l = open(t, d.storage(), 3)
-				if _, err := readFrom(t, l, first, 1000); err != nil || l.ID() != id {
-					t.Fatalf("byte %d of %s: the mended log has the id %d, want %d; error %v", at, name, l.ID(), id, err)
-				}
-			}
-		}
-	}
-}
-
-func TestLostFilesAreDamage(t *testing.T) {
-	whole := newTestDisk(lost, 0)
-	l := open(t, whole.storage(), 1)
-	fill(t, l, 20, 1, 1000) // four in each segment
-	start := batchAt(4, 0)
-	must(t, l.TruncateStart(t.Context(), start.End()))
-	segment := func(number uint64) string { return segmentName(l.prefix, number) }
-	for name, tc := range map[string]struct {
-		harm       func(d *testDisk)
-		start, end uint64
-	}{
-		"first segment":  {func(d *testDisk) { delete(d.files, segment(1)) }, 5, 5},
-		"middle segment": {func(d *testDisk) { delete(d.files, segment(3)) }, 5, 12},
-		"last segment":   {func(d *testDisk) { delete(d.files, segment(4)) }, 5, 16},
-		"swapped":        {func(d *testDisk) { d.put(segment(2), d.files[segment(3)].visible) }, 5, 8},
-		"shortened":      {func(d *testDisk) { d.put(segment(4), d.files[segment(4)].visible[:3000]) }, 5, 18},
-		"zeroed":         {func(d *testDisk) { clear(d.files[segment(4)].visible[3000:]) }, 5, 18},
-		"before the start": {func(d *testDisk) {
-			delete(d.files, segment(2))
-			d.put(segment(1), d.files[segment(1)].visible[:100])
-		}, 5, 5},
-		"head":       {func(d *testDisk) { delete(d.files, testHead) }, 0, 0},
-		"both slots": {func(d *testDisk) { clear(d.files[testHead].visible) }, 0, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			d := whole.clone()
-			tc.harm(d)
-			s := d.storage()
-			if keys, err := s.List(t.Context(), topic.Host{Node: 1}); err != nil || !slices.Equal(keys, []topic.Key{testKey}) {
-				t.Fatalf("List = %v, %v", keys, err)
-			}
-			for newID := range topic.ID(2) {
-				l := open(t, s, 2+newID)
-				start, _ := l.Bounds()
-				if end, err := readFrom(t, l, start.Offset, 1<<20); l.ID() != 2 || start.Offset != tc.start || end != tc.end || err != nil {
-					t.Fatalf("id %d from %d to %d, want 2 from %d to %d; error %v", l.ID(), start.Offset, end, tc.start, tc.end, err)
-				}
-				if want := len(l.segments) + min(1, int(l.state.first)); len(d.files) != want {
-					t.Errorf("the files are %v, want %d", d.names(), want)
-				}
-			}
-		})
-	}
-}
-
 // Without a seal, the frames of later writes prove that an earlier one was synced.
 func TestDamageIsToldFromATornEndWithoutASeal(t *testing.T) {
-	for batch, want := range map[int]topic.ID{1: 2, 3: 2, 4: 1, 5: 1} {
+	for batch, want := range map[int]string{1: "0-1 2-6", 3: "0-3 4-6", 4: "0-4", 5: "0-5"} {
 		d := newTestDisk(lost, 0)
 		fill(t, open(t, realSizes(d), 1), 3, 2, 20)
 		d.flip(testHead, headSize+93*batch+10)
-		l := open(t, realSizes(d), 2)
-		if _, end := l.Bounds(); l.ID() != want || end.Offset != uint64(batch) {
-			t.Errorf("batch %d: id %d up to %v, want id %d", batch, l.ID(), end, want)
+		if l := open(t, realSizes(d), 2); l.ID() != 1 || intactRanges(t, l) != want {
+			t.Errorf("batch %d: id %d has %s, want id 1 with %s", batch, l.ID(), intactRanges(t, l), want)
 		}
 	}
 }

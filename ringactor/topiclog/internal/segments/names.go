@@ -12,16 +12,17 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// Names are a part of the stored format. A log has the files FOLDER/TOPICID-PARTITION.head and FOLDER/TOPICID-PARTITION.NUMBER.seg.
+// Names are a part of the stored format. A log has the files FOLDER/TOPICID-PARTITION.head, .state and .NUMBER.seg.
 const (
 	headSuffix    = "head"
+	stateSuffix   = "state"
 	segmentSuffix = ".seg"
 	brokerSuffix  = "log"
 )
 
 var (
 	topicID    = regexp.MustCompile(`^[0-9a-z]{1,64}$`)
-	fileName   = regexp.MustCompile(`^([0-9a-z]{1,64})-(\d+)\.(head|log|\d+\.seg)$`)
+	fileName   = regexp.MustCompile(`^([0-9a-z]{1,64})-(\d+)\.(head|state|log|\d+\.seg)$`)
 	unportable = regexp.MustCompile(`[A-Z]|^\.|\.$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)`)
 )
 

@@ -1,7 +1,9 @@
 package segments
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"math"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -11,22 +13,26 @@ import (
 // smallSegment is the size up to which Open verifies all of the last segment, because that takes no further read.
 const smallSegment = 64 << 10
 
-func (l *log) open(ctx context.Context, key topic.Key, newID topic.ID, headless bool) error {
-	l.lastTime = math.MinInt64
-	found, err := l.load(ctx)
+func (l *log) open(ctx context.Context, key topic.Key, newID topic.ID, seen bool) error {
+	s, found, err := l.load(ctx)
+	l.state, l.lastTime = s, math.MinInt64
 	if err == nil && found == headUnsettled {
-		err = l.save(ctx)
+		err = l.restoreSlots(ctx)
 	}
 	if err == nil && found == headMissing {
 		err = l.refuseBroker(ctx, key)
+	}
+	isHeadless := found == headUnreadable || found == headMissing && seen
+	if err == nil && isHeadless {
+		err = l.rebuild(ctx, newID)
 	}
 	switch {
 	case err != nil:
 		return err
 	case l.state.id != 0:
-		err = l.recover(ctx, newID)
+		err = l.recover(ctx, newID, isHeadless)
 	default:
-		if err := l.clear(ctx, found, headless); err != nil {
+		if err := l.clear(ctx, found, seen); err != nil {
 			return err
 		}
 		l.state, l.checkpoint = state{id: newID, salt: l.store.salt(newID)}, 0
@@ -49,78 +55,97 @@ func (l *log) refuseBroker(ctx context.Context, key topic.Key) error {
 
 // headSegment returns segment 0, which follows the slots. So a small log has only one file.
 func (l *log) headSegment() segment {
-	return segment{l.head, cursor{l.state.base, l.state.start.end}, headSize}
+	return segment{0, l.head, cursor{l.state.base, l.state.start.end}, headSize}
 }
 
-// recover finds the end of an existing log.
-func (l *log) recover(ctx context.Context, newID topic.ID) error {
+// recover finds the end of an existing log, and the gaps that show on the way. inDoubt means that the state doesn't tell
+// how far the log was synced.
+func (l *log) recover(ctx context.Context, newID topic.ID, inDoubt bool) error {
 	l.checkpoint = l.state.synced
-	complete, err := l.loadSegments(ctx)
+	suspects, isStale, err := l.loadSegments(ctx)
 	if err != nil {
 		return err
 	}
-	if len(l.segments) == 0 {
-		l.state.id, l.tail = newID, cursor{l.state.synced, l.state.start.end}
-		return l.reset(ctx, l.state.start.end)
+	from := l.active().from
+	if l.state.start.pos >= from.pos {
+		from = l.state.start
 	}
-	whole := l.active().from
-	if l.state.start.pos >= whole.pos {
-		whole = l.state.start
-	}
-	from := whole
-	if complete && l.state.check.pos > whole.pos && l.state.synced-whole.pos > smallSegment {
+	if inDoubt = inDoubt || isStale; !inDoubt && l.state.check.pos > from.pos && l.state.synced-from.pos > smallSegment {
 		from = l.state.check
 	}
+	l.unreadable = nil
 	found, err := l.scan(ctx, from)
-	damaged := !complete || found.synced > l.tail.pos || found.size < l.tail.pos
-	if err == nil && damaged && from != whole {
-		found, err = l.scan(ctx, whole)
+	if inDoubt {
+		found.synced = found.size
+	}
+	if isDamaged := found.synced > l.tail.pos || found.size < l.tail.pos; err == nil && (isDamaged || l.tail == l.active().from) {
+		suspects = append(suspects, l.tail.pos)
+		err = l.scanPastDamage(ctx, found)
+	}
+	if err == nil {
+		err = l.settleEnd(ctx, newID, found, inDoubt || found.synced > l.tail.pos || found.size < l.tail.pos)
 	}
 	if err != nil {
 		return err
 	}
-	l.state.run++                // the time of the last frame isn't stored
-	if found.size < l.tail.pos { // the file ends before the log's start
+	return l.loadGaps(ctx, suspects)
+}
+
+// scanPastDamage goes on from where the log is known to have been synced. If no header tells the position there, the
+// log has lost its end, and the tail is the end of the last intact frame.
+func (l *log) scanPastDamage(ctx context.Context, found scanned) error {
+	end := found.size
+	if l.state.cut {
+		end = min(end, l.state.synced)
+	}
+	w := l.newWindow(end, minProbe)
+	defer w.close()
+	l.tail = cursor{pos: end}
+	b, err := l.searchPos(ctx, min(found.synced, end))
+	if err == nil && b.hasGap() && b.next.pos == found.synced {
+		var intact bool
+		if intact, err = w.hasBody(ctx, &b.next); intact {
+			b.before = b.next.after()
+		}
+	}
+	if err == nil && b.before.pos >= found.synced {
+		_, err = l.scan(ctx, b.before)
+		return err
+	}
+	last := b.before
+	for intact := false; err == nil && !intact && last.pos > l.state.start.pos; {
+		if b, err = l.searchPos(ctx, last.pos-1); err == nil {
+			intact, err = w.hasBody(ctx, &b.next)
+		}
+		if !intact {
+			last = b.before
+		}
+	}
+	l.tail, l.beforeTail = last, last
+	return err
+}
+
+// settleEnd syncs the log up to its tail, and cuts off the rest.
+func (l *log) settleEnd(ctx context.Context, newID topic.ID, found scanned, isLost bool) error {
+	l.state.run++ // the time of the last frame isn't stored
+	mustCut := isLost || found.size > l.tail.pos
+	if l.unreadable != nil && found.size > l.tail.pos {
+		return fmt.Errorf("the end of the log can't be read, so it is left as it is: %w", l.unreadable)
+	}
+	if isLost {
 		l.state.id = newID
-		return l.reset(ctx, l.state.start.end)
+		if l.tail.end == l.state.start.end {
+			l.tail.pos = max(l.tail.pos, l.state.synced)
+			return l.reset(ctx, l.tail.end)
+		}
 	}
 	if err := l.rewrite(ctx, found.synced); err != nil {
 		return err
 	}
-	if damaged {
-		l.state.id = newID
-	}
-	if damaged || found.size > l.tail.pos {
+	if mustCut {
 		return l.cutAt(ctx, l.tail)
 	}
 	return l.tidy(ctx)
-}
-
-// loadSegments reads the header of each segment, up to the first that is missing or damaged.
-func (l *log) loadSegments(ctx context.Context) (complete bool, _ error) {
-	data := make([]byte, segmentHeaderSize)
-	for number := l.state.first; number <= l.state.last; number++ {
-		if number == 0 {
-			l.segments = append(l.segments, l.headSegment())
-			continue
-		}
-		name := segmentName(l.prefix, number)
-		n, err := l.files.readAt(ctx, name, 0, data)
-		if err != nil {
-			return false, unlessMissing(err)
-		}
-		from, ok := decodeSegmentHeader(data[:n], l.state.salt, number)
-		if len(l.segments) == 0 {
-			ok = ok && from.pos <= l.state.start.pos
-		} else {
-			ok = ok && from.pos > l.active().from.pos
-		}
-		if !ok || from.pos > l.state.synced {
-			return false, nil
-		}
-		l.segments = append(l.segments, segment{name, from, segmentHeaderSize})
-	}
-	return true, nil
 }
 
 // scanned is what scan has learned about the last segment.
@@ -134,7 +159,7 @@ type scanned struct {
 func (l *log) scan(ctx context.Context, from cursor) (found scanned, _ error) {
 	l.tail, l.beforeTail = from, from
 	size, err := l.files.size(ctx, l.active().name)
-	if err != nil {
+	if unlessMissing(err) != nil {
 		return found, err
 	}
 	found = scanned{l.active().from.pos + max(0, size-l.active().skip), l.state.synced}
@@ -179,8 +204,9 @@ func (l *log) copyFrames(ctx context.Context, pos int64, to *segment) error {
 	w := l.newWindow(l.tail.pos, 1<<20)
 	defer w.close()
 	for pos < l.tail.pos {
+		l.unreadable = nil
 		data, err := w.from(ctx, pos, 1)
-		if err != nil {
+		if err := cmp.Or(err, l.unreadable); err != nil {
 			return err
 		}
 		if err := l.files.Write(ctx, to.name, to.offsetOf(pos), data); err != nil {

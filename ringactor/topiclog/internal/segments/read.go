@@ -3,10 +3,13 @@ package segments
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -14,18 +17,52 @@ import (
 const maxRead = 16 << 20
 
 // Read implements [storage.Log].
-func (l *log) Read(ctx context.Context, offset uint64, maxBytes int) (batches []storage.Batch, _ error) {
+func (l *log) Read(ctx context.Context, offset uint64, maxBytes int) ([]storage.Batch, error) {
+	packed, err := l.readEvents(ctx, offset, maxBytes, func(from, to uint64) bool { return to > offset || from == offset })
+	batches := make([]storage.Batch, len(packed))
+	for i := 0; i < len(packed) && err == nil; i++ {
+		batches[i], err = packed[i].Unpack()
+	}
+	return batches, err
+}
+
+// ReadPacked implements [Log].
+func (l *log) ReadPacked(ctx context.Context, offset uint64, maxBytes int) ([]*logpb.Batch, error) {
+	return l.readEvents(ctx, offset, maxBytes, func(_, to uint64) bool { return to > offset })
+}
+
+// readEvents reads until it has a batch with events, or has come to a gap that matters.
+func (l *log) readEvents(ctx context.Context, offset uint64, maxBytes int, matters func(from, to uint64) bool) ([]*logpb.Batch, error) {
+	return l.readUntil(ctx, offset, maxBytes, func(b *logpb.Batch) bool { return b.Count > 0 }, func(g *logpb.Gap) bool { return matters(g.Offsets()) })
+}
+
+// ReadAfter implements [Log].
+func (l *log) ReadAfter(ctx context.Context, from topic.Position, maxBytes int) ([]*logpb.Batch, error) {
+	isWanted := func(b *logpb.Batch) bool { return storage.Compare(b.End(), from) > 0 }
+	batches, err := l.readUntil(ctx, from.Offset, maxBytes, isWanted, func(g *logpb.Gap) bool { return storage.Compare(g.To.Position(), from) > 0 })
+	return slices.DeleteFunc(batches, func(b *logpb.Batch) bool { return !isWanted(b) }), err
+}
+
+// readUntil returns consecutive batches, of which one is wanted unless they reach the end of the log.
+func (l *log) readUntil(ctx context.Context, offset uint64, maxBytes int, isWanted func(*logpb.Batch) bool, matters func(*logpb.Gap) bool) (batches []*logpb.Batch, _ error) {
 	err := l.use(func() error {
 		pos, err := l.locate(ctx, offset)
-		if err == nil {
-			batches, err = l.read(ctx, pos, offset, min(max(maxBytes, 0), maxRead))
+		for err == nil {
+			batches, pos, err = l.read(ctx, pos, min(max(maxBytes, 0), maxRead))
+			if err != nil || pos >= l.tail.pos || slices.ContainsFunc(batches, isWanted) {
+				return err
+			}
+			batches, err = nil, l.damaged(ctx, pos)
+			if gap := GapOf(err); gap != nil && !matters(gap) {
+				pos, err = gap.To.Pos, nil
+			}
 		}
 		return err
 	})
 	return batches, err
 }
 
-// locate returns the pos of the first frame that a Read returns.
+// locate returns the pos of the first frame that a Read returns, or of a gap that may contain that frame.
 func (l *log) locate(ctx context.Context, offset uint64) (int64, error) {
 	start := l.state.start
 	if offset < start.end.Offset || offset > l.tail.end.Offset {
@@ -37,20 +74,16 @@ func (l *log) locate(ctx context.Context, offset uint64) (int64, error) {
 	if pos, ok := l.store.cache.get(l.token, offset); ok {
 		return pos, nil
 	}
-	b, err := l.searchSegment(ctx, func(p topic.Position) bool { return p.Offset >= offset },
-		func(f *frame) bool { return f.offset >= offset || f.end().Offset > offset })
-	if err != nil {
-		return 0, err
+	b, err := l.searchOffset(ctx, offset)
+	if err == nil && !b.hasGap() {
+		l.store.cache.put(l.token, offset, b.next.pos)
 	}
-	if b.hasGap() && (b.next.offset > offset || b.before.end.Offset == offset) {
-		return 0, l.damaged(b.before.pos, offset)
-	}
-	l.store.cache.put(l.token, offset, b.next.pos)
-	return b.next.pos, nil
+	return b.before.pos, err
 }
 
-// read returns the batches from a pos on, with all their events in one buffer.
-func (l *log) read(ctx context.Context, pos int64, offset uint64, maxBytes int) (batches []storage.Batch, _ error) {
+// read returns the intact batches from a pos on, with all their events in one buffer, and the pos after them. If
+// none has events, it has stopped at damage or at the end of the log.
+func (l *log) read(ctx context.Context, pos int64, maxBytes int) (batches []*logpb.Batch, next int64, _ error) {
 	var data []byte // from pos on
 	var last cursor // after the last batch that has events
 	for size := 0; pos < l.tail.pos; {
@@ -61,30 +94,30 @@ func (l *log) read(ctx context.Context, pos int64, offset uint64, maxBytes int) 
 		if len(data) < frameHeaderSize || ok && len(data) < f.size() {
 			want, err := l.readSize(ctx, pos, maxBytes)
 			if err != nil {
-				return nil, err
+				return nil, 0, err
 			}
 			more := make([]byte, min(max(want, int64(f.size())), l.tail.pos-pos))
 			if len(more) < f.size() {
-				return nil, l.damaged(pos, offset)
+				break
 			}
 			n := copy(more, data)
-			if err := l.readAt(ctx, pos+int64(n), more[n:]); err != nil {
-				return nil, err
+			if _, err := l.readAt(ctx, pos+int64(n), more[n:]); err != nil {
+				return nil, 0, err
 			}
 			data = more
 			continue
 		}
-		var b storage.Batch
+		var b *logpb.Batch
 		if ok {
 			b, ok = f.batch(data)
 		}
-		if !ok && last.pos == 0 { // batches without events wouldn't get the reader any further
-			return nil, l.damaged(pos, offset)
-		} else if !ok {
+		if !ok {
 			break
 		}
-		batches, data, pos, size = append(batches, b), data[f.size():], f.after().pos, size+f.eventBytes()
-		if f.count > 0 {
+		if data, pos = data[f.size():], f.after().pos; storage.Compare(f.end(), l.state.start.end) <= 0 {
+			continue // see placeAfter
+		}
+		if batches, size = append(batches, b), size+f.eventBytes(); f.count > 0 {
 			if last = f.after(); f.size() >= largeFrame {
 				l.store.cache.put(l.token, last.end.Offset, last.pos)
 			}
@@ -93,7 +126,7 @@ func (l *log) read(ctx context.Context, pos int64, offset uint64, maxBytes int) 
 	if last.pos > 0 {
 		l.store.cache.put(l.token, last.end.Offset, last.pos)
 	}
-	return batches, nil
+	return batches, pos, nil
 }
 
 // readSize returns how much to read from a pos. While frames are large it asks their headers, because
@@ -103,14 +136,17 @@ func (l *log) readSize(ctx context.Context, pos int64, maxBytes int) (int64, err
 	if l.tail.pos-pos <= guess {
 		return guess, nil
 	}
-	header, size := make([]byte, frameHeaderSize), 0
+	header, size := make([]byte, frameHeaderSize+binary.MaxVarintLen32), 0
 	for end := pos; ; {
-		if err := l.readAt(ctx, end, header); err != nil {
+		if _, err := l.readAt(ctx, end, header); err != nil {
 			return 0, err
 		}
 		f, ok := decodeFrame(header, l.state.salt, end)
-		if !ok || f.size() < maxBytes/8 || end-pos > guess {
+		if !ok || end-pos > guess {
 			return max(guess, end-pos), nil
+		}
+		if plain := frameHeaderSize + int64(f.weight); plain < int64(maxBytes/8) { // the next frames probably shrink as much
+			return max(guess*int64(f.size())/plain, end-pos), nil
 		}
 		if size += f.eventBytes(); size > maxBytes {
 			return cmp.Or(end-pos, int64(f.size())), nil
@@ -130,7 +166,7 @@ func (l *log) EpochEnd(ctx context.Context, epoch uint64) (end topic.Position, _
 		}
 		b, err := l.searchEnd(ctx, func(p topic.Position) bool { return p.Epoch > epoch })
 		if end = b.before.end; err == nil && b.hasGap() {
-			return l.damaged(b.before.pos, end.Offset)
+			return l.damaged(ctx, b.before.pos)
 		}
 		return err
 	})
@@ -142,18 +178,14 @@ func (l *log) Expired(ctx context.Context, before time.Time, keepBytes int64) (o
 	err := l.use(func() error {
 		from := l.state.start
 		if keepBytes > 0 && l.liveBytes() > keepBytes {
-			keep := l.tail.pos - keepBytes
-			if s := l.segments[l.segmentAt(keep)].from; s.pos > from.pos {
-				from = s
-			}
-			b, err := l.search(ctx, from, keep, func(f *frame) bool { return f.after().pos > keep })
+			b, err := l.searchPos(ctx, l.tail.pos-keepBytes)
 			if err != nil {
 				return err
 			}
 			from = b.before
 		}
 		b, err := l.searchTime(ctx, from, before)
-		if offset = b.before.end.Offset; b.next.count > 0 {
+		if offset = b.before.end.Offset; b.next.pos < l.tail.pos {
 			next = time.UnixMilli(b.next.time)
 		}
 		return err
@@ -161,12 +193,22 @@ func (l *log) Expired(ctx context.Context, before time.Time, keepBytes int64) (o
 	return offset, next, err
 }
 
+// FindTime implements [Log].
+func (l *log) FindTime(ctx context.Context, t time.Time) (at topic.Position, _ error) {
+	err := l.use(func() error {
+		b, err := l.searchTime(ctx, l.state.start, t)
+		at = b.before.end
+		return err
+	})
+	return at, err
+}
+
 // searchTime finds the first batch after a place that has events, and wasn't written before a time. It needs one
 // search for each run that it passes. A damaged frame expires with the next intact one.
 func (l *log) searchTime(ctx context.Context, from cursor, before time.Time) (boundary, error) {
 	isOld := func(f *frame) bool { return !before.IsZero() && time.UnixMilli(f.time).Before(before) }
 	b, err := l.search(ctx, from, from.pos, func(*frame) bool { return true })
-	for err == nil && b.next.pos < l.tail.pos && (b.next.count == 0 || isOld(&b.next)) {
+	for err == nil && b.next.pos < l.tail.pos && (b.next.count == 0 && !b.hasGap() || isOld(&b.next)) {
 		passed, limit := b.next, l.tail.pos
 		if !isOld(&passed) {
 			limit = passed.pos

@@ -3,10 +3,14 @@ package segments
 import (
 	"bytes"
 	"context"
+	"errors"
+	"math"
 	"slices"
 	"sort"
+	"syscall"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 // A search first reads minProbe bytes in one place, and more at a time if it finds no header there.
@@ -17,21 +21,56 @@ func (l *log) segmentAt(pos int64) int {
 	return max(0, sort.Search(len(l.segments), func(i int) bool { return l.segments[i].from.pos > pos })-1)
 }
 
-// readAt fills a buffer with the bytes from a pos on. Bytes that the files have lost read as zeros, and so as damage.
-func (l *log) readAt(ctx context.Context, pos int64, buffer []byte) error {
-	for i := l.segmentAt(pos); len(buffer) > 0; i++ {
-		s, part := &l.segments[i], buffer
-		if i+1 < len(l.segments) {
-			part = part[:min(int64(len(part)), l.segments[i+1].from.pos-pos)]
-		}
-		n, err := l.files.readAt(ctx, s.name, s.offsetOf(pos), part)
-		if unlessMissing(err) != nil {
-			return err
-		}
-		clear(part[n:])
-		pos, buffer = pos+int64(len(part)), buffer[len(part):]
+// A block counts as damaged if it gives EIO so many times in a row.
+const blockSize, blockTries = 4 << 10, 3
+
+// readFile fills a buffer, with zeros for blocks that can't be read and after the end of the file. It returns the
+// number of bytes before that end.
+func (l *log) readFile(ctx context.Context, name string, offset int64, buffer []byte) (n int, err error) {
+	defer func() { clear(buffer[n:]) }()
+	if n, err = l.files.readAt(ctx, name, offset, buffer); !errors.Is(err, syscall.EIO) {
+		return n, err
 	}
-	return nil
+	for n = 0; n < len(buffer); {
+		at, got := offset+int64(n), 0
+		block := buffer[n:min(len(buffer), n+int(blockSize-at%blockSize))]
+		for range blockTries {
+			if got, err = l.files.readAt(ctx, name, at, block); !errors.Is(err, syscall.EIO) {
+				break
+			}
+		}
+		if errors.Is(err, syscall.EIO) {
+			clear(block)
+			l.unreadable, got, err = err, len(block), nil
+		}
+		if n += got; err != nil || got < len(block) {
+			break
+		}
+	}
+	return n, err
+}
+
+// readAt fills a buffer with the bytes from a pos on. Bytes that the files have lost read as zeros, and so as damage.
+// absent means that the segment's file ends before the pos.
+func (l *log) readAt(ctx context.Context, pos int64, buffer []byte) (absent bool, _ error) {
+	first := l.segmentAt(pos)
+	for i := first; len(buffer) > 0; i++ {
+		s, part := &l.segments[i], buffer[:min(int64(len(buffer)), l.endOf(i)-pos)]
+		n, err := l.readFile(ctx, s.name, s.offsetOf(pos), part)
+		if unlessMissing(err) != nil {
+			return false, err
+		}
+		pos, buffer, absent = pos+int64(len(part)), buffer[len(part):], absent || i == first && n == 0
+	}
+	return absent, nil
+}
+
+// endOf returns the pos up to which a segment may reach.
+func (l *log) endOf(index int) int64 {
+	if index+1 < len(l.segments) {
+		return l.segments[index+1].from.pos
+	}
+	return math.MaxInt64
 }
 
 // window reads a log through a pooled buffer.
@@ -41,6 +80,8 @@ type window struct {
 	at     int64 // the pos at which the buffer begins
 	end    int64 // it reads nothing from here on
 	ahead  int   // the least that it reads at a time
+	// absentTo is the end of the segment if the buffer begins after the end of its file, and otherwise 0.
+	absentTo int64
 }
 
 func (l *log) newWindow(end int64, ahead int) *window {
@@ -56,8 +97,12 @@ func (w *window) from(ctx context.Context, pos int64, n int) ([]byte, error) {
 	if pos < w.at || pos+int64(n) > w.at+int64(len(*w.buffer)) {
 		n = int(min(int64(max(n, w.ahead)), w.end-pos))
 		w.at, *w.buffer = pos, slices.Grow((*w.buffer)[:0], n)[:n]
-		if err := w.log.readAt(ctx, pos, *w.buffer); err != nil {
+		absent, err := w.log.readAt(ctx, pos, *w.buffer)
+		if err != nil {
 			return nil, err
+		}
+		if w.absentTo = 0; absent {
+			w.absentTo = min(w.end, w.log.endOf(w.log.segmentAt(pos)))
 		}
 	}
 	return (*w.buffer)[pos-w.at:], nil
@@ -76,7 +121,9 @@ func (w *window) next(ctx context.Context, pos, limit int64) (_ frame, ok bool, 
 		if f, ok := decodeFrame(data, w.log.state.salt, pos); ok {
 			return f, true, nil
 		}
-		if i := bytes.Index(data[1:], salt[:]); i >= 0 {
+		if pos < w.absentTo {
+			pos = w.absentTo
+		} else if i := bytes.Index(data[1:], salt[:]); i >= 0 {
 			pos += int64(1 + i)
 		} else {
 			pos += int64(len(data) - len(salt) + 1)
@@ -84,6 +131,15 @@ func (w *window) next(ctx context.Context, pos, limit int64) (_ frame, ok bool, 
 		}
 	}
 	return frame{}, false, nil
+}
+
+// hasBody reports whether the body of a frame is intact too.
+func (w *window) hasBody(ctx context.Context, f *frame) (bool, error) {
+	if f.after().pos > w.end {
+		return false, nil
+	}
+	data, err := w.from(ctx, f.pos, f.size())
+	return err == nil && f.isIntact(data), err
 }
 
 // boundary is the result of a search.
@@ -109,7 +165,7 @@ func (l *log) search(ctx context.Context, from cursor, limit int64, matches func
 		case err != nil:
 			return boundary{}, err
 		case ok && !matches(&f):
-			from = f.after()
+			from = l.placeAfter(&f)
 		default:
 			limit = middle
 		}
@@ -122,22 +178,50 @@ func (l *log) search(ctx context.Context, from cursor, limit int64, matches func
 		if matches(&f) {
 			return boundary{from, f}, nil
 		}
-		from = f.after()
+		from = l.placeAfter(&f)
 	}
+}
+
+// placeAfter allows for frames from before the log's start. They can turn up if the start was moved into a gap.
+func (l *log) placeAfter(f *frame) cursor {
+	if start := l.state.start.end; storage.Compare(f.end(), start) < 0 {
+		return cursor{f.after().pos, start}
+	}
+	return f.after()
+}
+
+// searchPos finds the first frame that ends after a pos.
+func (l *log) searchPos(ctx context.Context, pos int64) (boundary, error) {
+	return l.searchIn(ctx, l.segmentAt(pos), pos, func(f *frame) bool { return f.after().pos > pos })
+}
+
+// searchIn is search from the beginning of a segment. It goes further back until an intact header precedes the
+// result, because the position in a segment's header may be a guess.
+func (l *log) searchIn(ctx context.Context, index int, limit int64, matches func(*frame) bool) (boundary, error) {
+	for ; index > 0 && l.segments[index].from.pos > l.state.start.pos; index-- {
+		from := l.segments[index].from
+		if b, err := l.search(ctx, from, limit, matches); err != nil || b.before != from {
+			return b, err
+		}
+		limit = from.pos
+	}
+	return l.search(ctx, l.state.start, limit, matches)
 }
 
 // searchSegment is search in the last segment that doesn't begin after a position that is past.
 func (l *log) searchSegment(ctx context.Context, past func(topic.Position) bool, matches func(*frame) bool) (boundary, error) {
-	from, limit := l.state.start, l.tail.pos
-	later := l.segments[1:]
+	limit, later := l.tail.pos, l.segments[1:]
 	i := sort.Search(len(later), func(i int) bool { return past(later[i].from.end) })
 	if i < len(later) {
 		limit = later[i].from.pos
 	}
-	if i > 0 && later[i-1].from.pos > from.pos {
-		from = later[i-1].from
-	}
-	return l.search(ctx, from, limit, matches)
+	return l.searchIn(ctx, i, limit, matches)
+}
+
+// searchOffset finds the first batch that contains the event at an offset, or that stands at or after that offset.
+func (l *log) searchOffset(ctx context.Context, offset uint64) (boundary, error) {
+	return l.searchSegment(ctx, func(p topic.Position) bool { return p.Offset >= offset },
+		func(f *frame) bool { return f.offset >= offset || f.end().Offset > offset })
 }
 
 // searchEnd finds the first batch whose end is past.

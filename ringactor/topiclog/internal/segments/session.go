@@ -1,10 +1,13 @@
 package segments
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -204,6 +207,19 @@ func (f *descriptor) discard() {
 	_ = f.Close() // only a sync says that something is stored
 }
 
+// checkLink closes a file that has been deleted. It would go on taking writes, and lose them when it is closed.
+func (f *descriptor) checkLink() error {
+	if !isUnlinked(f.File) {
+		return nil
+	}
+	f.discard()
+	return fmt.Errorf("%s was deleted while the node was using it: %w", f.Name(), fs.ErrNotExist)
+}
+
+func (s *session) punch(ctx context.Context, name string, offset, length int64) {
+	_ = s.with(ctx, name, func(f *descriptor) error { return punchHole(f.File, offset, length) }) // the room comes back with the segment
+}
+
 // Create implements files.
 func (s *session) Create(ctx context.Context, name string) error {
 	return s.call(ctx, func() error {
@@ -250,7 +266,7 @@ func (s *session) Write(ctx context.Context, name string, offset int64, data []b
 func (s *session) note(ctx context.Context, name string, offset int64, data []byte) error {
 	return s.with(ctx, name, func(f *descriptor) error {
 		_, err := filesystem.WriteAt(f.File, data, offset)
-		return err
+		return cmp.Or(err, f.checkLink())
 	})
 }
 
@@ -266,7 +282,7 @@ func (s *session) Truncate(ctx context.Context, name string, size int64) error {
 func (s *session) Sync(ctx context.Context, name string) error {
 	return s.with(ctx, name, func(f *descriptor) error {
 		f.dirty = false
-		return filesystem.SyncData(f.File)
+		return cmp.Or(filesystem.SyncData(f.File), f.checkLink())
 	})
 }
 
@@ -283,7 +299,7 @@ func (s *session) readAt(ctx context.Context, name string, offset int64, buffer 
 func (s *session) size(ctx context.Context, name string) (size int64, _ error) {
 	err := s.with(ctx, name, func(f *descriptor) (err error) {
 		size, err = f.Seek(0, io.SeekEnd)
-		return err
+		return cmp.Or(err, f.checkLink())
 	})
 	return size, err
 }

@@ -9,6 +9,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -21,6 +24,8 @@ type volume interface {
 	claim(ctx context.Context, prefix string) (files, error)
 	// describe returns how an operator finds a file.
 	describe(name string) string
+	// room returns the node's judgement of the disk.
+	room(system *actor.ActorSystem) *room.Disk
 }
 
 // files is the access to the files of one log. The methods that storage.Disk also has work as they do there.
@@ -34,7 +39,10 @@ type files interface {
 	note(ctx context.Context, name string, offset int64, data []byte) error
 	// readAt fills less than buffer only at the end of the file.
 	readAt(ctx context.Context, name string, offset int64, buffer []byte) (int, error)
+	// size, Sync and note fail with fs.ErrNotExist if the file has been deleted, even if it is still open.
 	size(ctx context.Context, name string) (int64, error)
+	// punch frees a part of a file that is never read again, if the file system can.
+	punch(ctx context.Context, name string, offset, length int64)
 	// list returns the names of the log's files. It may have to look at those of all logs.
 	list(ctx context.Context) ([]string, error)
 	close() error
@@ -62,12 +70,18 @@ type store struct {
 	cache  placeCache
 
 	mu sync.Mutex
-	// headless has the logs of which List has seen segments, but no head. A wrong entry only costs a listing.
-	headless map[topic.Host]map[topic.Key]bool
+	// seen has the logs that were listed or opened. If the head of such a log is missing, its segments may still
+	// exist. A wrong entry only costs a listing.
+	seen map[hostedKey]bool
+}
+
+type hostedKey struct {
+	topic.Host
+	topic.Key
 }
 
 func newStore(o options, v func(topic.Host) (volume, error)) *store {
-	return &store{options: o, volume: v, cache: placeCache{size: o.places}, headless: map[topic.Host]map[topic.Key]bool{}}
+	return &store{options: o, volume: v, cache: placeCache{size: o.places}, seen: map[hostedKey]bool{}}
 }
 
 // List implements [storage.Storage].
@@ -81,7 +95,6 @@ func (s *store) List(ctx context.Context, host topic.Host) ([]topic.Key, error) 
 		return nil, err
 	}
 	var keys []topic.Key
-	hasHead := map[topic.Key]bool{}
 	for _, name := range names {
 		key, suffix, ok := parseName(name)
 		if !ok {
@@ -90,24 +103,13 @@ func (s *store) List(ctx context.Context, host topic.Host) ([]topic.Key, error) 
 		if suffix == brokerSuffix {
 			return nil, brokersFile(v.describe(name))
 		}
-		seen, known := hasHead[key]
-		if hasHead[key] = seen || suffix == headSuffix; !known {
-			keys = append(keys, key)
-		}
+		s.see(host, key)
+		keys = append(keys, key)
 	}
-	headless := map[topic.Key]bool{}
-	for _, key := range keys {
-		if !hasHead[key] {
-			headless[key] = true
-		}
-	}
-	s.mu.Lock()
-	s.headless[host] = headless
-	s.mu.Unlock()
 	slices.SortFunc(keys, func(a, b topic.Key) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.TopicID, b.TopicID), cmp.Compare(a.Partition, b.Partition))
 	})
-	return keys, nil
+	return slices.Compact(keys), nil
 }
 
 func brokersFile(name string) error {
@@ -115,10 +117,13 @@ func brokersFile(name string) error {
 		"go on running that broker, or give Files another directory and copy the events with consume and produce", name)
 }
 
-func (s *store) isHeadless(host topic.Host, key topic.Key) bool {
+// see notes that a log exists, and reports whether that was known.
+func (s *store) see(host topic.Host, key topic.Key) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.headless[host][key]
+	seen := s.seen[hostedKey{host, key}]
+	s.seen[hostedKey{host, key}] = true
+	return seen
 }
 
 func (s *store) claim(ctx context.Context, host topic.Host, key topic.Key) (*log, error) {
@@ -147,7 +152,7 @@ func (s *store) Open(ctx context.Context, host topic.Host, key topic.Key, newID 
 	if err != nil {
 		return nil, err
 	}
-	if err := l.open(ctx, key, newID, s.isHeadless(host, key)); err != nil {
+	if err := l.open(ctx, key, newID, s.see(host, key)); err != nil {
 		return nil, errors.Join(err, l.files.close())
 	}
 	return l, nil
@@ -159,7 +164,13 @@ func (s *store) Drop(ctx context.Context, host topic.Host, key topic.Key) error 
 	if err != nil {
 		return err
 	}
-	return errors.Join(l.drop(ctx, s.isHeadless(host, key)), l.files.close())
+	if err := errors.Join(l.drop(ctx, s.see(host, key)), l.files.close()); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.seen, hostedKey{host, key})
+	return nil
 }
 
 func unlessMissing(err error) error {

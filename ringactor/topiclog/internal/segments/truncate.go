@@ -2,11 +2,14 @@ package segments
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -25,7 +28,7 @@ func (l *log) TruncateEnd(ctx context.Context, end topic.Position) error {
 			return err
 		}
 		if b.hasGap() && storage.Compare(b.before.end, end) < 0 {
-			return l.damaged(b.before.pos, end.Offset)
+			return l.damaged(ctx, b.before.pos)
 		}
 		l.beforeTail = b.before
 		return l.cutAt(ctx, b.before)
@@ -35,17 +38,63 @@ func (l *log) TruncateEnd(ctx context.Context, end topic.Position) error {
 // cutAt makes the log end at a synced place.
 func (l *log) cutAt(ctx context.Context, end cursor) error {
 	s, i := &l.state, l.segmentAt(end.pos)
-	if last := s.first + uint64(i); last < s.last {
+	if last := l.segments[i].number; last < s.last {
 		s.last, s.high = last, max(s.high, s.last+1)
 	}
 	l.segments, l.tail, l.token = l.segments[:i+1], end, l.store.cache.newToken()
 	s.synced, s.check, s.cut = end.pos, l.beforeTail, true
+	s.safe = min(s.safe, end.end.Offset)
+	l.onNewBounds()
+	if err := l.restoreSegment(ctx, l.active()); err != nil {
+		return err
+	}
 	return l.commit(ctx)
 }
 
 // Reset implements [storage.Log].
 func (l *log) Reset(ctx context.Context, start topic.Position) error {
-	return l.change(ctx, func() error { return l.reset(ctx, start) })
+	return l.ResetWith(ctx, start, nil)
+}
+
+// ResetWith implements [Log].
+func (l *log) ResetWith(ctx context.Context, start topic.Position, stamps *logpb.Stamps) error {
+	return l.change(ctx, func() error {
+		if err := l.writeMemo(ctx, &logpb.Memo{Stamps: stamps}); err != nil {
+			return err
+		}
+		return l.reset(ctx, start)
+	})
+}
+
+// GiveUpEnd implements [Log].
+func (l *log) GiveUpEnd(ctx context.Context, gap *logpb.Gap, newID topic.ID) error {
+	return l.change(ctx, func() error {
+		l.state.id, l.beforeTail = newID, cursorOf(gap.From)
+		return l.cutAt(ctx, l.beforeTail)
+	})
+}
+
+// StartFor implements [Log].
+func (l *log) StartFor(ctx context.Context, offset uint64) (start topic.Position, _ error) {
+	err := l.use(func() error {
+		for start = l.state.start.end; offset > start.Offset; {
+			b, err := l.searchOffset(ctx, offset)
+			switch {
+			case err != nil:
+				return err
+			case b.before.end.Offset == offset:
+				start = b.before.end
+			case b.next.offset == offset: // a gap ends here
+				start = topic.Position{Epoch: b.next.epoch, Offset: offset}
+			case b.next.offset < offset:
+				offset = b.next.offset
+			default:
+				offset = b.before.end.Offset
+			}
+		}
+		return nil
+	})
+	return start, err
 }
 
 // reset leaves only the head file.
@@ -54,6 +103,8 @@ func (l *log) reset(ctx context.Context, start topic.Position) error {
 	s.first, s.last, s.high = 0, 0, max(s.high, s.last+1)
 	s.base, s.start, s.check, s.synced, s.cut = at.pos, at, at, at.pos, true
 	l.segments, l.tail, l.beforeTail, l.token = []segment{l.headSegment()}, at, at, l.store.cache.newToken()
+	s.safe = start.Offset
+	l.onNewBounds()
 	return l.commit(ctx)
 }
 
@@ -62,9 +113,6 @@ func (l *log) TruncateStart(ctx context.Context, start topic.Position) error {
 	return l.change(ctx, func() error {
 		if storage.Compare(start, l.state.start.end) <= 0 {
 			return nil
-		}
-		if start == l.tail.end {
-			return l.reset(ctx, start)
 		}
 		b, err := l.searchAfter(ctx, start)
 		at := cursor{b.before.pos, start}
@@ -80,15 +128,38 @@ func (l *log) TruncateStart(ctx context.Context, start topic.Position) error {
 		if err := l.sync(ctx); err != nil {
 			return err
 		}
-		i := l.segmentAt(at.pos)
-		l.segments = slices.Delete(l.segments, 0, i)
-		l.state.start = at
-		l.state.first += uint64(i)
-		if err := l.commit(ctx); err != nil || at.pos-l.segments[0].from.pos <= l.liveBytes()+l.store.slackBytes {
+		if err := l.keepStamps(ctx, at); err != nil {
 			return err
 		}
-		return l.compact(ctx)
+		if start == l.tail.end {
+			return l.reset(ctx, start)
+		}
+		if err := l.moveStart(ctx, at); err != nil {
+			return err
+		}
+		return l.freeFirstSegment(ctx)
 	})
+}
+
+// moveStart makes the log begin at a synced place, and deletes the segments before it.
+func (l *log) moveStart(ctx context.Context, at cursor) error {
+	l.segments = slices.Delete(l.segments, 0, l.segmentAt(at.pos))
+	l.state.start, l.state.first = at, l.segments[0].number
+	l.onNewBounds()
+	return l.commit(ctx)
+}
+
+// freeFirstSegment gives back the room of the frames before the start. A hole needs no room to make, but not every
+// file system has holes.
+func (l *log) freeFirstSegment(ctx context.Context) error {
+	first, live := &l.segments[0], l.liveBytes()
+	removed := l.state.start.pos - first.from.pos
+	l.files.punch(ctx, first.name, first.skip, removed)
+	if removed <= live+l.store.slackBytes || live > l.store.segmentBytes || len(l.gaps) > 0 || !l.room.Spare(int(live)) {
+		return nil
+	}
+	defer l.room.Done(int(live))
+	return l.compact(ctx)
 }
 
 // compact copies the whole log into one new segment. It is for a log that is smaller than what its first segment has
@@ -103,7 +174,7 @@ func (l *log) compact(ctx context.Context) error {
 	if err == nil {
 		err = l.copyFrames(ctx, s.start.pos, &next)
 	}
-	if filesystem.IsNoSpace(err) { // the log works as it is, and the next TruncateStart tries again
+	if filesystem.IsNoSpace(err) || errors.Is(err, syscall.EIO) { // the log works as it is, and the next TruncateStart tries again
 		return l.tidy(ctx)
 	} else if err != nil {
 		return err

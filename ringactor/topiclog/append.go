@@ -1,0 +1,170 @@
+package topiclog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+const (
+	// A client refuses appends beyond maxAppending. An append counts at least minAppend.
+	maxAppending, minAppend = 64 << 20, 1 << 10
+	// stalledAfter is how long a partition may store nothing before it is kept out of the last quarter of that room.
+	stalledAfter = time.Second
+)
+
+// These errors refuse an append whose [Stamp] has Follows. Both come together with [partition.ErrInvalid].
+var (
+	// ErrOutOfSequence means that the writer's last append in the log has another sequence than Follows.
+	ErrOutOfSequence = errors.New("out of sequence")
+	// ErrUnknownWriter means that the log remembers no append of the writer: its first was never stored, or its last lies
+	// too far back. A writer that knows the outcomes of all its appends can go on with a stamp without Follows.
+	ErrUnknownWriter = errors.New("unknown writer")
+)
+
+// Append adds events to a partition, all or none, and returns the cursor before the first of them. It returns once
+// all in-sync replicas have synced them. One call takes at most [storage.MaxEvents] events and [storage.MaxBytes].
+//
+// Append repeats its request if the answer is lost, and the leader recognizes such a repeat. Only after
+// [partition.ErrUnknownOutcome] may the events be stored although the call has failed. [partition.ErrBusy] comes at once if
+// too many appends are waiting, so pause before you try again. If the disks are full, it is [partition.ErrOverBudget].
+func (c *Client) Append(ctx context.Context, topic string, partition uint32, events ...[]byte) (Cursor, error) {
+	return c.append(ctx, &dispatch.Append{Name: dispatch.Name{Topic: topic, Partition: partition}}, c.writer, c.sequence.Add(1), events)
+}
+
+// Stamp identifies an append that your own producers may repeat, even through another node.
+type Stamp struct {
+	// Writer identifies the producer, and Sequence must rise with each of its appends to the partition. It may have gaps.
+	Writer, Sequence uint64
+	// After is optional, and only for an append that you know to be a repeat. It is any cursor from before the first attempt,
+	// such as the result of the producer's previous append. The later it is, the better.
+	After Cursor
+	// Follows is optional, and names the sequence of the writer's previous append to the partition, as in new(previous). The
+	// events are then stored only after that append, so a writer can have several in flight. An append that arrives
+	// too early waits for up to five seconds, or half of its time. It needs feature level 8.
+	Follows *uint64
+}
+
+// AppendStamped is like [Client.Append], but stores nothing if the log already has a batch with that stamp. It then returns
+// the cursor of that batch, whatever the events are. Errors: [partition.ErrInvalid] if the writer has gone on to a higher sequence
+// without this one, and with Follows also [ErrOutOfSequence] and [ErrUnknownWriter].
+//
+// The leader looks for the stamp in the last 32 MiB of the log. If it can't rule out that the stamp lies further back, because
+// After does or because it still knows the writer, the outcome is unknown. Otherwise it takes the writer for a new one.
+func (c *Client) AppendStamped(ctx context.Context, topic string, partition uint32, stamp Stamp, events ...[]byte) (Cursor, error) {
+	return c.appendStamped(ctx, dispatch.Name{Topic: topic, Partition: partition}, stamp, events)
+}
+
+func (c *Client) appendStamped(ctx context.Context, n dispatch.Name, stamp Stamp, events [][]byte) (Cursor, error) {
+	a := &dispatch.Append{Name: n, Stamped: true, After: stamp.After.mark().Position(), AfterIn: stamp.After.TopicID}
+	if stamp.Follows != nil {
+		if a.Follows = new(*stamp.Follows); *a.Follows >= stamp.Sequence {
+			return Cursor{}, n.Explain(fmt.Errorf("%w: sequence %d can't follow %d, because sequences rise", partition.ErrInvalid, stamp.Sequence, *a.Follows))
+		}
+	}
+	at, err := c.append(ctx, a, stamp.Writer, stamp.Sequence, events)
+	switch dispatch.ReasonOf(err) {
+	case logpb.ReasonOutOfSequence:
+		err = fmt.Errorf("%w: %w", ErrOutOfSequence, err)
+	case logpb.ReasonUnknownWriter:
+		err = fmt.Errorf("%w: %w", ErrUnknownWriter, err)
+	}
+	return at, err
+}
+
+func (c *Client) append(ctx context.Context, a *dispatch.Append, writer, sequence uint64, events [][]byte) (_ Cursor, err error) {
+	size, err := measure(events)
+	if err = cmp.Or(err, c.err); err != nil {
+		return Cursor{}, a.Explain(err)
+	}
+	if ctx.Err() != nil {
+		return Cursor{}, a.Leave(ctx.Err())
+	}
+	now := c.node.Env.Boot()
+	if !c.room.take(a.Name, size, now) {
+		return Cursor{}, a.Explain(fmt.Errorf("%w: this client has too many appends waiting, of at most %d MiB", partition.ErrBusy, maxAppending>>20))
+	}
+	defer func() { c.room.give(a.Name, size, now, err == nil) }()
+	a.Batch = logpb.Encode(events, c.node.Compresses(a.Topic))
+	a.Batch.Writer, a.Batch.Sequence = writer, sequence
+	if timeout := live.Remaining(ctx, math.MinInt64); timeout != math.MinInt64 {
+		a.Deadline = now + min(timeout, math.MaxInt64/2)
+		_, err = live.Ask(ctx, c.system, c.node.PID, a)
+	} else {
+		a.Deadline = now + dispatch.DefaultTimeout
+		_, err = live.AskWithin(ctx, c.system, c.node.PID, a, dispatch.DefaultTimeout)
+	}
+	switch {
+	case err != nil:
+		return Cursor{}, a.Leave(err)
+	case a.Err != nil:
+		return Cursor{}, a.Err
+	}
+	return Cursor{TopicID: a.TopicID, Epoch: a.At.Epoch, Offset: a.At.Offset}, nil
+}
+
+func measure(events [][]byte) (size int64, _ error) {
+	for _, event := range events {
+		size += int64(len(event))
+	}
+	switch {
+	case len(events) == 0:
+		return 0, fmt.Errorf("%w: there are no events to append", partition.ErrInvalid)
+	case size > storage.MaxBytes || len(events) > storage.MaxEvents:
+		return 0, fmt.Errorf("%w: the append has %d events with %d bytes, want at most %d with %d: nothing was stored",
+			partition.ErrTooLarge, len(events), size, storage.MaxEvents, storage.MaxBytes)
+	}
+	return max(size+int64(len(events)), minAppend), nil
+}
+
+// appendRoom shares a client's memory among partitions, so that the appends for one that is down leave room for the others.
+type appendRoom struct {
+	mu     sync.Mutex
+	total  int64
+	shares map[dispatch.Name]appendShare
+}
+
+type appendShare struct {
+	bytes int64
+	// movedAt is when the last append that was stored had begun, or when the share did.
+	movedAt time.Duration
+}
+
+// take lets a partition have at most three times the room that it leaves.
+func (r *appendRoom) take(n dispatch.Name, size int64, now time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	share, exists := r.shares[n]
+	if !exists {
+		share.movedAt = now
+	}
+	left := maxAppending - r.total - size
+	if share.bytes > 3*left || left < maxAppending/4 && now-share.movedAt > stalledAfter {
+		return false
+	}
+	share.bytes += size
+	r.shares[n], r.total = share, r.total+size
+	return true
+}
+
+func (r *appendRoom) give(n dispatch.Name, size int64, began time.Duration, wasStored bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	share := r.shares[n]
+	if share.bytes -= size; wasStored {
+		share.movedAt = max(share.movedAt, began)
+	}
+	if r.shares[n], r.total = share, r.total-size; share.bytes == 0 {
+		delete(r.shares, n)
+	}
+}

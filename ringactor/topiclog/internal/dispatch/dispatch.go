@@ -1,0 +1,259 @@
+// Package dispatch brings the requests of a node's clients to the leaders of their partitions. It finds the way from the
+// node's view of the metadata. One actor sends all appends, so that those for one partition can share a request, and
+// repeats them until their outcomes are known.
+package dispatch
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/asynkron/protoactor-go/extensions"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+)
+
+const actorName = exchange.Name + "/dispatch"
+
+const (
+	// DefaultTimeout is for a call whose context has no deadline.
+	DefaultTimeout = 30 * time.Second
+	// AttemptTimeout is a little longer than a leader takes to answer.
+	AttemptTimeout = logpb.MaxPark + 2*time.Second
+	// RefreshAfter is how long attempts fail before the node's view of the topic is suspected.
+	RefreshAfter = time.Second
+)
+
+// Pauses lie between the attempts at a request.
+var Pauses = backoff.Policy{Min: 5 * time.Millisecond, Max: 100 * time.Millisecond}
+
+// Dispatcher belongs to one actor system, and outlives its node, as the exchange does. It is safe for concurrent use.
+type Dispatcher struct {
+	// PID takes each [*Append]. Exchange and Manager are this node's.
+	PID, Exchange, Manager *actor.PID
+	Env                    actors.Env
+	View                   *topicview.View
+
+	system  *actor.ActorSystem
+	tickets atomic.Uint64
+	links   links
+}
+
+var (
+	extensionID = extensions.NextExtensionID()
+	registering sync.Mutex
+)
+
+// ExtensionID implements protoactor's extensions.Extension.
+func (*Dispatcher) ExtensionID() extensions.ExtensionID { return extensionID }
+
+// Of starts the dispatcher when it is first called for an actor system.
+func Of(as *actor.ActorSystem) (_ *Dispatcher, err error) {
+	system, ok := actors.From(as)
+	if !ok {
+		return nil, fmt.Errorf("%w: logs are used through a node", partition.ErrInvalid)
+	}
+	registering.Lock()
+	defer registering.Unlock()
+	if d, ok := as.Extensions.Get(extensionID).(*Dispatcher); ok {
+		return d, nil
+	}
+	d := &Dispatcher{Manager: as.NewLocalPID(actors.NameRing), Env: system.Env(), View: topicview.Of(as), system: as, links: links{byNode: map[uint64]link{}}}
+	d.tickets.Store(d.NewWriter() >> 1)
+	if d.Exchange, err = exchange.Start(as); err == nil {
+		s := &sender{Dispatcher: d, queues: map[Name]*queue{}}
+		d.PID, err = as.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return s }, actors.Named(actorName),
+			actor.WithGuardian(actors.Supervise(actors.Supervision{MaxRestarts: math.MaxInt}))), actorName)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: the actors of the log's client can't be started: %w", partition.ErrUnavailable, err)
+	}
+	as.Extensions.Register(d)
+	return d, nil
+}
+
+// NewWriter returns a random id.
+func (d *Dispatcher) NewWriter() uint64 {
+	id := d.Env.NewID()
+	return binary.LittleEndian.Uint64(id[:])
+}
+
+// NewTicket returns a number that no other request has.
+func (d *Dispatcher) NewTicket() uint64 { return d.tickets.Add(1) }
+
+// Name is a partition as a caller names it.
+type Name struct {
+	Topic     string
+	Partition uint32
+}
+
+// Explain adds the name to an error.
+func (n Name) Explain(err error) error {
+	return fmt.Errorf("partition %d of topic %.249q: %w", n.Partition, n.Topic, err)
+}
+
+// Route is what the node knows about a partition.
+type Route struct {
+	Key    topic.Key
+	Record *metadata.Partition
+	Table  *topicview.Table
+}
+
+// ErrMustRefresh means that only a topicview.Refresh can tell why the node knows no such log.
+var ErrMustRefresh = fmt.Errorf("%w: this node's copy of the metadata lags", partition.ErrUnavailable)
+
+// Find returns the route to a log. It says that there is no such log only if the topic has just been refreshed.
+func (d *Dispatcher) Find(n Name, refreshed bool) (Route, error) {
+	t, p := d.View.Partition(n.Topic, n.Partition)
+	switch table := d.View.Table(); {
+	case p != nil && t.GetTracked() && t.Cluster != table.Cluster:
+		return Route{}, fmt.Errorf("%w: it is %s", partition.ErrNoLeader, topic.Recovering)
+	case p != nil && t.GetTracked():
+		return Route{topic.Key{Topic: n.Topic, TopicID: hex.EncodeToString(t.Id), Partition: n.Partition}, p, table}, nil
+	case metadata.ValidTopicName(n.Topic) != nil:
+		return Route{}, &partition.Error{Code: partition.CodeInvalid, Message: metadata.ValidTopicName(n.Topic).Error()}
+	case !refreshed || t == nil:
+		return Route{}, ErrMustRefresh
+	case p == nil:
+		return Route{}, &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("it does not exist: the topic has %d", t.Partitions)}
+	}
+	return Route{}, fmt.Errorf("%w: the topic is untracked, because no node declared it with topiclog.Topics when it was created", partition.ErrInvalid)
+}
+
+// RefreshError returns nil if the answer to a topicview.Refresh says that it has succeeded.
+func RefreshError(res any) error {
+	switch refreshed, ok := res.(*topicview.Refreshed); {
+	case !ok:
+		return fmt.Errorf("%w: the node has not loaded the metadata yet, or has stopped", partition.ErrUnavailable)
+	case refreshed.Err == nil || errors.Is(refreshed.Err, partition.ErrNotFound):
+		return refreshed.Err
+	default:
+		return fmt.Errorf("%w: the topic could not be read: %s", partition.ErrUnavailable, refreshed.Err.Error())
+	}
+}
+
+// Compresses reports whether a topic's settings ask for compression.
+func (d *Dispatcher) Compresses(name string) bool {
+	table := d.View.Table()
+	return table.Level >= featurelevel.LogRepair && slices.ContainsFunc(table.State.Topic(name).GetSettings(), func(s *metadata.TopicSetting) bool {
+		return s.Key == logsettings.Compression && s.Value == "s2"
+	})
+}
+
+// HasLevel reports whether a node knows the requests of feature level 8.
+func (r Route) HasLevel(node uint64) bool {
+	return r.Table.State.Node(node).GetFeatureLevel() >= featurelevel.LogRepair
+}
+
+// CheckLeader returns an error unless the node knows the partition's leader.
+func (r Route) CheckLeader() error {
+	state := topic.Offline
+	switch p := r.Record; {
+	case r.Table.State.Node(p.Leader) != nil:
+		return nil
+	case p.Leader != 0:
+		return ErrMustRefresh
+	case p.Recovery != nil:
+		state = topic.Recovering
+	case p.Unused:
+		state = topic.Starting
+	}
+	return fmt.Errorf("%w: it is %s", partition.ErrNoLeader, state)
+}
+
+// Address completes a request for the replica on a node, and returns the node to send it to. That is another replica
+// while the link to the leader is cut. Each attempt picks another.
+func (d *Dispatcher) Address(r Route, node uint64, request *logpb.Request, limit time.Duration) (via uint64, _ *actor.PID) {
+	request.TopicId, request.Partition, request.TimeoutMs = r.Key.TopicID, r.Key.Partition, uint32(max(limit.Milliseconds(), 1))
+	if node == r.Table.Node {
+		return node, d.Exchange
+	}
+	if relays := d.relays(r, node); len(relays) > 0 {
+		request.RelayTo, node = node, relays[d.NewTicket()*0x9e3779b97f4a7c15>>32%uint64(len(relays))]
+	}
+	return node, actor.NewPID(r.Table.State.Node(node).GetAddress(), exchange.Name)
+}
+
+// relays returns nil unless the link to a node is cut.
+func (d *Dispatcher) relays(r Route, to uint64) []uint64 {
+	if !d.IsCut(to) || !r.HasLevel(to) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(r.Record.Replicas), func(node uint64) bool { return node == r.Table.Node || !r.HasLevel(node) || d.IsCut(node) })
+}
+
+// AnswerOf returns the result of an attempt that was sent to a node. Without an answer, its outcome is unknown.
+func (d *Dispatcher) AnswerOf(node uint64, res any, err error) (*logpb.Answer, error) {
+	switch {
+	case errors.Is(err, actors.ErrDeadLetter) && !errors.Is(err, actors.ErrLost):
+		return nil, fmt.Errorf("%w: its leader's replica isn't running", partition.ErrNoLeader)
+	case err != nil:
+		d.doubt(node)
+		return nil, fmt.Errorf("%w: its leader has not answered: %w", partition.ErrUnknownOutcome, err)
+	}
+	return partition.Reply[*logpb.Answer](res, nil)
+}
+
+// ReasonOf returns the reason of a leader's refusal, or "".
+func ReasonOf(err error) string {
+	if refusal, ok := errors.AsType[*partition.Error](err); ok {
+		return refusal.Reason
+	}
+	return ""
+}
+
+// Passes reports whether another attempt may succeed. It leaves out partition.ErrBusy, which callers should see at once.
+func Passes(err error) bool {
+	if reason := ReasonOf(err); reason == logpb.ReasonDamaged || reason == logpb.ReasonForgotten {
+		return false
+	}
+	return errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrUnavailable) || errors.Is(err, partition.ErrUnknownOutcome)
+}
+
+// WithoutEffect returns the error of an attempt at a request that changes nothing.
+func WithoutEffect(err error) error {
+	if errors.Is(err, partition.ErrUnknownOutcome) {
+		return fmt.Errorf("%w: its leader has not answered", partition.ErrUnavailable)
+	}
+	return err
+}
+
+// TimeIsUp returns the error of a call that has run out of time. cause is the error of its context, or nil.
+func TimeIsUp(cause, last error) error {
+	return fmt.Errorf("%w: %w: %w", partition.ErrUnavailable, cmp.Or(cause, context.DeadlineExceeded), last)
+}
+
+// Conclude keeps the error of a call's last attempt from saying "no effect" for the earlier ones.
+func (n Name) Conclude(err error, mayHaveEffect bool) error {
+	if !mayHaveEffect {
+		return n.Explain(err)
+	}
+	unknown := fmt.Errorf("%w: an attempt may have taken effect, and the last one ended with: %s", partition.ErrUnknownOutcome, err.Error())
+	for _, cause := range []error{context.Canceled, context.DeadlineExceeded} {
+		if errors.Is(err, cause) {
+			unknown = fmt.Errorf("%w (%w)", unknown, cause)
+		}
+	}
+	return n.Explain(unknown)
+}
+
+// ErrDeleted ends a call whose earlier attempt went to another topic with the same name.
+var ErrDeleted = fmt.Errorf("%w: the topic was deleted meanwhile", partition.ErrNotFound)

@@ -1,0 +1,347 @@
+package dispatch
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+)
+
+const (
+	// A request takes no further append once it has so many bytes. Each counts appendOverhead more than its events.
+	requestBytes, appendOverhead = 256 << 10, 256
+	// While a request is on its way, further appends wait for its answer, but no longer than linger, and only until they
+	// fill a request. So a lone caller never waits, and a long link costs no further round trip.
+	linger = 2 * time.Millisecond
+	// A request is looked after at this interval, in case its leader has been replaced or can't be reached.
+	watchInterval = 500 * time.Millisecond
+	// endLife is how long the end of a log counts as recent.
+	endLife = 5 * time.Second
+)
+
+// queue has a node's open appends for one partition. Each is either waiting or in one flight.
+type queue struct {
+	*sender
+	priority.Slot
+	name   Name
+	wakeAt time.Duration
+
+	waiting []*Append
+	flights []*flight
+	// stamps counts the open appends that have stamps.
+	stamps map[stamp]int
+	// lingerUntil is 0 unless appends wait for a flight.
+	lingerUntil time.Duration
+
+	// end is the high watermark of the topic with the id endIn, at the time endAt. A repeat has to say how far back its
+	// first attempt can be, which takes a recent end.
+	end   *logpb.Mark
+	endIn string
+	endAt time.Duration
+
+	// isAsking means that the queue waits for the topic or for the end. It sends nothing until then, nor before retryAt.
+	isAsking bool
+	retryAt  time.Duration
+	failures int
+	// refreshAt is when failures make it read the topic from the majority, or 0.
+	refreshAt time.Duration
+}
+
+// flight is a request without an answer. If it has no appends, it asks for the end.
+type flight struct {
+	route   Route
+	via     uint64
+	appends []*Append
+	watchAt time.Duration
+}
+
+// Before orders the timers.
+func (q *queue) Before(other *queue) bool { return q.wakeAt < other.wakeAt }
+
+func (q *queue) isIdle() bool { return len(q.waiting)+len(q.flights) == 0 && !q.isAsking }
+
+func (q *queue) add(a *Append) {
+	if q.waiting = append(q.waiting, a); a.Stamped {
+		if q.stamps == nil {
+			q.stamps = map[stamp]int{}
+		}
+		q.stamps[stamp{a.Batch.Writer, a.Batch.Sequence}]++
+	}
+}
+
+// finish ends an append, which the caller takes out of its list.
+func (q *queue) finish(ctx actor.Context, a *Append, err error) {
+	if s := (stamp{a.Batch.Writer, a.Batch.Sequence}); a.Stamped {
+		if q.stamps[s]--; q.stamps[s] == 0 {
+			delete(q.stamps, s)
+		}
+	}
+	if a.isGone() {
+		return
+	}
+	if err != nil {
+		a.Err = a.Conclude(err, a.doubtEpoch != 0)
+	}
+	ctx.Send(a.caller, a)
+}
+
+// sweep ends the waiting appends whose callers have left, and those for which why returns an error.
+func (q *queue) sweep(ctx actor.Context, why func(*Append) error) {
+	q.waiting = slices.DeleteFunc(q.waiting, func(a *Append) bool {
+		err := why(a)
+		ends := err != nil || a.isGone()
+		if ends {
+			q.finish(ctx, a, err)
+		}
+		return ends
+	})
+}
+
+// advance returns when it has to be called again.
+func (q *queue) advance(ctx actor.Context, now time.Duration) time.Duration {
+	for i := len(q.flights) - 1; i >= 0; i-- {
+		if f := q.flights[i]; now >= f.watchAt {
+			q.watch(ctx, f, now)
+		}
+	}
+	wakeAt := never
+	if len(q.waiting) > 0 && !q.isAsking && now >= q.retryAt {
+		wakeAt = q.dispatch(ctx, now)
+	}
+	for _, f := range q.flights {
+		wakeAt = min(wakeAt, f.watchAt)
+	}
+	switch {
+	case q.isIdle():
+		return q.endAt + endLife
+	case q.retryAt > now:
+		return min(wakeAt, q.retryAt)
+	}
+	return wakeAt
+}
+
+// watch gives up a flight if another attempt would take a better way.
+func (q *queue) watch(ctx actor.Context, f *flight, now time.Duration) {
+	f.watchAt = now + watchInterval
+	q.doubt(f.via)
+	q.sweep(ctx, func(a *Append) error { return timeIsUp(a, now, errNoAnswer) })
+	r, err := q.Find(q.name, false)
+	if err == nil && (r.Record.LeaderEpoch > f.route.Record.LeaderEpoch || len(q.relays(r, f.via)) > 0) {
+		q.land(ctx, f, nil, fmt.Errorf("%w: %w", partition.ErrUnknownOutcome, errNoAnswer))
+	}
+}
+
+// timeIsUp returns nil if an append may still be sent at a time.
+func timeIsUp(a *Append, at time.Duration, last error) error {
+	if at < a.Deadline {
+		return nil
+	}
+	return TimeIsUp(nil, last)
+}
+
+// dispatch sends the waiting appends, or first asks for what that needs. It returns when more can be sent.
+func (q *queue) dispatch(ctx actor.Context, now time.Duration) time.Duration {
+	r, err := q.Find(q.name, false)
+	if errors.Is(err, ErrMustRefresh) {
+		q.refresh(ctx)
+		return never
+	}
+	if err == nil {
+		err = r.CheckLeader()
+	}
+	switch {
+	case err != nil:
+		q.fail(ctx, err, q.serial)
+	case q.endIn != r.Key.TopicID || now >= q.endAt+endLife && len(q.flights) == 0:
+		q.isAsking = true
+		q.launch(ctx, &flight{route: r}, &logpb.Request{Hint: true}, AttemptTimeout)
+	default:
+		return q.send(ctx, r, now)
+	}
+	return never
+}
+
+func (q *queue) refresh(ctx actor.Context) {
+	serial := q.serial
+	q.isAsking = true
+	actors.Ask(ctx, q.Manager, &topicview.Refresh{Topic: q.name.Topic}, AttemptTimeout, func(res any, _ error) {
+		err := RefreshError(res)
+		if q.isAsking = false; err == nil {
+			_, err = q.Find(q.name, true)
+		}
+		if err != nil {
+			q.fail(ctx, err, serial)
+		}
+		q.lookSoon(ctx, q)
+	})
+}
+
+// fail takes an error that has kept the appends from being sent. It can be final only for those up to a serial.
+func (q *queue) fail(ctx actor.Context, err error, serial uint64) {
+	passes := Passes(err)
+	if passes {
+		q.retryAt, q.failures = q.Env.Boot()+Pauses.At(q.failures), q.failures+1
+		q.suspectView(ctx)
+	}
+	q.sweep(ctx, func(a *Append) error {
+		if passes {
+			a.last.Store(&err)
+			return timeIsUp(a, q.retryAt, err)
+		}
+		if a.serial > serial {
+			return nil
+		}
+		return err
+	})
+}
+
+func (q *queue) suspectView(ctx actor.Context) {
+	now := q.Env.Boot()
+	if q.refreshAt != 0 && now >= q.refreshAt {
+		ctx.Send(q.Manager, &topicview.Refresh{Topic: q.name.Topic})
+	}
+	if now >= q.refreshAt {
+		q.refreshAt = now + RefreshAfter
+	}
+}
+
+var errNoChains = fmt.Errorf("%w: a stamp can name the sequence that it follows only once all nodes have feature level %d", partition.ErrInvalid, featurelevel.LogRepair)
+
+// send launches the appends that are ready, and returns when the next one will be.
+func (q *queue) send(ctx actor.Context, r Route, now time.Duration) (wakeAt time.Duration) {
+	wakeAt, ready := never, 0
+	q.sweep(ctx, func(a *Append) error {
+		switch {
+		case a.doubtEpoch != 0 && a.TopicID != r.Key.TopicID:
+			return ErrDeleted
+		case a.Follows != nil && r.Table.Level < featurelevel.LogRepair:
+			return errNoChains
+		case a.retryAt > now:
+			wakeAt = min(wakeAt, a.retryAt)
+		case a.Follows != nil: // it travels alone, so waiting would gain nothing
+			ready += requestBytes
+		default:
+			ready += a.Batch.Weight() + appendOverhead
+		}
+		return timeIsUp(a, now, errNotSent)
+	})
+	shares := r.HasLevel(r.Record.Leader)
+	if shares && len(q.flights) > 0 && 0 < ready && ready < requestBytes {
+		if q.lingerUntil = cmp.Or(q.lingerUntil, now+linger); now < q.lingerUntil {
+			return min(wakeAt, q.lingerUntil)
+		}
+	}
+	var group []*Append
+	size := 0
+	q.waiting = slices.DeleteFunc(q.waiting, func(a *Append) bool {
+		if a.retryAt > now {
+			return false
+		}
+		if a.flags.Or(exposed)&gone != 0 {
+			q.finish(ctx, a, nil)
+			return true
+		}
+		// The leader may hold an append that follows another, and would then hold back the outcomes of all in its request.
+		if len(group) > 0 && (!shares || size >= requestBytes || a.Follows != nil || group[0].Follows != nil) {
+			q.sendGroup(ctx, r, group, now)
+			group, size = nil, 0
+		}
+		group, size = append(group, a), size+a.Batch.Weight()+appendOverhead
+		return true
+	})
+	if q.lingerUntil = 0; len(group) > 0 {
+		q.sendGroup(ctx, r, group, now)
+	}
+	return wakeAt
+}
+
+func (q *queue) sendGroup(ctx actor.Context, r Route, group []*Append, now time.Duration) {
+	var left time.Duration
+	messages, request := make([]logpb.Append, len(group)), &logpb.Request{}
+	for i, a := range group {
+		a.attempt(&messages[i], r, q.end, now)
+		a.isEarly, left = a.Follows != nil && q.stamps[stamp{a.Batch.Writer, *a.Follows}] > 0, max(left, a.Deadline-now)
+	}
+	if len(group) == 1 {
+		request.Append = &messages[0]
+	} else {
+		request.Appends = make([]*logpb.Append, len(group))
+		for i := range messages {
+			request.Appends[i] = &messages[i]
+		}
+	}
+	// A late request is more likely waiting in a slow link than lost, and a repeat would only add to that queue.
+	q.launch(ctx, &flight{route: r, appends: group}, request, max(min(left, AttemptTimeout), min(left/2, DefaultTimeout)))
+}
+
+func (q *queue) launch(ctx actor.Context, f *flight, request *logpb.Request, limit time.Duration) {
+	var to *actor.PID
+	f.via, to = q.Address(f.route, f.route.Record.Leader, request, limit)
+	f.watchAt, q.flights = q.Env.Boot()+watchInterval, append(q.flights, f)
+	actors.Ask(ctx, to, request, limit, func(res any, err error) {
+		if slices.Contains(q.flights, f) {
+			answer, err := q.AnswerOf(f.via, res, err)
+			q.land(ctx, f, answer, err)
+			q.lookSoon(ctx, q)
+		}
+	})
+}
+
+// land ends a flight with an answer or an error.
+func (q *queue) land(ctx actor.Context, f *flight, answer *logpb.Answer, err error) {
+	now, waiting, succeeded := q.Env.Boot(), len(q.waiting), false
+	q.flights = slices.DeleteFunc(q.flights, func(other *flight) bool { return other == f })
+	if f.appends == nil {
+		if q.isAsking, succeeded = false, err == nil; err != nil {
+			q.fail(ctx, WithoutEffect(err), q.serial)
+		}
+	}
+	for i, a := range f.appends {
+		failure := err
+		if err == nil {
+			a.At, failure = outcomeOf(answer, i, len(f.appends))
+		}
+		if succeeded = succeeded || failure == nil; failure == nil || !a.judge(failure, f.route.Record.LeaderEpoch) {
+			q.finish(ctx, a, failure)
+			continue
+		}
+		a.retryAt, a.failures = now+Pauses.At(a.failures), a.failures+1
+		if late := timeIsUp(a, a.retryAt, *a.last.Load()); late != nil {
+			q.finish(ctx, a, late)
+		} else {
+			q.waiting = append(q.waiting, a)
+		}
+	}
+	if len(q.waiting) > waiting {
+		slices.SortFunc(q.waiting, func(a, b *Append) int { return cmp.Compare(a.serial, b.serial) })
+		q.suspectView(ctx)
+	}
+	if succeeded {
+		q.end, q.endIn, q.endAt, q.failures, q.refreshAt = answer.End, f.route.Key.TopicID, now, 0, 0
+	}
+}
+
+func outcomeOf(answer *logpb.Answer, index, count int) (topic.Position, error) {
+	if count == 1 {
+		return answer.At.Position(), nil
+	}
+	if len(answer.Outcomes) != count { // its node has been rolled back, and has taken the request for one that asks for the bounds
+		return topic.Position{}, fmt.Errorf("%w: its leader's node has another version now", partition.ErrNoLeader)
+	}
+	o := answer.Outcomes[index]
+	if o.Code != 0 {
+		return topic.Position{}, &partition.Error{Code: partition.Code(o.Code), Message: o.Message, Reason: o.Reason}
+	}
+	return topic.Position{Epoch: o.Epoch, Offset: o.Offset}, nil
+}

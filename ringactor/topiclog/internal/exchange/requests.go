@@ -1,0 +1,85 @@
+package exchange
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+)
+
+const (
+	// maxRelaying limits the requests that a node passes on at once. Each counts relayOverhead more than its size.
+	maxRelaying, relayOverhead = 64 << 20, 1 << 10
+	maxTimeout                 = time.Minute
+)
+
+// CallerOf describes the sender of the request that an actor is handling.
+func CallerOf(ctx actor.Context, m *logpb.Request, now time.Duration) Caller {
+	return Caller{PID: ctx.Sender(), Node: m.Node, Ticket: m.Ticket, Deadline: now + timeoutOf(m)}
+}
+
+func timeoutOf(m *logpb.Request) time.Duration {
+	return min(cmp.Or(time.Duration(m.TimeoutMs)*time.Millisecond, maxTimeout), maxTimeout)
+}
+
+// forward answers for a replica that doesn't run. A dead letter couldn't tell the client that its request had no effect.
+func (e *exchange) forward(ctx actor.Context, m *logpb.Request) {
+	switch p := e.ports[partitionID{m.TopicId, m.Partition}]; {
+	case ctx.Sender() == nil && !m.Cancel:
+	case m.RelayTo != 0:
+		e.relay(ctx, m)
+	case m.Cancel:
+		if e.cancel(m.Ticket); p != nil {
+			ctx.Send(p.PID, m)
+		}
+	case p == nil: // this also answers the probe of a link, which mustn't wait for other traffic
+		actors.Send(actors.Control, ctx, ctx.Sender(), &partition.Failed{Code: partition.CodeNoLeader, Message: "its leader's node runs no log for it"})
+	default:
+		ctx.RequestWithCustomSender(p.PID, m, ctx.Sender())
+	}
+}
+
+// relay passes on a request from a node that can't reach the partition's leader.
+func (e *exchange) relay(ctx actor.Context, m *logpb.Request) {
+	leader := e.view.Table().State.Node(m.RelayTo)
+	to, caller, size := actor.NewPID(leader.GetAddress(), Name), ctx.Sender(), m.SizeVT()+relayOverhead
+	m.RelayTo, m.Node = 0, 0
+	switch {
+	case m.Cancel:
+		if leader != nil {
+			ctx.Send(to, m)
+		}
+		return
+	case leader == nil || e.relaying+size > maxRelaying:
+		ctx.Respond(&partition.Failed{Code: partition.CodeUnavailable, Message: "its leader can't be reached, and another replica couldn't pass the request on"})
+		return
+	}
+	e.relaying += size
+	e.relayed.Add(1)
+	actors.Ask(ctx, to, m, timeoutOf(m), func(res any, err error) {
+		if e.relaying -= size; err != nil {
+			res = &partition.Failed{Code: partition.CodeUnknownOutcome, Message: "its leader has not answered another replica either"}
+		}
+		ctx.Send(caller, res)
+	})
+}
+
+func (e *exchange) forget(ctx actor.Context, m *Forget) {
+	r := m.Request
+	delete(e.awaited, r.Ticket)
+	if m.CancelAt != nil {
+		ctx.Send(m.CancelAt, &logpb.Request{TopicId: r.TopicId, Partition: r.Partition, Ticket: r.Ticket, RelayTo: r.RelayTo, Cancel: true})
+	}
+}
+
+func (e *exchange) onReply(ctx actor.Context, r *logpb.Reply) {
+	for _, ticket := range r.GetTickets() {
+		if caller := e.awaited[ticket]; caller != nil && r.Answer != nil {
+			ctx.Send(caller, r.Answer)
+		}
+	}
+}

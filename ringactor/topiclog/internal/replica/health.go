@@ -1,0 +1,88 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/internal/status/logstatus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/copyhealth"
+)
+
+// roomPause is the time between two looks at a disk that is full.
+const roomPause = time.Second
+
+// health is the part of a replica that describes its copy to the host and to operators.
+type health struct {
+	r     *replica
+	entry *logstatus.Entry
+	state logstatus.State
+	// report is the host's, and isDue means that it has changed since it was sent.
+	report    copyhealth.Report
+	isDue     bool
+	fullSince time.Duration
+	// rereadAt is when a damaged own storage may be read again, to see whether a trim has removed the damage.
+	rereadAt time.Duration
+}
+
+// describeGaps is called when the gaps, or the verdicts on them, may have changed.
+func (h *health) describeGaps() {
+	r := h.r
+	var open []copyhealth.Gap
+	h.state.Gaps = nil
+	for _, g := range r.disk.Gaps {
+		from, to := g.Offsets()
+		if from < to {
+			h.state.Gaps = append(h.state.Gaps, logstatus.Gap{From: from, To: to, Why: g.Why, Lost: r.mending.isLost(g) || g.Accepted, Accepted: g.Accepted})
+		}
+		if from < to && !g.Accepted {
+			open = append(open, copyhealth.Gap{From: from, To: to})
+		}
+	}
+	if h.state.Damaged = ""; !r.disk.isFiles {
+		h.state.Damaged = r.node.damageOf(r.Key())
+	}
+	if r.isDamaged() { // nobody knows where
+		open = []copyhealth.Gap{{From: r.disk.start.Offset, To: r.disk.end.Offset}}
+	}
+	h.isDue, h.report.Gaps = h.isDue || !slices.Equal(open, h.report.Gaps), open
+}
+
+// onTrim is called when the log's start has moved.
+func (h *health) onTrim() {
+	if r := h.r; r.isDamaged() && r.env.Boot() >= h.rereadAt {
+		h.rereadAt = never
+		r.scrub.verify(func(_ actor.Context, intact bool) {
+			if h.rereadAt = r.env.Boot() + damagePause; intact {
+				r.node.setDamage(r.Key(), "")
+				h.describeGaps()
+			}
+		})
+	}
+}
+
+// check answers the host, which is about to drop another copy.
+func (h *health) check(m *copyhealth.Check) {
+	h.r.scrub.verify(func(actor.Context, bool) { h.report.Checked, h.isDue = m.Number, true })
+}
+
+// publish returns when it has to be called again.
+func (h *health) publish(ctx actor.Context, now time.Duration) time.Duration {
+	r, s := h.r, &h.state
+	if s.Full = r.disk.room.Full(); s.Full != h.report.Full {
+		h.report.Full, h.isDue, h.fullSince = s.Full, true, now
+	}
+	if h.isDue && ctx.Parent() != nil {
+		h.isDue = false
+		ctx.Send(ctx.Parent(), new(h.report))
+	}
+	l := r.leading()
+	s.Leads, s.ExpiryWaits = l != nil, l != nil && l.retention.waitsForClocks
+	s.Start, s.End, s.Safe, s.Bytes, s.OldestMs = r.disk.start.Offset, r.disk.end.Offset, r.safe, r.disk.Bytes, r.disk.OldestMs
+	h.entry.Set(*s)
+	if s.Full {
+		return now + roomPause
+	}
+	return never
+}

@@ -1,0 +1,107 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+// gatekeeper is the topic.Replica that the watermark sees. The watermark judges a follower only by the end of its log,
+// and the gatekeeper adds the other reasons to go on without it.
+type gatekeeper struct {
+	topic.Replica
+	feeds *feeds
+}
+
+// CaughtUp implements topic.Replica.
+func (g gatekeeper) CaughtUp(p topic.Peer) error {
+	if f := g.feeds.find(p.Node); f != nil && g.feeds.isUnwanted(f) {
+		return cmp.Or(g.Lagging(p), topic.ErrStale)
+	}
+	return g.Replica.CaughtUp(p)
+}
+
+// isUnwanted reports whether a follower holds up trims, or whether appends would fill its disk although the partition
+// can do without it.
+func (fs *feeds) isUnwanted(f *feed) bool {
+	if f.startDueAt != 0 && fs.l.env.Boot() >= f.startDueAt {
+		return true
+	}
+	return f.room != logpb.Room_ROOM_ENOUGH && fs.l.tail.Offset > f.fullAt && 1+fs.withRoom() >= fs.l.minimum
+}
+
+// withRoom counts the required followers whose disks take appends.
+func (fs *feeds) withRoom() (count int) {
+	for _, f := range fs.all {
+		if f.room == logpb.Room_ROOM_ENOUGH && fs.isRequired(f) {
+			count++
+		}
+	}
+	return count
+}
+
+// areFull reports whether the minimum needs a follower that has no room.
+func (fs *feeds) areFull() bool {
+	return slices.ContainsFunc(fs.all, func(f *feed) bool { return f.room != logpb.Room_ROOM_ENOUGH && fs.isRequired(f) }) && 1+fs.withRoom() < fs.l.minimum
+}
+
+// mayFill reports whether a follower gets batches. One whose disk is full does only if the watermark needs it.
+func (fs *feeds) mayFill(f *feed) bool {
+	if f.room == logpb.Room_ROOM_MARGIN {
+		_, enough := fs.l.Required()
+		return fs.isRequired(f) || !enough || !fs.l.known
+	}
+	return f.room == logpb.Room_ROOM_ENOUGH
+}
+
+func (fs *feeds) isRequired(f *feed) bool {
+	required, _ := fs.l.Required()
+	return slices.Contains(required, f.Peer)
+}
+
+func (fs *feeds) anyMissing() bool {
+	return slices.ContainsFunc(fs.all, func(f *feed) bool { return !fs.isRequired(f) })
+}
+
+// haveStart reports whether all required followers have removed what lies before a position.
+func (fs *feeds) haveStart(start topic.Position) bool {
+	return !slices.ContainsFunc(fs.all, func(f *feed) bool { return fs.isRequired(f) && storage.Compare(f.start, start) < 0 })
+}
+
+// timeStart gives a follower maxLag to take over the leader's start.
+func (fs *feeds) timeStart(f *feed, now time.Duration) {
+	switch {
+	case storage.Compare(f.start, fs.l.disk.start) >= 0:
+		f.startDueAt = 0
+	case f.startDueAt == 0:
+		f.startDueAt = now + maxLag
+	}
+	fs.l.lookAt = min(fs.l.lookAt, later(f.startDueAt, now))
+}
+
+// probe returns the highest probe that all required followers have repeated, and whether more can be expected of them.
+func (fs *feeds) probe(ctx actor.Context, latest uint64, isNew bool) (echoed uint64, canEcho bool) {
+	required, enough := fs.l.Required()
+	if !enough {
+		return 0, false
+	}
+	echoed, count := latest, 1
+	for _, f := range fs.all {
+		if !slices.Contains(required, f.Peer) {
+			continue
+		}
+		if echoed, count = min(echoed, f.probe), count+1; isNew {
+			fs.tell(ctx, f)
+		}
+	}
+	if count < len(required) {
+		return 0, false
+	}
+	return echoed, fs.l.hasLevel()
+}

@@ -1,0 +1,267 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
+)
+
+const (
+	// A replica asks for patchBytes at a time, and waits for patchTimeout. It answers up to maxInquiries of others.
+	patchBytes, patchTimeout = 512 << 10, 10 * time.Second
+	maxInquiries             = 32
+)
+
+var mendPauses = backoff.Policy{Min: 500 * time.Millisecond, Max: 10 * time.Second}
+
+// mending is the part of a replica that fills the gaps in its files from the other copies, and helps them with theirs.
+// It needs no role, because the storage checks that two copies have the same history.
+type mending struct {
+	r *replica
+	// verdicts has the gaps for which all copies have been asked in vain.
+	verdicts map[gapID]verdict
+	// attempt is nil unless a gap is being mended. source is the node that has helped last.
+	attempt *attempt
+	source  uint64
+	// awaiting is the question that is on its way, or nil.
+	awaiting *logpb.Request
+	// jobs has the next step of the attempt, and the work for callers.
+	jobs []*job
+}
+
+type gapID struct{ from, to int64 }
+
+func idOf(g *logpb.Gap) gapID { return gapID{g.From.Pos, g.To.Pos} }
+
+type verdict struct {
+	// offered means that another copy has the batches, but this disk doesn't take them.
+	offered bool
+	// lost means that none has them, and that all in-sync replicas have answered.
+	lost           bool
+	pause, retryAt time.Duration
+}
+
+// attempt asks one copy after the other.
+type attempt struct {
+	question *logpb.Mend
+	// unasked and silent list nodes. silent begins as the in-sync set.
+	unasked, silent   []uint64
+	offered, accepted bool
+}
+
+// verdictOn reports false while a gap may still be filled at any moment.
+func (m *mending) verdictOn(g *logpb.Gap) (_ verdict, tried bool) {
+	v, tried := m.verdicts[idOf(g)]
+	return v, tried || g.Accepted
+}
+
+func (m *mending) isLost(g *logpb.Gap) bool { return m.verdicts[idOf(g)].lost }
+
+// onGaps is called when the log's gaps have changed.
+func (m *mending) onGaps(before []*logpb.Gap) {
+	r, kept := m.r, map[gapID]verdict{}
+	for _, g := range r.disk.Gaps {
+		if v, ok := m.verdicts[idOf(g)]; ok {
+			kept[idOf(g)] = v
+		}
+		if !g.Accepted && !slices.ContainsFunc(before, func(old *logpb.Gap) bool { return old.From.Pos < g.To.Pos && g.From.Pos < old.To.Pos }) {
+			r.node.damage.Add(1)
+			r.node.warn("a log has a gap", r.Key().String(), errors.New(g.Why))
+		}
+	}
+	m.verdicts = kept
+	r.health.describeGaps()
+}
+
+// due returns the gap whose turn comes first.
+func (m *mending) due() (first *logpb.Gap, at time.Duration) {
+	at = never
+	for _, g := range m.r.disk.Gaps {
+		if retryAt := m.verdicts[idOf(g)].retryAt; !g.Accepted && retryAt < at && m.attempt == nil {
+			first, at = g, retryAt
+		}
+	}
+	return first, at
+}
+
+func (m *mending) nextJob(actor.Context) *job {
+	if len(m.jobs) > 0 {
+		j := m.jobs[0]
+		m.jobs = slices.Delete(m.jobs, 0, 1)
+		return j
+	}
+	gap, at := m.due()
+	if gap == nil || m.r.env.Boot() < at {
+		return nil
+	}
+	a := &attempt{}
+	m.attempt = a
+	return m.job(&m.r.node.reading, m.begin, func(ctx context.Context, log segments.Log) (err error) {
+		a.question, err = log.Question(ctx, gap)
+		return err
+	})
+}
+
+func (m *mending) job(p *pool, then func(actor.Context), work func(context.Context, segments.Log) error) *job {
+	return &job{pool: p, then: then, full: then, work: func(ctx context.Context, log packedLog) error { return work(ctx, log.(segments.Log)) }}
+}
+
+func (m *mending) begin(ctx actor.Context) {
+	a, r := m.attempt, m.r
+	if a.question == nil {
+		m.attempt = nil
+		return
+	}
+	table, self := r.node.view.Table(), r.Host().Node
+	_, p := r.records()
+	for _, c := range p.GetCopies() {
+		if c.NodeId != self && table.State.IsOpen(c) {
+			a.unasked = append(a.unasked, c.NodeId)
+		}
+	}
+	if i := slices.Index(a.unasked, m.source); i > 0 {
+		a.unasked[0], a.unasked[i] = a.unasked[i], a.unasked[0]
+	}
+	a.silent = slices.DeleteFunc(slices.Clone(p.GetIsr()), func(node uint64) bool { return node == self })
+	m.askNext(ctx)
+}
+
+func (m *mending) askNext(ctx actor.Context) {
+	a, r := m.attempt, m.r
+	if len(a.unasked) == 0 {
+		m.giveUp()
+		return
+	}
+	node, id := a.unasked[0], r.env.NewID()
+	a.unasked = a.unasked[1:]
+	request := &logpb.Request{
+		TopicId: r.Key().TopicID, Partition: r.Key().Partition, Mend: a.question,
+		Node: r.Host().Node, Ticket: binary.LittleEndian.Uint64(id[:]), TimeoutMs: uint32(patchTimeout.Milliseconds()),
+	}
+	to := actor.NewPID(r.node.view.Table().State.Node(node).GetAddress(), exchange.Name)
+	m.awaiting = request
+	actors.Ask(ctx, r.node.exchange, &exchange.Await{To: to, Request: request}, patchTimeout, func(res any, _ error) {
+		if r.port != nil {
+			answer, _ := res.(*logpb.Answer)
+			m.stopWaiting(ctx)
+			m.onPatch(ctx, node, answer.GetPatch())
+			r.advance(ctx)
+		}
+	})
+}
+
+func (m *mending) stopWaiting(ctx actor.Context) {
+	if m.awaiting != nil {
+		ctx.Send(m.r.node.exchange, &exchange.Forget{Request: m.awaiting})
+		m.awaiting = nil
+	}
+}
+
+// onPatch gets nil if a node hasn't answered.
+func (m *mending) onPatch(ctx actor.Context, node uint64, patch *logpb.Patch) {
+	a, r := m.attempt, m.r
+	if patch != nil {
+		a.silent = slices.DeleteFunc(a.silent, func(other uint64) bool { return other == node })
+		a.accepted, a.offered = a.accepted || patch.Accepted, a.offered || len(patch.Batches) > 0
+	}
+	if len(patch.GetBatches()) == 0 {
+		m.askNext(ctx)
+		return
+	}
+	filled, disk, gap, size := false, r.disk.room, a.question.Gap, roomFor(patch.Batches...)
+	m.jobs = append(m.jobs, m.job(&r.node.writing, func(ctx actor.Context) {
+		if !filled {
+			m.askNext(ctx)
+			return
+		}
+		m.attempt, m.source = nil, node
+		r.node.mendedBytes.Add(uint64(size))
+	}, func(ctx context.Context, log segments.Log) (err error) {
+		if disk.Spare(size) {
+			defer disk.Done(size)
+		} else if gap.To.Pos-gap.From.Pos > 2*logpb.MaxBody { // a smaller gap most likely still has its blocks
+			return nil
+		}
+		filled, err = log.Fill(ctx, gap, patch)
+		return err
+	}))
+}
+
+// giveUp ends an attempt. A gap that has cost no events needs no operator.
+func (m *mending) giveUp() {
+	a, gap := m.attempt, m.attempt.question.Gap
+	v := verdict{offered: a.offered, lost: !a.offered && len(a.silent) == 0 && m.r.role != nil, pause: mendPauses.After(m.verdicts[idOf(gap)].pause)}
+	v.retryAt = m.r.env.Boot() + v.pause
+	m.attempt, m.verdicts[idOf(gap)] = nil, v
+	if from, to := gap.Offsets(); a.accepted && !a.offered || v.lost && from == to {
+		m.accept(nil, gap)
+	}
+	m.r.health.describeGaps()
+}
+
+func (m *mending) accept(then func(actor.Context), gaps ...*logpb.Gap) {
+	m.jobs = append(m.jobs, m.job(&m.r.node.writing, then, func(_ context.Context, log segments.Log) error {
+		log.Accept(gaps...)
+		return nil
+	}))
+}
+
+// acceptAll is an operator's request to a leader. The other copies learn of it when they next ask for those batches.
+func (m *mending) acceptAll(ctx actor.Context, done *logpb.Answer) {
+	var gaps []*logpb.Gap
+	for _, g := range m.r.disk.Gaps {
+		if v, tried := m.verdictOn(g); !tried {
+			ctx.Respond(failure(partition.CodeUnavailable, "its leader is still mending a gap"))
+			return
+		} else if !v.offered {
+			gaps = append(gaps, g)
+		}
+	}
+	switch caller := ctx.Sender(); {
+	case m.r.isDamaged():
+		ctx.Respond(failure(partition.CodeInvalid, "its storage can't keep a gap: trim the log past the damage instead"))
+	case len(gaps) == 0:
+		ctx.Respond(done)
+	case !m.r.hasLevel():
+		ctx.Respond(failure(partition.CodeInvalid, "accepting a gap needs feature level 8: upgrade all nodes first"))
+	case m.admits(ctx):
+		m.accept(func(ctx actor.Context) { ctx.Send(caller, done) }, gaps...)
+	}
+}
+
+func (m *mending) admits(ctx actor.Context) bool {
+	if len(m.jobs) >= maxInquiries {
+		ctx.Respond(m.r.node.busy("too many requests about gaps are waiting"))
+	}
+	return len(m.jobs) < maxInquiries
+}
+
+// help answers another copy's question.
+func (m *mending) help(ctx actor.Context, request *logpb.Request) {
+	r, answer := m.r, &logpb.Answer{}
+	if !r.disk.isFiles {
+		ctx.Respond(answer)
+		return
+	}
+	if !m.admits(ctx) {
+		return
+	}
+	caller := exchange.CallerOf(ctx, request, r.env.Boot())
+	m.jobs = append(m.jobs, m.job(&r.node.reading, func(ctx actor.Context) {
+		ctx.Send(r.node.exchange, &exchange.Reply{To: []exchange.Caller{caller}, Answer: answer, Fresh: true})
+	}, func(ctx context.Context, log segments.Log) (err error) {
+		answer.Patch, err = log.Patch(ctx, request.Mend, patchBytes)
+		return err
+	}))
+}

@@ -1,0 +1,127 @@
+package segments
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/disk/room"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+// Log is what a replica can do with these files beyond the contract of package storage. It depends on the format,
+// because batches stay encoded, and a gap is filled in place.
+type Log interface {
+	storage.Log
+	storage.Expirer
+
+	// Attach connects the log to the node's judgement of its disk, and returns that.
+	Attach(system *actor.ActorSystem) *room.Disk
+	// AllowVersion2 lets the log use the second version of the format from its next change on.
+	AllowVersion2()
+	// Settle notes that the events below an offset are safe, saves the gaps that were found, and describes the log.
+	Settle(ctx context.Context, safe uint64) (Status, error)
+
+	// AppendPacked is Append. After [ErrFull], the bounds show which of the batches were stored.
+	AppendPacked(ctx context.Context, batches []*logpb.Batch) error
+	// ReadPacked is Read, but passes over gaps without events. maxBytes counts the events without compression.
+	ReadPacked(ctx context.Context, offset uint64, maxBytes int) ([]*logpb.Batch, error)
+	// ReadAfter returns the batches that follow a position.
+	ReadAfter(ctx context.Context, from topic.Position, maxBytes int) ([]*logpb.Batch, error)
+	// FindTime returns the position before the first event that wasn't written before a time, or that is in a gap.
+	FindTime(ctx context.Context, t time.Time) (topic.Position, error)
+	// StartFor returns the last position up to an offset at which a batch with events ends.
+	StartFor(ctx context.Context, offset uint64) (topic.Position, error)
+	// Stamps returns what the log remembers of the writers before its start, or nil.
+	Stamps(ctx context.Context) (*logpb.Stamps, error)
+	// ResetWith is Reset, and takes over another copy's stamps.
+	ResetWith(ctx context.Context, start topic.Position, stamps *logpb.Stamps) error
+
+	// Scrub verifies about so many bytes from a place on, and returns the next place. A pass begins and ends with 0.
+	Scrub(ctx context.Context, from int64, bytes int) (next int64, err error)
+	// Prove writes to the disk without using any room, and checks that the log still has its last file.
+	Prove(ctx context.Context) error
+	// Question looks at a gap again. It returns what to ask the other copies, or nil if the gap is gone.
+	Question(ctx context.Context, gap *logpb.Gap) (*logpb.Mend, error)
+	// Patch answers another copy's question with about so many bytes.
+	Patch(ctx context.Context, question *logpb.Mend, maxBytes int) (*logpb.Patch, error)
+	// Fill writes a patch into a gap, and reports whether it could read the batches back. Errors: [ErrFull].
+	Fill(ctx context.Context, gap *logpb.Gap, patch *logpb.Patch) (bool, error)
+	// Accept records that an operator has accepted the loss of some gaps.
+	Accept(gaps ...*logpb.Gap)
+	// GiveUpEnd makes the log end before a gap, under a new id.
+	GiveUpEnd(ctx context.Context, gap *logpb.Gap, newID topic.ID) error
+}
+
+var _ Log = (*log)(nil)
+
+// Status describes a log.
+type Status struct {
+	// Bytes is the size of its frames, and OldestMs the time of its first event, or 0.
+	Bytes, OldestMs int64
+	// The events below the offset Safe were acknowledged.
+	Safe uint64
+	// Gaps has those that are known, in order. They never change.
+	Gaps []*logpb.Gap
+}
+
+// ErrFull means that a write has found no room. The log can still be used.
+var ErrFull = errors.New("the log has no room")
+
+func orFull(err error) error {
+	if filesystem.IsNoSpace(err) {
+		return fmt.Errorf("%w: %w", ErrFull, err)
+	}
+	return err
+}
+
+// Attach implements [Log].
+func (l *log) Attach(system *actor.ActorSystem) *room.Disk {
+	l.room = l.volume.room(system)
+	return l.room
+}
+
+// AllowVersion2 implements [Log].
+func (l *log) AllowVersion2() { l.mayUpgrade = true }
+
+// Settle implements [Log].
+func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) {
+	err := l.change(ctx, func() error {
+		if safe = min(safe, l.tail.end.Offset); safe > l.state.safe {
+			l.state.safe = safe
+			if _, err := l.tryUpgrade(ctx); err != nil {
+				return err
+			}
+			l.unsealed = l.unsealed || l.state.isVersion2()
+		}
+		if l.oldestMs == 0 && l.tail.end.Offset > l.state.start.end.Offset {
+			b, err := l.searchTime(ctx, l.state.start, time.Time{})
+			if err != nil {
+				return err
+			}
+			l.oldestMs = b.next.time
+		}
+		status = Status{Bytes: l.liveBytes(), OldestMs: l.oldestMs, Safe: l.state.safe, Gaps: l.gaps}
+		for _, g := range l.gaps {
+			status.Bytes -= g.To.Pos - g.From.Pos
+		}
+		return l.saveGaps(ctx)
+	})
+	return status, err
+}
+
+// tryUpgrade reports whether the log has version 2 afterwards. It is for what the log can also do without.
+func (l *log) tryUpgrade(ctx context.Context) (bool, error) {
+	if l.mayUpgrade {
+		if err := l.upgrade(ctx); err != nil && !errors.Is(err, ErrFull) {
+			return false, err
+		}
+	}
+	return l.state.isVersion2(), nil
+}

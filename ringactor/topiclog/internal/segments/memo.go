@@ -1,0 +1,181 @@
+package segments
+
+import (
+	"context"
+	"hash/crc32"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+)
+
+// The memo has what a log of version 2 remembers beside its frames: its gaps, and the stamps of removed batches. It lies in
+// the state file, and the state says where. So it changes in one step with the log's start. A log works without it.
+
+const (
+	// Window is how far back from the end of its log a leader looks for a repeat. Removing batches doesn't shorten it,
+	// because the memo keeps the last StampsPerWriter batches of each of the maxWriters most recent writers.
+	Window                      = 32 << 20
+	StampsPerWriter, maxWriters = 5, 1024
+
+	maxMemo = 2 << 20
+)
+
+// readMemo returns an empty memo if there is none, or if it is damaged.
+func (l *log) readMemo(ctx context.Context) (*logpb.Memo, error) {
+	memo, where := &logpb.Memo{}, l.state.memo
+	if where.size == 0 {
+		return memo, nil
+	}
+	data := make([]byte, where.size)
+	_, err := l.readFile(ctx, l.stateName(), where.at, data)
+	if err != nil || crc32.Checksum(data, castagnoli) != where.sum || memo.UnmarshalVT(data) != nil {
+		return &logpb.Memo{}, unlessMissing(err)
+	}
+	return memo, nil
+}
+
+// writeMemo stores a memo beside the present one. The caller saves the state. If the disk is full the memo is
+// given up, because nothing may keep a log from freeing room.
+func (l *log) writeMemo(ctx context.Context, memo *logpb.Memo) error {
+	data, _ := memo.MarshalVT() // numbers and texts can't fail
+	old := l.state.memo
+	if l.state.memo = (extent{}); len(data) == 0 || len(data) > maxMemo {
+		return nil
+	}
+	if ok, err := l.tryUpgrade(ctx); !ok {
+		return err
+	}
+	next := extent{slotSize, int64(len(data)), crc32.Checksum(data, castagnoli)}
+	if old.size > 0 && next.at+next.size > old.at {
+		next.at = old.at + old.size
+	}
+	err := l.writeDurably(ctx, l.stateName(), next.at, data)
+	if filesystem.IsNoSpace(err) {
+		return nil
+	}
+	l.state.memo = next
+	return err
+}
+
+func (l *log) saveGaps(ctx context.Context) error {
+	if !l.gapsChanged || !l.mayUpgrade {
+		return nil
+	}
+	memo, err := l.readMemo(ctx)
+	if err != nil {
+		return err
+	}
+	old := l.state.memo
+	memo.Gaps, l.gapsChanged = l.gaps, false
+	if err := l.writeMemo(ctx, memo); err != nil {
+		return err
+	}
+	if l.state.memo.size == 0 && memo.Stamps != nil { // without room, the stamps matter more than gaps that a scrub finds again
+		l.state.memo = old
+	}
+	return l.save(ctx)
+}
+
+// Stamps implements [Log].
+func (l *log) Stamps(ctx context.Context) (stamps *logpb.Stamps, _ error) {
+	err := l.use(func() error {
+		memo, err := l.readMemo(ctx)
+		stamps = memo.Stamps
+		return err
+	})
+	return stamps, err
+}
+
+// keepStamps writes the memo for a log that is about to begin at a later place.
+func (l *log) keepStamps(ctx context.Context, start cursor) error {
+	if !l.mayUpgrade && !l.state.isVersion2() {
+		return nil
+	}
+	from := max(l.state.start.pos, l.tail.pos-Window)
+	if from >= start.pos { // what is left fills the window
+		return l.writeMemo(ctx, &logpb.Memo{Gaps: l.gaps})
+	}
+	memo, err := l.readMemo(ctx)
+	if err != nil {
+		return err
+	}
+	b, err := l.searchPos(ctx, from)
+	if err != nil {
+		return err
+	}
+	recent := recentStamps{since: b.before.end}
+	if memo.Stamps != nil && from == l.state.start.pos {
+		recent.load(memo.Stamps)
+	}
+	w := l.newWindow(start.pos, minProbe)
+	defer w.close()
+	for pos := b.before.pos; pos < start.pos; {
+		f, ok, err := w.next(ctx, pos, start.pos)
+		if err != nil {
+			return err
+		}
+		if !ok {
+			break
+		}
+		if f.pos != pos { // any writer may have gone on in the gap
+			recent = recentStamps{since: f.before().end}
+		}
+		recent.add(f)
+		if pos, w.ahead = f.after().pos, maxProbe; f.size() >= largeFrame {
+			w.ahead = frameHeaderSize
+		}
+	}
+	if recent.through != start.end {
+		recent = recentStamps{since: start.end}
+	}
+	return l.writeMemo(ctx, &logpb.Memo{Stamps: recent.stamps(), Gaps: l.gaps})
+}
+
+// recentStamps collects the headers that a memo keeps, oldest first.
+type recentStamps struct {
+	frames         []frame
+	since, through topic.Position
+}
+
+func (r *recentStamps) load(s *logpb.Stamps) {
+	r.since = s.Since.Position()
+	for _, b := range slices.Backward(s.Batches) {
+		r.add(frame{epoch: b.Epoch, offset: b.Offset, count: b.Count, writer: b.Writer, sequence: b.Sequence})
+	}
+}
+
+func (r *recentStamps) add(f frame) {
+	if f.time, r.through = 0, f.end(); f.count > 0 {
+		r.frames = append(r.frames, f)
+	}
+	if len(r.frames) >= 2*StampsPerWriter*maxWriters {
+		r.thin()
+	}
+}
+
+// thin keeps the last batches of each writer, and nothing from before the last batch of a writer that has to go.
+func (r *recentStamps) thin() {
+	counts, kept := map[uint64]int{}, len(r.frames)
+	for _, f := range slices.Backward(r.frames) {
+		if counts[f.writer]++; len(counts) > maxWriters {
+			r.since = f.end()
+			break
+		}
+		if counts[f.writer] <= StampsPerWriter {
+			kept--
+			r.frames[kept] = f
+		}
+	}
+	r.frames = slices.Delete(r.frames, 0, kept)
+}
+
+func (r *recentStamps) stamps() *logpb.Stamps {
+	r.thin()
+	s := &logpb.Stamps{Since: logpb.MarkOf(r.since)}
+	for _, f := range slices.Backward(r.frames) {
+		s.Batches = append(s.Batches, f.summary())
+	}
+	return s
+}

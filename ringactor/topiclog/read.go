@@ -1,0 +1,272 @@
+package topiclog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+const (
+	// A client refuses readers beyond maxReaders. pageBudget is shared by the pages of all of them.
+	maxReaders, pageBudget = 16384, 32 << 20
+	// copyPause is the time between two rounds of asking the followers while the leader doesn't serve a reader.
+	copyPause = time.Second
+	// copyTimeout is short, because a follower never waits for events, and the leader may be back soon.
+	copyTimeout = 2 * time.Second
+)
+
+// Page is the result of [Client.Fetch].
+type Page struct {
+	// Topic and Partition name the log.
+	Topic     string
+	Partition uint32
+	// Events are consecutive. There are none if the wait has ended first.
+	Events []Event
+	// Next is the cursor for the next page.
+	Next Cursor
+	// Start and End are the bounds of the log as the sender of the page knew them. Only [Client.Bounds], and a Fetch without a wait
+	// that finds no event, make sure that End is current. While no leader knows the end, End has only the offset up to which events are safe.
+	Start, End Cursor
+}
+
+// Fetch returns the next events from a cursor on. They have at most maxBytes, and at most [storage.MaxBytes], but
+// there is always room for one event. At the end of the log, Fetch waits for events for up to wait, and then returns
+// a page without any.
+//
+// Errors: those of [Client.Read]. If ctx has no deadline, Fetch waits for a leader for 30 seconds.
+func (c *Client) Fetch(ctx context.Context, topic string, partition uint32, from Cursor, maxBytes int, wait time.Duration) (Page, error) {
+	n := dispatch.Name{Topic: topic, Partition: partition}
+	defer c.readers.Add(-1)
+	if err := c.addReader(n); err != nil {
+		return Page{}, err
+	}
+	until := c.node.Env.Boot() + min(max(wait, 0), math.MaxInt64/2)
+	for {
+		timeout := min(live.Remaining(ctx, dispatch.DefaultTimeout), math.MaxInt64/2)
+		f := &fetch{call: c.newCall(n, timeout), from: from, maxBytes: maxBytes, waitUntil: until}
+		page, err := f.run(ctx)
+		if from = page.Next; err != nil || len(page.Events) > 0 || c.node.Env.Boot() >= until && from.Offset >= page.End.Offset {
+			return page, err
+		}
+	}
+}
+
+func (c *Client) addReader(n dispatch.Name) error {
+	switch {
+	case c.readers.Add(1) > maxReaders:
+		return n.Explain(fmt.Errorf("%w: this client has %d readers", partition.ErrBusy, maxReaders))
+	case c.err != nil:
+		return n.Explain(c.err)
+	}
+	return nil
+}
+
+// Read yields a partition's events in order, from a cursor on. At the end of the log it waits for more. It asks for the
+// next events only when the loop has handled the last, so a slow reader makes nothing queue up.
+//
+// The sequence ends with an error: that of ctx, a *[LostError] if the next event is gone, a *[GapError] if it is damaged
+// in all copies, [partition.ErrBusy] if the client has 16,384 readers, or [partition.ErrUnavailable] if the partition
+// couldn't be read for 30 seconds. If ctx ends while the partition has no leader, the error matches both. To go on, call
+// Read with the last event's Next.
+//
+// While no leader knows where the log ends, Read yields the events that a replica knows to be safe. It keeps back the last
+// of them until a leader can say whether its Behind is 0, or until it would have to give up waiting.
+func (c *Client) Read(ctx context.Context, topic string, partition uint32, from Cursor) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) {
+		if err := c.read(ctx, dispatch.Name{Topic: topic, Partition: partition}, from, yield); err != nil {
+			yield(Event{}, err)
+		}
+	}
+}
+
+func (c *Client) read(ctx context.Context, n dispatch.Name, at Cursor, yield func(Event, error) bool) error {
+	defer c.readers.Add(-1)
+	if err := c.addReader(n); err != nil {
+		return err
+	}
+	var keptBack []Event
+	for {
+		timeout := dispatch.DefaultTimeout // the caller's deadline is for all pages together
+		if keptBack != nil {
+			timeout = min(timeout, live.Remaining(ctx, 2*timeout)/10*9)
+		}
+		f := &fetch{call: c.newCall(n, timeout), from: at, maxBytes: storage.MaxBytes, waitUntil: math.MaxInt64, needsLeader: keptBack != nil}
+		page, err := f.run(ctx)
+		switch last := len(page.Events) - 1; {
+		case errors.Is(err, partition.ErrUnavailable) && keptBack != nil:
+			page.Events = keptBack
+		case err != nil:
+			return err
+		case f.goesOn && last >= 0 && page.Next.Offset == page.End.Offset:
+			page.Events, keptBack = page.Events[:last], page.Events[last:]
+		case last < 0:
+			at, keptBack = page.Next, nil
+		default:
+			keptBack = nil
+		}
+		for _, event := range page.Events {
+			if ctx.Err() != nil {
+				return cmp.Or(err, ctx.Err())
+			}
+			if at = event.Next; !yield(event, nil) {
+				return nil
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// fetch gets one page, from the leader if it can.
+type fetch struct {
+	*call
+	from      Cursor
+	maxBytes  int
+	waitUntil time.Duration
+	// needsLeader rules out a page that doesn't know the end of the log, and goesOn means that the result is such a page.
+	needsLeader, goesOn bool
+	// copiesAt is when the followers may be asked again.
+	copiesAt  time.Duration
+	hasFailed bool
+}
+
+func (f *fetch) run(ctx context.Context) (Page, error) {
+	f.isReading = true
+	answer, err := f.repeat(ctx, func() (*logpb.Answer, error) { return f.attempt(ctx) })
+	if err != nil {
+		return Page{}, err
+	}
+	if answer.Gap != nil {
+		from, _ := answer.Gap.Offsets()
+		return Page{}, f.name.Explain(&GapError{From: from, Next: f.cursorAt(answer.At)})
+	}
+	page := Page{Topic: f.name.Topic, Partition: f.name.Partition, Next: f.cursorAt(answer.At), Start: f.cursorAt(answer.Start), End: f.cursorAt(answer.End)}
+	end, count := page.End.Offset, 0
+	if f.goesOn = answer.GoesOn; f.goesOn {
+		end++
+	}
+	for _, packed := range answer.Batches {
+		count += int(min(packed.Count, storage.MaxEvents))
+	}
+	page.Events = make([]Event, 0, min(count, storage.MaxEvents))
+	for _, packed := range answer.Batches {
+		batch, err := packed.Unpack()
+		if err != nil || batch.Offset != page.Next.Offset {
+			return Page{}, f.name.Explain(cmp.Or(err, errors.New("its leader has answered with other events than were asked for")))
+		}
+		at, written := &page.Next, time.UnixMilli(batch.Time)
+		for _, data := range batch.Events {
+			at.Epoch, at.Offset = batch.Epoch, at.Offset+1
+			page.Events = append(page.Events, Event{Data: data, Offset: at.Offset - 1, Time: written, Next: *at, Behind: end - at.Offset})
+		}
+	}
+	return page, nil
+}
+
+func (f *fetch) attempt(ctx context.Context) (*logpb.Answer, error) {
+	if err := f.checkTopic(ctx, f.from); err != nil {
+		return nil, err
+	}
+	r := f.route
+	if f.node.IsCut(r.Record.Leader) { // it may be dead, and then each page would wait for it
+		if answer := f.askCopies(ctx); answer != nil {
+			return answer, nil
+		}
+	}
+	answer, err := f.askLeader(ctx, r.Record.Leader != r.Table.Node && slices.Contains(r.Record.Isr, r.Table.Node))
+	if answer.GetUseCopy() {
+		if own := f.askCopy(ctx, r.Table.Node, answer.At, answer.End); own != nil {
+			return own, nil
+		}
+		answer, err = f.askLeader(ctx, false)
+	}
+	if errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrUnavailable) {
+		if answer := f.askCopies(ctx); answer != nil {
+			return answer, nil
+		}
+	}
+	return answer, err
+}
+
+func (f *fetch) request(wait time.Duration) *logpb.Request {
+	share := pageBudget >> bits.Len64(uint64(f.readers.Load()))
+	read := &logpb.Read{MaxBytes: uint32(min(max(f.maxBytes, 0), share, storage.MaxBytes)), WaitMs: new(uint32((wait + time.Millisecond - 1).Milliseconds()))}
+	if f.from != (Cursor{}) {
+		read.From = f.from.mark()
+	}
+	return &logpb.Request{Read: read}
+}
+
+// askLeader may wait at the end of the log, however long the outage before it was.
+func (f *fetch) askLeader(ctx context.Context, hasCopy bool) (*logpb.Answer, error) {
+	leader, longest := f.route.Record.Leader, logpb.MaxPark
+	if leader == f.route.Table.Node { // it can't vanish unnoticed
+		longest = logpb.LongPark
+	}
+	began := f.node.Env.Boot()
+	wait := min(max(f.waitUntil-began, 0), longest)
+	if wait < longest && !f.route.HasLevel(leader) { // it would wait for as long as it likes
+		bounds, err := f.ask(ctx, &logpb.Request{})
+		if err != nil {
+			return nil, err
+		}
+		if at := cmp.Or(f.from, f.cursorAt(bounds.Start)); at.Offset == bounds.End.GetOffset() {
+			return &logpb.Answer{Start: bounds.Start, End: bounds.End, At: at.mark()}, live.Sleep(ctx, f.system, min(wait, dispatch.Pauses.Max))
+		}
+	}
+	request, limit := f.request(wait), longest-logpb.MaxPark+dispatch.AttemptTimeout
+	if request.Read.HasCopy = hasCopy; f.needsLeader {
+		limit = f.limit()
+	}
+	answer, err := f.sendToLeader(ctx, request, limit)
+	if !f.hasFailed && !f.needsLeader { // waiting for events doesn't count as an outage
+		f.deadline += min(f.node.Env.Boot()-began, wait)
+	}
+	f.hasFailed = err != nil
+	return answer, dispatch.WithoutEffect(err)
+}
+
+// askCopies returns the first page that any in-sync replica has, or nil. It begins with this node's.
+func (f *fetch) askCopies(ctx context.Context) *logpb.Answer {
+	if f.needsLeader || f.node.Env.Boot() < f.copiesAt {
+		return nil
+	}
+	r := f.route
+	nodes := slices.Clone(r.Record.Isr)
+	if i := slices.Index(nodes, r.Table.Node); i > 0 {
+		nodes[0], nodes[i] = nodes[i], nodes[0]
+	}
+	for _, node := range nodes {
+		if ctx.Err() != nil || !r.HasLevel(node) || node != r.Table.Node && !r.Table.State.IsOpen(r.Record.CopyOn(node)) || f.node.IsCut(node) {
+			continue
+		}
+		if answer := f.askCopy(ctx, node, nil, nil); answer != nil {
+			return answer
+		}
+	}
+	f.copiesAt = f.node.Env.Boot() + copyPause
+	return nil
+}
+
+// askCopy returns a page with events, or nil. from and high are nil, or what the leader has said.
+func (f *fetch) askCopy(ctx context.Context, node uint64, from, high *logpb.Mark) *logpb.Answer {
+	request := f.request(0)
+	request.Read.FromCopy, request.Read.From, request.Read.High = true, cmp.Or(from, request.Read.From), high
+	if answer, _ := f.send(ctx, node, request, copyTimeout); len(answer.GetBatches()) > 0 {
+		return answer
+	}
+	return nil
+}
