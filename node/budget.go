@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/internal/status/logstatus"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/logwatch"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
 
@@ -66,6 +67,9 @@ type budgetMonitor struct {
 	limits   budgetLimits
 	store    *checkpoint.Store // nil if all states are in memory
 	disks    *room.Disks
+	shortage room.Shortage
+	topics   *logwatch.Monitor
+	ofTopics map[string]*budgetReport // by cause
 	logs     budgetReport
 	state    budgetReport
 	logsFull int // checks in a row
@@ -97,16 +101,6 @@ func (m *budgetMonitor) start(ctx actor.Context, n *Node, storage Storage) *raft
 	if m.store != nil {
 		m.store.SetReserve(limits.diskReserve())
 	}
-	dataDir, self := "", ctx.Self()
-	if storage.dataDir != nil {
-		dataDir = n.cfg.DataDir
-	}
-	m.disks = room.Install(n.system.ActorSystem, dataDir)
-	logstatus.Install(n.system.ActorSystem, func() {
-		if limits == (budgetLimits{}) {
-			n.system.Root.Send(self, &budgetCheck{})
-		}
-	})
 	m.budget = raftactor.NewBudget(n.cfg.ID, limits.log, limits.state, metrics)
 	m.budget.LimitMemory(limits.memory, limits.changes())
 	m.usedLog, m.usedState, m.usedMemory = gauge("log", limits.log), gauge("state", limits.state), gauge("memory", limits.memory)
@@ -137,12 +131,9 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 	}
 	m.report(&m.logs, ofLogs, "repair the node's halted replicas and failing snapshots; if it has none, raise budget.log_mib")
 
-	cramped := m.store != nil && m.store.Cramped()
+	cramped := m.judgeDisk()
 	m.budget.SetDiskFull(cramped)
-	m.noteDiskFree()
-	for _, d := range m.disks.All() {
-		d.Tick()
-	}
+	m.checkTopics(ctx)
 	ofState, ofMemory := describeState(state, m.limits.state, "state"), describeState(memory, m.limits.memory, "state in memory")
 	conversion := m.followConversion()
 	switch {
@@ -180,13 +171,41 @@ func (m *budgetMonitor) followConversion() (c checkpoint.Conversion) {
 	return c
 }
 
-func (m *budgetMonitor) noteDiskFree() {
+// judgeDisk reports whether the Raft groups are short of room, and tells the logs what they must leave free.
+func (m *budgetMonitor) judgeDisk() (short bool) {
 	if m.store == nil {
-		return
+		return false
 	}
-	m.disks.Data().SetReserve(m.store.Needed())
 	if free, known := m.store.Free(); known {
 		m.budget.SetDiskFree(free)
+	}
+	disk := m.store.Measure()
+	m.disks.Data().SetReserve(disk.Reserve())
+	return m.shortage.Judge(disk, m.node.system.Env().Boot())
+}
+
+// watchLogs makes the monitor of the topics' logs. A node without budgets begins its checks with its first log.
+func (m *budgetMonitor) watchLogs(ctx actor.Context, n *Node, storage Storage) *logwatch.Monitor {
+	dataDir, self, isIdle := "", ctx.Self(), storage.budgets.with(n.cfg) == budgetLimits{}
+	if storage.dataDir != nil {
+		dataDir = n.cfg.DataDir
+	}
+	replicas := logstatus.Install(n.system.ActorSystem, func() {
+		if isIdle {
+			n.system.Root.Send(self, &budgetCheck{})
+		}
+	})
+	m.disks = room.Install(n.system.ActorSystem, dataDir)
+	m.topics, m.ofTopics = logwatch.New(n.cfg.ID, m.disks, replicas, n.system.Metrics()), map[string]*budgetReport{}
+	return m.topics
+}
+
+func (m *budgetMonitor) checkTopics(ctx actor.Context) {
+	for _, p := range m.topics.Check(ctx) {
+		if m.ofTopics[p.Cause] == nil {
+			m.ofTopics[p.Cause] = &budgetReport{}
+		}
+		m.publish(m.ofTopics[p.Cause], "the logs of topics need attention", p)
 	}
 }
 
@@ -212,13 +231,17 @@ func describeUse(used, limit uint64, problem string) string {
 
 // report publishes a finding. Without a message it withdraws it.
 func (m *budgetMonitor) report(r *budgetReport, message, nextStep string) {
+	m.publish(r, "a budget is running out", actors.Problem{Cause: string(r.cause), Message: message, NextStep: nextStep})
+}
+
+func (m *budgetMonitor) publish(r *budgetReport, warning string, p actors.Problem) {
 	system := m.node.system
-	if now := system.Env().Boot(); message != "" && now >= r.quiet {
+	if now := system.Env().Boot(); p.Message != "" && now >= r.quiet {
 		r.quiet = now + budgetLogPause
-		system.Log().Named("node").Warn("a budget is running out", zap.String("finding", message), zap.String("next_step", nextStep))
+		system.Log().Named("node").Warn(warning, zap.String("finding", p.Message), zap.String("next_step", p.NextStep))
 	}
-	if message != "" || r.message != "" { // again and again, because the receiver may have restarted
-		r.message = message
-		actors.ReportProblem(system.ActorSystem, actors.Problem{Cause: string(r.cause), Message: message, NextStep: nextStep})
+	if p.Message != "" || r.message != "" { // again and again, because the receiver may have restarted
+		r.message = p.Message
+		actors.ReportProblem(system.ActorSystem, p)
 	}
 }

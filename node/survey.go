@@ -30,6 +30,7 @@ func (r *root) spawnSurvey(ctx actor.Context) error {
 		Remote:   r.pid(actors.NameRemote),
 		Groups:   store.Groups,
 		Kinds:    n.opts.kinds,
+		Logs:     r.budget.watchLogs(ctx, n, r.storage).Answer,
 		Metrics:  n.opts.components.ring,
 		Local: func() survey.Local {
 			f := n.state.Load()

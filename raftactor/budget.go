@@ -116,6 +116,9 @@ func (a *accounting) recount(unsnapshotted uint64) {
 func (a *accounting) snapshotChanged(ref *logstore.SnapshotRef, unsnapshotted uint64) {
 	a.account.SetFailing(false)
 	a.account.SetNoRoom(false)
+	if _, spent := a.group.checkpoints.Spent(); spent { // the node would notice only within a second
+		a.ledger.SetDiskFull(true)
+	}
 	if a.room.announced {
 		a.account.Wake()
 	}
@@ -183,6 +186,7 @@ func (a *accounting) applied(u applier.Usage, unsnapshotted uint64) {
 		return
 	}
 	a.stateBytes = u.Bytes
+	a.noteSize()
 	a.countDeleted(u.Bytes)
 	a.account.SetState(u.Bytes)
 }

@@ -27,7 +27,7 @@ type budgetSnapshots struct {
 // followBudget takes a snapshot or compacts the log if the node's budget needs that.
 func (s *snapshotter) followBudget(ctx actor.Context) {
 	a := &s.budget
-	compact, measure, reclaim := a.account.MustCompact(), a.account.MustMeasure(), a.account.MustReclaim() || s.checkpointFrees()
+	compact, measure, reclaim := a.account.MustCompact(), a.account.MustMeasure(), a.account.MustReclaim() || s.checkpointFrees() || s.skipsEntries()
 	mayHaveShrunk := !a.sized && s.bytes > 0 && (a.ledger.Level() > budget.Below || a.ledger.DiskFull())
 	if !compact && !measure && !reclaim && !mayHaveShrunk || s.compacting() {
 		return
@@ -102,8 +102,7 @@ func (s *snapshotter) neededByReceivers(index uint64) uint64 {
 	if !s.isLeader() {
 		return index
 	}
-	match := func(follower uint64) uint64 { return s.node.Status().Progress[follower].Match }
-	return s.sends.NeededByReceivers(s.sends.Needed(index), s.env.Boot(), match)
+	return s.sends.NeededByReceivers(s.sends.Needed(index), s.env.Boot(), s.matchOfReceiver)
 }
 
 // unneeded returns the index up to which the budget removes the log if there is a snapshot at the
@@ -113,7 +112,7 @@ func (s *snapshotter) unneeded(index uint64) uint64 {
 	index = s.neededByReceivers(index)
 	if s.isLeader() && !s.budget.ledger.LogsFull() {
 		s.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-			if silence := s.network.silence(id); silence >= 0 && silence < s.cfg.ElectionTimeoutMin {
+			if silence := s.network.silence(id); silence >= 0 && silence < s.cfg.ElectionTimeoutMin && !s.prefersSnapshot(id, pr) {
 				index = min(index, max(pr.Match, pr.PendingSnapshot))
 			}
 		})

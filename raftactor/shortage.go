@@ -65,6 +65,8 @@ type room struct {
 	followedAt time.Duration     // when this replica last found that it doesn't lead
 	announced  bool              // the others may think that this replica is short
 	spared     bool              // the leader has a majority with room without this replica
+	fitted     uint64            // the size of the state before the disk was spent, or of the last snapshot that was installed
+	peak       uint64            // the largest size of the state since a leader last had no voter that is short of room
 }
 
 func (r *room) setVoters(voters []uint64) {
@@ -116,7 +118,3 @@ func (a *accounting) countRoom(n *network) {
 	}
 	a.account.SetVoters(spare, shortNode)
 }
-
-// staysBehind reports whether a follower takes no entries, because it would exceed its budget for logs. If the group
-// needs it, it takes them anyway, or the deletes that end the shortage couldn't commit.
-func (a *accounting) staysBehind() bool { return a.room.spared && a.account.LogStuck() }

@@ -45,10 +45,11 @@ type snapshotter struct {
 
 	wipeIndex uint64 // the highest index that this instance was asked to wipe
 
-	tokens    uint64
-	sends     snapshots.Sends
-	renewals  renewals
-	verifying *raftpb.Message // the leader's snapshot whose file is being checked
+	tokens       uint64
+	sends        snapshots.Sends
+	renewals     renewals
+	failedOffers map[uint64]failedOffer // by replica id
+	verifying    *raftpb.Message        // the leader's snapshot whose file is being checked
 
 	fallback *fallback // outlives an instance
 }
@@ -202,6 +203,10 @@ func (s *snapshotter) send(ctx actor.Context, m *raftpb.Message) {
 		s.node.ReportSnapshot(to, raft.SnapshotFailure)
 		return
 	}
+	if s.withholds(to, ref.Size) {
+		s.node.ReportSnapshot(to, raft.SnapshotFailure)
+		return
+	}
 	if !s.config.CanStartFrom(ref, to) { // it can from a new one
 		s.node.ReportSnapshot(to, raft.SnapshotFailure)
 		s.take(ctx)
@@ -232,6 +237,7 @@ func (s *snapshotter) sent(ctx actor.Context, m *snapshots.Sent) {
 	if m.Err != nil {
 		s.log.Warn("snapshot not sent", zap.Uint64("to", to), zap.Uint64("index", done.Ref.Index), zap.Error(m.Err))
 		s.node.ReportSnapshot(to, raft.SnapshotFailure)
+		s.offerFailed(to, done.Ref.Size)
 		if isDamage(m.Err) && done.Ref.Index == s.snapshotIndex() {
 			s.renew(ctx, to)
 		}
@@ -310,7 +316,7 @@ func (s *snapshotter) restored(ctx actor.Context, m *applier.Restored) {
 		return
 	}
 	s.applied = max(s.applied, m.Ref.Index)
-	s.bytes = 0
+	s.bytes, s.budget.room.fitted = 0, 0
 	s.proposals.snapshotRestored(ctx)
 	s.meter.Applied.Set(float64(s.applied))
 	s.events.publish(ctx, &consensus.Restored{Group: s.cfg.Group, Index: m.Ref.Index})

@@ -35,6 +35,9 @@ func (a *applier) restoreState(ref *logstore.SnapshotRef) error {
 	}
 	*c = checkpoints{handle: c.handle}
 	m, stores := a.machine.(stored.Machine)
+	if stores {
+		c.handle.NoteImports()
+	}
 	switch {
 	case c.handle == nil:
 	case !ref.IsCheckpoint():

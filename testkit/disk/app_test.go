@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -82,5 +83,30 @@ func TestAppDiskErrors(t *testing.T) {
 	d.Format()
 	if err := write(0); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("after Format a write returns %v", err)
+	}
+}
+
+func TestAppDiskHasACapacityAndBadBlocks(t *testing.T) {
+	d, _, run := appDisk(t, 1)
+	d.SetModel(disk.AppModel{Capacity: 5})
+	d.SetUnreadable("f", 1, 2)
+	write := func(offset int64, text string) error {
+		return run(func(ctx context.Context) error {
+			return errors.Join(d.Write(ctx, "f", offset, []byte(text)), d.Sync(ctx, "f"))
+		})
+	}
+	read := func(length int) error {
+		return run(func(ctx context.Context) error { _, err := d.Read(ctx, "f", 0, length); return err })
+	}
+	for i, step := range [][2]error{
+		{write(3, "def"), syscall.ENOSPC}, {read(1), nil}, {read(2), syscall.EIO},
+		{write(1, "B"), nil}, {read(2), nil}, {read(9), syscall.EIO}, {write(2, "C"), nil}, {read(9), nil},
+	} {
+		if !errors.Is(step[0], step[1]) {
+			t.Errorf("step %d: got %v, want %v", i, step[0], step[1])
+		}
+	}
+	if free, _, _ := d.Room(); free != 0 || string(d.Content("f")) != "aBCde" {
+		t.Errorf("%d bytes are free beside %q", free, d.Content("f"))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 )
@@ -44,7 +45,7 @@ func (s *survey) addPaged(g *group, size Size, now time.Duration) {
 	if u.copyErr != nil {
 		c.Failure = fmt.Errorf("group %s: %w", g.name, u.copyErr)
 	}
-	switch needed := roomForCopy(size.Records); {
+	switch needed := room.ForCopy(size.Records); {
 	case !c.Begun && (size.Unused < max(size.File/2, partBytes) || s.free < needed || !g.store.Cramped()):
 	case u.copy != nil:
 		c.Bytes -= min(size.Records, u.copy.Size().Records)

@@ -180,6 +180,7 @@ func (c *Commit) Write(at logbase.SnapshotRef) (logbase.SnapshotRef, error) {
 	c.next.Ref = at.AsCheckpoint(c.bytes)
 	release, err := c.handle.group.store.claimRoom(c.changes)
 	defer release()
+	defer c.handle.group.store.judge()
 	if err != nil {
 		return *c.next.Ref, err
 	}
@@ -197,6 +198,7 @@ func (c *Commit) Write(at logbase.SnapshotRef) (logbase.SnapshotRef, error) {
 		}
 		if err == nil {
 			c.written, g.unsettled = g.last.Records, true
+			g.store.largest.Store(max(g.store.largest.Load(), g.file.Size().Records))
 			g.store.meter.checkpoints.Add(1)
 		}
 		return err

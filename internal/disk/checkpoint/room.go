@@ -22,14 +22,14 @@ const (
 	fewLayers    = 16
 )
 
-// room is what checkpoints and merges know of each other on a disk that is nearly full.
-type room struct {
+// claims is what checkpoints and merges know of each other on a disk that is nearly full.
+type claims struct {
 	held    atomic.Uint64
 	claimed atomic.Uint64 // by the checkpoints in progress
 	merging sync.Mutex    // held from measuring the room until a step has used it; taken before a group's lock
 }
 
-func (r *room) needed() uint64 { return r.held.Load() + r.claimed.Load() }
+func (r *claims) needed() uint64 { return r.held.Load() + r.claimed.Load() }
 
 func (s *Store) isTight() bool { return s.freeBytes() < s.room.needed()+s.scratch.reserved() }
 
@@ -39,7 +39,7 @@ func (s *Store) conditions() Conditions {
 	free := s.freeBytes()
 	usable := free - min(free, s.room.needed())
 	room := max(usable-min(usable, s.scratch.reserved()), usable/2)
-	return Conditions{Room: room, Spare: free - room, Cramped: s.Cramped()}
+	return Conditions{Room: room, Spare: free - room, Cramped: s.Measure().NearReserve()}
 }
 
 // claimRoom makes room for a checkpoint, which calls release when it has ended, also after an error.

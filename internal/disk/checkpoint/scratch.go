@@ -45,20 +45,6 @@ func (s *Store) Free() (uint64, bool) {
 	return free + c.bytes, known
 }
 
-// Cramped reports whether the disk has too little room for states to grow. It must keep the reserve,
-// and room for a copy of the largest state, which a snapshot and a conversion need. Temporary
-// files are what that room is for, so they don't make the disk cramped.
-func (s *Store) Cramped() bool {
-	room, c := roomForCopy(s.largest.Load()), &s.scratch
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	free, known := c.disk.Free()
-	return known && free+min(c.bytes, room+c.reserve/4) < room+c.reserve
-}
-
-// Needed returns how many bytes must be free so that the disk isn't cramped.
-func (s *Store) Needed() uint64 { return roomForCopy(s.largest.Load()) + s.scratch.reserved() }
-
 func (s *Store) freeBytes() uint64 {
 	if free, known := s.disk.Free(); known {
 		return free
@@ -78,8 +64,6 @@ func (c *scratch) reserved() uint64 {
 	defer c.mu.Unlock()
 	return c.reserve
 }
-
-func roomForCopy(records uint64) uint64 { return records + records/2 }
 
 // take counts further bytes of a temporary file, unless they don't fit.
 func (c *scratch) take(bytes uint64, t *temp) error {

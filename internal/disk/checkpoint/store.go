@@ -28,6 +28,11 @@ type Store struct {
 	enabled atomic.Bool
 	sorted  atomic.Bool   // see UseSorted
 	largest atomic.Uint64 // the highest Size.Records at the last Tend
+	records atomic.Uint64 // their sum
+
+	// See judge.
+	lastFree atomic.Uint64
+	spent    atomic.Bool
 
 	mu         sync.Mutex
 	groups     []*group // in the order in which they were first used
@@ -36,7 +41,7 @@ type Store struct {
 	written    []merger // the files that have got a checkpoint since the last Tend
 	conversion Conversion
 
-	room    room
+	room    claims
 	scratch scratch
 	tending tending
 }
@@ -178,9 +183,10 @@ type group struct {
 	name  string
 
 	// Readers report damage without the lock.
-	owner  atomic.Pointer[Handle]
-	damage atomic.Pointer[logbase.DamageError]
-	busy   atomic.Bool // see Handle.NoteBusy; each look at the file resets it
+	owner   atomic.Pointer[Handle]
+	damage  atomic.Pointer[logbase.DamageError]
+	busy    atomic.Bool // see Handle.NoteBusy; each look at the file resets it
+	imports atomic.Bool // see Handle.NoteImports
 
 	mu        sync.Mutex
 	ended     bool        // it is no longer in the store

@@ -95,12 +95,12 @@ func (e *earliest) offer(g *group, due time.Duration) {
 
 // survey is what a look finds out about all files.
 type survey struct {
-	free            uint64 // on the disk; the highest number if that is unknown
-	total, largest  uint64
-	piece           uint64
-	layers          int
-	conversion      Conversion
-	toCopy, toScrub earliest
+	free                    uint64 // on the disk; the highest number if that is unknown
+	total, largest, records uint64
+	piece                   uint64
+	layers                  int
+	conversion              Conversion
+	toCopy, toScrub         earliest
 }
 
 // look measures all files, and chooses the work for the next second.
@@ -111,6 +111,8 @@ func (s *Store) look(now time.Duration) {
 	}
 	t.copying, t.scrubbing = cmp.Or(t.copying, found.toCopy.group), cmp.Or(t.scrubbing, found.toScrub.group)
 	s.largest.Store(found.largest)
+	s.records.Store(found.records)
+	s.judge()
 	s.room.held.Store(found.piece)
 	s.meter.fileBytes.Set(float64(found.total))
 	s.meter.layers.Set(float64(found.layers))
@@ -124,6 +126,7 @@ func (s *survey) add(g *group, now time.Duration) (done bool) {
 	size, u, t := g.file.Size(), &g.upkeep, &g.store.tending
 	s.total, s.layers = s.total+size.File, max(s.layers, size.Layers)
 	s.largest = max(s.largest, size.Records+uint64(len(g.file.Head())))
+	s.records += size.Records
 	s.piece = max(s.piece, size.Piece)
 	if u.written || g.unsettled {
 		u.written, u.lastWrite, u.idleAt = false, now, now+idleAfter

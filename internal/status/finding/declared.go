@@ -453,7 +453,7 @@ var (
 		},
 	})
 	TopicEventsLost = declare(Type{
-		Cause: "topic_events_lost", ExitCode: 64,
+		Cause: "topic_events_lost", ExitCode: 64, Shared: true,
 		Summary: "no replica of a log can read some of its events",
 		Detail:  "This is reported until they are trimmed, or you run `topics accept-loss`.",
 		Link:    "operate/logs.md#lost-events",

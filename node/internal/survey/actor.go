@@ -38,6 +38,8 @@ type Config struct {
 	Kinds []ringactor.Kind
 	// Local returns the present state of the node.
 	Local func() Local
+	// Logs answers the query of a [GetLogs]. It may be nil.
+	Logs func(query []byte) (report []byte)
 	// Metrics makes the actor keep the cluster's metrics current while its node is the controller.
 	Metrics bool
 }
@@ -56,7 +58,7 @@ type Local struct {
 type GetView struct{}
 
 // WireTypes returns the messages that the actor accepts from other nodes.
-func WireTypes() []proto.Message { return []proto.Message{&GetReport{}} }
+func WireTypes() []proto.Message { return []proto.Message{&GetReport{}, &GetLogs{}} }
 
 // Props returns the Props of the actor. Other nodes reach it as [actors.NameHealth].
 func Props(cfg Config) *actor.Props {
@@ -112,6 +114,11 @@ func (s *surveyor) Receive(ctx actor.Context) {
 		if request, ok := m.Message.(*GetReport); ok && sender != nil {
 			s.reporter.report(ctx, request, func(r *Report) { ctx.Send(sender, r) })
 		}
+		if request, ok := m.Message.(*GetLogs); ok && sender != nil {
+			ctx.Send(sender, s.logs(request))
+		}
+	case *GetLogs:
+		ctx.Send(sender, s.logs(m))
 	case *resume:
 		if m.of == &s.reporter {
 			m.then()
@@ -127,6 +134,16 @@ func (s *surveyor) Receive(ctx actor.Context) {
 		}
 	}
 }
+
+func (s *surveyor) logs(request *GetLogs) *Logs {
+	if s.cfg.Logs == nil {
+		return &Logs{}
+	}
+	return &Logs{Report: s.cfg.Logs(request.GetQuery())}
+}
+
+// IgnoreDeadLetterLogging keeps an answer that came too late out of the log.
+func (*Logs) IgnoreDeadLetterLogging() {}
 
 func (s *surveyor) withView(ctx actor.Context, then func(*View)) {
 	if len(s.waiting) >= maxWaiting {

@@ -546,6 +546,98 @@ func (x *Problem) GetPrivate() string {
 	return ""
 }
 
+// GetLogs asks a node about its copies of replicated logs. Only nodes with feature level 8 or more accept it.
+type GetLogs struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The JSON of a logwatch.Query.
+	Query         []byte `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetLogs) Reset() {
+	*x = GetLogs{}
+	mi := &file_node_internal_survey_survey_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetLogs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetLogs) ProtoMessage() {}
+
+func (x *GetLogs) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_survey_survey_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetLogs.ProtoReflect.Descriptor instead.
+func (*GetLogs) Descriptor() ([]byte, []int) {
+	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GetLogs) GetQuery() []byte {
+	if x != nil {
+		return x.Query
+	}
+	return nil
+}
+
+// Logs answers GetLogs.
+type Logs struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The JSON of a logwatch.Report.
+	Report        []byte `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Logs) Reset() {
+	*x = Logs{}
+	mi := &file_node_internal_survey_survey_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Logs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Logs) ProtoMessage() {}
+
+func (x *Logs) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_survey_survey_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Logs.ProtoReflect.Descriptor instead.
+func (*Logs) Descriptor() ([]byte, []int) {
+	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Logs) GetReport() []byte {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
 var File_node_internal_survey_survey_proto protoreflect.FileDescriptor
 
 const file_node_internal_survey_survey_proto_rawDesc = "" +
@@ -601,7 +693,11 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x1b\n" +
 	"\tnext_step\x18\x04 \x01(\tR\bnextStep\x12\x18\n" +
-	"\aprivate\x18\x05 \x01(\tR\aprivateB9Z7github.com/hupe1980/rivven-cluster/node/internal/surveyb\x06proto3"
+	"\aprivate\x18\x05 \x01(\tR\aprivate\"\x1f\n" +
+	"\aGetLogs\x12\x14\n" +
+	"\x05query\x18\x01 \x01(\fR\x05query\"\x1e\n" +
+	"\x04Logs\x12\x16\n" +
+	"\x06report\x18\x01 \x01(\fR\x06reportB9Z7github.com/hupe1980/rivven-cluster/node/internal/surveyb\x06proto3"
 
 var (
 	file_node_internal_survey_survey_proto_rawDescOnce sync.Once
@@ -615,13 +711,15 @@ func file_node_internal_survey_survey_proto_rawDescGZIP() []byte {
 	return file_node_internal_survey_survey_proto_rawDescData
 }
 
-var file_node_internal_survey_survey_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_node_internal_survey_survey_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_node_internal_survey_survey_proto_goTypes = []any{
 	(*GetReport)(nil), // 0: rivven.survey.v1.GetReport
 	(*Report)(nil),    // 1: rivven.survey.v1.Report
 	(*Program)(nil),   // 2: rivven.survey.v1.Program
 	(*Replica)(nil),   // 3: rivven.survey.v1.Replica
 	(*Problem)(nil),   // 4: rivven.survey.v1.Problem
+	(*GetLogs)(nil),   // 5: rivven.survey.v1.GetLogs
+	(*Logs)(nil),      // 6: rivven.survey.v1.Logs
 }
 var file_node_internal_survey_survey_proto_depIdxs = []int32{
 	3, // 0: rivven.survey.v1.Report.replicas:type_name -> rivven.survey.v1.Replica
@@ -645,7 +743,7 @@ func file_node_internal_survey_survey_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_survey_survey_proto_rawDesc), len(file_node_internal_survey_survey_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

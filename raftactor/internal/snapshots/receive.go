@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
@@ -245,6 +246,10 @@ func (r *receiver) startTransfer(ctx actor.Context, msg *startTransfer) {
 			_ = file.Close()
 			r.respond(ctx, &snapshotpb.Complete{Transfer: r.transfer})
 			r.end(ctx, false)
+			return
+		}
+		if err := checkpoint.CheckRoom(r.files, &r.ref); err != nil {
+			r.fail(ctx, snapshotpb.Reason_REASON_IO, err)
 			return
 		}
 		file, err := r.files.Create(r.ref)

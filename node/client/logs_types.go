@@ -1,0 +1,96 @@
+package client
+
+import "time"
+
+// Logs is one page of the topics that are replicated logs, with the disks of all nodes.
+type Logs struct {
+	Topics []LogSummary `json:"topics"`
+	More   bool         `json:"more"` // there are further topics after the last one
+	Disks  []Disk       `json:"disks"`
+	// Unanswered lists the nodes whose copies and disks are missing from the figures.
+	Unanswered []uint64 `json:"unanswered,omitempty" openapi:"[]NodeID"`
+}
+
+// LogSummary adds up all replicas of all partitions of a topic.
+type LogSummary struct {
+	Name      string   `json:"name" openapi:"TopicName"`
+	ID        string   `json:"id"`
+	Replicas  int      `json:"replicas"`
+	Bytes     int64    `json:"bytes"` // -1 if the app's storage doesn't tell
+	PerSecond LogRates `json:"per_second"`
+}
+
+// LogRates are averages over five seconds. They don't include replication.
+type LogRates struct {
+	AppendedEvents float64 `json:"appended_events"`
+	AppendedBytes  float64 `json:"appended_bytes"`
+	ReadBytes      float64 `json:"read_bytes"`
+}
+
+// Disk is a file system that contains a node's data directory or its logs. Sizes are in bytes.
+type Disk struct {
+	Node uint64 `json:"node" openapi:"NodeID"`
+	Name string `json:"name"` // "data", or the directory of logs on another disk
+	Size int64  `json:"size"`
+	Free int64  `json:"free"`
+	Room int64  `json:"room"` // how much logs may still grow
+	Full bool   `json:"full"` // logs take no appends
+}
+
+// TopicLog describes the logs of a topic's partitions. It leaves out those of which no node has an open copy,
+// so it has none if the topic is no log.
+type TopicLog struct {
+	Partitions []PartitionLog `json:"partitions"`
+	Next       uint32         `json:"next,omitempty"` // the partition with which the next page begins
+	// Unanswered lists the nodes whose copies are missing.
+	Unanswered []uint64 `json:"unanswered,omitempty" openapi:"[]NodeID"`
+}
+
+// PartitionLog has the figures of the leader's copy. If no replica leads, the log may end later than it says.
+type PartitionLog struct {
+	Partition uint32       `json:"partition"`
+	Start     uint64       `json:"start"`           // the offset of the oldest event
+	End       uint64       `json:"end"`             // the offset after the newest acknowledged event
+	Bytes     int64        `json:"bytes"`           // -1 if the app's storage doesn't tell
+	Oldest    time.Time    `json:"oldest,omitzero"` // the time of the oldest event, if that is known
+	Replicas  []LogReplica `json:"replicas"`
+}
+
+// LogReplica is one node's copy of a log. The nodes answer at slightly different moments, so a busy log shows a small lag.
+type LogReplica struct {
+	Node         uint64    `json:"node" openapi:"NodeID"`
+	Leads        bool      `json:"leads,omitempty"`
+	Start        uint64    `json:"start"`
+	End          uint64    `json:"end"`          // the offset after the newest synced event
+	Acknowledged uint64    `json:"acknowledged"` // the log's end, as far as this replica knows
+	Lag          uint64    `json:"lag"`          // the acknowledged events that it has yet to copy
+	Bytes        int64     `json:"bytes"`
+	Oldest       time.Time `json:"oldest,omitzero"`
+	Gaps         []LogGap  `json:"gaps,omitempty"`         // at most eight
+	Damaged      bool      `json:"damaged,omitempty"`      // the app's own storage waits for a whole copy
+	Full         bool      `json:"full,omitempty"`         // it refuses appends, or has stopped copying, for lack of room
+	ExpiryWaits  bool      `json:"expiry_waits,omitempty"` // log.max_age waits until the clocks agree
+}
+
+// LogGap is a range of events that a replica can't read.
+type LogGap struct {
+	From     uint64 `json:"from"`
+	To       uint64 `json:"to"` // exclusive
+	Why      string `json:"why"`
+	Lost     bool   `json:"lost,omitempty"`     // no running replica has the events
+	Accepted bool   `json:"accepted,omitempty"` // an operator has given them up
+}
+
+// TrimLog says which events to remove. Set exactly one field.
+type TrimLog struct {
+	Offset *uint64    `json:"offset,omitempty"` // the events before this offset
+	Before *time.Time `json:"before,omitempty"` // the events that were appended before this time
+	All    bool       `json:"all,omitempty"`    // all acknowledged events
+}
+
+// LogTrimmed is the result of a trim. The events of one append go together, so a few more may stay than you asked for.
+type LogTrimmed struct {
+	Partition uint32 `json:"partition"`
+	Start     uint64 `json:"start"`   // the offset of the oldest event that is left
+	Removed   uint64 `json:"removed"` // events
+}
