@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -18,18 +21,40 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
-// cluster is three simulated nodes with logs for all topics but "plain". Its methods are for the task that runs a test's script.
+// cluster is three simulated nodes with logs for all topics but "plain". The topic "own" is in an app's own storage.
+// Its methods are for the task that runs a test's script.
 type cluster struct {
 	*testkit.World
 	ctx     context.Context
 	clients map[*node.Node]*topiclog.Client
+	// readBytes is what the logs have read from all disks.
+	readBytes int
+}
+
+type countingDisk struct {
+	*testkit.AppDisk
+	c *cluster
+}
+
+func (d countingDisk) Read(ctx context.Context, name string, offset int64, length int) ([]byte, error) {
+	data, err := d.AppDisk.Read(ctx, name, offset, length)
+	d.c.readBytes += len(data)
+	return data, err
+}
+
+// ownStorage hides all that the files can do beyond storage.Log.
+type ownStorage struct{ storage.Storage }
+
+func (s ownStorage) Open(ctx context.Context, h topic.Host, key topic.Key, newID topic.ID) (storage.Log, error) {
+	log, err := s.Storage.Open(ctx, h, key, newID)
+	return struct{ storage.Log }{log}, err
 }
 
 func simulate(t *testing.T, s testkit.Scenario, script func(c *cluster)) {
 	t.Helper()
 	var c *cluster
-	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return c.Node(int(h.Node)).AppDisk() })
-	s.For, s.Kinds = time.Millisecond, []ringactor.Kind{topiclog.Topics("*s", files)}
+	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return countingDisk{c.Node(int(h.Node)).AppDisk(), c} })
+	s.For, s.Kinds = time.Millisecond, []ringactor.Kind{topiclog.Topics("*s", files), topiclog.Topics("own", ownStorage{files})}
 	s.Configure = func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" }
 	s.Setup = func(w *testkit.World) {
 		c = &cluster{World: w, clients: map[*node.Node]*topiclog.Client{}}
@@ -160,3 +185,61 @@ func numbered(i, size int) string {
 	number := strconv.Itoa(i)
 	return number + strings.Repeat(" ", max(0, size-len(number)))
 }
+
+// within starts a task on a node whose context has a deadline.
+func (c *cluster) within(n *testkit.Node, d time.Duration, task func(ctx context.Context, cancel func())) {
+	n.System().Root.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
+		if _, starts := ctx.Message().(*actor.Started); starts {
+			var cancel func()
+			cancel = actors.Go(ctx, d, func(ctx context.Context) { task(ctx, cancel) })
+		}
+	}))
+}
+
+// call runs such a task, and waits for it.
+func (c *cluster) call(n *testkit.Node, d time.Duration, task func(ctx context.Context)) {
+	done := false
+	c.within(n, d, func(ctx context.Context, _ func()) { task(ctx); done = true })
+	c.await("the call ends", d+time.Second, func() bool { return done })
+}
+
+func (c *cluster) elect(name string, n *testkit.Node) {
+	c.must(c.topics().Elect(c.ctx, name, 0, topic.Election{Node: n.NodeID()}))
+	c.await("the chosen node leads", time.Minute, func() bool { return c.View().Table().Partition(name, 0).Leader == n.NodeID() })
+}
+
+func (c *cluster) set(name, key, value string) {
+	c.must(c.topics().Update(c.ctx, name, topic.Update{Settings: &topic.SettingsChange{Set: map[string]string{key: value}}}))
+}
+
+func (c *cluster) crash(nodes ...*testkit.Node) {
+	c.now(func() {
+		for _, n := range nodes {
+			n.Crash(testkit.KeepPageCache)
+		}
+	})
+}
+
+// setLinks sets the bits that each link carries in a second, and its delay in one direction.
+func (c *cluster) setLinks(bits int, delay time.Duration) {
+	model := c.Net().Model()
+	model.Bandwidth, model.Latency = bits/8, testkit.Dist{Min: delay}
+	c.now(func() { c.Net().SetModel(model) })
+}
+
+// traffic returns a function that tells how many bytes the nodes have sent each other since this call.
+func (c *cluster) traffic() func() int {
+	before := c.Net().SentBytes()
+	return func() int { return c.Net().SentBytes() - before }
+}
+
+// appendMany appends single events of 1 KiB, and returns them.
+func (c *cluster) appendMany(name string, count int) (events []string) {
+	for i := range count {
+		events = append(events, label(i)+strings.Repeat(" ", 1024-len(label(i))))
+		c.append(c.leader(name), name, events[i])
+	}
+	return events
+}
+
+func label(i int) string { return "<event " + strconv.Itoa(i) + ">" }

@@ -141,6 +141,7 @@ func (c *conn) send(p *packet) {
 	if p.stream != nil {
 		last = &p.stream.lastAt
 	}
+	n.sent += len(p.frames)
 	if from != to {
 		d += p.link.queueing(len(p.frames), n.model, n.world.Now())
 	}

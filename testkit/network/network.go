@@ -32,6 +32,7 @@ type Network struct {
 	names     map[string][]int // nodes by host:port, as DNS has them
 	blocked   map[int]bool     // nodes that no datagram leaves or reaches
 	pool      []*packet
+	sent      int
 }
 
 // link is one direction between two nodes.
@@ -69,6 +70,9 @@ func (n *Network) link(from, to int) *link {
 }
 
 func (l *link) open() bool { return !l.cut && l.held == 0 }
+
+// SentBytes returns how much all nodes have sent on streams so far.
+func (n *Network) SentBytes() int { return n.sent }
 
 // queueing is how long size bytes wait until the link has sent them and all before them.
 func (l *link) queueing(size int, m Model, now time.Duration) time.Duration {

@@ -77,7 +77,7 @@ type flight struct {
 }
 
 func newLink(e *exchange) *link {
-	return &link{exchange: e, receiptAt: never, out: [lanes]outgoing{Bulk: {pace: newPace()}, pages: {pace: newPace()}}}
+	return &link{exchange: e, receiptAt: never, out: [lanes]outgoing{Bulk: {pace: newPace(bulkTarget)}, pages: {pace: newPace(pagesTarget)}}}
 }
 
 // flush sends what the windows allow, and returns when it has to be called again.

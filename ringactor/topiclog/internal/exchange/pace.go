@@ -4,8 +4,9 @@ import "time"
 
 const (
 	minPace, maxPace = 64 << 10, window
-	// queueTarget is the delay that catching up may add to a link, and so to the writes of other partitions.
-	queueTarget = 15 * time.Millisecond
+	// These are the delays that catching up and readers may add to a link, and so to the writes of other partitions.
+	// Readers give way first, because catching up is a repair.
+	bulkTarget, pagesTarget = 15 * time.Millisecond, 10 * time.Millisecond
 	// A queue delays every frame. A busy processor delays only some, so the window shrinks only after so long without a quick one.
 	crowdedFor = 200 * time.Millisecond
 	// If even the smallest window is too slow for so long, the path itself has probably become longer.
@@ -16,6 +17,7 @@ const (
 // packets are lost, by which time the queue of the narrowest link is full.
 type pace struct {
 	window int
+	target time.Duration
 	// base is the shortest round trip that was seen, or 0.
 	base time.Duration
 	// quickAt is when a frame was last quick, cutAt when the window last shrank, and easyAt when it was last above its
@@ -23,7 +25,7 @@ type pace struct {
 	quickAt, cutAt, easyAt time.Duration
 }
 
-func newPace() pace { return pace{window: minPace} }
+func newPace(target time.Duration) pace { return pace{window: minPace, target: target} }
 
 // measure takes the round trip of one frame. A window that isn't full says nothing about a larger one.
 func (p *pace) measure(sentAt, now time.Duration, bytes int, isFull bool) {
@@ -31,7 +33,7 @@ func (p *pace) measure(sentAt, now time.Duration, bytes int, isFull bool) {
 	if p.base == 0 || took < p.base || sentAt-p.easyAt > rebaseAfter {
 		p.base = max(took, 1)
 	}
-	isCrowded := took > p.base+queueTarget
+	isCrowded := took > p.base+p.target
 	if !isCrowded || p.window > minPace {
 		p.easyAt = now
 	}
@@ -53,5 +55,5 @@ func (p *pace) grant() int { return min(p.window, 1<<20) }
 
 // takes estimates how long so many bytes need to arrive, after those that are on their way.
 func (p *pace) takes(bytes int) time.Duration {
-	return (p.base + queueTarget) * time.Duration(bytes+p.window) / time.Duration(p.window)
+	return (p.base + p.target) * time.Duration(bytes+p.window) / time.Duration(p.window)
 }

@@ -24,6 +24,8 @@ const (
 	jobReaders, jobPageBytes = 256, 1 << 20
 	// A page up to this size that reaches the end of the log is sent at once. All others give way to live writes.
 	smallPage = 16 << 10
+	// While a job has been running for longer, readers who have a choice are sent to another replica.
+	slowJob = time.Second
 )
 
 // reads is the part of a replica that serves readers. They see only safe events, because the next leader may lack the rest.
@@ -75,6 +77,10 @@ func (rs *reads) admit(ctx actor.Context, m *logpb.Request) {
 		return
 	}
 	now, read := rs.r.env.Boot(), m.Read
+	if read.GetFromCopy() && rs.r.disk.busy() && now-rs.r.disk.since > slowJob {
+		ctx.Respond(failure(partition.CodeUnavailable, "this replica's disk is slow"))
+		return
+	}
 	r := &reader{
 		Caller: exchange.CallerOf(ctx, m, now), request: read, fromStart: read.GetFrom() == nil,
 		query: query{
