@@ -240,13 +240,19 @@ func TestJoiningNodeWithASlowDiskCanAppend(t *testing.T) {
 		c.create("orders", topic.Config{Partitions: 3})
 		var n *testkit.Node
 		c.now(func() { n = c.AddNode() })
-		c.slowMetadata(n, 500*time.Millisecond)
+		c.slowMetadata(n, 3*time.Second)
 		c.now(n.Restart)
 		c.await("the node runs", time.Minute, func() bool { return n.Running() != nil })
-		for p := range uint32(3) {
-			_, err := c.logs(n).Append(c.ctx, "orders", p, []byte("tea"))
-			c.must(err)
+		done := 0
+		for i := range uint32(100) {
+			c.Go("producer", func(ctx context.Context) {
+				_, err := c.logs(n).Append(ctx, "orders", i%3, []byte("tea"))
+				c.must(err)
+				done++
+			})
+			c.sleep(100 * time.Millisecond)
 		}
+		c.await("all are stored", time.Minute, func() bool { return done == 100 })
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/testkit"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
@@ -237,6 +238,7 @@ func TestUnreadDamageAndAReplacedDiskLoseNothing(t *testing.T) {
 		events, replaced := c.appendMany("orders", 30), c.leader("orders")
 		for i, n := range c.NodesWithout(replaced) {
 			flip(n, label(2+5*i))
+			flip(n, label(17-5*i))
 		}
 		c.now(replaced.WipeAppDisk)
 		c.restart(replaced)
@@ -297,6 +299,7 @@ func TestOneWrongClockRemovesNothing(t *testing.T) {
 			c.create("orders", topic.Config{Partitions: 1, Settings: &topic.Settings{"log.max_age": "7d"}})
 			c.create("others", topic.Config{Partitions: 1, Settings: &topic.Settings{"log.max_age": "7d"}})
 			n := c.leader("orders")
+			c.elect("orders", n)
 			c.elect("others", n)
 			c.append(n, "orders", "tea")
 			c.now(func() { n.JumpClock(jump) })
@@ -329,23 +332,31 @@ func TestLateReportDoesNotConfirmAShorterLog(t *testing.T) {
 		isLate := false
 		c.On(testkit.Match{Kind: "turn", Node: leader.ID(), Message: (*logpb.Frame)(nil)}, func(e testkit.Event) {
 			for _, note := range e.Message.(*logpb.Frame).Notes {
-				if e.From == n.ID() && isLate {
+				if e.Message.(*logpb.Frame).Node == n.NodeID() && isLate {
 					note.Report = old
-				} else if e.From == n.ID() {
+				} else if e.Message.(*logpb.Frame).Node == n.NodeID() {
 					old = note.Report
 				}
 			}
 		})
-		c.lose(n, func(*logpb.Frame) bool { return isLate })
+		c.On(testkit.Match{Kind: "turn", Node: n.ID(), Message: (*exchange.Received)(nil)}, func(e testkit.Event) {
+			if isLate {
+				e.Message.(*exchange.Received).Note.Order.Batches = nil
+			}
+		})
 		c.append(leader, "orders", "milk")
 		c.crash(n)
 		for _, name := range n.AppDisk().Names() {
 			n.AppDisk().SetContent(name, shorter[name])
 		}
+		generation := c.View().Table().Partition("orders", 0).CopyOn(n.NodeID()).Generation
 		isLate = true
 		c.restart(n)
-		c.sleep(10 * time.Second)
-		c.check(!stores(n, "milk") && !c.isInSync("orders"), "a copy without an acknowledged event is in sync")
+		for range 30 {
+			c.sleep(100 * time.Millisecond)
+			isOpen := c.View().Table().Partition("orders", 0).CopyOn(n.NodeID()).Generation > generation
+			c.check(old.End.Offset == 2 && !stores(n, "milk") && !(isOpen && c.isInSync("orders")), "a copy without an acknowledged event is in sync")
+		}
 		isLate = false
 		c.awaitInSync("orders", time.Minute)
 		c.awaitEverywhere(0, "milk")
