@@ -98,9 +98,9 @@ func TestFlawedCopiesAreSecondChoice(t *testing.T) {
 			leader := reporters[leaders[len(leaders)-1]]
 			leader.Gaps, leader.Full = flaw.Gaps, flaw.Full
 			leader.send()
+			p := o.later()
+			o.Require("topics: a whole copy with room leads", !slices.Contains(leaders, p.Leader), "%v after the leaders %v", p, leaders)
 		}
-		p := o.later()
-		o.Require("topics: a whole copy with room leads", !slices.Contains(leaders, p.Leader), "%v after the leaders %v", p, leaders)
 	})
 }
 

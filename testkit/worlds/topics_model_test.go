@@ -200,8 +200,7 @@ func (m *brokerModel) checkChange(table metadata.State, p *metadata.Partition) {
 	if dropped := nodesWhere(old.Isr, func(id uint64) bool { return !slices.Contains(p.Replicas, id) }); len(dropped) > 0 {
 		isWanted := func(id uint64) bool { return slices.Contains(old.Target(), id) }
 		m.w.Require("topics: a move never reduces redundancy", !slices.ContainsFunc(dropped, isWanted), "%v after %v", p, old)
-		before := len(slices.DeleteFunc(slices.Clone(old.Isr), func(id uint64) bool { return !slices.Contains(old.Move.GetOrigin(), id) }))
-		m.w.Require("topics: a move never reduces redundancy", len(p.Isr) >= min(before, len(p.Replicas)), "%v after %v", p, old)
+		m.w.Require("topics: a move never reduces redundancy", len(p.Isr) >= min(len(old.Isr), len(p.Replicas)), "%v after %v", p, old)
 		m.moved = true
 	}
 }

@@ -96,11 +96,17 @@ func TestJudgementOfTopics(t *testing.T) {
 			f.inSync(0)
 			f.p.Copies, f.p.Recovery = f.p.Copies[:1], &metadata.Recovery{Answered: f.p.Replicas, Needed: 2}
 		}, offline, "123", "found 1 of the 2"},
-		"slow move":       {func(f x) { f.move(1, stuckAfter-time.Millisecond) }, moving, "", "offset 4 of 9"},
-		"stuck move":      {func(f x) { f.move(1, stuckAfter) }, stuck, "", "stood still for 1m0s"},
-		"queued move":     {func(f x) { f.move(0, time.Hour) }, moving, "", "is queued"},
-		"queued in vain":  {func(f x) { f.move(0, 0); f.kill(3) }, stuck, "", "can't start: node 3 is down"},
-		"long move ends":  {func(f x) { f.move(1, time.Hour); f.inSync(1, 1, 2, 3); f.t.MinIsr = 2 }, moving, "13", "below its minimum without the node"},
+		"slow move":      {func(f x) { f.move(1, stuckAfter-time.Millisecond) }, moving, "", "offset 4 of 9"},
+		"stuck move":     {func(f x) { f.move(1, stuckAfter) }, stuck, "", "stood still for 1m0s"},
+		"queued move":    {func(f x) { f.move(0, time.Hour) }, moving, "", "is queued"},
+		"queued in vain": {func(f x) { f.move(0, 0); f.kill(3) }, stuck, "", "can't start: node 3 is down"},
+		"long move ends": {func(f x) { f.move(1, time.Hour); f.inSync(1, 1, 2, 3); f.t.MinIsr = 2 }, moving, "13", "below its minimum without the node"},
+		"roll call": {func(f x) {
+			f.p.Move = &metadata.PartitionMove{Origin: f.p.Replicas, Target: []uint64{1, 2}, StartedMs: 1, RollCall: &metadata.RollCall{Staying: []uint64{1, 2}, Answered: []uint64{1}}}
+		}, stuck, "12", "waits for a check of the disk on node 2"},
+		"gap in the target": {func(f x) {
+			f.p.Move, f.p.Copies[1].Gaps = &metadata.PartitionMove{Origin: f.p.Replicas, Target: []uint64{1, 2}, StartedMs: 1}, []*metadata.Gap{{To: 5}}
+		}, stuck, "12", "until the gaps on node 2 are filled"},
 		"factor lowered":  {func(f x) { f.t.ReplicationFactor = 2 }, moving, "", "should have 2"},
 		"factor is ahead": {func(f x) { f.inSync(1, 1, 2); f.p.Replicas = f.p.Isr }, weak, "12", "should have 3"},
 	} {
