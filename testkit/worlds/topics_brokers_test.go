@@ -49,7 +49,7 @@ func (m *brokerModel) useLogs(yes bool) {
 	}
 	m.broker = &logBroker{
 		brokerModel: m, clients: map[*node.Node]*topiclog.Client{},
-		Storage: topiclog.FilesOn(func(h topic.Host) storage.Disk { return m.disk(h.Node) }),
+		Storage: topiclog.FilesOn(func(h topic.Host) storage.Disk { return logDisk{m.disk(h.Node)} }),
 	}
 }
 
@@ -135,6 +135,22 @@ type logBroker struct {
 	*brokerModel
 	storage.Storage
 	clients map[*node.Node]*topiclog.Client
+	// isOwn hides what the files can do beyond package storage, so that they stand for an app's own storage.
+	isOwn bool
+}
+
+func (m *brokerModel) hasOwnStorage() bool { return m.hasLogs() && m.broker.(*logBroker).isOwn }
+
+type logDisk struct{ *spiedDisk }
+
+func (d logDisk) Write(ctx context.Context, name string, offset int64, data []byte) error {
+	const slots = 1024
+	if strings.HasSuffix(name, ".head") && offset >= slots || strings.HasSuffix(name, ".seg") && offset > 0 {
+		if err := d.waitWhileMute(ctx); err != nil {
+			return err
+		}
+	}
+	return d.spiedDisk.Write(ctx, name, offset, data)
 }
 
 func (b *logBroker) props(r topic.Replica) *actor.Props { return topiclog.Props(r, b) }
@@ -145,33 +161,13 @@ func (b *logBroker) stored(ctx context.Context, h topic.Host) ([]topic.Key, erro
 
 func (b *logBroker) Open(ctx context.Context, h topic.Host, key topic.Key, newID topic.ID) (storage.Log, error) {
 	log, err := b.Storage.Open(ctx, h, key, newID)
-	if err != nil {
-		return nil, err
+	if err != nil || !b.isOwn {
+		return log, err
 	}
-	return spiedLog{log, log.(storage.Expirer), b.disk(h.Node)}, nil
-}
-
-type spiedLog struct {
-	storage.Log
-	storage.Expirer
-	disk *spiedDisk
-}
-
-func (l spiedLog) Append(ctx context.Context, batches []storage.Batch) error {
-	if err := l.disk.waitWhileMute(ctx); err != nil {
-		return err
-	}
-	return l.Log.Append(ctx, batches)
-}
-
-func (l spiedLog) Reset(ctx context.Context, start topic.Position) error {
-	l.disk.model.w.Count("follower begins at the leader's start")
-	return l.Log.Reset(ctx, start)
-}
-
-func (l spiedLog) TruncateStart(ctx context.Context, start topic.Position) error {
-	l.disk.model.w.Count("old events removed")
-	return l.Log.TruncateStart(ctx, start)
+	return struct {
+		storage.Log
+		storage.Expirer
+	}{log, log.(storage.Expirer)}, nil
 }
 
 func (b *logBroker) client(n *node.Node) *topiclog.Client {

@@ -82,6 +82,9 @@ func (tw *topicWorld) trimmer(ctx context.Context) {
 func (m *brokerModel) trim(ctx context.Context, n *node.Node, key topic.Key, before uint64) (start uint64, err error) {
 	m.log(key).removableUpTo = max(m.log(key).removableUpTo, before)
 	cursor, err := m.logsOf(n).Trim(ctx, key.Topic, key.Partition, topiclog.Cursor{TopicID: key.TopicID, Offset: before})
+	if cursor.Offset > 0 {
+		m.w.Count("old events removed")
+	}
 	return cursor.Offset, err
 }
 
@@ -99,6 +102,7 @@ func (d drill) behindTheStart() {
 		for _, id := range d.p().Isr {
 			d.expect("topics: removed events don't come back", d.disk(id).content(d.key).start >= before)
 		}
+		d.w.Count("follower begins at the leader's start")
 		if d.coin() {
 			d.crash(victim)
 		}
@@ -113,11 +117,9 @@ func (d drill) damage() {
 	holds := func() bool {
 		return slices.ContainsFunc(d.disk(victim).namesOf(d.key), func(name string) bool { return bytes.Contains(d.disk(victim).Content(name), event) })
 	}
-	last, isInOlderSegment := []byte(d.log(d.key).events[d.end(d.key)-1]), false
 	d.now(func() {
 		for name, content := range d.disk(victim).files(d.key) {
 			if i := bytes.Index(content, event); i >= 0 {
-				isInOlderSegment = !bytes.Contains(content, last)
 				content[i+1] ^= 1
 				d.disk(victim).SetContent(name, content)
 			}
@@ -127,12 +129,13 @@ func (d drill) damage() {
 	if d.coin() {
 		d.crash(victim)
 		d.restart(0, victim)
-		if isInOlderSegment && !d.within(time.Minute, isMended) { // a start verifies only the last segment, so a reader has to find it
-			d.choose(victim)
-			d.auditPartition(d.ctx, d.key)
-		}
-	} else {
-		d.auditPartition(d.ctx, d.key)
+	}
+	if !d.within(10*time.Second, isMended) { // a start verifies only the end, so a reader has to find it
+		d.retry(d.ctx, "topics: every move ends", d.settled)
+		d.retry(d.ctx, "topics: no event vanishes", func(*node.Node) error {
+			_, err := d.consume(d.ctx, d.node(victim).Running(), d.key, 0)
+			return err
+		})
 	}
 	d.expect("topics: damage is mended from another replica", d.within(time.Minute, isMended))
 	d.w.Count("damage mended")

@@ -19,11 +19,18 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
-// TestTopics runs package topiclog with its files, and in one of five seeds the example broker, through crashes, pauses, cuts, lost disks, joins, slow copies and drains,
-// while an operator moves, grows and deletes topics. Some seeds go on with a restore of old metadata under load. Each
-// seed has only some sorts of faults, and ends with a few drills for the rare ones.
+// TestTopics runs package topiclog through crashes, pauses, cuts, lost disks, joins, slow copies and drains, while an
+// operator moves, grows and deletes topics. Each seed has only some sorts of faults.
+//
+// Two of five seeds have the demanding clients of type streams, with full disks, wrong clocks and damaged files. The
+// others watch each disk, may go on with a restore of old metadata under load, and end with drills for rare faults.
 func TestTopics(t *testing.T) {
-	testkit.Run(t, testkit.Scenario{Parallel: true, Vary: varyTopics})
+	testkit.Run(t, testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) { varyTopics(r, s, true) }})
+}
+
+// TestOwnProtocol is a small TestTopics for the example broker, which replicates its data by itself.
+func TestOwnProtocol(t *testing.T) {
+	testkit.Run(t, testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) { varyTopics(r, s, false) }})
 }
 
 // topicWorld is one seed of TestTopics.
@@ -42,7 +49,7 @@ type topicWorld struct {
 	audited   bool // readers stop
 }
 
-func varyTopics(r *rand.Rand, s *testkit.Scenario) {
+func varyTopics(r *rand.Rand, s *testkit.Scenario, logs bool) {
 	testkit.VaryCluster(r, s)
 	s.Nodes, s.For = []int{3, 3, 3, 4, 4, 5}[r.IntN(6)], time.Duration(14+r.IntN(10))*time.Second
 	s.Workload, s.Disk.File, s.Limits.MetadataReplicas = testkit.Workload{}, false, r.IntN(2)*s.Nodes
@@ -66,9 +73,10 @@ func varyTopics(r *rand.Rand, s *testkit.Scenario) {
 		}
 	}
 	tw := &topicWorld{nodes: s.Nodes, faultsEnd: s.For, losesDisks: r.IntN(3) > 0, restores: r.IntN(3) == 0}
-	tw.useLogs(r.IntN(5) > 0)
+	hasStreams := r.IntN(5) < 2 && logs
+	tw.useLogs(logs)
 	tw.replacementDelay, tw.shortensLogs, tw.changesMinimum = replacement, r.IntN(2) == 0, r.IntN(2) == 0
-	if tw.lateNodes = r.IntN(10) == 0; tw.lateNodes {
+	if tw.lateNodes = r.IntN(10) == 0 && !hasStreams; tw.lateNodes {
 		s.Nodes, s.For, s.Chaos, s.Limits.MetadataReplicas = 3, time.Second, testkit.Plan{}, 0
 		s.Setup, s.KindsOf = tw.setupLateNodes, func(int) []ringactor.Kind { return tw.kinds() }
 		return
@@ -85,6 +93,13 @@ func varyTopics(r *rand.Rand, s *testkit.Scenario) {
 			return nil
 		}
 		return tw.kinds()
+	}
+	if b, ok := tw.broker.(*logBroker); ok {
+		b.isOwn = r.IntN(5) == 0
+	}
+	if hasStreams {
+		s.For, s.Chaos.Jump, s.Setup = 2*s.For, 0, tw.setupStreams
+		tw.faultsEnd, tw.losesDisks, tw.restores, tw.cannotLead = s.For, true, false, 0
 	}
 }
 
@@ -142,7 +157,7 @@ func (tw *topicWorld) setup(w *testkit.World) {
 			w.Sometimes(name, w.Counts()[name] > 0)
 		}
 		for _, name := range []string{"frame lost", "cursor lost", "old events removed", "follower begins at the leader's start", "damage mended"} {
-			w.Sometimes(name, w.Counts()[name] > 0)
+			w.Sometimes(name, w.Counts()[name] > 0 || !tw.hasLogs())
 		}
 		tw.audited, unfinished = true, nil
 	})
@@ -166,14 +181,14 @@ func (tw *topicWorld) setupLateNodes(w *testkit.World) {
 	w.Eventually("topics: the drill ends", 20*time.Minute, func(testkit.View) error { return unfinished })
 }
 
-// drills runs five of the drills that the cluster is fit for.
+// drills runs five of the drills that the cluster is fit for, or two for the example broker.
 func (tw *topicWorld) drills(ctx context.Context) {
 	tw.cannotLead = 0
 	tw.retry(ctx, "topics: a topic can be changed", func(n *node.Node) error {
 		return n.Topics().Update(ctx, "orders", topic.Update{ReplicationFactor: 3, MinInSync: 2})
 	})
 	_ = testkit.Sleep(ctx, 2*time.Second)
-	for range 5 {
+	for range map[bool]int{true: 5, false: 2}[tw.hasLogs()] {
 		d := tw.startDrill(ctx)
 		choices := []func(){
 			d.randomBlackout, d.reopen, d.reopenUnconfirmed, d.loseInSyncCopies, d.belowMinimum, d.lateReport, d.deleteWhileAway,
