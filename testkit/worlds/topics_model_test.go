@@ -169,7 +169,8 @@ func (m *brokerModel) checkInSync(key topic.Key) {
 		return
 	}
 	for _, id := range p.Isr {
-		if !m.isLost(p.CopyOn(id)) && !slices.Contains(p.Unconfirmed, id) && !m.holdsLast(id, key) {
+		isDamaged := m.hasOwnStorage() && len(p.CopyOn(id).GetGaps()) > 0 // it has said so, and is dropped to be copied again
+		if !isDamaged && !m.isLost(p.CopyOn(id)) && !slices.Contains(p.Unconfirmed, id) && !m.holdsLast(id, key) {
 			m.w.Fail("topics: a replica in sync has the data", "node %d lacks the event at offset %d: %v", id, m.end(key)-1, p)
 		}
 	}

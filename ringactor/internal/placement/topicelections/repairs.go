@@ -35,7 +35,7 @@ type repairs struct {
 	unfit map[partitionKey][]uint64
 	// givenUp lists the nodes of the replicas that a partition has given up, until it is whole again.
 	givenUp map[partitionKey][]uint64
-	// blamed has the node of each replica that keeps failing while its partition works elsewhere, and evidence counts them.
+	// blamed has the node of each replica that keeps failing or has no room, while its partition works elsewhere, and evidence counts them.
 	blamed   map[partitionKey]uint64
 	evidence map[uint64]int
 	shunned  map[uint64]shun
@@ -65,7 +65,7 @@ func (r *round) findTroubles(p *part) {
 	default:
 		var blamed uint64
 		broken := filter(p.Replicas, func(node uint64) bool { return r.isBroken(p, node) })
-		if len(broken) == 1 && slices.Contains(p.Failing, broken[0]) {
+		if len(broken) == 1 && (slices.Contains(p.Failing, broken[0]) || p.CopyOn(broken[0]).GetFull()) {
 			blamed = broken[0]
 		}
 		r.setTroubles(key, blamed, r.unfitFor(p, broken))
@@ -136,7 +136,7 @@ func (r *round) isBroken(p *part, node uint64) bool {
 	case slices.Contains(p.electable, node):
 		return slices.Contains(p.Lagging, node)
 	default: // an app needn't report progress, so only progress that stands still is a sign
-		return !r.State.IsOpen(c) || slices.Contains(p.Failing, node) || c.Progress != nil
+		return !r.State.IsOpen(c) || slices.Contains(p.Failing, node) || c.Full || c.Progress != nil
 	}
 }
 
