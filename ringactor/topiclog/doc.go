@@ -12,6 +12,8 @@
 // An append is acknowledged once all in-sync replicas have synced it, and is stored once even if it has to be repeated
 // after a failover. A reader sees only what is acknowledged, and never skips an event without being told.
 //
+// An actor appends through a [Producer], which never blocks.
+//
 // To keep the events in a format of your own, implement the interfaces of package storage. If your data isn't a log,
 // use package topic directly. node/examples/events is a complete app.
 package topiclog

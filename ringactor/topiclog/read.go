@@ -64,11 +64,12 @@ func (c *Client) Fetch(ctx context.Context, topic string, partition uint32, from
 }
 
 func (c *Client) addReader(n dispatch.Name) error {
-	switch {
-	case c.readers.Add(1) > maxReaders:
-		return n.Explain(fmt.Errorf("%w: this client has %d readers", partition.ErrBusy, maxReaders))
+	switch count := c.readers.Add(1); {
 	case c.err != nil:
 		return n.Explain(c.err)
+	case count > maxReaders:
+		c.node.Refusals.Add(1)
+		return n.Explain(fmt.Errorf("%w: this client has %d readers", partition.ErrBusy, maxReaders))
 	}
 	return nil
 }

@@ -114,5 +114,6 @@ func (a *Append) judge(err error, epoch uint64) (passes bool) {
 	if a.last.Store(&err); a.doubtEpoch == 0 {
 		a.flags.And(^uint32(exposed))
 	}
-	return Passes(err) || a.doubtEpoch != 0 && errors.Is(err, partition.ErrBusy)
+	isPatient := a.doubtEpoch != 0 || a.OnlyCall && !errors.Is(err, partition.ErrOverBudget) // a producer has a limit of its own
+	return Passes(err) || isPatient && errors.Is(err, partition.ErrBusy)
 }

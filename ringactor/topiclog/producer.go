@@ -1,0 +1,231 @@
+package topiclog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+)
+
+const (
+	// A producer keeps at most maxProducing bytes. Each event counts producedOverhead more than its size.
+	maxProducing, producedOverhead = 32 << 20, 64
+	// A batch takes no event that would bring it above producedBatch, and each partition has up to maxInFlight on their way.
+	producedBatch, maxInFlight = 512 << 10, 5
+	// deliveryTimeout is how long a batch is repeated.
+	deliveryTimeout = 2 * time.Minute
+)
+
+// ErrProducerStopped means that an event wasn't stored because an earlier one for its partition has failed. See [Producer.Resume].
+var ErrProducerStopped = errors.New("the producer has stopped after a failure")
+
+var errProducerFull = fmt.Errorf("%w: this producer has too many events waiting, of at most %d MiB", partition.ErrBusy, maxProducing>>20)
+
+// Producer appends single events to a topic without making its caller wait. It gathers them into batches, and keeps several
+// batches in flight. A partition stores its events in the order of the calls, each once, and never one without the earlier ones.
+//
+// A batch is repeated through failovers for two minutes. If it fails, so do the later events for its partition, and the producer
+// takes no more for it until you call [Producer.Resume]. A producer is safe for concurrent use. It needn't be closed, but
+// call [Producer.Flush] before its node stops, because waiting events are only in memory.
+type Producer struct {
+	client *Client
+	topic  string
+	writer uint64
+
+	mu    sync.Mutex
+	lanes map[uint32]*lane
+	// due has the lanes that may be able to send. The actor gets a message when the first is added.
+	due []*lane
+	// actor is nil while the producer is idle.
+	actor *actor.PID
+	bytes int
+	// made and ended count batches. A batch's number is its sequence.
+	made, ended uint64
+	flushes     []*flush
+}
+
+// lane has the batches for one partition in order. The first sent of them are in flight, and the last takes events unless it is.
+type lane struct {
+	name        dispatch.Name
+	batches     []*producedEvents
+	sent, bytes int
+	isDue       bool
+	// failure has stopped the lane, unless it is nil.
+	failure error
+}
+
+type producedEvents struct {
+	batch logpb.Batch
+	done  []func(Cursor, error)
+	bytes int
+	// These belong to the actor.
+	append     *dispatch.Append
+	hasOutcome bool
+}
+
+// flush waits for the open batches up to a sequence.
+type flush struct {
+	upTo, open uint64
+	failure    error
+}
+
+// Producer returns a new producer for a topic. Events of different producers have no order among each other.
+func (c *Client) Producer(topic string) *Producer {
+	p := &Producer{client: c, topic: topic, lanes: map[uint32]*lane{}}
+	if c.err == nil {
+		p.writer = c.node.NewWriter()
+	}
+	return p
+}
+
+// Send copies an event, and returns at once, so an actor may call it. If Send returns nil, done is called exactly once, with
+// the cursor before the event or with an error as from [Client.Append]. done may be nil. It runs in the producer's own
+// actor, in the order of the partition's events, and must not block. An actor gets a message instead with [Notify].
+//
+// Errors: [partition.ErrBusy] if 32 MiB are waiting, or three quarters of that for this partition, [partition.ErrTooLarge]
+// and [ErrProducerStopped]. The event was then not taken, so send it again before later ones if their order matters.
+func (p *Producer) Send(partition uint32, event []byte, done func(Cursor, error)) error {
+	name := dispatch.Name{Topic: p.topic, Partition: partition}
+	if _, err := p.add(name, event, done); err != nil {
+		return name.Explain(err)
+	}
+	return nil
+}
+
+// SendWait is like [Producer.Send], but waits for room until ctx ends. It doesn't wait for the event to be stored. An
+// actor must not call it.
+func (p *Producer) SendWait(ctx context.Context, partition uint32, event []byte, done func(Cursor, error)) error {
+	name := dispatch.Name{Topic: p.topic, Partition: partition}
+	for {
+		ended, err := p.add(name, event, done)
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, errProducerFull) {
+			return name.Explain(err)
+		}
+		if cause := p.awaitMore(ctx, ended); cause != nil {
+			return name.Explain(fmt.Errorf("%w: %w", err, cause))
+		}
+	}
+}
+
+// add also returns how many batches had ended.
+func (p *Producer) add(name dispatch.Name, event []byte, done func(Cursor, error)) (ended uint64, _ error) {
+	if _, err := measure([][]byte{event}); err != nil || p.client.err != nil {
+		return 0, cmp.Or(err, p.client.err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l, size := p.lanes[name.Partition], len(event)+producedOverhead
+	if l == nil {
+		l = &lane{name: name}
+	}
+	switch {
+	case l.failure != nil:
+		return 0, stoppedBy(l.failure)
+	case l.bytes > 3*(maxProducing-p.bytes-size): // so a partition that is down leaves room for the others
+		p.client.node.Refusals.Add(1)
+		return p.ended, errProducerFull
+	}
+	if err := p.wake(l); err != nil {
+		return 0, err
+	}
+	if count := len(l.batches); count == l.sent || l.batches[count-1].bytes+size > producedBatch {
+		p.made++
+		b := &producedEvents{batch: logpb.Batch{Writer: p.writer, Sequence: p.made}}
+		if count > l.sent { // the last batch is full, so this one probably will be
+			b.batch.Events = make([]byte, 0, producedBatch)
+		}
+		l.batches, p.lanes[name.Partition] = append(l.batches, b), l
+	}
+	b := l.batches[len(l.batches)-1]
+	if body := b.batch.Events; cap(body)-len(body) < size {
+		b.batch.Events = slices.Grow(body, len(body)+size)
+	}
+	b.batch.Events, b.batch.Count, b.done = logpb.AppendEvents(b.batch.Events, event), b.batch.Count+1, append(b.done, done)
+	b.bytes, l.bytes, p.bytes = b.bytes+size, l.bytes+size, p.bytes+size
+	return 0, nil
+}
+
+// stoppedBy doesn't wrap the failure, whose outcome may be unknown while this event's isn't.
+func stoppedBy(failure error) error { return fmt.Errorf("%w: %s", ErrProducerStopped, failure.Error()) }
+
+// Flush waits until all events that were sent before it have their outcomes. It returns the error of one that has
+// failed, even if that was earlier and its partition hasn't been resumed. An actor must not call it.
+//
+// If ctx ends first, the error also matches [partition.ErrUnknownOutcome], and the producer goes on.
+func (p *Producer) Flush(ctx context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f := &flush{upTo: p.made, open: p.made - p.ended}
+	for _, number := range slices.Sorted(maps.Keys(p.lanes)) {
+		f.failure = cmp.Or(f.failure, p.lanes[number].failure)
+	}
+	p.flushes = append(p.flushes, f)
+	defer func() { p.flushes = slices.DeleteFunc(p.flushes, func(other *flush) bool { return other == f }) }()
+	for f.open > 0 {
+		if err := p.awaitUnlocked(ctx); err != nil {
+			return fmt.Errorf("%w: events for topic %.249q are still on their way: %w", partition.ErrUnknownOutcome, p.topic, err)
+		}
+	}
+	return f.failure
+}
+
+func (p *Producer) awaitUnlocked(ctx context.Context) error {
+	ended := p.ended
+	p.mu.Unlock()
+	defer p.mu.Lock()
+	return p.awaitMore(ctx, ended)
+}
+
+// awaitMore waits until more than so many batches have ended.
+func (p *Producer) awaitMore(ctx context.Context, ended uint64) error {
+	p.mu.Lock()
+	pid := p.actor
+	p.mu.Unlock()
+	if pid == nil {
+		return nil
+	}
+	// The limit is for an actor that stops just now, because it has become idle.
+	_, _ = live.AskWithin(ctx, p.client.system, pid, awaitEnd{ended}, producerIdle)
+	return ctx.Err()
+}
+
+// Resume lets a partition take events again after a failure. By calling it you accept that the events which have failed
+// are missing before the next one, or perhaps stored if their outcome was unknown.
+func (p *Producer) Resume(partition uint32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l := p.lanes[partition]; l != nil && l.failure != nil {
+		delete(p.lanes, partition)
+	}
+}
+
+// Produced tells an actor the outcome of an event. See [Notify].
+type Produced[T any] struct {
+	// Tag is the value that was given to Notify.
+	Tag T
+	// Cursor is before the event, unless Err is set.
+	Cursor Cursor
+	Err    error
+}
+
+// Notify returns a function for [Producer.Send] that sends the outcome to the calling actor, as a [Produced] with a tag of your choice.
+//
+//go:noinline
+func Notify[T any](ctx actor.Context, tag T) func(Cursor, error) {
+	root, self := ctx.ActorSystem().Root, ctx.Self()
+	return func(at Cursor, err error) { root.Send(self, Produced[T]{tag, at, err}) }
+}

@@ -1,0 +1,221 @@
+package topiclog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+)
+
+// producerIdle is how long the actor of a producer stays without work.
+const producerIdle = 5 * time.Second
+
+// producerActor hands a producer's batches to the dispatcher, and reports their outcomes in order. A batch names its
+// predecessor only while that is in flight. So each burst is a chain of its own, and a log may forget a quiet producer.
+type producerActor struct {
+	*Producer
+	waiters []*actor.PID
+	alarm   actors.Alarm
+	// seen is how many batches had been made when the alarm was set.
+	seen uint64
+}
+
+type (
+	lanesDue  struct{}
+	idleCheck struct{}
+	// awaitEnd is answered once more than so many batches have ended.
+	awaitEnd struct{ ended uint64 }
+)
+
+// IgnoreDeadLetterLogging keeps the answer to a caller who has left out of protoactor's log.
+func (awaitEnd) IgnoreDeadLetterLogging() {}
+
+// wake makes the actor look at a lane, and starts it if necessary. The caller holds the lock.
+func (p *Producer) wake(l *lane) (err error) {
+	if l.isDue || l.sent >= maxInFlight {
+		return nil
+	}
+	root := p.client.system.Root
+	if p.actor == nil {
+		a, name := &producerActor{Producer: p}, fmt.Sprintf("%s/producer-%x-%d", exchange.Name, p.writer, p.made)
+		if p.actor, err = root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return a }, actors.Named(name)), name); err != nil {
+			return fmt.Errorf("%w: the producer's actor can't be started: %w", partition.ErrUnavailable, err)
+		}
+	}
+	if l.isDue, p.due = true, append(p.due, l); len(p.due) == 1 {
+		root.Send(p.actor, lanesDue{})
+	}
+	return nil
+}
+
+// Receive handles one message.
+func (a *producerActor) Receive(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
+	case lanesDue:
+		a.mu.Lock()
+		due := a.due
+		a.due = nil
+		a.mu.Unlock()
+		for _, l := range due {
+			a.launch(ctx, l, true)
+		}
+	case *dispatch.Append:
+		a.onOutcome(ctx, m)
+	case awaitEnd:
+		a.mu.Lock()
+		if a.waiters = append(a.waiters, ctx.Sender()); a.ended > m.ended {
+			a.wakeWaiters(ctx)
+		}
+		a.mu.Unlock()
+	case *actor.Started, idleCheck:
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.alarm.Stop()
+		a.wakeWaiters(ctx)
+		if a.ended == a.made && a.seen == a.made && len(a.due) == 0 {
+			a.actor = nil
+			ctx.Stop(ctx.Self())
+			return
+		}
+		a.seen = a.made
+		a.alarm.Set(ctx, a.client.node.Env.Boot()+producerIdle, idleCheck{})
+	}
+}
+
+func (a *producerActor) wakeWaiters(ctx actor.Context) {
+	for _, waiter := range a.waiters {
+		ctx.Send(waiter, awaitEnd{})
+	}
+	a.waiters = nil
+}
+
+// launch sends as many of a lane's batches as may be in flight.
+func (a *producerActor) launch(ctx actor.Context, l *lane, wasDue bool) {
+	limit := maxInFlight
+	if a.client.node.View.Table().Level < featurelevel.LogRepair {
+		limit = 1
+	}
+	a.mu.Lock()
+	first := l.sent
+	l.sent, l.isDue = max(first, min(len(l.batches), limit)), l.isDue && !wasDue
+	flying := l.batches[:l.sent]
+	a.mu.Unlock()
+	for i := first; i < len(flying); i++ {
+		var follows *uint64
+		if i > 0 {
+			follows = new(flying[i-1].batch.Sequence)
+		}
+		if a.client.node.Compresses(a.topic) {
+			flying[i].batch.Compress()
+		}
+		a.send(ctx, l, flying[i], follows)
+	}
+}
+
+func (a *producerActor) send(ctx actor.Context, l *lane, b *producedEvents, follows *uint64) {
+	node := a.client.node
+	b.hasOutcome = false
+	b.append = &dispatch.Append{Name: l.name, Batch: &b.batch, Stamped: true, OnlyCall: true, Follows: follows, Deadline: node.Env.Boot() + deliveryTimeout}
+	ctx.Request(node.PID, b.append)
+}
+
+func (a *producerActor) onOutcome(ctx actor.Context, m *dispatch.Append) {
+	var flying []*producedEvents
+	a.mu.Lock()
+	l := a.lanes[m.Partition]
+	if l != nil {
+		flying = slices.Clone(l.batches[:l.sent])
+	}
+	a.mu.Unlock()
+	i := slices.IndexFunc(flying, func(b *producedEvents) bool { return b.append == m })
+	if i < 0 { // an earlier batch has failed
+		return
+	}
+	for flying[i].hasOutcome = true; len(flying) > 0 && flying[0].hasOutcome; flying = flying[1:] {
+		first := flying[0].append
+		if reason := dispatch.ReasonOf(first.Err); reason == logpb.ReasonUnknownWriter || reason == logpb.ReasonOutOfSequence {
+			a.send(ctx, l, flying[0], nil) // all before it are acknowledged, so nothing is in doubt
+			return
+		}
+		if first.Err != nil {
+			a.stop(ctx, l, first.Err)
+			return
+		}
+		a.take(l, nil)
+		a.launch(ctx, l, false)
+		a.report(ctx, flying[0], Cursor{TopicID: first.TopicID, Epoch: first.At.Epoch, Offset: first.At.Offset}, nil)
+	}
+}
+
+// take removes a lane's first batch, or all of them after a failure.
+func (a *producerActor) take(l *lane, failure error) (taken []*producedEvents) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	count := 1
+	if l.failure = failure; failure != nil {
+		count = len(l.batches)
+	}
+	taken = slices.Clone(l.batches[:count])
+	for _, b := range taken {
+		l.bytes, a.bytes = l.bytes-b.bytes, a.bytes-b.bytes
+	}
+	if l.batches, l.sent = slices.Delete(l.batches, 0, count), max(l.sent-count, 0); len(l.batches) == 0 && failure == nil {
+		delete(a.lanes, l.name.Partition)
+	}
+	return taken
+}
+
+// stop fails all batches of a lane. A later batch can have been stored only together with the first.
+func (a *producerActor) stop(ctx actor.Context, l *lane, failure error) {
+	for i, b := range a.take(l, failure) {
+		err := failure
+		if b.append != nil {
+			_ = b.append.Leave(nil)
+		}
+		if i > 0 && (b.append == nil || !errors.Is(failure, partition.ErrUnknownOutcome)) {
+			err = stoppedBy(failure)
+		}
+		a.report(ctx, b, Cursor{}, err)
+	}
+}
+
+func (a *producerActor) report(ctx actor.Context, b *producedEvents, at Cursor, err error) {
+	for _, done := range b.done {
+		if done != nil {
+			callDone(ctx, done, at, err)
+		}
+		if err == nil {
+			at.Offset++
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.ended++
+	for _, f := range a.flushes {
+		if b.batch.Sequence <= f.upTo {
+			f.open, f.failure = f.open-1, cmp.Or(f.failure, err)
+		}
+	}
+	a.wakeWaiters(ctx)
+}
+
+// callDone keeps one caller's panic from costing the others their outcomes.
+func callDone(ctx actor.Context, done func(Cursor, error), at Cursor, err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			actors.Of(ctx).Log().Error("the function for a produced event has panicked", zap.String("reason", fmt.Sprint(reason)), zap.Stack("stack"))
+		}
+	}()
+	done(at, err)
+}
