@@ -40,6 +40,10 @@ func runCommand(name string, args []string) error {
 	flags.DurationVar(&c.patience, "timeout", 30*time.Second, "give up if no node has served a request for so long")
 	if name == "consume" {
 		flags.BoolVarP(&c.log.wait, "follow", "f", false, "wait for new events at the end of the log")
+		flags.Func("since", "begin at this `time`, such as 2030-01-31T09:00:00Z, or so long ago, such as 90m", func(text string) (err error) {
+			c.log.since, err = parseSince(text)
+			return err
+		})
 	}
 	if err := flags.Parse(args); err != nil || flags.NArg() != 1 || len(c.brokers) == 0 {
 		return cmp.Or(err, fmt.Errorf("want one topic and at least one broker: see %s --help", name))
@@ -48,7 +52,20 @@ func runCommand(name string, args []string) error {
 	return commands[name](&c)
 }
 
+func parseSince(text string) (time.Time, error) {
+	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+		return time.Now().Add(-ago), nil
+	}
+	for _, layout := range []string{time.RFC3339, time.DateTime, time.DateOnly} {
+		if at, err := time.ParseInLocation(layout, text, time.Local); err == nil {
+			return at, nil
+		}
+	}
+	return time.Time{}, errors.New("want a time such as 2030-01-31T09:00:00Z, a date, or a duration such as 90m or 48h")
+}
+
 // produce appends the lines of the standard input. Each batch has a stamp, so it is stored once however often it is sent.
+// A topiclog.Producer couldn't promise that here, because it lives in one node, and this command outlives that node.
 func (c *client) produce() error {
 	in := bufio.NewScanner(os.Stdin)
 	in.Buffer(make([]byte, maxBody), maxBody)
@@ -108,7 +125,10 @@ func (c *client) consume() error {
 		if _, err := os.Stdout.Write(page.lines); err != nil {
 			return err
 		}
-		if r.cursor, end = page.next, cmp.Or(end, page.end); r.cursor.Offset >= end.Offset && !r.wait {
+		if end.Epoch == 0 { // no leader has told the end yet
+			end = page.end
+		}
+		if r.cursor = page.next; r.cursor.Offset >= end.Offset && !r.wait {
 			return nil
 		}
 	}
@@ -149,6 +169,9 @@ var web = http.Client{Timeout: 2 * requestTimeout}
 func send(method, broker string, r request) (a answer, _ error) {
 	query := fmt.Sprintf("topic=%s&partition=%d&writer=%d&sequence=%d&cursor=%s&wait=%t",
 		url.QueryEscape(r.topic), r.partition, r.writer, r.sequence, r.cursor, r.wait)
+	if !r.since.IsZero() {
+		query += "&since=" + r.since.UTC().Format(time.RFC3339Nano)
+	}
 	req, err := http.NewRequest(method, "http://"+broker+"/events?"+query, bytes.NewReader(r.lines))
 	if err != nil {
 		return a, refusal{err}

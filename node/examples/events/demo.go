@@ -37,9 +37,16 @@ func (d *demo) run(ctx context.Context, s server, node uint64) {
 			pause(1)
 		}
 	}()
-	for number, delay := 1, node; pause(delay); number, delay = number+1, 3 {
-		if _, err := s.logs.Append(ctx, demoTopic, 0, fmt.Appendf(nil, "order %d from node %d", number, node)); err != nil && ctx.Err() == nil {
+	producer := s.logs.Producer(demoTopic)
+	report := func(_ topiclog.Cursor, err error) {
+		if err != nil && ctx.Err() == nil {
 			fmt.Printf("node %d can't append: %v\n", node, err)
+			producer.Resume(0)
+		}
+	}
+	for number, delay := 1, node; pause(delay); number, delay = number+1, 3 {
+		if err := producer.Send(0, fmt.Appendf(nil, "order %d from node %d", number, node), report); err != nil {
+			report(topiclog.Cursor{}, err)
 		}
 	}
 }

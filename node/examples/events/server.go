@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// requestTimeout is also how long a read waits for new events.
-	requestTimeout = 5 * time.Second
+	// A read waits for new events for most of its time.
+	requestTimeout, readWait = 5 * time.Second, 4500 * time.Millisecond
 	// maxBody has room for the longest event and its line break.
 	maxBody = storage.MaxBytes + 1
 )
@@ -39,6 +39,7 @@ type request struct {
 	partition        uint32
 	writer, sequence uint64
 	cursor           topiclog.Cursor
+	since            time.Time // where a read without a cursor begins
 	wait             bool
 	lines            []byte
 }
@@ -53,11 +54,19 @@ type answer struct {
 func (s server) open(ctx context.Context, r request) (a answer, err error) {
 	_, a.end, err = s.logs.Bounds(ctx, r.topic, r.partition)
 	if errors.Is(err, partition.ErrNotFound) && r.partition == 0 {
-		if err = s.topics.Create(ctx, r.topic, topic.Config{Partitions: 1}); err == nil || errors.Is(err, partition.ErrAlreadyExists) {
+		if err = s.create(ctx, r.topic); err == nil || errors.Is(err, partition.ErrAlreadyExists) {
 			_, a.end, err = s.logs.Bounds(ctx, r.topic, r.partition)
 		}
 	}
 	return a, err
+}
+
+func (s server) create(ctx context.Context, name string) error {
+	err := s.topics.Create(ctx, name, topic.Config{Partitions: 1, Settings: &topic.Settings{"log.compression": "s2"}})
+	if errors.Is(err, partition.ErrInvalid) { // during an upgrade, some nodes don't know the setting yet
+		return s.topics.Create(ctx, name, topic.Config{Partitions: 1})
+	}
+	return err
 }
 
 // append stores each line as an event, unless the log already has this writer's batch with this sequence.
@@ -69,28 +78,23 @@ func (s server) append(ctx context.Context, r request) (answer, error) {
 }
 
 // read returns the next events after a cursor, until it has about a megabyte.
-func (s server) read(ctx context.Context, r request) (answer, error) {
-	start, end, err := s.logs.Bounds(ctx, r.topic, r.partition)
-	a := answer{next: r.cursor, end: end}
-	if a.next == (topiclog.Cursor{}) {
-		a.next = start
-	}
-	if err != nil || a.next.Offset == end.Offset && !r.wait {
-		return a, err
-	}
-	for event, err := range s.logs.Read(ctx, r.topic, r.partition, a.next) {
-		if errors.Is(err, context.DeadlineExceeded) && (r.wait || len(a.lines) > 0) {
-			break
-		}
-		if err != nil {
+func (s server) read(ctx context.Context, r request) (a answer, err error) {
+	if r.cursor == (topiclog.Cursor{}) && !r.since.IsZero() {
+		if r.cursor, err = s.logs.Seek(ctx, r.topic, r.partition, r.since); err != nil {
 			return a, err
 		}
-		a.lines, a.next = append(append(a.lines, event.Data...), '\n'), event.Next
-		if event.Behind == 0 || len(a.lines) >= storage.MaxBytes {
-			break
-		}
 	}
-	return a, nil
+	var wait time.Duration
+	if r.wait {
+		wait = readWait
+	}
+	page, err := s.logs.Fetch(ctx, r.topic, r.partition, r.cursor, storage.MaxBytes, wait)
+	a.next, a.end = page.Next, page.End
+	for _, event := range page.Events {
+		a.lines = append(append(a.lines, event.Data...), '\n')
+		a.end.Offset = event.Next.Offset + event.Behind // without a leader, that lies beyond the safe events
+	}
+	return a, err
 }
 
 func (s server) routes(*cli.Node) http.Handler {
@@ -149,8 +153,11 @@ func parseRequest(r *http.Request) (request, error) {
 	if r.Method == http.MethodPost {
 		parsed.writer, parsed.sequence = number("writer", 64), number("sequence", 64)
 	}
-	var badCursor, badBody error
+	var badSince, badCursor, badBody error
+	if since := query.Get("since"); since != "" {
+		parsed.since, badSince = time.Parse(time.RFC3339, since)
+	}
 	parsed.cursor, badCursor = topiclog.ParseCursor(query.Get("cursor"))
 	parsed.lines, badBody = io.ReadAll(http.MaxBytesReader(nil, r.Body, maxBody))
-	return parsed, errors.Join(append(faults, badCursor, badBody)...)
+	return parsed, errors.Join(append(faults, badSince, badCursor, badBody)...)
 }
