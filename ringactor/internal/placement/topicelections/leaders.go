@@ -138,8 +138,17 @@ func (r *round) successor(p *part) uint64 {
 	if isFavourite && r.isEligible(p.Leader) {
 		return 0
 	}
+	if r.onlyLacksRoom(p, favourites) && !r.waits.lasted(p.Partition, fullLeader, fullLeaderDelay) {
+		return 0
+	}
 	if next := r.choose(p, favourites); !isFavourite || r.isEligible(next) {
 		return next
 	}
 	return 0
+}
+
+// onlyLacksRoom reports whether a leader that is otherwise sound would give way to a favourite with room.
+func (r *round) onlyLacksRoom(p *part, favourites []uint64) bool {
+	return p.CopyOn(p.Leader).GetFull() && r.isEligible(p.Leader) && !slices.Contains(p.Failing, p.Leader) &&
+		slices.ContainsFunc(favourites, func(node uint64) bool { return !p.CopyOn(node).GetFull() })
 }

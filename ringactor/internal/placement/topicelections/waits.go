@@ -11,6 +11,10 @@ import (
 // resignTimeout is how long a leader may take to resign.
 const resignTimeout = 2 * time.Second
 
+// fullLeaderDelay is how long a leader without room keeps its place. Equal disks fill up and are freed at almost the same
+// time, and all leaderships would otherwise follow the last and the first bit of room.
+const fullLeaderDelay = 3 * time.Second
+
 // Waits measures for how long partitions have been waiting. A wait begins when a plan first asks about it, and is
 // forgotten by a plan that doesn't. The zero value is ready for use.
 type Waits struct {
@@ -51,6 +55,7 @@ const (
 	fewAnswers                // enough replicas are open to write, but too few of the in-sync set have told their ends
 	lossAccepted              // the partition may go on with the best copy, once all have answered
 	repair                    // a replica is out of sync, and isn't getting anywhere
+	fullLeader                // the leader has no room, and another replica has
 )
 
 // Begin starts a new plan. Waits that this plan doesn't ask about are forgotten.
