@@ -399,6 +399,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	exchangeCoordination(t, judge)
 	exchangeWithLimits(t, judge)
 	exchangeWithTopics(t, judge)
+	exchangeWithLogs(t, judge)
 	exchangeUnderDev(t, judge)
 	locked := newWorld(t, withTokens(t, "s3cret"))
 	full := newWorld(t, func(c *admin.Config) { c.MaxRequests = 1 })

@@ -2369,6 +2369,34 @@ paths:
         '404': {$ref: '#/components/responses/Error'}
         '415': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
+  /v1/logs:
+    get:
+      operationId: listLogs
+      summary: List the sizes and rates of replicated logs, and the room on each disk.
+      description: The node asks all others, and names those that don't answer within two seconds. It needs no quorum.
+      parameters:
+      - name: prefix
+        in: query
+        description: Only names with this prefix.
+        schema: {type: string, maxLength: 256}
+      - name: after
+        in: query
+        description: 'Only names after this one: the last one of the previous page.'
+        schema: {type: string, maxLength: 256}
+      - name: limit
+        in: query
+        description: The highest number of entries. A page may be shorter although further entries follow.
+        schema: {type: integer, maximum: 1000, minimum: 0}
+      responses:
+        '200':
+          description: One page of topics, and all disks.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Logs'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
   /v1/members:
     get:
       operationId: listMembers
@@ -2996,6 +3024,37 @@ paths:
         '404': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
+  /v1/topics/{name}/log:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      schema: {$ref: '#/components/schemas/TopicName'}
+    get:
+      operationId: getTopicLog
+      summary: Show the offsets, sizes and replicas of a log's partitions.
+      description: The node asks those with replicas, and names the ones that don't answer within two seconds.
+      parameters:
+      - name: from
+        in: query
+        description: The first partition of the page.
+        schema: {type: integer, minimum: 0}
+      - name: stale
+        in: query
+        description: Read from this node's replica, which may be outdated, instead of asking the leader.
+        schema: {type: boolean}
+      responses:
+        '200':
+          description: Up to 512 partitions.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/TopicLog'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/topics/{name}/partitions:
     parameters:
     - name: name
@@ -3020,6 +3079,29 @@ paths:
         '413': {$ref: '#/components/responses/Error'}
         '415': {$ref: '#/components/responses/Error'}
         '422': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/topics/{name}/partitions/{partition}/accept-loss:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      schema: {$ref: '#/components/schemas/TopicName'}
+    - name: partition
+      in: path
+      required: true
+      schema: {type: integer, minimum: 0}
+    post:
+      operationId: acceptLostEvents
+      summary: Give up the events of a log that no replica can read.
+      description: That ends the finding topic_events_lost. Readers are still told of the gap.
+      responses:
+        '204': {description: The loss is accepted.}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
   /v1/topics/{name}/partitions/{partition}/leader:
@@ -3118,6 +3200,40 @@ paths:
             schema: {$ref: '#/components/schemas/Reassignment'}
       responses:
         '204': {description: The change is committed.}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '413': {$ref: '#/components/responses/Error'}
+        '415': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/topics/{name}/partitions/{partition}/trim:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      schema: {$ref: '#/components/schemas/TopicName'}
+    - name: partition
+      in: path
+      required: true
+      schema: {type: integer, minimum: 0}
+    post:
+      operationId: trimLog
+      summary: Remove the oldest events of a log.
+      description: It can't be undone, and also works on full disks.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/TrimLog'}
+      responses:
+        '200':
+          description: The new start of the log.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/LogTrimmed'}
         '400': {$ref: '#/components/responses/Error'}
         '401': {$ref: '#/components/responses/Error'}
         '403': {$ref: '#/components/responses/Error'}
@@ -3563,6 +3679,17 @@ components:
       type: object
       required: [verdict, findings]
       description: Diagnosis says whether a cluster works, and what to do about each problem.
+    Disk:
+      properties:
+        node: {$ref: '#/components/schemas/NodeID'}
+        name: {type: string, description: '"data", or the directory of logs on another disk.'}
+        size: {type: integer}
+        free: {type: integer}
+        room: {type: integer, description: How much logs may still grow.}
+        full: {type: boolean, description: Logs take no appends.}
+      type: object
+      required: [node, name, size, free, room, full]
+      description: Disk is a file system that contains a node's data directory or its logs. Sizes are in bytes.
     DrainStatus:
       properties:
         node: {$ref: '#/components/schemas/NodeID'}
@@ -4365,6 +4492,16 @@ components:
       type: object
       required: [kind]
       description: LockMember is a key of a transaction. Unlike a KeyAddress, its JSON leaves out a key that is concealed.
+    LogGap:
+      properties:
+        from: {type: integer, minimum: 0}
+        to: {type: integer, minimum: 0, description: Exclusive.}
+        why: {type: string}
+        lost: {type: boolean, description: No running replica has the events.}
+        accepted: {type: boolean, description: An operator has given them up.}
+      type: object
+      required: [from, to, why]
+      description: LogGap is a range of events that a replica can't read.
     LogLevel:
       properties:
         level:
@@ -4374,6 +4511,68 @@ components:
       type: object
       required: [level]
       description: 'LogLevel is the level of a node''s log: debug, info, warn or error.'
+    LogRates:
+      properties:
+        appended_events: {type: number}
+        appended_bytes: {type: number}
+        read_bytes: {type: number}
+      type: object
+      required: [appended_events, appended_bytes, read_bytes]
+      description: LogRates are averages over five seconds. They don't include replication.
+    LogReplica:
+      properties:
+        node: {$ref: '#/components/schemas/NodeID'}
+        leads: {type: boolean}
+        start: {type: integer, minimum: 0}
+        end: {type: integer, minimum: 0, description: The offset after the newest synced event.}
+        acknowledged: {type: integer, minimum: 0, description: 'The log''s end, as far as this replica knows.'}
+        lag: {type: integer, minimum: 0, description: The acknowledged events that it has yet to copy.}
+        bytes: {type: integer}
+        oldest: {type: string, format: date-time}
+        gaps:
+          items: {$ref: '#/components/schemas/LogGap'}
+          type: array
+          description: At most eight.
+        damaged: {type: boolean, description: The app's own storage waits for a whole copy.}
+        full: {type: boolean, description: 'It refuses appends, or has stopped copying, for lack of room.'}
+        expiry_waits: {type: boolean, description: Log.max_age waits until the clocks agree.}
+      type: object
+      required: [node, start, end, acknowledged, lag, bytes]
+      description: LogReplica is one node's copy of a log. The nodes answer at slightly different moments, so a busy log shows a small lag.
+    LogSummary:
+      properties:
+        name: {$ref: '#/components/schemas/TopicName'}
+        id: {type: string}
+        replicas: {type: integer}
+        bytes: {type: integer, description: -1 if the app's storage doesn't tell.}
+        per_second: {$ref: '#/components/schemas/LogRates'}
+      type: object
+      required: [name, id, replicas, bytes, per_second]
+      description: LogSummary adds up all replicas of all partitions of a topic.
+    LogTrimmed:
+      properties:
+        partition: {type: integer, minimum: 0}
+        start: {type: integer, minimum: 0, description: The offset of the oldest event that is left.}
+        removed: {type: integer, minimum: 0, description: Events.}
+      type: object
+      required: [partition, start, removed]
+      description: LogTrimmed is the result of a trim. The events of one append go together, so a few more may stay than you asked for.
+    Logs:
+      properties:
+        topics:
+          items: {$ref: '#/components/schemas/LogSummary'}
+          type: array
+        more: {type: boolean, description: There are further topics after the last one.}
+        disks:
+          items: {$ref: '#/components/schemas/Disk'}
+          type: array
+        unanswered:
+          items: {$ref: '#/components/schemas/NodeID'}
+          type: array
+          description: '`unanswered` lists the nodes whose copies and disks are missing from the figures.'
+      type: object
+      required: [topics, more, disks]
+      description: Logs is one page of the topics that are replicated logs, with the disks of all nodes.
     Member:
       properties:
         id: {$ref: '#/components/schemas/NodeID'}
@@ -4524,6 +4723,19 @@ components:
       type: object
       required: [partition, state, detail]
       description: PartitionHealth explains the state of a partition.
+    PartitionLog:
+      properties:
+        partition: {type: integer, minimum: 0}
+        start: {type: integer, minimum: 0, description: The offset of the oldest event.}
+        end: {type: integer, minimum: 0, description: The offset after the newest acknowledged event.}
+        bytes: {type: integer, description: -1 if the app's storage doesn't tell.}
+        oldest: {type: string, format: date-time, description: 'The time of the oldest event, if that is known.'}
+        replicas:
+          items: {$ref: '#/components/schemas/LogReplica'}
+          type: array
+      type: object
+      required: [partition, start, end, bytes, replicas]
+      description: PartitionLog has the figures of the leader's copy. If no replica leads, the log may end later than it says.
     PartitionRepair:
       properties:
         kind: {type: string}
@@ -5174,6 +5386,19 @@ components:
       type: object
       required: [name]
       description: TopicHealth says which partitions of a tracked topic need attention.
+    TopicLog:
+      properties:
+        partitions:
+          items: {$ref: '#/components/schemas/PartitionLog'}
+          type: array
+        next: {type: integer, minimum: 0, description: The partition with which the next page begins.}
+        unanswered:
+          items: {$ref: '#/components/schemas/NodeID'}
+          type: array
+          description: '`unanswered` lists the nodes whose copies are missing.'
+      type: object
+      required: [partitions]
+      description: TopicLog describes the logs of a topic's partitions. It leaves out those of which no node has an open copy, so it has none if the topic is no log.
     TopicMove:
       properties:
         from:
@@ -5257,6 +5482,14 @@ components:
           type: array
       type: object
       required: [results]
+    TrimLog:
+      properties:
+        offset: {type: integer, minimum: 0, description: The events before this offset.}
+        before: {type: string, format: date-time, description: The events that were appended before this time.}
+        all: {type: boolean, description: All acknowledged events.}
+      additionalProperties: false
+      type: object
+      description: TrimLog says which events to remove. Set exactly one field.
     Turn:
       properties:
         number: {type: integer, minimum: 0, description: Rises by one with each turn that is kept.}

@@ -32,6 +32,10 @@ func (s *Server) topicTable() []route {
 		answers(api.UnpinPartition(), topics.unpin),
 		answers(api.CancelMove(), topics.cancelMove),
 		accepts(api.ElectLeader(), topics.elect),
+		answers(api.ListLogs(), topics.listLogs),
+		answers(api.GetTopicLog(), topics.getLog),
+		accepts(api.TrimLog(), topics.trimLog),
+		answers(api.AcceptLostEvents(), topics.acceptLostEvents),
 	}
 }
 

@@ -92,7 +92,7 @@ groups:
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenstatediffers
 
       - alert: RivvenDiskFull
-        expr: sum by (job, instance) (increase(rivven_store_errors_total{reason="no_space"}[5m])) > 0
+        expr: sum by (job, instance) (increase(rivven_store_errors_total{reason="no_space"}[5m])) > 0 or max by (job, instance) (rivven_topic_disk_full) > 0
         labels: {severity: critical}
         annotations:
           summary: The disk of {{ $labels.instance }} is full

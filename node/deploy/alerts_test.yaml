@@ -192,6 +192,17 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 12m
         exp_samples: []
+  - name: RivvenDiskFull after the producers have given up
+    interval: 1m
+    input_series:
+      - series: 'rivven_topic_disk_full{job="rivven",instance="n1"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenDiskFull",alertstate="firing",severity="critical",job="rivven",instance="n1"}'
+            value: 1
   - name: RivvenPartitionsLost
     # Only the controller reports them.
     interval: 1m

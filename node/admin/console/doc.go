@@ -11,7 +11,7 @@
 //
 //   - console.js draws, and frame.js chooses the page. dom.js creates elements, and changes the document to match them.
 //   - api.js sends requests. live.js follows the status and the events, and reads.js has the answers for the present page.
-//   - overview.js, kind.js, key.js, run.js, cluster.js and coordination.js are the pages. parts.js and format.js have what they share.
+//   - overview.js, kind.js, key.js, run.js, cluster.js, logs.js and coordination.js are the pages. parts.js and format.js have what they share.
 //   - keys.js, indexes.js, runs.js and pending.js are the lists of a kind. figures.js collects its figures for chart.js.
 //   - journal.js derives the steps of a run from its state, for timeline.js. model.js does the like for the cluster and ring.js.
 //   - actions.js, signals.js and dev.js have all that changes something, and dialog.js asks before it.

@@ -5,17 +5,19 @@ import { h } from "./dom.js";
 import { duration, sentence } from "./format.js";
 import { verdictOf } from "./model.js";
 import { command, fact, link, symbol, withCommands } from "./parts.js";
-import { clusterUrl, coordinationUrl, kindUrl } from "./routes.js";
+import { clusterUrl, coordinationUrl, kindUrl, logsUrl } from "./routes.js";
 import { state } from "./state.js";
 
 const maxFindings = 8;
 const maxKinds = 4; // that a finding links to
+const aboutLogs = ["disk_full", "topic_disk_low", "topic_events_lost", "topic_copy_damaged", "topic_expiry_waits"];
 
 function linksOf({ cause, kinds = [], topics = [], nodes = [] }) {
   const [name, query] = lists[cause] ?? [];
   const links = kinds.slice(0, maxKinds).map((kind) => (name ? link(kindUrl(kind, query), `${name} of ${kind}`) : link(clusterUrl({ kind }), `Partitions of ${kind}`)));
   links.push(...topics.slice(0, maxKinds).map((topic) => link(clusterUrl({ topic }), `Partitions of ${topic}`)));
   if (cause === "activities_waiting") links.push(link(coordinationUrl({ list: "limits" }), "Limits"));
+  if (aboutLogs.includes(cause)) links.push(link(logsUrl(), "Logs and disks"));
   if (nodes.length && !(name && kinds.length)) links.push(link(clusterUrl({ node: nodes }), `${nodes.length > 1 ? "Nodes" : "Node"} ${nodes.join(", ")}`));
   return links.length || state.route.page === "cluster" ? links : [link(clusterUrl(), "Cluster")];
 }

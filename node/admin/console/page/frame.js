@@ -10,17 +10,18 @@ import { clock, sentence } from "./format.js";
 import { keyPage } from "./key.js";
 import { kindPage } from "./kind.js";
 import { onUnauthorized, refresh } from "./live.js";
+import { logsPage } from "./logs.js";
 import { verdictOf } from "./model.js";
 import { overviewPage } from "./overview.js";
 import { button, command, empty, symbol, title, withCommands } from "./parts.js";
-import { appUrl, clusterUrl, coordinationUrl } from "./routes.js";
+import { appUrl, clusterUrl, coordinationUrl, logsUrl } from "./routes.js";
 import { runPage } from "./run.js";
 import { kindNamed, state } from "./state.js";
 
 function navigation() {
   const { page } = state.route;
   const item = (href, name, current) => h("a", { href, "aria-current": current ? "page" : null }, name);
-  return h("nav", { "aria-label": "Pages" }, item(appUrl(), "App", page === "app" || state.route.kind), item(clusterUrl(), "Cluster", page === "cluster"), item(coordinationUrl(), "Coordination", page === "coordination"));
+  return h("nav", { "aria-label": "Pages" }, item(appUrl(), "App", page === "app" || state.route.kind), item(clusterUrl(), "Cluster", page === "cluster"), item(logsUrl(), "Logs", page === "logs"), item(coordinationUrl(), "Coordination", page === "coordination"));
 }
 
 function forgetToken() {
@@ -91,7 +92,7 @@ function failure() {
   );
 }
 
-const pages = { app: overviewPage, cluster: clusterPage, coordination: coordinationPage, kind: kindPage, key: keyPage, run: runPage };
+const pages = { app: overviewPage, cluster: clusterPage, logs: logsPage, coordination: coordinationPage, kind: kindPage, key: keyPage, run: runPage };
 const missing = (why) => h("div", {}, title({ name: "Not found" }), empty(why));
 
 function page() {
@@ -110,6 +111,6 @@ export function frame() {
 // titleOf returns the title of the browser's tab.
 export function titleOf() {
   const { status, error, route } = state;
-  const name = { cluster: "Cluster", coordination: "Coordination" }[route.page];
+  const name = { cluster: "Cluster", logs: "Logs", coordination: "Coordination" }[route.page];
   return [route.key, route.kind, name, status && !error && !route.kind && verdictOf(status).headline, "rivven"].filter(Boolean).join(" – ");
 }

@@ -9,6 +9,7 @@ const url = (segments, query) => withQuery(`#/${segments.map(encodeURIComponent)
 export const appUrl = (query) => url([], query);
 export const clusterUrl = (query) => url(["cluster"], query);
 export const coordinationUrl = (query) => url(["coordination"], query);
+export const logsUrl = (query) => url(["logs"], query);
 export const kindUrl = (kind, query) => url(["kinds", kind], query);
 export const keyUrl = (kind, key, query) => url(["kinds", kind, "keys", key], query);
 export const runUrl = (kind, id, query) => url(["kinds", kind, "runs", id], query);
@@ -28,7 +29,7 @@ export function go(address) {
 
 function pageOf([first, kind, sort, key, ...rest]) {
   if (!first) return { page: "app" };
-  if ((first === "cluster" || first === "coordination") && !kind) return { page: first };
+  if (["cluster", "logs", "coordination"].includes(first) && !kind) return { page: first };
   if (first !== "kinds" || !kind || rest.length) return { page: "unknown" };
   if (!sort) return { page: "kind", kind };
   return key && (sort === "keys" || sort === "runs") ? { page: sort.slice(0, -1), kind, key } : { page: "unknown" };

@@ -22,7 +22,7 @@ func (a topicCommands) command() *cobra.Command {
 	var o command.Connection
 	return o.Group("topics", "Create, watch, change and delete topics",
 		a.create(&o), a.list(&o), a.describe(&o), a.watch(&o), a.update(&o), a.addPartitions(&o),
-		a.reassign(&o), a.cancelMove(&o), a.unpin(&o), a.elect(&o), a.track(&o), a.delete(&o))
+		a.reassign(&o), a.cancelMove(&o), a.unpin(&o), a.elect(&o), a.track(&o), a.trim(&o), a.acceptLoss(&o), a.delete(&o))
 }
 
 func (a topicCommands) create(o *command.Connection) *cobra.Command {
@@ -93,7 +93,7 @@ func awaitWarnings(ctx context.Context, c *client.Client, t *client.Topic) []str
 
 func (a topicCommands) list(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "list [PREFIX]", Short: "List topics", Args: cobra.MaximumNArgs(1),
+		Use: "list [PREFIX]", Short: "List topics, and the size of all copies of each log", Args: cobra.MaximumNArgs(1),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			p := newPager[client.Topic](0)
 			for p.needsPage() {
@@ -103,27 +103,25 @@ func (a topicCommands) list(o *command.Connection) *cobra.Command {
 				}
 				p.add(page.Topics, page.More)
 			}
-			all := client.Topics{Topics: p.rows}
-			return a.Print(all, func(b *bytes.Buffer) {
-				t := command.Table{Header: []string{"TOPIC", "PARTITIONS", "REPLICATION", "ID", "TRACKED"}}
-				for _, topic := range all.Topics {
-					t.Row(topic.Name, len(topic.Partitions), topic.ReplicationFactor, topic.ID, topic.Tracked)
-				}
-				t.Write(b, a.Color)
-			})
+			all := listedTopics{client.Topics{Topics: p.rows}, a.logsOf(ctx, c, p.rows, command.First(args))}
+			return a.Print(all, func(b *bytes.Buffer) { a.listTable(b, all) })
 		}),
 	}
 }
 
 func (a topicCommands) describe(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "describe NAME", Short: "Show who serves the partitions of a topic", Args: cobra.ExactArgs(1), ValidArgsFunction: o.CompleteTopics,
+		Use: "describe NAME", Short: "Show who serves a topic, and the offsets of its logs", Args: cobra.ExactArgs(1), ValidArgsFunction: o.CompleteTopics,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			topic, err := c.Topic(ctx, args[0])
 			if err != nil {
 				return err
 			}
-			return a.Print(topic, func(b *bytes.Buffer) { a.table(b, *topic) })
+			described := describedTopic{topic, a.logOf(ctx, c, topic)}
+			return a.Print(described, func(b *bytes.Buffer) {
+				a.table(b, *topic)
+				a.logTable(b, described)
+			})
 		}),
 	}
 }

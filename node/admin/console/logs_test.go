@@ -1,0 +1,37 @@
+//go:build long
+
+package console_test
+
+import (
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+func TestLogsInBrowser(t *testing.T) {
+	u := newUser(t)
+	shop := shoptest.StartWithKind(t, topiclog.Topics("*", topiclog.Files("events")))
+	u.Open("http://" + shop.AdminAddress() + "/")
+	u.enter(shoptest.ViewerToken)
+	u.click("header a", "Logs")
+	u.shows(".topics", "No node stores such a log")
+	u.shows(".disks", "data", "%")
+
+	logs := topiclog.NewClient(shop.Node)
+	for _, name := range []string{"orders", "payments"} {
+		if _, err := shop.Admin.CreateTopic(t.Context(), client.CreateTopic{Name: name, Partitions: 24, ReplicationFactor: 1}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := logs.Append(t.Context(), name, 21, make([][]byte, 1001)...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	u.click(".topics a", "orders")
+	u.click(".detail a", "Next page")
+	u.shows(".detail", "1,001", "leads")
+	u.look("logs", 1280, "light")
+	u.look("logs-narrow", 390, "dark")
+	u.checkErrors()
+}

@@ -1,0 +1,37 @@
+//go:build long
+
+package cli_test
+
+import (
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/node/cli"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+func TestCommandsShowAndTrimLogs(t *testing.T) {
+	kind := topiclog.Topics("*", topiclog.Files("events"))
+	shop := shoptest.StartWithKind(t, kind)
+	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
+	o := &operator{t: t, kind: kind, server: shop.AdminAddress()}
+	if _, err := shop.Admin.CreateTopic(t.Context(), client.CreateTopic{Name: "orders", Partitions: 520, ReplicationFactor: 1}); err != nil { // two pages
+		t.Fatal(err)
+	}
+	for range 3 {
+		if _, err := topiclog.NewClient(shop.Node).Append(t.Context(), "orders", 519, []byte("tea")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, bad := range []string{"", "--all=false", "--all --before 1h", "--offset 1", "519 --offset 1 --before 1h", "--before soon", "--before 2999-01-01", "x --all"} {
+		o.sees("topics trim orders "+bad, cli.ExitUsage, "")
+	}
+	o.sees("topics list", 0, "SIZE")
+	o.sees("topics list -o json", 0, `"replicas": 520`)
+	o.sees("topics describe orders", 0, "519        0      3")
+	o.sees("topics trim orders 519 --before 7d", 0, "519        0      0")
+	o.sees("topics trim orders 519 --offset 1", 0, "519        1      1")
+	o.sees("topics trim orders --all", 0, "519        3      2")
+	o.sees("topics describe orders -o json", 0, `"start": 3`)
+}

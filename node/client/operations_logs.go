@@ -1,0 +1,54 @@
+package client
+
+import "github.com/hupe1980/rivven-cluster/node/internal/operation"
+
+func (operations) ListLogs() (op operation.Of[none, *Logs]) {
+	op.Spec = declare(spec{
+		Route:       "GET /v1/logs",
+		Needs:       operation.ReadOnly,
+		Summary:     "List the sizes and rates of replicated logs, and the room on each disk.",
+		Description: "The node asks all others, and names those that don't answer within two seconds. It needs no quorum.",
+		Parameters:  []parameter{prefixParam, afterParam, limitParam},
+		Answer:      "One page of topics, and all disks.",
+	})
+	return op
+}
+
+func (operations) GetTopicLog() (op operation.Of[none, *TopicLog]) {
+	op.Spec = declare(spec{
+		Route:       "GET /v1/topics/{name}/log",
+		Needs:       operation.ReadOnly,
+		Summary:     "Show the offsets, sizes and replicas of a log's partitions.",
+		Description: "The node asks those with replicas, and names the ones that don't answer within two seconds.",
+		Parameters:  []parameter{topicParam, {Name: "from", Type: operation.Number, Description: "The first partition of the page."}, staleParam},
+		Answer:      "Up to 512 partitions.",
+		Errors:      []int{404, 504},
+	})
+	return op
+}
+
+func (operations) TrimLog() (op operation.Of[*TrimLog, *LogTrimmed]) {
+	op.Spec = declare(spec{
+		Route:       "POST /v1/topics/{name}/partitions/{partition}/trim",
+		Needs:       operation.Admin,
+		Summary:     "Remove the oldest events of a log.",
+		Description: "It can't be undone, and also works on full disks.",
+		Parameters:  []parameter{topicParam, partitionParam},
+		Answer:      "The new start of the log.",
+		Errors:      []int{404, 409, 413, 415, 504},
+	})
+	return op
+}
+
+func (operations) AcceptLostEvents() (op operation.Of[none, none]) {
+	op.Spec = declare(spec{
+		Route:       "POST /v1/topics/{name}/partitions/{partition}/accept-loss",
+		Needs:       operation.Admin,
+		Summary:     "Give up the events of a log that no replica can read.",
+		Description: "That ends the finding topic_events_lost. Readers are still told of the gap.",
+		Parameters:  []parameter{topicParam, partitionParam},
+		Answer:      "The loss is accepted.",
+		Errors:      []int{404, 409, 504},
+	})
+	return op
+}
