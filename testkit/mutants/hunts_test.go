@@ -6,10 +6,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
-// huntingTests lists the hunts that are tests of their own. Every other hunt is a subtest of TestHunt.
+// huntingTests lists the hunts that are tests of their own. A hunt can also name its test. Every other is a subtest of TestHunt.
 var huntingTests = map[string]string{
 	"bank":            "TestBank",
 	"calls":           "TestDurable",
@@ -63,7 +64,12 @@ var huntingTests = map[string]string{
 }
 
 // testOf returns the test that a hunt runs.
-func testOf(hunt string) string { return cmp.Or(huntingTests[hunt], "TestHunt/"+path.Base(hunt)) }
+func testOf(hunt string) string {
+	if name := path.Base(hunt); strings.HasPrefix(name, "Test") {
+		return name
+	}
+	return cmp.Or(huntingTests[hunt], "TestHunt/"+path.Base(hunt))
+}
 
 // packageOf returns the package that contains the test of a hunt.
 func packageOf(hunt string) string {
@@ -79,7 +85,7 @@ func TestEveryHuntExists(t *testing.T) {
 			sources[pkg] = readTests(t, filepath.Join("..", "..", pkg))
 		}
 		declaration := `t.Run("` + path.Base(m.Hunt) + `", `
-		if name := huntingTests[m.Hunt]; name != "" {
+		if name := testOf(m.Hunt); !strings.Contains(name, "/") {
 			declaration = "func " + name + "("
 		}
 		if !bytes.Contains(sources[pkg], []byte(declaration)) {
