@@ -47,7 +47,7 @@ func Compare(a, b topic.Position) int {
 }
 
 // ErrDamaged means that stored bytes are wrong, for example because a checksum fails. If a method of [Log] returns an
-// error that matches it, the log is dropped and copied again, but only while another replica has all its events.
+// error that matches it, the log is dropped and copied again, but only once the leader has read its own log without damage.
 var ErrDamaged = errors.New("the log is damaged")
 
 // Storage keeps the logs of all replicas. One value may serve several nodes of a process, which host tells apart.

@@ -1,12 +1,11 @@
 package page
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -15,15 +14,17 @@ import (
 
 // insert: var topics
 
-// insert: type Sales struct
-
-// insert: var consumer
-
-func init() { validate(topics, sales.Kind, consumer) }
+func init() { validate(topics) }
 
 func _() error {
 	// insert: n.Topics().Create(
 	return nil
+}
+
+func _(logs *topiclog.Client) error {
+	// insert: from, err :=
+	use(page)
+	return err
 }
 
 func _(w *testkit.World) {
