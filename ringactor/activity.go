@@ -34,7 +34,7 @@ type Failure = durable.Failure
 // when the partition moves as planned. Two attempts may overlap when a fault changes the leader. The id
 // is random, and the same in all attempts: give it to the other service as the idempotency key. ctx ends
 // after a minute, when the activity is cancelled, and when the node loses its leadership by a fault.
-// [ActivityOf] tells the function more, and lets it report progress.
+// [ActivityOf] tells the function more, and lets it report progress. [NodeOf] returns its node.
 //
 // After an error or a panic it runs again, after its [Backoff]. An error of [Refuse] or with a [RefusalReason] ends the attempts, and the key receives a
 // *[Failure]. So does a result that is larger than 1 MiB or can't be encoded.

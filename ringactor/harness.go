@@ -125,7 +125,8 @@ func (h *Harness) drive(ctx context.Context) (release func()) {
 
 func (h *Harness) advance(d time.Duration) {
 	h.t.Helper()
-	if err := h.local.Advance(harness.WithLock(h.t.Context(), &h.mu), d); err != nil {
+	ctx := context.WithValue(h.t.Context(), harnessKey{}, h)
+	if err := h.local.Advance(harness.WithLock(ctx, &h.mu), d); err != nil {
 		h.t.Errorf("the harness gave up: %v", err)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/asynkron/protoactor-go/actor"
+
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindadmin"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
@@ -34,4 +36,10 @@ func AsWorkflow(w settings.Workflow) KindOption {
 		}
 		k.settings.Checks = append(slices.Clip(k.settings.Checks), w.Check)
 	}
+}
+
+// AsConsumer is for package consumer, and apps don't need it. Each node with the kind runs the agent, or refuses to start
+// if check fails.
+func AsConsumer(agent *actor.Props, check func() error) KindOption {
+	return func(k *Kind) { k.agent, k.settings.Checks = agent, append(slices.Clip(k.settings.Checks), check) }
 }

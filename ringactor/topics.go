@@ -2,11 +2,14 @@ package ringactor
 
 import (
 	"context"
+	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/manager"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topichost"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
@@ -51,4 +54,16 @@ func declarations(kinds []Kind) (all []topichost.Declaration) {
 		}
 	}
 	return all
+}
+
+// warnOfUntracked names the topics that match a pattern of [Topics], but belong to partition actors.
+func warnOfUntracked(log *zap.Logger, kinds []Kind) {
+	declared := declarations(kinds)
+	for _, k := range kinds {
+		i := slices.IndexFunc(declared, func(d topichost.Declaration) bool { return metadata.MatchTopic(d.Pattern, k.Name) })
+		if k.Props != nil && i >= 0 {
+			log.Warn("a topic with partition actors is untracked and can't be a log: rename the actors, or use a consumer",
+				zap.String("topic", k.Name), zap.String("pattern", declared[i].Pattern))
+		}
+	}
 }

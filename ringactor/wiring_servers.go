@@ -27,12 +27,13 @@ type nodeServers struct {
 	nodeID  uint64
 	meta    *actor.PID
 	kinds   []Kind // with the built-in kinds, and without those for topics
+	given   []Kind // as the app has listed them
 	cluster leader.Cluster
 }
 
 func newNodeServers(c *Config) *nodeServers {
 	kinds := slices.DeleteFunc(slices.Clone(withValues(c.Kinds)), Kind.IsForTopics)
-	s := &nodeServers{nodeID: c.NodeID, meta: c.Meta, kinds: withLimiters(kinds, c.Meta)}
+	s := &nodeServers{nodeID: c.NodeID, meta: c.Meta, given: c.Kinds, kinds: withLimiters(kinds, c.Meta)}
 	s.cluster.ID = c.ClusterID
 	return s
 }
@@ -96,6 +97,12 @@ func (s *nodeServers) Start(ctx actor.Context) {
 	for _, l := range limitsOf(s.kinds...) {
 		ctx.Spawn(limiter.AgentProps(s.nodeID, s.cluster.Attempts.Permits.Of(l)))
 	}
+	for _, k := range s.kinds {
+		if k.agent != nil {
+			ctx.Spawn(k.agent)
+		}
+	}
+	warnOfUntracked(actors.Of(ctx).Log(), s.given)
 }
 
 func (s *nodeServers) SetDirectory(d keymap.Directory) { s.cluster.SetDirectory(d) }

@@ -62,6 +62,18 @@ func ActivityOf(ctx context.Context) Attempt {
 	}
 }
 
+// NodeOf returns the node that runs an activity, so that the activity can send requests or append to a log. In a
+// [Harness] it returns the harness. It returns nil if ctx doesn't belong to an activity.
+func NodeOf(ctx context.Context) Node {
+	if a := turn.AttemptOf(ctx); a != nil && a.System != nil {
+		return nodeOf{a.System}
+	}
+	n, _ := ctx.Value(harnessKey{}).(Node)
+	return n
+}
+
+type harnessKey struct{}
+
 // Emit publishes an event of the key, as Turn.Publish does, and waits until that is committed. It fails,
 // and publishes nothing, once the activity has ended or is cancelled, or another attempt has replaced
 // this one. The errors are those of [Request] and of ctx.

@@ -33,7 +33,7 @@ type App struct {
 	// the seed. Name the keys concerned in it, and the report shows what happened to them.
 	Check func(ctx context.Context, c *Caller) error
 	// Patience is the virtual time for which the kit waits, after the last fault, for clients, messages, activities,
-	// transactions, and the timers that are due by then. A fault may hold up an activity for just as long, so make it
+	// consumers, transactions, and the timers that are due by then. A fault may hold up an activity for just as long, so make it
 	// longer than the timeouts that you want to test. The default is five minutes.
 	Patience time.Duration
 	// Allow lists what may be left after that time. Any other leftover fails the seed.

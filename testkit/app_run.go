@@ -264,13 +264,17 @@ func (a *appRun) statusMessageOf(kind string) (name string) {
 // awaitWork runs the world until no work can finish within the app's patience, and returns what is left.
 func (a *appRun) awaitWork() (work []boundary.Work) {
 	w := a.world
-	began, busyAt := w.Now(), w.Now()
+	began, busyAt, before := w.Now(), w.Now(), ""
 	for ; w.Failure() == nil && !w.Stopped(); w.RunFor(time.Second) {
+		// Consumers and durable actors give each other work, so the cursors must stand still around a look that finds none.
 		work = a.look()
+		unread, cursors := a.consumersWork()
+		work = append(work, unread...)
 		left := a.deadline(began) - w.Now()
 		isBusy := left > 0 && slices.ContainsFunc(work, func(x boundary.Work) bool {
 			return x.Condition != boundary.Parked && x.Condition != boundary.DeadLetter && x.DueIn <= left
 		})
+		isBusy, before = isBusy || left > 0 && cursors != before, cursors
 		if isBusy || w.chaos.atBoundary.HasStragglers() {
 			busyAt = w.Now()
 		} else if len(leftoversOf(work, ParkedRuns)) == 0 || w.Now() > busyAt+parkedRetry {

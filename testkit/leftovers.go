@@ -18,7 +18,7 @@ const (
 	DeadLetters
 	// LockedKeys are keys that a transaction has kept locked for a minute, or has left in doubt.
 	LockedKeys
-	// FailingWork is messages, activities and reminders that keep failing, and compensations that have failed.
+	// FailingWork is messages, activities, reminders and consumers that keep failing, and compensations that have failed.
 	FailingWork
 )
 

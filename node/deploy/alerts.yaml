@@ -479,6 +479,15 @@ groups:
           description: Appends are refused when the room is used up.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopicdisklow
 
+      - alert: RivvenConsumerStuck
+        expr: max by (job) (rivven_health_findings{cause="consumer_stuck"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A consumer of a log keeps failing, or has lost its cursor
+          description: The later events of the partition wait, and the retention may remove them. Other partitions go on.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenconsumerstuck
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

@@ -489,4 +489,13 @@ var (
 			Description: "Appends are refused when the room is used up.",
 		},
 	})
+	ConsumerStuck = declare(Type{
+		Cause: "consumer_stuck", ExitCode: 68,
+		Summary: "a consumer of a log keeps failing, or has lost its cursor",
+		Link:    "cluster/consumers.md#see-and-steer-consumers",
+		Alert: &Alert{
+			Name: "RivvenConsumerStuck", For: 5 * time.Minute,
+			Description: "The later events of the partition wait, and the retention may remove them. Other partitions go on.",
+		},
+	})
 )

@@ -171,7 +171,7 @@ func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pendi
 	a := &attempt{id: x.random.Uint64(), activity: it, lane: l, began: x.env.Now()}
 	a.running = x.cluster.Attempts.Start(ctx, turn.Attempt{
 		Kind: x.p.Group.Kind, Node: x.node, Settings: &x.p.Settings, Activity: it, ID: a.id, Progress: waited.GetProgress(), Lingers: lingers,
-		Test: x.p.Test, TimeLeft: waited.TimeLeft(nowMs),
+		System: ctx.ActorSystem(), Test: x.p.Test, TimeLeft: waited.TimeLeft(nowMs),
 	}, l.takePermit(it), run)
 	x.open[it.GetNumber()], x.own[a.running] = a, a
 	l.count(it, 1)

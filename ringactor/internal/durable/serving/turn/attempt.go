@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -25,6 +26,8 @@ type Attempt struct {
 	Node     uint64
 	Settings *settings.Settings
 	Activity *messages.Pending
+	// System is that of the node, and nil in a harness.
+	System *actor.ActorSystem
 	// ID is random, and tells this attempt from all others.
 	ID uint64
 	// Progress is what the earlier attempts have saved last, or nil.

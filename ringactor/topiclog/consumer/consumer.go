@@ -1,0 +1,99 @@
+// Package consumer runs a function for the events of a replicated log, and remembers how far it has got.
+//
+//	billing := consumer.New("billing", "orders", func(ctx context.Context, n ringactor.Node, page topiclog.Page) error {
+//		return bill(ctx, page.Events)
+//	})
+//	n, err := node.Start(ctx, system, cfg, node.WithKinds(topics, billing))
+//
+// The nodes that have the kind share the topic's partitions, each on its leader's node where possible. The cursors are
+// durable actors, so they survive failovers and are in backups. [Describe] shows them, and [Reset] moves them.
+package consumer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+// KindPrefix and a consumer's name form the name of the durable kind that stores its cursors.
+const KindPrefix = "rivven-consumer-"
+
+// Func handles the next events of one partition. The page has at least one. Calls for different partitions run concurrently.
+//
+// ctx ends after the [Timeout], when the partition moves to another node, when its cursor is reset, and when the node stops.
+// A node that is paused or cut off learns of a move late, so its call may overlap with those of its successor.
+type Func func(ctx context.Context, n ringactor.Node, page topiclog.Page) error
+
+// New returns a kind that calls handle for the events of a topic, at least once and in the order of each partition. The name
+// identifies the cursors, and has 1 to 48 of a-z, A-Z, 0-9, underscore and dash. The topic needn't exist yet.
+//
+// After an error or a panic the events come again, with a pause that grows from 100 ms to 10 s. If they keep failing, the pages
+// get smaller, so that the cursor stops right before the event that causes it.
+//
+// The cursors have three replicas. For another number, call With([ringactor.Replicas]) on the result.
+func New(name, topic string, handle Func, options ...Option) ringactor.Kind {
+	c := &config{name: name, topic: topic, handle: handle, cursors: cursorsOf(name), pageBytes: storage.MaxBytes, timeout: time.Minute}
+	for _, option := range options {
+		option.apply(c)
+	}
+	props := actor.PropsFromProducer(func() actor.Actor { return &agent{config: c} })
+	return c.cursors.With(ringactor.AsConsumer(props, c.check))
+}
+
+type config struct {
+	name, topic string
+	handle      Func
+	cursors     ringactor.Kind
+
+	start     Target
+	skipsLost bool
+	pageBytes int
+	timeout   time.Duration
+}
+
+func (c *config) check() error {
+	switch {
+	case c.handle == nil:
+		return errors.New("the consumer has no function")
+	case c.pageBytes < 1 || c.pageBytes > storage.MaxBytes:
+		return fmt.Errorf("the consumer's pages have %d bytes, want 1 to %d", c.pageBytes, storage.MaxBytes)
+	case c.timeout <= 0:
+		return fmt.Errorf("the consumer's timeout is %v, want a positive one", c.timeout)
+	}
+	return errors.Join(checkName(c.name), metadata.ValidTopicName(c.topic))
+}
+
+func checkName(name string) error {
+	if name == "" || metadata.ValidKindName(KindPrefix+name) != nil {
+		return fmt.Errorf("%w: %.70q is no name for a consumer: want 1 to 48 of a-z, A-Z, 0-9, underscore and dash", ringactor.ErrInvalid, name)
+	}
+	return nil
+}
+
+// Option configures a consumer.
+type Option struct{ apply func(*config) }
+
+// StartAtEnd makes a new consumer leave out the events that a partition has when the consumer first reaches it. By default it
+// begins with the oldest event. Partitions and topics that are created after the consumer are always read from their start.
+func StartAtEnd() Option { return Option{func(c *config) { c.start = Target{End: true} }} }
+
+// StartAt is like [StartAtEnd], but leaves out only the events from before t.
+func StartAt(t time.Time) Option { return Option{func(c *config) { c.start = Target{Time: &t} }} }
+
+// SkipLost lets a partition go on after a *[topiclog.LostError], as when the retention has passed its cursor. The loss is
+// logged, counted, and shown as the last error. By default the partition stops until its cursor is reset.
+func SkipLost() Option { return Option{func(c *config) { c.skipsLost = true }} }
+
+// PageBytes limits the size of a page, which always has room for one event. The default and the maximum is 1 MiB.
+func PageBytes(n int) Option { return Option{func(c *config) { c.pageBytes = n }} }
+
+// Timeout sets after how long the context of one call ends. The default is a minute.
+func Timeout(d time.Duration) Option { return Option{func(c *config) { c.timeout = d }} }

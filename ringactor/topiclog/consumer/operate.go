@@ -1,0 +1,258 @@
+package consumer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/internal/cursorpb"
+)
+
+const (
+	// maxCalls limits the partitions that one Describe or Reset asks at the same time.
+	maxCalls = 256
+	// boundsTimeout is how long Describe waits for a log, and resetTimeout how long Reset waits for a log or a cursor.
+	boundsTimeout, resetTimeout = 2 * time.Second, 10 * time.Second
+)
+
+// Target says where [Reset] moves the cursors. Its fields are those of [inspection.ResetConsumer].
+type Target = inspection.ResetConsumer
+
+// Names lists the consumers in a node's copy of the metadata, in ascending order.
+func Names(n ringactor.Node) (names []string) {
+	for k := range topicview.Of(n.System()).Table().State.Kinds() {
+		if name, ok := strings.CutPrefix(k.Name, KindPrefix); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// stored is a consumer as any node can read it.
+type stored struct {
+	cursors    ringactor.Kind
+	topic      string
+	partitions uint32
+	records    map[string]*cursorpb.Record
+	problem    string // why it has no partitions
+}
+
+func load(ctx context.Context, n ringactor.Node, name string) (*stored, error) {
+	if err := checkName(name); err != nil {
+		return nil, err
+	}
+	cursors := cursorsOf(name)
+	records, err := readAll(ctx, n, cursors)
+	if errors.Is(err, ringactor.ErrNotFound) {
+		return nil, fmt.Errorf("%w: there is no consumer %q", ringactor.ErrNotFound, name)
+	} else if err != nil {
+		return nil, fmt.Errorf("the cursors of consumer %s can't be read: %w", name, err)
+	}
+	s := &stored{cursors: cursors, records: records}
+	if s.topic = s.records[subscriptionKey].GetSubscription().GetTopic(); s.topic == "" {
+		s.problem = "it hasn't started yet"
+		return s, nil
+	}
+	err = refresh(ctx, n.System(), s.topic)
+	switch t, _ := topicview.Of(n.System()).Partition(s.topic, 0); {
+	case t == nil:
+		s.problem = "its topic doesn't exist"
+	case !t.Tracked:
+		s.problem = "its topic is untracked, and so is no log"
+	default:
+		s.partitions = t.Partitions
+	}
+	return s, err
+}
+
+// cursorIn returns the zero value for a cursor that can't be parsed. Its worker reports that.
+func cursorIn(r *cursorpb.Record) topiclog.Cursor {
+	at, _ := topiclog.ParseCursor(r.GetProgress().GetCursor())
+	return at
+}
+
+// Describe returns the cursor, lag, node and last error of each partition. It works on any node, and asks each log for its end.
+// Errors: [ringactor.ErrNotFound] if the cluster has no such consumer, and those of [ringactor.Scan].
+func Describe(ctx context.Context, n ringactor.Node, name string) (*inspection.Consumer, error) {
+	s, err := load(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	view, logs := topicview.Of(n.System()), topiclog.NewClient(n)
+	nodes := hostsOf(view.Table().State, s.cursors.Name)
+	out := &inspection.Consumer{Name: name, Kind: s.cursors.Name, Topic: s.topic, Problem: s.problem, Partitions: make([]inspection.ConsumerPartition, s.partitions)}
+	err = forEach(ctx, n, len(out.Partitions), boundsTimeout, func(ctx context.Context, i int) error {
+		number := uint32(i)
+		r := s.records[keyOf(s.topic, number)]
+		_, p := view.Partition(s.topic, number)
+		out.Partitions[i] = describePartition(number, nodes.choose(number, p.GetLeader(), p.GetIsr()), r)
+		if p.GetLeader() != 0 && out.Partitions[i].Cursor != "" {
+			if start, end, err := logs.Bounds(ctx, s.topic, number); err == nil {
+				out.Partitions[i].Lag = new(lagOf(cursorIn(r), start, end))
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range out.Partitions {
+		if p.State == inspection.ConsumerFailing || p.State == inspection.ConsumerLost {
+			out.Failing++
+		}
+		if p.Lag == nil {
+			out.Unknown++
+		} else {
+			out.Lag += *p.Lag
+		}
+	}
+	return out, nil
+}
+
+func describePartition(number uint32, host uint64, r *cursorpb.Record) inspection.ConsumerPartition {
+	p := r.GetProgress()
+	out := inspection.ConsumerPartition{
+		Partition: number, State: inspection.ConsumerRunning, Node: host, Cursor: p.GetCursor(), Offset: cursorIn(r).Offset, Skipped: p.GetSkipped(), Error: p.GetError(),
+	}
+	if out.Error != "" {
+		out.ErrorTime = new(time.UnixMilli(p.ErrorMs).UTC())
+	}
+	switch {
+	case p.GetLost():
+		out.State = inspection.ConsumerLost
+	case p.GetFailing():
+		out.State = inspection.ConsumerFailing
+	case host == 0 || r.GetToken() == "" || out.Cursor == "":
+		out.State = inspection.ConsumerWaiting
+	}
+	return out
+}
+
+// Reset moves a consumer's cursors, also while it runs. The consumer may handle two more pages from the old place before it
+// notices, but those can't move the cursor. An idle partition notices within 15 seconds.
+//
+// After [ringactor.ErrUnknownOutcome] some of the cursors may have moved. After any other error none has.
+func Reset(ctx context.Context, n ringactor.Node, name string, to Target) (*inspection.ConsumerReset, error) {
+	if given := slices.DeleteFunc([]bool{to.Start, to.End, to.Time != nil, to.Offset != nil}, func(set bool) bool { return !set }); len(given) != 1 {
+		return nil, fmt.Errorf("%w: want exactly one of start, end, time and offset", ringactor.ErrInvalid)
+	}
+	s, err := load(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	numbers, err := s.partitionsFor(to)
+	if err != nil {
+		return nil, err
+	}
+	logs, places, moves := topiclog.NewClient(n), make([]topiclog.Cursor, len(numbers)), make([]inspection.CursorMove, len(numbers))
+	err = forEach(ctx, n, len(numbers), resetTimeout, func(ctx context.Context, i int) (err error) {
+		places[i], err = locate(ctx, logs, s.topic, numbers[i], to)
+		moves[i] = inspection.CursorMove{Partition: numbers[i], From: cursorIn(s.records[keyOf(s.topic, numbers[i])]).Offset, To: places[i].Offset}
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("no cursor was moved: %w", err)
+	}
+	if to.DryRun {
+		return &inspection.ConsumerReset{Moves: moves, DryRun: true}, nil
+	}
+	err = forEach(ctx, n, len(numbers), resetTimeout, func(ctx context.Context, i int) error {
+		before, err := request(ctx, n, s.cursors, keyOf(s.topic, numbers[i]), &cursorpb.Move{Cursor: places[i].String()})
+		moves[i].From = cursorIn(before).Offset
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w: some cursors may have moved: %s", ringactor.ErrUnknownOutcome, err.Error())
+	}
+	return &inspection.ConsumerReset{Moves: moves}, nil
+}
+
+func (s *stored) partitionsFor(to Target) ([]uint32, error) {
+	numbers := slices.Compact(slices.Sorted(slices.Values(to.Partitions)))
+	if len(numbers) == 0 {
+		for number := range s.partitions {
+			numbers = append(numbers, number)
+		}
+	}
+	switch {
+	case s.problem != "":
+		return nil, fmt.Errorf("%w: the consumer has no cursors: %s", ringactor.ErrNotFound, s.problem)
+	case slices.Max(numbers) >= s.partitions:
+		return nil, fmt.Errorf("%w: topic %q has no partition %d", ringactor.ErrNotFound, s.topic, slices.Max(numbers))
+	case to.Offset != nil && len(numbers) > 1:
+		return nil, fmt.Errorf("%w: an offset belongs to one partition, so name that partition", ringactor.ErrInvalid)
+	}
+	return numbers, nil
+}
+
+// locate returns the cursor for a target. The zero target is the start.
+func locate(ctx context.Context, logs *topiclog.Client, topic string, partition uint32, to Target) (topiclog.Cursor, error) {
+	if to.Time != nil {
+		return logs.Seek(ctx, topic, partition, *to.Time)
+	}
+	switch start, end, err := logs.Bounds(ctx, topic, partition); {
+	case err != nil || to.End:
+		return end, err
+	case to.Offset == nil:
+		return start, nil
+	case *to.Offset < start.Offset || *to.Offset > end.Offset:
+		return start, fmt.Errorf("%w: the offset is %d, but %s goes from %d to %d", ringactor.ErrInvalid, *to.Offset, keyOf(topic, partition), start.Offset, end.Offset)
+	default:
+		return topiclog.Cursor{TopicID: end.TopicID, Offset: *to.Offset}, nil
+	}
+}
+
+// forEach makes count calls concurrently, each with a timeout, and starts no more after the first error. An actor starts them,
+// so that the test kit can schedule them. If ctx ends first, calls may still be running.
+func forEach(ctx context.Context, n ringactor.Node, count int, timeout time.Duration, call func(context.Context, int) error) error {
+	system, caller := n.System(), boundary.CallerOf(ctx)
+	var asker *actor.PID
+	var failure error
+	started, running := 0, 0
+	pid := system.Root.Spawn(actor.PropsFromFunc(func(c actor.Context) {
+		switch m := c.Message().(type) {
+		case beginCalls:
+			asker = c.Sender()
+		case callEnded:
+			running, failure = running-1, cmp.Or(failure, m.err)
+		default:
+			return
+		}
+		for ; started < count && running < maxCalls && failure == nil; started, running = started+1, running+1 {
+			self, i := c.Self(), started
+			actors.Go(c, timeout, func(ctx context.Context) {
+				system.Root.Send(self, callEnded{call(boundary.WithCaller(ctx, caller), i)})
+			})
+		}
+		if running == 0 {
+			c.Send(asker, callEnded{failure})
+		}
+	}))
+	defer system.Root.Stop(pid)
+	res, err := live.Ask(ctx, system, pid, beginCalls{})
+	if ended, ok := res.(callEnded); ok {
+		return ended.err
+	}
+	return fmt.Errorf("%w: not all partitions have answered: %w", ringactor.ErrUnavailable, err)
+}
+
+type (
+	beginCalls struct{}
+	callEnded  struct{ err error }
+)
+
+// IgnoreDeadLetterLogging keeps the calls that their caller has given up out of protoactor's log.
+func (callEnded) IgnoreDeadLetterLogging() {}

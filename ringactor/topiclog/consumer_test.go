@@ -1,0 +1,204 @@
+package topiclog_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/testkit"
+)
+
+// billing is a consumer of "orders" that notes what it has handled. It fails on the events "poison", "panic" and "hang".
+type billing struct {
+	*cluster
+	options []consumer.Option
+	only    []int // the nodes that have it; nil for all
+	handled []string
+	node    *actor.ActorSystem // of the last call
+}
+
+func (b *billing) run(t *testing.T, script func(b *billing)) {
+	t.Helper()
+	kinds := func(id int) []ringactor.Kind {
+		if b.only != nil && !slices.Contains(b.only, id) {
+			return nil
+		}
+		return []ringactor.Kind{consumer.New("billing", "orders", b.handle, b.options...)}
+	}
+	first := *b
+	simulate(t, testkit.Scenario{KindsOf: kinds, AllowPanics: true}, func(c *cluster) {
+		b.cluster = c
+		c.create("orders", topic.Config{Partitions: 1})
+		script(b)
+		b.only, b.handled = first.only, nil
+	})
+}
+
+func (b *billing) handle(ctx context.Context, n ringactor.Node, page topiclog.Page) error {
+	var events []string
+	for _, event := range page.Events {
+		switch events = append(events, string(event.Data)); string(event.Data) {
+		case "poison":
+			return errors.New("can't bill \xff")
+		case "panic":
+			panic("can't bill")
+		case "hang":
+			return testkit.Sleep(context.WithoutCancel(ctx), time.Hour)
+		}
+	}
+	b.handled, b.node = append(b.handled, events...), n.System()
+	return nil
+}
+
+func (b *billing) add(events ...string) topiclog.Cursor {
+	return b.append(b.Node(1), "orders", events...)
+}
+
+func (b *billing) gets(limit time.Duration, want ...string) {
+	b.await(fmt.Sprintf("the consumer gets %.20q", want), limit, func() bool { return len(b.handled) >= len(want) })
+	b.sleep(time.Second)
+	b.check(slices.Equal(b.handled, want), "the consumer has got %q, want %q", b.handled, want)
+	b.handled = nil
+}
+
+func (b *billing) shows(state inspection.ConsumerState, offset, lag uint64, text string) (p inspection.ConsumerPartition) {
+	d, err := consumer.Describe(b.ctx, b.Node(1), "billing")
+	if b.must(err); err == nil {
+		p = d.Partitions[0]
+		b.check(p.State == state && p.Offset == offset && d.Lag == lag && strings.Contains(p.Error, text), "got %+v, want %s at %d with a lag of %d and %q", d, state, offset, lag, text)
+	}
+	return p
+}
+
+func (b *billing) reset(to consumer.Target) {
+	_, err := consumer.Reset(b.ctx, b.Node(1), "billing", to)
+	b.must(err)
+}
+
+func (b *billing) deploy(only ...int) {
+	b.only = append([]int{}, only...)
+	for _, n := range b.Nodes() {
+		b.restart(n)
+		b.sleep(5 * time.Second)
+	}
+	b.sleep(20 * time.Second)
+}
+
+func TestConsumerStopsRightBeforeAPoisonousEvent(t *testing.T) {
+	for _, bad := range []string{"poison", "panic"} {
+		new(billing).run(t, func(b *billing) {
+			good := slices.Repeat([]string{"tea"}, 77)
+			b.add(slices.Concat(good, []string{bad}, good)...)
+			b.gets(30*time.Second, good...)
+			b.must(b.topics().AddPartitions(b.ctx, "orders", 2))
+			_, err := b.logs(b.Node(1)).Append(b.ctx, "orders", 1, []byte("other"))
+			b.must(err)
+			b.gets(time.Second, "other")
+			past := consumer.Target{Partitions: []uint32{0}, Offset: new(uint64(78)), DryRun: true}
+			b.reset(past)
+			b.sleep(time.Minute)
+			b.shows(inspection.ConsumerFailing, 77, 78, "offset 77: ")
+			past.DryRun = false
+			b.reset(past)
+			b.gets(2*time.Second, good...)
+			b.shows(inspection.ConsumerRunning, 155, 0, "can't bill")
+		})
+	}
+}
+
+func TestConsumerIsResetWhileItHangsOrIsIdle(t *testing.T) {
+	(&billing{options: []consumer.Option{consumer.Timeout(time.Second)}}).run(t, func(b *billing) {
+		b.add("hang")
+		b.sleep(15 * time.Second)
+		b.shows(inspection.ConsumerFailing, 0, 1, "hasn't returned")
+		b.reset(consumer.Target{End: true})
+		page, err := b.logs(b.Node(1)).Fetch(b.ctx, "orders", 0, b.add("tea"), 1, 0)
+		b.must(err)
+		b.gets(4*time.Second, "tea")
+		b.reset(consumer.Target{Time: &page.Events[0].Time})
+		b.gets(18*time.Second, "tea")
+	})
+}
+
+func TestConsumerWithALostCursor(t *testing.T) {
+	lose := func(b *billing) {
+		b.add("poison", "milk")
+		b.sleep(10 * time.Second)
+		_, err := b.logs(b.Node(1)).Trim(b.ctx, "orders", 0, b.add("tea"))
+		b.must(err)
+		b.sleep(15 * time.Second)
+	}
+	new(billing).run(t, func(b *billing) {
+		lose(b)
+		b.shows(inspection.ConsumerLost, 0, 1, "can't be continued")
+		b.reset(consumer.Target{Start: true})
+		b.gets(2*time.Second, "tea")
+	})
+	(&billing{options: []consumer.Option{consumer.SkipLost()}}).run(t, func(b *billing) {
+		lose(b)
+		b.gets(0, "tea")
+		b.check(b.shows(inspection.ConsumerRunning, 3, 0, "skipped from offset 0 to 2").Skipped == 2, "want two skipped events")
+		b.must(b.topics().Delete(b.ctx, "orders"))
+		b.create("orders", topic.Config{Partitions: 1})
+		b.add("new")
+		b.gets(2*time.Second, "new")
+	})
+}
+
+func TestConsumerThroughDeployments(t *testing.T) {
+	(&billing{only: []int{}, options: []consumer.Option{consumer.StartAtEnd()}}).run(t, func(b *billing) {
+		b.add("old")
+		b.deploy(3)
+		b.elect("orders", b.Node(2))
+		b.add("tea")
+		b.gets(time.Second, "tea")
+		b.check(b.shows(inspection.ConsumerRunning, 2, 0, "").Node == 3, "want it on the only node that has it")
+
+		b.deploy()
+		b.must(b.topics().AddPartitions(b.ctx, "orders", 2))
+		_, err := b.logs(b.Node(1)).Append(b.ctx, "orders", 1, []byte("grown"))
+		b.must(err)
+		b.deploy(1, 2, 3)
+		b.gets(time.Second, "grown")
+		b.add("milk")
+		b.gets(100*time.Millisecond, "milk")
+		b.check(b.node == b.leader("orders").System(), "want it beside the leader")
+	})
+}
+
+func TestIdleConsumerWritesNothingAndSeldomAsks(t *testing.T) {
+	new(billing).run(t, func(b *billing) {
+		b.add("tea")
+		b.gets(15*time.Second, "tea")
+		b.sleep(5 * time.Minute)
+		table, requests := b.View().Table(), 0
+		const kind = consumer.KindPrefix + "billing"
+		group := table.Kind(kind).Group(table.KindPartition(kind, 0)).Name()
+		before := b.Node(1).Disk().State(group).LastIndex
+		b.On(testkit.Match{Kind: "turn"}, func(e testkit.Event) {
+			_, isRead := e.Message.(*logpb.Request)
+			if isRead && strings.HasPrefix(e.Actor, "replica/") || e.Actor == actors.DurablePrefix+group && strings.HasSuffix(fmt.Sprintf("%T", e.Message), "Request") {
+				requests++
+			}
+			if e.Actor == actors.DurablePrefix+group || strings.HasPrefix(e.Actor, "replica/") {
+				fmt.Printf("DBG %T\n", e.Message)
+			}
+		})
+		b.sleep(5 * time.Minute)
+		written := b.Node(1).Disk().State(group).LastIndex - before
+		b.check(written == 0 && requests > 0 && requests <= 30, "%d writes and %d requests in five minutes", written, requests)
+	})
+}

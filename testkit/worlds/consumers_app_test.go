@@ -1,0 +1,64 @@
+package worlds_test
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
+)
+
+// This is the example of docs/cluster/consumers.md.
+
+var (
+	teaOrders  = ringactor.Define[bool]("order")
+	publishTea = ringactor.DefineActivity[string, struct{}]("Publish")
+)
+
+var placeTea = ringactor.Handle(teaOrders, "Place", func(t *ringactor.Turn, placed *bool, item string) (struct{}, error) {
+	if !*placed {
+		*placed = true
+		publishTea.Run(t, item)
+	}
+	return struct{}{}, nil
+})
+
+func appendOrder(ctx context.Context, id, item string) (struct{}, error) {
+	logs, writer := topiclog.NewClient(ringactor.NodeOf(ctx)), xxhash.Sum64String(id)
+	_, err := logs.AppendStamped(ctx, "orders", uint32(writer%4), topiclog.Stamp{Writer: writer}, []byte(item))
+	return struct{}{}, err
+}
+
+func init() {
+	ringactor.OnResult(teaOrders, publishTea, func(*ringactor.Turn, *bool, struct{}, *ringactor.Failure) error { return nil })
+}
+
+type teaCount struct {
+	Next uint64 // the offset after the last event that was counted
+	Teas int
+}
+
+var teaSales = ringactor.Define[teaCount]("sales")
+
+var countTeas = ringactor.Handle(teaSales, "Count", func(_ *ringactor.Turn, s *teaCount, offsets []uint64) (int, error) {
+	for _, offset := range offsets {
+		if offset >= s.Next {
+			s.Next, s.Teas = offset+1, s.Teas+1
+		}
+	}
+	return s.Teas, nil
+})
+
+var teaCounter = consumer.New("counter", "orders", func(ctx context.Context, n ringactor.Node, page topiclog.Page) error {
+	var offsets []uint64
+	for _, event := range page.Events {
+		if string(event.Data) == "tea" {
+			offsets = append(offsets, event.Offset)
+		}
+	}
+	_, err := countTeas.Request(ctx, n, fmt.Sprint(page.Next.TopicID, "/", page.Partition), offsets)
+	return err
+})

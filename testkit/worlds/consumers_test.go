@@ -1,0 +1,267 @@
+package worlds_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
+)
+
+// TestConsumers runs producers and consumers through crashes, cuts, drains, moves, resets, a growing topic and a restore. Each
+// process has a producer for the topic "events", which the consumer "audit" reads. The manual's example uses the topic "orders".
+func TestConsumers(t *testing.T) {
+	var cw *consumerWorld
+	s := testkit.AppScenario(func(w *testkit.World) testkit.App {
+		cw = &consumerWorld{w: w, rand: w.Rand("consumers"), acked: map[string]uint64{}}
+		files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return w.Node(int(h.Node)).AppDisk() })
+		return testkit.App{
+			Kinds:   []ringactor.Kind{topiclog.Topics("*", files), teaOrders.With(publishTea.Implement(appendOrder)), teaSales.Kind, teaCounter},
+			Prepare: cw.prepare, Client: cw.order, Clients: 20, Check: cw.check, Patience: 90 * time.Second,
+		}
+	})
+	s.Nodes, s.For = 4, 20*time.Second
+	s.Chaos.Drain, s.Chaos.Leave = 20*time.Second, 30*time.Second
+	s.Serve = func(ctx context.Context, n *node.Node) error { return cw.produce(ctx, n) }
+	s.KindsOf = func(id int) []ringactor.Kind {
+		if id > 2 && cw.rand.IntN(2) == 0 { // each start may deploy it, or roll it back
+			return nil
+		}
+		return []ringactor.Kind{consumer.New("audit", "events", cw.handle, consumer.PageBytes(64))}
+	}
+	testkit.Run(t, s)
+}
+
+const (
+	storedOnce      = "producers: events are stored once, in order and without holes"
+	handledOnce     = "consumers: each event is handled at least once"
+	cursorsRise     = "consumers: a cursor goes back only by a reset"
+	countIsExact    = "consumers: the count is exact"
+	grownPartitions = 4
+)
+
+// consumerWorld is one seed of TestConsumers.
+type consumerWorld struct {
+	w    *testkit.World
+	rand *rand.Rand
+
+	partitions uint32 // of "events"; 0 before the topic exists
+	producers  int
+	acked      map[string]uint64 // offsets by event
+	audits     [grownPartitions]auditedPartition
+	operating  bool
+	restore    inside.Restore
+}
+
+type auditedPartition struct {
+	handledAt []time.Duration // by offset, the last time
+	resetAt   time.Duration   // when the last successful reset began
+	cursor    uint64
+	doubtful  int // resets whose outcome is unknown
+}
+
+func (cw *consumerWorld) pause(ctx context.Context, longest time.Duration) bool {
+	return testkit.Sleep(ctx, time.Duration(cw.rand.Int64N(int64(longest)))) == nil
+}
+
+func (cw *consumerWorld) hasFaults() bool { return !inside.Of(cw.w).FaultsOver() }
+
+func (cw *consumerWorld) prepare(ctx context.Context, c *testkit.Caller) error {
+	topics := c.Node().Topics()
+	err := errors.Join(topics.Create(ctx, "orders", topic.Config{Partitions: 4}), topics.Create(ctx, "events", topic.Config{Partitions: 2}))
+	cw.partitions, cw.operating = 2, true
+	cw.w.After(0, func() {
+		cw.w.Go("operator", func(ctx context.Context) {
+			for cw.hasFaults() && cw.pause(ctx, 400*time.Millisecond) {
+				cw.operate(ctx, c)
+			}
+			cw.operating = false
+		})
+	})
+	if cw.rand.IntN(3) == 0 {
+		cw.w.After(5*time.Second, func() { cw.restore = inside.Of(cw.w).BackupNow() })
+	}
+	return err
+}
+
+// produce sends bursts of numbered events, so that several batches are in flight.
+func (cw *consumerWorld) produce(ctx context.Context, n *node.Node) error {
+	cw.producers++
+	id, producer := cw.producers, topiclog.NewClient(n).Producer("events")
+	var sent, answered [grownPartitions]int
+	for cw.pause(ctx, 1500*time.Millisecond) && cw.hasFaults() {
+		p := cw.rand.Uint32N(max(cw.partitions, 1))
+		for i := 0; i < 4 && cw.partitions > 0 && cw.pause(ctx, 2*time.Millisecond); i++ {
+			sent[p]++
+			number := sent[p]
+			event := fmt.Sprintf("%d/%d %d", id, p, number)
+			_ = producer.Send(p, []byte(event), func(at topiclog.Cursor, err error) { // after a refusal it must store no later event
+				answered[p]++
+				cw.w.Require(storedOnce, answered[p] == number, "outcome %d is that of event %q", answered[p], event)
+				if err == nil {
+					cw.acked[event] = at.Offset
+				}
+			})
+		}
+	}
+	return nil
+}
+
+func (cw *consumerWorld) handle(ctx context.Context, _ ringactor.Node, page topiclog.Page) error {
+	switch luck := cw.rand.IntN(10); {
+	case luck == 0 && cw.hasFaults():
+		return errors.New("bad luck")
+	case luck == 1 && !cw.pause(ctx, time.Second):
+		return ctx.Err()
+	}
+	a := &cw.audits[page.Partition]
+	for _, event := range page.Events {
+		next := uint64(len(a.handledAt))
+		cw.w.Require(handledOnce, event.Offset <= next, "partition %d has got offset %d before %d", page.Partition, event.Offset, next)
+		cw.w.Sometimes("an event comes again", event.Offset < next)
+		if event.Offset < next {
+			a.handledAt[event.Offset] = cw.w.Now()
+		} else {
+			a.handledAt = append(a.handledAt, cw.w.Now())
+		}
+	}
+	return nil
+}
+
+// order repeats its request until it has an answer. The last client also waits for the operator.
+func (cw *consumerWorld) order(ctx context.Context, c *testkit.Caller) error {
+	for cw.pause(ctx, time.Second) {
+		if _, err := placeTea.Request(ctx, c, fmt.Sprint(c.Number), "tea"); err == nil {
+			break
+		}
+	}
+	for c.Number == 20 && cw.operating && cw.pause(ctx, time.Second) {
+	}
+	return nil
+}
+
+func (cw *consumerWorld) operate(ctx context.Context, c *testkit.Caller) {
+	switch p := cw.rand.Uint32N(cw.partitions); cw.rand.IntN(12) {
+	case 0:
+		began, a := cw.w.Now(), &cw.audits[p]
+		_, err := consumer.Reset(ctx, c.Node(), "audit", consumer.Target{Start: true, Partitions: []uint32{p}})
+		if cw.w.Sometimes("a cursor is reset", err == nil); err == nil {
+			a.resetAt, a.cursor = began, 0
+		} else if errors.Is(err, ringactor.ErrUnknownOutcome) {
+			a.doubtful++
+		}
+	case 1:
+		if c.Node().Topics().AddPartitions(ctx, "events", grownPartitions) == nil {
+			cw.partitions = grownPartitions
+		}
+	case 2, 3:
+		_ = c.Node().Topics().Elect(ctx, "events", p, topic.Election{Node: 1 + cw.rand.Uint64N(4)}) // it may have no replica
+	}
+	d, err := consumer.Describe(ctx, c.Node(), "audit")
+	if err != nil {
+		return
+	}
+	for _, p := range d.Partitions {
+		a := &cw.audits[p.Partition]
+		if p.Offset < a.cursor {
+			a.doubtful--
+			cw.w.Require(cursorsRise, a.doubtful >= 0, "partition %d has gone from %d to %d", p.Partition, a.cursor, p.Offset)
+		}
+		a.cursor = p.Offset
+		cw.checkHandled(p.Partition, p.Offset)
+	}
+}
+
+func (cw *consumerWorld) checkHandled(partition uint32, end uint64) {
+	a := &cw.audits[partition]
+	ok := uint64(len(a.handledAt)) >= end && !slices.ContainsFunc(a.handledAt[:end], func(at time.Duration) bool { return at < a.resetAt })
+	cw.w.Require(handledOnce, ok, "partition %d should have handled %d events since %v, and has at %v", partition, end, a.resetAt, a.handledAt)
+}
+
+// check doesn't wait for the consumers, because the kit has.
+func (cw *consumerWorld) check(ctx context.Context, c *testkit.Caller) error {
+	if err := cw.checkAll(ctx, c); err != nil || cw.restore == nil {
+		return err
+	}
+	cw.w.After(0, func() {
+		_, restored := cw.restore(1)
+		cw.w.Sometimes("a backup is restored", restored)
+		for _, n := range cw.w.Nodes() {
+			n.Restart()
+		}
+	})
+	hasCaughtUp := func(name string) bool {
+		d, err := consumer.Describe(ctx, c.Node(), name)
+		return err == nil && len(d.Partitions) >= int(cw.partitions) && d.Lag == 0 && d.Unknown+d.Failing == 0
+	}
+	for testkit.Sleep(ctx, 5*time.Second) == nil && (!hasCaughtUp("audit") || !hasCaughtUp("counter")) {
+		_ = c.Node().Topics().AddPartitions(ctx, "events", grownPartitions) // the backup may be from before the growth
+	}
+	return cw.checkAll(ctx, c)
+}
+
+func (cw *consumerWorld) checkAll(ctx context.Context, c *testkit.Caller) error {
+	logs, last, missing := topiclog.NewClient(c.Node()), map[string]int{}, maps.Clone(cw.acked)
+	for p := range cw.partitions {
+		var page topiclog.Page
+		for more := true; more; more = len(page.Events) > 0 {
+			var err error
+			if page, err = logs.Fetch(ctx, "events", p, page.Next, storage.MaxBytes, 0); err != nil {
+				return err
+			}
+			for _, event := range page.Events {
+				text := string(event.Data)
+				lane, number, _ := strings.Cut(text, " ")
+				last[lane]++
+				cw.w.Require(storedOnce, number == fmt.Sprint(last[lane]), "offset %d has %q, want number %d", event.Offset, text, last[lane])
+				if missing[text] == event.Offset {
+					delete(missing, text)
+				}
+			}
+		}
+		cw.checkHandled(p, page.Next.Offset)
+	}
+	cw.w.Require(storedOnce, len(missing) == 0, "these events aren't at their acknowledged offsets: %v", missing)
+	teas := 0
+	for s, err := range teaSales.Scan(ctx, c) {
+		if err != nil {
+			return err
+		}
+		teas += s.State.Teas
+	}
+	cw.w.Require(countIsExact, teas == 20, "20 orders have been counted as %d", teas)
+	return nil
+}
+
+func TestNodeWarnsOfPartitionActorsNamedLikeALog(t *testing.T) {
+	props := func(ringactor.Identity) *actor.Props { return actor.PropsFromFunc(func(actor.Context) {}) }
+	var world *testkit.World
+	files := topiclog.FilesOn(func(topic.Host) storage.Disk { return world.Node(1).AppDisk() })
+	testkit.Run(t, testkit.Scenario{
+		Nodes: 1, For: time.Millisecond,
+		Kinds: []ringactor.Kind{topiclog.Topics("o*", files), {Name: "orders", Partitions: 1, Props: props}, {Name: "jobs", Partitions: 1, Props: props}},
+		Setup: func(w *testkit.World) {
+			world = w
+			var named []any
+			inside.Of(w).OnWarning("a topic with partition actors is untracked and can't be a log: rename the actors, or use a consumer",
+				func(fields map[string]any) { named = append(named, fields["topic"]) })
+			w.RunFor(10 * time.Second)
+			w.Require("the node warns once", slices.Equal(named, []any{"orders"}), "it has named %v", named)
+		},
+	})
+}
