@@ -27,7 +27,7 @@ type Consumer struct {
 type ConsumerPartition struct {
 	Partition uint32        `json:"partition"`
 	State     ConsumerState `json:"state"`
-	// Node should run the function. It is 0 if no running node has the consumer.
+	// Node should run the function. It is 0 if the partition has no leader, or no running node has the consumer.
 	Node uint64 `json:"node"`
 	// Cursor is the stored cursor, and Offset is that of the next event. Cursor is empty until the consumer has begun.
 	Cursor string `json:"cursor"`

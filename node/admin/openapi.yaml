@@ -402,6 +402,72 @@ paths:
         '412': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
+  /v1/consumers:
+    get:
+      operationId: listConsumers
+      summary: List the consumers of logs with their lags.
+      responses:
+        '200':
+          description: All consumers. One that can't be read has a problem in place of its figures.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Consumers'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+  /v1/consumers/{consumer}:
+    parameters:
+    - name: consumer
+      in: path
+      required: true
+      description: The name of the consumer.
+      schema: {type: string}
+    get:
+      operationId: getConsumer
+      summary: Show the cursor, lag, node and last error of a consumer's partitions.
+      description: The texts of errors need the permission to read the states of the consumer's kind.
+      responses:
+        '200':
+          description: All partitions. Those whose logs don't answer within two seconds have no lag.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Consumer'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+  /v1/consumers/{consumer}/reset:
+    parameters:
+    - name: consumer
+      in: path
+      required: true
+      description: The name of the consumer.
+      schema: {type: string}
+    post:
+      operationId: resetConsumer
+      summary: Move the cursors of a consumer.
+      description: It also works while the consumer runs.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/ResetConsumer'}
+      responses:
+        '200':
+          description: The offsets before and after.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ConsumerReset'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '413': {$ref: '#/components/responses/Error'}
+        '415': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/dev/nodes:
     get:
       operationId: listDevNodes
@@ -3628,6 +3694,55 @@ components:
       additionalProperties: false
       type: object
       description: ConfigWrite has exactly one of value and value_base64, of at most 64 KiB.
+    Consumer:
+      properties:
+        name: {type: string}
+        kind: {type: string, description: '`kind` is the durable kind that stores the cursors. Roles refer to it.'}
+        topic: {type: string}
+        lag: {type: integer, minimum: 0, description: '`lag` counts the events after the cursors, in all partitions whose lag is known.'}
+        failing: {type: integer, description: '`failing` counts the partitions that are failing or lost, and `unknown` those whose lag is unknown.'}
+        unknown: {type: integer, description: '`failing` counts the partitions that are failing or lost, and `unknown` those whose lag is unknown.'}
+        problem: {type: string, description: '`problem` says why nothing is known about the partitions.'}
+        partitions:
+          items: {$ref: '#/components/schemas/ConsumerPartition'}
+          type: array
+      type: object
+      required: [name, kind, topic, lag, failing, unknown]
+      description: Consumer says how far a consumer has got in its topic.
+    ConsumerPartition:
+      properties:
+        partition: {type: integer, minimum: 0}
+        state:
+          type: string
+          enum: [waiting, running, failing, lost]
+        node: {type: integer, minimum: 0, description: '`node` should run the function. It is 0 if the partition has no leader, or no running node has the consumer.'}
+        cursor: {type: string, description: '`cursor` is the stored cursor, and `offset` is that of the next event. `cursor` is empty until the consumer has begun.'}
+        offset: {type: integer, minimum: 0, description: '`cursor` is the stored cursor, and `offset` is that of the next event. `cursor` is empty until the consumer has begun.'}
+        lag: {type: integer, minimum: 0, description: '`lag` counts the events after the cursor. It is absent if the consumer hasn''t begun, or the log hasn''t answered.'}
+        skipped: {type: integer, minimum: 0, description: '`skipped` counts the events that were gone before the consumer got to them.'}
+        error: {type: string, description: '`error` is the last error, which stays after a recovery. Only those see it who may read the states of the kind.'}
+        error_time: {type: string, format: date-time, description: '`error_time` is when that error first occurred.'}
+      type: object
+      required: [partition, state, node, cursor, offset]
+      description: ConsumerPartition is a consumer's progress in one partition.
+    ConsumerReset:
+      properties:
+        moves:
+          items: {$ref: '#/components/schemas/CursorMove'}
+          type: array
+        dry_run: {type: boolean}
+      type: object
+      required: [moves]
+      description: ConsumerReset is the result of a reset.
+    Consumers:
+      properties:
+        consumers:
+          items: {$ref: '#/components/schemas/Consumer'}
+          type: array
+          description: By name, and without their partitions.
+      type: object
+      required: [consumers]
+      description: Consumers is the list of the consumers of logs.
     CreateTopic:
       properties:
         name: {$ref: '#/components/schemas/TopicName'}
@@ -3644,6 +3759,14 @@ components:
       type: object
       required: [name, partitions]
       description: CreateTopic is the request for a new topic.
+    CursorMove:
+      properties:
+        partition: {type: integer, minimum: 0}
+        from: {type: integer, minimum: 0}
+        to: {type: integer, minimum: 0}
+      type: object
+      required: [partition, from, to]
+      description: CursorMove has the offsets of a partition's cursor before and after a reset.
     Deletion:
       properties:
         revision: {type: integer, minimum: 0, description: Delete only if the key has this revision.}
@@ -3943,6 +4066,7 @@ components:
           - topic_copy_damaged
           - topic_expiry_waits
           - topic_disk_low
+          - consumer_stuck
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -5210,6 +5334,20 @@ components:
       type: object
       required: [node, offset, goal]
       description: ReplicaProgress says how far a replica outside the in-sync set has got. The app chooses the unit of offsets.
+    ResetConsumer:
+      properties:
+        partitions:
+          items: {type: integer, minimum: 0}
+          type: array
+          description: '`partitions` is empty for all partitions.'
+        start: {type: boolean}
+        end: {type: boolean}
+        time: {type: string, format: date-time, description: '`time` stands for the first event that isn''t older.'}
+        offset: {type: integer, minimum: 0, description: '`offset` is that of the next event to handle, and is for a single partition.'}
+        dry_run: {type: boolean, description: '`dry_run` only reports what would happen.'}
+      additionalProperties: false
+      type: object
+      description: ResetConsumer says where to move a consumer's cursors. Set exactly one of `start`, `end`, `time` and `offset`.
     Resolved:
       properties:
         count: {type: integer, minimum: 0}

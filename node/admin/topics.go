@@ -36,6 +36,9 @@ func (s *Server) topicTable() []route {
 		answers(api.GetTopicLog(), topics.getLog),
 		accepts(api.TrimLog(), topics.trimLog),
 		answers(api.AcceptLostEvents(), topics.acceptLostEvents),
+		answers(api.ListConsumers(), topics.listConsumers),
+		answers(api.GetConsumer(), topics.getConsumer),
+		accepts(api.ResetConsumer(), topics.resetConsumer),
 	}
 }
 

@@ -190,11 +190,8 @@ func TestIdleConsumerWritesNothingAndSeldomAsks(t *testing.T) {
 		before := b.Node(1).Disk().State(group).LastIndex
 		b.On(testkit.Match{Kind: "turn"}, func(e testkit.Event) {
 			_, isRead := e.Message.(*logpb.Request)
-			if isRead && strings.HasPrefix(e.Actor, "replica/") || e.Actor == actors.DurablePrefix+group && strings.HasSuffix(fmt.Sprintf("%T", e.Message), "Request") {
+			if isRead && strings.HasPrefix(e.Actor, "replica/") || e.Actor == actors.DurablePrefix+group && strings.HasSuffix(fmt.Sprintf("%T", e.Message), "Requests") {
 				requests++
-			}
-			if e.Actor == actors.DurablePrefix+group || strings.HasPrefix(e.Actor, "replica/") {
-				fmt.Printf("DBG %T\n", e.Message)
 			}
 		})
 		b.sleep(5 * time.Minute)

@@ -37,6 +37,7 @@ func TestConsumers(t *testing.T) {
 	})
 	s.Nodes, s.For = 4, 20*time.Second
 	s.Chaos.Drain, s.Chaos.Leave = 20*time.Second, 30*time.Second
+	s.Configure = func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" }
 	s.Serve = func(ctx context.Context, n *node.Node) error { return cw.produce(ctx, n) }
 	s.KindsOf = func(id int) []ringactor.Kind {
 		if id > 2 && cw.rand.IntN(2) == 0 { // each start may deploy it, or roll it back

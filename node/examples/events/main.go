@@ -9,7 +9,6 @@ import (
 	"os"
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
-	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
@@ -25,7 +24,7 @@ func main() {
 	flags := flag.NewFlagSet("", flag.ContinueOnError)
 	withDemo := flags.Bool("demo", false, `append to the topic "orders" all the time, and print its events`)
 	cli.MainWith(cli.App{
-		Kinds:  []ringactor.Kind{topiclog.Topics("*", topiclog.Files("events"))},
+		Kinds:  append(billing(flags, os.Args), topiclog.Topics("*", topiclog.Files("events"))),
 		Listen: ":9180", Flags: flags, HandOverFirst: true,
 		Serve: func(ctx context.Context, n *cli.Node) error {
 			s := newServer(n.Node)

@@ -92,8 +92,8 @@ func (a *agent) review() {
 	var example string
 	now := a.env.Boot()
 	for _, w := range a.sortedWorkers() {
-		if w.phase == handling && now-w.calledAt-cancelGrace > a.timeout {
-			w.calledAt = now
+		if w.phase == handling && now-w.calledAt-cancelGrace > a.timeout && !w.isOverdue {
+			w.isOverdue = true
 			w.failPage(fmt.Sprintf("offset %d: the function hasn't returned, although its timeout of %v is over", w.at.Offset, a.timeout), false)
 		}
 		if w.phase != fetching || w.pageFailures.count+w.storeFailures.count > 0 {

@@ -30,10 +30,10 @@ func hostsOf(state metadata.State, kind string) hosts {
 	return staying
 }
 
-// choose returns the node that runs a partition, or 0. It prefers the leader, and then the in-sync replicas. Among equals
+// choose returns the node that runs a partition, or 0 while it has no leader or no host. It prefers the leader, and then the in-sync replicas. Among equals
 // it uses rendezvous hashing, so that a node which comes or goes moves only its own share.
 func (h hosts) choose(partition uint32, leader uint64, inSync []uint64) (chosen uint64) {
-	if slices.Contains(h, leader) {
+	if leader == 0 || slices.Contains(h, leader) {
 		return leader
 	}
 	var best uint64

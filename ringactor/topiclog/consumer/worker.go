@@ -60,6 +60,7 @@ type worker struct {
 	isDirty  bool // progress has changed since the last commit began
 
 	calledAt  time.Duration
+	isOverdue bool
 	calls     atomic.Int32 // of the app's function, including those that were cancelled and haven't returned
 	maxEvents int          // 0 unless pages are cut short in search of a poisonous event
 	lag       uint64
@@ -78,6 +79,9 @@ func (w *worker) claim() {
 	token := w.env.NewID().String()
 	w.run(&w.step, 0, func(ctx context.Context) func() {
 		r, at, err := w.takeCursor(ctx, token)
+		if errors.Is(err, errRevoked) {
+			return w.onRevoked
+		}
 		return func() {
 			if err != nil {
 				w.after(&w.step, w.failStore(err), w.confirm)
@@ -190,7 +194,7 @@ func (w *worker) onPage(page topiclog.Page, err error) {
 	if n := w.maxEvents; n > 0 && n < len(page.Events) {
 		page.Events, page.Next = page.Events[:n], page.Events[n-1].Next
 	}
-	w.phase, w.calledAt = handling, w.env.Boot()
+	w.phase, w.calledAt, w.isOverdue = handling, w.env.Boot(), false
 	w.reviewSoon()
 	w.calls.Add(1)
 	w.run(&w.step, w.timeout, func(ctx context.Context) func() {

@@ -17,6 +17,7 @@ function linksOf({ cause, kinds = [], topics = [], nodes = [] }) {
   const links = kinds.slice(0, maxKinds).map((kind) => (name ? link(kindUrl(kind, query), `${name} of ${kind}`) : link(clusterUrl({ kind }), `Partitions of ${kind}`)));
   links.push(...topics.slice(0, maxKinds).map((topic) => link(clusterUrl({ topic }), `Partitions of ${topic}`)));
   if (cause === "activities_waiting") links.push(link(coordinationUrl({ list: "limits" }), "Limits"));
+  if (cause === "consumer_stuck") links.push(link(logsUrl(), "Consumers"));
   if (aboutLogs.includes(cause)) links.push(link(logsUrl(), "Logs and disks"));
   if (nodes.length && !(name && kinds.length)) links.push(link(clusterUrl({ node: nodes }), `${nodes.length > 1 ? "Nodes" : "Node"} ${nodes.join(", ")}`));
   return links.length || state.route.page === "cluster" ? links : [link(clusterUrl(), "Cluster")];

@@ -1,6 +1,7 @@
 // The page with the sizes and rates of replicated logs, their partitions, and the room on each disk.
 
 import { withQuery } from "./api.js";
+import { consumerDetail, consumersSection } from "./consumers.js";
 import { h, s } from "./dom.js";
 import { count, rate, size } from "./format.js";
 import { callout, chip, command, dotted, empty, field, finder, link, pager, pageSize, section, shown, table, time } from "./parts.js";
@@ -17,7 +18,7 @@ const missing = ({ unanswered }) => unanswered && callout("degraded", `These fig
 
 function topicList({ topics, more }) {
   if (!topics.length) return empty("No node stores such a log. An app declares its logs with ", command("topiclog.Topics"));
-  const row = ({ name, id, bytes, per_second: rates }) => [id, [link(here({ topic: name, from: "" }), name), sizeOf(bytes), rate(rates.appended_events), flow(rates.appended_bytes), flow(rates.read_bytes)]];
+  const row = ({ name, id, bytes, per_second: rates }) => [id, [link(here({ topic: name, consumer: "", from: "" }), name), sizeOf(bytes), rate(rates.appended_events), flow(rates.appended_bytes), flow(rates.read_bytes)]];
   return [table(["Topic", ["All copies", "number"], ["Events/s", "number"], ["Appended", "number optional"], ["Read", "number optional"]], topics.map(row)), pager(more && topics.at(-1).name)];
 }
 
@@ -78,6 +79,8 @@ export function logsPage() {
     h("div", { class: "title" }, h("h1", { tabindex: -1 }, "Logs")),
     read.answer && missing(read.answer),
     h("div", { class: "panes", "data-key": "panes" }, section("Topics", search, shown(read, topicList)), read.answer && section("Disks", diskList(read.answer))),
+    consumersSection(),
     topic && topicDetail(topic),
+    parameter("consumer") && consumerDetail(parameter("consumer")),
   );
 }

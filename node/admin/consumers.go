@@ -1,0 +1,68 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
+)
+
+// consumersAtOnce limits how many consumers a list describes at the same time.
+const consumersAtOnce = 16
+
+func (s topicHandlers) listConsumers(_ http.ResponseWriter, r *http.Request) (*client.Consumers, error) {
+	names := consumer.Names(s)
+	out := &client.Consumers{Consumers: make([]client.Consumer, len(names))}
+	ctx, cancel := context.WithTimeout(r.Context(), live.Remaining(r.Context(), time.Minute)*3/4) // so that a partial list arrives
+	defer cancel()
+	fanout.Wait(len(names), consumersAtOnce, func(i int) error {
+		d, err := consumer.Describe(ctx, s, names[i])
+		if err != nil {
+			d = &client.Consumer{Name: names[i], Kind: consumer.KindPrefix + names[i], Problem: err.Error()}
+		}
+		d.Partitions = nil
+		out.Consumers[i] = *d
+		return nil
+	})
+	return out, nil
+}
+
+func (s topicHandlers) getConsumer(_ http.ResponseWriter, r *http.Request) (*client.Consumer, error) {
+	d, err := consumer.Describe(r.Context(), s, r.PathValue("consumer"))
+	if err != nil {
+		return nil, consumerError(err)
+	}
+	if !s.mayReadStates(r)(d.Kind) {
+		for i := range d.Partitions {
+			d.Partitions[i].Error = ""
+		}
+	}
+	return d, nil
+}
+
+func (s topicHandlers) resetConsumer(_ http.ResponseWriter, r *http.Request, decode func(*client.ResetConsumer) error) (*client.ConsumerReset, error) {
+	var to client.ResetConsumer
+	if err := decode(&to); err != nil {
+		return nil, err
+	}
+	out, err := consumer.Reset(r.Context(), s, r.PathValue("consumer"), to)
+	if err == nil && !to.DryRun {
+		s.log.Info("consumer reset", zap.String("consumer", r.PathValue("consumer")), zap.Int("partitions", len(out.Moves)), zap.String("client", r.RemoteAddr))
+	}
+	return out, consumerError(err)
+}
+
+func consumerError(err error) error {
+	if errors.Is(err, ringactor.ErrUnavailable) {
+		return &client.Error{Code: client.CodeUnavailable, Message: err.Error(), Cause: err}
+	}
+	return logError(err)
+}

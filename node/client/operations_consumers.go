@@ -1,0 +1,43 @@
+package client
+
+import (
+	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+)
+
+var consumerParam = parameter{Name: "consumer", In: operation.Path, Description: "The name of the consumer."}
+
+func (operations) ListConsumers() (op operation.Of[none, *Consumers]) {
+	op.Spec = declare(spec{
+		Route:   "GET /v1/consumers",
+		Needs:   operation.ReadOnly,
+		Summary: "List the consumers of logs with their lags.",
+		Answer:  "All consumers. One that can't be read has a problem in place of its figures.",
+	})
+	return op
+}
+
+func (operations) GetConsumer() (op operation.Of[none, *Consumer]) {
+	op.Spec = declare(spec{
+		Route:       "GET /v1/consumers/{consumer}",
+		Needs:       operation.ReadOnly,
+		Summary:     "Show the cursor, lag, node and last error of a consumer's partitions.",
+		Description: "The texts of errors need the permission to read the states of the consumer's kind.",
+		Parameters:  []parameter{consumerParam},
+		Answer:      "All partitions. Those whose logs don't answer within two seconds have no lag.",
+		Errors:      []int{404},
+	})
+	return op
+}
+
+func (operations) ResetConsumer() (op operation.Of[*ResetConsumer, *ConsumerReset]) {
+	op.Spec = declare(spec{
+		Route:       "POST /v1/consumers/{consumer}/reset",
+		Needs:       operation.Admin,
+		Summary:     "Move the cursors of a consumer.",
+		Description: "It also works while the consumer runs.",
+		Parameters:  []parameter{consumerParam},
+		Answer:      "The offsets before and after.",
+		Errors:      []int{404, 413, 415, 504},
+	})
+	return op
+}
