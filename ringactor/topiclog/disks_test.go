@@ -362,3 +362,24 @@ func TestLateReportDoesNotConfirmAShorterLog(t *testing.T) {
 		c.awaitEverywhere(0, "milk")
 	})
 }
+
+func TestDamagedCopyIsNoReasonToDropAnother(t *testing.T) {
+	for _, name := range []string{"orders", "own"} {
+		simulate(t, testkit.Scenario{}, func(c *cluster) {
+			c.create(name, topic.Config{Partitions: 1})
+			events := c.appendMany(name, 30)
+			for i, n := range c.Nodes() {
+				flip(n, label(2+5*i))
+			}
+			if c.sleep(time.Second); name == "own" { // so that all three report damage
+				for _, n := range c.Nodes() {
+					c.expect(n, name, fromStart, events...)
+				}
+			}
+			c.must(c.topics().Update(c.ctx, name, topic.Update{ReplicationFactor: 1, MinInSync: 1}))
+			c.sleep(time.Minute)
+			c.expect(c.Node(1), name, fromStart, events...)
+			c.check(name == "own" || len(c.View().Table().Partition(name, 0).Replicas) == 1, "the move hasn't ended")
+		})
+	}
+}

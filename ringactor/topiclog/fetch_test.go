@@ -105,6 +105,9 @@ func TestGapInAllCopiesCostsOnlyItsEvents(t *testing.T) {
 			return err
 		}
 		c.check(errors.Is(repeat(), partition.ErrUnknownOutcome), "a stamp that may lie in the gap has a known outcome")
+		producer := c.logs(n).Producer("orders")
+		events = append(events, "milk")
+		c.must(errors.Join(producer.Send(0, []byte("milk"), nil), producer.Flush(c.ctx)))
 		c.now(n.WipeAppDisk)
 		c.restart(n)
 		c.sleep(5 * time.Second)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -40,11 +41,11 @@ func (h *health) describeGaps() {
 			open = append(open, copyhealth.Gap{From: from, To: to})
 		}
 	}
-	if h.state.Damaged = ""; !r.disk.isFiles {
-		h.state.Damaged = r.node.damageOf(r.Key())
-	}
-	if r.isDamaged() { // nobody knows where
-		open = []copyhealth.Gap{{From: r.disk.start.Offset, To: r.disk.end.Offset}}
+	h.state.Damaged = ""
+	if damage := r.node.damageOf(r.Key()); damage != nil && !r.disk.isFiles { // one event is enough to keep a copy that has it
+		met, _ := errors.AsType[damageAt](damage)
+		from := max(met.offset, r.disk.start.Offset)
+		h.state.Damaged, open = damage.Error(), []copyhealth.Gap{{From: from, To: from + 1}}
 	}
 	h.isDue, h.report.Gaps = h.isDue || !slices.Equal(open, h.report.Gaps), open
 }
@@ -55,7 +56,7 @@ func (h *health) onTrim() {
 		h.rereadAt = never
 		r.scrub.verify(func(_ actor.Context, intact bool) {
 			if h.rereadAt = r.env.Boot() + damagePause; intact {
-				r.node.setDamage(r.Key(), "")
+				r.node.setDamage(r.Key(), nil)
 				h.describeGaps()
 			}
 		})

@@ -35,7 +35,7 @@ type node struct {
 	// inUse has the partitions whose storage an actor has open, or a job that has outlived its actor.
 	inUse map[topic.Key]bool
 	// damaged describes the damage of the logs that can't be mended in place.
-	damaged     map[topic.Key]string
+	damaged     map[topic.Key]error
 	lastWarning string
 
 	appendedBytes, repeats, unknowns, refusals actors.Counter
@@ -67,7 +67,7 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	m := system.Metrics()
 	const waitingJobs = "Calls of the logs' storage that wait for their turn. A node runs 64 that write and 16 that read."
 	n := &node{
-		exchange: pid, view: topicview.Of(ctx.ActorSystem()), log: system.Log().Named("topiclog"), inUse: map[topic.Key]bool{}, damaged: map[topic.Key]string{},
+		exchange: pid, view: topicview.Of(ctx.ActorSystem()), log: system.Log().Named("topiclog"), inUse: map[topic.Key]bool{}, damaged: map[topic.Key]error{},
 		writing:       pool{free: maxWriting, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "write")},
 		reading:       pool{free: maxReading, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "read")},
 		appendedBytes: m.Counter("rivven_topiclog_appended_bytes_total", "Bytes of the events that this node has appended as a leader."),
@@ -95,16 +95,16 @@ func (n *node) setInUse(key topic.Key, value bool) (was bool) {
 	return was
 }
 
-// setDamage takes "" for none.
-func (n *node) setDamage(key topic.Key, damage string) {
+// setDamage takes nil for none.
+func (n *node) setDamage(key topic.Key, damage error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.damaged[key] = damage; damage == "" {
+	if n.damaged[key] = damage; damage == nil {
 		delete(n.damaged, key)
 	}
 }
 
-func (n *node) damageOf(key topic.Key) string {
+func (n *node) damageOf(key topic.Key) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.damaged[key]

@@ -360,7 +360,7 @@ func (r *replica) drop(then func(actor.Context)) *job {
 		if err := r.storage.Drop(ctx, host, key); err != nil {
 			return err
 		}
-		r.node.setDamage(key, "")
+		r.node.setDamage(key, nil)
 		return nil
 	}}
 }
@@ -401,8 +401,8 @@ func (r *replica) onDamage(ctx actor.Context, j *job) {
 	if r.disk.isFiles {
 		gap = segments.GapOf(j.err)
 	}
-	if (gap == nil || !r.hasLevel()) && r.node.damageOf(r.Key()) == "" {
-		r.node.setDamage(r.Key(), j.err.Error())
+	if (gap == nil || !r.hasLevel()) && r.node.damageOf(r.Key()) == nil {
+		r.node.setDamage(r.Key(), j.err)
 		if gap == nil {
 			r.node.damage.Add(1)
 			r.node.warn("a log is damaged", r.Key().String(), j.err)

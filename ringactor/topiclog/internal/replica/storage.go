@@ -80,6 +80,22 @@ var errNoExpirer = errors.New("its storage doesn't implement storage.Expirer")
 // ownLog is a log of an app's own storage. It gets plain events, and remembers nothing but its batches.
 type ownLog struct{ storage.Log }
 
+// damageAt is an own storage's damage, with the offset at which it was met.
+type damageAt struct {
+	error
+	offset uint64
+}
+
+func (d damageAt) Unwrap() error { return d.error }
+
+func (l ownLog) Read(ctx context.Context, offset uint64, maxBytes int) ([]storage.Batch, error) {
+	batches, err := l.Log.Read(ctx, offset, maxBytes)
+	if errors.Is(err, storage.ErrDamaged) {
+		err = damageAt{err, offset}
+	}
+	return batches, err
+}
+
 func (ownLog) AllowVersion2() {}
 
 func (ownLog) Stamps(context.Context) (*logpb.Stamps, error) { return nil, nil }
