@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// An event begins with the id of its batch. The rest is random, and the same in each batch.
+	// An event begins with the id of its batch. The rest is random or JSON, and the same in each batch.
 	eventBytes, idBytes = 1 << 10, 8
 	// readable is how much is appended before the reads are measured.
 	readable = 128 << 20
@@ -66,6 +66,9 @@ type callers struct {
 func newCallers(t traffic, c client) *callers {
 	cs := &callers{traffic: t, client: c, pattern: make([]byte, t.batchBytes()), checked: make([][]stored, t.Partitions), lengths: map[int]uint64{}}
 	_, _ = rand.Read(cs.pattern) // it never fails
+	if t.JSON {
+		cs.pattern = orders(t.Batch)
+	}
 	for range producers {
 		cs.buffers = append(cs.buffers, slices.Clone(cs.pattern))
 	}
@@ -75,7 +78,7 @@ func newCallers(t traffic, c client) *callers {
 func connect(ctx context.Context, j job) (client, error) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	if j.System == natsSystem {
+	if j.isNATS() {
 		return connectNATS(ctx, j)
 	}
 	return connectRivven(ctx, j)
@@ -137,7 +140,13 @@ func (cs *callers) measure(ctx context.Context, w runner.Window) (runner.Sample,
 		}
 		one = func(caller int) error { return readers[caller]() }
 	}
-	sample, err := w.Run(cs.Callers, one)
+	var sample runner.Sample
+	var err error
+	if cs.Produces {
+		sample, err = cs.produce(ctx, w)
+	} else {
+		sample, err = w.Run(cs.Callers, one)
+	}
 	if err != nil {
 		return sample, err
 	}

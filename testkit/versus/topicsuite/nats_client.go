@@ -10,7 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
+	"github.com/klauspost/compress/s2"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -35,32 +37,43 @@ func listenWithTLS(options *server.Options, j job) error {
 	return nil
 }
 
-// natsClient keeps all partitions in one stream, where they share their syncs.
+// natsClient keeps all partitions in one stream, where they share their syncs, unless the case has a stream for each.
 type natsClient struct {
-	streams  jetstream.JetStream
-	subjects []string
-	page     int // the messages of one get
+	// servers has a connection to each server, and leaders the connection for each stream.
+	servers, leaders []jetstream.JetStream
+	subjects         []string
+	page             int // the messages of one get
+	compresses       bool
 }
 
 func connectNATS(ctx context.Context, j job) (client, error) {
 	// A server closes a connection for which it has 64 MiB waiting.
-	c := &natsClient{page: max(1, min(1<<20, 32<<20/j.Traffic.Callers)/j.Traffic.batchBytes())}
+	c := &natsClient{page: max(1, min(1<<20, 32<<20/j.Traffic.Callers)/j.Traffic.batchBytes()), compresses: j.System == natsCompressed}
+	if c.leaders = make([]jetstream.JetStream, 1); j.Traffic.hasStreams() {
+		c.leaders = make([]jetstream.JetStream, j.Partitions)
+	}
 	for i := range j.Partitions {
-		c.subjects = append(c.subjects, fmt.Sprint(stream, ".", i))
+		c.subjects = append(c.subjects, fmt.Sprint(streamName(c.logOf(i)), ".", i))
 	}
-	if err := c.dial(j, 1); err != nil {
-		return nil, err
+	for id := 1; id <= servers; id++ {
+		if err := c.dial(j, id); err != nil {
+			return nil, err
+		}
 	}
-	var leader int
-	err := runner.Until(ctx, func() (err error) {
-		leader, err = c.create(ctx)
-		return err
+	return c, runner.Share(10, len(c.leaders), func(_, log int) error {
+		return runner.Until(ctx, func() error {
+			leader, err := c.create(ctx, streamName(log))
+			if err == nil {
+				c.leaders[log] = c.servers[leader-1]
+			}
+			return err
+		})
 	})
-	if c.close(); err != nil {
-		return nil, err
-	}
-	return c, c.dial(j, leader)
 }
+
+func (c *natsClient) logOf(partition int) int { return partition % len(c.leaders) }
+
+func streamName(log int) string { return fmt.Sprint(stream, log) }
 
 func (c *natsClient) dial(j job, id int) error {
 	_, dialing, err := localnodes.MutualTLS(j.Dir, int(j.Node.ID))
@@ -71,15 +84,16 @@ func (c *natsClient) dial(j job, id int) error {
 	if err != nil {
 		return err
 	}
-	c.streams, err = jetstream.New(connection)
+	streams, err := jetstream.New(connection)
+	c.servers = append(c.servers, streams)
 	return err
 }
 
 // create returns the id of the stream's leader, if all replicas are current.
-func (c *natsClient) create(ctx context.Context) (leader int, _ error) {
+func (c *natsClient) create(ctx context.Context, name string) (leader int, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	s, err := c.streams.CreateStream(ctx, jetstream.StreamConfig{Name: stream, Subjects: []string{stream + ".*"}, Replicas: servers, Storage: jetstream.FileStorage, AllowDirect: true})
+	s, err := c.servers[0].CreateStream(ctx, jetstream.StreamConfig{Name: name, Subjects: []string{name + ".*"}, Replicas: servers, Storage: jetstream.FileStorage, AllowDirect: true})
 	if err != nil {
 		return 0, err
 	}
@@ -93,14 +107,26 @@ func (c *natsClient) create(ctx context.Context) (leader int, _ error) {
 	return strconv.Atoi(strings.TrimPrefix(info.Cluster.Leader, natsSystem))
 }
 
-func (c *natsClient) close() { c.streams.Conn().Close() }
+func (c *natsClient) close() {
+	for _, s := range c.servers {
+		s.Conn().Close()
+	}
+}
+
+var scratch = sync.Pool{New: func() any { return new([]byte) }}
 
 func (c *natsClient) append(ctx context.Context, partition int, batch []byte) (place, error) {
-	ack, err := c.streams.Publish(ctx, c.subjects[partition], batch)
+	if c.compresses {
+		buffer := scratch.Get().(*[]byte)
+		defer scratch.Put(buffer)
+		*buffer = s2.Encode((*buffer)[:cap(*buffer)], batch)
+		batch = *buffer
+	}
+	ack, err := c.leaders[c.logOf(partition)].Publish(ctx, c.subjects[partition], batch)
 	if err != nil {
 		return place{}, err
 	}
-	return place{index: ack.Sequence - 1}, nil
+	return place{log: c.logOf(partition), index: ack.Sequence - 1}, nil
 }
 
 // read uses direct gets. Like our reads, and unlike a consumer, they leave no state on the servers.
@@ -133,7 +159,7 @@ func (c *natsClient) read(ctx context.Context, partition int, from place) iter.S
 
 // get returns at least one of a partition's messages from a sequence number on.
 func (c *natsClient) get(ctx context.Context, partition int, from uint64) (page []*nats.Msg, _ error) {
-	connection := c.streams.Conn()
+	connection := c.leaders[c.logOf(partition)].Conn()
 	request, err := json.Marshal(server.JSApiMsgGetRequest{Seq: from, NextFor: c.subjects[partition], Batch: c.page})
 	if err != nil {
 		return nil, err
@@ -144,7 +170,7 @@ func (c *natsClient) get(ctx context.Context, partition int, from uint64) (page 
 		return nil, err
 	}
 	defer func() { _ = inbox.Unsubscribe() }() // it fails only with the connection
-	if err := connection.PublishRequest(fmt.Sprintf(server.JSDirectMsgGetT, stream), inbox.Subject, request); err != nil {
+	if err := connection.PublishRequest(fmt.Sprintf(server.JSDirectMsgGetT, streamName(c.logOf(partition))), inbox.Subject, request); err != nil {
 		return nil, err
 	}
 	for {
@@ -154,6 +180,11 @@ func (c *natsClient) get(ctx context.Context, partition int, from uint64) (page 
 		case m := <-answers:
 			switch status := m.Header.Get("Status"); {
 			case status == "":
+				if c.compresses {
+					if m.Data, err = s2.Decode(nil, m.Data); err != nil {
+						return nil, err
+					}
+				}
 				page = append(page, m)
 			case status == "204" && len(page) > 0: // the end of the page
 				return page, nil

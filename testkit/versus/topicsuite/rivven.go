@@ -26,16 +26,18 @@ type rivvenBroker struct {
 	*node.Node
 	topics     []string
 	partitions int // of each
+	settings   *topic.Settings
 }
 
 func startRivven(ctx context.Context, j job) (broker, error) {
 	logs := eventlog.Broker{Disk: func(h topic.Host) eventlog.Disk { return eventlog.Dir(filepath.Join(h.DataDir, "events")) }}
-	kind := ringactor.Topics("*", logs.Props, logs.Stored)
-	if j.Traffic != nil && j.System == rivven {
-		kind = topiclog.Topics("*", topiclog.Files("events"))
+	if j.System == example {
+		return startNode(ctx, j, ringactor.Topics("*", logs.Props, logs.Stored))
 	}
-	return startNode(ctx, j, kind)
+	return startNode(ctx, j, logKind())
 }
+
+func logKind() ringactor.Kind { return topiclog.Topics("*", topiclog.Files("events")) }
 
 func startNode(ctx context.Context, j job, kinds ...ringactor.Kind) (*rivvenBroker, error) {
 	n, err := node.Start(ctx, localnodes.NewSystem(), j.Node, node.WithLogger(zap.NewNop()), node.WithKinds(kinds...))
@@ -43,6 +45,9 @@ func startNode(ctx context.Context, j job, kinds ...ringactor.Kind) (*rivvenBrok
 		return nil, err
 	}
 	b := &rivvenBroker{Node: n, partitions: min(j.Partitions, partitionsPerTopic)}
+	if j.Traffic != nil && j.Traffic.JSON {
+		b.settings = &topic.Settings{"log.compression": "s2"}
+	}
 	for i := range j.Partitions / b.partitions {
 		b.topics = append(b.topics, fmt.Sprint("events", i))
 	}
@@ -51,7 +56,7 @@ func startNode(ctx context.Context, j job, kinds ...ringactor.Kind) (*rivvenBrok
 
 func (b *rivvenBroker) create(ctx context.Context) error {
 	for _, name := range b.topics {
-		err := b.Topics().Create(ctx, name, topic.Config{Partitions: b.partitions, ReplicationFactor: servers})
+		err := b.Topics().Create(ctx, name, topic.Config{Partitions: b.partitions, ReplicationFactor: servers, Settings: b.settings})
 		if err != nil && !errors.Is(err, partition.ErrAlreadyExists) {
 			return err
 		}
@@ -96,17 +101,10 @@ func (b *rivvenBroker) lead(ctx context.Context) error {
 }
 
 func (b *rivvenBroker) write(ctx context.Context) error {
-	var all []topic.Key
-	for _, name := range b.topics {
-		keys, err := eventlog.Partitions(ctx, b.Node, name)
-		if err != nil {
-			return err
-		}
-		all = append(all, keys...)
-	}
-	return runner.Share(producers, len(all), func(_, i int) error {
+	logs := topiclog.NewClient(b.Node)
+	return runner.Share(producers, len(b.topics)*b.partitions, func(_, i int) error {
 		return runner.Until(ctx, func() error {
-			_, err := eventlog.Produce(ctx, b.Node, all[i], event)
+			_, err := logs.Append(ctx, b.topics[i/b.partitions], uint32(i%b.partitions), event)
 			return err
 		})
 	})

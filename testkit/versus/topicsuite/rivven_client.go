@@ -11,24 +11,30 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/examples/broker/eventlog"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
-// nodeClient is a node without replicas.
+// nodeClient is a node without replicas, unless the case is local.
 type nodeClient struct {
 	node  *node.Node
 	keys  []topic.Key
 	batch uint64 // events
+	local bool
 }
 
 func connectRivven(ctx context.Context, j job) (client, error) {
-	b, err := startNode(ctx, j)
+	var kinds []ringactor.Kind
+	if j.Traffic.Local {
+		kinds = append(kinds, logKind())
+	}
+	b, err := startNode(ctx, j, kinds...)
 	if err != nil {
 		return nil, err
 	}
-	c := nodeClient{node: b.Node, batch: uint64(j.Traffic.Batch)}
+	c := nodeClient{node: b.Node, batch: uint64(j.Traffic.Batch), local: j.Traffic.Local}
 	if err := runner.Until(ctx, func() error { return b.create(ctx) }); err != nil {
 		return nil, err
 	}
@@ -52,7 +58,11 @@ func (c *nodeClient) addOnline(ctx context.Context, name string) error {
 	}
 	var keys []topic.Key
 	for _, p := range t.Partitions {
-		if p.State != topic.Online || len(p.InSync) != servers || slices.Contains(p.Replicas, c.node.Config().ID) {
+		self, topics := c.node.Config().ID, c.node.Topics()
+		if c.local && (!p.Pinned || p.PreferredLeader != 1 || p.Leader != 1) {
+			return errors.Join(errors.New("this node doesn't follow yet"), topics.Reassign(ctx, name, 0, []uint64{1, 2, self}), topics.Elect(ctx, name, 0, topic.Election{Node: 1}))
+		}
+		if p.State != topic.Online || len(p.InSync) != servers || slices.Contains(p.InSync, self) != c.local {
 			return fmt.Errorf("%v is %s, and of its replicas %v, %v are in sync", p.Key, p.State, p.Replicas, p.InSync)
 		}
 		keys = append(keys, p.Key)

@@ -23,6 +23,7 @@ import (
 
 const (
 	rivven, example, natsSystem = "rivven", "broker", "nats"
+	natsCompressed              = "nats-s2"
 
 	servers      = 3
 	producers    = 64
@@ -36,16 +37,18 @@ func Suite() runner.Suite {
 	b := &bench{}
 	s := runner.Suite{Name: "topic", Process: runner.Jobs(serve), Close: b.close, QuickFor: 500 * time.Millisecond, Systems: []runner.System{
 		{Name: rivven, Settings: "the default settings: 3 replicas, a minimum of 2, synced on all that are in sync, mutual TLS; topics of up to 100 partitions; " +
-			"append and read use topiclog with its files, and the other cases node/examples/broker"},
+			"topiclog with its files; log.compression=s2 for JSON"},
 		{Name: example, Settings: "node/examples/broker with the same settings, only for append and read; its callers keep less than its limit of 16 MiB in flight"},
 		{Name: natsSystem, Modules: []string{"github.com/nats-io/nats-server/v2", "github.com/nats-io/nats.go"},
 			Settings: "a stream on files with 3 replicas; SyncAlways; default timers; " +
 				"append and read: mutual TLS on all connections, a subject for each partition, a batch as one message, no message ids, " +
 				"a connection to the stream's leader, and direct gets of up to 1 MiB; " +
 				"the other cases: no TLS, and a publish is repeated after 250 ms without an answer"},
+		{Name: natsCompressed, Settings: "the same, only for JSON, with callers that compress each message with S2"},
 	}}
+	s.AtDistance = "the callers are in a fourth place; the failovers are left out"
 	add := func(name string, f failover, atMostMs float64) {
-		c := runner.Case{Name: name, Unit: "ms", Measure: runner.Each(f.measure, rivven), Slow: f.partitions > 1000}
+		c := runner.Case{Name: name, Unit: "ms", Measure: runner.Each(f.measure, rivven), Slow: f.partitions > 1000, LoopbackOnly: true}
 		if f.partitions == 1 {
 			c.Measure[natsSystem], c.Limits = f.measure, []runner.Limit{{AtMost: atMostMs}}
 		}
@@ -169,6 +172,8 @@ type job struct {
 	Servers []int    // their processes, which only the callers' process is told
 }
 
+func (j job) isNATS() bool { return j.System == natsSystem || j.System == natsCompressed }
+
 // broker is one server of either system.
 type broker interface {
 	create(ctx context.Context) error
@@ -187,7 +192,7 @@ func serve(ctx context.Context, j job) error {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	start := startRivven
-	if j.System == natsSystem {
+	if j.isNATS() {
 		start = startNATS
 	}
 	b, err := start(ctx, j)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
 
 	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
@@ -17,17 +18,33 @@ type traffic struct {
 	Callers    int
 	Batch      int // events
 	Partitions int
+	// Produces means that the caller doesn't wait for its answers, and Consumes that the system runs the readers.
+	Produces, Consumes bool
+	// JSON replaces the random bytes, and Local puts a follower on the node of our callers.
+	JSON, Local bool
 }
 
+// hasStreams reports whether JetStream gets a stream for each partition.
+func (t traffic) hasStreams() bool { return t.Partitions == 100 }
+
 func (t traffic) name() string {
-	name := fmt.Sprintf("%dx%d", t.Callers, t.Batch)
-	if t.Partitions > 1 {
-		name += fmt.Sprintf("/%dk", t.Partitions/1000)
+	name := fmt.Sprintf("append/%dx%d", t.Callers, t.Batch)
+	switch {
+	case t.Produces:
+		return "produce/1"
+	case t.Consumes:
+		return fmt.Sprint("consume/", t.Partitions)
+	case t.Reads:
+		name = strings.Replace(name, "append", "read", 1)
 	}
-	if t.Reads {
-		return "read/" + name
+	name += map[int]string{100: "/100", 1000: "/1k"}[t.Partitions]
+	switch {
+	case t.JSON:
+		name += "/json"
+	case t.Local:
+		name += "/local"
 	}
-	return "append/" + name
+	return name
 }
 
 func (t traffic) batchBytes() int { return t.Batch * eventBytes }
@@ -40,15 +57,27 @@ type bench struct {
 
 type build struct{ system, program string }
 
+// aims has the multiples of JetStream's rates that we want. Other cases with 64 producers aim at 1.
+var aims = map[string]float64{
+	"append/64x64/json": 1.3, "append/1x512/json": 1.3, "append/64x1": 1.3, "read/1x64/json": 1.2, "read/1x64/local": 4,
+	"produce/1": 1.5, "consume/16": 2,
+}
+
 func (b *bench) cases() (cases []runner.Case) {
 	add := func(t traffic, quick bool) {
 		measure := func(ctx context.Context, r runner.Round) (runner.Sample, error) { return b.measure(ctx, r, t) }
-		c := runner.Case{Name: t.name(), Unit: "MiB/s", Per: "MiB", Measure: runner.Each(measure, rivven, example, natsSystem), Slow: !quick}
-		if !t.Reads {
-			c.Limits = append(c.Limits, runner.Limit{Against: example, CPU: true, AtMost: 0.5})
+		c := runner.Case{Name: t.name(), Unit: "MiB/s", Per: "MiB", Measure: runner.Each(measure, rivven, natsSystem), Slow: !quick}
+		switch {
+		case t.JSON:
+			c.Measure[natsCompressed] = measure
+		case t.Local, t.Produces, t.Consumes, t.hasStreams():
+		case t.Reads:
+			c.Measure[example] = measure
+		default:
+			c.Measure[example], c.Limits = measure, []runner.Limit{{Against: example, CPU: true, AtMost: 0.5}}
 		}
-		if !t.Reads && t.Callers > 1 {
-			c.Limits = append(c.Limits, runner.Limit{Against: natsSystem, AtLeast: 1})
+		if aim, ok := aims[c.Name]; ok || !t.Reads && t.Callers > 1 {
+			c.Limits = append(c.Limits, runner.Limit{Against: natsSystem, AtLeast: max(aim, 1)})
 		}
 		cases = append(cases, c)
 	}
@@ -57,10 +86,18 @@ func (b *bench) cases() (cases []runner.Case) {
 			add(traffic{Callers: callers, Batch: batch, Partitions: 1}, callers == 64 && batch <= 64)
 		}
 	}
-	add(traffic{Callers: 64, Batch: 1, Partitions: 1000}, false)
-	add(traffic{Callers: 64, Batch: 64, Partitions: 1000}, false)
+	for _, partitions := range []int{100, 1000} {
+		add(traffic{Callers: 64, Batch: 1, Partitions: partitions}, false)
+		add(traffic{Callers: 64, Batch: 64, Partitions: partitions}, false)
+	}
+	add(traffic{Callers: 1, Batch: 512, Partitions: 1, JSON: true}, false)
+	add(traffic{Callers: 64, Batch: 64, Partitions: 1, JSON: true}, false)
+	add(traffic{Callers: 64, Batch: 64, Partitions: 1000, JSON: true}, false)
 	add(traffic{Reads: true, Callers: 1, Batch: 64, Partitions: 1}, true)
+	add(traffic{Reads: true, Callers: 1, Batch: 64, Partitions: 1, JSON: true}, false)
+	add(traffic{Reads: true, Callers: 1, Batch: 64, Partitions: 1, Local: true}, false)
 	add(traffic{Reads: true, Callers: 64, Batch: 64, Partitions: 1000}, false)
+	add(traffic{Produces: true, Callers: 1, Batch: 1, Partitions: 1}, false)
 	return cases
 }
 

@@ -2,10 +2,13 @@ package topicsuite
 
 import (
 	"context"
+	"encoding/json"
 	"iter"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/klauspost/compress/s2"
 
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
@@ -99,5 +102,18 @@ func TestWrongAnswersAreFound(t *testing.T) {
 		if err := fillAndTour(t.Context(), cs, c.appends); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
+	}
+}
+
+func TestOrdersAreJSONThatShrinksAsTheManualSays(t *testing.T) {
+	batch := orders(64)
+	for event := range slices.Chunk(batch, eventBytes) {
+		if !json.Valid(event) {
+			t.Fatalf("%s", event)
+		}
+	}
+	ratio := float64(len(batch)) / float64(len(s2.Encode(nil, batch)))
+	if t.Log(ratio); ratio < 2.5 || ratio > 2.8 {
+		t.Errorf("S2 shrinks them %.2f times", ratio)
 	}
 }
