@@ -90,7 +90,7 @@ func (s *snapshotter) replacesFile(index uint64) bool {
 func (s *snapshotter) checkpointIfDue(ctx actor.Context) {
 	u := s.budget.usage
 	due := s.budget.account.MustCheckpoint() || s.budget.account.NoRoom() ||
-		u.Changes >= s.changesLimit() || s.bytes >= checkpointLogBytes+checkpointLogFactor*u.Unwritten
+		u.Changes >= s.changesLimit() || s.bytes >= u.Unwritten+s.allowedLog(checkpointLogBytes+(checkpointLogFactor-1)*u.Unwritten)
 	switch {
 	case !due || s.taking || s.settling || s.writes.movesSnapshot():
 	case s.applied <= s.snapshotIndex() && !s.replacesFile(s.applied): // the log is being replayed
@@ -99,6 +99,15 @@ func (s *snapshotter) checkpointIfDue(ctx actor.Context) {
 	default:
 		s.take(ctx)
 	}
+}
+
+// allowedLog lowers a size of the log on a disk that is nearly full. The logs of many small partitions would
+// otherwise keep it short of room after their states were deleted.
+func (s *snapshotter) allowedLog(bytes uint64) uint64 {
+	if s.checkpoints.NearReserve() {
+		return bytes / 8
+	}
+	return bytes
 }
 
 func (s *snapshotter) changesLimit() int {
@@ -144,7 +153,7 @@ func (s *snapshotter) holdsEntries() bool {
 // that a member lacks while they cost less than a snapshot for it would.
 func (s *snapshotter) trailingForCheckpoint(index uint64) uint64 {
 	entry := max(s.entryBytes, 1)
-	trailing := min(s.cfg.SnapshotTrailing, trailingBytes/entry)
+	trailing := min(s.cfg.SnapshotTrailing, s.allowedLog(trailingBytes)/entry)
 	if !s.isLeader() {
 		return trailing
 	}

@@ -33,7 +33,11 @@ func (s *Store) judge() {
 	g := s.Measure()
 	s.lastFree.Store(g.Free)
 	s.spent.Store(g.Spent())
+	s.nearReserve.Store(g.NearReserve())
 }
+
+// NearReserve returns [room.Groups.NearReserve] of the last measurement. It doesn't block, and h may be nil.
+func (h *Handle) NearReserve() bool { return h != nil && h.group.store.nearReserve.Load() }
 
 // Spent returns the free bytes and [room.Groups.Spent] of the last measurement. It doesn't block, and h may be nil.
 func (h *Handle) Spent() (free uint64, spent bool) {

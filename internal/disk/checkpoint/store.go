@@ -31,8 +31,9 @@ type Store struct {
 	records atomic.Uint64 // their sum
 
 	// See judge.
-	lastFree atomic.Uint64
-	spent    atomic.Bool
+	lastFree    atomic.Uint64
+	nearReserve atomic.Bool
+	spent       atomic.Bool
 
 	mu         sync.Mutex
 	groups     []*group // in the order in which they were first used

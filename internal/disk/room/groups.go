@@ -34,7 +34,7 @@ func (g Groups) Spent() bool { return g.Checkpoints > 0 && g.Free < g.Checkpoint
 // One that makes the state grow must also leave room for checkpoints.
 func (g Groups) FitsSnapshot(bytes, replaced uint64) bool {
 	imported := bytes + bytes/16
-	if replaced > 0 && bytes > replaced+replaced/16 && imported+g.Checkpoints/4 > g.Free+replaced {
+	if replaced > 0 && bytes > replaced+replaced/16 && imported+g.Checkpoints/2 > g.Free+replaced {
 		return false
 	}
 	return bytes <= g.Free && bytes+imported <= g.Free+replaced
