@@ -98,6 +98,9 @@ func TestFlawedCopiesAreSecondChoice(t *testing.T) {
 			leader := reporters[leaders[len(leaders)-1]]
 			leader.Gaps, leader.Full = flaw.Gaps, flaw.Full
 			leader.send()
+			if flaw.Full {
+				o.RunFor(3 * time.Second) // the other disks might be about to fill up too
+			}
 			p := o.later()
 			o.Require("topics: a whole copy with room leads", !slices.Contains(leaders, p.Leader), "%v after the leaders %v", p, leaders)
 		}
