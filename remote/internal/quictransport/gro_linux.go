@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
+	"os"
 	"runtime"
 	"syscall"
 
@@ -11,6 +12,7 @@ import (
 )
 
 const (
+	udpSegment  = 103      // UDP_SEGMENT of linux/udp.h
 	udpGRO      = 104      // UDP_GRO of linux/udp.h, since Linux 5.0
 	groBytes    = 64 << 10 // the size limit of merged packets
 	groMessages = 4        // read with one system call
@@ -25,8 +27,8 @@ const (
 type groConn struct {
 	*net.UDPConn
 	losses
-	reader   *rawReader
-	writer   *rawWriter
+	batch    *ipv4.PacketConn
+	messages []ipv4.Message
 	read     []ipv4.Message // the messages of the last read that are not returned yet
 	rest     []byte         // the rest of the first message in read
 	segment  int            // bytes of a packet in rest
@@ -47,7 +49,10 @@ func listenUDP(address *net.UDPAddr) (net.PacketConn, error) {
 	if !enableOffload(raw) {
 		return conn, nil
 	}
-	c := &groConn{UDPConn: conn, reader: newRawReader(raw), writer: newRawWriter(conn, raw)}
+	c := &groConn{UDPConn: conn, batch: ipv4.NewPacketConn(conn)}
+	for range groMessages {
+		c.messages = append(c.messages, ipv4.Message{Buffers: [][]byte{make([]byte, groBytes)}, OOB: make([]byte, groControl)})
+	}
 	c.refusals.enable(conn)
 	return c, nil
 }
@@ -65,14 +70,14 @@ func enableOffload(raw syscall.RawConn) bool {
 // buffer is truncated, as the kernel does.
 func (c *groConn) ReadBatch(out []ipv4.Message, flags int) (int, error) {
 	for failures := 0; len(c.read) == 0; {
-		messages, err := c.reader.read(flags)
+		n, err := c.batch.ReadBatch(c.messages, flags)
 		if err != nil {
 			if failures++; !c.refusals.wait(err, failures) {
 				return 0, err
 			}
 			continue
 		}
-		c.read = messages
+		c.read = c.messages[:n]
 		c.next()
 	}
 	if c.burst >= groBurst {
@@ -120,4 +125,19 @@ func segmentSize(control []byte) int {
 		}
 	}
 	return 0
+}
+
+// asOffloadError turns the refusal of a segmented send into EIO. Only after that error does quic-go send the packets one
+// by one, but some kernels and sandboxes say EINVAL.
+func asOffloadError(err error, control []byte) error {
+	if !errors.Is(err, syscall.EINVAL) {
+		return err
+	}
+	messages, _ := syscall.ParseSocketControlMessage(control)
+	for _, m := range messages {
+		if m.Header.Level == syscall.IPPROTO_UDP && m.Header.Type == udpSegment {
+			return os.NewSyscallError("sendmsg", syscall.EIO)
+		}
+	}
+	return err
 }

@@ -14,7 +14,6 @@ import (
 // sendSegments sends one burst that the kernel takes for packets of a size.
 func sendSegments(t *testing.T, from *net.UDPConn, to *net.UDPAddr, burst []byte, size uint16) {
 	t.Helper()
-	const udpSegment = 103
 	control := make([]byte, syscall.CmsgSpace(2))
 	h := (*syscall.Cmsghdr)(unsafe.Pointer(&control[0]))
 	h.Level, h.Type = syscall.IPPROTO_UDP, udpSegment

@@ -76,7 +76,7 @@ func (c *plainConn) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, er
 	if n, oobn, err = c.UDPConn.WriteMsgUDP(b, oob, to); c.isLoss(b, err) {
 		return len(b), len(oob), nil
 	}
-	return n, oobn, err
+	return n, oobn, asOffloadError(err, oob)
 }
 
 // WriteTo sends a packet on systems without control messages.

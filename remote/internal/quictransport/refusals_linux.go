@@ -46,7 +46,7 @@ func (r *refusals) enable(conn *net.UDPConn) {
 // WriteMsgUDP sends a packet. It tries again after errors that may be about earlier packets.
 func (c *groConn) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err error) {
 	for range pendingErrorsMax {
-		n, oobn, err = c.writer.write(b, oob, to)
+		n, oobn, err = c.UDPConn.WriteMsgUDP(b, oob, to)
 		if err == nil || !c.refusals.mayBeEarlier(err) {
 			break
 		}
@@ -55,7 +55,7 @@ func (c *groConn) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err 
 	if c.isLoss(b, err) {
 		return len(b), len(oob), nil
 	}
-	return n, oobn, err
+	return n, oobn, asOffloadError(err, oob)
 }
 
 // mayBeEarlier reports whether an error may be about a packet that was sent before.
