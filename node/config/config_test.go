@@ -380,3 +380,23 @@ func TestConfigWithoutUsableAddress(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestPastedCharactersAreNamed(t *testing.T) {
+	for text, want := range map[string]string{
+		"cluster:\n\tnode_id: 1\n":                 "a tab",
+		"cluster:\n  node_id: 1\n\tname: a\n":      "a tab",
+		"cluster:\n\u00a0\u00a0node_id: 1\n":       "no-break space",
+		"cluster:\n  node_id:\u00a01\n  name: a\n": "no-break space",
+		"cluster:\n  node_id: 1\u00a0\n":           "no-break space",
+		"```yaml\ncluster:\n  node_id: 1\n```\n":   "Markdown",
+		"cluster:\n  node_id: 1\n```\n":            "Markdown",
+		"~~~\ncluster:\n  node_id: 1\n~~~\n":       "Markdown",
+	} {
+		if _, err := Parse("cluster.yaml", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+	if _, err := Parse("cluster.yaml", []byte("cluster:\n  node_id: x # a\u00a0b\n")); err == nil || strings.Contains(err.Error(), "no-break") {
+		t.Errorf("a comment is blamed: %v", err)
+	}
+}

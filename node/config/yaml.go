@@ -54,6 +54,7 @@ func parse(name string, b []byte, environ []string, h host) (Config, error) {
 	slices.SortStableFunc(p.faults, func(a, b *Fault) int {
 		return cmp.Or(cmp.Compare(a.at.line, b.at.line), cmp.Compare(a.at.column, b.at.column))
 	})
+	p.explainPaste()
 	if err := newError(p.faults, p.dropped); err != nil {
 		return Config{}, err
 	}
