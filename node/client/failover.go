@@ -33,7 +33,7 @@ func (n *nodes) newPool(node int, keepUntil time.Time) *pool {
 	transport := n.transport.Clone()
 	transport.ResponseHeaderTimeout = 0
 	p := &pool{Client: &http.Client{Transport: transport, CheckRedirect: n.http.CheckRedirect}, keepUntil: keepUntil}
-	p.writes = &writes{nodes: n, node: node, pool: p}
+	p.writes = &writes{nodes: n, node: node, pool: p, slots: writeSlots{running: make(chan struct{}, maxRunningWrites)}}
 	p.writes.gatherer = gatherer[*sharedWrite, struct{}]{most: coordwire.MaxWrites, send: p.writes.writeAll}
 	return p
 }

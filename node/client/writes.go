@@ -66,6 +66,7 @@ type writes struct {
 	nodes *nodes
 	node  int // the index of the address
 	pool  *pool
+	slots writeSlots
 
 	running   atomic.Int64
 	sharing   atomic.Int64              // the running writes that share a request
@@ -87,8 +88,14 @@ type writeOutcome struct {
 	refused bool // too many share requests, or the whole request was refused without effect, so the write is to be sent alone
 }
 
-// exchange is like [nodes.exchange], but shares a request if it can.
+// exchange is like [nodes.exchange], but a write waits for a slot, and shares a request if it can.
 func (w *writes) exchange(ctx context.Context, r call, body []byte, out any) (connected bool, _ *Error) {
+	if r.shared.field != "" {
+		if failure := w.slots.take(ctx); failure != nil {
+			return false, failure
+		}
+		defer w.slots.release()
+	}
 	if w.mayShare(ctx, r.shared, body) {
 		running := w.running.Add(1)
 		defer w.running.Add(-1)

@@ -202,3 +202,63 @@ func TestCallersOfOneRequestEndIndependently(t *testing.T) {
 		t.Errorf("given up after it was sent: %v", err)
 	}
 }
+
+func TestWritesWaitForRoomAtTheNode(t *testing.T) {
+	const callers, nodeLimit = 1000, 256
+	for _, shares := range []bool{true, false} {
+		var running atomic.Int64
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var in coordwire.Writes
+			json.NewDecoder(r.Body).Decode(&in)
+			count := int64(max(len(in.Writes), 1))
+			defer running.Add(-count)
+			if running.Add(count) > nodeLimit {
+				saying(503, `{"code":"busy"}`)(w, r)
+				return
+			}
+			<-time.After(200 * time.Millisecond)
+			var results []string
+			for i := range in.Writes {
+				results = append(results, fmt.Sprintf(`{"index":%d}`, i))
+			}
+			fmt.Fprintf(w, `{"results":[%s]}`, strings.Join(results, ","))
+		}))
+		t.Cleanup(server.Close)
+		c, err := New(Config{Addresses: []string{server.URL}, Timeout: time.Hour})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(c.Close)
+		c.pools[0].Load().writes.supported.Store(shares)
+		c.pools[0].Load().writes.tried.Store(new(time.Now()))
+		ended := make(chan error, callers)
+		for range callers {
+			go func() {
+				_, err := c.PutConfig(t.Context(), "a", nil)
+				ended <- err
+			}()
+		}
+		for range callers {
+			if err := await.Value(t, ended); err != nil {
+				t.Fatalf("with shared requests: %v: %v", shares, err)
+			}
+		}
+	}
+}
+
+func TestWaitingWritesAreBounded(t *testing.T) {
+	c, singles := sharingClient(t, saying(500, ""))
+	slots := &c.pools[0].Load().writes.slots
+	for range maxRunningWrites {
+		_ = slots.take(t.Context())
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
+	if _, err := c.PutConfig(ctx, "a", nil); !errors.Is(err, CodeBusy) || !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("at its deadline: %v", err)
+	}
+	slots.callers.Add(maxWaitingWrites)
+	if _, err := c.PutConfig(t.Context(), "a", nil); !errors.Is(err, CodeBusy) || singles.Load() > 0 {
+		t.Errorf("beyond the limit: %v", err)
+	}
+}
