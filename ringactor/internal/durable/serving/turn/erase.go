@@ -22,6 +22,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 )
 
@@ -62,8 +63,13 @@ func (op *operator) erase(m *protocol.Erase) (*protocol.Erasing, error) {
 	return out, nil
 }
 
+// ownsErased reports whether the key belongs to this partition. Its share says so only once it has split.
 func (b *builder) ownsErased(x *erasures.Erasure) bool {
-	return x.GetOtherKind() == "" && b.base.Share.Owns(x.GetKey())
+	if x.GetOtherKind() != "" || !b.base.Share.Owns(x.GetKey()) {
+		return false
+	}
+	initial := b.p.Directory().Kind(b.p.Group.Kind).Partitions
+	return initial == 0 || keymap.PartitionOf(x.GetKey(), initial) == b.p.Group.Partition%initial
 }
 
 // checkErasable refuses an erasure that would leave something behind. It returns a text if the erasure can't begin yet.
