@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
@@ -84,7 +85,7 @@ func (s *Server) removeReplicas(ctx context.Context, node uint64) error {
 		return nil
 	}
 	if status.GetLeader().GetNodeId() == node {
-		if _, err := backend.AskReplica[*consensus.LeadershipTransferred](ctx, s.backend, s.cfg.PIDs.Meta, &consensus.TransferLeadership{}); err != nil {
+		if err := s.backend.HandOver(ctx, actors.GroupMeta, s.cfg.PIDs.Meta); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
+	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 	"github.com/hupe1980/rivven-cluster/internal/status/serving"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
@@ -100,6 +101,7 @@ type host struct {
 	standings   *leaderrank.Standings // nil without a partition manager
 	metadata    *replica              // not among the replicas; see checkMetadata
 	metadataDue time.Duration
+	silentUntil map[uint64]time.Duration // the nodes that have not answered as successors
 }
 
 // work continues with the replicas that are due. check does the same, from time to time.
@@ -146,6 +148,8 @@ func (h *host) Receive(ctx actor.Context) {
 		h.scheduleCheck(ctx)
 	case *serving.Failing:
 		h.onFailing(ctx, m)
+	case *handover.Request:
+		h.onHandover(ctx, m)
 	case *NodeStopping:
 		h.nodeStops = true
 	case *DeleteFenced:
@@ -165,6 +169,7 @@ func (h *host) Receive(ctx actor.Context) {
 func (h *host) start(ctx actor.Context) {
 	s := actors.Of(ctx)
 	h.env, h.log, h.meter = s.Env(), s.Log().Named("hosting"), newMeters(s.Metrics())
+	h.silentUntil = map[uint64]time.Duration{}
 	h.metadata = &replica{group: actors.GroupMeta, pid: s.NewLocalPID(actors.RaftName(actors.GroupMeta))}
 	h.update(ctx)
 	h.scheduleCheck(ctx)

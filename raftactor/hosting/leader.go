@@ -117,7 +117,7 @@ func (h *host) situation(r *replica, st *consensus.Status) situation {
 		s.members = append(s.members, member{
 			peer: m.GetPeer(), match: m.GetMatch(), voter: !m.GetLearner(), self: id == h.cfg.Replica.Replica,
 			caughtUp: m.GetMatch() >= r.leader.commit && !m.GetSnapshotting(), silent: id != h.cfg.Replica.Replica && silent >= silentAfter,
-			lagging: m.GetLagMs() > max(lagTolerated, h.cfg.Replica.ElectionTimeoutMin/3).Milliseconds(), standing: h.standing(r, m.GetPeer()),
+			lagging: h.isLagging(m), standing: h.standing(r, m.GetPeer()),
 		})
 	}
 	r.leader.seen, r.leader.commit = seen, st.GetCommit()
@@ -129,6 +129,10 @@ func (h *host) situation(r *replica, st *consensus.Status) situation {
 	}
 	s.busy = !s.hasLearner() && !h.hasCopySlot(r) // a group that holds a slot never waits for one
 	return s
+}
+
+func (h *host) isLagging(m *consensus.Progress) bool {
+	return m.GetLagMs() > max(lagTolerated, h.cfg.Replica.ElectionTimeoutMin/3).Milliseconds()
 }
 
 // hasCopySlot reports whether the other groups leave room for one more that copies its state.

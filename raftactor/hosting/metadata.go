@@ -31,10 +31,7 @@ func (h *host) checkMetadata(ctx actor.Context) {
 		if st.GetRole() != consensus.RoleLeader {
 			return
 		}
-		r.wants.Replicas = nil
-		for _, voter := range st.GetVoters() {
-			r.wants.Replicas = append(r.wants.Replicas, consensus.HostedReplica{Peer: voter, CanLead: !h.standing(r, voter).Draining})
-		}
+		r.wants.Replicas = h.metadataVoters(st)
 		s := h.situation(r, st)
 		if to, lost := s.nextLeader(); lost.IsUrgent() {
 			h.handOver(ctx, r, to, lost)
@@ -42,6 +39,13 @@ func (h *host) checkMetadata(ctx actor.Context) {
 			h.balance(ctx, r, s)
 		}
 	})
+}
+
+func (h *host) metadataVoters(st *consensus.Status) (voters []consensus.HostedReplica) {
+	for _, voter := range st.GetVoters() {
+		voters = append(voters, consensus.HostedReplica{Peer: voter, CanLead: !h.standing(h.metadata, voter).Draining})
+	}
+	return voters
 }
 
 // probedForMetadata answers a leader that wants to hand the metadata to this node.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
 	"github.com/hupe1980/rivven-cluster/raftactor"
@@ -117,7 +118,7 @@ func (g *Group) Autopilot() (autopilot.Config, error) {
 	return cfg, nil
 }
 
-// TransferLeadership hands a group to another voter, if this node leads it, and then continues in the calling actor.
+// TransferLeadership hands a group to the best other voter, if this node leads it, and then continues in the calling actor.
 func TransferLeadership(ctx actor.Context, group string, then func(error)) {
 	pid := ctx.ActorSystem().NewLocalPID(actors.RaftName(group))
 	actors.Ask(ctx, pid, &consensus.GetStatus{}, transferTimeout, func(res any, err error) {
@@ -126,7 +127,8 @@ func TransferLeadership(ctx actor.Context, group string, then func(error)) {
 			then(nil)
 			return
 		}
-		actors.Ask(ctx, pid, &consensus.TransferLeadership{}, transferTimeout, func(res any, err error) {
+		to, request := handover.Route(ctx.ActorSystem(), group, pid)
+		actors.Ask(ctx, to, request, transferTimeout, func(res any, err error) {
 			_, err = consensus.Reply[*consensus.LeadershipTransferred](res, err)
 			then(err)
 		})

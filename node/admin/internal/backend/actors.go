@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 )
 
 // Replica returns the actor of this node's replica of a Raft group.
@@ -34,6 +35,13 @@ func AskReplica[T any](ctx context.Context, c *Client, replica *actor.PID, messa
 		err = fmt.Errorf("unexpected answer %T", res)
 	}
 	return none, err
+}
+
+// HandOver gives a group to the best voter other than its leader.
+func (c *Client) HandOver(ctx context.Context, group string, replica *actor.PID) error {
+	to, request := handover.Route(c.system, group, replica)
+	_, err := AskReplica[*consensus.LeadershipTransferred](ctx, c, to, request)
+	return err
 }
 
 // AskPartitionManager sends a change to the partition manager. It retries while there is no leader, because then the change had no

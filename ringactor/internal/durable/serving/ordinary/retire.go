@@ -6,7 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 )
 
 const (
@@ -42,7 +42,8 @@ func (s *server) continueRetirement(ctx actor.Context) {
 	if !r.transfer {
 		r.transfer, r.transferred = true, !s.leads()
 		if s.leads() {
-			actors.Ask(ctx, s.group, &consensus.TransferLeadership{}, transferTimeout, func(any, error) {
+			to, request := handover.Route(ctx.ActorSystem(), s.name, s.group)
+			actors.Ask(ctx, to, request, transferTimeout, func(any, error) {
 				r.transferred = true // after a failure the node tries again
 				s.continueRetirement(ctx)
 			})
