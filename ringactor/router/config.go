@@ -27,7 +27,8 @@ type Config struct {
 	Limits      Limits
 }
 
-// Limits bound what waits for an answer. Further requests fail at once with [partition.ErrBusy].
+// Limits bound what waits for an answer. Further requests fail at once with [partition.ErrBusy]. A request may exceed
+// a limit by an eighth if few others have a similar timeout, so that a flood doesn't shut out all other callers.
 type Limits struct {
 	// Partition, Kind and Total bound the requests to one partition, to one kind and to all kinds. Defaults: 16,384 with 16 MiB, 65,536 with 64 MiB, 131,072 with 128 MiB.
 	Partition, Kind, Total Limit

@@ -68,7 +68,7 @@ func (k *kindRoute) accept(ctx actor.Context, q *request) {
 		return
 	}
 	to, failure := k.destination(q)
-	if failure == nil && to.waiting().exceeds(k.r.cfg.Limits.Partition, q) && !q.isDelivery() {
+	if failure == nil && !k.r.hasRoom(*to.waiting(), k.r.cfg.Limits.Partition, q) && !q.isDelivery() {
 		failure = busy(to.String(), *to.waiting())
 	}
 	if failure != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
-// A server lets a request wait only briefly for a locked key, and then refuses it. The request goes on waiting here,
+// A server lets a request wait only briefly for any one lock, and then refuses it. The request goes on waiting here,
 // outside of the partition's stream. There it would hold up other keys, and the decision that unlocks its own.
 
 const (
@@ -61,7 +61,7 @@ func (p *partitionRoute) onLockedOut(ctx actor.Context) {
 	for i, q := range p.open {
 		if q.lockedOut != nil && !q.answered {
 			refused = append(refused, q)
-			p.open[i] = &request{number: q.number, answered: true} // the stream is done with it
+			p.open[i] = &request{number: q.number, class: q.class, answered: true} // the stream is done with it
 		}
 	}
 	for _, q := range refused {

@@ -99,6 +99,7 @@ func (p *partitionRoute) onOrdinaryReplies(ctx actor.Context, node uint64, m *du
 	current := p.isCurrent(node, m.GetStream())
 	if current {
 		p.onLeaderAlive(ctx)
+		p.noteEcho(m.GetEchoUs(), p.heard)
 	}
 	now := p.r.env.Boot()
 	for _, reply := range m.GetReplies() {

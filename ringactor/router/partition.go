@@ -50,12 +50,14 @@ type partitionRoute struct {
 	inFlightBytes int
 	changed       bool // see router.changed
 	overtaken     bool // one before next was not sent, so another stream is needed
+	mixed         bool // the open requests may be of several classes
 	// deliveries are the open requests that needn't wait until the requests before them are sent.
 	deliveries []*request
 
 	stream, position uint64
 	resendAfter      time.Duration
-	redirects        int // in a row, without an answer in between
+	roundTrip        time.Duration // to the leader's server, 0 until it is measured
+	redirects        int           // in a row, without an answer in between
 
 	isOrdinary bool
 	delivered  map[uint64]*request // to ordinary actors, and not answered yet; by number
@@ -90,6 +92,7 @@ func (p *partitionRoute) add(ctx actor.Context, q *request) {
 	for i > 0 && p.open[i-1].number > q.number { // it comes from the parent of a split
 		i--
 	}
+	p.mixed = len(p.open) > 0 && (p.mixed || q.class != p.open[0].class)
 	p.open, p.overtaken = slices.Insert(p.open, i, q), p.overtaken || i < p.next
 	if q.isDelivery() {
 		p.deliveries = append(p.deliveries, q)
@@ -116,31 +119,30 @@ func (p *partitionRoute) send(ctx actor.Context) {
 		p.connect(ctx, p.leader, p.term)
 		return
 	}
-	for {
+	for now := p.r.env.Boot(); ; {
 		var traced actors.Traces
-		batch := p.nextBatch(&traced)
+		batch := p.nextBatch(&traced, now)
 		if len(batch) == 0 {
 			return
 		}
 		p.position++
 		p.transmit(ctx, &traced, &durable.Requests{
 			Incarnation: p.r.cfg.Incarnation, Term: p.term, Stream: p.stream, Position: p.position,
-			Answered: p.answered(), Requests: batch,
+			Answered: p.answered(), Requests: batch, ClockUs: now.Microseconds(),
 		})
 	}
 }
 
 // nextBatch returns the requests of the next message, and adds their traces.
-func (p *partitionRoute) nextBatch(traced *actors.Traces) []*durable.Request {
+func (p *partitionRoute) nextBatch(traced *actors.Traces, now time.Duration) []*durable.Request {
 	var batch []*durable.Request
-	bytes := 0
-	now := p.r.env.Boot()
+	bytes, maxBytes := 0, p.r.low.Int(lowered.RequestsBytes, maxBatchBytes)
 	for ; p.next < len(p.open) && p.next < p.r.low.Int(lowered.RequestsInFlight, maxInFlight); p.next++ {
 		q := p.open[p.next]
 		if !p.isToBeSent(q, now) {
 			continue
 		}
-		if bytes > 0 && bytes+q.bytes > p.r.low.Int(lowered.RequestsBytes, maxBatchBytes) || p.inFlightBytes > 0 && p.inFlightBytes+q.bytes > maxInFlightBytes {
+		if bytes > 0 && bytes+q.bytes > maxBytes || p.inFlightBytes > 0 && p.inFlightBytes+q.bytes > maxInFlightBytes {
 			break
 		}
 		batch = append(batch, p.markSent(q, traced, now))
@@ -154,7 +156,14 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces) []*durable.Request {
 			return []*durable.Request{p.markSent(q, traced, now)}
 		}
 	}
-	return nil
+	for _, q := range p.passing(now) {
+		if bytes > 0 && bytes+q.bytes > maxBytes {
+			break
+		}
+		batch = append(batch, p.markSent(q, traced, now))
+		bytes += q.bytes
+	}
+	return batch
 }
 
 func (p *partitionRoute) isToBeSent(q *request, now time.Duration) bool {
@@ -163,13 +172,15 @@ func (p *partitionRoute) isToBeSent(q *request, now time.Duration) bool {
 
 // markSent returns a request as it goes into the present stream.
 func (p *partitionRoute) markSent(q *request, traced *actors.Traces, now time.Duration) *durable.Request {
-	timeoutMs := uint64(max(q.deadline-now, 0).Milliseconds()) + 1
+	left := q.deadline - now
+	timeoutMs := uint64(max(left-min(p.roundTrip, left/2), 0).Milliseconds()) + 1
 	if p.isOrdinary && q.sender == nil {
 		timeoutMs = 0
 	}
 	sent := &durable.Request{
 		Number: q.number, Key: q.key, Message: q.content, Id: q.id, IdOnlyForChanges: q.idOnlyForChanges, TimeoutMs: timeoutMs, Modulus: q.modulus,
 		Baggage: q.trace.Baggage(), Principal: q.principal,
+		AgeUs: uint32(now.Microseconds() - q.arrived.Microseconds()), //nolint:gosec // at most maxTimeout
 	}
 	traced.Add(q.number, q.trace)
 	p.inFlightBytes += q.bytes
@@ -189,7 +200,7 @@ func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term
 		p.leaveTerm(ctx)
 	}
 	if leader.GetNodeId() != p.leader.GetNodeId() {
-		p.relay.via = 0
+		p.relay.via, p.roundTrip = 0, 0
 	}
 	p.relay.asked = nil
 	p.leader, p.term = leader, term
@@ -228,6 +239,7 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Re
 	}
 	p.redirects = 0
 	p.onLeaderAlive(ctx)
+	p.noteEcho(m.GetEchoUs(), p.heard)
 	locked := false
 	for _, reply := range m.GetReplies() {
 		i, found := slices.BinarySearchFunc(p.open, reply.GetNumber(), func(q *request, n uint64) int { return cmp.Compare(q.number, n) })
@@ -302,11 +314,8 @@ func (p *partitionRoute) forget(ctx actor.Context, answered *request, now time.D
 
 // dequeue removes answered and delivered requests from the front of the queue.
 func (p *partitionRoute) dequeue(ctx actor.Context, answered *request, now time.Duration) {
-	if answered.stream != 0 {
-		p.resendAfter = resendAfter.After(now - answered.sentAt)
-		if answered.stream == p.stream {
-			p.inFlightBytes -= answered.bytes
-		}
+	if answered.stream != 0 && answered.stream == p.stream {
+		p.inFlightBytes -= answered.bytes
 	}
 	first := 0
 	for first < len(p.open) && (p.open[first].answered || p.open[first].delivered) {
@@ -315,6 +324,10 @@ func (p *partitionRoute) dequeue(ctx actor.Context, answered *request, now time.
 	}
 	if first == 0 {
 		return
+	}
+	// Requests that have overtaken others, or were sent twice, don't show how long the oldest one has to wait.
+	if answered.stream != 0 && answered.stream == answered.firstStream {
+		p.resendAfter = resendAfter.After(now - answered.sentAt)
 	}
 	p.open = p.open[first:]
 	p.next = max(p.next-first, 0)

@@ -63,6 +63,7 @@ type request struct {
 	bytes    int
 	arrived  time.Duration
 	deadline time.Duration
+	class    loadshedding.Class
 	answered bool
 	// ambiguous is true if the request may have taken effect, although there is no answer.
 	ambiguous bool

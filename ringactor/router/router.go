@@ -13,6 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
@@ -37,8 +38,9 @@ type router struct {
 
 	*memory
 	kinds     map[string]*kindRoute
-	groups    map[string]*partitionRoute // of kinds with actors, by the name of the group
-	usage     Limit                      // of all requests that are not answered yet
+	groups    map[string]*partitionRoute  // of kinds with actors, by the name of the group
+	usage     Limit                       // of all requests that are not answered yet
+	byClass   [loadshedding.Classes]Limit // the same for each class of timeouts
 	deadlines deadlines
 	deferred  deferred
 	drainer   *actor.PID // waits for the answer to [Drain]
@@ -194,6 +196,7 @@ func (r *router) accept(ctx actor.Context, q *request) {
 	q.number = r.next()
 	q.arrived = r.env.Boot()
 	q.deadline = q.arrived + min(q.timeout, maxTimeout)
+	q.class = loadshedding.ClassOf(q.timeout)
 	q.bytes = len(q.content.GetValue()) + len(q.key) + len(q.id) + len(q.trace.Baggage()) + len(q.principal)
 	q.route = r.route(q.kind)
 	if over := r.overLimit(q); over != nil {
@@ -203,6 +206,7 @@ func (r *router) accept(ctx actor.Context, q *request) {
 		return
 	}
 	r.usage.add(q)
+	r.byClass[q.class].add(q)
 	q.route.usage.add(q)
 	r.deadlines.add(ctx, q)
 	q.route.accept(ctx, q)
@@ -214,9 +218,9 @@ func (r *router) overLimit(q *request) *partition.Failed {
 	case r.draining:
 		return q.unanswered("the node is stopping")
 	case q.isDelivery():
-	case r.usage.exceeds(r.cfg.Limits.Total, q):
+	case !r.hasRoom(r.usage, r.cfg.Limits.Total, q):
 		return busy("all kinds", r.usage)
-	case q.route.usage.exceeds(r.cfg.Limits.Kind, q):
+	case !r.hasRoom(q.route.usage, r.cfg.Limits.Kind, q):
 		return busy(fmt.Sprintf("kind %q", q.kind), q.route.usage)
 	}
 	return nil
@@ -238,6 +242,7 @@ func (r *router) finish(ctx actor.Context, q *request, answer proto.Message) {
 func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, now time.Duration) {
 	r.deadlines.queue.Remove(q)
 	r.usage.remove(q)
+	r.byClass[q.class].remove(q)
 	q.route.usage.remove(q)
 	if q.ofRuntime == nil {
 		q.route.metrics.observe(now-q.arrived, answer)

@@ -109,8 +109,6 @@ type entrance struct {
 	splits bool
 	// delivered says that the work reaches the bottleneck through the outbox of another partition.
 	delivered bool
-	// lockedOut says that calls wait for a locked key in their routers, where they have no order.
-	lockedOut bool
 }
 
 func onlyError[T any](_ T, err error) error { return err }
@@ -128,7 +126,7 @@ func (m *mill) entrances() []entrance {
 		{name: "requests to 200 keys", kind: "mill", counts: true, call: request(m.grind, func(i int) string { return own(i % 200) })},
 		{name: "requests during a split", counts: true, splits: true, call: request(m.grind, own)},
 		{name: "reads", kind: "mill", call: request(m.weigh, own)},
-		{name: "transactions from one key", kind: "mill", counts: true, oneKey: true, lockedOut: true, call: func(ctx context.Context, n *node.Node, i int) error {
+		{name: "transactions from one key", kind: "mill", counts: true, oneKey: true, call: func(ctx context.Context, n *node.Node, i int) error {
 			return ringactor.Transact(ctx, n, m.pass.On("hot", 1), m.keep.On(own(i), 1))
 		}},
 		{name: "transactions through one key", kind: "mill", counts: true, oneKey: true, call: func(ctx context.Context, n *node.Node, i int) error {

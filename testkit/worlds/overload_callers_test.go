@@ -13,11 +13,16 @@ import (
 // playFlood runs a script against requests to different keys, whose turns take 10 ms and whose timeout is 2 s.
 func playFlood(t *testing.T, script func(f *flood)) {
 	t.Helper()
+	playFloodAt(t, 650*time.Microsecond, script)
+}
+
+func playFloodAt(t *testing.T, oneWay time.Duration, script func(f *flood)) {
+	t.Helper()
 	await.Long(t)
 	err := testkit.Find(testkit.Scenario{Vary: func(r *rand.Rand, s *testkit.Scenario) {
 		f := newFlood(r, s)
 		f.cost, f.timeout, f.capacity = 10*time.Millisecond, 2*time.Second, 100
-		f.distance = 650 * time.Microsecond
+		f.distance = oneWay
 		s.Net.Latency.Min = f.distance
 		s.Setup = func(w *testkit.World) {
 			f.entrance = f.entrances()[0]
@@ -146,9 +151,6 @@ func (f *flood) mixedDeadlines() {
 // mixedCallers is a spike of requests that don't wait for each other, among callers that do.
 func (f *flood) mixedCallers() {
 	callers := (0.2 + 0.35*f.rand.Float64()) * f.busyShare() * f.capacity * f.timeout.Seconds()
-	if f.lockedOut { // a long line of them starves some even without a spike
-		callers = min(callers, max(0.1*f.capacity, 2))
-	}
 	pause := time.Duration(20+f.rand.IntN(1000)) * time.Millisecond
 	f.spikeAmongWaitingCallers(int(callers), pause, (1+f.rand.Float64())*f.capacity, 3*time.Second, 2*time.Second)
 }

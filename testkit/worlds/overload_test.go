@@ -37,7 +37,7 @@ func TestOverload(t *testing.T) {
 			all := f.entrances()
 			f.entrance = all[(w.Seed()-1)%uint64(len(all))]
 			f.begin(w)
-			for _, phase := range []func(){f.measureCapacity, f.calm, f.burst, f.spike, f.recovery, f.mixedDeadlines, f.mixedCallers, f.checkEffects, f.backlog} {
+			for _, phase := range []func(){f.measureCapacity, f.calm, f.burst, f.spike, f.recovery, f.mixedDeadlines, f.mixedCallers, f.shortLine, f.modestCallers, f.checkEffects, f.backlog} {
 				if w.Failure() == nil {
 					phase()
 				}
@@ -108,6 +108,7 @@ type flood struct {
 	distance      time.Duration // one way
 	callers       int           // enough to keep the cluster busy
 	entries       int           // in flight, if the log is to be the bottleneck
+	only          int           // the node that makes all calls, or 0 if the nodes take turns
 	factor        float64
 	capacity      float64 // calls a second
 	share         float64 // of the capacity that was answered during the spike
@@ -122,19 +123,22 @@ type floodResult struct {
 	timeout time.Duration // of the calls, if it isn't that of the flood
 
 	answered, refused, unknown int
-	slowest                    time.Duration // of the answers
+	slowest, total             time.Duration // of the answers
 	firstFailure               time.Duration
 	lastErr                    error
 }
 
+func (r *floodResult) mean() time.Duration { return r.total / time.Duration(max(r.answered, 1)) }
+
 func (r *floodResult) String() string {
-	return fmt.Sprintf("%d answered within %v, %d refused, %d unknown (%.120v)", r.answered, r.slowest.Round(time.Millisecond), r.refused, r.unknown, r.lastErr)
+	return fmt.Sprintf("%d answered within %v (mean %v), %d refused, %d unknown (%.120v)",
+		r.answered, r.slowest.Round(time.Millisecond), r.mean().Round(time.Millisecond), r.refused, r.unknown, r.lastErr)
 }
 
 func (r *floodResult) add(err error, began, now time.Duration) {
 	switch {
 	case err == nil:
-		r.answered, r.slowest = r.answered+1, max(r.slowest, now-began)
+		r.answered, r.slowest, r.total = r.answered+1, max(r.slowest, now-began), r.total+now-began
 		return
 	case errors.Is(err, ringactor.ErrUnknownOutcome), errors.Is(err, coord.ErrUnknownOutcome):
 		r.unknown++
@@ -156,7 +160,7 @@ func newFlood(r *rand.Rand, s *testkit.Scenario) *flood {
 	s.Kinds, s.For = f.kinds, time.Millisecond
 	f.distance, f.callers, f.entries = 650*time.Microsecond, 16, 1
 	if r.IntN(3) == 0 && inside.OfScenario(s).MayBeDistant() {
-		f.distance, f.callers, f.entries = 30*time.Millisecond, 32, 8
+		f.distance, f.callers, f.entries = time.Duration(min(15+r.IntN(30), 30))*time.Millisecond, 32, 8
 		f.timeout += time.Second
 	}
 	s.Net.Latency = testkit.Dist{Min: f.distance, Tail: 100 * time.Microsecond}
@@ -209,7 +213,7 @@ func (f *flood) send(into *floodResult, call millCall, retries int, then func())
 
 func (f *flood) sendOnce(into *floodResult, call millCall, then func(error)) {
 	f.calls, f.open = f.calls+1, f.open+1
-	n, i, began := f.w.Node(1+f.calls%len(f.w.Nodes())), f.calls, f.w.Now()
+	n, i, began := f.w.Node(cmp.Or(f.only, 1+f.calls%len(f.w.Nodes()))), f.calls, f.w.Now()
 	inside.OfNode(n).GoWithin(cmp.Or(into.timeout, f.timeout), func(ctx context.Context) {
 		err := call(ctx, n.Running(), i)
 		f.open--

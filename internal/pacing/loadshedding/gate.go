@@ -24,7 +24,6 @@ type Gate struct {
 	// MinWindow raises the number of tickets that may always run, for servers that work in batches.
 	MinWindow int
 
-	line    Line
 	waiting Order
 	passed  int           // tickets that haven't left yet
 	window  int           // the limit for passed
@@ -53,7 +52,7 @@ func (g *Gate) Enter(t *Ticket, now time.Duration) {
 		g.window = max(firstWindow, g.MinWindow)
 	}
 	t.since, t.place.Waiter = now, t
-	g.waiting.Add(&t.place, Deadline(now, t.Timeout))
+	g.waiting.Add(&t.place, now, t.Timeout)
 	g.advance(now)
 }
 
@@ -66,7 +65,7 @@ func (g *Gate) Leave(t *Ticket, succeeded bool, now time.Duration) {
 	g.passed--
 	took, least := now-t.since, max(minWindow, g.MinWindow)
 	if succeeded {
-		g.line.Answered(took)
+		g.waiting.Line.Answered(took)
 		if g.fastest == 0 || took < g.fastest {
 			g.fastest = took
 		} else if t.beside <= least { // this gate has caused no queue, so a server has moved away or has become slower
@@ -85,16 +84,16 @@ func (g *Gate) Leave(t *Ticket, succeeded bool, now time.Duration) {
 }
 
 // Usual returns how long recent work has taken once it was admitted.
-func (g *Gate) Usual() time.Duration { return g.line.finish }
+func (g *Gate) Usual() time.Duration { return g.waiting.Line.finish }
 
 // IsIdle reports whether no work runs or waits.
 func (g *Gate) IsIdle() bool { return g.passed == 0 }
 
 func (g *Gate) advance(now time.Duration) {
 	for g.passed < g.window && g.waiting.Len() > 0 {
-		t := g.waiting.Next().Waiter.(*Ticket) //nolint:forcetypeassert // Enter has set it
+		t := g.waiting.Next(now).Waiter.(*Ticket) //nolint:forcetypeassert // Enter has set it
 		g.waiting.Remove(&t.place)
-		t.passed = g.line.Admit(now, now-t.since, t.Timeout)
+		t.passed = g.waiting.Line.Admit(now, now-t.since, t.Timeout)
 		if t.passed {
 			g.waiting.Served()
 			g.passed++

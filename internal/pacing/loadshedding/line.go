@@ -38,10 +38,13 @@ const (
 // Those early refusals prove nothing. Callers that ask again after them look just like an overload, even if all
 // of them could be served within their deadlines. Only letting them wait tells the two apart, so a proof expires.
 type Line struct {
-	lastTurn  time.Duration
-	busySince time.Duration // since then a request has been waiting at each turn
-	pace      time.Duration // the mean time between such turns
-	finish    time.Duration // the mean time from a turn to its answer
+	lastTurn   time.Duration
+	busySince  time.Duration // since then a request has been waiting at each turn
+	pace       time.Duration // the mean time between such turns
+	finish     time.Duration // the mean time from a turn to its answer
+	lastFinish time.Duration
+	// longestWait is set by an Order. A request that has overtaken others says nothing about a break in the work.
+	longestWait time.Duration
 
 	proofs []proof // empty without an overload; one for each range of similar timeouts
 }
@@ -61,7 +64,7 @@ func (l *Line) Admit(now, waited, timeout time.Duration) bool {
 	case l.Sheds(waited, timeout):
 		return false
 	}
-	if gap := now - l.lastTurn; waited >= gap {
+	if gap := now - l.lastTurn; max(waited, l.longestWait) >= gap {
 		l.pace += (gap - l.pace) / 16
 	}
 	l.lastTurn = now
@@ -91,6 +94,11 @@ func (l *Line) Sheds(waited, timeout time.Duration) bool {
 	return waited > l.Patience() && l.proofFor(timeout) != nil
 }
 
+// isUrgent reports whether a request needs its turn now, to be answered within half of its timeout or to escape an early refusal.
+func (l *Line) isUrgent(waited, timeout time.Duration) bool {
+	return timeout > 0 && (waited+l.pace+l.finish >= timeout/2 || l.proofFor(timeout) != nil)
+}
+
 func (l *Line) proofFor(timeout time.Duration) *proof {
 	for i := range l.proofs {
 		if p := &l.proofs[i]; (timeout - p.timeout).Abs() <= min(timeout, p.timeout)/4 {
@@ -101,7 +109,9 @@ func (l *Line) proofFor(timeout time.Duration) *proof {
 }
 
 // Answered notes how long it has taken from a request's turn to its answer.
-func (l *Line) Answered(took time.Duration) { l.finish += (took - l.finish) / 8 }
+func (l *Line) Answered(took time.Duration) {
+	l.finish, l.lastFinish = l.finish+(took-l.finish)/8, took
+}
 
 // Patience returns for how long a request may wait during an overload.
 func (l *Line) Patience() time.Duration { return max(shortWait, shortTurns*l.pace, l.finish) }
@@ -112,13 +122,15 @@ func (l *Line) LastTurn() time.Duration { return l.lastTurn }
 // reserve returns the time that a request must have left at its turn. It includes the turns that run until the
 // answer leaves: an overloaded queue would otherwise run each request just before its deadline, and answer none in time.
 func (l *Line) reserve(timeout, turn time.Duration) time.Duration {
-	return min(max(l.finish+max(minReserve, timeout/16), 6*max(l.pace, turn)), timeout/2)
+	ample := max(l.finish+max(minReserve, timeout/16), 6*max(l.pace, turn))
+	needed := min(l.finish, l.lastFinish) + min(4*l.pace, minReserve) // between regions, this can be most of a short timeout
+	return max(min(ample, timeout/2), min(needed, timeout-timeout/8))
 }
 
 // follow notices a break in the work, and the end of an overload.
 func (l *Line) follow(now, waited time.Duration) {
 	gap := now - l.lastTurn
-	idle, stalled := gap-waited, gap > max(stallTime, 8*l.pace)
+	idle, stalled := gap-max(waited, l.longestWait), gap > max(stallTime, 8*l.pace)
 	if idle > 0 || stalled {
 		l.busySince = now
 	}

@@ -117,31 +117,6 @@ func TestSlowTurnsLeaveTimeForTheAnswer(t *testing.T) {
 	}
 }
 
-func TestOrderServesDeadlinesAndLongWaits(t *testing.T) {
-	var order loadshedding.Order
-	places := map[rune]*loadshedding.Place{}
-	for i, name := range "ABCDabcdefg" {
-		places[name] = &loadshedding.Place{Waiter: name}
-		timeout := time.Second
-		if name < 'a' {
-			timeout = time.Minute
-		}
-		order.Add(places[name], loadshedding.Deadline(time.Duration(i), timeout))
-	}
-	order.Remove(places['b'])
-	order.Hasten(places['D'], 2*time.Second)
-	order.Promote(places['g'])
-	var got []rune
-	for p := order.Next(); p != nil; p = order.Next() {
-		got = append(got, p.Waiter.(rune))
-		order.Remove(p)
-		order.Served()
-	}
-	if want := "gacdAefDBC"; string(got) != want {
-		t.Errorf("the order is %s, want %s", string(got), want)
-	}
-}
-
 func TestRetriesAreATenthOfTheSuccesses(t *testing.T) {
 	var r loadshedding.Retries
 	for _, c := range []struct{ successes, want int }{{0, 10}, {9, 0}, {1, 1}, {30, 3}, {1000, 10}} {

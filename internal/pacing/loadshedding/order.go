@@ -2,25 +2,51 @@ package loadshedding
 
 import (
 	"iter"
-	"math"
+	"slices"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 )
 
-// oldestEvery is how often the caller that has waited longest goes first: once in this many turns.
-const oldestEvery = 4
+const (
+	// shareTurns is roughly how many recent turns count towards the share of a class.
+	shareTurns = 64
+	// Shares are fixed-point numbers, so that all processors compute the same order.
+	allTurns = 1 << 16
+	// lightShare is the most that a light class may use.
+	lightShare = allTurns / 3
+	// lightUntil is the part of the oldest waiter's timeout after which no class counts as light.
+	lightUntil = allTurns * 7 / 8
+)
 
 // Order says who has the next turn in a queue whose callers have different timeouts. Its zero value is empty.
 //
-// In the order of arrival, patient callers could keep the queue so long that impatient ones never get an answer. In the
-// order of deadlines, a flood of impatient callers would hold up the patient ones until their time is nearly over. So most
-// turns go to the earliest deadline, and the others to the longest wait. With equal timeouts, the two orders are the same.
+// Waiters are served in the order of their arrival, with two exceptions. The first waiter of a [Class] may go ahead if
+// it is urgent, which means that its answer would otherwise take more than half of its timeout. It may also go ahead
+// of more patient waiters if its class is light, which means that it has had few of the recent turns. Among these
+// and the oldest waiter, the class with the fewest recent turns wins, so the classes share an overloaded queue equally.
+//
+// Serving the earliest deadline wouldn't do. Callers in a loop come back as soon as they are answered, and so take
+// every turn that they are offered. For the same reason, the share that counts as light shrinks to nothing as the
+// oldest waiter's deadline approaches.
 type Order struct {
+	// Line judges the waiters that Next returns.
+	Line Line
+
 	oldest, newest *Place
-	byDeadline     priority.Queue[*Place]
-	turns          int
+	classes        []*classQueue // those with waiters or recent turns
+	promoted       classQueue
+	next           *Place // what Next has chosen, until it is removed
+	chosen         *classQueue
+	count          int
 	arrivals       uint64
+}
+
+// classQueue contains the waiters of one class.
+type classQueue struct {
+	class   Class
+	waiters priority.Queue[*Place]
+	share   int64 // of the recent turns
 }
 
 // A Place is the position of a waiter in an [Order].
@@ -29,46 +55,49 @@ type Place struct {
 	// Waiter is what the place belongs to. Order doesn't look at it.
 	Waiter any
 
-	older, newer *Place
-	deadline     time.Duration
-	arrival      uint64
+	older, newer   *Place
+	in             *classQueue // nil unless it waits
+	since, timeout time.Duration
+	arrival        uint64
 }
 
 // Before implements [priority.Element].
-func (p *Place) Before(other *Place) bool {
-	return p.deadline < other.deadline || p.deadline == other.deadline && p.arrival < other.arrival
-}
-
-// Deadline returns the end of a wait that begins at a time. A timeout of 0 never ends.
-func Deadline(since, timeout time.Duration) time.Duration {
-	if timeout == 0 {
-		return math.MaxInt64
-	}
-	return since + timeout
-}
+func (p *Place) Before(other *Place) bool { return p.arrival < other.arrival }
 
 // Len returns the number of waiters.
-func (o *Order) Len() int { return o.byDeadline.Len() }
+func (o *Order) Len() int { return o.count }
 
-// Add puts a waiter at the end.
-func (o *Order) Add(p *Place, deadline time.Duration) {
+// Add puts a waiter at the end. Its timeout counts from since, and never ends if it is 0.
+func (o *Order) Add(p *Place, since, timeout time.Duration) {
 	o.arrivals++
-	p.deadline, p.arrival, p.older, p.newer = deadline, o.arrivals, o.newest, nil
+	o.count++
+	p.since, p.timeout, p.arrival, p.older, p.newer = since, timeout, o.arrivals, o.newest, nil
 	if o.newest == nil {
 		o.oldest = p
 	} else {
 		o.newest.newer = p
 	}
-	o.newest = p
-	o.byDeadline.Push(p)
+	o.newest, p.in = p, o.queueOf(ClassOf(timeout))
+	p.in.waiters.Push(p)
+}
+
+func (o *Order) queueOf(class Class) *classQueue {
+	for _, c := range o.classes {
+		if c.class == class {
+			return c
+		}
+	}
+	c := &classQueue{class: class}
+	o.classes = append(o.classes, c)
+	return c
 }
 
 // Remove takes out a waiter, if it is there.
 func (o *Order) Remove(p *Place) {
-	if !o.byDeadline.Contains(p) {
+	if p.in == nil {
 		return
 	}
-	o.byDeadline.Remove(p)
+	p.in.waiters.Remove(p)
 	if p.older == nil {
 		o.oldest = p.newer
 	} else {
@@ -79,35 +108,79 @@ func (o *Order) Remove(p *Place) {
 	} else {
 		p.newer.older = p.older
 	}
-	p.older, p.newer = nil, nil
+	p.older, p.newer, p.in, o.next = nil, nil, nil, nil
+	o.count--
 }
 
-// Hasten gives a waiter another deadline, if that is earlier.
-func (o *Order) Hasten(p *Place, deadline time.Duration) {
-	if deadline < p.deadline {
-		p.deadline = deadline
-		o.byDeadline.Fix(p)
+// Hasten gives a waiter another timeout, if that is in a lower class.
+func (o *Order) Hasten(p *Place, timeout time.Duration) {
+	if class := ClassOf(timeout); p.in != nil && class < p.in.class {
+		p.timeout = timeout
+		o.move(p, o.queueOf(class))
 	}
 }
 
 // Promote puts a waiter before all others.
-func (o *Order) Promote(p *Place) {
-	o.Hasten(p, math.MinInt64)
+func (o *Order) Promote(p *Place) { o.move(p, &o.promoted) }
+
+func (o *Order) move(p *Place, to *classQueue) {
+	p.in.waiters.Remove(p)
+	p.in, o.next = to, nil
+	to.waiters.Push(p)
 }
 
-// Next returns the waiter whose turn it is, or nil.
-func (o *Order) Next() *Place {
+// Next returns the waiter whose turn it is, or nil. It keeps to its choice until a waiter is removed or moved forward.
+func (o *Order) Next(now time.Duration) *Place {
 	if o.oldest == nil {
 		return nil
 	}
-	if first := o.byDeadline.First(); o.turns%oldestEvery != 0 || first.deadline == math.MinInt64 {
-		return first
+	if o.next == nil {
+		o.next = o.choose(now)
+		o.chosen = o.queueOf(ClassOf(o.next.timeout))
 	}
-	return o.oldest
+	o.Line.longestWait = now - o.oldest.since
+	return o.next
 }
 
-// Served counts a turn. A refusal isn't one, or a flood would use up the turns of its order.
-func (o *Order) Served() { o.turns++ }
+func (o *Order) choose(now time.Duration) *Place {
+	if o.promoted.waiters.Len() > 0 {
+		return o.promoted.waiters.First()
+	}
+	best, light := o.oldest, int64(lightShare)
+	if best.timeout > 0 {
+		light = min(light, lightUntil-int64(allTurns*(now-best.since)/best.timeout))
+	}
+	for _, c := range o.classes {
+		if c.waiters.Len() == 0 || c.share >= best.in.share {
+			continue
+		}
+		if p := c.waiters.First(); c.share < light && o.isLeastPatient(p) || o.Line.isUrgent(now-p.since, p.timeout) {
+			best = p
+		}
+	}
+	return best
+}
+
+// isLeastPatient reports whether all who came before a waiter have longer timeouts.
+func (o *Order) isLeastPatient(p *Place) bool {
+	return !slices.ContainsFunc(o.classes, func(c *classQueue) bool {
+		return c.class < p.in.class && c.waiters.Len() > 0 && c.waiters.First().Before(p)
+	})
+}
+
+// Served counts a turn for the waiter that Next has returned last. A refusal isn't a turn, or a flood would use up
+// the share of its class.
+func (o *Order) Served() {
+	o.classes = slices.DeleteFunc(o.classes, func(c *classQueue) bool {
+		return c != o.chosen && c.share < shareTurns && c.waiters.Len() == 0
+	})
+	for _, c := range o.classes {
+		c.share -= c.share / shareTurns
+		if c == o.chosen {
+			c.share += allTurns / shareTurns
+		}
+	}
+}
 
 // Oldest returns the waiter that came first, or nil.
 func (o *Order) Oldest() *Place { return o.oldest }

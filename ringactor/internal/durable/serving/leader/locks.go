@@ -11,26 +11,36 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 )
 
-// lockPatience is for how long a request waits here for a locked key. Then it is refused, and waits in its router,
-// because an open request stalls the router's stream to the whole partition. If the lock is already older than this,
-// the request is refused at once.
-const lockPatience = 150 * time.Millisecond
+const (
+	// lockPatience is for how long a request waits here for one lock. Then it is refused, and waits in its router,
+	// because an open request stalls the router's stream to the whole partition. If the lock is already older than this,
+	// the request is refused at once. Between regions it is raised to the time of lockCommits.
+	lockPatience = 150 * time.Millisecond
+	lockCommits  = 8
+	// The patience begins again whenever the lock changes hands, so a line that moves keeps its order. That ends before
+	// other keys would suffer: when the router has sent maxOvertakers later requests, which is half of its window, or
+	// when maxAside requests wait for locks.
+	maxOvertakers, maxAside = 2048, 4096
+)
 
 // locks is the part of the server that queues the work for keys that are locked or catching up. Requests from routers
-// wait in memory, in order. Stored messages, prepares and reminders are represented in the same queue by one job, so
-// neither sort of work starves the other.
+// wait in memory, in order. Stored messages, prepares and reminders are represented in the same queue by one job, which
+// takes turns with the requests. So neither sort of work starves the other.
 type locks struct {
 	*shared
-	waiting *waiting
+	waiting  *waiting
+	distance *distance
 
-	waking  map[string]bool // keys with a queued job that will run their stored waiting work
-	scanned bool            // such a job was queued for every key that has stored waiting work
-	until   time.Duration   // when the first waiting request must be refused, 0 if none waits
+	waking      map[string]bool // keys with a queued job that will run their stored waiting work
+	lockedByJob string          // the key that such a job has just locked
+	scanned     bool            // such a job was queued for every key that has stored waiting work
+	until       time.Duration   // when the first waiting request must be refused, 0 if none waits
 }
 
 // setsAside takes the next request out of the queue if its key is locked or must handle overdue work first, and
-// reports whether it did.
-func (l *locks) setsAside(ctx actor.Context, b *batch, r *request, now time.Duration) bool {
+// reports whether the queue has changed.
+func (l *locks) setsAside(ctx actor.Context, b *batch, k *keyQueue, now time.Duration) bool {
+	r := k.first
 	isLocked := b.Gate().IsLocked(r.Key)
 	isRequest := func(other *request) bool { return !other.wakes }
 	switch {
@@ -41,26 +51,53 @@ func (l *locks) setsAside(ctx actor.Context, b *batch, r *request, now time.Dura
 		return false
 	case !isLocked:
 		l.wake(r.Key)
-	case !slices.ContainsFunc(l.waiting.aside[r.Key], isRequest) && b.Waiters.LockedFor(r.Key) > lockPatience:
+	case !slices.ContainsFunc(l.waiting.aside[r.Key], isRequest) && b.Waiters.LockedFor(r.Key) > l.patience():
+		r.patienceEnded = r.wasSetAside
 		return false
 	}
-	l.waiting.setAside()
-	if !r.wakes {
-		if until := r.patienceEnd(); l.until == 0 || until < l.until {
-			l.until = until
-			l.wakeIn(ctx, max(until-now, 0))
+	for ; ; r = k.first { // the rest of the line follows without another look at the lock
+		if isLocked && r.isOutOfTime(now) {
+			r.patienceEnded = true
+			break
+		}
+		l.waiting.setAside(k)
+		if r.wakes {
+			break
+		}
+		l.beginPatience(ctx, r, isLocked, now)
+		if next := k.first; next == nil || !next.wasSetAside || next.patienceEnded || next.Refusal != nil {
+			break
 		}
 	}
 	return true
 }
 
+func (l *locks) beginPatience(ctx actor.Context, r *request, isLocked bool, now time.Duration) {
+	r.wasSetAside, r.lockSince = true, r.arrived
+	if isLocked && r.router.accepted-r.sequence < maxOvertakers && l.waiting.asideCount < maxAside {
+		r.lockSince = now
+	}
+	if until := l.patienceEnd(r); l.until == 0 || until < l.until {
+		l.until = until
+		l.wakeIn(ctx, max(until-now, 0))
+	}
+}
+
+// isOutOfTime reports whether a request in a line that moves has no time to wait for another lock. It leaves alone,
+// because the end of its patience would send the whole line back to the routers.
+func (r *request) isOutOfTime(now time.Duration) bool {
+	return r.wasSetAside && r.timeout > 0 && r.arrived+r.timeout-now < min(3*(now-r.lockSince), r.timeout/2)
+}
+
+func (l *locks) patience() time.Duration { return max(lockPatience, lockCommits*l.distance.least) }
+
 // patienceEnd returns when a request stops waiting for a lock. That is early enough for the caller to
 // learn that it had no effect.
-func (r *request) patienceEnd() time.Duration {
+func (l *locks) patienceEnd(r *request) time.Duration {
 	if r.timeout == 0 {
-		return r.arrived + lockPatience
+		return r.lockSince + l.patience()
 	}
-	return r.arrived + min(lockPatience, r.timeout/2)
+	return r.lockSince + min(l.patience(), (r.arrived+r.timeout-r.lockSince)/2)
 }
 
 // notice requeues the requests for keys that a batch has unlocked, and queues a job for keys whose stored work waits.
@@ -73,6 +110,7 @@ func (l *locks) notice(b *batch) {
 			l.wake(key)
 		}
 	}
+	l.lockedByJob = ""
 }
 
 func (l *locks) wake(key string) {
@@ -80,10 +118,14 @@ func (l *locks) wake(key string) {
 		return
 	}
 	l.waking[key] = true
-	l.waiting.queueJob(key, func(b *turn.Batch, r *turn.Request) {
+	job := l.waiting.queueJob(key, func(b *turn.Batch, r *turn.Request) {
 		delete(l.waking, key)
 		b.Waiters.Wake(r)
-	}, func() {}).wakes = true
+		if b.Gate().IsLocked(key) {
+			l.lockedByJob = key
+		}
+	}, func() {})
+	job.wakes, job.yields = true, l.lockedByJob == key
 }
 
 func (l *locks) tend(ctx actor.Context) {
@@ -110,7 +152,7 @@ func (l *locks) endPatience(now time.Duration) {
 	l.until = 0
 	for _, key := range slices.Sorted(maps.Keys(l.waiting.aside)) {
 		requests := slices.DeleteFunc(slices.Clone(l.waiting.aside[key]), func(r *request) bool { return r.wakes })
-		if slices.ContainsFunc(requests, func(r *request) bool { return r.patienceEnd() <= now }) {
+		if slices.ContainsFunc(requests, func(r *request) bool { return l.patienceEnd(r) <= now }) {
 			for _, r := range requests {
 				r.patienceEnded = true
 			}
@@ -118,8 +160,8 @@ func (l *locks) endPatience(now time.Duration) {
 			continue
 		}
 		for _, r := range requests {
-			if l.until == 0 || r.patienceEnd() < l.until {
-				l.until = r.patienceEnd()
+			if l.until == 0 || l.patienceEnd(r) < l.until {
+				l.until = l.patienceEnd(r)
 			}
 		}
 	}

@@ -196,7 +196,7 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 			p.waiting.putOff(ctx)
 			continue
 		}
-		if p.locks.setsAside(ctx, b, r, now) {
+		if p.locks.setsAside(ctx, b, key, now) {
 			continue
 		}
 		p.pressure.judge(r, now)

@@ -28,13 +28,15 @@ const retryCommits = 10
 type pressure struct {
 	*shared
 	distance *distance
+	shares   *shares
 
-	lines    [classes]loadshedding.Line
 	prepares map[turn.PrepareLine]*loadshedding.Line // review removes the lines that weren't used lately
 	commit   time.Duration                           // how long the last entry took to commit
 	searched time.Duration                           // when refuseLate has last looked at the queue
 	report   overloadreport.Report
 }
+
+func (p *pressure) line(c class) *loadshedding.Line { return &p.shares.byClass[c].Line }
 
 // waitsForOthers reports whether a long wait of this request is a sign of overload. That excludes work that the
 // cluster has already accepted, and requests that waited for a blocked handler call.
@@ -54,7 +56,7 @@ func (p *pressure) checkDeadline(k *keyQueue, now time.Duration) {
 
 func (p *pressure) isTooLate(k *keyQueue, now time.Duration) bool {
 	r := k.first
-	return r.waitsForOthers() && p.lines[r.class].IsTooLate(now, now-r.arrived, r.timeout, k.took)
+	return r.waitsForOthers() && !r.wasSetAside && p.line(r.class).IsTooLate(now, now-r.arrived, r.timeout, k.took)
 }
 
 // judge sets the Refusal of a request that is about to be evaluated, if the partition is too overloaded
@@ -66,13 +68,32 @@ func (p *pressure) judge(r *request, now time.Duration) {
 	r.Waited, r.Timeout = now-r.arrived, r.timeout
 	switch {
 	case r.Refusal != nil || !r.waitsForOthers():
-	case !p.lines[r.class].Admit(now, r.Waited, r.timeout), p.hasMissedLock(r):
+	case !p.admits(r, now), p.hasMissedLock(r):
 		p.refuse(r, now)
-	case r.patienceEnded && r.timeout < 2*lockPatience: // the key stayed locked, and the router will give up
+	case r.patienceEnded && r.timeout-r.Waited < lockPatience: // the key stayed locked, and the router will give up
 		p.report.Note(r.Key, now)
 	default:
 		p.report.NoteWait(r.Waited)
 	}
+}
+
+// admits judges a request in the line that it has waited in. A key that is often locked has its own pace.
+func (p *pressure) admits(r *request, now time.Duration) bool {
+	if !r.wasSetAside {
+		return p.line(r.class).Admit(now, r.Waited, r.timeout)
+	}
+	return r.patienceEnded || p.lockLine(turn.PrepareLine(" "+r.Key)).Admit(now, now-r.began(), r.wholeTimeout())
+}
+
+// lockLine returns a line in which transactions wait.
+func (p *pressure) lockLine(name turn.PrepareLine) *loadshedding.Line {
+	line := p.prepares[name]
+	if line == nil {
+		line = &loadshedding.Line{}
+		p.prepares[name] = line
+	}
+	line.Answered(2 * p.commit) // the decision is committed at two keys
+	return line
 }
 
 // hasMissedLock reports whether a request has waited for a lock in vain, and has no time for another attempt. Its
@@ -105,7 +126,7 @@ func (p *pressure) refuseLate(keys *rotation, now time.Duration) {
 // refused as overload. But a key that has itself waited too long stays only for further refusals. With many flooded keys,
 // a round over all keys would otherwise take longer than a quiet key's request may wait.
 func (p *pressure) keepsTurn(k *keyQueue, now time.Duration) bool {
-	line, next := &p.lines[k.first.class], k.first.next
+	line, next := p.line(k.first.class), k.first.next
 	return overloadreport.Is(k.first.Refusal) && (now-k.since <= line.Patience() ||
 		next != nil && next.class == k.first.class && next.waitsForOthers() && line.Sheds(now-next.arrived, next.timeout))
 }
@@ -118,20 +139,15 @@ func (p *pressure) refused(key string, now time.Duration) {
 // committed records how long an entry took to commit, so that admission leaves that much time for an answer.
 func (p *pressure) committed(took time.Duration) {
 	p.commit = took
-	for i := range p.lines {
-		p.lines[i].Answered(took)
+	for c := range classes {
+		p.line(c).Answered(took)
 	}
 }
 
 // AdmitsPrepare reports whether a transaction's prepare may run, or is refused as overload. It implements turn.Runner.
 func (p *pipeline) AdmitsPrepare(in turn.PrepareLine, key string, waited, timeout time.Duration) bool {
-	line, now := p.pressure.prepares[in], p.env.Boot()
-	if line == nil {
-		line = &loadshedding.Line{}
-		p.pressure.prepares[in] = line
-	}
-	line.Answered(2 * p.pressure.commit) // the decision is committed here and at the first key
-	admitted := line.Admit(now, waited, timeout)
+	now := p.env.Boot()
+	admitted := p.pressure.lockLine(in).Admit(now, waited, timeout)
 	if admitted {
 		p.pressure.report.NoteWait(waited)
 	} else {

@@ -110,13 +110,23 @@ func (q *queue) take(k *keyQueue, keepsTurn bool) *request {
 	return r
 }
 
-// setAside moves the next request to aside, where it waits for its key's lock.
-func (q *queue) setAside() {
+// setAside moves a key's first request to aside, where it waits for the lock. The key keeps its turn. A request
+// that has come back from its router gets the place that its age gives it.
+func (q *queue) setAside(k *keyQueue) {
 	if q.aside == nil {
 		q.aside = map[string][]*request{}
 	}
-	r := q.pop()
-	q.aside[r.Key] = append(q.aside[r.Key], r)
+	r := q.take(k, true)
+	line := q.aside[r.Key]
+	at := len(line)
+	if r.wakes && !r.yields {
+		at = 0
+	}
+	r.yields = false
+	for at > 0 && r.isOlderThan(line[at-1]) {
+		at--
+	}
+	q.aside[r.Key] = slices.Insert(line, at, r)
 	q.asideCount++
 }
 

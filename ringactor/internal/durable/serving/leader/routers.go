@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -28,12 +29,15 @@ type routers struct {
 
 	maxOpen, maxBytes int
 
-	byNode   map[uint64]*router
-	searches map[uint64]*actor.PID // routers that look for the leader, by node id
-	askers   askers
-	open     int // requests that were received and not answered
-	bytes    int // the size of the open requests
+	byNode    map[uint64]*router
+	searches  map[uint64]*actor.PID // routers that look for the leader, by node id
+	askers    askers
+	open      int                          // requests that were received and not answered
+	bytes     int                          // the size of the open requests
+	byTimeout map[loadshedding.Class]usage // open and bytes for each class of timeouts
 }
+
+type usage struct{ requests, bytes int }
 
 // router is what the leader keeps, during its term, for the router of one node.
 type router struct {
@@ -41,6 +45,8 @@ type router struct {
 	pid              *actor.PID
 	stream, position uint64
 	open             map[uint64]*request // received and not answered, by number
+	accepted         uint64              // counts its requests
+	clock            protocol.RouterClock
 }
 
 // hasOpen reports whether a node waits for an answer.
@@ -81,6 +87,7 @@ func (rs *routers) receive(ctx actor.Context, node uint64, m *protocol.Requests)
 	r.position, r.pid, r.Answered = m.GetPosition(), ctx.Sender(), max(r.Answered, m.GetAnswered())
 	r.Passives.Forget(r.Answered)
 	now := rs.env.Boot()
+	r.clock.Set(m, now)
 	var refused []*protocol.Reply
 	for _, q := range m.GetRequests() {
 		if failed := rs.accept(r, q, now); failed != nil {
@@ -104,12 +111,13 @@ func (rs *routers) accept(r *router, q *protocol.Request, now time.Duration) *pa
 	}
 	ofRuntime, maxBytes := protocol.IsOfRuntime(key, q.GetMessage()), protocol.MaxSizeOf(key, q.GetMessage())
 	class := classOf(q, ofRuntime)
+	age, timeout := time.Duration(q.GetAgeUs())*time.Microsecond, time.Duration(min(q.GetTimeoutMs(), math.MaxInt32))*time.Millisecond
 	switch {
 	case q.GetMessage() == nil || len(key) > protocol.MaxKey || size > maxBytes || len(q.GetId()) > protocol.MaxRequestID:
 		return protocol.TooLong(q)
 	case !utf8.ValidString(key):
 		return protocol.Failedf(partition.CodeInvalid, "the key %q is not valid UTF-8", key)
-	case rs.isFull(class, key):
+	case rs.isFull(class, key, age+timeout):
 		rs.pressure.refused(key, now)
 		busy := protocol.Failedf(partition.CodeBusy, "%d requests wait for the partition, this one had no effect: try again later", rs.open)
 		r.Passives.KeepUnqueued(key, &protocol.Reply{Number: number, Failed: busy})
@@ -120,7 +128,8 @@ func (rs *routers) accept(r *router, q *protocol.Request, now time.Duration) *pa
 			Caller: &r.Caller, Number: number, Key: key, Message: q.GetMessage(), OfRuntime: ofRuntime, Modulus: q.GetModulus(),
 			ID: q.GetId(), IDOnlyForChanges: q.GetIdOnlyForChanges(), Principal: q.GetPrincipal(),
 		},
-		router: r, class: class, size: size + len(key), arrived: now, timeout: time.Duration(min(q.GetTimeoutMs(), math.MaxInt32)) * time.Millisecond,
+		router: r, class: class, size: size + len(key), arrived: now, timeout: timeout,
+		age: age, beganUs: r.clock.Micros(now) - age.Microseconds(), sequence: r.accepted,
 	}
 	if q.GetBaggage() != "" && rs.replica.Level.Load() >= featurelevel.Runs {
 		accepted.Trace = accepted.Trace.WithBaggage(q.GetBaggage())
@@ -128,15 +137,30 @@ func (rs *routers) accept(r *router, q *protocol.Request, now time.Duration) *pa
 	}
 	r.open[number] = accepted
 	rs.waiting.enqueue(accepted)
-	rs.open, rs.bytes = rs.open+1, rs.bytes+accepted.size
+	r.accepted++
+	rs.count(accepted, 1)
 	return nil
 }
 
+// count adds a request to the open ones, or subtracts it if sign is -1.
+func (rs *routers) count(r *request, sign int) {
+	if rs.byTimeout == nil {
+		rs.byTimeout = map[loadshedding.Class]usage{}
+	}
+	class := loadshedding.ClassOf(r.wholeTimeout())
+	u := rs.byTimeout[class]
+	rs.byTimeout[class] = usage{u.requests + sign, u.bytes + sign*r.size}
+	rs.open, rs.bytes = rs.open+sign, rs.bytes+sign*r.size
+}
+
 // isFull reports whether too many requests are open to queue another. Work that the cluster has already accepted may
-// exceed the limits by an eighth, so that new requests can't keep it out.
-func (rs *routers) isFull(c class, key string) bool {
+// exceed the limits by a quarter, and a class of timeouts with few open requests by an eighth. So a flood keeps neither out.
+func (rs *routers) isFull(c class, key string, timeout time.Duration) bool {
 	maxOpen, maxBytes := rs.maxOpen, rs.maxBytes
-	if c == acceptedWork {
+	switch similar := rs.byTimeout[loadshedding.ClassOf(timeout)]; {
+	case c == acceptedWork:
+		maxOpen, maxBytes = maxOpen+maxOpen/4, maxBytes+maxBytes/4
+	case similar.requests < maxOpen/10 && similar.bytes < maxBytes/10:
 		maxOpen, maxBytes = maxOpen+maxOpen/8, maxBytes+maxBytes/8
 	}
 	return rs.open >= maxOpen || rs.bytes >= maxBytes || rs.waiting.countOf(c.queueKey(key)) >= maxOpen-maxOpen/4
@@ -179,7 +203,7 @@ func (rs *routers) answer(ctx actor.Context, b *batch) {
 			continue
 		}
 		delete(r.router.open, r.Number)
-		rs.open, rs.bytes = rs.open-1, rs.bytes-r.size
+		rs.count(r, -1)
 		reply := b.replies[i]
 		if reply == nil {
 			continue
@@ -233,7 +257,9 @@ func (rs *routers) sendReplies(ctx actor.Context, to *router, replies []*protoco
 				break
 			}
 		}
-		actors.Send(actors.Default, ctx, to.pid, &protocol.Replies{Group: rs.name, Incarnation: to.Incarnation, Stream: to.stream, Replies: replies[:n:n]})
+		actors.Send(actors.Default, ctx, to.pid, &protocol.Replies{
+			Group: rs.name, Incarnation: to.Incarnation, Stream: to.stream, Replies: replies[:n:n], EchoUs: to.clock.Micros(rs.env.Boot()),
+		})
 		replies = replies[n:]
 	}
 }
@@ -264,4 +290,5 @@ func (rs *routers) endTerm(ctx actor.Context) {
 		}
 	}
 	rs.byNode, rs.askers, rs.open, rs.bytes = map[uint64]*router{}, askers{}, 0, 0
+	clear(rs.byTimeout)
 }

@@ -118,8 +118,8 @@ func New(cfg Config) actor.Actor {
 	s.cleanup = cleanup{shared: c, clock: &s.clock, routers: &s.routers}
 	s.splits = splits{shared: c, waiting: &s.waiting, pipeline: &s.pipeline, clock: &s.clock, courier: &s.courier, activities: &s.activities, load: &s.load, stall: stall{shared: c}}
 	s.jobs = jobs{shared: c, waiting: &s.waiting, clock: &s.clock, splits: &s.splits}
-	s.locks = locks{shared: c, waiting: &s.waiting, waking: map[string]bool{}}
-	s.pressure = pressure{shared: c, distance: &s.pipeline.gathering.distance, prepares: map[turn.PrepareLine]*loadshedding.Line{}}
+	s.locks = locks{shared: c, distance: &s.pipeline.gathering.distance, waiting: &s.waiting, waking: map[string]bool{}}
+	s.pressure = pressure{shared: c, shares: &s.waiting.shares, distance: &s.pipeline.gathering.distance, prepares: map[turn.PrepareLine]*loadshedding.Line{}}
 	s.stages = stages{shared: c}
 	s.p.Jobs.Add(turn.Job{Needs: turn.NeedsLeader, Start: sweep{splits: &s.splits}})
 	s.load = load{shared: c}

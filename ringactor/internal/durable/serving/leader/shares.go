@@ -58,8 +58,8 @@ type shares struct {
 	now     time.Duration // when the present turn began
 }
 
-// rotation lists the keys of a class. A key gets a new place after each of its turns, and its deadline counts from then,
-// so keys whose requests have the same timeout take turns.
+// rotation lists the keys of a class. A key gets a new place after each of its turns, so keys whose
+// requests have the same timeout take turns.
 type rotation struct {
 	loadshedding.Order
 	used time.Duration
@@ -78,7 +78,7 @@ func (s *shares) front() *keyQueue {
 			next = c
 		}
 	}
-	return keyAt(next.Next())
+	return keyAt(next.Next(s.now))
 }
 
 func (c *rotation) precedes(other *rotation) bool {
@@ -91,22 +91,22 @@ func (c *rotation) precedes(other *rotation) bool {
 func (s *shares) pushKey(k *keyQueue) {
 	s.tickets++
 	k.class, k.ticket, k.since, k.place.Waiter = k.first.class, s.tickets, max(s.now, k.first.arrived), k
-	s.byClass[k.class].Add(&k.place, k.deadline(k.since))
+	s.byClass[k.class].Add(&k.place, k.first.began(), k.timeout())
 }
 
-// deadline returns the key's deadline in its rotation, for a wait that begins at a time. Accepted work has none.
-func (k *keyQueue) deadline(since time.Duration) time.Duration {
+// timeout returns the key's timeout in its rotation. Accepted work has none.
+func (k *keyQueue) timeout() time.Duration {
 	if k.class == acceptedWork {
-		return loadshedding.Deadline(since, 0)
+		return 0
 	}
-	return loadshedding.Deadline(since, k.urgent.timeout)
+	return k.urgent.wholeTimeout()
 }
 
 // noteUrgent moves a key forward if its new last request has a shorter timeout than the others.
 func (s *shares) noteUrgent(k *keyQueue, r *request) {
-	if shortest := k.urgent.timeout; r.timeout > 0 && (shortest == 0 || r.timeout <= shortest+shortest/4) {
+	if shortest := k.urgent.wholeTimeout(); r.timeout > 0 && (shortest == 0 || r.wholeTimeout() <= shortest+shortest/4) {
 		k.urgent = r
-		s.byClass[k.class].Hasten(&k.place, k.deadline(r.arrived))
+		s.byClass[k.class].Hasten(&k.place, k.timeout())
 	}
 }
 

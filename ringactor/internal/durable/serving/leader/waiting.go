@@ -28,10 +28,31 @@ type request struct {
 	timeout time.Duration // how long the caller waits after the arrival, 0 if unknown
 	next    *request      // the next request for the same key
 
+	age       time.Duration // how long it had waited before it arrived
+	beganUs   int64         // when its router got it, on the router's clock
+	sequence  uint64        // how many requests of its router were accepted before it
+	lockSince time.Duration // when its patience for a lock began
+
 	class         class
+	wasSetAside   bool
 	wasPutOff     bool
 	wakes         bool // this job runs the stored work that waits for a locked key
+	yields        bool // such work has taken the present lock, so a request gets the next one
 	patienceEnded bool // the request is refused if its key is still locked
+}
+
+// began returns when the request's caller began to wait.
+func (r *request) began() time.Duration { return r.arrived - r.age }
+
+// wholeTimeout returns how long the caller waits from the beginning, or 0 if that is unknown.
+func (r *request) wholeTimeout() time.Duration { return r.age + r.timeout }
+
+// isOlderThan compares the requests of one router by that router's clock, so those of one sender never swap places.
+func (r *request) isOlderThan(other *request) bool {
+	if r.router == other.router {
+		return r.beganUs < other.beganUs
+	}
+	return r.router != nil && other.router != nil && r.began() < other.began()
 }
 
 // waiting holds the requests that are not evaluated yet. It parks a key whose records are on the disk while a pool

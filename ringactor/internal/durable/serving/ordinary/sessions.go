@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 const (
@@ -32,6 +33,7 @@ type session struct {
 	open             bool   // the stream takes further messages
 	taken            uint64 // the highest request number that was delivered or refused
 	confirmed        uint64 // the highest number of a reply in this stream
+	clock            protocol.RouterClock
 	replies          []*durable.Reply
 }
 
@@ -66,6 +68,7 @@ func (s *server) receive(ctx actor.Context, node uint64, m *durable.Requests) {
 		return
 	}
 	r.position++
+	r.clock.Set(m, s.env.Boot())
 	s.take(ctx, r, m.GetRequests())
 }
 
@@ -176,7 +179,7 @@ func (s *server) sendReplies(ctx actor.Context) {
 			size += reply.SizeVT()
 			if size >= repliesBytes || i == len(r.replies)-1 {
 				actors.Send(actors.Default, ctx, r.pid, &durable.Replies{
-					Group: s.name, Incarnation: r.incarnation, Stream: r.stream, Replies: r.replies[first : i+1],
+					Group: s.name, Incarnation: r.incarnation, Stream: r.stream, Replies: r.replies[first : i+1], EchoUs: r.clock.Micros(s.env.Boot()),
 				})
 				first, size = i+1, 0
 			}

@@ -36,8 +36,10 @@ type Requests struct {
 	// The position of this message in the stream, from 1. Where one is missing, the server answers with a Redirect.
 	Position uint64 `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
 	// All requests up to this number have been answered and won't be sent again.
-	Answered      uint64     `protobuf:"varint,5,opt,name=answered,proto3" json:"answered,omitempty"`
-	Requests      []*Request `protobuf:"bytes,6,rep,name=requests,proto3" json:"requests,omitempty"`
+	Answered uint64     `protobuf:"varint,5,opt,name=answered,proto3" json:"answered,omitempty"`
+	Requests []*Request `protobuf:"bytes,6,rep,name=requests,proto3" json:"requests,omitempty"`
+	// The router's monotonic clock, or 0. A server may ignore it.
+	ClockUs       int64 `protobuf:"varint,7,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -114,6 +116,13 @@ func (x *Requests) GetRequests() []*Request {
 	return nil
 }
 
+func (x *Requests) GetClockUs() int64 {
+	if x != nil {
+		return x.ClockUs
+	}
+	return 0
+}
+
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Rises with each request from this router process to the partition. A number may be missing.
@@ -123,7 +132,7 @@ type Request struct {
 	Message *anypb.Any `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// If set, another request for the key with the same id has no effect and receives the same answer.
 	Id []byte `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
-	// For how long the caller still waits, from when this was sent. 0 is unknown.
+	// For how long the caller still waits, less the round trip. 0 is unknown.
 	TimeoutMs uint64 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// Of a request of the runtime: the modulus that its sender takes the partition to have, or 0 if
 	// it knows of no split. With another one the request fails without an effect.
@@ -134,7 +143,9 @@ type Request struct {
 	// The id need not be stored if the turn changes nothing. A leader may ignore this, and does below feature level 5.
 	IdOnlyForChanges bool `protobuf:"varint,7,opt,name=id_only_for_changes,json=idOnlyForChanges,proto3" json:"id_only_for_changes,omitempty"`
 	// Whom the router's node has authenticated as the caller.
-	Principal     string `protobuf:"bytes,8,opt,name=principal,proto3" json:"principal,omitempty"`
+	Principal string `protobuf:"bytes,8,opt,name=principal,proto3" json:"principal,omitempty"`
+	// How long before clock_us the router got the request. A server may ignore it.
+	AgeUs         uint32 `protobuf:"varint,9,opt,name=age_us,json=ageUs,proto3" json:"age_us,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -232,6 +243,13 @@ func (x *Request) GetPrincipal() string {
 	return ""
 }
 
+func (x *Request) GetAgeUs() uint32 {
+	if x != nil {
+		return x.AgeUs
+	}
+	return 0
+}
+
 // Replies answers requests of a stream, in any order.
 type Replies struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -245,7 +263,9 @@ type Replies struct {
 	// Feature level 4. The tokens of deferred requests that have their answers now. Only the group and late are set beside it.
 	Replied []string `protobuf:"bytes,6,rep,name=replied,proto3" json:"replied,omitempty"`
 	// Feature level 5. Some of those answers, so that the router needn't ask for them. The number of each is the index of its token.
-	Late          []*Reply `protobuf:"bytes,7,rep,name=late,proto3" json:"late,omitempty"`
+	Late []*Reply `protobuf:"bytes,7,rep,name=late,proto3" json:"late,omitempty"`
+	// The last clock_us of the router plus the time since it arrived, or 0. The router learns the round trip from it.
+	EchoUs        int64 `protobuf:"varint,8,opt,name=echo_us,json=echoUs,proto3" json:"echo_us,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -327,6 +347,13 @@ func (x *Replies) GetLate() []*Reply {
 		return x.Late
 	}
 	return nil
+}
+
+func (x *Replies) GetEchoUs() int64 {
+	if x != nil {
+		return x.EchoUs
+	}
+	return 0
 }
 
 type Reply struct {
@@ -476,14 +503,15 @@ var File_ringactor_internal_durable_wire_protocol_requests_proto protoreflect.Fi
 
 const file_ringactor_internal_durable_wire_protocol_requests_proto_rawDesc = "" +
 	"\n" +
-	"7ringactor/internal/durable/wire/protocol/requests.proto\x12\x11rivven.durable.v1\x1a actors/consensus/consensus.proto\x1a actors/partition/partition.proto\x1a\x19google/protobuf/any.proto\"\xc8\x01\n" +
+	"7ringactor/internal/durable/wire/protocol/requests.proto\x12\x11rivven.durable.v1\x1a actors/consensus/consensus.proto\x1a actors/partition/partition.proto\x1a\x19google/protobuf/any.proto\"\xe3\x01\n" +
 	"\bRequests\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06stream\x18\x03 \x01(\x04R\x06stream\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\x04R\bposition\x12\x1a\n" +
 	"\banswered\x18\x05 \x01(\x04R\banswered\x126\n" +
-	"\brequests\x18\x06 \x03(\v2\x1a.rivven.durable.v1.RequestR\brequests\"\x93\x02\n" +
+	"\brequests\x18\x06 \x03(\v2\x1a.rivven.durable.v1.RequestR\brequests\x12\x19\n" +
+	"\bclock_us\x18\a \x01(\x03R\aclockUs\"\xaa\x02\n" +
 	"\aRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
@@ -494,7 +522,8 @@ const file_ringactor_internal_durable_wire_protocol_requests_proto_rawDesc = "" 
 	"\amodulus\x18\x06 \x01(\rR\amodulus\x12\x18\n" +
 	"\abaggage\x18\x0f \x01(\tR\abaggage\x12-\n" +
 	"\x13id_only_for_changes\x18\a \x01(\bR\x10idOnlyForChanges\x12\x1c\n" +
-	"\tprincipal\x18\b \x01(\tR\tprincipal\"\xf3\x01\n" +
+	"\tprincipal\x18\b \x01(\tR\tprincipal\x12\x15\n" +
+	"\x06age_us\x18\t \x01(\rR\x05ageUs\"\x8c\x02\n" +
 	"\aReplies\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x122\n" +
@@ -502,7 +531,8 @@ const file_ringactor_internal_durable_wire_protocol_requests_proto_rawDesc = "" 
 	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\x12\x1c\n" +
 	"\tpublished\x18\x05 \x01(\bR\tpublished\x12\x18\n" +
 	"\areplied\x18\x06 \x03(\tR\areplied\x12,\n" +
-	"\x04late\x18\a \x03(\v2\x18.rivven.durable.v1.ReplyR\x04late\"\x84\x01\n" +
+	"\x04late\x18\a \x03(\v2\x18.rivven.durable.v1.ReplyR\x04late\x12\x17\n" +
+	"\aecho_us\x18\b \x01(\x03R\x06echoUs\"\x84\x01\n" +
 	"\x05Reply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\amessage\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\amessage\x123\n" +

@@ -52,6 +52,11 @@ func (m *Requests) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ClockUs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ClockUs))
+		i--
+		dAtA[i] = 0x38
+	}
 	if len(m.Requests) > 0 {
 		for iNdEx := len(m.Requests) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Requests[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -128,6 +133,11 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Baggage)))
 		i--
 		dAtA[i] = 0x7a
+	}
+	if m.AgeUs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AgeUs))
+		i--
+		dAtA[i] = 0x48
 	}
 	if len(m.Principal) > 0 {
 		i -= len(m.Principal)
@@ -217,6 +227,11 @@ func (m *Replies) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.EchoUs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.EchoUs))
+		i--
+		dAtA[i] = 0x40
 	}
 	if len(m.Late) > 0 {
 		for iNdEx := len(m.Late) - 1; iNdEx >= 0; iNdEx-- {
@@ -431,6 +446,9 @@ func (m *Requests) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.ClockUs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ClockUs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -468,6 +486,9 @@ func (m *Request) SizeVT() (n int) {
 	l = len(m.Principal)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.AgeUs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.AgeUs))
 	}
 	l = len(m.Baggage)
 	if l > 0 {
@@ -513,6 +534,9 @@ func (m *Replies) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.EchoUs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.EchoUs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -724,6 +748,25 @@ func (m *Requests) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ClockUs", wireType)
+			}
+			m.ClockUs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ClockUs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -986,6 +1029,25 @@ func (m *Request) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Principal = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AgeUs", wireType)
+			}
+			m.AgeUs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.AgeUs |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		case 15:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Baggage", wireType)
@@ -1259,6 +1321,25 @@ func (m *Replies) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EchoUs", wireType)
+			}
+			m.EchoUs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.EchoUs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
