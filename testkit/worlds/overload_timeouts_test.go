@@ -1,6 +1,7 @@
 package worlds_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -9,7 +10,9 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
 // The first attempt of ringactor.Via has three seconds.
@@ -33,16 +36,21 @@ func TestPatientRequestsDoNotTakeAllTheRoom(t *testing.T) {
 	for _, c := range []struct {
 		full      string
 		only      int
-		perSecond float64
+		perSecond int
 		during    time.Duration
 	}{{"window", 1, 120, 4 * time.Minute}, {"router", 1, 2000, 14 * time.Second}, {"leader", 0, 2000, 8 * time.Second}} {
 		t.Run(c.full, func(t *testing.T) {
 			playFlood(t, func(f *flood) {
 				var web floodResult
 				f.only = c.only
-				f.offer(&floodResult{timeout: time.Minute}, f.enter, c.perSecond, c.during, 0)
 				f.offer(&web, f.enter, 5, c.during, 0)
-				f.w.RunFor(c.during)
+				for end, i := f.w.Now()+c.during, 0; f.w.Now() < end && f.w.Failure() == nil; f.w.RunFor(time.Second / 40) {
+					for range c.perSecond / 40 { // so many waiting tasks would slow the kit down
+						i++
+						call := &ringactor.Call{Message: f.grind.Message(1), Timeout: time.Minute}
+						inside.OfNode(f.w.Node(cmp.Or(c.only, 1+i%3))).AskKey(f.mills.PID(fmt.Sprint("job", i)), call, func(any, error) {})
+					}
+				}
 				t.Log(&web)
 				f.require("impatient callers are served", web.lastErr == nil, "%v", &web)
 				f.cost = 0
@@ -108,7 +116,7 @@ func TestLightCallersHardlyWait(t *testing.T) {
 				stop()
 				f.drain()
 				t.Log(&web)
-				f.require("others are served", web.lastErr == nil && web.mean() < 10*f.cost, "%v", &web)
+				f.require("others are served", web.lastErr == nil && web.mean() < 52*time.Millisecond, "%v", &web)
 			})
 		})
 	}
