@@ -400,6 +400,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	exchangeWithLimits(t, judge)
 	exchangeWithTopics(t, judge)
 	exchangeWithLogs(t, judge)
+	exchangeWithConsumers(t, judge)
 	exchangeUnderDev(t, judge)
 	locked := newWorld(t, withTokens(t, "s3cret"))
 	full := newWorld(t, func(c *admin.Config) { c.MaxRequests = 1 })

@@ -71,6 +71,7 @@ var stateSorts = []stateSort{
 	{name: "tracked", level: 6, items: 2, write: writeTracked, check: checkTracked, resize: resizeTracked},
 	{name: "settings", level: 7, items: 1, write: writeSettings, check: checkSettings, resize: resizeSettings},
 	{name: "patched", level: 7, items: 3, write: writePatched, check: readFrom("padded"), increment: incrementAt("padded")},
+	{name: "consumer", level: 8, items: 1, write: writeConsumed, check: checkConsumed, resize: resizeConsumed},
 }
 
 // batch is a set of items of all sorts that a feature level has.

@@ -43,8 +43,12 @@ func (m *member) wipeExceptEvents() {
 			m.c.t.Fatal(err)
 		}
 	}
-	events, aside := filepath.Join(m.dataDir(), "events"), m.dataDir()+"-events"
-	move(events, aside)
+	folders := []string{"events", "consumed"}
+	for _, name := range folders {
+		move(filepath.Join(m.dataDir(), name), m.dataDir()+"-"+name)
+	}
 	m.wipe()
-	move(aside, events)
+	for _, name := range folders {
+		move(m.dataDir()+"-"+name, filepath.Join(m.dataDir(), name))
+	}
 }

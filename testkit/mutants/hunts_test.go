@@ -15,6 +15,7 @@ var huntingTests = map[string]string{
 	"bank":            "TestBank",
 	"calls":           "TestDurable",
 	"checkpoints":     "TestCheckpoints",
+	"consumers":       "TestConsumers",
 	"decisions":       "TestLostDecisions",
 	"expiry":          "TestExpiryAcrossChains",
 	"fills":           "TestFills",

@@ -35,3 +35,15 @@ func TestLogsInBrowser(t *testing.T) {
 	u.look("logs-narrow", 390, "dark")
 	u.checkErrors()
 }
+
+func TestConsumersInBrowser(t *testing.T) {
+	u := newUser(t)
+	u.Open("http://" + shoptest.StartWithStuckConsumer(t).AdminAddress() + "/")
+	u.enter(shoptest.SupportToken)
+	u.click("header a", "Logs")
+	u.click(".consumers a", "billing")
+	u.shows(".detail", "failing", "offset 0: <b>card 4711</b>")
+	u.look("consumers", 1280, "light")
+	u.look("consumers-narrow", 390, "dark")
+	u.checkErrors()
+}

@@ -271,7 +271,14 @@ func (a *agent) checkClaims() {
 	a.run(&a.checking, 0, func(ctx context.Context) func() {
 		r, err := request(ctx, a, a.cursors, subscriptionKey, &cursorpb.Read{})
 		return func() {
-			if err == nil && r.LastRevoked != a.lastRevoked {
+			switch {
+			case err != nil:
+			case r.Subscription == nil: // a repair has emptied the kind
+				a.watching.stop()
+				a.releaseAll()
+				a.state = metadata.State{}
+				a.subscribe()
+			case r.LastRevoked != a.lastRevoked:
 				a.compareClaims(r.LastRevoked)
 			}
 		}

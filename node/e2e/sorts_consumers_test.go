@@ -1,0 +1,58 @@
+//go:build long
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// These are the functions of the row of stateSorts for the cursors of consumers. They do nothing unless the app runs
+// internal/app/consumers.go, which a cluster that may go back to an earlier release must not.
+
+func (c *appCluster) hasConsumer() bool {
+	return slices.Contains(c.members[0].environment, "APP_CONSUMER=1")
+}
+
+func writeConsumed(ctx context.Context, c *appCluster, i item) error {
+	if !c.hasConsumer() {
+		return nil
+	}
+	if log := (item{"consumed", 1}); checkTopic(ctx, c, log) != nil {
+		if err := writeTopic(ctx, c, log); err != nil {
+			return err
+		}
+	}
+	return errors.Join(c.consumes(ctx, i.key), addTo("counter")(ctx, c, i))
+}
+
+func checkConsumed(ctx context.Context, c *appCluster, i item) error {
+	if !c.hasConsumer() || c.lacksAppData {
+		return nil
+	}
+	return errors.Join(c.consumes(ctx, "unset"), readFrom("counter")(ctx, c, i))
+}
+
+func resizeConsumed(ctx context.Context, c *appCluster, _ item) error {
+	if !c.hasConsumer() {
+		return nil
+	}
+	return eventually(ctx, func() error { return resizeTracked(ctx, c, item{key: "consumed"}) })
+}
+
+// consumes appends an event, and waits until the cursor has passed it.
+func (c *appCluster) consumes(ctx context.Context, event string) error {
+	offset, err := c.call(ctx, "announce", event, 0, 0)
+	if err != nil {
+		return err
+	}
+	return eventually(ctx, func() error {
+		d, err := c.api.Consumer(ctx, "doubler")
+		if err == nil && (len(d.Partitions) == 0 || d.Partitions[0].Offset <= uint64(offset)) {
+			return fmt.Errorf("the consumer hasn't passed offset %d: %+v", offset, d)
+		}
+		return err
+	})
+}
