@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -52,6 +51,7 @@ type stored struct {
 type callers struct {
 	traffic
 	client  client
+	handler handler
 	pattern []byte
 	buffers [][]byte // one for each producer
 	ids     atomic.Uint64
@@ -64,11 +64,7 @@ type callers struct {
 }
 
 func newCallers(t traffic, c client) *callers {
-	cs := &callers{traffic: t, client: c, pattern: make([]byte, t.batchBytes()), checked: make([][]stored, t.Partitions), lengths: map[int]uint64{}}
-	_, _ = rand.Read(cs.pattern) // it never fails
-	if t.JSON {
-		cs.pattern = orders(t.Batch)
-	}
+	cs := &callers{traffic: t, client: c, pattern: t.pattern(), checked: make([][]stored, t.Partitions), lengths: map[int]uint64{}}
 	for range producers {
 		cs.buffers = append(cs.buffers, slices.Clone(cs.pattern))
 	}
@@ -92,6 +88,7 @@ func call(ctx context.Context, j job) error {
 	}
 	defer c.close()
 	cs, batches := newCallers(*j.Traffic, c), j.Partitions
+	cs.handler = newHandler(j)
 	if cs.Reads {
 		batches = max(batches, readable/cs.batchBytes())
 	}
@@ -142,9 +139,12 @@ func (cs *callers) measure(ctx context.Context, w runner.Window) (runner.Sample,
 	}
 	var sample runner.Sample
 	var err error
-	if cs.Produces {
+	switch {
+	case cs.Produces:
 		sample, err = cs.produce(ctx, w)
-	} else {
+	case cs.Consumes:
+		sample, err = cs.consume(ctx, w)
+	default:
 		sample, err = w.Run(cs.Callers, one)
 	}
 	if err != nil {

@@ -60,7 +60,7 @@ func connectNATS(ctx context.Context, j job) (client, error) {
 			return nil, err
 		}
 	}
-	return c, runner.Share(10, len(c.leaders), func(_, log int) error {
+	err := runner.Share(10, len(c.leaders), func(_, log int) error {
 		return runner.Until(ctx, func() error {
 			leader, err := c.create(ctx, streamName(log))
 			if err == nil {
@@ -69,6 +69,10 @@ func connectNATS(ctx context.Context, j job) (client, error) {
 			return err
 		})
 	})
+	if err != nil || !j.Traffic.Consumes {
+		return c, err
+	}
+	return c, runner.Share(j.Partitions, j.Partitions, func(_, partition int) error { return c.startConsumer(ctx, partition, newHandler(j)) })
 }
 
 func (c *natsClient) logOf(partition int) int { return partition % len(c.leaders) }

@@ -29,3 +29,13 @@ func orders(events int) (batch []byte) {
 	}
 	return batch
 }
+
+// pattern returns the events of a batch, without their ids. They are the same in all processes.
+func (t traffic) pattern() []byte {
+	if t.JSON {
+		return orders(t.Batch)
+	}
+	batch := make([]byte, t.batchBytes())
+	_, _ = rand.NewChaCha8([32]byte{}).Read(batch) // it never fails
+	return batch
+}

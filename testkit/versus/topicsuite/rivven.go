@@ -34,6 +34,9 @@ func startRivven(ctx context.Context, j job) (broker, error) {
 	if j.System == example {
 		return startNode(ctx, j, ringactor.Topics("*", logs.Props, logs.Stored))
 	}
+	if j.Traffic != nil && j.Traffic.Consumes {
+		return startNode(ctx, j, logKind(), newHandler(j).kind())
+	}
 	return startNode(ctx, j, logKind())
 }
 

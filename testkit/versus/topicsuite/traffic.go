@@ -98,6 +98,7 @@ func (b *bench) cases() (cases []runner.Case) {
 	add(traffic{Reads: true, Callers: 1, Batch: 64, Partitions: 1, Local: true}, false)
 	add(traffic{Reads: true, Callers: 64, Batch: 64, Partitions: 1000}, false)
 	add(traffic{Produces: true, Callers: 1, Batch: 1, Partitions: 1}, false)
+	add(traffic{Consumes: true, Callers: 16, Batch: 64, Partitions: 16}, false)
 	return cases
 }
 
