@@ -168,7 +168,9 @@ func (r *prober) onResponse(now time.Duration, p *probe, from Peer, a response, 
 func (r *prober) fail(now time.Duration, p *probe) {
 	r.end(p)
 	r.core.stats.ProbesFailed++
-	r.core.isolation.failedProbes++
+	if p.nacks == 0 { // a helper's answer shows that this node receives, however long the probe took
+		r.core.isolation.failedProbes++
+	}
 	if p.helpers == 0 {
 		r.core.awareness.add(1)
 	} else {

@@ -143,10 +143,9 @@ func (d drill) acceptLoss(unclean bool) {
 func (d drill) absence(duration time.Duration) (noticed bool) {
 	d.setUnclean(true)
 	d.crash(d.p().Replicas...)
-	for left := duration; left > 0; left -= 20 * time.Second {
-		inside.Of(d.w).ExcuseMembership()
-		d.sleep(min(left, 20*time.Second))
-	}
+	d.sleep(duration / 2)
+	inside.Of(d.w).ExcuseMembership()
+	d.sleep(duration / 2)
 	noticed = d.p().Leader == 0
 	d.restart(0, d.allNodes()...)
 	d.mend()

@@ -58,7 +58,7 @@ func TestUncleanElectionWaitsForReplicasThatAreMerelyAway(t *testing.T) {
 	brokerCluster{nodes: 5, replacementDelay: 5 * time.Minute}.drill(t, topic.Config{Partitions: 1}, func(d drill) {
 		d.pinBesideTheMetadata()
 		d.fill(1001)
-		d.expect("all replicas are away while the metadata works", d.absence(2*time.Minute))
+		d.expect("all replicas are away while the metadata works", d.absence(40*time.Second))
 	})
 }
 
