@@ -78,11 +78,12 @@ func TestOperatorAcceptsLostEvents(t *testing.T) {
 			_, err = f.WriteAt([]byte{events[5][0] ^ 1}, offset)
 			o.must(errors.Join(err, f.Close()))
 		}
-		_, err := o.request(http.MethodGet, "orders", 0, nil)
-		if err == nil {
-			t.Fatal("a consumer has read the damaged event")
+		if lines, err := o.request(http.MethodGet, "orders", 0, nil); !bytes.Equal(lines, bytes.Join(events[:5], nil)) {
+			t.Fatalf("a reader gets %d bytes and error %v, want the five events before the damage", len(lines), err)
 		}
-		t.Log(err)
+		if _, err := o.request(http.MethodGet, "orders&cursor=5", 0, nil); err == nil {
+			t.Fatal("a reader gets no error at the damaged event")
+		}
 		lost := o.awaitFinding(client.CauseTopicEventsLost, "offset 5 of orders/0")
 		events = append(events, []byte("tea\n"))
 		o.must(o.client(0, strings.NewReader("tea\n"), nil, "produce", "orders"))

@@ -23,6 +23,7 @@ type meters struct {
 	// What the counters already include.
 	counted  totalsByID
 	refusals uint64
+	wasFull  bool
 }
 
 type topicMeters struct {
@@ -75,7 +76,12 @@ func (m *meters) show(f facts) {
 	m.noSpace.Add(refusals - m.refusals)
 	m.counted, m.refusals = byID(f.topics), refusals
 	var full float64
-	if f.full().Message != "" {
+	isFull := f.full().Message != ""
+	if isFull && !m.wasFull { // replicas that see a full disk refuse appends without asking it
+		m.noSpace.Add(1)
+	}
+	m.wasFull = isFull
+	if isFull {
 		full = 1
 	}
 	m.source.Gauge("rivven_topic_disk_full", "1 while logs on this node take no appends for lack of room.").Set(full)
