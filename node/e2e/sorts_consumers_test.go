@@ -44,7 +44,7 @@ func resizeConsumed(ctx context.Context, c *appCluster, _ item) error {
 
 // consumes appends an event, and waits until the cursor has passed it.
 func (c *appCluster) consumes(ctx context.Context, event string) error {
-	offset, err := c.call(ctx, "announce", event, 0, 0)
+	offset, err := c.call(ctx, "double", event, 0, 0)
 	if err != nil {
 		return err
 	}

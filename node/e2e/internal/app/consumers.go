@@ -19,7 +19,7 @@ func init() {
 		return
 	}
 	kinds = append(kinds, topiclog.Topics("consumed", topiclog.Files("consumed")), consumer.New("doubler", "consumed", doubleCounters))
-	routes["announce"] = func(ctx context.Context, n *node.Node, r request) (number, error) {
+	routes["double"] = func(ctx context.Context, n *node.Node, r request) (number, error) {
 		at, err := topiclog.NewClient(n).Append(ctx, "consumed", 0, []byte(r.Key))
 		return wrapperspb.Int64(int64(at.Offset)), err
 	}
