@@ -288,3 +288,23 @@ func TestTrimGoesOnWithoutAFollowerThatIsCutOff(t *testing.T) {
 		c.check(!stores(n, label(0)), "the follower has come back with its old start")
 	})
 }
+
+// Like a node that is still joining, the caller's node has no record of the leader's node yet.
+func TestNodeThatHasNotHeardOfTheLeaderCanAppend(t *testing.T) {
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("first", topic.Config{Partitions: 1})
+		controller, _ := c.Leader()
+		slow, topics := c.NodesWithout(controller)[0], controller.Running().Topics()
+		c.slowMetadata(slow, 9*time.Second)
+		c.must(topics.Delete(c.ctx, "first"))
+		var n *testkit.Node
+		c.now(func() { n = c.AddNode() })
+		c.now(n.Restart)
+		c.sleep(4 * time.Second)
+		c.must(topics.Create(c.ctx, "orders", topic.Config{Partitions: 1, ReplicationFactor: 1}))
+		c.must(topics.Reassign(c.ctx, "orders", 0, []uint64{n.NodeID()}))
+		c.sleep(2 * time.Second)
+		c.slowMetadata(slow, time.Millisecond)
+		c.append(slow, "orders", "tea")
+	})
+}
