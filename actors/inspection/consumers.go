@@ -29,7 +29,7 @@ type ConsumerPartition struct {
 	State     ConsumerState `json:"state"`
 	// Node should run the function. It is 0 if the partition has no leader, or no running node has the consumer.
 	Node uint64 `json:"node"`
-	// Cursor is the stored cursor, and Offset is that of the next event. Cursor is empty until the consumer has begun.
+	// Cursor is the stored cursor, and Offset the offset of the next event. Cursor is empty until the consumer has begun.
 	Cursor string `json:"cursor"`
 	Offset uint64 `json:"offset"`
 	// Lag counts the events after the cursor. It is nil if the consumer hasn't begun, or the log hasn't answered.
@@ -61,7 +61,7 @@ type ResetConsumer struct {
 	End        bool     `json:"end,omitempty"`
 	// Time stands for the first event that isn't older.
 	Time *time.Time `json:"time,omitempty"`
-	// Offset is that of the next event to handle, and is for a single partition.
+	// Offset names the next event to handle, and needs a single partition.
 	Offset *uint64 `json:"offset,omitempty"`
 	// DryRun only reports what would happen.
 	DryRun bool `json:"dry_run,omitempty"`

@@ -44,7 +44,7 @@ func byID(topics []logstatus.Totals) totalsByID {
 	return all
 }
 
-// growth returns t with the counts since the earlier totals. They begin anew if the topic has left the node in between.
+// growth returns t with the counts since the earlier totals. They start from zero if the topic has left the node in between.
 func (earlier totalsByID) growth(t logstatus.Totals) logstatus.Totals {
 	if old := earlier[t.TopicID]; old.AppendedEvents <= t.AppendedEvents && old.AppendedBytes <= t.AppendedBytes && old.ReadBytes <= t.ReadBytes {
 		t.AppendedEvents -= old.AppendedEvents

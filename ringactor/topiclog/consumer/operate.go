@@ -28,7 +28,7 @@ const (
 	boundsTimeout, resetTimeout = 2 * time.Second, 10 * time.Second
 )
 
-// Target says where [Reset] moves the cursors. Its fields are those of [inspection.ResetConsumer].
+// Target says where [Reset] moves the cursors. It has the same fields as [inspection.ResetConsumer].
 type Target = inspection.ResetConsumer
 
 // Names lists the consumers in a node's copy of the metadata, in ascending order.

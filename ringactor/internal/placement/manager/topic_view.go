@@ -44,7 +44,9 @@ func (v *sharedView) onAnswer(ctx actor.Context, name string, answer proto.Messa
 }
 
 // readIndex hides a topic until the node's copy of the metadata is as new as the majority's is now.
-func (v *sharedView) readIndex(ctx actor.Context, name string) { v.read(ctx, name, &metadata.GetDigest{}, func(error) {}) }
+func (v *sharedView) readIndex(ctx actor.Context, name string) {
+	v.read(ctx, name, &metadata.GetDigest{}, func(error) {})
+}
 
 func (v *sharedView) read(ctx actor.Context, name string, query proto.Message, done func(error)) {
 	note, call := v.BeginRead(name), &clientsession.Call{Message: consensus.NewQuery(query)}

@@ -38,7 +38,7 @@ type reads struct {
 	queued  []*reader
 	parked  priority.Queue[*reader]
 	tickets map[uint64]*reader
-	// serving has those of the running job.
+	// serving has the reads of the running job.
 	serving []*reader
 	history uint64 // see cutBatch
 }

@@ -26,7 +26,7 @@ type Attempt struct {
 	Node     uint64
 	Settings *settings.Settings
 	Activity *messages.Pending
-	// System is that of the node, and nil in a harness.
+	// System is the node's actor system, and nil in a harness.
 	System *actor.ActorSystem
 	// ID is random, and tells this attempt from all others.
 	ID uint64
