@@ -1,9 +1,14 @@
 package loadshedding
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 const (
 	firstWindow, minWindow, maxWindow = 16, 8, 4096
+	// hurriedWindow is the smallest window while callers with short timeouts need short queues.
+	hurriedWindow = 4
 	// queueTime is for how long the work that has passed a Gate should wait at its servers.
 	queueTime = shortWait / 2
 	// maxDistance limits how far a Gate raises its estimate of the distance. Gates that share servers
@@ -21,13 +26,19 @@ const (
 // The gate lets only so much work through that the servers' queues stay short, and judges what waits
 // with one [Line], in an [Order]. Its zero value is ready.
 type Gate struct {
-	// MinWindow raises the number of tickets that may always run, for servers that work in batches.
+	// MinWindow raises the number of tickets that may run, for servers that work in batches. Only callers with short
+	// timeouts lower it again.
 	MinWindow int
 
 	waiting Order
 	passed  int           // tickets that haven't left yet
 	window  int           // the limit for passed
 	fastest time.Duration // the least time that work has taken, which stands for the distance
+
+	// unloaded is like fastest, but rises only while very few tickets run, whatever MinWindow says.
+	unloaded time.Duration
+	// shortest is the shortest recent timeout, which counts until shortestUntil.
+	shortest, shortestUntil time.Duration
 }
 
 // A Ticket is one piece of work at a [Gate].
@@ -51,6 +62,9 @@ func (g *Gate) Enter(t *Ticket, now time.Duration) {
 	if g.window == 0 {
 		g.window = max(firstWindow, g.MinWindow)
 	}
+	if t.Timeout >= shortWait && (t.Timeout <= g.shortest || now >= g.shortestUntil) {
+		g.shortest, g.shortestUntil = t.Timeout, now+proofTime
+	}
 	t.since, t.place.Waiter = now, t
 	g.waiting.Add(&t.place, now, t.Timeout)
 	g.advance(now)
@@ -66,17 +80,32 @@ func (g *Gate) Leave(t *Ticket, succeeded bool, now time.Duration) {
 	took, least := now-t.since, max(minWindow, g.MinWindow)
 	if succeeded {
 		g.waiting.Line.Answered(took)
+		if g.unloaded == 0 || took < g.unloaded {
+			g.unloaded = took
+		} else if t.beside <= hurriedWindow {
+			g.unloaded += (took - g.unloaded) / 8
+		}
 		if g.fastest == 0 || took < g.fastest {
 			g.fastest = took
 		} else if t.beside <= least { // this gate has caused no queue, so a server has moved away or has become slower
 			g.fastest += max(min(took, maxDistance)-g.fastest, 0) / 8
 		}
 	}
-	// By Little's law, this many tickets would have made it wait for queueTime.
-	fitting := int(time.Duration(t.beside) * (g.fastest + queueTime) / max(took, time.Millisecond))
+	// Nobody can overtake at the servers, so their queues must also be short enough for the least patient caller.
+	// That caller may wait as long again for a place in the window.
+	bearable := max(g.shortest/4, g.unloaded+g.unloaded/4+time.Microsecond) // rounded up, so that hurriedWindow can grow
+	if now >= g.shortestUntil || !succeeded {
+		bearable = math.MaxInt64
+	}
+	// By Little's law, this many tickets would have made it take the wanted time.
+	fitting := int(time.Duration(t.beside) * min(g.fastest+queueTime, bearable) / max(took, time.Millisecond))
 	switch {
-	case fitting < g.window && took > g.fastest+queueTime:
-		g.window = max(g.window-1, least)
+	case took > bearable:
+		g.window = max(min(g.window, fitting), hurriedWindow)
+	case g.window < least && took < bearable/2 && succeeded:
+		g.window++
+	case fitting < g.window && took > g.fastest+queueTime && g.window > least:
+		g.window--
 	case fitting > g.window && succeeded && g.waiting.Len() > 0:
 		g.window = min(g.window+1, maxWindow)
 	}

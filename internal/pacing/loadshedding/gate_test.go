@@ -72,3 +72,33 @@ func TestTicketsThatHaveLeftTakeNoRoom(t *testing.T) {
 		t.Errorf("decisions: %v, idle: %v", decisions, g.IsIdle())
 	}
 }
+
+// A server that works in batches gets no faster with a smaller window, so the gate must open again.
+func TestShortTimeoutsShrinkTheWindowOnlyIfThatHelps(t *testing.T) {
+	const step, timeout = 10 * time.Millisecond, 300 * time.Millisecond
+	for _, batches := range []bool{false, true} {
+		g := Gate{MinWindow: ProposalWindow, fastest: step, unloaded: step}
+		var now, free time.Duration
+		ends := map[time.Duration][]*Ticket{}
+		for ; now < 20*time.Second; now += step {
+			for _, done := range ends[now] {
+				g.Leave(done, true, now)
+			}
+			for _, ticket := range []*Ticket{{Timeout: timeout}, {Timeout: time.Minute}, {Timeout: time.Minute}} {
+				ticket.Decide = func(admitted bool) {
+					if !admitted {
+						return
+					}
+					if free = max(free, now) + step; batches {
+						free = now + 20*step
+					}
+					ends[free] = append(ends[free], ticket)
+				}
+				g.Enter(ticket, now)
+			}
+		}
+		if batches && g.window < 60 || !batches && free-now > timeout/2 {
+			t.Errorf("with batches: %v: the window is %d, and work takes %v", batches, g.window, free-now)
+		}
+	}
+}
