@@ -94,7 +94,9 @@ func (g *Gate) Leave(t *Ticket, succeeded bool, now time.Duration) {
 	// Nobody can overtake at the servers, so their queues must also be short enough for the least patient caller.
 	// That caller may wait as long again for a place in the window.
 	bearable := max(g.shortest/4, g.unloaded+g.unloaded/4+time.Microsecond) // rounded up, so that hurriedWindow can grow
-	if now >= g.shortestUntil || !succeeded {
+	// A smaller window costs throughput, so it is only for a line that this caller could hardly wait out.
+	wholeLine := took * time.Duration(g.passed+1+g.waiting.Len()) / time.Duration(t.beside)
+	if now >= g.shortestUntil || !succeeded || wholeLine < g.shortest*3/4 {
 		bearable = math.MaxInt64
 	}
 	// By Little's law, this many tickets would have made it take the wanted time.
