@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -57,7 +59,7 @@ func (c *Client) retry(ctx context.Context, attempt func(left time.Duration) err
 func isTemporary(err error) bool {
 	is := func(target error) bool { return errors.Is(err, target) }
 	return is(errNotRunning) || is(partition.ErrNoLeader) || is(consensus.ErrDropped) || is(consensus.ErrReadTimeout) ||
-		is(partition.ErrBusy) && !is(partition.ErrOverBudget)
+		is(partition.ErrBusy) && !is(partition.ErrOverBudget) || is(partition.ErrUnavailable) && strings.HasSuffix(err.Error(), topicview.NotLoaded)
 }
 
 // ask sends one request to the node's partition manager, which answers with an A.

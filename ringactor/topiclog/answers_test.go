@@ -308,3 +308,16 @@ func TestNodeThatHasNotHeardOfTheLeaderCanAppend(t *testing.T) {
 		c.append(slow, "orders", "tea")
 	})
 }
+
+func TestTopicCanBeCreatedWhileTheClusterForms(t *testing.T) {
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		var n *testkit.Node
+		c.now(func() { n = c.AddNode() })
+		c.slowMetadata(n, 300*time.Millisecond)
+		c.now(n.Restart)
+		for n.Running() == nil {
+			c.sleep(time.Millisecond)
+		}
+		c.must(n.Running().Topics().Create(c.ctx, "orders", topic.Config{Partitions: 1}))
+	})
+}

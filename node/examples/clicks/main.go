@@ -46,10 +46,6 @@ func (b button) Receive(ctx actor.Context) {
 
 func serve(ctx context.Context, n *cli.Node) error {
 	err := n.Topics().Create(ctx, "clicks", topic.Config{Partitions: partitions})
-	if errors.Is(err, partition.ErrUnavailable) && ctx.Err() == nil { // the cluster may still be forming
-		time.Sleep(time.Second)
-		return serve(ctx, n)
-	}
 	if err != nil && !errors.Is(err, partition.ErrAlreadyExists) {
 		return err
 	}

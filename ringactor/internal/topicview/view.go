@@ -44,6 +44,9 @@ type news struct {
 	topic  *metadata.TopicView // nil unless it has been read since
 }
 
+// NotLoaded ends the message with which a manager refuses requests until it has its first table.
+const NotLoaded = "has not loaded the metadata yet: try again"
+
 const unknownIndex = math.MaxUint64
 
 // Refresh asks the manager to read a topic from the metadata's majority. The answer, if the sender wants one, is a [*Refreshed].

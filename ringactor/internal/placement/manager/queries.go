@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -96,7 +97,7 @@ func (m *manager) describeTopic(topic string, remote bool) proto.Message {
 }
 
 func (m *manager) notLoaded() *partition.Failed {
-	return failed(partition.CodeUnavailable, "node %d has not loaded the metadata yet: try again", m.cfg.NodeID)
+	return failed(partition.CodeUnavailable, "node %d %s", m.cfg.NodeID, topicview.NotLoaded)
 }
 
 func topicWithPartitions(state metadata.State, t *metadata.Topic) *partition.Topic {
