@@ -199,3 +199,21 @@ func TestIdleConsumerWritesNothingAndSeldomAsks(t *testing.T) {
 		b.check(written == 0 && requests > 0 && requests <= 30, "%d writes and %d requests in five minutes", written, requests)
 	})
 }
+
+func TestConsumerStartsAfterAnAcceptedLoss(t *testing.T) {
+	(&billing{only: []int{}, options: []consumer.Option{consumer.StartAt(time.Unix(1, 0))}}).run(t, func(b *billing) {
+		events := b.appendMany("orders", 20)
+		_, err := b.logs(b.Node(1)).Trim(b.ctx, "orders", 0, topiclog.Cursor{Offset: 4})
+		b.must(err)
+		for _, n := range b.Nodes() {
+			removeFiles(n, "01.seg")
+		}
+		_, _, err = b.read(b.Node(1), "orders", fromStart)
+		b.check(errors.As(err, new(*topiclog.GapError)), "got %v, want a gap", err)
+		b.must(b.logs(b.Node(1)).AcceptGaps(b.ctx, "orders", 0))
+		b.deploy(1, 2, 3)
+		b.gets(time.Second, events[8:]...)
+		b.reset(consumer.Target{Start: true})
+		b.gets(18*time.Second, events[8:]...)
+	})
+}

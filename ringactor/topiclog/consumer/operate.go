@@ -201,17 +201,33 @@ func (s *stored) partitionsFor(to Target) ([]uint32, error) {
 // locate returns the cursor for a target. The zero target is the start.
 func locate(ctx context.Context, logs *topiclog.Client, topic string, partition uint32, to Target) (topiclog.Cursor, error) {
 	if to.Time != nil {
-		return logs.Seek(ctx, topic, partition, *to.Time)
+		at, err := logs.Seek(ctx, topic, partition, *to.Time)
+		if err != nil {
+			return at, err
+		}
+		return firstReadable(ctx, logs, topic, partition, at), nil
 	}
 	switch start, end, err := logs.Bounds(ctx, topic, partition); {
 	case err != nil || to.End:
 		return end, err
 	case to.Offset == nil:
-		return start, nil
+		return firstReadable(ctx, logs, topic, partition, start), nil
 	case *to.Offset < start.Offset || *to.Offset > end.Offset:
 		return start, fmt.Errorf("%w: the offset is %d, but %s goes from %d to %d", ringactor.ErrInvalid, *to.Offset, keyOf(topic, partition), start.Offset, end.Offset)
 	default:
 		return topiclog.Cursor{TopicID: end.TopicID, Offset: *to.Offset}, nil
+	}
+}
+
+// firstReadable moves a cursor past the events whose loss was accepted. It leaves other errors to the worker, which reports them.
+func firstReadable(ctx context.Context, logs *topiclog.Client, topic string, partition uint32, at topiclog.Cursor) topiclog.Cursor {
+	for {
+		_, err := logs.Fetch(ctx, topic, partition, at, 1, 0)
+		lost, ok := errors.AsType[*topiclog.LostError](err)
+		if !ok {
+			return at
+		}
+		at = lost.Next
 	}
 }
 

@@ -266,7 +266,7 @@ func partitionsWithLoss(ctx context.Context, c *client.Client, name string) (par
 		}
 	}
 	if len(partitions) == 0 {
-		return nil, &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("no replica of topic %q reports lost events, so there is no loss to accept", name)}
+		return nil, &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("no replica of topic %q reports lost events, so there is no loss to accept; an offline partition needs topics elect --accept-loss", name)}
 	}
 	return partitions, nil
 }

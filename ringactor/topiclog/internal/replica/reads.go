@@ -267,7 +267,7 @@ func (rs *reads) onDamage(ctx actor.Context, r *reader, gap *logpb.Gap) {
 		r.from, r.fromStart = next, false
 		rs.place(ctx, r)
 	case gap.Accepted:
-		rs.finishConfirmed(ctx, l, r, l.lost(next, "the events before offset %d were damaged in all copies, and their loss was accepted", to))
+		rs.finishConfirmed(ctx, l, r, l.lost(next, "the next %d of its events were damaged in all copies, and their loss was accepted", to-max(from, r.from.Offset)))
 	case r.isOld():
 		rs.finish(ctx, r, damagedAt(from))
 	default:
