@@ -56,12 +56,15 @@ func parseSince(text string) (time.Time, error) {
 	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
 		return time.Now().Add(-ago), nil
 	}
-	for _, layout := range []string{time.RFC3339, time.DateTime, time.DateOnly} {
+	if days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); err == nil && strings.HasSuffix(text, "d") {
+		return time.Now().AddDate(0, 0, -int(days)), nil
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", time.DateTime, time.DateOnly} {
 		if at, err := time.ParseInLocation(layout, text, time.Local); err == nil {
 			return at, nil
 		}
 	}
-	return time.Time{}, errors.New("want a time such as 2030-01-31T09:00:00Z, a date, or a duration such as 90m or 48h")
+	return time.Time{}, errors.New("want a time such as 2030-01-31T09:00:00Z, a date, or a duration such as 90m or 7d")
 }
 
 // produce appends the lines of the standard input. Each batch has a stamp, so it is stored once however often it is sent.

@@ -7,10 +7,17 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
+
+const help = `Besides the commands of a node, this example has:
+  produce TOPIC   append the lines of the standard input; a missing topic is created, with compression
+  consume TOPIC   print the events of a partition
+
+`
 
 func main() {
 	if len(os.Args) > 1 && commands[os.Args[1]] != nil {
@@ -19,6 +26,9 @@ func main() {
 			os.Exit(cli.ExitFailure)
 		}
 		return
+	}
+	if len(os.Args) == 2 && slices.Contains([]string{"help", "--help", "-h"}, os.Args[1]) {
+		fmt.Print(help)
 	}
 	var shown demo
 	flags := flag.NewFlagSet("", flag.ContinueOnError)
