@@ -309,6 +309,8 @@ func TestOneWrongClockRemovesNothing(t *testing.T) {
 			c.now(func() { n.JumpClock(-jump) })
 			c.append(n, "others", "honey")
 			c.sleep(12 * time.Second)
+			start, _, err := c.logs(n).Bounds(c.ctx, "orders", 0)
+			c.check(err == nil && start.Offset == 0, "the log starts at %d; error %v", start.Offset, err)
 			c.expect(n, "orders", fromStart, "tea", "milk")
 			c.expect(n, "others", fromStart, "milk", "honey")
 

@@ -2,7 +2,9 @@ package segments
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"regexp"
 )
 
@@ -66,7 +68,7 @@ func (l *log) load(ctx context.Context) (s state, _ headCondition, _ error) {
 			l.volume.describe(l.head), magic, headMagic2)
 	case string(data[:len(brokerMagic)]) == brokerMagic:
 		return s, 0, brokersFile(l.volume.describe(l.head))
-	case headErr != nil:
+	case errors.Is(headErr, fs.ErrNotExist):
 		return s, headMissing, nil
 	}
 	return s, headUnreadable, nil
