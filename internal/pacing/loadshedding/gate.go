@@ -79,7 +79,8 @@ func (g *Gate) Leave(t *Ticket, succeeded bool, now time.Duration) {
 	g.passed--
 	took, least := now-t.since, max(minWindow, g.MinWindow)
 	if succeeded {
-		g.waiting.Line.Answered(took)
+		// If the window has shrunk meanwhile, the next ticket will be faster.
+		g.waiting.Line.Answered(min(took, max(took*time.Duration(g.window)/time.Duration(t.beside), g.unloaded)))
 		if g.unloaded == 0 || took < g.unloaded {
 			g.unloaded = took
 		} else if t.beside <= hurriedWindow {

@@ -123,7 +123,8 @@ func (l *Line) LastTurn() time.Duration { return l.lastTurn }
 // answer leaves: an overloaded queue would otherwise run each request just before its deadline, and answer none in time.
 func (l *Line) reserve(timeout, turn time.Duration) time.Duration {
 	ample := max(l.finish+max(minReserve, timeout/16), 6*max(l.pace, turn))
-	needed := min(l.finish, l.lastFinish) + min(4*l.pace, minReserve) // between regions, this can be most of a short timeout
+	// Between regions, this can be most of a short timeout. The added quarter is for answers that are slower than the mean.
+	needed := min(l.finish, l.lastFinish)*5/4 + min(4*l.pace, minReserve)
 	return max(min(ample, timeout/2), min(needed, timeout-timeout/8))
 }
 
