@@ -3716,8 +3716,8 @@ components:
           type: string
           enum: [waiting, running, failing, lost]
         node: {type: integer, minimum: 0, description: '`node` should run the function. It is 0 if the partition has no leader, or no running node has the consumer.'}
-        cursor: {type: string, description: '`cursor` is the stored cursor, and `offset` is that of the next event. `cursor` is empty until the consumer has begun.'}
-        offset: {type: integer, minimum: 0, description: '`cursor` is the stored cursor, and `offset` is that of the next event. `cursor` is empty until the consumer has begun.'}
+        cursor: {type: string, description: '`cursor` is the stored cursor, and `offset` the offset of the next event. `cursor` is empty until the consumer has begun.'}
+        offset: {type: integer, minimum: 0, description: '`cursor` is the stored cursor, and `offset` the offset of the next event. `cursor` is empty until the consumer has begun.'}
         lag: {type: integer, minimum: 0, description: '`lag` counts the events after the cursor. It is absent if the consumer hasn''t begun, or the log hasn''t answered.'}
         skipped: {type: integer, minimum: 0, description: '`skipped` counts the events that were gone before the consumer got to them.'}
         error: {type: string, description: '`error` is the last error, which stays after a recovery. Only those see it who may read the states of the kind.'}
@@ -5343,7 +5343,7 @@ components:
         start: {type: boolean}
         end: {type: boolean}
         time: {type: string, format: date-time, description: '`time` stands for the first event that isn''t older.'}
-        offset: {type: integer, minimum: 0, description: '`offset` is that of the next event to handle, and is for a single partition.'}
+        offset: {type: integer, minimum: 0, description: '`offset` names the next event to handle, and needs a single partition.'}
         dry_run: {type: boolean, description: '`dry_run` only reports what would happen.'}
       additionalProperties: false
       type: object
