@@ -41,7 +41,7 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 			_, passed := to.Type().FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, field.Name) })
 			// The manager doesn't need the first six, and has the others in TopicKinds and Topics.
 			// It gets the options of servers through Open and Faults.
-			isOption := slices.Contains([]string{"ordinary", "idRetention", "settings"}, field.Name)
+			isOption := slices.Contains([]string{"ordinary", "idRetention", "settings", "agent"}, field.Name)
 			if !passed && !isOption && !slices.Contains([]string{"handler", "exposed", "decoder", "hasMethod", "describePlain", "isBareWorkflow", "Props", "Sort", "replicas"}, field.Name) {
 				t.Errorf("the manager lacks %v.%s", from, field.Name)
 			}
