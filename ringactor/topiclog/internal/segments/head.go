@@ -74,14 +74,15 @@ func (l *log) load(ctx context.Context) (s state, _ headCondition, _ error) {
 	return s, headUnreadable, nil
 }
 
-// restoreSlots saves the state, although the file of a slot may be missing.
+// restoreSlots writes the loaded state to both slots, although the file of one may be missing. It doesn't count as a save:
+// the only intact slot must get the bytes that it has, so that a torn write can't harm it.
 func (l *log) restoreSlots(ctx context.Context) error {
 	for _, s := range l.slots() {
 		if err := l.files.Create(ctx, s.name); err != nil {
 			return err
 		}
 	}
-	return l.save(ctx)
+	return l.writeSlots(ctx)
 }
 
 // upgrade turns a log of version 1 into one of version 2. Its frames stay as they are. Errors: [ErrFull].
@@ -132,10 +133,14 @@ func (l *log) create(ctx context.Context, found headCondition) error {
 
 // save makes the state durable.
 func (l *log) save(ctx context.Context) error {
-	l.state.settled = false
 	if l.state.isVersion2() {
 		l.state.saves++
 	}
+	return l.writeSlots(ctx)
+}
+
+func (l *log) writeSlots(ctx context.Context) error {
+	l.state.settled = false
 	data := l.state.encode()
 	for _, s := range l.slots() {
 		if err := l.writeDurably(ctx, s.name, s.offset, data); err != nil {
