@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
-	"os"
 	"runtime"
+	"slices"
 	"syscall"
 
 	"golang.org/x/net/ipv4"
@@ -127,17 +127,20 @@ func segmentSize(control []byte) int {
 	return 0
 }
 
-// asOffloadError turns the refusal of a segmented send into EIO. Only after that error does quic-go send the packets one
-// by one, but some kernels and sandboxes say EINVAL.
-func asOffloadError(err error, control []byte) error {
+// refusedSegments returns the size of the packets if a segmented send has failed with EINVAL, as in some kernels and
+// sandboxes, and otherwise 0. rest has the other control messages.
+func refusedSegments(err error, control []byte) (size int, rest []byte) {
 	if !errors.Is(err, syscall.EINVAL) {
-		return err
+		return 0, nil
 	}
 	messages, _ := syscall.ParseSocketControlMessage(control)
+	from := 0
 	for _, m := range messages {
-		if m.Header.Level == syscall.IPPROTO_UDP && m.Header.Type == udpSegment {
-			return os.NewSyscallError("sendmsg", syscall.EIO)
+		to := min(from+syscall.CmsgSpace(len(m.Data)), len(control))
+		if m.Header.Level == syscall.IPPROTO_UDP && m.Header.Type == udpSegment && len(m.Data) >= 2 {
+			return int(binary.NativeEndian.Uint16(m.Data)), slices.Concat(control[:from], control[to:])
 		}
+		from = to
 	}
-	return err
+	return 0, nil
 }

@@ -7,5 +7,5 @@ import "net"
 // listenUDP opens a plain socket.
 func listenUDP(address *net.UDPAddr) (net.PacketConn, error) { return net.ListenUDP("udp", address) }
 
-// asOffloadError returns err, because only Linux has segmented sends.
-func asOffloadError(err error, _ []byte) error { return err }
+// refusedSegments returns 0, because only Linux has segmented sends.
+func refusedSegments(error, []byte) (size int, rest []byte) { return 0, nil }

@@ -3,6 +3,7 @@ package quictransport
 import (
 	"errors"
 	"net"
+	"slices"
 	"syscall"
 
 	"golang.org/x/net/ipv4"
@@ -76,7 +77,20 @@ func (c *plainConn) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, er
 	if n, oobn, err = c.UDPConn.WriteMsgUDP(b, oob, to); c.isLoss(b, err) {
 		return len(b), len(oob), nil
 	}
-	return n, oobn, asOffloadError(err, oob)
+	if size, rest := refusedSegments(err, oob); size > 0 {
+		return len(b), len(oob), sendEach(c.WriteMsgUDP, b, size, rest, to)
+	}
+	return n, oobn, err
+}
+
+// sendEach sends the packets of a segmented send one by one. quic-go does that only after EIO, and with a data race.
+func sendEach(write func(b, oob []byte, to *net.UDPAddr) (int, int, error), b []byte, size int, oob []byte, to *net.UDPAddr) error {
+	for packet := range slices.Chunk(b, size) {
+		if _, _, err := write(packet, oob, to); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // WriteTo sends a packet on systems without control messages.

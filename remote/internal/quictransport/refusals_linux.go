@@ -55,7 +55,10 @@ func (c *groConn) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err 
 	if c.isLoss(b, err) {
 		return len(b), len(oob), nil
 	}
-	return n, oobn, asOffloadError(err, oob)
+	if size, rest := refusedSegments(err, oob); size > 0 {
+		return len(b), len(oob), sendEach(c.WriteMsgUDP, b, size, rest, to)
+	}
+	return n, oobn, err
 }
 
 // mayBeEarlier reports whether an error may be about a packet that was sent before.
