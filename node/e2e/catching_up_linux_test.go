@@ -27,7 +27,7 @@ done`
 )
 
 // TestCatchingUpOverANarrowLink restarts a node that has missed 144 MiB. Its link must carry little more than that, and
-// another topic must not wait for it. The log has the figures of docs/performance.md.
+// another topic must not wait for it. The test logs its figures.
 func TestCatchingUpOverANarrowLink(t *testing.T) {
 	inNamespaceWith(t, "node/examples/events", func(n *network) {
 		e := &eventsRun{example: &example{appCluster: n.appCluster}, brokers: []string{fmt.Sprint("127.0.0.1:", n.ports[0])}}

@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/signal"
 
+	"github.com/hupe1980/rivven-cluster/testkit/versus/manual"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
@@ -13,7 +15,18 @@ var suites []runner.Suite
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	code := runner.Main(ctx, suites, os.Args[1:], os.Stdout, os.Stderr)
+	code := run(ctx, os.Args[1:])
 	stop()
 	os.Exit(code)
+}
+
+func run(ctx context.Context, args []string) (code int) {
+	if len(args) == 0 || args[0] != "manual" {
+		return runner.Main(ctx, suites, args, os.Stdout, os.Stderr)
+	}
+	if err := manual.Main(ctx, args[1:], os.Stderr); err != nil {
+		fmt.Fprintln(os.Stderr, "versus:", err)
+		return 1
+	}
+	return 0
 }

@@ -20,7 +20,7 @@ const busyFor = 500 * time.Millisecond
 
 func printHead(w io.Writer, s Suite, o Options) {
 	_, _ = fmt.Fprintf(w, "suite %s, %s\n", s.Name, time.Now().UTC().Format(time.RFC3339))
-	_, _ = fmt.Fprintf(w, "machine: %s\n", machine())
+	_, _ = fmt.Fprintf(w, "machine: %s\n", Machine())
 	_, _ = fmt.Fprintf(w, "load before: %s; most CPU over %v: %s\n", load(), busyFor, busy(busyFor))
 	_, _ = fmt.Fprintf(w, "%d rounds of %v, systems in turn within a round, medians\n", max(o.Rounds, roundsMin), o.For)
 	if o.distance.IsFar() {
@@ -47,7 +47,8 @@ func printTail(w io.Writer, took time.Duration) {
 	_, _ = fmt.Fprintf(w, "took %v; load after: %s\n", took.Round(time.Second), load())
 }
 
-func machine() string {
+// Machine describes the processor, the memory, the kernel and the version of Go.
+func Machine() string {
 	parts := []string{runtime.GOOS + "/" + runtime.GOARCH}
 	if model := procField("/proc/cpuinfo", "model name"); model != "" {
 		parts = append(parts, model)

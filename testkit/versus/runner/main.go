@@ -81,7 +81,7 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 	flags := flag.NewFlagSet("versus", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	flags.Usage = func() {
-		_, _ = fmt.Fprintln(stderr, "usage: go run . "+strings.Join(Known, "|")+" [flags]")
+		_, _ = fmt.Fprintln(stderr, "usage: go run . "+strings.Join(Known, "|")+"|manual [flags]")
 		flags.PrintDefaults()
 	}
 	format := flags.String("o", "table", "output: table or json (one object a line)")

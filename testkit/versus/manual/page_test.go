@@ -1,0 +1,43 @@
+package manual
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
+)
+
+func TestRewriteReplacesOnlyTheMeasuredBlocks(t *testing.T) {
+	small := []table{{"raft", "raft --quick", []column{ours, etcd}, []line{{name: "propose", title: "rate", bar: "Raft"}, {name: "failover", title: "time"}}}}
+	rows := []runner.Row{
+		{Case: "propose", System: "rivven", Value: 1234567, Unit: "1/s"},
+		{Case: "failover", System: "rivven", Value: 55.55555, Unit: "ms"},
+		{Case: "propose", System: "etcd", Value: 500000, Unit: "1/s"},
+	}
+	const page = "first\n<!-- measured: machine -->\n<!-- end -->\n<!-- measured: chart -->\n<!-- end -->\n<!-- measured: raft -->\noutdated\n<!-- end -->\nlast"
+	got, err := rewrite(page, small, map[string][]runner.Row{"raft": rows}, "small")
+	if err != nil || strings.Contains(got, "outdated") {
+		t.Fatalf("%v:\n%s", err, got)
+	}
+	for _, want := range []string{"first\n", "was small.", "bar [2.5]", "| rate | `propose` | 1,230,000/s | 500,000/s (2.5) |", "| 55.6 ms |  |", "\nlast"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in:\n%s", want, got)
+		}
+	}
+	if _, err := rewrite(page, small, map[string][]runner.Row{"raft": rows[:2]}, ""); err == nil {
+		t.Error("a table without its peer was written")
+	}
+}
+
+func TestThePageHasAPlaceForEachTable(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/performance.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, table := range tables {
+		if !strings.Contains(string(page), "<!-- measured: "+table.name+" -->\n") {
+			t.Errorf("no place for %s", table.name)
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package manual
+
+// table is one run of a suite. Its first column is ours.
+type table struct {
+	name, command string
+	columns       []column
+	lines         []line
+}
+
+type column struct{ system, title string }
+
+// line is a case. bar is its name in the chart, and delays the title of a further line with its p50 and p99. Both are optional.
+type line struct{ name, title, bar, delays string }
+
+var (
+	ours      = column{"rivven", "rivven"}
+	jetStream = column{"nats", "JetStream"}
+	etcd      = column{"etcd", "etcd"}
+)
+
+var tables = []table{
+	{"json", "topic --for 1s", []column{ours, jetStream, {"nats-s2", "JetStream, with callers that compress"}}, []line{
+		{name: "append/1x512/json", title: "one caller, batches of 512"},
+		{name: "append/64x64/json", title: "64 callers, batches of 64", bar: "appending JSON"},
+		{name: "append/64x64/1k/json", title: "the same in 1,000 partitions"},
+		{name: "read/1x64/json", title: "one reader", bar: "reading JSON"},
+	}},
+	{"random", "topic --for 1s", []column{ours, jetStream}, []line{
+		{name: "append/1x1", title: "one caller, single events"},
+		{name: "append/1x64", title: "one caller, batches of 64"},
+		{name: "append/1x512", title: "one caller, batches of 512"},
+		{name: "append/64x1", title: "64 callers, single events", bar: "appending single events"},
+		{name: "append/64x1/100", title: "the same in 100 partitions, against 100 streams"},
+		{name: "append/64x1/1k", title: "the same in 1,000 partitions, against one stream"},
+		{name: "append/64x64", title: "64 callers, batches of 64", bar: "appending random bytes"},
+		{name: "append/64x64/100", title: "the same in 100 partitions, against 100 streams"},
+		{name: "append/64x64/1k", title: "the same in 1,000 partitions, against one stream"},
+		{name: "append/64x512", title: "64 callers, batches of 512"},
+		{name: "read/1x64", title: "one reader", bar: "reading random bytes"},
+		{name: "read/1x64/local", title: "one reader on a follower's node"},
+		{name: "read/64x64/1k", title: "64 readers of 1,000 partitions"},
+	}},
+	{"streams", "topic --for 1s", []column{ours, jetStream}, []line{
+		{name: "produce/1", title: "one producer of single events", bar: "a producer"},
+		{name: "consume/16", title: "a consumer of 16 partitions", bar: "a consumer", delays: "from an append to its handler, p50 and p99"},
+	}},
+	{"zones", "topic --for 1s --distance zones", []column{ours, jetStream}, []line{
+		{name: "append/1x1", title: "one caller, single events"},
+		{name: "append/64x1", title: "64 callers, single events"},
+		{name: "append/64x64/json", title: "64 callers, batches of 64, JSON"},
+	}},
+	{"failover", "topic", []column{ours, jetStream}, []line{
+		{name: "kill/controller", title: "the leader is killed"},
+		{name: "cut/controller", title: "the leader goes silent"},
+		{name: "partitions/1k", title: "a node with 1,000 partitions is killed"},
+	}},
+	{"raft", "raft --quick", []column{ours, etcd, {"hashicorp", "hashicorp/raft"}}, []line{
+		{name: "propose/1", title: "one proposer"},
+		{name: "propose/64", title: "64 proposers", bar: "Raft"},
+		{name: "propose/1024", title: "1,024 proposers"},
+		{name: "failover", title: "the leader is killed"},
+		{name: "failover/cut", title: "the leader goes silent"},
+		{name: "catchup/100MB", title: "catching up 100 MB"},
+	}},
+	{"swim", "swim --quick", []column{ours, {"memberlist", "memberlist"}, {"rivven-equal-timers", "rivven with memberlist's timers"}}, []line{
+		{name: "detect-first/N=100", title: "the first member notices a death"},
+		{name: "detect-all/N=100", title: "all members know of it"},
+		{name: "bytes/N=100", title: "bytes that a member sends in a second"},
+	}},
+	{"remote", "remote --quick", []column{ours, {"grpc-tls", "gRPC"}, {"raw-quic", "quic-go alone"}}, []line{
+		{name: "oneway/16B", title: "small messages", bar: "small messages"},
+		{name: "oneway/1KiB", title: "medium messages"},
+		{name: "oneway/64KiB", title: "large messages", bar: "large messages"},
+		{name: "rtt", title: "a round trip, p50"},
+		{name: "control-under-bulk", title: "a control message beside a transfer, p99"},
+		{name: "idle-peer", title: "memory of an idle peer"},
+	}},
+	{"actors", "route --for 1s", []column{ours, {"grain+postgres", "a grain with PostgreSQL"}, {"protoactor-cluster", "protoactor's cluster"}}, []line{
+		{name: "durable/1", title: "one caller of a durable actor, p50"},
+		{name: "durable/64", title: "64 callers of durable actors", bar: "durable actors"},
+		{name: "request/64", title: "64 callers of ordinary actors"},
+	}},
+}
