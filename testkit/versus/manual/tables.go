@@ -44,16 +44,6 @@ var tables = []table{
 		{name: "produce/1", title: "one producer of single events", bar: "a producer"},
 		{name: "consume/16", title: "a consumer of 16 partitions", bar: "a consumer", delays: "from an append to its handler, p50 and p99"},
 	}},
-	{"zones", "topic --for 1s --distance zones", []column{ours, jetStream}, []line{
-		{name: "append/1x1", title: "one caller, single events"},
-		{name: "append/64x1", title: "64 callers, single events"},
-		{name: "append/64x64/json", title: "64 callers, batches of 64, JSON"},
-	}},
-	{"failover", "topic", []column{ours, jetStream}, []line{
-		{name: "kill/controller", title: "the leader is killed"},
-		{name: "cut/controller", title: "the leader goes silent"},
-		{name: "partitions/1k", title: "a node with 1,000 partitions is killed"},
-	}},
 	{"raft", "raft --quick", []column{ours, etcd, {"hashicorp", "hashicorp/raft"}}, []line{
 		{name: "propose/1", title: "one proposer"},
 		{name: "propose/64", title: "64 proposers", bar: "Raft"},
@@ -74,6 +64,10 @@ var tables = []table{
 		{name: "rtt", title: "a round trip, p50"},
 		{name: "control-under-bulk", title: "a control message beside a transfer, p99"},
 		{name: "idle-peer", title: "memory of an idle peer"},
+	}},
+	{"failover", "topic", []column{ours, jetStream}, []line{
+		{name: "kill/controller", title: "the leader is killed"},
+		{name: "cut/controller", title: "the leader goes silent"},
 	}},
 	{"actors", "route --for 1s", []column{ours, {"grain+postgres", "a grain with PostgreSQL"}, {"protoactor-cluster", "protoactor's cluster"}}, []line{
 		{name: "durable/1", title: "one caller of a durable actor, p50"},
