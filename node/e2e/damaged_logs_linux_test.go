@@ -98,7 +98,7 @@ func TestOperatorAcceptsLostEvents(t *testing.T) {
 }
 
 func TestOperatorSeesUnreadableSegment(t *testing.T) {
-	if _, err := exec.LookPath("strace"); err != nil {
+	if _, err := exec.LookPath("strace"); err != nil && os.Getenv("RIVVEN_REQUIRE_PROGRAMS") == "" {
 		t.Skip(err)
 	}
 	withLog(t, 1, nil, func(o *operatedLog) {
