@@ -28,6 +28,8 @@ type tasks struct {
 	count   uint64
 	open    map[uint64]*task // by number: those that run, or whose context has not ended
 	waiters []*waiter
+	// mustPoll is false while every waiter has the context of a task, and none of those has ended since the last look.
+	mustPoll atomic.Bool
 	ending  atomic.Bool // the world is closed
 
 	// Outside of bubbles, the world's goroutine waits while a task runs.
@@ -199,7 +201,10 @@ func (t *task) endContext(reason error) {
 	if t.timer != nil {
 		t.timer.Stop()
 	}
-	end := func() { t.ctx.source.end(reason) }
+	end := func() {
+		t.ctx.source.end(reason)
+		t.env.host.world.tasks.mustPoll.Store(true)
+	}
 	if w.bubble == nil && !t.awaitsDone {
 		end()
 		return

@@ -210,6 +210,7 @@ func (x *waiter) runWorld(begin func(*waiter)) (any, error) {
 func (x *waiter) begin(start func(*waiter)) {
 	w := x.env.host.world
 	w.tasks.waiters = append(w.tasks.waiters, x)
+	w.tasks.mustPoll.Store(true)
 	if x.owner.over.Load() || x.env.over.Load() {
 		w.After(w.tasks.wakeDelay(), w.endTasks)
 		return
@@ -253,13 +254,22 @@ func (x *waiter) resume() {
 // endCancelledWaits finishes the waiters whose context has ended. Anybody may cancel a context,
 // and package context would tell that only on another goroutine.
 func (w *World) endCancelledWaits() {
+	if !w.tasks.mustPoll.Swap(false) {
+		return
+	}
+	hasOthers := false
 	for _, x := range w.tasks.waiters {
 		if x.finished || w.bubble != nil && x.ready != nil {
 			continue
 		}
 		if err := x.ctx.Err(); err != nil {
 			x.finish(nil, err)
+		} else if _, ofTask := x.ctx.(*taskContext); !ofTask {
+			hasOthers = true
 		}
+	}
+	if hasOthers {
+		w.tasks.mustPoll.Store(true)
 	}
 }
 
