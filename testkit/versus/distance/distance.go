@@ -43,7 +43,7 @@ func (d Distance) Describe() string {
 	if d.Sync == 0 {
 		return links + "syncs are not delayed"
 	}
-	return links + fmt.Sprintf("fsync and fdatasync take %v longer, and files can't be opened with O_SYNC or O_DSYNC", d.Sync)
+	return links + fmt.Sprintf("fsync and fdatasync take %v longer, and files can't be opened with O_DSYNC", d.Sync)
 }
 
 const (

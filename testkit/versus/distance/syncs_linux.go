@@ -37,8 +37,9 @@ type response struct {
 	flags uint32
 }
 
-// syncFilter reports fsync and fdatasync to the listener. A write to a file with O_DSYNC, which O_SYNC includes,
-// would be durable without either call, and a filter can't tell it from other writes. So opening such a file fails.
+// syncFilter reports fsync and fdatasync to the listener. A write to a file with O_DSYNC would be durable without
+// either call, and a filter can't tell it from other writes. So opening such a file fails. Opening one with O_SYNC
+// counts as one sync, because JetStream does that for small files that it writes at once.
 func syncFilter() []unix.SockFilter {
 	const (
 		load    = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS
@@ -54,11 +55,12 @@ func syncFilter() []unix.SockFilter {
 	}
 	return []unix.SockFilter{ // Jt and Jf are the lines to skip if a condition is true or false
 		{Code: load, K: callNumber},
-		{Code: ifEqual, K: unix.SYS_FSYNC, Jt: 1},
-		{Code: ifEqual, K: unix.SYS_FDATASYNC, Jf: 1},
-		{Code: answer, K: unix.SECCOMP_RET_USER_NOTIF},
-		{Code: ifEqual, K: unix.SYS_OPENAT, Jf: 3},
+		{Code: ifEqual, K: unix.SYS_FSYNC, Jt: 4},
+		{Code: ifEqual, K: unix.SYS_FDATASYNC, Jt: 3},
+		{Code: ifEqual, K: unix.SYS_OPENAT, Jf: 5},
 		{Code: load, K: openFlags},
+		{Code: ifSet, K: unix.O_SYNC &^ unix.O_DSYNC, Jf: 1},
+		{Code: answer, K: unix.SECCOMP_RET_USER_NOTIF},
 		{Code: ifSet, K: unix.O_DSYNC, Jf: 1},
 		{Code: answer, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EINVAL)},
 		{Code: answer, K: unix.SECCOMP_RET_ALLOW},

@@ -40,6 +40,11 @@ var tables = []table{
 		{name: "read/1x64/local", title: "one reader on a follower's node"},
 		{name: "read/64x64/1k", title: "64 readers of 1,000 partitions"},
 	}},
+	{"zones", "topic --for 1s --distance zones", []column{ours, jetStream}, []line{
+		{name: "append/1x1", title: "one caller, single events"},
+		{name: "append/64x1", title: "64 callers, single events"},
+		{name: "append/64x64/json", title: "64 callers, batches of 64, JSON"},
+	}},
 	{"streams", "topic --for 1s", []column{ours, jetStream}, []line{
 		{name: "produce/1", title: "one producer of single events", bar: "a producer"},
 		{name: "consume/16", title: "a consumer of 16 partitions", bar: "a consumer", delays: "from an append to its handler, p50 and p99"},

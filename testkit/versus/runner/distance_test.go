@@ -34,16 +34,24 @@ func distantSuite() Suite {
 		timed("tcp", func() error { return download("127.0.0.1:0") }),
 		timed("near", func() error { return download(distance.Near(":0")) }),
 		timed("sync", syncInChild),
-		timed("O_SYNC", func() error {
-			f, err := os.OpenFile(os.DevNull, os.O_WRONLY|os.O_SYNC, 0)
-			f.Close()
-			return err
-		}),
+		timed("O_SYNC", openWith(os.O_SYNC)),
+		timed("O_DSYNC", openWith(dataSync)),
 		Case{Name: "warm-up", Measure: Each(syncsOnlyInWarmUp, "ours")},
 		Case{Name: "local", LoopbackOnly: true},
 	)
 	s.Name, s.AtDistance = "far", "all are apart"
 	return s
+}
+
+// dataSync is O_DSYNC on Linux.
+const dataSync = 0o10000
+
+func openWith(flag int) func() error {
+	return func() error {
+		f, err := os.OpenFile(os.DevNull, os.O_WRONLY|flag, 0)
+		f.Close()
+		return err
+	}
 }
 
 // download takes at least two round trips, and more bytes than fit into a packet.
@@ -111,14 +119,17 @@ func runFar(t *testing.T, flags string, wantCode int) (map[string]Row, string) {
 // The times are lower bounds, which hold on a machine of any speed.
 func TestADistanceDelaysPacketsAndSyncs(t *testing.T) {
 	rows, notes := runFar(t, "--distance regions", 1)
-	if len(rows) != 4 || !strings.Contains(notes, "O_SYNC, ours, round 1: open /dev/null: invalid argument") {
-		t.Fatalf("only the case O_SYNC should fail: %v\n%s", rows, notes)
+	if len(rows) != 5 || !strings.Contains(notes, "O_DSYNC, ours, round 1: open /dev/null: invalid argument") {
+		t.Fatalf("only the case O_DSYNC should fail: %v\n%s", rows, notes)
 	}
 	if r := rows["tcp"]; r.Value < 120 || r.Distance.RoundTripP50 < 60 || r.Distance.Dropped != 0 {
 		t.Errorf("two round trips of TCP take %v ms; %v", r.Value, r.Distance)
 	}
 	if r := rows["sync"]; r.Value < 8 || r.Distance.Syncs != 2*roundsMin || r.Distance.SyncP50 < 4 {
 		t.Errorf("two syncs take %v ms; %v", r.Value, r.Distance)
+	}
+	if d := rows["O_SYNC"].Distance; d.Syncs != roundsMin {
+		t.Errorf("opening a file with O_SYNC should count as one sync: %v", d)
 	}
 	if d := rows["warm-up"].Distance; d.Syncs != 0 {
 		t.Errorf("the warm-up was counted: %v", d)
