@@ -22,7 +22,8 @@ const (
 	// The watermark has no timer. It is looked at often while writes wait, and seldom while only a follower is missing.
 	quickLook, slowLook = 500 * time.Millisecond, 5 * time.Second
 	// quietAfter is how long after the last append all replicas store the safe offset. Until then it travels with the batches.
-	quietAfter = 500 * time.Millisecond
+	// Telling it costs nearly as much as an append, so partitions with one append in a second shouldn't pay for that each time.
+	quietAfter = 2 * time.Second
 )
 
 // leader is a replica's role during one epoch. Its parts have their own files, and take turns at the storage.
