@@ -69,6 +69,7 @@ type partitionRoute struct {
 	term   uint64
 	server *actor.PID
 	heard  time.Duration // when the leader's server sent its last message
+	moved  time.Duration // when it last answered the oldest request
 }
 
 func newPartitionRoute(k *kindRoute, index uint32) *partitionRoute {
@@ -249,6 +250,9 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Re
 		if isLockedOut(p.open[i], reply.GetFailed()) {
 			locked, p.open[i].lockedOut = true, reply.GetFailed()
 			continue
+		}
+		if i == 0 {
+			p.moved = p.heard
 		}
 		answer := answerOf(reply)
 		p.open[i].replied = reply.GetFailed().GetCode() != partition.CodeBusy

@@ -86,8 +86,10 @@ func (p *partitionRoute) onLeaderAlive(ctx actor.Context) {
 }
 
 // resendOverdue begins a new stream if the leader is alive and has not answered the oldest request for long.
+// It waits while the line moves, because a request whose answer is on its way would have to queue a second time.
 func (p *partitionRoute) resendOverdue(ctx actor.Context) {
-	if len(p.open) > 0 && p.next > 0 && p.r.env.Boot()-p.open[0].sentAt >= p.resendAfter {
+	now := p.r.env.Boot()
+	if len(p.open) > 0 && p.next > 0 && now-p.open[0].sentAt >= p.resendAfter && now-p.moved >= silenceMax {
 		p.resendAfter = resendAfter.After(p.resendAfter)
 		p.connect(ctx, p.leader, p.term)
 	}
