@@ -105,6 +105,10 @@ type entrance struct {
 	counts bool
 	// oneKey says that the key "hot" is the bottleneck, and log that the replication of the log is.
 	oneKey, log bool
+	// keys is the number of keys, if the calls share several.
+	keys int
+	// maxTimeout is the longest timeout that the entrance honours, if it has such a limit.
+	maxTimeout time.Duration
 	// splits says that the kind is split during the spike.
 	splits bool
 	// delivered says that the work reaches the bottleneck through the outbox of another partition.
@@ -123,7 +127,7 @@ func (m *mill) entrances() []entrance {
 	return []entrance{
 		{name: "requests", kind: "mill", counts: true, call: request(m.grind, own)},
 		{name: "requests to one key", kind: "mill", counts: true, oneKey: true, call: request(m.grind, hot)},
-		{name: "requests to 200 keys", kind: "mill", counts: true, call: request(m.grind, func(i int) string { return own(i % 200) })},
+		{name: "requests to 200 keys", keys: 200, kind: "mill", counts: true, call: request(m.grind, func(i int) string { return own(i % 200) })},
 		{name: "requests during a split", counts: true, splits: true, call: request(m.grind, own)},
 		{name: "reads", kind: "mill", call: request(m.weigh, own)},
 		{name: "transactions from one key", kind: "mill", counts: true, oneKey: true, call: func(ctx context.Context, n *node.Node, i int) error {
@@ -151,7 +155,7 @@ func (m *mill) entrances() []entrance {
 		{name: "state machines", log: true, call: func(ctx context.Context, n *node.Node, _ int) error {
 			return onlyError(ringactor.Apply[*consensus.Proposed](ctx, n, m.scale, "hot", wrapperspb.Int64(1)))
 		}},
-		{name: "the key-value store", log: true, call: func(ctx context.Context, n *node.Node, i int) error {
+		{name: "the key-value store", log: true, maxTimeout: 10 * time.Second, call: func(ctx context.Context, n *node.Node, i int) error {
 			return onlyError(n.Coordination().Put(ctx, own(i%100), []byte("flour")))
 		}},
 	}

@@ -145,7 +145,11 @@ func (f *flood) mixedDeadlines() {
 		return
 	}
 	queue := f.timeout + time.Duration(500+f.rand.IntN(1500))*time.Millisecond
-	f.besideBatchJob(int(f.capacity*queue.Seconds()), (0.05+0.3*f.rand.Float64())*f.capacity, queue+2*time.Second)
+	callers, perSecond := f.capacity*queue.Seconds(), (0.05+0.3*f.rand.Float64())*f.capacity
+	if f.keys > 0 { // a request also needs turns for the job's earlier ones to its key
+		perSecond /= 1 + callers/float64(f.keys)
+	}
+	f.besideBatchJob(int(callers), perSecond, queue+2*time.Second)
 }
 
 // mixedCallers is a spike of requests that don't wait for each other, among callers that do.

@@ -136,7 +136,8 @@ func (f *flood) idleLatency() time.Duration {
 // drawTimeout returns between 300 ms and a minute, and the shortest one in a fifth of the draws.
 func (f *flood) drawTimeout(atLeast time.Duration) time.Duration {
 	const shortest = 300 * time.Millisecond
-	return max(time.Duration(float64(shortest)*math.Pow(200, 1.25*f.rand.Float64()-0.25)), shortest, atLeast).Round(time.Millisecond)
+	drawn := time.Duration(float64(shortest) * math.Pow(200, 1.25*f.rand.Float64()-0.25))
+	return max(min(drawn, cmp.Or(f.maxTimeout, drawn)), shortest, atLeast).Round(time.Millisecond)
 }
 
 // shortLine has workers in a loop beside evenly spaced requests. The workers get the capacity that those leave, so
@@ -169,7 +170,7 @@ func (f *flood) modestCallers() {
 		modest.timeout = f.drawTimeout(2 * idle)
 	}
 	call, perSecond := f.enter, (0.1+0.09*f.rand.Float64())*f.capacity
-	if f.kind == "mill" && (f.oneKey || f.delivered || f.name == "requests to 200 keys") {
+	if f.kind == "mill" && (f.oneKey || f.delivered || f.keys > 0) {
 		call = func(ctx context.Context, n *node.Node, i int) error {
 			return onlyError(f.weigh.Request(ctx, n, "modest"+strconv.Itoa(i%5), 0))
 		}

@@ -39,6 +39,8 @@ type Gate struct {
 	unloaded time.Duration
 	// shortest is the shortest recent timeout, which counts until shortestUntil.
 	shortest, shortestUntil time.Duration
+	// tooShort is the longest time for which a ticket has run in vain since the last success.
+	tooShort time.Duration
 }
 
 // A Ticket is one piece of work at a [Gate].
@@ -79,6 +81,7 @@ func (g *Gate) Leave(t *Ticket, succeeded bool, now time.Duration) {
 	g.passed--
 	took, least := now-t.since, max(minWindow, g.MinWindow)
 	if succeeded {
+		g.tooShort = 0
 		// If the window has shrunk meanwhile, the next ticket will be faster.
 		g.waiting.Line.Answered(min(took, max(took*time.Duration(g.window)/time.Duration(t.beside), g.unloaded)))
 		if g.unloaded == 0 || took < g.unloaded {
@@ -91,6 +94,8 @@ func (g *Gate) Leave(t *Ticket, succeeded bool, now time.Duration) {
 		} else if t.beside <= least { // this gate has caused no queue, so a server has moved away or has become slower
 			g.fastest += max(min(took, maxDistance)-g.fastest, 0) / 8
 		}
+	} else if took < stallTime {
+		g.tooShort = max(g.tooShort, took)
 	}
 	// Nobody can overtake at the servers, so their queues must also be short enough for the least patient caller.
 	// That caller may wait as long again for a place in the window.
@@ -125,7 +130,7 @@ func (g *Gate) advance(now time.Duration) {
 	for g.passed < g.window && g.waiting.Len() > 0 {
 		t := g.waiting.Next(now).Waiter.(*Ticket) //nolint:forcetypeassert // Enter has set it
 		g.waiting.Remove(&t.place)
-		t.passed = g.waiting.Line.Admit(now, now-t.since, t.Timeout)
+		t.passed = !g.isDoomed(t, now) && g.waiting.Line.Admit(now, now-t.since, t.Timeout)
 		if t.passed {
 			g.waiting.Served()
 			g.passed++
@@ -133,4 +138,11 @@ func (g *Gate) advance(now time.Duration) {
 		}
 		t.Decide(t.passed)
 	}
+}
+
+// isDoomed reports whether waiting has left a ticket less time than others have just failed with. Their work is still
+// at the servers. If each were replaced by one that gives up even sooner, the window would no longer limit anything.
+func (g *Gate) isDoomed(t *Ticket, now time.Duration) bool {
+	waited := now - t.since
+	return t.Timeout > 0 && waited > t.Timeout/8 && t.Timeout-waited < g.tooShort
 }

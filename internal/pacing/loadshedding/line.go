@@ -12,7 +12,7 @@ import (
 const Reason = "overloaded"
 
 const (
-	// shortWait is the least time for which a request may wait during an overload.
+	// shortWait is for how long a request may usually wait during an overload.
 	shortWait = 200 * time.Millisecond
 	// shortTurns raises that for slow requests. With fewer of them waiting, the queue would often run dry.
 	shortTurns = 20
@@ -89,9 +89,10 @@ func (l *Line) IsTooLate(now, waited, timeout, turn time.Duration) bool {
 	return true
 }
 
-// Sheds reports whether a request has waited for longer than the present overload allows.
+// Sheds reports whether a request has waited for longer than the present overload allows. A short timeout allows
+// less, so that most of it is left for the answer.
 func (l *Line) Sheds(waited, timeout time.Duration) bool {
-	return waited > l.Patience() && l.proofFor(timeout) != nil
+	return waited > min(l.Patience(), timeout/3) && l.proofFor(timeout) != nil
 }
 
 // isUrgent reports whether a request needs its turn now, to be answered within half of its timeout or to escape an early refusal.

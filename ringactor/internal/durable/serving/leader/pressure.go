@@ -136,9 +136,13 @@ func (p *pressure) refused(key string, now time.Duration) {
 	p.report.Note(key, now)
 }
 
-// committed records how long an entry took to commit, so that admission leaves that much time for an answer.
 func (p *pressure) committed(took time.Duration) {
 	p.commit = took
+	p.answered(took)
+}
+
+// answered records how long a batch took to be committed or confirmed, so that admission leaves that much time for an answer.
+func (p *pressure) answered(took time.Duration) {
 	for c := range classes {
 		p.line(c).Answered(took)
 	}

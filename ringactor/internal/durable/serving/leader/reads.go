@@ -32,7 +32,8 @@ func (q *reads) mayAsk(now time.Duration) bool {
 
 type read struct {
 	*batch
-	after *batch // the last entry in flight that it read, nil if there is none
+	after       *batch // the last entry in flight that it read, nil if there is none
+	evaluatedAt time.Duration
 }
 
 func (q *reads) requests() []*request {
@@ -46,7 +47,7 @@ func (q *reads) requests() []*request {
 }
 
 func (p *pipeline) addRead(b *batch) {
-	r := &read{batch: b}
+	r := &read{batch: b, evaluatedAt: p.env.Boot()}
 	if n := len(p.inFlight); n > 0 {
 		r.after = p.inFlight[n-1]
 	}
@@ -104,6 +105,9 @@ func (p *pipeline) answerReads(ctx actor.Context) {
 		if r.after != nil && !r.after.applied {
 			held = append(held, r)
 			continue
+		}
+		if r.refusals < len(r.requests) { // refusals alone say nothing about how long a write would have taken
+			p.pressure.answered(p.env.Boot() - r.evaluatedAt)
 		}
 		p.answer(ctx, r.batch)
 	}
