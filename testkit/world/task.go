@@ -30,7 +30,7 @@ type tasks struct {
 	waiters []*waiter
 	// mustPoll is false while every waiter has the context of a task, and none of those has ended since the last look.
 	mustPoll atomic.Bool
-	ending  atomic.Bool // the world is closed
+	ending   atomic.Bool // the world is closed
 
 	// Outside of bubbles, the world's goroutine waits while a task runs.
 	own     uint64 // the world's goroutine
