@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/status/logstatus"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
@@ -155,6 +156,19 @@ func TestCompressedBatchesStayCompressed(t *testing.T) {
 			c.expect(n, name, topiclog.Cursor{Offset: 1500}, append(events[:549], string(random), numbered(2, 1024))...)
 		})
 	}
+}
+
+func TestReadBytesMatchAppendedBytesDespiteCompression(t *testing.T) {
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", topic.Config{Partitions: 1})
+		c.set("orders", "log.compression", "s2")
+		c.sleep(time.Second)
+		n := c.leader("orders")
+		_, err := c.logs(n).Fetch(c.ctx, "orders", 0, c.append(n, "orders", numbered(1, 100_000)), storage.MaxBytes, 0)
+		c.sleep(5 * time.Second)
+		got := n.System().Extensions.Get(new(logstatus.Registry).ExtensionID()).(*logstatus.Registry).Topics()[0]
+		c.check(err == nil && got.Bytes < 10_000 && got.AppendedBytes >= 100_000 && got.ReadBytes == got.AppendedBytes, "%+v; error %v", got, err)
+	})
 }
 
 func TestMalformedBodyIsRefused(t *testing.T) {

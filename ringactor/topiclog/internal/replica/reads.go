@@ -285,7 +285,9 @@ func damagedAt(offset uint64) *partition.Failed {
 func (rs *reads) sendPage(ctx actor.Context, page []*logpb.Batch, readers ...*reader) {
 	answer, size := rs.bounds(readers[0]), sizeOf(page)
 	answer.Batches = page
-	rs.r.health.state.ReadBytes += uint64(size * len(readers))
+	for _, b := range page { // without compression, as appends are counted
+		rs.r.health.state.ReadBytes += uint64(b.Weight() * len(readers))
+	}
 	reply := exchange.Reply{Answer: answer, Fresh: page[len(page)-1].End().Offset == answer.End.GetOffset()}
 	for _, r := range readers {
 		if r.Node == 0 || reply.Fresh && size*len(readers) <= smallPage {
