@@ -159,14 +159,20 @@ func TestStateCanBeDeletedFromADiskThatOthersFilled(t *testing.T) {
 	if err := os.WriteFile(little, make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(d.dir, "much"), make([]byte, smallDiskBytes), 0o600); !errors.Is(err, syscall.ENOSPC) {
-		t.Fatalf("the disk is not full: %v", err)
+	takeRest := func(name int) {
+		if err := os.WriteFile(filepath.Join(d.dir, fmt.Sprint("much", name)), make([]byte, smallDiskBytes), 0o600); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("the disk is not full: %v", err)
+		}
 	}
+	takeRest(0)
 	filled := d.fill(keys)
-	for key := 0; ; key++ { // not even the same size fits for ever
+	for key := 1; ; key++ { // not even the same size fits for ever
+		if key%(2*keys) == 0 { // the node has made room by shortening its logs
+			takeRest(key)
+		}
 		if _, err := d.ask(key%keys, wrapperspb.Int64(fileBytes)); errors.Is(err, ringactor.ErrOverBudget) {
 			break
-		} else if err != nil || key > 2*keys {
+		} else if err != nil || key > 20*keys {
 			t.Fatalf("update %d: got %v, want %v", key, err, ringactor.ErrOverBudget)
 		}
 	}

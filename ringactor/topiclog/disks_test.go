@@ -143,7 +143,7 @@ func TestDisksWithoutAnyRoomCanBeReadAndTrimmed(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})
 		events, n := c.appendMany("orders", 50), c.follower("orders")
-		c.sleep(2 * time.Second)
+		c.sleep(3 * time.Second) // until all replicas know that the last event is safe
 		for _, n := range c.Nodes() {
 			n.AppDisk().SetModel(testkit.AppDiskModel{Capacity: int64(storedBytes(n))})
 		}
