@@ -15,6 +15,7 @@ const sampleTimeout = time.Minute
 
 // sampler turns the counters of the process, the log store, the router and the remote into samples.
 type sampler struct {
+	at    time.Duration // of the last sample
 	used  time.Duration
 	calls uint64             // that the router has reported since the last sample
 	peers map[string]traffic // by address
@@ -25,9 +26,11 @@ type traffic struct{ sent, lost, bytes, streamed, requests uint64 }
 
 // take measures what has happened since its last call. A part that doesn't answer counts as idle.
 func (s *sampler) take(ctx actor.Context, lateness time.Duration, then func(slowness.Sample)) {
-	used := processorTime(actors.EnvOf(ctx))
-	sample := slowness.Sample{Lateness: lateness, Used: max(used-s.used, 0), Calls: s.calls}
-	s.used, s.calls = used, 0
+	now, used := actors.EnvOf(ctx).Boot(), processorTime(actors.EnvOf(ctx))
+	// A starved node's rounds are longer, which mustn't excuse it as busier than it used to be.
+	rounds := float64(max(now-s.at, roundTime/2)) / float64(roundTime)
+	sample := slowness.Sample{Lateness: lateness, Used: time.Duration(float64(max(used-s.used, 0)) / rounds), Calls: s.calls}
+	s.at, s.used, s.calls = now, used, 0
 	if counter, ok := actors.EnvOf(ctx).(interface{ Processors() int }); ok {
 		sample.Processors = counter.Processors()
 	}

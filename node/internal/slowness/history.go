@@ -22,7 +22,7 @@ const (
 // Sample is what a node has measured in one round.
 type Sample struct {
 	Lateness   time.Duration // of the timer that ended the round
-	Used       time.Duration // processor time of the process
+	Used       time.Duration // processor time of the process, for a round of the usual length
 	Processors int
 	Syncs      int
 	SyncTime   time.Duration
