@@ -93,8 +93,14 @@ func TestFullFollowerCatchesUpAfterDeletes(t *testing.T) {
 func TestFullFollowerCatchesUpAfterSomeDeletes(t *testing.T) {
 	inNamespace(t, func(n *network) {
 		c, keys := overfillFollower(n, 1)
-		c.patient.kill()
-		c.start(c.patient)
+		for range 3 { // a node must not take entries until it notices the shortage again
+			before, _ := filesystem.FreeAt(c.patient.dataDir())
+			c.patient.kill()
+			c.start(c.patient)
+			c.until("the status advises to delete", patience, func(ctx context.Context) error { return c.isRelieved(ctx, "falling behind") })
+			after, _ := filesystem.FreeAt(c.patient.dataDir())
+			t.Logf("%d MiB were free before a restart, and %d after it", before>>20, after>>20)
+		}
 		c.must(c.writePages(t.Context(), keys*3/4, 0))
 		c.until("the follower catches up", time.Minute, c.isReplicated)
 	})

@@ -198,7 +198,7 @@ func (c *Commit) Write(at logbase.SnapshotRef) (logbase.SnapshotRef, error) {
 		}
 		if err == nil {
 			c.written, g.unsettled = g.last.Records, true
-			g.store.largest.Store(max(g.store.largest.Load(), g.file.Size().Records))
+			g.store.noteRecords(g.file)
 			g.store.meter.checkpoints.Add(1)
 		}
 		return err

@@ -28,6 +28,16 @@ func (s *Store) Cramped() bool {
 	return g.Free < g.Reserve()
 }
 
+// noteRecords reports whether a file has the largest state so far.
+func (s *Store) noteRecords(file File) bool {
+	records := file.Size().Records
+	for {
+		if known := s.largest.Load(); records <= known || s.largest.CompareAndSwap(known, records) {
+			return records > known
+		}
+	}
+}
+
 // judge runs every second, and also after each checkpoint, because a second of writes can fill a small disk.
 func (s *Store) judge() {
 	g := s.Measure()

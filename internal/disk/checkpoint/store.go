@@ -251,6 +251,9 @@ func (g *group) open() (*Checkpoint, error) {
 	if err != nil {
 		return nil, g.failed(err)
 	}
+	if file != nil && g.store.noteRecords(file) { // or a restarted follower would fill its disk before the next look
+		g.store.judge()
+	}
 	return g.last, nil
 }
 
