@@ -157,7 +157,13 @@ func (l *link) sendPiece(ctx actor.Context, lane Lane, now time.Duration) bool {
 		if len(b.notes)+len(replies) == 0 {
 			return false
 		}
-		out.unsent, _ = (&logpb.Frame{Notes: b.notes, Replies: replies}).MarshalVT() // numbers and bytes can't fail
+		whole := &logpb.Frame{Notes: b.notes, Replies: replies}
+		// If all pieces of a page would leave at once, cutting it would only copy it three more times.
+		if size := whole.SizeVT(); lane == pages && size > piece && out.flying+size <= out.pace.window {
+			l.launch(ctx, lane, whole, flight{size: size, sentAt: now})
+			return true
+		}
+		out.unsent, _ = whole.MarshalVT() // numbers and bytes can't fail
 		out.unsentOf, wholeSize = b.from, len(out.unsent)
 	}
 	size := min(piece, len(out.unsent))
