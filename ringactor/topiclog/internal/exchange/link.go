@@ -159,9 +159,11 @@ func (l *link) sendPiece(ctx actor.Context, lane Lane, now time.Duration) bool {
 		}
 		whole := &logpb.Frame{Notes: b.notes, Replies: replies}
 		// If all pieces of a page would leave at once, cutting it would only copy it three more times.
-		if size := whole.SizeVT(); lane == pages && size > piece && out.flying+size <= out.pace.window {
-			l.launch(ctx, lane, whole, flight{size: size, sentAt: now})
-			return true
+		if lane == pages {
+			if size := whole.SizeVT(); size > piece && out.flying+size <= out.pace.window {
+				l.launch(ctx, lane, whole, flight{size: size, sentAt: now})
+				return true
+			}
 		}
 		out.unsent, _ = whole.MarshalVT() // numbers and bytes can't fail
 		out.unsentOf, wholeSize = b.from, len(out.unsent)
