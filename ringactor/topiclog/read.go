@@ -97,13 +97,13 @@ func (c *Client) read(ctx context.Context, n dispatch.Name, at Cursor, yield fun
 	if err := c.addReader(n); err != nil {
 		return err
 	}
-	var keptBack []Event
+	var keptBack, spare []Event
 	for {
 		timeout := dispatch.DefaultTimeout // the caller's deadline is for all pages together
 		if keptBack != nil {
 			timeout = min(timeout, live.Remaining(ctx, 2*timeout)/10*9)
 		}
-		f := &fetch{call: c.newCall(n, timeout), from: at, maxBytes: storage.MaxBytes, waitUntil: math.MaxInt64, needsLeader: keptBack != nil}
+		f := &fetch{call: c.newCall(n, timeout), from: at, maxBytes: storage.MaxBytes, waitUntil: math.MaxInt64, needsLeader: keptBack != nil, spare: spare}
 		page, err := f.run(ctx)
 		switch last := len(page.Events) - 1; {
 		case errors.Is(err, partition.ErrUnavailable) && keptBack != nil:
@@ -128,6 +128,10 @@ func (c *Client) read(ctx context.Context, n dispatch.Name, at Cursor, yield fun
 		if err != nil {
 			return err
 		}
+		if spare = nil; page.Next.Offset < page.End.Offset { // a reader that waits at the end keeps no memory
+			clear(page.Events)
+			spare = page.Events
+		}
 	}
 }
 
@@ -142,6 +146,8 @@ type fetch struct {
 	// copiesAt is when the followers may be asked again.
 	copiesAt  time.Duration
 	hasFailed bool
+	// spare is memory that the page may use for its list of events.
+	spare []Event
 }
 
 func (f *fetch) run(ctx context.Context) (Page, error) {
@@ -162,7 +168,9 @@ func (f *fetch) run(ctx context.Context) (Page, error) {
 	for _, packed := range answer.Batches {
 		count += int(min(packed.Count, storage.MaxEvents))
 	}
-	page.Events = make([]Event, 0, min(count, storage.MaxEvents))
+	if page.Events = f.spare[:0]; f.spare == nil {
+		page.Events = make([]Event, 0, min(count, storage.MaxEvents))
+	}
 	for _, packed := range answer.Batches {
 		batch, err := packed.Unpack()
 		if err != nil || batch.Offset != page.Next.Offset {
