@@ -43,6 +43,10 @@ func (s *streams) troubleLogs() {
 				s.fill(n)
 			}
 		case draw > 4 && s.damages:
+			if n.Up() && s.rand.IntN(5) == 0 {
+				n.Crash(testkit.LoseUnsynced)
+				s.startAfter(n, s.upTo(time.Second))
+			}
 			s.damage(n, &s.logs[s.rand.IntN(len(s.logs))])
 		}
 	})
@@ -132,10 +136,6 @@ func (s *streams) drawHarm(content files, isDown bool) func(files) {
 // damage harms a copy, but only so that another in-sync copy still has each batch intact. Nothing may be lost then.
 func (s *streams) damage(n *testkit.Node, log *stream) {
 	d, p := s.disk(n.NodeID()), s.w.View().Table().Partition(log.key.Topic, log.key.Partition)
-	if n.Up() && s.rand.IntN(5) == 0 {
-		n.Crash(testkit.LoseUnsynced)
-		s.startAfter(n, s.upTo(time.Second))
-	}
 	harm := s.drawHarm(d.files(log.key), !n.Up())
 	if harm == nil || p.Move.GetRollCall() != nil { // the answers to a roll call can't know of later damage
 		return
@@ -185,7 +185,8 @@ func (s *streams) checkReportedGaps(v testkit.View) error {
 	return nil
 }
 
-// awaitMended reads nothing, so what clients haven't met is left to the scrub.
+// awaitMended reads nothing, so what clients haven't met is left to the scrub. They meet most damage, so it adds
+// some if none is left.
 func (s *streams) awaitMended(ctx context.Context) {
 	findGap := func() error {
 		for i := range s.logs {
@@ -198,6 +199,9 @@ func (s *streams) awaitMended(ctx context.Context) {
 			}
 		}
 		return nil
+	}
+	for i := 0; s.damages && i < 20 && findGap() == nil; i++ {
+		s.damage(s.w.Nodes()[s.rand.IntN(len(s.w.Nodes()))], &s.logs[s.rand.IntN(len(s.logs))])
 	}
 	if !s.damages || findGap() == nil || testkit.Sleep(ctx, 15*time.Second) != nil || findGap() == nil {
 		return
