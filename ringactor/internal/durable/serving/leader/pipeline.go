@@ -187,7 +187,7 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 	turns := 0
 	for p.waiting.count > 0 && !b.Full() && now-p.fillBegan < timeSlice && !p.screen.endsBatch() {
 		key := p.waiting.front()
-		r, before := key.first, now
+		r, before, isHastened := key.first, now, key.isHastened()
 		if len(b.requests) > 0 && (r.Alone || b.requests[0].Alone) || !b.Split.Takes(&r.Request) {
 			break
 		}
@@ -212,7 +212,7 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 			now = p.env.Boot()
 			key.took = now - before
 			turns++
-			p.waiting.charge(r.class, key.took, now)
+			p.waiting.charge(r.class, isHastened, key.took, now)
 			p.load.busy.countTurn(b.keyOf(r), key.took)
 		}
 		if !turn.IsForFilling(&r.Request) {

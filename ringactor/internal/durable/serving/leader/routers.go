@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -46,6 +47,7 @@ type router struct {
 	stream, position uint64
 	open             map[uint64]*request // received and not answered, by number
 	accepted         uint64              // counts its requests
+	highest          uint64              // the highest number among them
 	clock            protocol.RouterClock
 }
 
@@ -131,6 +133,10 @@ func (rs *routers) accept(r *router, q *protocol.Request, now time.Duration) *pa
 		router: r, class: class, size: size + len(key), arrived: now, timeout: timeout,
 		age: age, beganUs: r.clock.Micros(now) - age.Microseconds(), sequence: r.accepted,
 	}
+	if rs.wasAnswered(r, number) {
+		accepted.age = 0 // so it counts as a caller with little time, and needn't wait for the whole line again
+	}
+	r.highest = max(r.highest, number)
 	if q.GetBaggage() != "" && rs.replica.Level.Load() >= featurelevel.Runs {
 		accepted.Trace = accepted.Trace.WithBaggage(q.GetBaggage())
 		accepted.size += len(accepted.Trace)
@@ -140,6 +146,11 @@ func (rs *routers) accept(r *router, q *protocol.Request, now time.Duration) *pa
 	r.accepted++
 	rs.count(accepted, 1)
 	return nil
+}
+
+// wasAnswered recognizes a request whose answer was lost, or was on its way when the router began a new stream.
+func (rs *routers) wasAnswered(r *router, number uint64) bool {
+	return number <= r.highest && (r.Passives.Has(number) || rs.serving && sessions.AnswerTo(rs.head.Tx(), r.Node, number) != nil)
 }
 
 // count adds a request to the open ones, or subtracts it if sign is -1.

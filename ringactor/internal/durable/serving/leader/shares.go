@@ -28,6 +28,9 @@ const (
 	maxLead = timeSlice / 2
 	// maxCredit bounds the time that a class saves up while it has nothing to do.
 	maxCredit = 2 * timeSlice
+	// A hastened turn serves a patient caller, so it doesn't use up the share of the impatient ones. But only maxUncounted
+	// in a row are free, which leaves turns for the patient callers of other keys.
+	maxUncounted = 2
 )
 
 func classOf(q *protocol.Request, ofRuntime bool) class {
@@ -62,7 +65,8 @@ type shares struct {
 // requests have the same timeout take turns.
 type rotation struct {
 	loadshedding.Order
-	used time.Duration
+	used      time.Duration
+	uncounted int // hastened turns in a row
 }
 
 // keyAt returns the key that has a place in a rotation.
@@ -102,6 +106,11 @@ func (k *keyQueue) timeout() time.Duration {
 	return k.urgent.wholeTimeout()
 }
 
+// isHastened reports whether the key's first request owes its place to a less patient one behind it.
+func (k *keyQueue) isHastened() bool {
+	return loadshedding.ClassOf(k.timeout()) < loadshedding.ClassOf(k.first.wholeTimeout())
+}
+
 // noteUrgent moves a key forward if its new last request has a shorter timeout than the others.
 func (s *shares) noteUrgent(k *keyQueue, r *request) {
 	if shortest := k.urgent.wholeTimeout(); r.timeout > 0 && (shortest == 0 || r.wholeTimeout() <= shortest+shortest/4) {
@@ -114,8 +123,13 @@ func (s *shares) noteUrgent(k *keyQueue, r *request) {
 func (s *shares) removeFront(k *keyQueue) { s.byClass[k.class].Remove(&k.place) }
 
 // charge adds the time of a turn that has just ended to its class. A turn that has blocked counts for at most a second.
-func (s *shares) charge(to class, took, now time.Duration) {
-	s.byClass[to].Served()
+func (s *shares) charge(to class, wasHastened bool, took, now time.Duration) {
+	if c := &s.byClass[to]; wasHastened && c.uncounted < maxUncounted {
+		c.uncounted++
+	} else {
+		c.uncounted = 0
+		c.Served()
+	}
 	before := s.byClass[to].used
 	s.byClass[to].used, s.now = before+min(took, time.Second), now
 	for i := range s.byClass {

@@ -71,6 +71,9 @@ func (ps *Passives) void(p *passive) {
 	p.reply, p.sent = nil, false
 }
 
+// Has reports whether a request has been evaluated or refused without an effect.
+func (ps *Passives) Has(number uint64) bool { return ps.byNumber[number] != nil }
+
 // MarkSent notes that the answer to a request has been sent to the router, and so must not change any more.
 func (ps *Passives) MarkSent(number uint64) {
 	if p := ps.byNumber[number]; p != nil {
