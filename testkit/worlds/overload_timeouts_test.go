@@ -128,6 +128,7 @@ func TestWebRequestsShareKeysWithABatchJob(t *testing.T) {
 	}
 }
 
+// On release 0.7, the slowest answer takes almost a second.
 func TestAHotKeyWithImpatientCallersLeavesTurnsForOthers(t *testing.T) {
 	playFlood(t, func(f *flood) {
 		const during = 40 * time.Second

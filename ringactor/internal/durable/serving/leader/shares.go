@@ -31,6 +31,8 @@ const (
 	// A hastened turn serves a patient caller, so it doesn't use up the share of the impatient ones. But only maxUncounted
 	// in a row are free, which leaves turns for the patient callers of other keys.
 	maxUncounted = 2
+	// A key with more than hotAbove waiting requests gets no free turns, because it would take them all the time.
+	hotAbove = 8
 )
 
 func classOf(q *protocol.Request, ofRuntime bool) class {
@@ -106,9 +108,9 @@ func (k *keyQueue) timeout() time.Duration {
 	return k.urgent.wholeTimeout()
 }
 
-// isHastened reports whether the key's first request owes its place to a less patient one behind it.
+// isHastened reports whether the key's first request owes its place to a less patient one closely behind it.
 func (k *keyQueue) isHastened() bool {
-	return loadshedding.ClassOf(k.timeout()) < loadshedding.ClassOf(k.first.wholeTimeout())
+	return k.count <= hotAbove && loadshedding.ClassOf(k.timeout()) < loadshedding.ClassOf(k.first.wholeTimeout())
 }
 
 // noteUrgent moves a key forward if its new last request has a shorter timeout than the others.
