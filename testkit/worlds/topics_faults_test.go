@@ -87,6 +87,13 @@ func TestShortenedLogDoesNotLead(t *testing.T) {
 	})
 }
 
+func TestShortenedLogWaitsForTheOthers(t *testing.T) {
+	brokerCluster{nodes: 5, replacementDelay: 5 * time.Minute, logs: true}.drill(t, topic.Config{Partitions: 1}, func(d drill) {
+		d.pinBesideTheMetadata()
+		d.shortLogReturnsFirst()
+	})
+}
+
 func TestLateNodesKeepTheirNewerCopies(t *testing.T) {
 	brokerCluster{}.drill(t, topic.Config{Partitions: 1}, func(d drill) { d.lateNodes(20) })
 }
@@ -143,6 +150,15 @@ func TestIdleLeaderKeepsItsReadersBesideAHungDisk(t *testing.T) {
 
 func TestReplicasOnAFullDiskAreReplaced(t *testing.T) {
 	brokerCluster{nodes: 4}.drill(t, topic.Config{Partitions: 8}, func(d drill) { d.fullDisk(2, 8) })
+}
+
+func TestReplicaOnAHungDiskIsReplaced(t *testing.T) {
+	brokerCluster{nodes: 4}.drill(t, topic.Config{Partitions: 1}, drill.hungDisk)
+}
+
+// A replica of topiclog would give up on its disk by itself, which the example broker doesn't.
+func TestHungFollowerLeavesTheInSyncSetUnderLoad(t *testing.T) {
+	brokerCluster{}.drill(t, topic.Config{Partitions: 1}, drill.stallUnderLoad)
 }
 
 func TestHandoversDoNotPostponeARepair(t *testing.T) {
@@ -214,6 +230,25 @@ func TestRestoreKeepsTheChosenLeader(t *testing.T) {
 		d.sleep(3 * time.Second)
 		d.restore(install)
 		d.expect("the choice holds", d.within(time.Minute, func() bool { return d.p().Leader == chosen && d.p().PreferredLeader == chosen }))
+	})
+}
+
+func TestRestoreKeepsTheEventsOfANewerTopic(t *testing.T) {
+	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, func(d drill) {
+		const name = "newer"
+		var install inside.Restore
+		d.now(func() { install = inside.Of(d.w).BackupNow() })
+		d.sleep(3 * time.Second)
+		d.create(name, 1)
+		d.within(time.Minute, func() bool { return d.w.View().Table().Partition(name, 0) != nil })
+		newer := d
+		newer.key = keyIn(d.w.View().Table(), d.w.View().Table().Partition(name, 0))
+		newer.mustWrite(3)
+		d.restore(install)
+		d.operate("a topic can be adopted", func(c *topic.Client) error {
+			return c.Create(d.ctx, name, topic.Config{Partitions: 1, Adopt: newer.key.TopicID})
+		})
+		newer.mend()
 	})
 }
 
