@@ -100,7 +100,7 @@ func TestTransactionsQueueAtAHotKey(t *testing.T) {
 	}
 }
 
-// A web request has to wait for the job's earlier requests to its key. The means are those of release 0.7.
+// A web request has to wait for the job's earlier requests to its key. Its mean latency must not exceed that of release 0.7.
 func TestWebRequestsShareKeysWithABatchJob(t *testing.T) {
 	for _, c := range []struct {
 		callers      int
