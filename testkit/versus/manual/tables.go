@@ -21,9 +21,9 @@ var (
 var tables = []table{
 	{"json", "topic --for 1s", []column{ours, jetStream, {"nats-s2", "JetStream, with callers that compress"}}, []line{
 		{name: "append/1x512/json", title: "one caller, batches of 512"},
-		{name: "append/64x64/json", title: "64 callers, batches of 64", bar: "appending JSON"},
+		{name: "append/64x64/json", title: "64 callers, batches of 64"},
 		{name: "append/64x64/1k/json", title: "the same in 1,000 partitions"},
-		{name: "read/1x64/json", title: "one reader", bar: "reading JSON"},
+		{name: "read/1x64/json", title: "one reader"},
 	}},
 	{"random", "topic --for 1s", []column{ours, jetStream}, []line{
 		{name: "append/1x1", title: "one caller, single events"},
@@ -47,7 +47,7 @@ var tables = []table{
 	}},
 	{"streams", "topic --for 1s", []column{ours, jetStream}, []line{
 		{name: "produce/1", title: "one producer of single events", bar: "a producer"},
-		{name: "consume/16", title: "a consumer of 16 partitions", bar: "a consumer", delays: "from an append to its handler, p50 and p99"},
+		{name: "consume/16", title: "a consumer of 16 partitions", delays: "from an append to its handler, p50 and p99"},
 	}},
 	{"raft", "raft --quick", []column{ours, etcd, {"hashicorp", "hashicorp/raft"}}, []line{
 		{name: "propose/1", title: "one proposer"},
