@@ -1,20 +1,24 @@
 // Package rivven is the overview of rivven-cluster, which gives Go apps cluster coordination without a
 // separate service. Raft, SWIM membership and partition assignment run as supervised protoactor-go actors,
-// and talk over QUIC with mutual TLS. Durable actors and workflows are built on top.
+// and talk over QUIC with mutual TLS. Replicated logs, durable actors and workflows are built on top.
 //
 // This package has no API of its own. To run a node, use one of these:
 //   - [github.com/hupe1980/rivven-cluster/node] starts a node in your actor system.
 //   - [github.com/hupe1980/rivven-cluster/node/cli] turns your program into a node, with commands for operators.
 //
 // Then say what runs on it, and test that:
+//   - [github.com/hupe1980/rivven-cluster/ringactor/topiclog] keeps a replicated log of events for each partition of a topic.
+//   - [github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer] runs your function for the events of such a log.
 //   - [github.com/hupe1980/rivven-cluster/ringactor] declares topics, durable actors and ordinary actors.
 //   - [github.com/hupe1980/rivven-cluster/ringactor/topic] coordinates a broker that stores its data itself.
 //   - [github.com/hupe1980/rivven-cluster/ringactor/workflow] runs functions that continue after a crash.
 //   - [github.com/hupe1980/rivven-cluster/testkit] runs your app in virtual time, and injects faults.
 //
 // The parts also work alone:
-//   - [github.com/hupe1980/rivven-cluster/raftactor] replicates a state machine.
-//   - [github.com/hupe1980/rivven-cluster/swimactor] finds out which nodes are alive.
+//   - [github.com/hupe1980/rivven-cluster/node/raftnode] replicates a state machine, with
+//     [github.com/hupe1980/rivven-cluster/raftactor].
+//   - [github.com/hupe1980/rivven-cluster/node/swimnode] finds out which nodes are alive, with
+//     [github.com/hupe1980/rivven-cluster/swimactor].
 //   - [github.com/hupe1980/rivven-cluster/ringactor/ring] maps keys to nodes.
 //   - [github.com/hupe1980/rivven-cluster/remote] carries messages between actor systems.
 //

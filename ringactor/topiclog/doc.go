@@ -1,9 +1,11 @@
 // Package topiclog replicates a log of events for each partition of a topic, as Kafka's brokers do. An app appends and
 // reads through any node, and needs no code about leaders, followers or watermarks.
 //
-// Give [Topics] to your nodes as a kind, and use a [Client]:
+// Give [Topics] to your nodes as a kind, create a topic, and use a [Client]:
 //
 //	n, err := node.Start(ctx, system, cfg, node.WithKinds(topiclog.Topics("*", topiclog.Files("events"))))
+//	err = n.WaitReady(ctx)
+//	err = n.Topics().Create(ctx, "orders", topic.Config{Partitions: 4})
 //
 //	logs := topiclog.NewClient(n)
 //	cursor, err := logs.Append(ctx, "orders", 3, []byte("tea"))
@@ -12,7 +14,8 @@
 // An append is acknowledged once all in-sync replicas have synced it, and is stored once even if it has to be repeated
 // after a failover. A reader sees only what is acknowledged, and never skips an event without being told.
 //
-// An actor appends through a [Producer], which never blocks.
+// An actor appends through a [Producer], which never blocks. To have the cluster run a reader for each partition and
+// keep its cursor, use [github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer].
 //
 // To keep the events in a format of your own, implement the interfaces of package storage. If your data isn't a log,
 // use package topic directly. node/examples/events is a complete app.

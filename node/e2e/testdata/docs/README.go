@@ -4,14 +4,28 @@ import (
 	"context"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/raftnode"
+	"github.com/hupe1980/rivven-cluster/node/swimnode"
+	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
 )
 
 func _(system *actor.ActorSystem, cfg node.Config, bill func(context.Context, []topiclog.Event) error) error {
 	// insert: topics := topiclog.Topics(
+	return err
+}
+
+func _(system *actor.ActorSystem, peers []string, newCounter func() consensus.Machine) error {
+	tls := certs.FromFiles("ca.pem", "node.pem", "node.key")
+	// insert: raftnode.Start(
+	// insert: swimnode.Start(
+	_, _ = sum, members
 	return err
 }
