@@ -28,7 +28,10 @@ func TestLogsInBrowser(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	u.click(".topics a", "orders")
+	u.shows(".topics", "orders")
+	u.click("header a", "App")
+	u.shows("section.logs", "orders", "payments")
+	u.click("section.logs a", "orders")
 	u.click(".detail a", "Next page")
 	u.shows(".detail", "1,001", "leads")
 	u.look("logs", 1280, "light")

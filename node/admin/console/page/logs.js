@@ -6,7 +6,7 @@ import { h, s } from "./dom.js";
 import { count, rate, size } from "./format.js";
 import { callout, chip, command, dotted, empty, field, finder, link, pager, pageSize, section, shown, table, time } from "./parts.js";
 import { readPath } from "./reads.js";
-import { clusterUrl, go, here, parameter } from "./routes.js";
+import { clusterUrl, go, here, logsUrl, parameter } from "./routes.js";
 import { state } from "./state.js";
 
 const interval = 5_000;
@@ -16,10 +16,22 @@ const flow = (bytes) => `${size(Math.round(bytes))}/s`;
 const nameOf = (id) => state.status.nodes.find((node) => node.id === id)?.name || `node ${id}`;
 const missing = ({ unanswered }) => unanswered && callout("degraded", `These figures leave out ${unanswered.map(nameOf).join(", ")}, which didn't answer.`);
 
+function topicTable(topics, urlOf) {
+  const row = ({ name, id, bytes, per_second: rates }) => [id, [link(urlOf(name), name), sizeOf(bytes), rate(rates.appended_events), flow(rates.appended_bytes), flow(rates.read_bytes)]];
+  return table(["Topic", ["All copies", "number"], ["Events/s", "number"], ["Appended", "number optional"], ["Read", "number optional"]], topics.map(row));
+}
+
 function topicList({ topics, more }) {
   if (!topics.length) return empty("No node stores such a log. An app declares its logs with ", command("topiclog.Topics"));
-  const row = ({ name, id, bytes, per_second: rates }) => [id, [link(here({ topic: name, consumer: "", from: "" }), name), sizeOf(bytes), rate(rates.appended_events), flow(rates.appended_bytes), flow(rates.read_bytes)]];
-  return [table(["Topic", ["All copies", "number"], ["Events/s", "number"], ["Appended", "number optional"], ["Read", "number optional"]], topics.map(row)), pager(more && topics.at(-1).name)];
+  return [topicTable(topics, (topic) => here({ topic, consumer: "", from: "" })), pager(more && topics.at(-1).name)];
+}
+
+// logsSummary lists some logs for the first page. It returns null while it knows of none.
+export function logsSummary() {
+  const read = readPath(withQuery("v1/logs", { limit: 10 }), interval);
+  if (!read.answer?.topics.length) return null;
+  const list = ({ topics, more }) => [topicTable(topics, (topic) => logsUrl({ topic })), more && h("p", { class: "hint" }, link(logsUrl(), "All logs"))];
+  return section("Logs", missing(read.answer), shown(read, list));
 }
 
 function usage(disk) {
