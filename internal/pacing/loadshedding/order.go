@@ -13,6 +13,8 @@ const (
 	shareTurns = 64
 	// Shares are fixed-point numbers, so that all processors compute the same order.
 	allTurns = 1 << 16
+	// meanWeight is the share that a turn of the mean length adds. maxWeight keeps one long turn from erasing all others.
+	meanWeight, maxWeight = allTurns / shareTurns, allTurns / 2
 	// lightShare is the most that a light class may use.
 	lightShare = allTurns / 3
 	// lightUntil is the part of the oldest waiter's timeout after which no class counts as light.
@@ -23,8 +25,8 @@ const (
 //
 // Waiters are served in the order of their arrival, with two exceptions. The first waiter of a [Class] may go ahead if
 // it is urgent, which means that its answer would otherwise take more than half of its timeout. It may also go ahead
-// of more patient waiters if its class is light, which means that it has had few of the recent turns. Among these
-// and the oldest waiter, the class with the fewest recent turns wins, so the classes share an overloaded queue equally.
+// of more patient waiters if its class is light, which means that it has had little of the recent time. Among these
+// and the oldest waiter, the class with the smallest share wins, so the classes share an overloaded queue equally.
 //
 // Serving the earliest deadline wouldn't do. Callers in a loop come back as soon as they are answered, and so take
 // every turn that they are offered. For the same reason, the share that counts as light shrinks to nothing as the
@@ -40,13 +42,14 @@ type Order struct {
 	chosen         *classQueue
 	count          int
 	arrivals       uint64
+	meanTurn       time.Duration
 }
 
 // classQueue contains the waiters of one class.
 type classQueue struct {
 	class   Class
 	waiters priority.Queue[*Place]
-	share   int64 // of the recent turns
+	share   int64 // of the recent time
 }
 
 // A Place is the position of a waiter in an [Order].
@@ -170,14 +173,29 @@ func (o *Order) isLeastPatient(p *Place) bool {
 
 // Served counts a turn for the waiter that Next has returned last. A refusal isn't a turn, or a flood would use up
 // the share of its class.
-func (o *Order) Served() {
+func (o *Order) Served() { o.addShare(meanWeight) }
+
+// ServedFor is like Served, but the turn counts by its length. Otherwise a class with quick turns would get only as many
+// as a class with slow ones, and so hardly any time.
+func (o *Order) ServedFor(took time.Duration) {
+	took = max(took, time.Microsecond) // a coarse clock may not have moved
+	if o.meanTurn == 0 {
+		o.meanTurn = took
+	}
+	o.meanTurn += (took - o.meanTurn) / shareTurns
+	weight := int64(meanWeight * took / o.meanTurn)
+	o.addShare(min(weight, maxWeight))
+}
+
+// addShare takes a part of all shares, and gives it to the chosen class.
+func (o *Order) addShare(weight int64) {
 	o.classes = slices.DeleteFunc(o.classes, func(c *classQueue) bool {
 		return c != o.chosen && c.share < shareTurns && c.waiters.Len() == 0
 	})
 	for _, c := range o.classes {
-		c.share -= c.share / shareTurns
+		c.share -= c.share * weight / allTurns
 		if c == o.chosen {
-			c.share += allTurns / shareTurns
+			c.share += weight
 		}
 	}
 }

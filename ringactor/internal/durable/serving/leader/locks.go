@@ -28,8 +28,9 @@ const (
 // takes turns with the requests. So neither sort of work starves the other.
 type locks struct {
 	*shared
-	waiting  *waiting
-	distance *distance
+	waiting    *waiting
+	distance   *distance
+	overtaking overtaking
 
 	waking      map[string]bool // keys with a queued job that will run their stored waiting work
 	lockedByJob string          // the key that such a job has just locked
@@ -174,6 +175,7 @@ func (l *locks) review() {
 		l.waiting.restore(key)
 	}
 	l.scanned = false
+	l.overtaking.forgetPaid(l.env.Boot())
 }
 
 // forgetInFlight requeues the requests that wait for locks, because the discarded entries may have taken or freed locks.

@@ -187,6 +187,7 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 	turns := 0
 	for p.waiting.count > 0 && !b.Full() && now-p.fillBegan < timeSlice && !p.screen.endsBatch() {
 		key := p.waiting.front()
+		p.locks.overtaking.advance(b, key, now)
 		r, before, isHastened := key.first, now, key.isHastened()
 		if len(b.requests) > 0 && (r.Alone || b.requests[0].Alone) || !b.Split.Takes(&r.Request) {
 			break
@@ -204,7 +205,8 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 			b.refusals++
 		}
 		p.cutShort = false
-		b.requests = append(b.requests, p.waiting.take(key, p.pressure.keepsTurn(key, now)))
+		keepsTurn := r.overtakes || p.pressure.keepsTurn(key, now) // an overtaken transaction needn't wait for the other keys again
+		b.requests = append(b.requests, p.waiting.take(key, keepsTurn))
 		b.replies = append(b.replies, p.watcher.run(ctx, b.Batch, &r.Request))
 		p.screen.returned()
 		p.locks.notice(b)
@@ -213,6 +215,9 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 			key.took = now - before
 			turns++
 			p.waiting.charge(r.class, isHastened, key.took, now)
+			if r.overtakes {
+				p.locks.overtaking.charge(r.Key, before, key.took)
+			}
 			p.load.busy.countTurn(b.keyOf(r), key.took)
 		}
 		if !turn.IsForFilling(&r.Request) {

@@ -82,7 +82,11 @@ func (p *pressure) admits(r *request, now time.Duration) bool {
 	if !r.wasSetAside {
 		return p.line(r.class).Admit(now, r.Waited, r.timeout)
 	}
-	return r.patienceEnded || p.lockLine(turn.PrepareLine(" "+r.Key)).Admit(now, now-r.began(), r.wholeTimeout())
+	line := turn.PrepareLine(" " + r.Key)
+	if r.overtakes { // in the transactions' line, its short wait would look like the end of an overload
+		line = turn.PrepareLine(">" + r.Key)
+	}
+	return r.patienceEnded || p.lockLine(line).Admit(now, now-r.began(), r.wholeTimeout())
 }
 
 // lockLine returns a line in which transactions wait.

@@ -11,7 +11,7 @@ import (
 
 // queue holds the requests that wait for their evaluation. The keys take turns, so a key with many requests delays
 // another key by only one call of the handler, or by a few if that key's caller is more patient. The requests of a key
-// keep their order.
+// keep their order, except as [overtaking] describes.
 type queue struct {
 	shares
 	byKey map[string]*keyQueue

@@ -126,14 +126,15 @@ func (s *shares) removeFront(k *keyQueue) { s.byClass[k.class].Remove(&k.place) 
 
 // charge adds the time of a turn that has just ended to its class. A turn that has blocked counts for at most a second.
 func (s *shares) charge(to class, wasHastened bool, took, now time.Duration) {
+	took = min(took, time.Second)
 	if c := &s.byClass[to]; wasHastened && c.uncounted < maxUncounted {
 		c.uncounted++
 	} else {
 		c.uncounted = 0
-		c.Served()
+		c.ServedFor(took)
 	}
 	before := s.byClass[to].used
-	s.byClass[to].used, s.now = before+min(took, time.Second), now
+	s.byClass[to].used, s.now = before+took, now
 	for i := range s.byClass {
 		s.byClass[i].used = max(s.byClass[i].used, before-maxCredit)
 	}

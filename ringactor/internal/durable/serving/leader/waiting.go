@@ -38,6 +38,7 @@ type request struct {
 	wasPutOff     bool
 	wakes         bool // this job runs the stored work that waits for a locked key
 	yields        bool // such work has taken the present lock, so a request gets the next one
+	overtakes     bool // it has gone ahead of transactions that wait for its key
 	patienceEnded bool // the request is refused if its key is still locked
 }
 
