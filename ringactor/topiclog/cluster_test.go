@@ -52,6 +52,11 @@ func (s ownStorage) Open(ctx context.Context, h topic.Host, key topic.Key, newID
 
 func simulate(t *testing.T, s testkit.Scenario, script func(c *cluster)) {
 	t.Helper()
+	testkit.Run(t, scripted(s, script))
+}
+
+// scripted completes a scenario, so that it starts a cluster and runs the script.
+func scripted(s testkit.Scenario, script func(c *cluster)) testkit.Scenario {
 	var c *cluster
 	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return countingDisk{c.Node(int(h.Node)).AppDisk(), c} })
 	s.For, s.Kinds = time.Millisecond, []ringactor.Kind{topiclog.Topics("*s", files), topiclog.Topics("own", ownStorage{files})}
@@ -68,7 +73,7 @@ func simulate(t *testing.T, s testkit.Scenario, script func(c *cluster)) {
 		})
 		w.Await("the script ends", time.Hour, func(testkit.View) error { return running })
 	}
-	testkit.Run(t, s)
+	return s
 }
 
 func (c *cluster) check(ok bool, format string, args ...any) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/workloads"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
@@ -46,10 +47,16 @@ func (c *cluster) fill(n *testkit.Node, name string, partitions uint32, batches 
 
 // medianWrite appends ten times a second while a condition holds.
 func (c *cluster) medianWrite(n *testkit.Node, name string, goesOn func(count int) bool) time.Duration {
+	return c.recordWrites(&workloads.Callers{}, n, name, goesOn)
+}
+
+// recordWrites is medianWrite for a row of TestWorkloads.
+func (c *cluster) recordWrites(into *workloads.Callers, n *testkit.Node, name string, goesOn func(count int) bool) time.Duration {
 	var took []time.Duration
 	for ; len(took) == 0 || goesOn(len(took)) && c.ctx.Err() == nil; c.sleep(100 * time.Millisecond) {
 		began := c.Now()
 		c.append(n, name, "tea")
+		into.Add(nil, began, c.Now())
 		took = append(took, c.Now()-began)
 	}
 	slices.Sort(took)

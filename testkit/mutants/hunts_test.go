@@ -67,7 +67,7 @@ var huntingTests = map[string]string{
 // testOf returns the test that a hunt runs.
 func testOf(hunt string) string {
 	if name := path.Base(hunt); strings.HasPrefix(name, "Test") {
-		return name
+		return strings.Replace(name, ":", "/", 1)
 	}
 	return cmp.Or(huntingTests[hunt], "TestHunt/"+path.Base(hunt))
 }
@@ -88,6 +88,8 @@ func TestEveryHuntExists(t *testing.T) {
 		declaration := `t.Run("` + path.Base(m.Hunt) + `", `
 		if name := testOf(m.Hunt); !strings.Contains(name, "/") {
 			declaration = "func " + name + "("
+		} else if row, isRow := strings.CutPrefix(name, "TestWorkloads/"); isRow {
+			declaration = `"` + row + `"`
 		}
 		if !bytes.Contains(sources[pkg], []byte(declaration)) {
 			t.Errorf("mutant %s: %s has no test %s", m.Name, pkg, testOf(m.Hunt))

@@ -17,7 +17,7 @@ type Mutant struct {
 	// Breaks describes the bug in a sentence.
 	Breaks string
 	// Hunt names the test that looks for it: "bank" in package worlds, or "scenarios/locks" in package scenarios. It is
-	// a subtest of TestHunt, unless hunts_test.go lists another test for it.
+	// a subtest of TestHunt, unless hunts_test.go lists another test for it. "TestWorkloads:NAME" is a row of that test.
 	Hunt string
 	// CaughtBy are the invariants of which one must fail.
 	CaughtBy []string

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/workloads"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/mutants"
 )
@@ -248,13 +249,18 @@ func run(t *testing.T, binary, active, hunt string, seeds int, budget time.Durat
 	return all
 }
 
-// huntFolder returns an empty folder beside the manual, from which the worlds of workflows read the table of open work.
-func huntFolder(t *testing.T) string {
+// huntFolder returns a new folder beside the manual, from which the worlds of workflows read the table of open work.
+// It links to the records of the workloads in the hunt's package.
+func huntFolder(t *testing.T, hunt string) string {
 	t.Helper()
 	root := t.TempDir()
 	dir := filepath.Join(root, "testkit", "worlds")
 	docs, err := filepath.Abs(filepath.Join("..", "..", "docs"))
 	if err = errors.Join(err, os.MkdirAll(dir, 0o700), os.Symlink(docs, filepath.Join(root, "docs"))); err != nil {
+		t.Fatal(err)
+	}
+	records := filepath.Join(filepath.Dir(docs), packageOf(hunt), workloads.Folder)
+	if err = errors.Join(os.Mkdir(filepath.Join(dir, "testdata"), 0o700), os.Symlink(records, filepath.Join(dir, workloads.Folder))); err != nil {
 		t.Fatal(err)
 	}
 	return dir
@@ -263,7 +269,7 @@ func huntFolder(t *testing.T) string {
 // runBatch runs some seeds of a hunt in a folder of their own, where a failure leaves its plan.
 func runBatch(t *testing.T, binary, active, hunt string, first, seeds int) (f found) {
 	t.Helper()
-	dir := huntFolder(t)
+	dir := huntFolder(t, hunt)
 	cmd := exec.CommandContext(t.Context(), binary, "-test.run", "^"+strings.ReplaceAll(testOf(hunt), "/", "$/^")+"$", "-test.v", "-test.timeout", "55m", //nolint:gosec // a binary that was just built
 		"-test.parallel=1", "-testkit.seed="+strconv.Itoa(first), "-testkit.seeds="+strconv.Itoa(seeds), "-testkit.shrink=false", "-testkit.report=seeds")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), mutants.Variable+"="+active)
@@ -274,6 +280,12 @@ func runBatch(t *testing.T, binary, active, hunt string, first, seeds int) (f fo
 	}
 	plans, globErr := filepath.Glob(filepath.Join(dir, "testdata", "testkit", "*.json"))
 	if errors.Join(globErr, err) == nil {
+		return f
+	}
+	if _, figures, isWorse := bytes.Cut(out, []byte(workloads.Verdict+":")); isWorse { // a row has one seed, and saves no plan
+		f.Invariant = workloads.Verdict
+		f.Message = string(figures)
+		f.Seed = 1
 		return f
 	}
 	if len(plans) != 1 {

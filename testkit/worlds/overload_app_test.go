@@ -26,6 +26,8 @@ type mill struct {
 	empty *ringactor.DeclaredIndex[sacks]
 	// grind and weigh take time. grind and pass add to a mill's count.
 	grind, weigh, pass, reap, keep *ringactor.Method[sacks, int, int]
+	// toil takes so many microseconds, and adds 1.
+	toil *ringactor.Method[sacks, int, int]
 	// ship and plan cause so many messages and reminders, each of which takes time.
 	ship, plan *ringactor.Method[sacks, int, int]
 
@@ -36,7 +38,8 @@ type mill struct {
 
 type sacks struct{ Count int }
 
-func newMill(spend func()) *mill {
+// newMill takes two functions that let time pass in a turn: the usual time, and a given one.
+func newMill(spend func(), spendFor func(time.Duration)) *mill {
 	m := &mill{mills: ringactor.Define[sacks]("mill", ringactor.Partitions(1)), forecast: workflow.DefineQuery[int, int]("forecast")}
 	farms, stores := ringactor.Define[sacks]("farm"), ringactor.Define[sacks]("store")
 	handle := func(k *ringactor.Typed[sacks], name string, f func(*ringactor.Turn, *sacks, int)) *ringactor.Method[sacks, int, int] {
@@ -51,6 +54,10 @@ func newMill(spend func()) *mill {
 	m.grind = handle(m.mills, "Grind", func(_ *ringactor.Turn, s *sacks, n int) {
 		spend()
 		s.Count += n
+	})
+	m.toil = handle(m.mills, "Toil", func(_ *ringactor.Turn, s *sacks, micros int) {
+		spendFor(time.Duration(micros) * time.Microsecond)
+		s.Count++
 	})
 	unload := handle(m.mills, "Unload", func(*ringactor.Turn, *sacks, int) {
 		spend()
@@ -117,6 +124,14 @@ type entrance struct {
 
 func onlyError[T any](_ T, err error) error { return err }
 
+func (m *mill) transactFromHot(ctx context.Context, n *node.Node, i int) error {
+	return ringactor.Transact(ctx, n, m.pass.On("hot", 1), m.keep.On(ownKey(i), 1))
+}
+
+func (m *mill) transactThroughHot(ctx context.Context, n *node.Node, i int) error {
+	return ringactor.Transact(ctx, n, m.reap.On(ownKey(i), 1), m.pass.On("hot", 1), m.keep.On(ownKey(i), 1))
+}
+
 func (m *mill) entrances() []entrance {
 	own, hot := strconv.Itoa, func(int) string { return "hot" }
 	request := func(method *ringactor.Method[sacks, int, int], key func(int) string) millCall {
@@ -130,12 +145,8 @@ func (m *mill) entrances() []entrance {
 		{name: "requests to 200 keys", keys: 200, kind: "mill", counts: true, call: request(m.grind, func(i int) string { return own(i % 200) })},
 		{name: "requests during a split", counts: true, splits: true, call: request(m.grind, own)},
 		{name: "reads", kind: "mill", call: request(m.weigh, own)},
-		{name: "transactions from one key", kind: "mill", counts: true, oneKey: true, call: func(ctx context.Context, n *node.Node, i int) error {
-			return ringactor.Transact(ctx, n, m.pass.On("hot", 1), m.keep.On(own(i), 1))
-		}},
-		{name: "transactions through one key", kind: "mill", counts: true, oneKey: true, call: func(ctx context.Context, n *node.Node, i int) error {
-			return ringactor.Transact(ctx, n, m.reap.On(own(i), 1), m.pass.On("hot", 1), m.keep.On(own(i), 1))
-		}},
+		{name: "transactions from one key", kind: "mill", counts: true, oneKey: true, call: m.transactFromHot},
+		{name: "transactions through one key", kind: "mill", counts: true, oneKey: true, call: m.transactThroughHot},
 		{name: "transactions to a slow kind", kind: "mill", delivered: true, counts: true, call: func(ctx context.Context, n *node.Node, i int) error {
 			return ringactor.Transact(ctx, n, m.reap.On(own(i), 1), m.grind.On(own(i), 1))
 		}},

@@ -10,16 +10,25 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
+// betweenZones is the usual latency of a link, in one direction.
+const betweenZones = 650 * time.Microsecond
+
 // playFlood runs a script against requests to different keys, whose turns take 10 ms and whose timeout is 2 s.
 func playFlood(t *testing.T, script func(f *flood)) {
 	t.Helper()
-	playFloodAt(t, 650*time.Microsecond, script)
+	playFloodAt(t, betweenZones, script)
 }
 
 func playFloodAt(t *testing.T, oneWay time.Duration, script func(f *flood)) {
 	t.Helper()
 	await.Long(t)
-	err := testkit.Find(testkit.Scenario{Vary: func(r *rand.Rand, s *testkit.Scenario) {
+	if err := runFlood(oneWay, script); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func runFlood(oneWay time.Duration, script func(f *flood)) error {
+	return testkit.Find(testkit.Scenario{Vary: func(r *rand.Rand, s *testkit.Scenario) {
 		f := newFlood(r, s)
 		f.cost, f.timeout, f.capacity = 10*time.Millisecond, 2*time.Second, 100
 		f.distance = oneWay
@@ -30,37 +39,10 @@ func playFloodAt(t *testing.T, oneWay time.Duration, script func(f *flood)) {
 			script(f)
 		}
 	}}, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestPatientCallersDoNotLockOutImpatientOnes(t *testing.T) {
 	playFlood(t, func(f *flood) { f.besideBatchJob(300, 5, 240*time.Second) })
-}
-
-func TestImpatientCallersDoNotLockOutPatientOnes(t *testing.T) {
-	playFlood(t, func(f *flood) {
-		const during = 30 * time.Second
-		job := floodResult{timeout: router.DefaultTimeout}
-		stop := f.keepCalling(&job, 20, 0)
-		f.offer(&floodResult{}, f.enter, 5*f.capacity, during, 0)
-		f.w.RunFor(during)
-		stop()
-		f.require("patient callers are served", job.lastErr == nil && float64(job.answered) >= 0.15*f.capacity*during.Seconds(), "%v", &job)
-	})
-}
-
-func TestAFloodOfPatientRequestsLeavesRoomForImpatientOnes(t *testing.T) {
-	playFlood(t, func(f *flood) {
-		const during = 40 * time.Second
-		var web floodResult
-		f.offer(&floodResult{timeout: router.DefaultTimeout}, f.enter, 3*f.capacity, during, 0)
-		f.offer(&web, f.enter, 5, during, 0)
-		f.w.RunFor(during)
-		f.drain()
-		f.requireServed(&web)
-	})
 }
 
 func TestRefusalsDoNotKeepThemselvesGoing(t *testing.T) {
@@ -85,13 +67,17 @@ func TestALastingOverloadStaysInTheStatus(t *testing.T) {
 
 // keepCalling starts callers that wait for each answer, and pause after a failure.
 func (f *flood) keepCalling(into *floodResult, callers int, pause time.Duration) (stop func()) {
+	return f.keepCallingWith(into, f.enter, callers, pause)
+}
+
+func (f *flood) keepCallingWith(into *floodResult, call millCall, callers int, pause time.Duration) (stop func()) {
 	stopped := false
 	var next func()
 	next = func() {
 		if stopped {
 			return
 		}
-		f.sendOnce(into, f.enter, func(err error) {
+		f.sendOnce(into, call, func(err error) {
 			if err != nil {
 				f.w.After(pause, next)
 			} else {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/workloads"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/coord"
@@ -120,7 +121,8 @@ type flood struct {
 
 // floodResult counts the ends of calls.
 type floodResult struct {
-	timeout time.Duration // of the calls, if it isn't that of the flood
+	timeout  time.Duration      // of the calls, if it isn't that of the flood
+	recorded *workloads.Callers // nil outside of TestWorkloads
 
 	answered, refused, unknown int
 	slowest, total             time.Duration // of the answers
@@ -136,6 +138,9 @@ func (r *floodResult) String() string {
 }
 
 func (r *floodResult) add(err error, began, now time.Duration) {
+	if r.recorded != nil {
+		r.recorded.Add(err, began, now)
+	}
 	switch {
 	case err == nil:
 		r.answered, r.slowest, r.total = r.answered+1, max(r.slowest, now-began), r.total+now-began
@@ -156,9 +161,9 @@ func newFlood(r *rand.Rand, s *testkit.Scenario) *flood {
 		cost: time.Duration(8+r.IntN(17)) * time.Millisecond, timeout: time.Duration(2000+r.IntN(500)) * time.Millisecond,
 		factor: 1.2 * math.Pow(10/1.2, r.Float64()),
 	}
-	f.mill = newMill(func() { f.w.Spend(f.cost) })
+	f.mill = newMill(func() { f.w.Spend(f.cost) }, func(d time.Duration) { f.w.Spend(d) })
 	s.Kinds, s.For = f.kinds, time.Millisecond
-	f.distance, f.callers, f.entries = 650*time.Microsecond, 16, 1
+	f.distance, f.callers, f.entries = betweenZones, 16, 1
 	if r.IntN(3) == 0 && inside.OfScenario(s).MayBeDistant() {
 		f.distance, f.callers, f.entries = time.Duration(min(15+r.IntN(30), 30))*time.Millisecond, 32, 8
 		f.timeout += time.Second

@@ -100,61 +100,15 @@ func TestTransactionsQueueAtAHotKey(t *testing.T) {
 	}
 }
 
-// A web request has to wait for the job's earlier requests to its key. Its mean latency must not exceed that of release 0.7.
-func TestWebRequestsShareKeysWithABatchJob(t *testing.T) {
-	for _, c := range []struct {
-		callers      int
-		perSecond    float64
-		oneWay, mean time.Duration
-	}{
-		{300, 20, 650 * time.Microsecond, 93 * time.Millisecond},
-		{480, 8, 30 * time.Millisecond, 197 * time.Millisecond}, // here many answers are on their way when a router resends
-	} {
-		t.Run(fmt.Sprint(c.callers), func(t *testing.T) {
-			playFloodAt(t, c.oneWay, func(f *flood) {
-				const during = 15 * time.Second
-				job, web := floodResult{timeout: router.DefaultTimeout}, floodResult{}
-				f.entrance = f.entrances()[2]
-				stop := f.keepCalling(&job, c.callers, 0)
-				f.offer(&web, f.enter, c.perSecond, during, 0)
-				f.w.RunFor(during)
-				stop()
-				f.drain()
-				t.Log(&web, &job)
-				f.require("patient callers are served", job.lastErr == nil, "%v", &job)
-				f.require("impatient callers are served", web.lastErr == nil && web.mean() <= c.mean, "%v", &web)
-			})
-		})
-	}
-}
-
-// On release 0.7, the slowest answer takes almost a second.
-func TestAHotKeyWithImpatientCallersLeavesTurnsForOthers(t *testing.T) {
-	playFlood(t, func(f *flood) {
-		const during = 40 * time.Second
-		cold := floodResult{timeout: router.DefaultTimeout}
-		f.entrance = f.entrances()[1]
-		stop := f.keepCalling(&floodResult{timeout: router.DefaultTimeout}, 100, 0)
-		f.offer(&floodResult{}, f.enter, 5, during, 0)
-		f.offer(&cold, f.entrances()[0].call, f.capacity/5, during, 0)
-		f.w.RunFor(during)
-		stop()
-		f.drain()
-		t.Log(&cold)
-		f.require("others are served", cold.lastErr == nil && cold.slowest < time.Second, "%v", &cold)
-	})
-}
-
 func TestLightCallersHardlyWait(t *testing.T) {
 	for _, c := range []struct {
-		entrance, callers int
-		perSecond         float64
-	}{{0, 50, 5}, {0, 300, 5}, {0, 300, 20}, {0, 700, 5}, {1, 300, 5}} {
+		callers   int
+		perSecond float64
+	}{{50, 5}, {300, 20}, {700, 5}} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			playFlood(t, func(f *flood) {
 				const during = 15 * time.Second
 				var web floodResult
-				f.entrance = f.entrances()[c.entrance]
 				stop := f.keepCalling(&floodResult{timeout: router.DefaultTimeout}, c.callers, 0)
 				f.offer(&web, f.entrances()[0].call, c.perSecond, during, 0)
 				f.w.RunFor(during)
