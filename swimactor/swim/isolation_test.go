@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Dead helpers stretch a survivor's probes beyond IsolationPeriods. Each return from isolation would withdraw its suspicions.
+// A high awareness score stretches a survivor's probes beyond IsolationPeriods. Each return from isolation would withdraw its suspicions.
 func TestNodeWhoseHelperAnswersIsNotIsolated(t *testing.T) {
 	s := newSubject(t, DefaultLAN(), 2, 3, 4, 5)
 	s.awareness.add(100)

@@ -163,18 +163,16 @@ func (r *prober) onResponse(now time.Duration, p *probe, from Peer, a response, 
 	}
 }
 
-// fail ends a probe that was not answered. If the helpers' nacks are missing as
-// well, this node itself is probably unhealthy, and its awareness score rises.
+// fail ends a probe that was not answered. If no helper has answered either, this
+// node itself is probably unhealthy, and its awareness score rises. One nack shows that
+// it sends and receives in time. Lifeguard counts each missing nack, but the other helpers
+// may have died with the target, and slower probes would then only delay the verdicts.
 func (r *prober) fail(now time.Duration, p *probe) {
 	r.end(p)
 	r.core.stats.ProbesFailed++
-	if p.nacks == 0 { // a helper's answer shows that this node receives, however long the probe took
+	if p.nacks == 0 {
 		r.core.isolation.failedProbes++
-	}
-	if p.helpers == 0 {
-		r.core.awareness.add(1)
-	} else {
-		r.core.awareness.add(max(p.helpers-p.nacks, 0))
+		r.core.awareness.add(max(p.helpers, 1))
 	}
 	r.core.isolation.check(now)
 	if p.m.state.live() && p.m.liveIndex >= 0 {
