@@ -48,7 +48,9 @@ type Config struct {
 	// is nil, the given tags replace all others. A node sets it to protect its own tags.
 	MergeTags func(current, given map[string]string) map[string]string
 
-	// Protocol holds the parameters; its ClusterID and Authority are overwritten. The zero value means swim.DefaultLAN().
+	// Protocol holds the parameters; its ClusterID and Authority are overwritten. If it is valid, it is used as it
+	// is. Otherwise its zero fields take their values from swim.DefaultLAN(), with ProbeTimeout scaled to the period. But
+	// if it has neither ProtocolPeriod nor SuspectTimeout, all its fields are ignored, and a warning names those that are set.
 	Protocol swim.Config
 
 	// Authority signs this node's record with the key of its certificate and verifies the records of others. Either all
@@ -106,9 +108,7 @@ func (c Config) complete() (Config, error) {
 			errs = append(errs, fmt.Errorf("swim: known peer %w", err))
 		}
 	}
-	if c.Protocol.ProtocolPeriod == 0 && c.Protocol.SuspectTimeout == 0 {
-		c.Protocol = swim.DefaultLAN()
-	}
+	c.Protocol, _ = completeProtocol(c.Protocol)
 	c.Protocol.ClusterID, c.Protocol.Authority = c.ClusterID, c.Authority
 	if c.EventsPerSecondMax == 0 {
 		c.EventsPerSecondMax = 1000

@@ -23,13 +23,14 @@ const leaveWaitersMax = 64
 // faults of the configuration. The Props belong to one node: they hold the state that survives a restart of the actor
 // (subscribers, tags, incarnation and known members).
 func Props(cfg Config) (*actor.Props, error) {
+	_, ignored := completeProtocol(cfg.Protocol)
 	cfg, err := cfg.complete()
 	if err != nil {
 		return nil, err
 	}
 	kept := &restartState{record: cfg.record()}
 	return actor.PropsFromProducer(
-		func() actor.Actor { return &shell{cfg: cfg, kept: kept} },
+		func() actor.Actor { return &shell{cfg: cfg, ignored: ignored, kept: kept} },
 		actors.Named(actors.NameSwim),
 	), nil
 }
@@ -46,6 +47,7 @@ type restartState struct {
 // shell is the actor. It passes messages and time to the core and performs the effects; all decisions are the core's.
 type shell struct {
 	cfg     Config
+	ignored []string // the fields of Config.Protocol that have no effect
 	kept    *restartState
 	env     actors.Env
 	log     *zap.Logger
@@ -107,6 +109,9 @@ func (a *shell) start(ctx actor.Context) {
 	a.metrics = newInstruments(system.Metrics())
 	a.resolving = make(map[string]struct{})
 	a.due = -1
+	if len(a.ignored) > 0 {
+		a.log.Warn("fields of Protocol are ignored: set its ProtocolPeriod or SuspectTimeout too", zap.Strings("ignored", a.ignored))
+	}
 
 	seeds := a.cfg.KnownPeers
 	if before := a.kept.core; before != nil {

@@ -239,7 +239,7 @@ func TestPropsNamesEveryFault(t *testing.T) {
 	_, err := Props(Config{
 		Address: "nohost", BindAddr: "x", KnownPeers: []string{"a", "0@b:1", "host:99999"},
 		Tags: map[string]string{"": "x"}, EventsPerSecondMax: -1,
-		Protocol: swim.Config{ProtocolPeriod: time.Second, SuspectTimeout: time.Second},
+		Protocol: swim.Config{ProtocolPeriod: time.Second, SuspectTimeout: time.Second, ProbeTimeout: time.Second, PacketBytes: 1},
 	})
 	if err == nil {
 		t.Fatal("no error")

@@ -3,6 +3,7 @@
 package swimnode
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -33,6 +34,9 @@ type Config struct {
 	// Tags are names and values that all members see, at most 2 KiB together.
 	Tags map[string]string
 	// Protocol contains the times of failure detection, which should be the same on all members. Default [swim.DefaultLAN].
+	// If you set ProtocolPeriod or SuspectTimeout, the fields that you leave out take their defaults, and ProbeTimeout is
+	// half of the period. Without either time, the other fields are ignored with a warning. To set a field to zero, start
+	// from a profile, because a Protocol that is valid is used as it is.
 	Protocol swim.Config
 }
 
@@ -47,10 +51,8 @@ type Node struct{ node *part.Node }
 // [actors.WithMetrics] to [live.Install] first. No actor may send messages while the first node of a system starts,
 // because protoactor reads the system's address without a lock.
 func Start(ctx context.Context, system *actor.ActorSystem, cfg Config) (*Node, error) {
-	if cfg.Protocol.ProtocolPeriod == 0 && cfg.Protocol.SuspectTimeout == 0 {
-		cfg.Protocol = swim.DefaultLAN()
-	}
-	settings := wiring.Settings{Advertise: cfg.Address, Bind: cfg.Bind, Peers: cfg.Peers, ProbePeriod: cfg.Protocol.ProtocolPeriod}
+	period := cmp.Or(cfg.Protocol.ProtocolPeriod, swim.DefaultLAN().ProtocolPeriod)
+	settings := wiring.Settings{Advertise: cfg.Address, Bind: cfg.Bind, Peers: cfg.Peers, ProbePeriod: period}
 	n, err := part.Start(ctx, system, settings, cfg.TLS, &member{cfg: cfg, view: membership.View{}})
 	if err != nil {
 		return nil, err
