@@ -62,6 +62,31 @@ func TestUncleanElectionWaitsForReplicasThatAreMerelyAway(t *testing.T) {
 	})
 }
 
+// Node 4 returns with an empty disk, so only node 5 has the events.
+func TestUncleanElectionWaitsForASlowDiskButNotForABrokenOne(t *testing.T) {
+	for _, model := range []testkit.AppDiskModel{{Latency: testkit.Dist{Min: 6 * time.Second}}, {Err: 1}} {
+		cfg := topic.Config{Partitions: 1, ReplicationFactor: 2, UncleanElection: true}
+		brokerCluster{nodes: 5, logs: true}.drill(t, cfg, func(d drill) {
+			d.pin(4, 5)
+			d.mustWrite(3)
+			d.crash(4, 5)
+			d.disk(4).replace(d.key, nil)
+			d.disk(5).SetModel(model)
+			if model.Err > 0 {
+				d.goOnWith(4, d.key)
+			}
+			epoch := d.p().LeaderEpoch
+			d.restart(0, 4, 5)
+			goesOn := func() bool {
+				p := d.p()
+				return p.LeaderEpoch > epoch && (p.Leader != 0 || d.w.View().Table().HasToldEnd(p.CopyOn(5)))
+			}
+			d.expect("topics: a partition goes on after an accepted loss", d.within(6*time.Minute, goesOn))
+			d.mend()
+		})
+	}
+}
+
 func TestAcceptedLossTakesTheCopyWithoutAnID(t *testing.T) {
 	for survivor := range 3 {
 		brokerCluster{}.drill(t, topic.Config{Partitions: 1}, func(d drill) {

@@ -102,7 +102,8 @@ func (p *trackedPartition) outage() (reason, step string) {
 		return fmt.Sprintf("the search for the newest copy has found %d of the %d that it needs", len(p.Copies), p.Recovery.Needed),
 			"start the nodes that have the data, also those that joined after the backup; if the topic was deleted since, delete it again" + orLose
 	case p.Search.GetAcceptLoss():
-		return "a loss is accepted, and the replicas are saying where their logs end", cmp.Or(p.remedy(p.Replicas), patience)
+		return "a loss is accepted, and the replicas are saying where their logs end", cmp.Or(p.remedy(p.Replicas), patience) +
+			"; if a disk hangs for good, stop its node"
 	case len(p.serving()) == 0 && len(p.among(p.Unconfirmed, copyBehind)) > 0:
 		missing := slices.DeleteFunc(slices.Clone(p.Isr), func(id uint64) bool { return p.copyState(id) == copyBehind })
 		return because("its replicas have restarted, and their logs must be compared", p.describe(missing)), cmp.Or(p.remedy(missing), patience) + orLose

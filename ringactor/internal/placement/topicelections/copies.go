@@ -95,8 +95,9 @@ func (r *round) acceptLoss(p *part) {
 	}
 }
 
-// awaitsAnswers reports whether any of the silent nodes can still be expected to tell its end. A large log takes long
-// to open, so a node gets as much time as it would have to come back from the dead.
+// awaitsAnswers reports whether any of the silent nodes can still be expected to tell its end. A large log or a slow
+// disk can take any time to open, so a running node that is known to have a copy is awaited until it answers or fails.
+// Any other node gets as much time as it would have to come back from the dead.
 func (r *round) awaitsAnswers(p *part, silent []uint64) bool {
 	var patience time.Duration
 	for _, node := range silent {
@@ -104,6 +105,8 @@ func (r *round) awaitsAnswers(p *part, silent []uint64) bool {
 		case n.GetState() != metadata.NodeAlive || !n.Declares(p.Topic):
 		case slices.Contains(p.Failing, node):
 			patience = max(patience, reopenTime)
+		case slices.Contains(p.Replicas, node) && (p.Recovery != nil || p.CopyOn(node) != nil):
+			return true
 		default:
 			patience = max(patience, reopenTime, r.ReplacementDelay)
 		}

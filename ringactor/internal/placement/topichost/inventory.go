@@ -1,6 +1,7 @@
 package topichost
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -16,6 +17,9 @@ const (
 	// relistPause is the wait before the app is asked again for its stored partitions. That happens after a failed
 	// listing, and while the app stores unassigned data, which an operator may delete.
 	relistPause = 10 * time.Second
+	// listPatience is how long the first listing may keep failing until the node's replicas count as failing. A disk that is
+	// merely mounted late must not be given up.
+	listPatience = 5 * time.Minute
 )
 
 // inventory asks the app which partitions it stores. Only the app knows, because its data may outlast the node's own data.
@@ -23,6 +27,9 @@ type inventory struct {
 	complete bool // a listing has succeeded
 	err      error
 	nextAt   time.Duration
+	// giveUpAt is the end of listPatience, or 0 before the first failure. mustReport is set by each failure after that time.
+	giveUpAt   time.Duration
+	mustReport bool
 	// awaited receives the result of the listing in progress, and cancel aborts that listing. Both are nil while none runs.
 	awaited *listed
 	cancel  func()
@@ -55,6 +62,25 @@ func (i *inventory) refresh(ctx actor.Context, s *pass, cfg *Config) {
 		}
 		answer.err = errors.Join(failures...)
 	})
+}
+
+func (i *inventory) noteFailure(now time.Duration) {
+	i.giveUpAt = cmp.Or(i.giveUpAt, now+listPatience)
+	i.mustReport = now >= i.giveUpAt
+}
+
+// reportUnlisted says that this node can't open its replicas of the offline partitions. An accepted loss would
+// otherwise wait for them for ever.
+func (r *replicas) reportUnlisted(s *pass) {
+	if !r.inventory.mustReport || !s.hasRoom() {
+		return
+	}
+	for p := range s.State.Partitions() {
+		if t := s.State.Topic(p.Topic); p.Leader == 0 && r.concerns(s, t, p) {
+			s.reportFailing(t, p, true)
+		}
+	}
+	r.inventory.mustReport = !s.hasRoom()
 }
 
 func (i *inventory) stop() {

@@ -121,6 +121,7 @@ func (r *replicas) onListed(m *listed) {
 	r.endChecks(m)
 	if i.err, i.nextAt = m.err, r.sys.Env().Boot()+relistPause; m.err != nil {
 		r.sys.Log().Named("topics").Error("listing the stored partitions failed, retrying", zap.Error(m.err))
+		i.noteFailure(r.sys.Env().Boot())
 		return
 	}
 	found := make(map[topic.Key]bool, len(m.keys))
@@ -149,6 +150,7 @@ func (r *replicas) tend(ctx actor.Context, s *pass) {
 	}
 	if !r.inventory.complete {
 		r.inventory.refresh(ctx, s, r.cfg)
+		r.reportUnlisted(s)
 		return
 	}
 	r.catchUp(s)
