@@ -60,10 +60,10 @@ func TestReleasedLogsGoOn(t *testing.T) {
 				const more = 20
 				for round := range int64(2) {
 					c.startAfter(time.Duration(2+round) * time.Minute)
-					c.hasLogSettings()
+					c.hasLogSettings(logSettings)
 					for partition, bounds := range recordedLogs {
 						log, end := appLog{c, partition}, bounds.end+round*more
-						if end > bounds.start {
+						if end > bounds.start || end > 0 && r.hasLogsVersion2() { // which keeps the stamps of an emptied log
 							c.must(log.append(end-logBatch, end))
 						}
 						c.must(log.has(bounds.start, end))
@@ -86,7 +86,7 @@ func (r release) recordLogs(t *testing.T) {
 	c.enableLogs()
 	m.environment = append(m.environment, killEnvironment+"="+unsyncedAppend.name)
 	c.startAfter(0)
-	c.createLogs(len(recordedLogs))
+	c.createLogs(len(recordedLogs), logSettings)
 	first := appLog{c, 0}
 	c.must(first.append(0, 10))
 	c.must(first.trim(logBatch)) // from now on its segments are small
@@ -129,20 +129,20 @@ func (c *appCluster) enableLogs() {
 	}
 }
 
-func (c *appCluster) createLogs(partitions int) {
+func (c *appCluster) createLogs(partitions int, settings client.TopicSettings) {
 	c.t.Helper()
 	c.wait(c.members[0], len(c.members))
 	topic := client.CreateTopic{Name: logTopic, Partitions: uint32(partitions), ReplicationFactor: uint32(c.replicas)}
-	_, err := c.api.CreateTopicWith(c.t.Context(), topic, client.TopicOptions{Settings: &logSettings})
+	_, err := c.api.CreateTopicWith(c.t.Context(), topic, client.TopicOptions{Settings: &settings})
 	c.must(err)
 }
 
-func (c *appCluster) hasLogSettings() {
+func (c *appCluster) hasLogSettings(want client.TopicSettings) {
 	c.t.Helper()
 	topic, err := c.api.Topic(c.t.Context(), logTopic)
 	c.must(err)
-	if !maps.Equal(topic.Settings, logSettings) {
-		c.t.Fatalf("got the settings %v, want %v", topic.Settings, logSettings)
+	if !maps.Equal(topic.Settings, want) {
+		c.t.Fatalf("got the settings %v, want %v", topic.Settings, want)
 	}
 }
 

@@ -40,6 +40,7 @@ var releases = []release{
 	{commit: "11aabf7", level: 5, kills: killPointsOf11aabf7},
 	{commit: "40a49b5", level: 6, kills: killPointsOf40a49b5},
 	{commit: "8e39378", level: 7, kills: killPointsOf8e39378},
+	{commit: "6618878", level: 8, kills: killPointsOf8e39378}, // those functions haven't moved
 }
 
 func (r release) hasSagas() bool  { return r.level >= 4 }
@@ -50,6 +51,9 @@ func (r release) hasLayers() bool { return r.level >= 5 }
 func (r release) hasTracking() bool { return r.level >= 6 }
 func (r release) hasErasure() bool  { return r.level >= 6 }
 func (r release) hasLogs() bool     { return r.level >= 7 }
+
+// hasLogsVersion2 reports whether the release has compression, gaps, the stamps of trimmed events, and consumers.
+func (r release) hasLogsVersion2() bool { return r.level >= 8 }
 
 // enableParts lets the app run internal/app/sagas.go and topics.go, if the release is tested with them.
 func (c *appCluster) enableParts(r release) {

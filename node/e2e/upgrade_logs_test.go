@@ -36,7 +36,11 @@ func upgradeLogsFrom(t *testing.T, last release) {
 	c.programs = previous
 	c.enableLogs()
 	c.start(c.members...)
-	c.createLogs(len(c.members))
+	settings := logSettings
+	if last.hasLogsVersion2() {
+		settings = compressedLogSettings // the smallest batches stay plain
+	}
+	c.createLogs(len(c.members), settings)
 	load := c.startLogLoad()
 	load.goesOn()
 	restart := func(m *member, with programs, stop func(*member)) {
@@ -71,7 +75,7 @@ func upgradeLogsFrom(t *testing.T, last release) {
 			c.must(log.has(load.start, log.written.Load()))
 		}
 	}
-	c.hasLogSettings()
+	c.hasLogSettings(settings)
 	c.healthy(c.members[0])
 	c.noPanics()
 	t.Logf("%d events in the first partition", load.logs[0].written.Load())
