@@ -29,15 +29,9 @@ const (
 	brokerLongest    = 512 << 10 // the example's limit for a line
 )
 
-// TestBroker runs both example brokers as real processes.
-func TestBroker(t *testing.T) { // not parallel: its nodes and their load need the processors
-	t.Run("events", testEvents)
-	t.Run("broker", testOwnProtocol)
-}
-
-// testOwnProtocol sends a million lines of Go's sources through the commands of node/examples/broker. Meanwhile
+// TestBroker sends a million lines of Go's sources through the commands of node/examples/broker. Meanwhile
 // it kills nodes, and replaces all three as docs/operate/nodes.md says.
-func testOwnProtocol(t *testing.T) {
+func TestBroker(t *testing.T) { // not parallel: its nodes and their load need the processors
 	b := &brokerRun{example: startExample(t, "broker")}
 	t.Logf("-e2e.seed=%d", b.seed)
 	b.nodes, b.ports = slices.Clone(b.members), append(b.ports, freePorts(t, 3)...)

@@ -41,9 +41,9 @@ type eventsRun struct {
 	lost    atomic.Int64 // acknowledgements
 }
 
-// testEvents sends numbered lines through the commands of node/examples/events, while it kills nodes, wipes
+// TestEventsSurviveKills sends numbered lines through the commands of node/examples/events, while it kills nodes, wipes
 // their logs and loses acknowledgements. Each line must come back once and in order, also to a consumer that follows.
-func testEvents(t *testing.T) {
+func TestEventsSurviveKills(t *testing.T) { // not parallel: its nodes and their load need the processors
 	e := &eventsRun{example: startExample(t, "events")}
 	t.Logf("-e2e.seed=%d", e.seed)
 	for _, port := range e.ports {

@@ -52,10 +52,11 @@ func checkCommand(command string, tests []test) error {
 			folders = append(folders, path.Join(module, m[1]))
 		}
 	}
-	var named, quick int
+	var named []string
+	var quick int
 	for _, t := range tests {
 		if t.long && slices.Contains(folders, t.folder) && names.MatchString(t.name) {
-			named++
+			named = append(named, t.name)
 			if t.quick {
 				quick++
 			}
@@ -63,10 +64,11 @@ func checkCommand(command string, tests []test) error {
 	}
 	switch {
 	case len(folders) == 0:
-	case named == 0:
+		return nil
+	case len(named) == 0:
 		return errors.New("there is no such test")
-	case !tagInCall.MatchString(command) && (quick == 0 || pattern != "" && pattern != "." && quick < named):
+	case !tagInCall.MatchString(command) && (quick == 0 || pattern != "" && pattern != "." && quick < len(named)):
 		return errors.New("it needs -tags long")
 	}
-	return nil
+	return checkAlternatives(pattern, named)
 }

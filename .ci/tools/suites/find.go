@@ -16,6 +16,8 @@ import (
 type test struct {
 	module, folder string // both from the root
 	name           string
+	// subtests are those that the function itself starts with a constant name.
+	subtests []string
 	// quick and long say whether Linux builds the test without the tag "long", and with it.
 	quick, long bool
 	// foreign is true for a test that only Windows or macOS builds.
@@ -58,12 +60,22 @@ func findTests(root fs.FS) (all []test, _ error) {
 		for _, declaration := range parsed.Decls {
 			if f, ok := declaration.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.Name != "TestMain" && testName.MatchString(f.Name.Name) {
 				t.name = f.Name.Name
+				t.subtests = subtestsIn(text[f.Pos()-parsed.FileStart : f.End()-parsed.FileStart])
 				all = append(all, t)
 			}
 		}
 		return nil
 	})
 	return all, err
+}
+
+var subtestCall = regexp.MustCompile(`\.Run\("([^"]+)",`)
+
+func subtestsIn(function []byte) (names []string) {
+	for _, m := range subtestCall.FindAllSubmatch(function, -1) {
+		names = append(names, strings.ReplaceAll(string(m[1]), " ", "_"))
+	}
+	return names
 }
 
 func isBuilt(root fs.FS, file, system string, tags ...string) bool {

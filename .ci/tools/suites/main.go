@@ -3,8 +3,8 @@
 //
 //	suites list           prints each test with its step and folder
 //	suites plan STEP      prints the arguments of each "go test" that the step needs, one call per line
-//	suites check STEP...  fails if a test belongs to none of these steps, if a command in the docs misses its test,
-//	                      or if "go test ./..." builds too much
+//	suites check STEP...  fails if a test belongs to none of these steps, if a pattern in the table, in .ci/run or in the
+//	                      docs has an alternative that selects no test, or if "go test ./..." builds too much
 package main
 
 import (
@@ -45,7 +45,7 @@ func run(root fs.FS, args []string) error {
 		}
 		return nil
 	case len(args) > 1 && args[0] == "check":
-		return errors.Join(rules.check(tests, args[1:]), checkCommands(root, tests), checkQuickBuild())
+		return errors.Join(rules.check(tests, args[1:]), checkScript(root, tests), checkCommands(root, tests), checkQuickBuild())
 	}
 	return errors.New("usage: suites list | plan STEP | check STEP...")
 }

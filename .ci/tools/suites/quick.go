@@ -22,7 +22,7 @@ func checkQuickBuild() error {
 	if err != nil {
 		return fmt.Errorf("go list: %w", err)
 	}
-	b := readBuild(strings.ReplaceAll(string(out), "github.com/hupe1980/rivven-cluster/", ""))
+	b := readBuild(strings.ReplaceAll(string(out), modulePath+"/", ""))
 	fmt.Printf("go test ./... links %d programs with a node, and compiles %d packages again\n", len(b.withNode), len(b.recompiled))
 	return b.check()
 }

@@ -14,8 +14,9 @@ const baseTable = "one a TestA\ntwo a/...\ntwo a/module\n"
 func repository(t *testing.T, file, text string) (fstest.MapFS, table, []test) {
 	root := fstest.MapFS{
 		tableFile:              {Data: []byte(baseTable)},
+		scriptFile:             {},
 		"a/a_test.go":          {Data: []byte("package a\nfunc TestA()\nfunc TestMain()\nfunc BenchmarkA()")},
-		"a/long_test.go":       {Data: []byte("//go:build long\n\npackage a\nfunc TestAB()\nfunc FuzzA()")},
+		"a/long_test.go":       {Data: []byte("//go:build long\n\npackage a\nfunc TestAB() { t.Run(\"x y\", nil) }\nfunc FuzzA()")},
 		"a/a_windows_test.go":  {Data: []byte("package a\nfunc TestWindows()")},
 		"a/b/b_test.go":        {Data: []byte("package b\nfunc Example()")},
 		"a/module/go.mod":      {},
@@ -54,9 +55,21 @@ func TestTestsThatWouldNotRunAreReported(t *testing.T) {
 		{"a/typo_test.go", "//go:build slow\n\npackage a\nfunc TestSlow()", "TestSlow of a belongs to no step"},
 		{tableFile, "three a/b\n" + baseTable, "no step three"},
 		{tableFile, baseTable + "one a/b", ":4 selects no test"},
+		{tableFile, "one a (Test|Fuzz)A(B|[|(]*)\ntwo a/...\ntwo a/module", "<nil>"},
+		{tableFile, "one a Test(AB|(Log|Events).*Kills)\n" + baseTable, `:1: the alternatives ["(Log|Events).*Kills" "Log" "Events"]`},
+		{tableFile, "one a Test(AB|ABC)\n" + baseTable, `["ABC"]`},
+		{tableFile, "one a TestAB\none a FuzzA|TestAB\n" + baseTable, `:2: the alternatives ["TestAB"]`},
+		{tableFile, "one a (?i)testab\n" + baseTable, "use plain groups"},
+		{"README.md", "`go test -tags long ./a -run 'TestAB|Gone'`", `["Gone"]`},
+		{scriptFile, "# -run Gone\ngo_test ./a -run '^TestAB$/x_y'; }\nsome_packages='/a(/|$)'", "<nil>"},
+		{scriptFile, "go_test -run 'TestA|Example' ./a", `.ci/run:1: the alternatives ["Example"]`},
+		{scriptFile, "go_test ./a -run '^TestAB$/^(x_y|z)$'", `["z"]`},
+		{scriptFile, "local some='Fuzz|Gone'\n(cd a && program -test.run \"$some\" -test.v)", `:2: the alternatives ["Gone"]`},
+		{scriptFile, "\tsimulate '^TestA$' 4 80", "^TestA$ selects no test"},
+		{scriptFile, "some_packages='/a$'\nsome_packages+='|/a/(b|module)$'", `:2: the alternatives ["module"]`},
 	} {
 		root, rules, tests := repository(t, c.file, c.text)
-		err := errors.Join(rules.check(tests, []string{"one", "two"}), checkCommands(root, tests))
+		err := errors.Join(rules.check(tests, []string{"one", "two"}), checkScript(root, tests), checkCommands(root, tests))
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s with %q: got %v, want %s", c.file, c.text, err, c.want)
 		}

@@ -93,12 +93,13 @@ func (rules table) plan(step string, tests []test) (calls [][]string) {
 	return calls
 }
 
-// check reports the tests that none of the steps runs, and the rules that select nothing.
+// check reports the tests that none of the steps runs, and the rules and alternatives that select nothing.
 func (rules table) check(tests []test, steps []string) error {
 	var faults []error
-	used := map[int]bool{}
+	selected := map[int][]string{} // the names of tests, by rule
 	for _, t := range tests {
-		used[rules.ruleOf(t)] = true
+		i := rules.ruleOf(t)
+		selected[i] = append(selected[i], t.name)
 		switch {
 		case t.isBenchmark() || t.foreign:
 		case !t.long:
@@ -111,8 +112,12 @@ func (rules table) check(tests []test, steps []string) error {
 		if !slices.Contains(steps, r.step) {
 			faults = append(faults, fmt.Errorf("%s:%d: .ci/run all has no step %s", tableFile, r.line, r.step))
 		}
-		if !used[i] {
+		if len(selected[i]) == 0 {
 			faults = append(faults, fmt.Errorf("%s:%d selects no test", tableFile, r.line))
+		} else if r.names != nil {
+			if err := checkAlternatives(r.names.String(), selected[i]); err != nil {
+				faults = append(faults, fmt.Errorf("%s:%d: %w", tableFile, r.line, err))
+			}
 		}
 	}
 	return errors.Join(faults...)
