@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/events"
+	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
@@ -135,6 +136,10 @@ func (r *root) spawnBootstrap(ctx actor.Context) error {
 	cfg, limits := r.group().Bootstrap(ctx.Self()), r.node.opts.limits
 	cfg.Metadata, cfg.HoldsMetadata, cfg.MaxReplicas = r.node.metadata(), r.node.opts.components.ring, limits.MetadataReplicas
 	cfg.FormAloneAfter = cmp.Or(limits.FormAloneAfter, cfg.FormAloneAfter)
+	if !cfg.HoldsMetadata {
+		props, err := joining.Props(cfg, nil)
+		return r.spawn(ctx, props, err, actors.NameBootstrap)
+	}
 	props, err := bootstrap.Props(cfg)
 	return r.spawn(ctx, props, err, actors.NameBootstrap)
 }
@@ -177,6 +182,11 @@ func (r *root) spawnGroup(ctx actor.Context) error {
 	props, err := raftactor.Props(group)
 	if err := r.spawn(ctx, props, err, actors.RaftName(r.node.opts.group)); err != nil {
 		return err
+	}
+	if group.Membership == nil {
+		if err := r.spawn(ctx, r.group().Locator(), nil, raftwiring.LocatorName); err != nil {
+			return err
+		}
 	}
 	if r.node.opts.components.ring {
 		if err := r.spawn(ctx, observer.FeedProps(r.node.Group()), nil, actors.NameMetadataFeed); err != nil {
@@ -252,11 +262,12 @@ func (r *root) spawnAutopilot(ctx actor.Context) error {
 	}
 	r.publish(func(f *nodeState) { f.targetVoters = cfg.TargetVoters })
 	cfg.Membership, cfg.MaxReplicas, cfg.Draining = r.membership(), r.node.opts.limits.MetadataReplicas, &r.drainingNodes
+	cfg.KeepAbsent = cfg.Membership == nil
 	props, err := autopilot.Props(cfg)
 	return r.spawn(ctx, props, err, "autopilot")
 }
 
-// membership returns the PID of the membership actor, or nil if the node runs none. Then a group knows its peers' addresses only from its log.
+// membership returns the PID of the membership actor, or nil if the node runs none. Then the locator finds the group's peers.
 func (r *root) membership() *actor.PID {
 	if !r.node.opts.components.swim {
 		return nil

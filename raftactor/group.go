@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/process/departure"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -33,8 +34,10 @@ type group struct {
 	waitingForStart  []request         // received while the replica starts
 	confirmedMembers []*consensus.Peer // from the last ConfirmMembers
 	appendsAlarm     actors.Alarm
-	notMember        string // why this replica waits to be added, although it is an initial voter
-	shortage         string // what keeps it from loading its state
+	notMember        string     // why this replica waits to be added, although it is an initial voter
+	shortage         string     // what keeps it from loading its state
+	drainWaiter      *actor.PID // waits for departure.Drained
+	removedAt        uint64     // from the last departure.Removed
 
 	clock      raftClock
 	proposals  proposals
@@ -94,6 +97,7 @@ func (g *group) Receive(ctx actor.Context) {
 		g.dispatch(ctx, request{message: ctx.Message(), from: ctx.Sender(), trace: actors.TraceOf(ctx)})
 		g.receiving = false
 		g.flushIfDue(ctx)
+		g.reportDrained(ctx)
 	})
 }
 
@@ -195,15 +199,22 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 	}
 }
 
-// handleNodeView takes the news of the members and the question for the state, and ignores any other message. That
+// handleNodeView takes the news of the node and the members, and the question for the state, and ignores any other message. That
 // question doesn't resume a quiesced group.
 func (g *group) handleNodeView(ctx actor.Context, r request) {
-	if _, ok := r.message.(*nodeview.GetState); ok && g.phase == running {
-		ctx.Forward(g.applier)
-		return
+	switch m := r.message.(type) {
+	case *nodeview.GetState:
+		if g.phase == running {
+			ctx.Forward(g.applier)
+		}
+	case *departure.Drain:
+		g.drain(r.from)
+	case *departure.Removed:
+		g.noteRemoval(ctx, m)
+	default:
+		g.peers.Update(r.message)
+		g.quiescence.memberChanged(ctx, r.message)
 	}
-	g.peers.Update(r.message)
-	g.quiescence.memberChanged(ctx, r.message)
 }
 
 func (g *group) flushArrived(ctx actor.Context) {
@@ -234,6 +245,8 @@ func (g *group) serve(ctx actor.Context, r request, handle func()) {
 		g.quiescence.unquiesce(ctx, raft.None)
 	}
 	switch {
+	case g.phase == running && g.isRemoved() && needsLeader(r):
+		g.fail(ctx, r.from, consensus.CodeNotLeader, removedProblem)
 	case g.phase == running:
 		handle()
 	case g.phase == halted:

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 )
@@ -25,6 +26,7 @@ type membershipChanges struct {
 	pending   *pendingChange
 	barrier   barrier
 	handover  *handover
+	grown     bool // replicas were added since the last announce
 }
 
 // requestedChange is a valid change that this leader has not proposed yet. It waits until a majority of the voters that would remain have been heard
@@ -144,6 +146,7 @@ func (mc *membershipChanges) apply(e *raftpb.Entry) error {
 	mc.config.Apply(e.GetIndex(), mc.node.ApplyConfChange(cc), cx.GetPeers())
 	mc.peers.SetMembers(cx.GetPeers())
 	mc.senders.roster.Set(&mc.config)
+	mc.grown = mc.grown || len(cx.GetPeers()) > 0
 	mc.log.Info("configuration changed", zap.Uint64("index", e.GetIndex()), zap.Uint64s("voters", mc.config.State.GetVoters()),
 		zap.Uint64s("outgoing", mc.config.State.GetVotersOutgoing()), zap.Uint64s("learners", mc.config.Learners()))
 	if !mc.config.Joint() && (wasJoint || !slices.Equal(voters, mc.config.Voters())) {
@@ -153,6 +156,19 @@ func (mc *membershipChanges) apply(e *raftpb.Entry) error {
 		mc.pending.index = e.GetIndex()
 	}
 	return nil
+}
+
+// announce tells a node without a membership that replicas were added. It would otherwise find out up to a second
+// later, and drop a new replica's requests for votes meanwhile.
+func (mc *membershipChanges) announce(ctx actor.Context) {
+	grown := mc.grown
+	mc.grown = false
+	if !grown || mc.cfg.Membership != nil {
+		return
+	}
+	if _, runs := ctx.ActorSystem().ProcessRegistry.GetLocal(actors.NameBootstrap); runs {
+		ctx.Send(ctx.ActorSystem().NewLocalPID(actors.NameBootstrap), &consensus.MembershipChanged{Index: mc.config.Index})
+	}
 }
 
 // abandon answers the change in progress: with the code if it had no effect.

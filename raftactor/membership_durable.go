@@ -43,6 +43,7 @@ func (mc *membershipChanges) votersChanged() {
 
 // complete answers an applied change once it is durable.
 func (mc *membershipChanges) complete(ctx actor.Context) {
+	mc.announce(ctx)
 	if mc.applied >= mc.barrier.index {
 		mc.barrier = barrier{}
 	} else if !mc.barrier.proposed { // it fails during a transfer of the leadership

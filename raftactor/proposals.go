@@ -32,6 +32,7 @@ type proposals struct {
 	writes    *logWriter
 	forwarder *forwarder
 	checker   consensus.Checker // nil if the state machine does not check commands
+	draining  bool              // the node is about to stop
 
 	number     uint64
 	term       uint64 // the term in which this replica led when pending was last appended to
@@ -63,7 +64,7 @@ func (p *proposal) message() proto.Message {
 }
 
 func (ps *proposals) reset() {
-	*ps = proposals{groupState: ps.groupState, writes: ps.writes, forwarder: ps.forwarder, checker: ps.checker}
+	*ps = proposals{groupState: ps.groupState, writes: ps.writes, forwarder: ps.forwarder, checker: ps.checker, draining: ps.draining}
 }
 
 func (ps *proposals) idle() bool { return len(ps.batch)+len(ps.leaderless)+len(ps.pending) == 0 }
@@ -93,6 +94,10 @@ func (ps *proposals) openSession(ctx actor.Context, r request, m *consensus.Open
 }
 
 func (ps *proposals) enqueue(ctx actor.Context, p *proposal) {
+	if ps.draining {
+		ps.refuseWhileDraining(ctx, p)
+		return
+	}
 	if len(ps.batch)+len(ps.leaderless)+len(ps.pending) >= ps.cfg.MaxPending {
 		ps.meter.Busy.Add(1)
 		ps.fail(ctx, p.from, consensus.CodeBusy, "%d proposals wait", ps.cfg.MaxPending)

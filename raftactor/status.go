@@ -111,6 +111,9 @@ func (g *group) status(m *consensus.GetStatus) *consensus.Status {
 	if g.notMember != "" && g.senders.roster.Empty() {
 		s.Problems = append(s.Problems, g.notMember)
 	}
+	if g.isRemoved() {
+		s.Problems = append(s.Problems, removedProblem)
+	}
 	if problem := g.senders.mustRejoin(); problem != "" {
 		s.Problems = append(s.Problems, problem)
 	}

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
+	"time"
 )
 
 // buildOutside builds programs of the repository in a module of their own, and returns the directory of the binaries.
@@ -33,9 +34,10 @@ func buildOutside(t *testing.T, programs ...string) string {
 }
 
 // runPart runs a program of the manual in the member's data directory, where it finds its certificates.
-func (m *member) runPart(program string) {
+func (m *member) runPart(program string, flags ...string) {
 	m.log = &output{}
 	args := []string{"-c", `cd "$0" && exec "$@"`, m.dataDir(), program, "-address", m.address()}
+	args = append(args, flags...)
 	for _, peer := range m.c.members {
 		args = append(args, peer.address())
 	}
@@ -98,15 +100,7 @@ func TestPartsAlone(t *testing.T) {
 	})
 	t.Run("raft", func(t *testing.T) {
 		t.Parallel()
-		c, acknowledged := newCluster(t, 3), 0
-		counts := func(m *member) {
-			m.awaitLine(`value: *(\d+)`) // this proposal may have begun before the last call
-			sum, _ := strconv.Atoi(m.awaitLine(`value: *(\d+)`))
-			if sum <= acknowledged {
-				t.Fatalf("node %d counts %d after %d", m.id, sum, acknowledged)
-			}
-			acknowledged = sum
-		}
+		c, counts := newCluster(t, 3), countChecker(t)
 		for _, m := range c.members {
 			m.runPart(counter)
 		}
@@ -118,4 +112,102 @@ func TestPartsAlone(t *testing.T) {
 		}
 		counts(c.members[2])
 	})
+	t.Run("raft_machines", func(t *testing.T) {
+		t.Parallel()
+		counterOutlivesItsMachines(t, counter)
+	})
+}
+
+// countChecker returns a function that waits until members count on. It fails if a sum has been acknowledged twice, or
+// is not above that of the last call, which is how a lost command shows.
+func countChecker(t *testing.T) func(...*member) {
+	acknowledged, logs := 0, map[*output]bool{}
+	return func(members ...*member) {
+		t.Helper()
+		for _, m := range members {
+			m.awaitLine(`value: *(\d+)`) // this proposal may have begun before the last call
+			sum, _ := strconv.Atoi(m.awaitLine(`value: *(\d+)`))
+			if sum <= acknowledged {
+				t.Fatalf("node %d counts %d after %d", m.id, sum, acknowledged)
+			}
+			acknowledged = sum
+			logs[m.log] = true
+		}
+		seen := map[string]bool{}
+		for log := range logs {
+			for _, match := range regexp.MustCompile(`(?m)^value: *(\d+) +<nil>$`).FindAllStringSubmatch(log.String(), -1) {
+				if seen[match[1]] {
+					t.Fatalf("the sum %s was acknowledged twice", match[1])
+				}
+				seen[match[1]] = true
+			}
+		}
+	}
+}
+
+// awaitOutput waits until one of the members has printed something that matches since its start.
+func (c *cluster) awaitOutput(pattern string, members ...*member) {
+	c.t.Helper()
+	wanted := regexp.MustCompile(pattern)
+	c.until("a node prints "+pattern, time.Minute+patience, func(context.Context) error {
+		for _, m := range members {
+			if wanted.MatchString(m.log.String()) {
+				return nil
+			}
+		}
+		return errors.New("none has")
+	})
+}
+
+// counterOutlivesItsMachines follows the manual through a long absence, new addresses and the replacement of all initial voters.
+func counterOutlivesItsMachines(t *testing.T, counter string) {
+	c, counts := newCluster(t, 3), countChecker(t)
+	for _, m := range c.members {
+		m.runPart(counter)
+	}
+	counts(c.members...)
+	c.add(4).runPart(counter)
+	counts(c.members[3])
+
+	away := c.members[2]
+	away.kill()
+	c.awaitOutput(`(?s)node 3 was silent.*membership changed`, c.members...)
+	away.runPart(counter)
+	counts(away)
+
+	for _, m := range c.members {
+		m.kill()
+		m.main = freePorts(t, 1)[0]
+		m.runPart(counter)
+		counts(m)
+	}
+	port := c.members[3].main
+	for _, m := range c.members { // all at once, each to the address of another
+		m.kill()
+		m.main, port = port, m.main
+	}
+	for _, m := range c.members {
+		m.runPart(counter)
+	}
+	counts(c.members...)
+
+	for id := 5; id <= 7; id++ {
+		old := c.members[0]
+		c.members = c.members[1:]
+		m := c.add(id)
+		m.runPart(counter, "-replaces", strconv.Itoa(old.id))
+		c.awaitOutput(`replaced \d <nil>`, m)
+		old.kill()
+		old.runPart(counter)
+		c.awaitOutput(`<nil> this node was removed`, old)
+		old.kill()
+		counts(m)
+	}
+	for _, m := range c.members {
+		m.kill()
+	}
+	for _, m := range c.members {
+		m.runPart(counter)
+	}
+	counts(c.members...)
 }

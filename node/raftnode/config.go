@@ -24,7 +24,8 @@ type Config struct {
 	// TLS supplies the CA and the node's certificate, which contains the node's id and the cluster's name. Required.
 	TLS certs.Source
 	// Peers are the addresses of the nodes that form the group at their first start, and may include Address. Further
-	// nodes join through any of them. A node without peers forms a group on its own.
+	// nodes join through any of them, and members find each other through them after their addresses have changed.
+	// A node without peers forms a group on its own.
 	Peers []string
 	// DataDir is the directory for the log and the snapshots. Each node needs its own. Required.
 	DataDir string
@@ -40,7 +41,8 @@ type Config struct {
 	// sooner. Default 10,000.
 	SnapshotThreshold uint64
 	// TargetVoters is how many nodes vote: 1, 3, 5 or 7. The others are learners, which replace voters that have been dead
-	// for a minute. With -1, only the app changes the voters. Default 3, or 5 if five or more nodes formed the group.
+	// for a minute. Those become learners. With -1, only the app changes the voters.
+	// Default 3, or 5 if five or more nodes formed the group.
 	TargetVoters int
 	// StateBytes is the budget for the state machine. Default: a quarter of the memory, at most an eighth of the disk.
 	StateBytes uint64

@@ -9,17 +9,19 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/node/internal/part"
-	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
 )
+
+// drainMax is how long Shutdown waits at most for open proposals.
+const drainMax = 2 * time.Second
 
 // Node is a running replica. Its methods are safe for concurrent use. Those with a context block, so actors send
 // messages to [Node.Group] instead.
@@ -34,12 +36,10 @@ type Node struct {
 // [actors.WithMetrics] to [live.Install] first. No actor may send messages while the first node of a system starts,
 // because protoactor reads the system's address without a lock.
 func Start(ctx context.Context, system *actor.ActorSystem, cfg Config) (*Node, error) {
-	settings, err := cfg.settings()
+	r, err := newReplica(cfg)
 	if err != nil {
 		return nil, err
 	}
-	r := &replica{cfg: cfg, group: raftwiring.Group{Name: cfg.Group, DataDir: cfg.DataDir, Raft: settings}, ready: make(chan struct{})}
-	r.waiting.Store(&joining.Waiting{For: []string{"no peer has answered yet"}})
 	n, err := part.Start(ctx, system, wiring.Settings{Advertise: cfg.Address, Bind: cfg.Bind, Peers: cfg.Peers}, cfg.TLS, r)
 	if err != nil {
 		return nil, err
@@ -70,12 +70,21 @@ func (n *Node) Group() *actor.PID { return n.replica.group.PID() }
 // Propose returns the state machine's result for a command, once a majority has the command on disk. It works on every
 // node, and first waits until the node is ready. After [consensus.ErrUnknownOutcome] the command may still take effect.
 func (n *Node) Propose(ctx context.Context, command proto.Message) (proto.Message, error) {
+	if n.replica.drainFor.Load() > 0 { // the replica refuses too, but may have stopped already
+		return nil, errors.Join(fmt.Errorf("node %d: %w", n.ID(), consensus.ErrShuttingDown), n.Err())
+	}
 	return n.ask(ctx, consensus.NewPropose(command))
 }
 
 // Query returns the state machine's answer, which reflects every command that was acknowledged before the call.
 func (n *Node) Query(ctx context.Context, query proto.Message) (proto.Message, error) {
 	return n.ask(ctx, consensus.NewQuery(query))
+}
+
+// StaleQuery returns the answer of this node's state machine, which may lack any number of acknowledged commands. It asks
+// no other node, so it also works without a leader.
+func (n *Node) StaleQuery(ctx context.Context, query proto.Message) (proto.Message, error) {
+	return n.ask(ctx, consensus.NewStaleQuery(query))
 }
 
 func (n *Node) ask(ctx context.Context, request proto.Message) (proto.Message, error) {
@@ -85,9 +94,20 @@ func (n *Node) ask(ctx context.Context, request proto.Message) (proto.Message, e
 	return consensus.Reply[proto.Message](live.Ask(ctx, n.node.System.ActorSystem, n.Group(), request))
 }
 
-// Shutdown hands the leadership to another voter, stops the node and closes its files. If ctx ends first, it stops
-// the node at once, waits up to five more seconds for that, and returns an error.
-func (n *Node) Shutdown(ctx context.Context) error { return n.node.Shutdown(ctx) }
+// Shutdown refuses new proposals with [consensus.ErrShuttingDown], and waits for the open ones for at most two seconds or
+// half of the time that ctx has left. Then it hands the leadership to another voter, stops the node and closes its files.
+// If ctx ends first, it stops the node at once, waits up to five more seconds for that, and returns an error.
+func (n *Node) Shutdown(ctx context.Context) error {
+	n.beginShutdown(live.Remaining(ctx, 2*drainMax))
+	return n.node.Shutdown(ctx)
+}
+
+func (n *Node) beginShutdown(remaining time.Duration) {
+	n.replica.drainFor.Store(int64(max(min(remaining/2, drainMax), time.Millisecond)))
+}
+
+// ID returns the node's id, which its certificate contains.
+func (n *Node) ID() uint64 { return n.node.Config.ID }
 
 // Address returns the node's main address, which the PIDs of its actors contain.
 func (n *Node) Address() string { return n.node.System.Address() }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/eventstream"
@@ -13,6 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/process/departure"
 	"github.com/hupe1980/rivven-cluster/node/internal/capacity"
 	"github.com/hupe1980/rivven-cluster/node/internal/datadir"
 	"github.com/hupe1980/rivven-cluster/node/internal/joining"
@@ -30,29 +33,49 @@ import (
 
 // replica is the part that the node runs.
 type replica struct {
-	group    raftwiring.Group
-	cfg      Config
-	storage  raftactor.NodeStorage
-	files    snapshots.Files
-	refusals *eventstream.Subscription
+	group             raftwiring.Group
+	cfg               Config
+	storage           raftactor.NodeStorage
+	files             snapshots.Files
+	refusals, leaders *eventstream.Subscription
+	// open opens the storage, and returns further options for the remote. A simulation replaces it.
+	open func() ([]remote.ConfigOption, error)
 
-	waiting atomic.Pointer[joining.Waiting] // nil once the node is ready
-	ready   chan struct{}
+	waiting  atomic.Pointer[joining.Waiting] // nil once the node is ready
+	ready    chan struct{}
+	leader   latestLeader
+	drainFor atomic.Int64 // how long Leave waits for open proposals, in nanoseconds; 0 until Shutdown
+}
+
+func newReplica(cfg Config) (*replica, error) {
+	settings, err := cfg.settings()
+	if err != nil {
+		return nil, err
+	}
+	r := &replica{cfg: cfg, group: raftwiring.Group{Name: cfg.Group, DataDir: cfg.DataDir, Raft: settings}, ready: make(chan struct{})}
+	r.open = r.openFiles
+	r.waiting.Store(&joining.Waiting{For: []string{"no peer has answered yet"}})
+	return r, nil
 }
 
 func (r *replica) Open(ctx actor.Context, n *part.Node) error {
 	g := &r.group
 	g.System, g.Config, g.Members = n.System, n.Config, new(actors.Members)
-	dir, err := r.openFiles()
+	options, err := r.open()
 	if err != nil {
 		return err
 	}
 	r.refusals = g.WatchRefusals(n.Fail)
+	r.leaders = n.System.EventStream.Subscribe(func(event any) {
+		if e, ok := event.(*consensus.LeaderChanged); ok && e.GetGroup() == g.Name {
+			r.leader.set(leaderOf(e.GetLeader(), e.GetTerm()))
+		}
+	})
 	accepted := map[string][]proto.Message{
 		actors.NameBootstrap: joining.WireTypes(), actors.NameSnapshots: snapshots.WireTypes(),
 		actors.NameTicks: ticker.WireTypes(), actors.RaftPrefix: raftactor.WireTypes(),
 	}
-	if _, err := n.Listen(accepted, append(g.RemoteOptions(g.Store.Identity()), remote.WithStatelessResetKey(dir.ResetKey))...); err != nil {
+	if _, err := n.Listen(accepted, append(g.RemoteOptions(g.Store.Identity()), options...)...); err != nil {
 		return err
 	}
 	r.storage.Writer, r.storage.Snapshots = n.System.NewLocalPID(actors.NameStore), n.System.NewLocalPID(actors.NameSnapshots)
@@ -65,7 +88,7 @@ func (r *replica) Open(ctx actor.Context, n *part.Node) error {
 	)
 }
 
-func (r *replica) openFiles() (*datadir.Directory, error) {
+func (r *replica) openFiles() ([]remote.ConfigOption, error) {
 	g, cfg := &r.group, r.cfg
 	if err := wholefile.MakeDir(cfg.DataDir); err != nil {
 		return nil, fmt.Errorf("make the data directory: %w", err)
@@ -87,7 +110,7 @@ func (r *replica) openFiles() (*datadir.Directory, error) {
 	}
 	r.files, err = snapshots.OpenDirectory(dir.Snapshots)
 	r.storage.Files = r.files
-	return dir, err
+	return []remote.ConfigOption{remote.WithStatelessResetKey(dir.ResetKey)}, err
 }
 
 func (r *replica) Receive(ctx actor.Context) error {
@@ -114,15 +137,23 @@ func (r *replica) spawnGroup(ctx actor.Context) error {
 	if err := wiring.Spawn(ctx, props, err, actors.RaftName(cfg.Group)); err != nil {
 		return err
 	}
+	if err := wiring.Spawn(ctx, r.group.Locator(), nil, raftwiring.LocatorName); err != nil {
+		return err
+	}
 	pilot, err := r.group.Autopilot()
 	if err != nil || pilot.TargetVoters < 0 {
 		return err
 	}
+	pilot.KeepAbsent = true
 	props, err = autopilot.Props(pilot)
 	return wiring.Spawn(ctx, props, err, "autopilot")
 }
 
 func (r *replica) Leave(ctx actor.Context, then func()) {
+	actors.Ask(ctx, r.group.PID(), &departure.Drain{}, time.Duration(r.drainFor.Load()), func(any, error) { r.handOver(ctx, then) })
+}
+
+func (r *replica) handOver(ctx actor.Context, then func()) {
 	raftwiring.TransferLeadership(ctx, r.group.Name, func(err error) {
 		if err != nil {
 			r.group.System.Log().Named("node").Warn("leadership transfer failed, which is expected if the other nodes stop, too", zap.Error(err))
@@ -136,5 +167,6 @@ func (r *replica) Close() error {
 		return nil
 	}
 	r.group.System.EventStream.Unsubscribe(r.refusals)
+	r.group.System.EventStream.Unsubscribe(r.leaders)
 	return r.group.Store.Close()
 }

@@ -38,6 +38,9 @@ type Config struct {
 	// Interval is the time between two checks. A replica is in contact if it was heard within two intervals, and can be promoted after two intervals of
 	// contact. Default 1 s.
 	Interval time.Duration
+	// KeepAbsent is for a group without a Membership, to which nothing would add a removed node again. A dead voter then
+	// becomes a learner, and a dead learner is removed only if the group has MaxReplicas replicas.
+	KeepAbsent bool
 }
 
 // ActorName returns the id of a group's autopilot.
@@ -168,7 +171,7 @@ func (a *autopilot) lead(ctx actor.Context, st *consensus.Status) {
 func (a *autopilot) limits() limits {
 	return limits{
 		target: a.cfg.TargetVoters, replicas: a.cfg.MaxReplicas, contact: 2 * a.cfg.Interval, stableTime: 2 * a.cfg.Interval,
-		deadVoterGrace: a.cfg.DeadVoterGrace, deadLearnerGrace: a.cfg.DeadLearnerGrace,
+		deadVoterGrace: a.cfg.DeadVoterGrace, deadLearnerGrace: a.cfg.DeadLearnerGrace, keepAbsent: a.cfg.KeepAbsent,
 	}
 }
 

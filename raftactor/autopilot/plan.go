@@ -26,6 +26,7 @@ type replica struct {
 type limits struct {
 	target, replicas                                      int
 	contact, deadVoterGrace, deadLearnerGrace, stableTime time.Duration
+	keepAbsent                                            bool
 }
 
 // plan is the next change of the membership. It is empty if nothing has to be changed, or nothing can be.
@@ -122,13 +123,17 @@ func replaceDead(members []replica, l limits) plan {
 		return plan{}
 	}
 	reason := fmt.Sprintf("node %d was silent for %v", dead.peer.GetNodeId(), dead.silent.Round(time.Second))
+	retirement := removal(*dead)
+	if l.keepAbsent {
+		retirement = change(consensus.ChangeDemote, *dead)
+	}
 	voters := voters(members)
 	if len(voters) > l.target {
-		return plan{changes: []*consensus.Change{removal(*dead)}, reason: reason + ", and there are more voters than needed"}
+		return plan{changes: []*consensus.Change{retirement}, reason: reason + ", and there are more voters than needed"}
 	}
 	others := slices.DeleteFunc(voters, func(r replica) bool { return r.peer.GetReplica() == dead.peer.GetReplica() })
 	if r, ok := candidate(members, others, l); ok {
-		return plan{changes: []*consensus.Change{promotion(r), removal(*dead)}, reason: reason}
+		return plan{changes: []*consensus.Change{promotion(r), retirement}, reason: reason}
 	}
 	return plan{}
 }
@@ -215,7 +220,8 @@ func cleanUp(members []replica, l limits) plan {
 		superseded := slices.ContainsFunc(members, func(o replica) bool {
 			return o.peer.GetNodeId() == r.peer.GetNodeId() && o.peer.GetReplica() != r.peer.GetReplica() && o.inContact(l)
 		})
-		if superseded || r.silent >= l.deadLearnerGrace {
+		kept := l.keepAbsent && len(members) < l.replicas
+		if superseded || r.silent >= l.deadLearnerGrace && !kept {
 			return plan{changes: []*consensus.Change{removal(r)}, reason: fmt.Sprintf("node %d's learner was silent for %v", r.peer.GetNodeId(), r.silent.Round(time.Second))}
 		}
 	}

@@ -44,6 +44,9 @@ func fresh(r *replica)  { r.stable = time.Second }
 func TestPlan(t *testing.T) {
 	five := usual
 	five.target = 5
+	keeping := usual
+	keeping.keepAbsent = true
+	keeping.replicas = 5
 	for name, c := range map[string]struct {
 		members []replica
 		missing []*consensus.Peer
@@ -57,6 +60,9 @@ func TestPlan(t *testing.T) {
 		"not before it is stable":                        {members: []replica{voter(1), learner(2, fresh)}},
 		"not while it is silent":                         {members: []replica{voter(1), learner(2, silent(3*time.Second))}},
 		"of the zone with fewest voters":                 {members: []replica{voter(1, in("a")), voter(2, in("b")), learner(3, in("a")), learner(4, in("c"))}, want: "promote 40"},
+		"an absent voter is kept as a learner":           {members: []replica{voter(1), voter(2), voter(3, silent(time.Minute)), learner(4)}, limits: keeping, want: "promote 40, demote 30"},
+		"an absent learner is kept":                      {members: []replica{voter(1), voter(2), voter(3), learner(4, silent(time.Hour))}, limits: keeping},
+		"until the group is full":                        {members: []replica{voter(1), voter(2), voter(3), learner(4, silent(time.Hour)), learner(5)}, limits: keeping, want: "remove 40"},
 		"a dead voter is replaced":                       {members: []replica{voter(1), voter(2), voter(3, silent(time.Minute)), learner(4)}, want: "promote 40, remove 30"},
 		"by one of its zone":                             {members: []replica{voter(1, in("a")), voter(2, in("b")), voter(3, in("c"), silent(time.Hour)), learner(4, in("a")), learner(5, in("c"))}, want: "promote 50, remove 30"},
 		"not within the grace":                           {members: []replica{voter(1), voter(2), voter(3, silent(59*time.Second)), learner(4)}},

@@ -40,6 +40,7 @@ func (c *counter) Restore(r io.Reader) error {
 
 func main() {
 	address := flag.String("address", "", "the host:port of this node; the arguments are those of its peers")
+	replaces := flag.Uint64("replaces", 0, "the id of a node whose place this one takes")
 	flag.Parse()
 	ctx := context.Background()
 	n, err := raftnode.Start(ctx, actor.NewActorSystem(), raftnode.Config{
@@ -52,6 +53,12 @@ func main() {
 	})
 	if err != nil {
 		log.Fatal(err)
+	}
+	if *replaces != 0 {
+		if err = n.Promote(ctx, n.ID()); err == nil {
+			err = n.Remove(ctx, *replaces)
+		}
+		fmt.Println("replaced", *replaces, err)
 	}
 	for range time.Tick(time.Second) {
 		fmt.Println(n.Propose(ctx, wrapperspb.Int64(1)))

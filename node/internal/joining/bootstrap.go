@@ -93,7 +93,7 @@ func WireTypes() []proto.Message {
 }
 
 // Props returns the props of the actor [actors.NameBootstrap], or an error with every fault of the config.
-// registry may be nil unless the group holds the metadata.
+// registry may be nil unless the group holds the metadata. An initial voter is then a member only while it has a replica.
 func Props(cfg Config, registry Registry) (*actor.Props, error) {
 	cfg = cfg.withEarlierNames()
 	if cfg.PollInterval == 0 {
@@ -163,6 +163,8 @@ func (b *bootstrap) Receive(ctx actor.Context) {
 		b.saveGenerations(ctx)
 	case *unknownSender:
 		b.memberList.onUnknownSender(ctx, m.peer)
+	case *consensus.MembershipChanged:
+		b.memberList.refresh(ctx)
 	case *forgetSender:
 		b.cfg.Members.ClearReport(m.node)
 	case *actors.PeerUp:

@@ -67,6 +67,11 @@ func loadFormerCluster(file GenerationsFile) formerCluster {
 	return f
 }
 
+// KnownAddresses returns the addresses in a [Config.KnownMembers], and none if it can't be read.
+func KnownAddresses(file GenerationsFile) []string {
+	return slices.Sorted(maps.Values(loadFormerCluster(file).addresses))
+}
+
 // saveMembers writes the other nodes with a replica to the file, if they have changed.
 func (b *bootstrap) saveMembers(replicas []*consensus.Peer) {
 	if b.cfg.KnownMembers == nil {

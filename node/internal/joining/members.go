@@ -136,6 +136,9 @@ func (l *memberList) readBlockedNodes(ctx actor.Context, next *memberList, after
 func (l *memberList) set(ctx actor.Context, next *memberList) {
 	blocked := l.blocked
 	l.replicas, l.registered, l.blocked, l.appliedIndex = next.replicas, next.registered, next.blocked, next.appliedIndex
+	if l.bootstrap.registry == nil { // without a block list, a removed initial voter could go on changing the group
+		l.initial = nil
+	}
 	maps.DeleteFunc(l.confirmed, func(_, index uint64) bool { return index <= l.appliedIndex })
 	maps.DeleteFunc(l.claimants.nodes, func(node uint64, _ bool) bool { return slices.Contains(l.known(), node) })
 	l.publish(ctx, blocked)

@@ -64,12 +64,9 @@ func Start(ctx context.Context, system *actor.ActorSystem, cfg wiring.Settings, 
 	if err := errors.Join(actors.CheckProtoactor(), remote.CheckSystem(system), err); err != nil {
 		return nil, err
 	}
-	n := &Node{System: live.Install(system), Config: cfg, Certificates: &tls, part: p, started: make(chan struct{}), done: make(chan struct{})}
-	n.openLogs()
-	n.root = system.NewLocalPID(actors.NameNode)
-	props := actor.PropsFromFunc(n.receive, actors.Named(actors.NameNode), actor.WithSupervisor(wiring.Supervision(cfg.ID, n.Fail)))
-	if _, err := system.Root.SpawnNamed(props, actors.NameNode); err != nil {
-		return nil, fmt.Errorf("start node %d: %w", cfg.ID, err)
+	n, err := Spawn(live.Install(system), cfg, tls, p)
+	if err != nil {
+		return nil, err
 	}
 	select {
 	case <-n.started:
@@ -80,6 +77,18 @@ func Start(ctx context.Context, system *actor.ActorSystem, cfg wiring.Settings, 
 		n.stop()
 		return nil, fmt.Errorf("start node %d: %w", cfg.ID, ctx.Err())
 	}
+}
+
+// Spawn starts the root actor with a complete configuration. It doesn't wait, so a simulation can call it.
+func Spawn(system *actors.System, cfg wiring.Settings, tls certs.Source, p Part) (*Node, error) {
+	n := &Node{System: system, Config: cfg, Certificates: &tls, part: p, started: make(chan struct{}), done: make(chan struct{})}
+	n.openLogs()
+	n.root = system.NewLocalPID(actors.NameNode)
+	props := actor.PropsFromFunc(n.receive, actors.Named(actors.NameNode), actor.WithSupervisor(wiring.Supervision(cfg.ID, n.Fail)))
+	if _, err := system.Root.SpawnNamed(props, actors.NameNode); err != nil {
+		return nil, fmt.Errorf("start node %d: %w", cfg.ID, err)
+	}
+	return n, nil
 }
 
 func (n *Node) openLogs() {
@@ -201,12 +210,15 @@ func (n *Node) Stopped() bool {
 	}
 }
 
+// Leave begins what Shutdown waits for.
+func (n *Node) Leave() { n.System.Root.Send(n.root, &leave{}) }
+
 // Shutdown lets the part leave and stops the node. If ctx ends first, it stops the node at once.
 func (n *Node) Shutdown(ctx context.Context) error {
 	if n.Stopped() {
 		return n.Err()
 	}
-	n.System.Root.Send(n.root, &leave{})
+	n.Leave()
 	select {
 	case <-n.done:
 		return n.Err()
