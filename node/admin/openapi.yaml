@@ -4067,6 +4067,7 @@ components:
           - topic_expiry_waits
           - topic_disk_low
           - consumer_stuck
+          - producer_stopped
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array

@@ -63,6 +63,7 @@ const (
 	CauseTopicExpiryWaits   Cause = "topic_expiry_waits"   // 66: old events are kept because the clocks disagree
 	CauseTopicDiskLow       Cause = "topic_disk_low"       // 67: a disk has little room left for the logs of topics
 	CauseConsumerStuck      Cause = "consumer_stuck"       // 68: a consumer of a log keeps failing, or has lost its cursor
+	CauseProducerStopped    Cause = "producer_stopped"     // 69: a producer refuses events after a failure
 
 	// End of what is generated.
 )

@@ -488,6 +488,15 @@ groups:
           description: The later events of the partition wait, and the retention may remove them. Other partitions go on.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenconsumerstuck
 
+      - alert: RivvenProducerStopped
+        expr: max by (job) (rivven_health_findings{cause="producer_stopped"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A producer refuses events after a failure
+          description: The app's events for a partition aren't stored until it resumes the producer.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenproducerstopped
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

@@ -29,8 +29,10 @@ type Client struct {
 }
 
 // NewClient returns a client for a node, such as a *node.Node or a *cli.Node.
-func NewClient(n interface{ System() *actor.ActorSystem }) *Client {
-	c := &Client{system: n.System(), room: appendRoom{shares: map[dispatch.Name]appendShare{}}}
+func NewClient(n interface{ System() *actor.ActorSystem }) *Client { return newClient(n.System()) }
+
+func newClient(system *actor.ActorSystem) *Client {
+	c := &Client{system: system, room: appendRoom{shares: map[dispatch.Name]appendShare{}}}
 	if c.node, c.err = dispatch.Of(c.system); c.err == nil {
 		c.writer = c.node.NewWriter()
 	}

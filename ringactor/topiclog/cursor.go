@@ -1,6 +1,7 @@
 package topiclog
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"strconv"
@@ -27,6 +28,17 @@ type Cursor struct {
 }
 
 func (c Cursor) mark() *logpb.Mark { return &logpb.Mark{Epoch: c.Epoch, Offset: c.Offset} }
+
+// Compare returns -1, 0 or +1 as c is before, at or after another cursor of the same partition. It compares the epochs first,
+// because offsets are used again after an accepted loss. If either epoch is 0, only the offsets count. TopicID is ignored.
+//
+// To recognize an event that you have handled before, compare its Next with the Next of the last event that you handled.
+func (c Cursor) Compare(other Cursor) int {
+	if c.Epoch != 0 && other.Epoch != 0 && c.Epoch != other.Epoch {
+		return cmp.Compare(c.Epoch, other.Epoch)
+	}
+	return cmp.Compare(c.Offset, other.Offset)
+}
 
 // String returns the three fields with dashes between them, the offset first. It returns "" for the zero value.
 func (c Cursor) String() string {

@@ -14,7 +14,7 @@
 // An append is acknowledged once all in-sync replicas have synced it, and is stored once even if it has to be repeated
 // after a failover. A reader sees only what is acknowledged, and never skips an event without being told.
 //
-// An actor appends through a [Producer], which never blocks. To have the cluster run a reader for each partition and
+// An actor appends through a [Producer], whose Send never blocks. To have the cluster run a reader for each partition and
 // keep its cursor, use [github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer].
 //
 // To keep the events in a format of your own, implement the interfaces of package storage. If your data isn't a log,

@@ -33,20 +33,24 @@ func writeAndRead(ctx context.Context, n *node.Node) error {
 	return nil
 }
 
-// This runs in the simulator. On real nodes, the storage would be topiclog.Files("events").
-func Example() {
+// runOnNode runs an app in the simulator. On real nodes, the storage would be topiclog.Files("events").
+func runOnNode(app func(context.Context, *node.Node) error) {
 	var world *testkit.World
 	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return world.Node(int(h.Node)).AppDisk() })
 	err := testkit.Find(testkit.Scenario{
 		Kinds: []ringactor.Kind{topiclog.Topics("*", files)}, For: 20 * time.Second,
 		Setup: func(w *testkit.World) {
 			world = w
-			w.After(10*time.Second, func() { w.Node(1).Go("app", writeAndRead) })
+			w.After(10*time.Second, func() { w.Node(1).Go("app", app) })
 		},
 	}, 1)
 	if err != nil {
 		fmt.Println(err)
 	}
+}
+
+func Example() {
+	runOnNode(writeAndRead)
 	// Output:
 	// 0 tea
 	// 1 milk

@@ -38,6 +38,8 @@ var errProducerFull = fmt.Errorf("%w: this producer has too many events waiting,
 // A batch is repeated through failovers for two minutes. If it fails, so do the later events for its partition, and the producer
 // takes no more for it until you call [Producer.Resume]. A producer is safe for concurrent use. It needn't be closed, but
 // call [Producer.Flush] before its node stops, because waiting events are only in memory.
+//
+// Flush and Resume are meant for a single owner. Goroutines that share a producer, such as the calls of a consumer, use [Producer.Produce].
 type Producer struct {
 	client *Client
 	topic  string
@@ -49,7 +51,9 @@ type Producer struct {
 	due []*lane
 	// actor is nil while the producer is idle.
 	actor *actor.PID
-	bytes int
+	// spawned gives each actor a new name, because its predecessor may still be stopping.
+	spawned uint64
+	bytes   int
 	// made and ended count batches. A batch's number is its sequence.
 	made, ended uint64
 	flushes     []*flush
@@ -63,12 +67,18 @@ type lane struct {
 	isDue       bool
 	// failure has stopped the lane, unless it is nil.
 	failure error
+	// failedAt is when the stopped lane last failed or refused an event.
+	failedAt time.Duration
 }
 
 type producedEvents struct {
 	batch logpb.Batch
 	done  []func(Cursor, error)
 	bytes int
+	// calls wait for this batch. stopsLane means that it also contains an event from Send or SendWait, whose
+	// caller may send the next event before it hears of a failure.
+	calls     []*produceCall
+	stopsLane bool
 	// These belong to the actor.
 	append     *dispatch.Append
 	hasOutcome bool
@@ -81,6 +91,7 @@ type flush struct {
 }
 
 // Producer returns a new producer for a topic. Events of different producers have no order among each other.
+// See also [SharedProducer].
 func (c *Client) Producer(topic string) *Producer {
 	p := &Producer{client: c, topic: topic, lanes: map[uint32]*lane{}}
 	if c.err == nil {
@@ -115,7 +126,7 @@ func (p *Producer) SendWait(ctx context.Context, partition uint32, event []byte,
 		if !errors.Is(err, errProducerFull) {
 			return name.Explain(err)
 		}
-		if cause := p.awaitMore(ctx, ended); cause != nil {
+		if cause := p.await(ctx, awaitEnd{ended}); cause != nil {
 			return name.Explain(fmt.Errorf("%w: %w", err, cause))
 		}
 	}
@@ -128,19 +139,31 @@ func (p *Producer) add(name dispatch.Name, event []byte, done func(Cursor, error
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	b, err := p.enqueue(name, event, done)
+	if err == nil {
+		b.stopsLane = true
+	}
+	return p.ended, err
+}
+
+// enqueue copies an event into its lane's last batch, and returns that batch. The caller holds the lock.
+func (p *Producer) enqueue(name dispatch.Name, event []byte, done func(Cursor, error)) (*producedEvents, error) {
 	l, size := p.lanes[name.Partition], len(event)+producedOverhead
 	if l == nil {
 		l = &lane{name: name}
 	}
 	switch {
 	case l.failure != nil:
-		return 0, stoppedBy(l.failure)
+		l.failedAt = p.client.node.Env.Boot()
+		p.client.node.Producers.Failed.Add(1)
+		_ = p.startActor() // only to report the stop
+		return nil, stoppedBy(l.failure)
 	case l.bytes > 3*(maxProducing-p.bytes-size): // so a partition that is down leaves room for the others
 		p.client.node.Refusals.Add(1)
-		return p.ended, errProducerFull
+		return nil, errProducerFull
 	}
 	if err := p.wake(l); err != nil {
-		return 0, err
+		return nil, err
 	}
 	if count := len(l.batches); count == l.sent || l.batches[count-1].bytes+size > producedBatch {
 		p.made++
@@ -156,14 +179,15 @@ func (p *Producer) add(name dispatch.Name, event []byte, done func(Cursor, error
 	}
 	b.batch.Events, b.batch.Count, b.done = logpb.AppendEvents(b.batch.Events, event), b.batch.Count+1, append(b.done, done)
 	b.bytes, l.bytes, p.bytes = b.bytes+size, l.bytes+size, p.bytes+size
-	return 0, nil
+	return b, nil
 }
 
 // stoppedBy doesn't wrap the failure, whose outcome may be unknown while this event's isn't.
 func stoppedBy(failure error) error { return fmt.Errorf("%w: %s", ErrProducerStopped, failure.Error()) }
 
 // Flush waits until all events that were sent before it have their outcomes. It returns the error of one that has
-// failed, even if that was earlier and its partition hasn't been resumed. An actor must not call it.
+// failed, even if that was earlier and its partition hasn't been resumed. So it can miss a failure if somebody else calls
+// [Producer.Resume]; use [Producer.Produce] then. An actor must not call it.
 //
 // If ctx ends first, the error also matches [partition.ErrUnknownOutcome], and the producer goes on.
 func (p *Producer) Flush(ctx context.Context) error {
@@ -176,22 +200,25 @@ func (p *Producer) Flush(ctx context.Context) error {
 	p.flushes = append(p.flushes, f)
 	defer func() { p.flushes = slices.DeleteFunc(p.flushes, func(other *flush) bool { return other == f }) }()
 	for f.open > 0 {
-		if err := p.awaitUnlocked(ctx); err != nil {
-			return fmt.Errorf("%w: events for topic %.249q are still on their way: %w", partition.ErrUnknownOutcome, p.topic, err)
+		if err := p.awaitUnlocked(ctx, awaitEnd{p.ended}); err != nil {
+			return p.stillOnTheirWay(err)
 		}
 	}
 	return f.failure
 }
 
-func (p *Producer) awaitUnlocked(ctx context.Context) error {
-	ended := p.ended
-	p.mu.Unlock()
-	defer p.mu.Lock()
-	return p.awaitMore(ctx, ended)
+func (p *Producer) stillOnTheirWay(cause error) error {
+	return fmt.Errorf("%w: events for topic %.249q are still on their way: %w", partition.ErrUnknownOutcome, p.topic, cause)
 }
 
-// awaitMore waits until more than so many batches have ended.
-func (p *Producer) awaitMore(ctx context.Context, ended uint64) error {
+func (p *Producer) awaitUnlocked(ctx context.Context, question actor.IgnoreDeadLetterLogging) error {
+	p.mu.Unlock()
+	defer p.mu.Lock()
+	return p.await(ctx, question)
+}
+
+// await waits for the actor's answer to an awaitEnd or an awaitCall. It may return early, so callers check their condition again.
+func (p *Producer) await(ctx context.Context, question actor.IgnoreDeadLetterLogging) error {
 	p.mu.Lock()
 	pid := p.actor
 	p.mu.Unlock()
@@ -199,7 +226,7 @@ func (p *Producer) awaitMore(ctx context.Context, ended uint64) error {
 		return nil
 	}
 	// The limit is for an actor that stops just now, because it has become idle.
-	_, _ = live.AskWithin(ctx, p.client.system, pid, awaitEnd{ended}, producerIdle)
+	_, _ = live.AskWithin(ctx, p.client.system, pid, question, producerIdle)
 	return ctx.Err()
 }
 

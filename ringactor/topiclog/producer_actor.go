@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,6 +22,10 @@ import (
 // producerIdle is how long the actor of a producer stays without work.
 const producerIdle = 5 * time.Second
 
+// stopReportedFor ends the report of a stopped lane that gets no more events. An app may replace a producer instead of
+// resuming it, and the finding would otherwise stay for ever.
+const stopReportedFor = 5 * time.Minute
+
 // producerActor hands a producer's batches to the dispatcher, and reports their outcomes in order. A batch names its
 // predecessor only while that is in flight. So each burst is a chain of its own, and a log may forget a quiet producer.
 type producerActor struct {
@@ -29,6 +34,8 @@ type producerActor struct {
 	alarm   actors.Alarm
 	// seen is how many batches had been made when the alarm was set.
 	seen uint64
+	// reported is how many stopped lanes it has added to the node's finding. It keeps running until that is 0.
+	reported int
 }
 
 type (
@@ -36,26 +43,42 @@ type (
 	idleCheck struct{}
 	// awaitEnd is answered once more than so many batches have ended.
 	awaitEnd struct{ ended uint64 }
+	// awaitCall is answered once all batches of the call have ended.
+	awaitCall struct{ call *produceCall }
 )
 
 // IgnoreDeadLetterLogging keeps the answer to a caller who has left out of protoactor's log.
 func (awaitEnd) IgnoreDeadLetterLogging() {}
 
+// IgnoreDeadLetterLogging keeps a question to an actor that has just stopped out of protoactor's log.
+func (awaitCall) IgnoreDeadLetterLogging() {}
+
 // wake makes the actor look at a lane, and starts it if necessary. The caller holds the lock.
-func (p *Producer) wake(l *lane) (err error) {
+func (p *Producer) wake(l *lane) error {
 	if l.isDue || l.sent >= maxInFlight {
 		return nil
 	}
-	root := p.client.system.Root
-	if p.actor == nil {
-		a, name := &producerActor{Producer: p}, fmt.Sprintf("%s/producer-%x-%d", exchange.Name, p.writer, p.made)
-		if p.actor, err = root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return a }, actors.Named(name)), name); err != nil {
-			return fmt.Errorf("%w: the producer's actor can't be started: %w", partition.ErrUnavailable, err)
-		}
+	if err := p.startActor(); err != nil {
+		return err
 	}
 	if l.isDue, p.due = true, append(p.due, l); len(p.due) == 1 {
-		root.Send(p.actor, lanesDue{})
+		p.client.system.Root.Send(p.actor, lanesDue{})
 	}
+	return nil
+}
+
+// startActor does nothing if the actor is running. The caller holds the lock.
+func (p *Producer) startActor() error {
+	if p.actor != nil {
+		return nil
+	}
+	a, name := &producerActor{Producer: p}, fmt.Sprintf("%s/producer-%x-%d", exchange.Name, p.writer, p.spawned)
+	p.spawned++
+	pid, err := p.client.system.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return a }, actors.Named(name)), name)
+	if err != nil {
+		return fmt.Errorf("%w: the producer's actor can't be started: %w", partition.ErrUnavailable, err)
+	}
+	p.actor = pid
 	return nil
 }
 
@@ -78,18 +101,41 @@ func (a *producerActor) Receive(ctx actor.Context) {
 			a.wakeWaiters(ctx)
 		}
 		a.mu.Unlock()
+	case awaitCall:
+		a.mu.Lock()
+		m.call.waiter = ctx.Sender()
+		m.call.wakeIfDone(ctx)
+		a.mu.Unlock()
 	case *actor.Started, idleCheck:
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.alarm.Stop()
 		a.wakeWaiters(ctx)
-		if a.ended == a.made && a.seen == a.made && len(a.due) == 0 {
+		a.reportStops(ctx)
+		if a.ended == a.made && a.seen == a.made && len(a.due) == 0 && a.reported == 0 {
 			a.actor = nil
 			ctx.Stop(ctx.Self())
 			return
 		}
 		a.seen = a.made
 		a.alarm.Set(ctx, a.client.node.Env.Boot()+producerIdle, idleCheck{})
+	}
+}
+
+// reportStops updates the node's gauge and finding. The caller holds the lock.
+func (a *producerActor) reportStops(ctx actor.Context) {
+	var stopped int
+	var example error
+	now := a.client.node.Env.Boot()
+	for _, number := range slices.Sorted(maps.Keys(a.lanes)) {
+		if l := a.lanes[number]; l.failure != nil && now-l.failedAt < stopReportedFor {
+			stopped++
+			example = cmp.Or(example, l.failure)
+		}
+	}
+	if stopped > 0 || a.reported > 0 {
+		a.client.node.Producers.AddStopped(ctx, a.topic, stopped-a.reported, example)
+		a.reported = stopped
 	}
 }
 
@@ -152,25 +198,33 @@ func (a *producerActor) onOutcome(ctx actor.Context, m *dispatch.Append) {
 			a.stop(ctx, l, first.Err)
 			return
 		}
-		a.take(l, nil)
+		a.take(ctx, l, nil)
 		a.launch(ctx, l, false)
 		a.report(ctx, flying[0], Cursor{TopicID: first.TopicID, Epoch: first.At.Epoch, Offset: first.At.Offset}, nil)
 	}
 }
 
-// take removes a lane's first batch, or all of them after a failure.
-func (a *producerActor) take(l *lane, failure error) (taken []*producedEvents) {
+// take removes a lane's first batch, or all of them after a failure. Calls of Produce get their outcomes under the same lock,
+// so none of them can add an event after a hole.
+func (a *producerActor) take(ctx actor.Context, l *lane, failure error) (taken []*producedEvents) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	count := 1
-	if l.failure = failure; failure != nil {
+	if failure != nil {
 		count = len(l.batches)
 	}
 	taken = slices.Clone(l.batches[:count])
 	for _, b := range taken {
 		l.bytes, a.bytes = l.bytes-b.bytes, a.bytes-b.bytes
+		for _, c := range b.calls {
+			c.endBatch(ctx, failure)
+		}
+		if failure != nil && b.stopsLane {
+			l.failure = failure
+			l.failedAt = a.client.node.Env.Boot()
+		}
 	}
-	if l.batches, l.sent = slices.Delete(l.batches, 0, count), max(l.sent-count, 0); len(l.batches) == 0 && failure == nil {
+	if l.batches, l.sent = slices.Delete(l.batches, 0, count), max(l.sent-count, 0); len(l.batches) == 0 && l.failure == nil {
 		delete(a.lanes, l.name.Partition)
 	}
 	return taken
@@ -178,7 +232,10 @@ func (a *producerActor) take(l *lane, failure error) (taken []*producedEvents) {
 
 // stop fails all batches of a lane. A later batch can have been stored only together with the first.
 func (a *producerActor) stop(ctx actor.Context, l *lane, failure error) {
-	for i, b := range a.take(l, failure) {
+	health, failed := a.client.node.Producers, a.take(ctx, l, failure)
+	health.LogFailure(ctx, l.name, failure, l.failure != nil)
+	for i, b := range failed {
+		health.Failed.Add(uint64(b.batch.Count))
 		err := failure
 		if b.append != nil {
 			_ = b.append.Leave(nil)

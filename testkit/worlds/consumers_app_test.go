@@ -37,28 +37,29 @@ func init() {
 }
 
 type teaCount struct {
-	Next uint64 // the offset after the last event that was counted
-	Teas int
+	Epoch, Next uint64 // the cursor after the last event that was counted
+	Teas        int
 }
 
 var teaSales = ringactor.Define[teaCount]("sales")
 
-var countTeas = ringactor.Handle(teaSales, "Count", func(_ *ringactor.Turn, s *teaCount, offsets []uint64) (int, error) {
-	for _, offset := range offsets {
-		if offset >= s.Next {
-			s.Next, s.Teas = offset+1, s.Teas+1
+var countTeas = ringactor.Handle(teaSales, "CountTeas", func(_ *ringactor.Turn, s *teaCount, teas []topiclog.Cursor) (int, error) {
+	for _, after := range teas {
+		if after.Compare(topiclog.Cursor{Epoch: s.Epoch, Offset: s.Next}) > 0 {
+			s.Epoch, s.Next = after.Epoch, after.Offset
+			s.Teas++
 		}
 	}
 	return s.Teas, nil
 })
 
 var teaCounter = consumer.New("counter", "orders", func(ctx context.Context, n ringactor.Node, page topiclog.Page) error {
-	var offsets []uint64
+	var teas []topiclog.Cursor
 	for _, event := range page.Events {
 		if string(event.Data) == "tea" {
-			offsets = append(offsets, event.Offset)
+			teas = append(teas, event.Next)
 		}
 	}
-	_, err := countTeas.Request(ctx, n, fmt.Sprint(page.Next.TopicID, "/", page.Partition), offsets)
+	_, err := countTeas.Request(ctx, n, fmt.Sprint(page.Next.TopicID, "/", page.Partition), teas)
 	return err
 })

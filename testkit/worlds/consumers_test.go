@@ -24,11 +24,14 @@ import (
 )
 
 // TestConsumers runs producers and consumers through crashes, cuts, drains, moves, resets, a growing topic and a restore. Each
-// process has a producer for the topic "events", which the consumer "audit" reads. The manual's example uses the topic "orders".
+// process has a producer for the topic "events", which the consumers "audit" and "relay" read. The manual's example uses the topic "orders".
 func TestConsumers(t *testing.T) {
 	var cw *consumerWorld
 	s := testkit.AppScenario(func(w *testkit.World) testkit.App {
 		cw = &consumerWorld{w: w, rand: w.Rand("consumers"), acked: map[string]uint64{}}
+		if cw.rand.IntN(2) == 0 {
+			cw.eventTime = time.Duration(cw.rand.Int64N(int64(400 * time.Millisecond)))
+		}
 		files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return w.Node(int(h.Node)).AppDisk() })
 		return testkit.App{
 			Kinds:   []ringactor.Kind{topiclog.Topics("*", files), teaOrders.With(publishTea.Implement(appendOrder)), teaSales.Kind, teaCounter},
@@ -43,7 +46,7 @@ func TestConsumers(t *testing.T) {
 		if id > 2 && cw.rand.IntN(2) == 0 { // each start may deploy it, or roll it back
 			return nil
 		}
-		return []ringactor.Kind{consumer.New("audit", "events", cw.handle, consumer.PageBytes(64))}
+		return []ringactor.Kind{consumer.New("audit", "events", cw.handle, consumer.PageBytes(64)), consumer.New("relay", "events", cw.relay, consumer.Timeout(5*time.Second))}
 	}
 	testkit.Run(t, s)
 }
@@ -51,6 +54,7 @@ func TestConsumers(t *testing.T) {
 const (
 	storedOnce      = "producers: events are stored once, in order and without holes"
 	handledOnce     = "consumers: each event is handled at least once"
+	sameContent     = "consumers: an event has the content that was stored"
 	cursorsRise     = "consumers: a cursor goes back only by a reset"
 	countIsExact    = "consumers: the count is exact"
 	grownPartitions = 4
@@ -60,6 +64,8 @@ const (
 type consumerWorld struct {
 	w    *testkit.World
 	rand *rand.Rand
+	// eventTime is how long a handler takes for each event.
+	eventTime time.Duration
 
 	partitions uint32 // of "events"; 0 before the topic exists
 	producers  int
@@ -70,6 +76,7 @@ type consumerWorld struct {
 }
 
 type auditedPartition struct {
+	events    []string        // by offset
 	handledAt []time.Duration // by offset, the last time
 	resetAt   time.Duration   // when the last successful reset began
 	cursor    uint64
@@ -80,6 +87,10 @@ func (cw *consumerWorld) pause(ctx context.Context, longest time.Duration) bool 
 	return testkit.Sleep(ctx, time.Duration(cw.rand.Int64N(int64(longest)))) == nil
 }
 
+func (cw *consumerWorld) workOn(ctx context.Context, page topiclog.Page) bool {
+	return testkit.Sleep(ctx, cw.eventTime*time.Duration(len(page.Events))) == nil
+}
+
 func (cw *consumerWorld) hasFaults() bool { return !inside.Of(cw.w).FaultsOver() }
 
 func (cw *consumerWorld) prepare(ctx context.Context, c *testkit.Caller) error {
@@ -87,6 +98,7 @@ func (cw *consumerWorld) prepare(ctx context.Context, c *testkit.Caller) error {
 	err := errors.Join(topics.Create(ctx, "orders", topic.Config{Partitions: 4}), topics.Create(ctx, "events", topic.Config{Partitions: 2}))
 	cw.partitions, cw.operating = 2, true
 	cw.w.After(0, func() {
+		cw.w.Go("late topic", func(ctx context.Context) { cw.createCopiesLate(ctx, c) })
 		cw.w.Go("operator", func(ctx context.Context) {
 			for cw.hasFaults() && cw.pause(ctx, 400*time.Millisecond) {
 				cw.operate(ctx, c)
@@ -119,6 +131,9 @@ func (cw *consumerWorld) produce(ctx context.Context, n *node.Node) error {
 				}
 			})
 		}
+		if cw.rand.IntN(4) == 0 && producer.Flush(ctx) == nil {
+			cw.w.Require(flushWaits, answered == sent, "of %v events, %v have their outcomes", sent, answered)
+		}
 	}
 	return nil
 }
@@ -127,7 +142,7 @@ func (cw *consumerWorld) handle(ctx context.Context, _ ringactor.Node, page topi
 	switch luck := cw.rand.IntN(10); {
 	case luck == 0 && cw.hasFaults():
 		return errors.New("bad luck")
-	case luck == 1 && !cw.pause(ctx, time.Second):
+	case luck == 1 && !cw.pause(ctx, time.Second), !cw.workOn(ctx, page):
 		return ctx.Err()
 	}
 	a := &cw.audits[page.Partition]
@@ -137,7 +152,9 @@ func (cw *consumerWorld) handle(ctx context.Context, _ ringactor.Node, page topi
 		cw.w.Sometimes("an event comes again", event.Offset < next)
 		if event.Offset < next {
 			a.handledAt[event.Offset] = cw.w.Now()
+			cw.w.Require(sameContent, a.events[event.Offset] == string(event.Data), "%q comes again as %q", a.events[event.Offset], event.Data)
 		} else {
+			a.events = append(a.events, string(event.Data))
 			a.handledAt = append(a.handledAt, cw.w.Now())
 		}
 	}
@@ -210,7 +227,8 @@ func (cw *consumerWorld) check(ctx context.Context, c *testkit.Caller) error {
 		d, err := consumer.Describe(ctx, c.Node(), name)
 		return err == nil && len(d.Partitions) >= int(cw.partitions) && d.Lag == 0 && d.Unknown+d.Failing == 0
 	}
-	for testkit.Sleep(ctx, 5*time.Second) == nil && (!hasCaughtUp("audit") || !hasCaughtUp("counter")) {
+	for testkit.Sleep(ctx, 5*time.Second) == nil && (!hasCaughtUp("audit") || !hasCaughtUp("relay") || !hasCaughtUp("counter")) {
+		createCopies(ctx, c)
 		_ = c.Node().Topics().AddPartitions(ctx, "events", grownPartitions) // the backup may be from before the growth
 	}
 	return cw.checkAll(ctx, c)
@@ -218,24 +236,26 @@ func (cw *consumerWorld) check(ctx context.Context, c *testkit.Caller) error {
 
 func (cw *consumerWorld) checkAll(ctx context.Context, c *testkit.Caller) error {
 	logs, last, missing := topiclog.NewClient(c.Node()), map[string]int{}, maps.Clone(cw.acked)
+	var stored [grownPartitions][]string
 	for p := range cw.partitions {
-		var page topiclog.Page
-		for more := true; more; more = len(page.Events) > 0 {
-			var err error
-			if page, err = logs.Fetch(ctx, "events", p, page.Next, storage.MaxBytes, 0); err != nil {
-				return err
-			}
-			for _, event := range page.Events {
-				text := string(event.Data)
-				lane, number, _ := strings.Cut(text, " ")
-				last[lane]++
-				cw.w.Require(storedOnce, number == fmt.Sprint(last[lane]), "offset %d has %q, want number %d", event.Offset, text, last[lane])
-				if missing[text] == event.Offset {
-					delete(missing, text)
-				}
+		events, err := fetchAll(ctx, logs, "events", p)
+		if err != nil {
+			return err
+		}
+		for offset, text := range events {
+			lane, number, _ := strings.Cut(text, " ")
+			last[lane]++
+			cw.w.Require(storedOnce, number == fmt.Sprint(last[lane]), "offset %d has %q, want number %d", offset, text, last[lane])
+			if missing[text] == uint64(offset) {
+				delete(missing, text)
 			}
 		}
-		cw.checkHandled(p, page.Next.Offset)
+		cw.checkHandled(p, uint64(len(events)))
+		cw.w.Require(sameContent, slices.Equal(cw.audits[p].events, events), "the handler has got %q, want %q", cw.audits[p].events, events)
+		stored[p] = events
+	}
+	if err := cw.checkCopies(ctx, logs, stored); err != nil {
+		return err
 	}
 	cw.w.Require(storedOnce, len(missing) == 0, "these events aren't at their acknowledged offsets: %v", missing)
 	teas := 0

@@ -498,4 +498,13 @@ var (
 			Description: "The later events of the partition wait, and the retention may remove them. Other partitions go on.",
 		},
 	})
+	ProducerStopped = declare(Type{
+		Cause: "producer_stopped", ExitCode: 69, Impact: Advisory,
+		Summary: "a producer refuses events after a failure",
+		Link:    "cluster/consumers.md#when-events-fail",
+		Alert: &Alert{
+			Name: "RivvenProducerStopped", For: time.Minute,
+			Description: "The app's events for a partition aren't stored until it resumes the producer.",
+		},
+	})
 )

@@ -17,8 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
 )
 
-const partitions = 16
-
 var report = consumer.New("report", "clicks", func(_ context.Context, _ ringactor.Node, page topiclog.Page) error {
 	for _, event := range page.Events {
 		fmt.Printf("partition %d, offset %d: %s\n", page.Partition, event.Offset, event.Data)
@@ -26,38 +24,45 @@ var report = consumer.New("report", "clicks", func(_ context.Context, _ ringacto
 	return nil
 })
 
-type click struct{ user uint32 }
+type click struct{ user string }
 
-type button struct{ clicks *topiclog.Producer }
-
-func (b button) Receive(ctx actor.Context) {
+func button(ctx actor.Context) {
+	clicks := topiclog.SharedProducer(ctx.ActorSystem(), "clicks")
 	switch m := ctx.Message().(type) {
 	case click:
-		if err := b.clicks.Send(m.user%partitions, fmt.Append(nil, "user ", m.user), topiclog.Notify(ctx, m)); err != nil {
+		number, err := clicks.PartitionFor([]byte(m.user))
+		if err == nil {
+			err = clicks.Send(number, []byte(m.user), topiclog.Notify(ctx, number))
+		}
+		if err != nil {
 			fmt.Println("a click was refused:", err)
 		}
-	case topiclog.Produced[click]:
+	case topiclog.Produced[uint32]:
 		if m.Err != nil {
 			fmt.Println("a click may be missing:", m.Err)
-			b.clicks.Resume(m.Tag.user % partitions)
+			clicks.Resume(m.Tag)
 		}
 	}
 }
 
 func serve(ctx context.Context, n *cli.Node) error {
-	err := n.Topics().Create(ctx, "clicks", topic.Config{Partitions: partitions})
+	err := n.Topics().Create(ctx, "clicks", topic.Config{Partitions: 16})
 	if err != nil && !errors.Is(err, partition.ErrAlreadyExists) {
 		return err
 	}
-	clicks, root := topiclog.NewClient(n).Producer("clicks"), n.System().Root
-	pid := root.Spawn(actor.PropsFromProducer(func() actor.Actor { return button{clicks} }))
-	for user, ticks := uint32(0), time.Tick(time.Second/4); ctx.Err() == nil; user++ {
-		root.Send(pid, click{user})
+	root := n.System().Root
+	pid := root.Spawn(actor.PropsFromFunc(button))
+	for user, ticks := 0, time.Tick(time.Second/4); ctx.Err() == nil; user++ {
 		<-ticks
+		root.Send(pid, click{fmt.Sprint("user ", user)})
+	}
+	// The button handles its last click before it stops, so Flush covers that click too.
+	if err := root.PoisonFuture(pid).Wait(); err != nil {
+		return err
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	return clicks.Flush(last)
+	return topiclog.SharedProducer(n.System(), "clicks").Flush(last)
 }
 
 func main() {

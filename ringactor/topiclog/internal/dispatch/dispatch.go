@@ -52,7 +52,8 @@ type Dispatcher struct {
 	Env                    actors.Env
 	View                   *topicview.View
 	// Refusals counts the calls that have met a limit of a client or a producer.
-	Refusals actors.Counter
+	Refusals  actors.Counter
+	Producers *ProducerHealth
 
 	system  *actor.ActorSystem
 	tickets atomic.Uint64
@@ -80,6 +81,7 @@ func Of(as *actor.ActorSystem) (_ *Dispatcher, err error) {
 	}
 	d := &Dispatcher{Manager: as.NewLocalPID(actors.NameRing), Env: system.Env(), View: topicview.Of(as), system: as, links: links{byNode: map[uint64]link{}}}
 	d.Refusals = system.Metrics().Counter("rivven_topiclog_client_refusals_total", "Times that a client or a producer on this node had no room for a further append, event or reader.")
+	d.Producers = newProducerHealth(system.Metrics())
 	d.tickets.Store(d.NewWriter() >> 1)
 	if d.Exchange, err = exchange.Start(as); err == nil {
 		s := &sender{Dispatcher: d, queues: map[Name]*queue{}}

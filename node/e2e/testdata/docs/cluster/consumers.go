@@ -13,7 +13,7 @@ import (
 )
 
 func _() {
-	// insert: producer := topiclog
+	// insert: till := actor
 	use(till)
 }
 
