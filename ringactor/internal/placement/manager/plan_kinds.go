@@ -104,13 +104,15 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 		return // the next plan makes the other moves
 	}
 	runners := countRunners(nodes)
-	sets := replicaSets(t.state, nodes, runners)
+	hosts := newKindHosts(t.state, nodes, runners)
+	sets := replicaSets(t.state, hosts)
 	if created != nil {
+		restricted := hosts.restrict(created)
 		for i := range created.Partitions {
-			sets = append(sets, placement.ReplicaSet{Name: created.Name, Index: i, Factor: int(created.ReplicationFactor), Kind: restriction(created, runners)})
+			sets = append(sets, placement.ReplicaSet{Name: created.Name, Index: i, Factor: int(created.ReplicationFactor), Kind: restricted})
 		}
 	}
-	moves, err := placement.PlanReplicas(sets, nodes, movesPerNode*len(nodes)+countStalled(sets, nodes))
+	moves, err := placement.PlanReplicas(sets, hosts.nodes, movesPerNode*len(nodes)+countStalled(sets, nodes))
 	if err != nil {
 		k.m.log.Error("planning the replicas of kinds failed", zap.Error(err))
 		return
@@ -169,7 +171,7 @@ func (k *kindPlanner) nodes(state metadata.State) []placement.Node {
 func countRunners(nodes []placement.Node) map[string]int {
 	runners := map[string]int{}
 	for i := range nodes {
-		if n := &nodes[i]; n.Status != placement.Lost && n.Weight > 0 && !n.Drain {
+		if n := &nodes[i]; takesReplicas(n) {
 			for _, kind := range n.Kinds {
 				runners[kind]++
 			}
@@ -178,18 +180,10 @@ func countRunners(nodes []placement.Node) map[string]int {
 	return runners
 }
 
-// restriction returns the kind that a node must run to get a replica, or "" if any node can get one. Only the replicas of state machines need code of the application, so others are also
-// put on other nodes while too few run the kind.
-func restriction(k *metadata.Kind, runners map[string]int) string {
-	if k.Type != metadata.KindMachine && runners[k.Name] < int(k.ReplicationFactor) {
-		return ""
-	}
-	return k.Name
-}
-
 // replicaSets returns the partitions of all kinds as placement sees them. A group that has lost its majority can't change its members, so its
 // replicas stay until their nodes return or the partition is repaired.
-func replicaSets(state metadata.State, nodes []placement.Node, runners map[string]int) []placement.ReplicaSet {
+func replicaSets(state metadata.State, hosts *kindHosts) []placement.ReplicaSet {
+	nodes := hosts.nodes
 	sets := make([]placement.ReplicaSet, 0, state.KindPartitionCount())
 	type replica struct {
 		id uint64
@@ -202,7 +196,7 @@ func replicaSets(state metadata.State, nodes []placement.Node, runners map[strin
 	}
 	var all []uint64 // the replicas of many partitions, to save allocations
 	for k := range state.Kinds() {
-		restricted := restriction(k, runners)
+		restricted := hosts.restrict(k)
 		for p := range state.KindPartitionsOf(k.Name) {
 			set := placement.ReplicaSet{
 				Name: k.Name, Index: p.Partition, Factor: int(k.ReplicationFactor), Kind: restricted,

@@ -71,8 +71,9 @@ func preview(cluster *topicelections.Cluster, drain []uint64) proto.Message {
 		}
 		nodes[i].Drain = true
 	}
-	sets := replicaSets(state, nodes, countRunners(nodes))
-	kinds, errKinds := placement.PlanReplicas(sets, nodes, placement.Unlimited)
+	hosts := newKindHosts(state, nodes, countRunners(nodes))
+	sets := replicaSets(state, hosts)
+	kinds, errKinds := placement.PlanReplicas(sets, hosts.nodes, placement.Unlimited)
 	topics, errTopics := placement.PlanReplicas(topicReplicaSets(cluster), nodes, placement.Unlimited)
 	tracked, errTracked := cluster.AllMoves()
 	if err := errors.Join(errKinds, errTopics, errTracked); err != nil {
