@@ -77,6 +77,7 @@ func TestCommandsNameAMissingPartition(t *testing.T) {
 	says(0, "cart.3.0", "backup", "restore", file, "--config", config)
 	says(0, "meta", "recover", "export", export, "--config", config)
 	says(cli.ExitFailure, "is of node 1", "recover", "plan", "--config", config, "--from", export)
+	says(0, "consumers reset", "recover", "plan", "--config", config)
 	says(0, "cart.3.0", "recover", "plan", "--config", config, "--out", plan)
 	says(cli.ExitFailure, "cart.3.0", "recover", "apply", "--config", config, "--plan", plan)
 	says(0, "repair plan", "recover", "apply", "--config", config, "--plan", plan, "--accept-loss")

@@ -124,7 +124,7 @@ func TestBackupAndRecoveryByCommand(t *testing.T) {
 			t.Fatal(flag, exit, stderr)
 		}
 	}
-	if out := p.must("recover", "apply", "--config", second, "--plan", plan, "--compare", ahead, "--accept-loss"); !strings.Contains(out, "the old data is in") {
+	if out := p.must("recover", "apply", "--config", second, "--plan", plan, "--compare", ahead, "--accept-loss"); !strings.Contains(out, "the old data is in") || !strings.Contains(out, "consumers reset") {
 		t.Fatal(out)
 	}
 	p.while(second, func(address string) {

@@ -33,10 +33,10 @@ func TestConsumers(t *testing.T) {
 			cw.eventTime = time.Duration(cw.rand.Int64N(int64(400 * time.Millisecond)))
 		}
 		files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return w.Node(int(h.Node)).AppDisk() })
-		return testkit.App{
+		return drawTally(w, &cw.restore, testkit.App{
 			Kinds:   []ringactor.Kind{topiclog.Topics("*", files), teaOrders.With(publishTea.Implement(appendOrder)), teaSales.Kind, teaCounter},
 			Prepare: cw.prepare, Client: cw.order, Clients: 20, Check: cw.check, Patience: 90 * time.Second,
-		}
+		})
 	})
 	s.Nodes, s.For = 4, 20*time.Second
 	s.Chaos.Drain, s.Chaos.Leave = 20*time.Second, 30*time.Second

@@ -52,14 +52,24 @@ func (a *attempt) extendToCut(ctx context.Context) (*view, error) {
 			}
 			continue
 		}
+		switch err := a.markCursorsFirst(ctx, v); {
+		case errors.Is(err, errGroupsChanged):
+			continue
+		case err != nil:
+			return nil, err
+		}
 		if a.needsCut(ctx, v) {
-			if err := a.do(ctx, func(ctx actor.Context, done func(error)) { a.c.cutView(ctx, v, a.scheduler.meters.hold, done) }); err != nil {
+			if err := a.cutStage(ctx, v, effectStage); err != nil {
 				return nil, err
 			}
 		}
 		return v, a.saveLogs(ctx, v)
 	}
 	return nil, errors.New("new groups appear faster than their snapshots are uploaded")
+}
+
+func (a *attempt) cutStage(ctx context.Context, v *view, s stage) error {
+	return a.do(ctx, func(ctx actor.Context, done func(error)) { a.c.cutView(ctx, v, s, a.scheduler.meters.hold, done) })
 }
 
 func (a *attempt) look(ctx context.Context) (*view, error) {

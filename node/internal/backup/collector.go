@@ -42,6 +42,7 @@ type collector struct {
 	sent       int      // groups[:sent] are in the backup, or are omitted
 	progressAt time.Duration
 	cut        *cut // nil unless keys exchange messages
+	cursorCut  *cut // the finished cut of the consumers' cursors, whose copies wait for the second phase
 
 	// The metadata in the backup. They are final once the caller has been sent anything.
 	metadata     metadata.State
@@ -62,6 +63,7 @@ type group struct {
 	omitted bool
 
 	durable  bool      // it is a partition of a durable kind
+	stage    stage     // in which it is marked
 	share    share     // of a durable partition
 	answered bool      // a probe has succeeded before
 	probe    *probe    // nil until it has answered one
@@ -98,7 +100,7 @@ func (c *collector) Receive(ctx actor.Context) {
 		m.run()
 	case *actor.Stopping, *actor.Restarting:
 		c.ended = true
-		c.endCut(ctx)
+		c.endBothCuts(ctx)
 		c.answer(ctx, &Part{Err: fmt.Errorf("node %d stopped collecting the backup", c.cfg.NodeID)})
 	}
 }
@@ -163,7 +165,7 @@ func (c *collector) answer(ctx actor.Context, p *Part) {
 }
 
 func (c *collector) fail(ctx actor.Context, err error) {
-	c.endCut(ctx)
+	c.endBothCuts(ctx)
 	c.emit(ctx, &Part{Err: err}, func() { c.end(ctx, "failed") })
 }
 

@@ -43,9 +43,10 @@ const (
 
 var errHoldEnded = errors.New("its hold on messages has ended too early")
 
-// cut is one attempt to save all durable partitions consistently.
+// cut is one attempt to save the durable partitions of a stage consistently.
 type cut struct {
 	id     uint64
+	stage  stage
 	groups []*group
 	short  bool // see cut_short.go
 }
@@ -64,10 +65,10 @@ func (c *collector) durableGroups() []*group {
 	return slices.DeleteFunc(slices.Clone(c.groups), func(g *group) bool { return !g.durable || g.omitted })
 }
 
-// makeCut gives all durable partitions their source if they exchange messages, and then prepares
-// the other groups.
+// makeCut gives the durable partitions other than cursors their source if they exchange messages, and
+// then prepares the other groups.
 func (c *collector) makeCut(ctx actor.Context) {
-	groups := c.durableGroups()
+	groups := c.durableGroupsIn(effectStage)
 	if c.metadata.MinFeatureLevel() < featurelevel.Backups || !slices.ContainsFunc(groups, func(g *group) bool { return g.pinned == nil }) {
 		c.prepareGroups(ctx, nil)
 		return
@@ -80,16 +81,16 @@ func (c *collector) makeCut(ctx actor.Context) {
 			c.prepareGroups(ctx, silent) // messages don't wait for a partition that is down
 			return
 		}
-		if c.beginCut(ctx, groups); c.metadata.MinFeatureLevel() >= featurelevel.ShortHolds {
-			c.cutShortly(ctx)
+		if c.beginCut(ctx, effectStage); c.metadata.MinFeatureLevel() >= featurelevel.ShortHolds {
+			c.cutShortly(ctx, func() { c.prepareGroups(ctx, nil) })
 			return
 		}
 		c.beginHolds(ctx)
 	})
 }
 
-func (c *collector) beginCut(ctx actor.Context, groups []*group) {
-	begun := &cut{id: c.rand.Uint64() | 1, groups: groups}
+func (c *collector) beginCut(ctx actor.Context, s stage) {
+	begun := &cut{id: c.rand.Uint64() | 1, stage: s, groups: c.durableGroupsIn(s)}
 	c.cut = begun
 	c.after(ctx, renewInterval, func() { c.renewCut(ctx, begun) })
 }
@@ -283,35 +284,39 @@ func (c *collector) hold(ctx actor.Context, g *group, step durable.Hold_Step, th
 
 // renewCut keeps the holds and the open files of a cut until it ends.
 func (c *collector) renewCut(ctx actor.Context, renewed *cut) {
-	if c.cut != renewed {
+	if c.cut != renewed && c.cursorCut != renewed {
 		return
 	}
-	c.tellCut(ctx, durable.Hold_STEP_RENEW)
+	c.tellCut(ctx, renewed, durable.Hold_STEP_RENEW)
 	c.after(ctx, renewInterval, func() { c.renewCut(ctx, renewed) })
 }
 
 // endCut gives up what a cut still has. Holds and files that it can't reach expire.
 func (c *collector) endCut(ctx actor.Context) {
-	if c.cut == nil {
-		return
-	}
-	c.tellCut(ctx, durable.Hold_STEP_END)
-	for _, g := range c.cut.groups {
-		g.source, g.probe, g.heldVia, g.pinned = nil, nil, nil, nil
-	}
+	c.release(ctx, c.cut)
 	c.cut = nil
 }
 
-func (c *collector) tellCut(ctx actor.Context, step durable.Hold_Step) {
-	for _, g := range c.cut.groups {
-		if g.heldVia != nil {
+func (c *collector) release(ctx actor.Context, ended *cut) {
+	if ended == nil {
+		return
+	}
+	c.tellCut(ctx, ended, durable.Hold_STEP_END)
+	for _, g := range ended.groups {
+		g.source, g.probe, g.heldVia, g.pinned = nil, nil, nil, nil
+	}
+}
+
+func (c *collector) tellCut(ctx actor.Context, told *cut, step durable.Hold_Step) {
+	for _, g := range told.groups {
+		if g.heldVia != nil { // only c.cut has holds
 			to, request := c.holdRequest(g, step)
 			ctx.Send(actor.NewPID(g.heldVia.address, to), request)
 		}
 	}
 	for _, n := range c.sortedNodes() {
 		if n.listed {
-			ctx.Send(actor.NewPID(n.address, Name), &KeepCut{Cut: c.cut.id, End: step == durable.Hold_STEP_END})
+			ctx.Send(actor.NewPID(n.address, Name), &KeepCut{Cut: told.id, End: step == durable.Hold_STEP_END})
 		}
 	}
 }
@@ -324,6 +329,10 @@ func (c *collector) checkOutsideOfCut(ctx actor.Context, d *download, then func(
 	g := d.group
 	if !g.durable || g.pinned != nil {
 		then(nil)
+		return
+	}
+	if g.stage == cursorStage { // this snapshot may be newer than the effects
+		then(errOutsideOfCut)
 		return
 	}
 	ask(ctx, c, g.source, actors.RaftName(g.name), consensus.NewStaleQuery(&durable.GetInfo{}), c.timeout, func(answer *consensus.Answer, err error) {

@@ -63,10 +63,10 @@ func (c *collector) readKinds(ctx actor.Context, before []*metadata.KindView, th
 }
 
 // hasDurableGroupsOf reports whether the backup has just the durable partitions of these kinds, with
-// the same keys.
+// the same keys. It looks only at the stage of the cut.
 func (c *collector) hasDurableGroupsOf(kinds []*metadata.KindView) bool {
-	left := slices.DeleteFunc(slices.Clone(c.groups), func(g *group) bool { return !g.durable })
-	for _, k := range kinds {
+	left := slices.DeleteFunc(slices.Clone(c.groups), func(g *group) bool { return !g.durable || g.stage != c.cut.stage })
+	for _, k := range c.kindsIn(c.cut.stage, kinds) {
 		if k.GetKind().GetType() != metadata.KindDurable {
 			continue
 		}
@@ -80,8 +80,8 @@ func (c *collector) hasDurableGroupsOf(kinds []*metadata.KindView) bool {
 	return len(left) == 0
 }
 
-// cutShortly gives the groups of the cut their sources, and then prepares the other groups.
-func (c *collector) cutShortly(ctx actor.Context) {
+// cutShortly gives the groups of the cut their sources, and continues. If it fails, it ends the round instead.
+func (c *collector) cutShortly(ctx actor.Context, then func()) {
 	giveUp := func(failed []*group) {
 		c.endCut(ctx)
 		c.prepareGroups(ctx, failed)
@@ -94,7 +94,7 @@ func (c *collector) cutShortly(ctx actor.Context) {
 			case err != nil:
 				c.cutAgain(ctx, err)
 			default:
-				c.askSources(ctx, c.rebuild, giveUp, func() { c.prepareGroups(ctx, nil) })
+				c.askSources(ctx, c.rebuild, giveUp, then)
 			}
 		})
 	})

@@ -10,7 +10,8 @@
 //     opened, it goes back to the first phase for that group, but keeps the metadata.
 //
 // If durable actors exchange messages, the first phase makes their snapshots a consistent cut
-// (cut.go). These can't be replaced in the second phase.
+// (cut.go). These can't be replaced in the second phase. The cursors of consumers get a cut of their
+// own, before all other groups (cursors.go).
 //
 // A collector keeps the metadata and one chunk in memory, and nothing on disk. So a group can't
 // change its source after its first chunk: if that node stays away, the backup fails.

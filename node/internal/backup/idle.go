@@ -40,7 +40,12 @@ func (a *attempt) isIdle(ctx context.Context, m *mark) bool {
 }
 
 func (a *attempt) needsCut(ctx context.Context, v *view) bool {
-	return v.messages && slices.ContainsFunc(v.marks, func(m *mark) bool { return m.durable && !a.isIdle(ctx, m) })
+	return v.messages && a.hasChanged(ctx, v, effectStage)
+}
+
+// hasChanged reports whether a stage has a durable partition that isn't idle.
+func (a *attempt) hasChanged(ctx context.Context, v *view, s stage) bool {
+	return slices.ContainsFunc(v.marks, func(m *mark) bool { return m.durable && m.stage == s && !a.isIdle(ctx, m) })
 }
 
 // hasOnlyHolds reports whether a chunk leads from a position to a mark with nothing but holds, and the empty

@@ -32,6 +32,10 @@ func (c *collector) prepare(ctx actor.Context) {
 		case err == nil:
 			c.survey(ctx, func() {
 				c.listGroups(kindsOf(c.metadata))
+				if c.lacksCursors() {
+					c.cutCursors(ctx)
+					return
+				}
 				c.makeCut(ctx)
 			})
 		case c.stalled() || errors.Is(err, consensus.ErrHalted):
@@ -123,9 +127,12 @@ func (c *collector) listGroups(kinds []*metadata.KindView) {
 		c.groups = append(c.groups, g)
 		return g
 	}
-	for _, k := range kinds {
+	// Cursors are sent first, because no other replica can take over if their source fails.
+	for _, k := range slices.Concat(c.kindsIn(cursorStage, kinds), c.kindsIn(effectStage, kinds)) {
 		for _, p := range k.GetPartitions() {
-			add(k.GetKind().Group(p).Name(), p).durable = k.GetKind().GetType() == metadata.KindDurable
+			g := add(k.GetKind().Group(p).Name(), p)
+			g.durable = k.GetKind().GetType() == metadata.KindDurable
+			g.stage = c.stageOf(k.GetKind())
 		}
 	}
 	var ofApps []string

@@ -27,7 +27,7 @@ type view struct {
 	voters      int           // of the metadata
 	silent      []uint64
 	marks       []*mark
-	messages    bool // a partition has had messages or a split
+	messages    bool // a partition of the effectStage has had messages or a split
 	held        bool // the marks were taken under holds
 }
 
@@ -35,6 +35,7 @@ type view struct {
 type mark struct {
 	name          string
 	durable       bool
+	stage         stage
 	index, digest uint64
 	entryBytes    uint64 // the mean size of the entries in its log
 
@@ -86,10 +87,10 @@ func (c *collector) fillView(ctx actor.Context, v *view, done func(error)) {
 			}
 			for _, g := range c.groups {
 				st := g.probe.status
-				v.messages = v.messages || g.probe.messages
+				v.messages = v.messages || g.stage == effectStage && g.probe.messages
 				v.marks = append(v.marks, &mark{
 					name: g.name, durable: g.durable, index: g.probe.index, digest: g.probe.digest, group: g, leader: c.nodes[st.GetLeader().GetNodeId()],
-					entryBytes: st.GetLogBytes() / max(st.GetLastIndex()+1-st.GetFirstIndex(), 1),
+					stage: g.stage, entryBytes: st.GetLogBytes() / max(st.GetLastIndex()+1-st.GetFirstIndex(), 1),
 				})
 			}
 			for _, n := range nodes {
@@ -147,18 +148,20 @@ func failureOf(groups []*group) error {
 	return fmt.Errorf("group %s can't be read: %w", groups[0].name, groups[0].err)
 }
 
-// cutView moves the marks of the durable partitions to a cut.
-func (c *collector) cutView(ctx actor.Context, v *view, held actors.Gauge, done func(error)) {
+// cutView moves the marks of the durable partitions of a stage to a cut.
+func (c *collector) cutView(ctx actor.Context, v *view, s stage, held actors.Gauge, done func(error)) {
 	v.held = true
 	began := c.env.Boot()
 	c.own.source = c.nodes[c.cfg.NodeID]
-	c.beginCut(ctx, c.durableGroups())
+	c.beginCut(ctx, s)
 	c.noteIndexes(ctx, func(failed []*group, err error) {
 		if len(failed) > 0 {
 			err = failureOf(failed)
 		}
 		for _, m := range v.marks {
-			m.index, m.digest = m.group.probe.index, m.group.probe.digest
+			if m.stage == s {
+				m.index, m.digest = m.group.probe.index, m.group.probe.digest
+			}
 		}
 		held.Set((c.env.Boot() - began).Seconds())
 		c.endCut(ctx)

@@ -96,6 +96,7 @@ func (r *repairCommands) plan() *cobra.Command {
 				r.partitionTable(b, plan.Partitions)
 				if slices.ContainsFunc(plan.Partitions, func(p client.PartitionRepair) bool { return p.Problem == "" }) {
 					b.WriteString("\nNothing has changed. Make sure that no process runs on the lost data; the nodes\nthat answer keep running. Then run \"repair apply --confirm-stopped\" with the\nsame flags.\n")
+					b.WriteString(saved.ConsumersWarning)
 				}
 				if len(plan.SetAside) > 0 {
 					b.WriteString("\nSet aside by earlier repairs, until \"repair purge\":\n")
@@ -143,6 +144,7 @@ func (r *repairCommands) report(result *client.Repair) error {
 			fmt.Fprintf(b, "\nPartitions repaired: %d. If nodes are still down, start them with empty disks, or\ndrain and remove them. Then run \"wait\", and save a backup.\n", len(result.Partitions)-left)
 			b.WriteString("If your app has transactions or unique indexes, \"status\" says what they need.\n")
 			b.WriteString("Keys and runs that you have erased may be back: erase them again.\n")
+			b.WriteString(saved.ConsumersWarning)
 		}
 	})
 	if err == nil && left > 0 {

@@ -208,7 +208,7 @@ func targetOf(file string) (recovery.Target, error) {
 	}, nil
 }
 
-func (a program) printNewCluster(f *recovery.NewCluster, t recovery.Target) error {
+func (a program) printNewCluster(f *recovery.NewCluster, t recovery.Target, warnings ...string) error {
 	return a.Print(f, func(b *bytes.Buffer) {
 		fmt.Fprintf(b, "node %d in %s is the first node of the new cluster %s, groups %v\n", f.NodeID, t.DataDir, f.ClusterID, f.Groups)
 		if len(f.WithoutGroups) > 0 {
@@ -227,5 +227,8 @@ func (a program) printNewCluster(f *recovery.NewCluster, t recovery.Target) erro
 			b.WriteString("missing partitions don't answer until they are repaired: once the cluster runs, see \"repair plan\"\n")
 		}
 		b.WriteString("warning: keys and runs that were erased after this data was written are back: erase them again once the cluster runs\n")
+		for _, warning := range warnings {
+			b.WriteString(warning)
+		}
 	})
 }

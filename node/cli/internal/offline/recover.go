@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 )
@@ -137,6 +138,7 @@ func (a recoverCommands) planTable(b *bytes.Buffer, p *recovery.Plan, out string
 	if len(p.Selection.Exports) == 0 {
 		b.WriteString("the plan uses only this node: if others are left, pass their exports with --from\n")
 	}
+	b.WriteString(saved.ConsumersWarning)
 	if out != "" {
 		fmt.Fprintf(b, "nothing has changed yet; next: recover apply --plan %s\n", out)
 	}
@@ -187,7 +189,7 @@ func (a recoverCommands) apply() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.printNewCluster(created, target)
+			return a.printNewCluster(created, target, saved.ConsumersWarning)
 		},
 	}
 	configFlag(c, &file)
