@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -21,6 +22,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
 )
 
 // Drain tells the root actor to stop the node in an orderly way:
@@ -28,8 +30,8 @@ import (
 //  1. /readyz reports the node as draining. The admin API refuses new requests and finishes the running ones.
 //     Ordinary actors and singletons have two seconds to finish, and are handed over.
 //  2. Other replicas take over the leadership of every Raft group that this node leads. Its running activities
-//     have until five seconds before Timeout to finish. Once there are none, new requests of this node to kinds
-//     are refused, and open ones have five seconds.
+//     have until five seconds before Timeout to finish. Its consumers finish their calls and store their
+//     cursors by then too. After that, new requests of this node to kinds are refused, and open ones have five seconds.
 //  3. The node leaves the membership, and other nodes take over the partitions that it leads. It waits for as long
 //     as that makes progress, until two seconds before Timeout.
 //  4. The partition manager, the membership, bootstrap and all Raft groups stop, including an app's own.
@@ -48,6 +50,8 @@ const (
 	drainReserve = 5 * time.Second
 	// stopReserve is the part of the timeout that is kept for stopping the actors and closing the storage.
 	stopReserve = 2 * time.Second
+	// consumersTimeout is enough for consumers to end their calls and store their cursors.
+	consumersTimeout = 8 * time.Second
 	// attemptsInterval is the time between two looks at the activities.
 	attemptsInterval = 100 * time.Millisecond
 	// transferInterval is the time after which a node that waits for activities gives away the groups that it has got back.
@@ -124,16 +128,21 @@ func (d *drainer) finishRequests(ctx actor.Context) {
 // may send requests of their own.
 func (d *drainer) finishAttempts(ctx actor.Context) {
 	if !d.root.isRunning(actors.NameAttempts) {
-		d.drainRouter(ctx)
+		d.finishConsumers(ctx)
 		return
 	}
 	env := actors.EnvOf(ctx)
+	if env.Boot() >= d.attemptsUntil-consumersTimeout { // activities must not use up the consumers' time
+		for _, agent := range d.consumers() {
+			ctx.Send(agent, &router.Drain{})
+		}
+	}
 	late := env.Boot() >= d.attemptsUntil
 	actors.Ask(ctx, d.root.pid(actors.NameAttempts), &ringactor.DrainAttempts{Abandon: late}, routerTimeout, func(res any, _ error) {
 		again := func() { env.After(attemptsInterval, ctx.Self(), &attemptsCheck{}) }
 		switch answer, _ := res.(*ringactor.DrainAttempts); {
 		case answer == nil || answer.Open == 0 || late:
-			d.drainRouter(ctx)
+			d.finishConsumers(ctx)
 		case env.Boot() >= d.transferAt:
 			if d.transferAt == 0 {
 				d.root.log.Info("waiting for activities", zap.Int("attempts", answer.Open), zap.Duration("at_most", d.attemptsUntil-env.Boot()))
@@ -144,6 +153,26 @@ func (d *drainer) finishAttempts(ctx actor.Context) {
 			again()
 		}
 	})
+}
+
+// consumers returns the agents of this node's consumers.
+func (d *drainer) consumers() (agents []*actor.PID) {
+	for _, k := range d.root.node.opts.kinds {
+		id := actors.NameRing + "/" + k.Name
+		if strings.HasPrefix(k.Name, consumer.KindPrefix) && d.root.isRunning(id) {
+			agents = append(agents, d.root.pid(id))
+		}
+	}
+	return agents
+}
+
+// finishConsumers waits until the consumers have stored their cursors, for which they need the router. It comes as late as
+// possible, because their partitions stand still from now until the node has left.
+func (d *drainer) finishConsumers(ctx actor.Context) {
+	left := max(d.attemptsUntil-actors.EnvOf(ctx).Boot(), attemptsInterval)
+	fanout.Each(d.consumers(), math.MaxInt, func(agent *actor.PID, done func()) {
+		actors.Ask(ctx, agent, &router.Drain{}, min(left, consumersTimeout), func(any, error) { done() })
+	}, func() { d.drainRouter(ctx) })
 }
 
 // drainRouter waits for the answers to this node's requests to kinds, while all groups still

@@ -99,7 +99,7 @@ func (s *nodeServers) Start(ctx actor.Context) {
 	}
 	for _, k := range s.kinds {
 		if k.agent != nil {
-			ctx.Spawn(k.agent)
+			_, _ = ctx.SpawnNamed(k.agent, k.Name) // kinds have unique names, by which a draining node finds the agents
 		}
 	}
 	warnOfUntracked(actors.Of(ctx).Log(), s.given)

@@ -62,7 +62,7 @@ const (
 	CauseTopicCopyDamaged   Cause = "topic_copy_damaged"   // 65: a copy of a log has damage that isn't mended yet
 	CauseTopicExpiryWaits   Cause = "topic_expiry_waits"   // 66: old events are kept because the clocks disagree
 	CauseTopicDiskLow       Cause = "topic_disk_low"       // 67: a disk has little room left for the logs of topics
-	CauseConsumerStuck      Cause = "consumer_stuck"       // 68: a consumer of a log keeps failing, or has lost its cursor
+	CauseConsumerStuck      Cause = "consumer_stuck"       // 68: a consumer of a log keeps failing, or lacks its cursor or topic
 	CauseProducerStopped    Cause = "producer_stopped"     // 69: a producer refuses events after a failure
 
 	// End of what is generated.

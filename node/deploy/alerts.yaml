@@ -484,7 +484,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A consumer of a log keeps failing, or has lost its cursor
+          summary: A consumer of a log keeps failing, or lacks its cursor or topic
           description: The later events of the partition wait, and the retention may remove them. Other partitions go on.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenconsumerstuck
 

@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // billing is a consumer of "orders" that notes what it has handled. It fails on the events "poison", "panic" and "hang".
@@ -27,6 +28,7 @@ type billing struct {
 	options []consumer.Option
 	only    []int // the nodes that have it; nil for all
 	handled []string
+	hung    int                // calls
 	node    *actor.ActorSystem // of the last call
 }
 
@@ -41,6 +43,7 @@ func (b *billing) run(t *testing.T, script func(b *billing)) {
 	first := *b
 	simulate(t, testkit.Scenario{KindsOf: kinds, AllowPanics: true}, func(c *cluster) {
 		b.cluster = c
+		b.hung = 0
 		c.create("orders", topic.Config{Partitions: 1})
 		script(b)
 		b.only, b.handled = first.only, nil
@@ -56,6 +59,7 @@ func (b *billing) handle(ctx context.Context, n ringactor.Node, page topiclog.Pa
 		case "panic":
 			panic("can't bill")
 		case "hang":
+			b.hung++
 			return testkit.Sleep(context.WithoutCancel(ctx), time.Hour)
 		}
 	}
@@ -115,6 +119,69 @@ func TestConsumerStopsRightBeforeAPoisonousEvent(t *testing.T) {
 			b.reset(past)
 			b.gets(2*time.Second, good...)
 			b.shows(inspection.ConsumerRunning, 155, 0, "can't bill")
+		})
+	}
+}
+
+func TestConsumerCountsTheFailuresOfOneEvent(t *testing.T) {
+	var b *billing
+	var counts []int
+	handle := func(ctx context.Context, n ringactor.Node, page topiclog.Page) error {
+		failures := consumer.Failures(ctx)
+		if failures > 0 {
+			counts = append(counts, failures)
+			b.check(len(page.Events) == 1, "a page of %d events has %d failures", len(page.Events), failures)
+		}
+		if failures == 2 {
+			return nil
+		}
+		return b.handle(ctx, n, page)
+	}
+	kinds := func(int) []ringactor.Kind { return []ringactor.Kind{consumer.New("billing", "orders", handle)} }
+	simulate(t, testkit.Scenario{KindsOf: kinds, AllowPanics: true}, func(c *cluster) {
+		b, counts = &billing{cluster: c}, nil
+		c.create("orders", topic.Config{Partitions: 1})
+		good := slices.Repeat([]string{"tea"}, 77)
+		b.add(slices.Concat(good, []string{"poison", "panic"}, good)...)
+		b.gets(30*time.Second, slices.Concat(good, good)...)
+		b.check(slices.Equal(counts, []int{1, 2, 1, 2}), "the counts are %v", counts)
+	})
+}
+
+func TestConsumerMovesAlthoughItsCallHangs(t *testing.T) {
+	new(billing).run(t, func(b *billing) {
+		b.add("hang")
+		b.await("the call begins", 20*time.Second, func() bool { return b.hung == 1 })
+		b.elect("orders", b.follower("orders"))
+		b.sleep(5500 * time.Millisecond)
+		b.check(b.hung == 1, "the successor hasn't waited")
+		b.await("the successor begins", time.Second, func() bool { return b.hung == 2 })
+		b.reset(consumer.Target{End: true})
+	})
+}
+
+func TestConsumerPausesWhileItsCommitIsOverdue(t *testing.T) {
+	await.Medium(t)
+	for interval, most := range map[time.Duration]int{0: 2, time.Second: 22} {
+		calls := 0
+		handle := func(ctx context.Context, _ ringactor.Node, _ topiclog.Page) error {
+			calls++
+			return testkit.Sleep(ctx, 100*time.Millisecond)
+		}
+		kinds := func(int) []ringactor.Kind {
+			return []ringactor.Kind{consumer.New("billing", "orders", handle, consumer.PageBytes(1), consumer.CommitEvery(interval))}
+		}
+		simulate(t, testkit.Scenario{KindsOf: kinds}, func(c *cluster) {
+			calls = 0
+			c.create("orders", topic.Config{Partitions: 1})
+			c.append(c.Node(1), "orders", slices.Repeat([]string{"tea"}, 100)...)
+			c.await("the consumer has begun", 20*time.Second, func() bool { return calls >= 15 })
+			others, before := c.NodesWithout(c.leader("orders")), calls
+			c.crash(others...)
+			c.sleep(10 * time.Second)
+			c.check(calls-before <= most, "%d calls began without a commit", calls-before)
+			c.restart(others...)
+			c.await("the consumer goes on", time.Minute, func() bool { return calls >= 100 })
 		})
 	}
 }

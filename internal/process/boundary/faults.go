@@ -24,6 +24,8 @@ const (
 	RepeatedTurn Sort = "repeated-turn" // a handler runs twice, and only the second call counts
 	SlowMessage  Sort = "slow-message"  // a message between keys arrives late, so other senders may overtake it
 
+	RepeatedEvent Sort = "repeated-event" // a consumer's page begins with the last event of the page before
+
 	SlowAttempt Sort = "slow-attempt" // an attempt starts late
 	LostResult  Sort = "lost-result"  // an attempt's outcome is never committed, as when its leader fails
 	LateResult  Sort = "late-result"  // an attempt returns its result after its context has ended
@@ -37,7 +39,7 @@ const (
 // weight returns how much more often than the rate a sort happens.
 func (s Sort) weight() float64 {
 	switch s {
-	case SlowCaller, SlowAttempt, SlowMessage:
+	case SlowCaller, SlowAttempt, SlowMessage, RepeatedEvent:
 		return 5
 	case LostRequest, Unavailable, LateResult, TimedOut:
 		return 0.5

@@ -491,7 +491,7 @@ var (
 	})
 	ConsumerStuck = declare(Type{
 		Cause: "consumer_stuck", ExitCode: 68,
-		Summary: "a consumer of a log keeps failing, or has lost its cursor",
+		Summary: "a consumer of a log keeps failing, or lacks its cursor or topic",
 		Link:    "cluster/consumers.md#see-and-steer-consumers",
 		Alert: &Alert{
 			Name: "RivvenConsumerStuck", For: 5 * time.Minute,

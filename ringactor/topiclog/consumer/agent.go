@@ -20,6 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/internal/cursorpb"
 )
@@ -29,8 +30,6 @@ const (
 	retryPause = 250 * time.Millisecond
 	// idleCheck is the time in which each idle partition adds one check of the claims.
 	idleCheck = 15 * time.Second
-	// pageBudget is shared by the pages of one consumer on one node.
-	pageBudget = 64 << 20
 )
 
 // agent runs one consumer on one node. It follows the node's copy of the metadata, and keeps a worker for each partition
@@ -53,7 +52,11 @@ type agent struct {
 	// lastRevoked is the value for which all claims have been compared. A new claim clears it.
 	lastRevoked string
 
+	isDraining bool
+	drainer    *actor.PID // waits until no worker is left
+
 	following, watching, checking task
+	commitRound, restoring        task
 	stopped                       bool
 	health                        health
 }
@@ -66,11 +69,16 @@ type task struct {
 
 func (t *task) runs() bool { return t.cancel != nil }
 
-// stop ends the context of the call, and discards its result.
-func (t *task) stop() {
+// interrupt ends the context of the call, whose result still counts.
+func (t *task) interrupt() {
 	if t.runs() {
 		t.cancel()
 	}
+}
+
+// stop ends the context of the call, and discards its result.
+func (t *task) stop() {
+	t.interrupt()
 	t.cancel = nil
 	t.number++
 }
@@ -101,11 +109,16 @@ func (a *agent) Receive(ctx actor.Context) {
 		if m.of == a && !a.stopped {
 			m.run()
 		}
+	case *router.Drain:
+		a.drain()
 	case *actor.Stopping, *actor.Restarting:
 		a.stopped = true
 		a.following.stop()
 		a.watching.stop()
 		a.checking.stop()
+		a.commitRound.stop()
+		a.restoring.stop()
+		a.noteTopic(true)
 		a.releaseAll()
 		a.review()
 	}
@@ -172,6 +185,25 @@ func (a *agent) subscribe() {
 	})
 }
 
+// restoreSubscription stores this agent's topic again if another has replaced it, as that of a canary does.
+func (a *agent) restoreSubscription() {
+	if a.isDraining || !slices.Contains(a.hosts, a.view.Table().Node) {
+		return
+	}
+	own := a.subscription
+	a.run(&a.restoring, 0, func(ctx context.Context) func() {
+		r, err := request(ctx, a, a.cursors, subscriptionKey, &cursorpb.Read{})
+		if err == nil && r.Subscription != nil && r.Subscription.Topic != a.topic {
+			_, err = request(ctx, a, a.cursors, subscriptionKey, own)
+		}
+		return func() {
+			if err != nil {
+				a.after(&a.restoring, storePauses.Max, a.restoreSubscription)
+			}
+		}
+	})
+}
+
 // follow waits for the next change of the topics or the nodes.
 func (a *agent) follow(next *nodeview.AwaitTopics[metadata.State]) {
 	a.run(&a.following, 0, func(ctx context.Context) func() {
@@ -196,6 +228,10 @@ func (a *agent) advance(state metadata.State) {
 	if !bytes.Equal(old.GetId(), now.GetId()) {
 		a.releaseAll()
 	}
+	a.noteTopic(now != nil)
+	if slices.ContainsFunc(formerHosts, func(id uint64) bool { return !slices.Contains(a.hosts, id) }) {
+		a.restoreSubscription()
+	}
 	switch {
 	case now == nil:
 	case old != now || !slices.Equal(formerHosts, a.hosts):
@@ -209,26 +245,24 @@ func (a *agent) advance(state metadata.State) {
 			}
 		}
 	}
-	if len(a.workers) == 0 {
-		a.watching.stop()
-	} else if !a.watching.runs() {
+	if !a.watching.runs() {
 		a.watch()
 	}
 }
 
 func (a *agent) isMine(p *metadata.Partition) bool {
-	return p != nil && a.hosts.choose(p.Partition, p.Leader, p.Isr) == a.view.Table().Node
+	return p != nil && !a.isDraining && a.hosts.choose(p.Partition, p.Leader, p.Isr) == a.view.Table().Node
 }
 
 func (a *agent) place(p *metadata.Partition) {
 	switch w, isMine := a.workers[p.Partition], a.isMine(p); {
 	case w == nil && isMine:
-		w = &worker{agent: a, partition: p.Partition, key: keyOf(a.topic, p.Partition), leader: p.Leader}
+		w = &worker{agent: a, partition: p.Partition, key: keyOf(a.topic, p.Partition), leader: p.Leader, pace: newPace(a.timeout)}
 		a.workers[p.Partition] = w
-		w.claim()
+		w.takeOver()
 	case w == nil:
 	case !isMine:
-		a.release(w)
+		w.leave()
 	case w.leader != p.Leader:
 		if w.leader = p.Leader; w.phase == fetching { // a dead leader would never answer
 			w.fetch()
@@ -240,6 +274,7 @@ func (a *agent) release(w *worker) {
 	w.dropClaim()
 	delete(a.workers, w.partition)
 	a.reviewSoon()
+	a.answerIfDrained()
 }
 
 func (a *agent) releaseAll() {
@@ -257,6 +292,9 @@ func (a *agent) sortedWorkers() (all []*worker) {
 
 // watch looks for resets, which an idle worker would otherwise notice only with its next commit.
 func (a *agent) watch() {
+	if len(a.workers) == 0 {
+		return
+	}
 	a.after(&a.watching, max(idleCheck/time.Duration(len(a.workers)), time.Second), func() {
 		a.checkClaims()
 		a.watch()
@@ -288,7 +326,7 @@ func (a *agent) checkClaims() {
 func (a *agent) compareClaims(lastRevoked string) {
 	held := map[*worker]string{}
 	for _, w := range a.sortedWorkers() {
-		if w.phase != claiming {
+		if w.token != "" {
 			held[w] = w.token
 		}
 	}

@@ -28,12 +28,27 @@ const KindPrefix = "rivven-consumer-"
 
 // Func handles the next events of one partition. The page has at least one. Calls for different partitions run concurrently.
 //
-// ctx ends after the [Timeout], when the partition moves to another node, when its cursor is reset, and when the node stops.
+// A page has about as many events as the function handles in a second, or more if most of its time is a fixed cost of each
+// call. Events that come again may be in pages with other boundaries.
+//
+// ctx ends after the [Timeout], and when the cursor is reset. When the partition moves or the node stops, the call has four
+// more seconds until ctx ends. The successor waits for it, but only for two seconds after that.
 // A node that is paused or cut off learns of a move late, so its call may overlap with those of its successor.
 type Func func(ctx context.Context, n ringactor.Node, page topiclog.Page) error
 
+type failuresKey struct{}
+
+// Failures tells a [Func] how often in a row it has failed on the only event of its page, so that it can put that event aside
+// and return nil. Errors and panics count, whatever their cause. The result is 0 for a page with several events, but
+// pages that keep failing shrink to one. The count starts again when the partition moves or its cursor is reset.
+func Failures(ctx context.Context) int {
+	count, _ := ctx.Value(failuresKey{}).(int)
+	return count
+}
+
 // New returns a kind that calls handle for the events of a topic, at least once and in the order of each partition. The name
-// identifies the cursors, and has 1 to 48 of a-z, A-Z, 0-9, underscore and dash. The topic needn't exist yet.
+// identifies the cursors, and has 1 to 48 of a-z, A-Z, 0-9, underscore and dash. The topic needn't exist yet, but
+// the node reports a finding after 30 seconds without it.
 //
 // After an error or a panic the events come again, with a pause that grows from 100 ms to 10 s. If they keep failing, the pages
 // get smaller, so that the cursor stops right before the event that causes it.
@@ -53,10 +68,11 @@ type config struct {
 	handle      Func
 	cursors     ringactor.Kind
 
-	start     Target
-	skipsLost bool
-	pageBytes int
-	timeout   time.Duration
+	start       Target
+	skipsLost   bool
+	pageBytes   int
+	timeout     time.Duration
+	commitEvery time.Duration
 }
 
 func (c *config) check() error {
@@ -65,6 +81,8 @@ func (c *config) check() error {
 		return errors.New("the consumer has no function")
 	case c.pageBytes < 1 || c.pageBytes > storage.MaxBytes:
 		return fmt.Errorf("the consumer's pages have %d bytes, want 1 to %d", c.pageBytes, storage.MaxBytes)
+	case c.commitEvery < 0:
+		return fmt.Errorf("the consumer commits every %v, want 0 or more", c.commitEvery)
 	case c.timeout <= 0:
 		return fmt.Errorf("the consumer's timeout is %v, want a positive one", c.timeout)
 	}
@@ -94,6 +112,11 @@ func SkipLost() Option { return Option{func(c *config) { c.skipsLost = true }} }
 
 // PageBytes limits the size of a page, which always has room for one event. The default and the maximum is 1 MiB.
 func PageBytes(n int) Option { return Option{func(c *config) { c.pageBytes = n }} }
+
+// CommitEvery stores the cursors at an interval, such as a second, which saves most writes if events arrive one by one. A
+// partition pauses while its commit is overdue, so a crash repeats the calls of up to two intervals, and one more. Planned moves and
+// stops store the cursor at once. The default of 0 stores it after each call.
+func CommitEvery(d time.Duration) Option { return Option{func(c *config) { c.commitEvery = d }} }
 
 // Timeout sets after how long the context of one call ends. The default is a minute.
 func Timeout(d time.Duration) Option { return Option{func(c *config) { c.timeout = d }} }

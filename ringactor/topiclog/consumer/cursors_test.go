@@ -58,6 +58,7 @@ func TestNodesRefuseInvalidConsumers(t *testing.T) {
 	for want, k := range map[string]ringactor.Kind{
 		"no name": New("", "orders", handle), "1 to 48": New(strings.Repeat("x", 49), "orders", handle), "topic": New("a", "or/ders", handle),
 		"no function": New("a", "orders", nil), "0 bytes": New("a", "orders", handle, PageBytes(0)), "timeout": New("a", "orders", handle, Timeout(0)),
+		"commits every": New("a", "orders", handle, CommitEvery(-1)),
 	} {
 		cfg := ringactor.Config{NodeID: 1, Kinds: []ringactor.Kind{k}}
 		cfg.EnsureDefaults()

@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,12 +23,18 @@ const (
 	// stuckAfter is how long a partition must fail without progress until it is a finding.
 	stuckAfter                  = 30 * time.Second
 	reviewInterval, logInterval = time.Second, 10 * time.Second
+	// lagInterval is how often a busy worker asks for the end of its log.
+	lagInterval = 5 * time.Second
 )
 
 // health is what an agent needs for its metrics, its log and its finding.
 type health struct {
 	handled, skipped, failures actors.Counter
 	lag, partitions, stuck     actors.Gauge
+
+	// lacksTopic is set by awaitingTopic, once the topic has been missing for stuckAfter.
+	lacksTopic    bool
+	awaitingTopic task
 
 	isReviewDue bool
 	logged      backoff.LogLimit
@@ -39,7 +46,7 @@ func newHealth(m actors.Metrics, name string) health {
 		handled:    m.Counter("rivven_consumer_events_total", "Events that a consumer has handled on this node, including repeats.", "consumer", name),
 		skipped:    m.Counter("rivven_consumer_skipped_events_total", "Events that were gone before a consumer with SkipLost got to them.", "consumer", name),
 		failures:   m.Counter("rivven_consumer_failures_total", "Failed attempts to read a page, to handle it, or to store its cursor.", "consumer", name),
-		lag:        m.Gauge("rivven_consumer_lag_events", "Events that wait for a consumer in its partitions on this node, as of their last reads.", "consumer", name),
+		lag:        m.Gauge("rivven_consumer_lag_events", "Events that wait for a consumer in its partitions on this node.", "consumer", name),
 		partitions: m.Gauge("rivven_consumer_partitions", "Partitions that a consumer runs on this node.", "consumer", name),
 		stuck:      m.Gauge("rivven_consumer_stuck_partitions", "Partitions of a consumer on this node that have failed for 30 seconds, or have lost their cursors.", "consumer", name),
 	}
@@ -78,6 +85,40 @@ func (w *worker) whyStuck(now time.Duration) string {
 	return ""
 }
 
+// measureLag keeps the lag current while the worker doesn't fetch. If the log doesn't answer, the last value stays.
+func (w *worker) measureLag(now time.Duration) {
+	if w.token == "" || w.phase == fetching || now-w.measuredAt < lagInterval {
+		return
+	}
+	w.measuredAt = now
+	w.run(&w.measuring, lagInterval, func(ctx context.Context) func() {
+		start, end, err := w.logs.Bounds(ctx, w.topic, w.partition)
+		return func() {
+			if err == nil {
+				w.lag = lagOf(w.at, start, end)
+			}
+		}
+	})
+}
+
+// noteTopic gives an app some time to create its topic, before the lack of it is a finding.
+func (a *agent) noteTopic(exists bool) {
+	h := &a.health
+	switch {
+	case exists && h.lacksTopic:
+		h.lacksTopic = false
+		a.reviewSoon()
+	case exists:
+		h.awaitingTopic.stop()
+	case !h.lacksTopic && !h.awaitingTopic.runs():
+		a.after(&h.awaitingTopic, stuckAfter, func() {
+			a.log.Warn("the topic of a consumer doesn't exist")
+			h.lacksTopic = true
+			a.reviewSoon()
+		})
+	}
+}
+
 func (a *agent) reviewSoon() {
 	if !a.health.isReviewDue && !a.stopped {
 		a.health.isReviewDue = true
@@ -102,6 +143,7 @@ func (a *agent) review() {
 		if w.phase == pausing || w.phase == handling && now-w.calledAt > reviewInterval { // an operator may be about to help
 			a.checkClaims()
 		}
+		w.measureLag(now)
 		lag += w.lag
 		if why := w.whyStuck(now); why != "" {
 			stuck++
@@ -115,6 +157,10 @@ func (a *agent) review() {
 	if stuck > 0 {
 		p.Message, p.Private = fmt.Sprintf("consumer %s is stuck in %d of the partitions of %s", a.name, stuck, a.topic), example
 		p.NextStep = fmt.Sprintf(`"rivven-node consumers describe %s" shows the errors; repair what they name, or move the cursor with "rivven-node consumers reset"`, a.name)
+	}
+	if a.health.lacksTopic {
+		p.Message = fmt.Sprintf("consumer %s waits for the topic %s, which doesn't exist", a.name, a.topic)
+		p.NextStep = `compare the name with "rivven-node topics list"; create the topic, or deploy the app with the right name or without the consumer`
 	}
 	report(a.system, a.name, p)
 }

@@ -135,14 +135,14 @@ func describePartition(number uint32, host uint64, r *cursorpb.Record) inspectio
 		out.State = inspection.ConsumerLost
 	case p.GetFailing():
 		out.State = inspection.ConsumerFailing
-	case host == 0 || r.GetToken() == "" || out.Cursor == "":
+	case host == 0 || r.GetToken() == "" || r.GetSequence() == releasedSequence || out.Cursor == "":
 		out.State = inspection.ConsumerWaiting
 	}
 	return out
 }
 
 // Reset moves a consumer's cursors, also while it runs. The consumer may handle two more pages from the old place before it
-// notices, but those can't move the cursor. An idle partition notices within 15 seconds.
+// notices, or go on until its next commit with [CommitEvery], but that can't move the cursor. An idle partition notices within 15 seconds.
 //
 // After [ringactor.ErrUnknownOutcome] some of the cursors may have moved. After any other error none has.
 func Reset(ctx context.Context, n ringactor.Node, name string, to Target) (*inspection.ConsumerReset, error) {

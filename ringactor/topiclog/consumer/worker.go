@@ -28,14 +28,15 @@ var (
 
 const (
 	maxErrorRunes = 500
-	// cancelGrace is how long a revoked worker waits for the app's function before it calls that function again.
+	// cancelGrace is how long a worker waits for the app's function after it has ended the context.
 	cancelGrace = 2 * time.Second
 )
 
 type phase uint8
 
 const (
-	claiming phase = iota
+	unclaimed phase = iota
+	claiming
 	fetching
 	handling
 	pausing        // after a failure
@@ -52,18 +53,32 @@ type worker struct {
 
 	phase            phase
 	step, committing task
+	// isLeaving means that the worker is handing its partition over, and deadline limits each step of that.
+	isLeaving bool
+	deadline  task
 
 	token    string // empty while it has no claim
 	sequence uint64
 	at       topiclog.Cursor
 	progress *cursorpb.Progress
-	isDirty  bool // progress has changed since the last commit began
+	// isDirty means that a commit is due, but has to wait for the one before. No call begins meanwhile.
+	isDirty bool
+	// isDeferred means that the cursor has moved, and waits for the agent's next round of commits.
+	isDeferred bool
 
-	calledAt  time.Duration
-	isOverdue bool
-	calls     atomic.Int32 // of the app's function, including those that were cancelled and haven't returned
-	maxEvents int          // 0 unless pages are cut short in search of a poisonous event
-	lag       uint64
+	buffer    buffer
+	pace      pace
+	lastEvent *topiclog.Event // only for the test kit's repeats
+
+	calledAt      time.Duration
+	isOverdue     bool
+	calls         atomic.Int32 // of the app's function, including those that were cancelled and haven't returned
+	maxEvents     int          // 0 unless pages are cut short in search of a poisonous event
+	eventFailures int          // see Failures
+
+	lag        uint64
+	measuredAt time.Duration // when the log last told its end, or was asked for it
+	measuring  task
 
 	pageFailures, storeFailures streak
 }
@@ -71,12 +86,23 @@ type worker struct {
 func (w *worker) dropClaim() {
 	w.step.stop()
 	w.committing.stop()
-	w.token, w.phase = "", claiming
+	w.measuring.stop()
+	w.deadline.stop()
+	w.dropEvents()
+	w.token, w.phase = "", unclaimed
+	w.isDeferred = false
+	w.eventFailures = 0
+}
+
+// dropEvents makes the next page come from the log.
+func (w *worker) dropEvents() {
+	w.buffer.clear()
+	w.lastEvent = nil
 }
 
 func (w *worker) claim() {
-	w.dropClaim()
-	token := w.env.NewID().String()
+	w.phase = claiming
+	token := w.newToken()
 	w.run(&w.step, 0, func(ctx context.Context) func() {
 		r, at, err := w.takeCursor(ctx, token)
 		if errors.Is(err, errRevoked) {
@@ -84,6 +110,7 @@ func (w *worker) claim() {
 		}
 		return func() {
 			if err != nil {
+				w.phase = unclaimed
 				w.after(&w.step, w.failStore(err), w.confirm)
 				return
 			}
@@ -92,7 +119,7 @@ func (w *worker) claim() {
 				w.pageFailures = streak{}
 			}
 			w.token, w.lastRevoked, w.lag = token, "", 0
-			w.fetch()
+			w.proceed()
 		}
 	})
 }
@@ -132,6 +159,10 @@ func (w *worker) awaitCalls(until time.Duration) {
 // confirm claims the partition again if the metadata's majority still assigns it to this node. Without that question, a node
 // whose copy is behind would keep taking the partition from its successor.
 func (w *worker) confirm() {
+	if w.isLeaving {
+		w.handOver()
+		return
+	}
 	w.run(&w.step, 0, func(ctx context.Context) func() {
 		err := refresh(ctx, w.system, w.topic)
 		return func() {
@@ -139,7 +170,7 @@ func (w *worker) confirm() {
 			case err != nil:
 				w.after(&w.step, w.failStore(err), w.confirm)
 			case w.isMine(p):
-				w.claim()
+				w.takeOver()
 			default:
 				w.after(&w.step, retryPause, w.confirm)
 			}
@@ -147,14 +178,26 @@ func (w *worker) confirm() {
 	})
 }
 
-func (w *worker) fetch() {
+// proceed takes the next step of a worker that has its claim and runs no call.
+func (w *worker) proceed() {
 	w.reviewSoon()
-	if w.isDirty {
+	switch {
+	case w.isLeaving:
+		w.handOver()
+	case w.buffer.isEmpty() && (!w.isDirty || w.lag > 0): // at the end of the log, a later fetch gathers more
+		w.fetch()
+	case w.isDirty:
 		w.phase = awaitingCommit
-		return
+	default:
+		w.beginCall()
 	}
+}
+
+func (w *worker) share() int { return pageBudget / len(w.workers) }
+
+func (w *worker) fetch() {
 	w.phase = fetching
-	from, size, wait := w.at, min(w.pageBytes, pageBudget/len(w.workers)), time.Duration(math.MaxInt64)
+	from, size, wait := w.at, w.buffer.fetchBytes(w.share()), time.Duration(math.MaxInt64)
 	if w.progress.Failing { // an empty page ends the failure too
 		wait = 0
 	}
@@ -170,6 +213,7 @@ func (w *worker) fetch() {
 
 func (w *worker) onLost(lost *topiclog.LostError, lag uint64) {
 	w.lag = lag
+	w.dropEvents()
 	if !w.skipsLost {
 		w.retry(lost.Error(), true)
 		return
@@ -187,39 +231,47 @@ func (w *worker) onPage(page topiclog.Page, err error) {
 		w.retry(err.Error(), false)
 		return
 	}
-	if w.lag = lagOf(w.at, page.Start, page.End); len(page.Events) == 0 {
+	w.lag = lagOf(w.at, page.Start, page.End)
+	w.measuredAt = w.env.Boot()
+	w.measuring.stop()
+	if len(page.Events) == 0 {
 		w.moveTo(page.Next)
 		return
 	}
-	if n := w.maxEvents; n > 0 && n < len(page.Events) {
-		page.Events, page.Next = page.Events[:n], page.Events[n-1].Next
+	w.buffer.fill(page, w.share())
+	w.proceed()
+}
+
+func (w *worker) beginCall() {
+	limit, failures := w.pace.limit, w.eventFailures
+	if w.maxEvents > 0 {
+		limit = min(limit, w.maxEvents)
 	}
+	page := w.takePage(limit)
 	w.phase, w.calledAt, w.isOverdue = handling, w.env.Boot(), false
-	w.reviewSoon()
 	w.calls.Add(1)
 	w.run(&w.step, w.timeout, func(ctx context.Context) func() {
 		defer w.calls.Add(-1)
+		if failures > 0 {
+			ctx = context.WithValue(ctx, failuresKey{}, failures)
+		}
 		err := w.call(ctx, page)
 		return func() { w.onHandled(page, err) }
 	})
 }
 
-// call runs the app's function in a task. The test kit sometimes has it repeat a page, as a successor would.
+// call runs the app's function in a task.
 func (w *worker) call(ctx context.Context, page topiclog.Page) (err error) {
-	test, who := boundary.TestOf(w.system), boundary.Actor{Kind: w.name, Key: w.key}
+	test := boundary.TestOf(w.system)
 	defer func() {
 		if reason := recover(); reason != nil {
 			err = fmt.Errorf("the function has panicked: %v", reason)
-			test.Recovered(who, err.Error())
+			test.Recovered(w.who(), err.Error())
 			w.health.firstPanic.Do(func() { w.log.Error("a consumer has panicked", zap.Error(err), zap.Stack("stack")) })
 		}
 	}()
 	if err = ctx.Err(); err == nil {
-		err = w.handle(ctx, w.agent, page)
-	}
-	if err == nil && test != nil && test.Faults.Draw(boundary.Occasion{Actor: who, What: "a page"}, boundary.LostResult).Sort != "" {
-		test.Tell(boundary.Line{Actor: who, IsFault: true}, "the page before offset %d comes again", page.Next.Offset)
-		err = w.handle(ctx, w.agent, page)
+		err = w.deliver(ctx, test, page)
 	}
 	if err != nil {
 		return errors.New(err.Error()) // the app's method may panic too, so the agent must not call it
@@ -228,17 +280,28 @@ func (w *worker) call(ctx context.Context, page topiclog.Page) (err error) {
 }
 
 func (w *worker) onHandled(page topiclog.Page, err error) {
-	count := len(page.Events)
+	count, took := len(page.Events), w.env.Boot()-w.calledAt
 	if err == nil {
 		w.health.handled.Add(uint64(count))
-		w.lag = lagOf(page.Next, page.Start, page.End)
+		w.lag -= min(w.lag, page.Next.Offset-w.at.Offset)
+		w.pace.observe(count, took)
 		if w.maxEvents *= 2; w.maxEvents > storage.MaxEvents {
 			w.maxEvents = 0
 		}
 		w.moveTo(page.Next)
 		return
 	}
-	if w.pageFailures.count > 0 || w.maxEvents > 0 {
+	if w.isLeaving {
+		w.handOver()
+		return
+	}
+	if took >= w.timeout/2 { // nothing tells how long the whole page would have taken
+		w.pace.shrink(1)
+	}
+	if count == 1 {
+		w.eventFailures++
+	}
+	if w.pageFailures.count > 0 || w.maxEvents > 0 || count == 1 {
 		w.maxEvents = max(count/4, 1)
 	}
 	where := fmt.Sprint("offset ", w.at.Offset)
@@ -249,16 +312,25 @@ func (w *worker) onHandled(page topiclog.Page, err error) {
 }
 
 func (w *worker) moveTo(next topiclog.Cursor) {
+	mayDefer := w.commitEvery > 0 && !w.progress.Failing
 	w.at, w.pageFailures = next, streak{}
+	w.eventFailures = 0
 	w.progress.Cursor, w.progress.Failing, w.progress.Lost = next.String(), false, false
-	w.commit()
-	w.fetch()
+	switch {
+	case w.isLeaving: // its last commit follows
+	case mayDefer:
+		w.deferCommit()
+	default:
+		w.commit()
+	}
+	w.proceed()
 }
 
 func (w *worker) retry(why string, isLost bool) {
 	w.failPage(why, isLost)
+	w.dropEvents()
 	w.phase = pausing
-	w.after(&w.step, pagePauses.At(w.pageFailures.count-1), w.fetch)
+	w.after(&w.step, pagePauses.At(w.pageFailures.count-1), w.proceed)
 }
 
 // failPage stores an error for the operators, unless it only repeats the last one.
@@ -281,8 +353,28 @@ func (w *worker) failStore(err error) (pause time.Duration) {
 	return storePauses.At(w.storeFailures.count - 1)
 }
 
+// deferCommit leaves the commit to the agent's next round. All partitions commit together, so that they share Raft entries.
+func (w *worker) deferCommit() {
+	w.isDeferred = true
+	if w.commitRound.runs() {
+		return
+	}
+	w.after(&w.commitRound, w.commitEvery, func() {
+		for _, each := range w.sortedWorkers() {
+			each.commitDeferred()
+		}
+	})
+}
+
+func (w *worker) commitDeferred() {
+	if w.isDeferred {
+		w.commit()
+	}
+}
+
 // commit stores the progress now, or after the commit that is under way.
 func (w *worker) commit() {
+	w.isDeferred = false
 	if w.isDirty = w.committing.runs(); !w.isDirty {
 		w.sequence++
 		w.send(&cursorpb.Commit{Token: w.token, Sequence: w.sequence, Progress: proto.CloneOf(w.progress)})
@@ -307,6 +399,6 @@ func (w *worker) onCommitted() {
 		w.commit()
 	}
 	if w.phase == awaitingCommit {
-		w.fetch()
+		w.proceed()
 	}
 }

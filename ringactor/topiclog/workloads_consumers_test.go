@@ -1,0 +1,249 @@
+package topiclog_test
+
+import (
+	"cmp"
+	"context"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/workloads"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
+	"github.com/hupe1980/rivven-cluster/testkit"
+)
+
+func init() {
+	const ms = time.Millisecond
+	rarely := []consumer.Option{consumer.CommitEvery(time.Second)}
+
+	mailer{perEvent: 50 * ms}.add("slow-events", backlogOf(10_000, 505*time.Second))
+	mailer{perEvent: 50 * ms}.add("slow-events-under-load", backlogUnderLoad)
+	mailer{perEvent: 50 * ms, options: []consumer.Option{consumer.Timeout(500 * ms)}}.add("short-timeout", backlogOf(500, 27*time.Second))
+	mailer{perCall: 3 * time.Second}.add("slow-calls", backlogOf(50_000, 40*time.Second))
+	mailer{}.add("quick-calls", backlogOf(200_000, time.Second))
+
+	mailer{perEvent: 50 * ms}.add("elections", threeElections)
+	mailer{perEvent: 50 * ms, ignoresContext: true}.add("elections-ignored-context", threeElections)
+	mailer{perEvent: 1900 * ms, partitions: 6}.add("rolling-restart", rollingRestart)
+	mailer{perEvent: 50 * ms, partitions: 6, options: rarely}.add("rolling-restart-rare-commits", rollingRestart)
+	mailer{perEvent: 50 * ms, mayRepeat: 40}.add("kill", killedConsumer)
+
+	mailer{partitions: 16}.add("trickle", trickleWithEntries(1000))
+	mailer{partitions: 16, options: rarely}.add("trickle-rare-commits", trickleWithEntries(50))
+	mailer{perCall: 10 * ms, partitions: 40, nodes: 1, options: []consumer.Option{consumer.PageBytes(4096)}}.add("small-pages", smallPages)
+	mailer{partitions: 24, nodes: 1}.add("tiny-events", tinyEvents)
+}
+
+// mailer is a consumer of "orders" whose effects take time. It counts those that are repeated.
+type mailer struct {
+	perCall, perEvent time.Duration
+	ignoresContext    bool
+	options           []consumer.Option
+	partitions, nodes int
+	mayRepeat         int
+
+	*cluster
+	sheet *workloads.Sheet
+	// These three have an element for each partition.
+	appendedAt [][]time.Duration
+	next       []uint64
+	running    []int
+
+	isHeld                                  bool // calls wait while it is set
+	waiting, repeats, overlaps, largestPage int
+}
+
+func (m mailer) add(name string, script func(*mailer)) {
+	workloadTable.Add("consumer-"+name, func(sheet *workloads.Sheet) error {
+		run := m
+		run.sheet = sheet
+		return run.find(script)
+	})
+}
+
+func (m *mailer) find(script func(*mailer)) error {
+	kinds := func(int) []ringactor.Kind {
+		return []ringactor.Kind{consumer.New("mailer", "orders", m.handle, m.options...)}
+	}
+	return testkit.Find(scripted(testkit.Scenario{Nodes: m.nodes, KindsOf: kinds}, func(c *cluster) {
+		m.cluster = c
+		m.partitions = cmp.Or(m.partitions, 1)
+		m.appendedAt = make([][]time.Duration, m.partitions)
+		m.next = make([]uint64, m.partitions)
+		m.running = make([]int, m.partitions)
+		c.create("orders", topic.Config{Partitions: m.partitions, ReplicationFactor: len(c.Nodes())})
+		c.sleep(10 * time.Second)
+		script(m)
+		c.check(m.repeats <= m.mayRepeat, "%d effects were repeated", m.repeats)
+		c.check(m.overlaps == 0 || m.mayRepeat > 0, "%d calls began while another ran", m.overlaps)
+		m.sheet.Cost("repeated effects", float64(m.repeats))
+	}), 1)
+}
+
+func (m *mailer) handle(ctx context.Context, _ ringactor.Node, page topiclog.Page) error {
+	p := page.Partition
+	m.overlaps += m.running[p]
+	m.running[p]++
+	defer func() { m.running[p]-- }()
+	m.largestPage = max(m.largestPage, len(page.Events))
+	if m.ignoresContext {
+		ctx = context.WithoutCancel(ctx)
+	}
+	for m.isHeld && work(ctx, 10*time.Millisecond) == nil {
+	}
+	if err := work(ctx, m.perCall); err != nil {
+		return err
+	}
+	for _, event := range page.Events {
+		if err := work(ctx, m.perEvent); err != nil {
+			return err
+		}
+		if event.Offset < m.next[p] {
+			m.repeats++
+			continue
+		}
+		m.check(event.Offset == m.next[p], "an event was left out")
+		m.next[p]++
+		m.waiting--
+		m.sheet.Callers("events").Add(nil, m.appendedAt[p][event.Offset], m.Now())
+	}
+	return nil
+}
+
+func work(ctx context.Context, d time.Duration) error {
+	if d == 0 {
+		return nil
+	}
+	return testkit.Sleep(ctx, d)
+}
+
+// order appends events in one batch.
+func (m *mailer) order(partition, count, size int) {
+	m.waiting += count
+	m.appendedAt[partition] = append(m.appendedAt[partition], slices.Repeat([]time.Duration{m.Now()}, count)...)
+	event := make([]byte, size)
+	_, err := m.logs(m.Node(1)).Append(m.ctx, "orders", uint32(partition), slices.Repeat([][]byte{event}, count)...)
+	m.must(err)
+}
+
+func (m *mailer) catchesUp(limit time.Duration) {
+	for until := m.Now() + limit; m.waiting > 0 && m.Now() < until && m.ctx.Err() == nil; {
+		m.sleep(100 * time.Millisecond)
+	}
+	m.check(m.waiting == 0, "%d events still wait after %v, and %d effects were repeated", m.waiting, limit, m.repeats)
+}
+
+func backlogOf(count int, limit time.Duration) func(*mailer) {
+	return func(m *mailer) {
+		for left := count; left > 0; left -= 50_000 {
+			m.order(0, min(left, 50_000), 16)
+		}
+		m.catchesUp(limit)
+	}
+}
+
+// backlogUnderLoad uses 70 % of the capacity for new events, so the rest needs 333 seconds for the backlog.
+func backlogUnderLoad(m *mailer) {
+	m.order(0, 2000, 16)
+	for range 340 {
+		m.order(0, 14, 16)
+		m.sleep(time.Second)
+	}
+	m.catchesUp(time.Second)
+}
+
+func threeElections(m *mailer) {
+	m.order(0, 400, 16)
+	for range 3 {
+		m.sleep(3500 * time.Millisecond)
+		m.elect("orders", m.follower("orders"))
+	}
+	m.catchesUp(11 * time.Second)
+}
+
+func rollingRestart(m *mailer) {
+	for p := range m.partitions {
+		m.order(p, int(50*time.Second/m.perEvent), 16)
+	}
+	for _, n := range m.Nodes() {
+		m.sleep(2500 * time.Millisecond)
+		m.now(func() { n.Leave(30 * time.Second) })
+		m.await("the node stops", 8*time.Second, func() bool { return !n.Up() })
+		m.restart(n)
+		m.awaitInSync("orders", time.Minute)
+	}
+	m.catchesUp(time.Minute)
+}
+
+// killedConsumer is the opposite of a planned move: the successor has nobody to wait for.
+func killedConsumer(m *mailer) {
+	m.order(0, 200, 16)
+	m.sleep(3500 * time.Millisecond)
+	m.crash(m.leader("orders"))
+	began, before := m.Now(), m.repeats-m.waiting
+	m.await("the successor begins", 4*time.Second, func() bool { return m.repeats-m.waiting > before })
+	m.sheet.Callers("successor").Add(nil, began, m.Now())
+	m.catchesUp(10 * time.Second)
+}
+
+func trickleWithEntries(limit uint64) func(*mailer) {
+	return func(m *mailer) {
+		const kind = consumer.KindPrefix + "mailer"
+		table := m.View().Table()
+		group := table.Kind(kind).Group(table.KindPartition(kind, 0)).Name()
+		before := m.Node(1).Disk().State(group).LastIndex
+		for i := range 500 {
+			m.order(i%m.partitions, 1, 16)
+			m.sleep(5 * time.Millisecond)
+		}
+		m.sleep(1100 * time.Millisecond)
+		entries := m.Node(1).Disk().State(group).LastIndex - before
+		m.check(entries <= limit, "500 events took %d Raft entries", entries)
+		m.sheet.Cost("Raft entries", float64(entries))
+		d, err := consumer.Describe(m.ctx, m.Node(1), "mailer")
+		m.check(err == nil && d.Lag == 0, "got %+v and the error %v, want all cursors at the end", d, err)
+	}
+}
+
+// smallPages reads large batches in more partitions than the node has room for in its cache of batches.
+func smallPages(m *mailer) {
+	m.isHeld = true
+	for p := range m.partitions {
+		m.order(p, 300, 1000)
+	}
+	before := m.readBytes
+	m.isHeld = false
+	m.catchesUp(20 * time.Second)
+	read := m.readBytes - before
+	m.check(read <= 3*12e6 && m.largestPage == 4, "%d bytes were read for 12 MB, in pages of up to %d events", read, m.largestPage)
+	m.sheet.Cost("bytes read", float64(read))
+}
+
+// tinyEvents measures the heap while each partition is in a call, and has fetched as much as it may.
+func tinyEvents(m *mailer) {
+	heap := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	m.isHeld = true
+	for p := range m.partitions {
+		m.order(p, 1, 16)
+		m.sleep(10 * time.Millisecond)
+		for range 12 {
+			m.order(p, 5000, 16)
+		}
+	}
+	before := heap()
+	m.perCall = 2 * time.Second
+	m.isHeld = false
+	m.sleep(3 * time.Second)
+	held := heap() - before
+	m.check(held <= 64<<20, "the pages hold %d MiB", held>>20)
+	m.perCall = 0
+	m.catchesUp(5 * time.Second)
+}
