@@ -31,6 +31,7 @@ func TestSharedProducerLosesNothingForALateTopic(t *testing.T) {
 		var records []topiclog.Record
 		for _, event := range page.Events {
 			records = append(records, topiclog.Record{Data: event.Data})
+			_ = testkit.Sleep(ctx, time.Duration(5+page.Partition)*time.Millisecond)
 		}
 		defer p.Resume(0) // needless, and it must hide no failure from the other calls
 		return p.Produce(ctx, records...)

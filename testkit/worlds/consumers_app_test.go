@@ -11,7 +11,22 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
 )
 
-// This is the example of docs/cluster/consumers.md.
+// These are the examples of docs/cluster/consumers.md.
+
+var invoicing = consumer.New("invoicing", "orders", func(ctx context.Context, n ringactor.Node, page topiclog.Page) error {
+	var invoices []topiclog.Record
+	for _, event := range page.Events {
+		customer, invoice, err := makeInvoice(ctx, event.Data)
+		if err != nil && consumer.Failures(ctx) >= 3 { // the event is then alone in its page
+			return topiclog.SharedProducer(n.System(), "dead-orders").Produce(ctx, topiclog.Record{Data: event.Data})
+		}
+		if err != nil {
+			return err
+		}
+		invoices = append(invoices, topiclog.Record{Key: customer, Data: invoice})
+	}
+	return topiclog.SharedProducer(n.System(), "invoices").Produce(ctx, invoices...)
+})
 
 var (
 	teaOrders  = ringactor.Define[bool]("order")

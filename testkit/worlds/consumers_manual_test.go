@@ -165,3 +165,32 @@ func TestProducerLogsThatItHasStopped(t *testing.T) {
 		s.Require("the node warns once", slices.Equal(lines, []string{"orders true"}), "it has logged %q", lines)
 	})
 }
+
+func makeInvoice(_ context.Context, order []byte) (customer, invoice []byte, _ error) {
+	if string(order) == "poison" {
+		return nil, nil, errors.New("we don't sell poison")
+	}
+	return []byte("ann"), order, nil
+}
+
+func TestOnlyTheFailingOrderBecomesADeadLetter(t *testing.T) {
+	await.Medium(t)
+	runTeaShop(t, []ringactor.Kind{invoicing}, func(s *teaShop) {
+		s.create("dead-orders")
+		s.order(20, "tea")
+		s.order(2, "poison")
+		s.order(20, "milk")
+		s.RunFor(time.Minute)
+		s.create("invoices")
+		s.RunFor(time.Minute)
+		expect := func(name string, want ...string) {
+			s.do("a topic is read", func(ctx context.Context, n *node.Node) error {
+				got, err := fetchAll(ctx, topiclog.NewClient(n), name, 0)
+				s.Require("each order has arrived once", slices.Equal(got, want), "%s has %q; error %v", name, got, err)
+				return nil
+			})
+		}
+		expect("dead-orders", "poison", "poison")
+		expect("invoices", append(slices.Repeat([]string{"tea"}, 20), slices.Repeat([]string{"milk"}, 20)...)...)
+	})
+}

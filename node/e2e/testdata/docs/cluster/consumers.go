@@ -19,8 +19,12 @@ func _() {
 
 // insert: var billing
 
+// insert: var invoicing
+
+func makeInvoice(context.Context, []byte) (customer, invoice []byte, err error) { return }
+
 // insert: var (
 
 // insert: type Sales struct
 
-func init() { validate(billing, orders.With(publish.Implement(appendOrder)), sales.Kind, counter) }
+func init() { validate(billing, invoicing, orders.With(publish.Implement(appendOrder)), sales.Kind, counter) }
