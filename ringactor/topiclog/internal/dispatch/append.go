@@ -38,6 +38,8 @@ type Append struct {
 
 	flags atomic.Uint32
 	last  atomic.Pointer[error]
+	// fence is the sender's. The actor sets it before the flag exposed.
+	fence *atomic.Uint64
 
 	// The rest belongs to the actor.
 	caller *actor.PID
@@ -73,6 +75,9 @@ func (a *Append) Leave(cause error) error {
 		last = *err
 	} else if mayHaveEffect {
 		last = errNoAnswer
+	}
+	if mayHaveEffect {
+		a.fence.Add(1)
 	}
 	return a.Conclude(TimeIsUp(cause, last), mayHaveEffect)
 }

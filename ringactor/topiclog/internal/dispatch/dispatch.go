@@ -82,9 +82,10 @@ func Of(as *actor.ActorSystem) (_ *Dispatcher, err error) {
 	d := &Dispatcher{Manager: as.NewLocalPID(actors.NameRing), Env: system.Env(), View: topicview.Of(as), system: as, links: links{byNode: map[uint64]link{}}}
 	d.Refusals = system.Metrics().Counter("rivven_topiclog_client_refusals_total", "Times that a client or a producer on this node had no room for a further append, event or reader.")
 	d.Producers = newProducerHealth(system.Metrics())
-	d.tickets.Store(d.NewWriter() >> 1)
+	id := d.NewWriter()
+	d.tickets.Store(id >> 1)
 	if d.Exchange, err = exchange.Start(as); err == nil {
-		s := &sender{Dispatcher: d, queues: map[Name]*queue{}}
+		s := &sender{Dispatcher: d, id: id, queues: map[Name]*queue{}}
 		d.PID, err = as.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return s }, actors.Named(actorName),
 			actor.WithGuardian(actors.Supervise(actors.Supervision{MaxRestarts: math.MaxInt}))), actorName)
 	}

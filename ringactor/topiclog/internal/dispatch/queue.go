@@ -93,6 +93,9 @@ func (q *queue) finish(ctx actor.Context, a *Append, err error) {
 	if err != nil {
 		a.Err = a.Conclude(err, a.doubtEpoch != 0)
 	}
+	if err != nil && a.doubtEpoch != 0 {
+		q.fence.Add(1)
+	}
 	ctx.Send(a.caller, a)
 }
 
@@ -244,6 +247,7 @@ func (q *queue) send(ctx actor.Context, r Route, now time.Duration) (wakeAt time
 	}
 	var group []*Append
 	size := 0
+	fence := q.fence.Load() // before any append is exposed, so that its caller can only leave with a higher fence
 	q.waiting = slices.DeleteFunc(q.waiting, func(a *Append) bool {
 		if a.retryAt > now {
 			return false
@@ -254,21 +258,21 @@ func (q *queue) send(ctx actor.Context, r Route, now time.Duration) (wakeAt time
 		}
 		// The leader may hold an append that follows another, and would then hold back the outcomes of all in its request.
 		if len(group) > 0 && (!shares || size >= requestBytes || a.Follows != nil || group[0].Follows != nil) {
-			q.sendGroup(ctx, r, group, now)
+			q.sendGroup(ctx, r, group, fence, now)
 			group, size = nil, 0
 		}
 		group, size = append(group, a), size+a.Batch.Weight()+appendOverhead
 		return true
 	})
 	if q.lingerUntil = 0; len(group) > 0 {
-		q.sendGroup(ctx, r, group, now)
+		q.sendGroup(ctx, r, group, fence, now)
 	}
 	return wakeAt
 }
 
-func (q *queue) sendGroup(ctx actor.Context, r Route, group []*Append, now time.Duration) {
+func (q *queue) sendGroup(ctx actor.Context, r Route, group []*Append, fence uint64, now time.Duration) {
 	var left time.Duration
-	messages, request := make([]logpb.Append, len(group)), &logpb.Request{}
+	messages, request := make([]logpb.Append, len(group)), &logpb.Request{Dispatcher: q.id, Fence: fence}
 	for i, a := range group {
 		a.attempt(&messages[i], r, q.end, now)
 		a.isEarly, left = a.Follows != nil && q.stamps[stamp{a.Batch.Writer, *a.Follows}] > 0, max(left, a.Deadline-now)

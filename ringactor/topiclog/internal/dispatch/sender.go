@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -21,6 +22,10 @@ type sender struct {
 	flushing bool
 	alarm    actors.Alarm
 	serial   uint64
+	// fence counts the appends that have ended with unknown outcomes, and rises before their callers return. Requests carry
+	// it with the id, so that a leader can refuse such an append if the caller's next one has overtaken it.
+	fence atomic.Uint64
+	id    uint64
 }
 
 type (
@@ -34,6 +39,7 @@ func (s *sender) Receive(ctx actor.Context) {
 	case *Append:
 		s.serial++
 		m.caller, m.serial = ctx.Sender(), s.serial
+		m.fence = &s.fence
 		q := s.queues[m.Name]
 		if q == nil {
 			q = &queue{sender: s, name: m.Name}

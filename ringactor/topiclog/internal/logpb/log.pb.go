@@ -261,7 +261,11 @@ type Request struct {
 	Node      uint64 `protobuf:"varint,13,opt,name=node,proto3" json:"node,omitempty"`
 	TimeoutMs uint32 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// The receiver passes the request on to this node, which the sender can't reach.
-	RelayTo       uint64 `protobuf:"varint,15,opt,name=relay_to,json=relayTo,proto3" json:"relay_to,omitempty"`
+	RelayTo uint64 `protobuf:"varint,15,opt,name=relay_to,json=relayTo,proto3" json:"relay_to,omitempty"`
+	// With appends: the random id of the sender, and how many appends it had given up with unknown outcomes. From feature
+	// level 9 on, a leader refuses the request if it has seen a higher fence of that sender.
+	Dispatcher    uint64 `protobuf:"fixed64,16,opt,name=dispatcher,proto3" json:"dispatcher,omitempty"`
+	Fence         uint64 `protobuf:"varint,17,opt,name=fence,proto3" json:"fence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -397,6 +401,20 @@ func (x *Request) GetTimeoutMs() uint32 {
 func (x *Request) GetRelayTo() uint64 {
 	if x != nil {
 		return x.RelayTo
+	}
+	return 0
+}
+
+func (x *Request) GetDispatcher() uint64 {
+	if x != nil {
+		return x.Dispatcher
+	}
+	return 0
+}
+
+func (x *Request) GetFence() uint64 {
+	if x != nil {
+		return x.Fence
 	}
 	return 0
 }
@@ -597,7 +615,10 @@ type Read struct {
 	// The receiver needn't lead, and serves the events that it knows to be safe.
 	FromCopy bool `protobuf:"varint,5,opt,name=from_copy,json=fromCopy,proto3" json:"from_copy,omitempty"`
 	// With from_copy: the leader has checked from, and this is its high watermark.
-	High          *Mark `protobuf:"bytes,6,opt,name=high,proto3" json:"high,omitempty"`
+	High *Mark `protobuf:"bytes,6,opt,name=high,proto3" json:"high,omitempty"`
+	// The reader can ask again with a higher max_bytes, so it prefers a page without events to a part of a batch.
+	// A leader below feature level 9 ignores this.
+	CanGrow       bool `protobuf:"varint,7,opt,name=can_grow,json=canGrow,proto3" json:"can_grow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -672,6 +693,13 @@ func (x *Read) GetHigh() *Mark {
 		return x.High
 	}
 	return nil
+}
+
+func (x *Read) GetCanGrow() bool {
+	if x != nil {
+		return x.CanGrow
+	}
+	return false
 }
 
 type Answer struct {
@@ -1771,7 +1799,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\n" +
 	"compressed\x18\b \x01(\bR\n" +
 	"compressed\x12\x12\n" +
-	"\x04skip\x18\t \x01(\x03R\x04skip\"\x93\x04\n" +
+	"\x04skip\x18\t \x01(\x03R\x04skip\"\xc9\x04\n" +
 	"\aRequest\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x122\n" +
@@ -1790,7 +1818,11 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x04node\x18\r \x01(\x04R\x04node\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x0e \x01(\rR\ttimeoutMs\x12\x19\n" +
-	"\brelay_to\x18\x0f \x01(\x04R\arelayToB\n" +
+	"\brelay_to\x18\x0f \x01(\x04R\arelayTo\x12\x1e\n" +
+	"\n" +
+	"dispatcher\x18\x10 \x01(\x06R\n" +
+	"dispatcher\x12\x14\n" +
+	"\x05fence\x18\x11 \x01(\x04R\x05fenceB\n" +
 	"\n" +
 	"\b_seek_ms\"\x92\x02\n" +
 	"\x06Append\x12/\n" +
@@ -1809,14 +1841,15 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xe1\x01\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xfc\x01\n" +
 	"\x04Read\x12,\n" +
 	"\x04from\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04from\x12\x1b\n" +
 	"\tmax_bytes\x18\x02 \x01(\rR\bmaxBytes\x12\x1c\n" +
 	"\await_ms\x18\x03 \x01(\rH\x00R\x06waitMs\x88\x01\x01\x12\x19\n" +
 	"\bhas_copy\x18\x04 \x01(\bR\ahasCopy\x12\x1b\n" +
 	"\tfrom_copy\x18\x05 \x01(\bR\bfromCopy\x12,\n" +
-	"\x04high\x18\x06 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04highB\n" +
+	"\x04high\x18\x06 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04high\x12\x19\n" +
+	"\bcan_grow\x18\a \x01(\bR\acanGrowB\n" +
 	"\n" +
 	"\b_wait_ms\"\xa0\x03\n" +
 	"\x06Answer\x12.\n" +

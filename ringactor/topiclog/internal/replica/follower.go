@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/invariant"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -61,6 +62,7 @@ func (f *follower) receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *exchange.Received:
 		if m.Note.Epoch == f.Epoch && m.From.Node == f.Leader.Node && m.Note.Order != nil {
+			assertOrder(ctx, m.Note)
 			f.onOrder(m)
 			return
 		}
@@ -168,6 +170,9 @@ func lacksBatches(order *logpb.Order, end topic.Position) bool {
 }
 
 func (f *follower) report(ctx actor.Context) {
+	if f.disk.worksForRole() {
+		invariant.Broken(ctx, "a follower reports only between two jobs", "it reports %v while its log changes", f.disk.end)
+	}
 	note := f.note(f.Epoch)
 	note.Report = &logpb.Report{
 		Id: uint64(f.Self().ID), Instance: f.instance, Start: logpb.MarkOf(f.disk.start), End: logpb.MarkOf(f.disk.end),

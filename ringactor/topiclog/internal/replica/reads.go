@@ -285,6 +285,7 @@ func damagedAt(offset uint64) *partition.Failed {
 func (rs *reads) sendPage(ctx actor.Context, page []*logpb.Batch, readers ...*reader) {
 	answer, size := rs.bounds(readers[0]), sizeOf(page)
 	answer.Batches = page
+	assertPage(ctx, answer)
 	for _, b := range page { // without compression, as appends are counted
 		rs.r.health.state.ReadBytes += uint64(b.Weight() * len(readers))
 	}

@@ -57,6 +57,8 @@ type replica struct {
 	// The events below the offset safe were acknowledged. It lies at the end of a batch of this log, and may lag.
 	safe uint64
 
+	fences fences
+
 	// These parts work in any role, or without one.
 	reads   reads
 	mending mending
@@ -172,6 +174,8 @@ func (r *replica) onRequest(ctx actor.Context, m *logpb.Request) {
 		r.reads.admit(ctx, m)
 	case r.leading() == nil:
 		r.decline(ctx)
+	case m.Dispatcher != 0 && !r.fences.admit(m):
+		ctx.Respond(failure(partition.CodeUnavailable, "a later request of the same node has overtaken this one"))
 	default:
 		r.leading().onRequest(ctx, m)
 	}
@@ -287,6 +291,7 @@ func (r *replica) advance(ctx actor.Context) {
 		}
 	}
 	if r.disk.isOpen {
+		r.assertOffsets(ctx)
 		_, mendAt := r.mending.due()
 		wakeAt = min(wakeAt, r.reads.advance(ctx, now), r.health.publish(ctx, now), later(mendAt, now), later(r.scrub.dueAt(), now))
 	}
@@ -374,6 +379,7 @@ func (r *replica) onJobEnd(ctx actor.Context, j *job) {
 		r.fail(ctx, j.err)
 		return
 	}
+	r.assertJob(ctx, j, before)
 	r.safe = min(max(r.safe, r.disk.Safe, r.disk.start.Offset), r.disk.end.Offset)
 	if !slices.Equal(before.Gaps, r.disk.Gaps) {
 		r.mending.onGaps(before.Gaps)

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/invariant"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -86,6 +87,9 @@ func (w *worker) busy() bool { return w.job != nil }
 func (w *worker) worksForRole() bool { return w.job != nil && w.job.ofRole }
 
 func (w *worker) begin(ctx actor.Context, j *job) {
+	if w.busy() {
+		invariant.Broken(ctx, "one job at most uses a storage", "another job has been open since %v", w.since)
+	}
 	w.job, w.since, j.owner = j, actors.EnvOf(ctx).Boot(), ctx.Self()
 	if j.pool == nil || j.pool.acquire(j) {
 		w.launch(ctx)

@@ -1,0 +1,27 @@
+// Package invariant lets the log's actors assert the invariants of ../../DESIGN.md where their state changes. A test
+// then fails at the step that went wrong, even if no caller would have noticed in that run.
+//
+// The test kit switches the assertions on. Elsewhere they have no effect, so a mistaken one can't stop a node.
+package invariant
+
+import (
+	"fmt"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+)
+
+// Checked reports whether the actor runs in a test. Ask it before a check that costs more than a few comparisons.
+func Checked(ctx actor.Context) bool {
+	test := boundary.TestOf(ctx.ActorSystem())
+	return test != nil && test.Broken != nil
+}
+
+// Broken fails the test, if there is one. rule says what should hold, and the rest describes what was found.
+func Broken(ctx actor.Context, rule, format string, args ...any) {
+	if Checked(ctx) {
+		found := fmt.Errorf(format, args...)
+		boundary.TestOf(ctx.ActorSystem()).Broken("log: "+rule, fmt.Errorf("%s at %s: %w", ctx.Self().Id, ctx.Self().Address, found))
+	}
+}
