@@ -77,7 +77,7 @@ func (h *ProducerHealth) AddStopped(ctx actor.Context, topic string, change int,
 func (h *ProducerHealth) problem() actors.Problem {
 	p := actors.Problem{Cause: finding.ProducerStopped.Cause}
 	if h.total > 0 {
-		first := slices.Min(slices.Collect(maps.Keys(h.byTopic)))
+		first := slices.Sorted(maps.Keys(h.byTopic))[0]
 		p.Message = fmt.Sprintf("producers refuse events for %d of their partitions after a failure, such as: %v", h.total, h.byTopic[first].example)
 		p.NextStep = "repair what the error names; the app must then call Resume, or be restarted"
 	}
