@@ -61,11 +61,11 @@ var rules = []rule{
 
 	// The parts of a replicated log.
 	{"ringactor/topiclog/consumer/...", "ringactor/topiclog/internal/... ringactor/internal/durable/...", "a consumer uses logs and durable actors as an app does"},
-	{"ringactor/topiclog/storage/... ringactor/topiclog/internal/segments", "ringactor/topiclog/... !ringactor/topiclog/storage !ringactor/topiclog/internal/logpb", "a storage knows no leader and no follower"},
+	{"ringactor/topiclog/storage/... ringactor/topiclog/internal/segments", "ringactor/topiclog/... !ringactor/topiclog/storage !ringactor/topiclog/internal/logpb !ringactor/topiclog/internal/writertable", "a storage knows no leader and no follower"},
 
 	// Pure cores, and seams.
 	{
-		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ringactor/internal/placement/autoscale ringactor/internal/placement/topicelections ~runs/... ~values/cron ringactor/internal/storage/... ~storage/... ~state/... ~serving/gate ~serving/views ~serving/limits " +
+		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ringactor/topiclog/internal/writertable ringactor/internal/placement/autoscale ringactor/internal/placement/topicelections ~runs/... ~values/cron ringactor/internal/storage/... ~storage/... ~state/... ~serving/gate ~serving/views ~serving/limits " +
 			"~replication/entry ~replication/split raftactor/members raftactor/guard raftactor/elections raftactor/readindex node/internal/slowness internal/leaderrank",
 		"actors github.com/asynkron/protoactor-go/... go.uber.org/zap/...", "a pure core has no actor, no clock and no log",
 	},

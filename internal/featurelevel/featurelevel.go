@@ -147,3 +147,9 @@ const (
 	// work. Replicas also report their gaps and full disks, which count in elections.
 	ConfirmedDrops = 8
 )
+
+// Level 9.
+const (
+	// WriterTables lets the replicas of a log keep tables of their writers, store them, and send them to each other.
+	WriterTables = 9
+)

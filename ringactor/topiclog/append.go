@@ -27,8 +27,8 @@ const (
 var (
 	// ErrOutOfSequence means that the writer's last append in the log has another sequence than Follows.
 	ErrOutOfSequence = errors.New("out of sequence")
-	// ErrUnknownWriter means that the log remembers no append of the writer: its first was never stored, or its last lies
-	// too far back. A writer that knows the outcomes of all its appends can go on with a stamp without Follows.
+	// ErrUnknownWriter means that the log remembers no append of the writer: its first was never stored, or the log has
+	// forgotten it. A writer that knows the outcomes of all its appends can go on with a stamp without Follows.
 	ErrUnknownWriter = errors.New("unknown writer")
 )
 
@@ -61,8 +61,9 @@ type Stamp struct {
 // the cursor of that batch, whatever the events are. Errors: [partition.ErrInvalid] if the writer has gone on to a higher sequence
 // without this one, and with Follows also [ErrOutOfSequence] and [ErrUnknownWriter].
 //
-// The leader looks for the stamp in the last 32 MiB of the log. If it can't rule out that the stamp lies further back, because
-// After does or because it still knows the writer, the outcome is unknown. Otherwise it takes the writer for a new one.
+// A log in [Files] remembers the last eight stamps of each of some thousand writers, however much others write. The leader looks
+// for any other stamp in the last 32 MiB of the log. If it can't rule out that the stamp lies further back, because After does or
+// because it still knows the writer, the outcome is unknown. Otherwise it takes the writer for a new one.
 func (c *Client) AppendStamped(ctx context.Context, topic string, partition uint32, stamp Stamp, events ...[]byte) (Cursor, error) {
 	return c.appendStamped(ctx, dispatch.Name{Topic: topic, Partition: partition}, stamp, events)
 }

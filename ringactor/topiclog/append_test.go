@@ -84,15 +84,16 @@ func TestChainOutlastsAnOutage(t *testing.T) {
 	})
 }
 
+// Only an own storage needs a search for this.
 func TestPartialSearchDoesNotForgetOtherWriters(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
-		c.create("orders", topic.Config{Partitions: 1})
+		c.create("own", topic.Config{Partitions: 1})
 		for _, writers := range [][]uint64{{0, 1}, {1, 0}} {
 			for _, writer := range writers {
-				at, err := c.logs(c.Node(1)).AppendStamped(c.ctx, "orders", 0, topiclog.Stamp{Writer: writer}, []byte("tea"))
+				at, err := c.logs(c.Node(1)).AppendStamped(c.ctx, "own", 0, topiclog.Stamp{Writer: writer}, []byte("tea"))
 				c.check(err == nil && at.Offset == writer, "writer %d is at %v; error %v", writer, at, err)
 			}
-			c.elect("orders", c.follower("orders"))
+			c.elect("own", c.follower("own"))
 		}
 	})
 }

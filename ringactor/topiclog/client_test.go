@@ -232,33 +232,34 @@ func TestRepeatWaitsForTheWatermark(t *testing.T) {
 	})
 }
 
+// An own storage has no table of writers.
 func TestRepeatBeyondTheWindowIsUnknown(t *testing.T) {
 	await.Medium(t)
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
-		c.create("orders", topic.Config{Partitions: 1, ReplicationFactor: 1})
-		n := c.leader("orders")
-		stamp := topiclog.Stamp{Writer: 1, Sequence: 1, After: c.append(n, "orders", "tea")}
+		c.create("own", topic.Config{Partitions: 1, ReplicationFactor: 1})
+		n := c.leader("own")
+		stamp := topiclog.Stamp{Writer: 1, Sequence: 1, After: c.append(n, "own", "tea")}
 		repeat := func() (topiclog.Cursor, error) {
-			return c.logs(n).AppendStamped(c.ctx, "orders", 0, stamp, []byte("milk"))
+			return c.logs(n).AppendStamped(c.ctx, "own", 0, stamp, []byte("milk"))
 		}
 		first, err := repeat()
 		c.must(err)
 		for i := range 31 { // small events follow large ones, so that the search has to correct its steps
-			c.append(n, "orders", numbered(i, storage.MaxBytes))
+			c.append(n, "own", numbered(i, storage.MaxBytes))
 		}
-		c.append(n, "orders", make([]string, 5000)...)
+		c.append(n, "own", make([]string, 5000)...)
 		c.sleep(2 * time.Minute) // the leader forgets its writers
 		again, err := repeat()
 		c.check(err == nil && again == first, "31 MiB later it is at %v, want %v; error %v", again, first, err)
 
-		c.append(n, "orders", numbered(0, storage.MaxBytes))
-		last := c.append(n, "orders", numbered(0, storage.MaxBytes))
+		c.append(n, "own", numbered(0, storage.MaxBytes))
+		last := c.append(n, "own", numbered(0, storage.MaxBytes))
 		_, err = repeat()
 		c.check(errors.Is(err, partition.ErrUnknownOutcome), "33 MiB later: %v", err)
 		c.sleep(2 * time.Minute)
 		_, err = repeat()
 		c.check(errors.Is(err, partition.ErrUnknownOutcome), "with a forgotten writer: %v", err)
-		c.check(c.append(n, "orders", "jam").Offset == last.Offset+1, "a repeat was stored")
+		c.check(c.append(n, "own", "jam").Offset == last.Offset+1, "a repeat was stored")
 	})
 }
 

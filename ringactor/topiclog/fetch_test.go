@@ -89,9 +89,11 @@ func TestGapInAllCopiesCostsOnlyItsEvents(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})
 		events, n := c.appendMany("orders", 20), c.follower("orders")
+		c.crash(c.Nodes()...) // so that no table of writers knows what was in the gap
 		for _, n := range c.Nodes() {
-			removeFiles(n, "01.seg")
+			removeFiles(n, "01.seg", ".writers")
 		}
+		c.restartInSync(c.Nodes()...)
 		expectGap := func() {
 			got, _, err := c.read(n, "orders", fromStart)
 			gap, ok := errors.AsType[*topiclog.GapError](err)

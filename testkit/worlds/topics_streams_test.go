@@ -82,7 +82,7 @@ func (tw *topicWorld) setupStreams(w *testkit.World) {
 		for i := range s.logs {
 			tw.retry(ctx, "topics: no event vanishes", func(n *node.Node) error { return s.audit(ctx, tw.logsOf(n), &s.logs[i]) })
 		}
-		for _, name := range []string{"append refused for room", "copy damaged", "late repeat", "gap found by the scrub", "page without a leader"} {
+		for _, name := range []string{"append refused for room", "copy damaged", "late repeat", "repeat of a removed batch", "gap found by the scrub", "page without a leader"} {
 			w.Sometimes(name, w.Counts()[name] > 0)
 		}
 		unfinished = nil
@@ -109,6 +109,7 @@ func (s *streams) begin(ctx context.Context) {
 		s.every(3*time.Second, s.poller(log))
 		s.startWriter(log, 1, 5)
 		s.startWriter(log, 2, 1)
+		s.every(1500*time.Millisecond, s.activities(log))
 	}
 	s.every(6*time.Second, func(ctx context.Context) {
 		if n, _ := s.pick(); n != nil {
@@ -288,6 +289,34 @@ func (s *streams) startWriter(log *stream, writer uint64, inFlight int) {
 	})
 }
 
+// activities returns the step of many writers that append once. Much later, one of them repeats that append, or goes on.
+func (s *streams) activities(log *stream) func(context.Context) {
+	var sent []*sentBatch
+	var stamps []topiclog.Stamp
+	return func(ctx context.Context) {
+		i := s.rand.IntN(2*len(sent) + 1)
+		if i >= len(sent) || !s.remembersRemoved() {
+			i = len(sent)
+			sent = append(sent, s.newBatch(log))
+			stamps = append(stamps, topiclog.Stamp{Writer: uint64(100 + i)})
+		} else if last := stamps[i].Sequence; sent[i].isAcknowledged && s.rand.IntN(3) == 0 {
+			sent[i] = s.newBatch(log)
+			stamps[i].Sequence, stamps[i].Follows = last+1, &last
+		}
+		b, stamp := sent[i], stamps[i]
+		if b.isPlaced && b.end() <= log.removed {
+			s.w.Count("repeat of a removed batch")
+		}
+		s.call(ctx, func(ctx context.Context, c *topiclog.Client) {
+			at, err := c.AppendStamped(ctx, log.key.Topic, log.key.Partition, stamp, b.events...)
+			s.onAppended(b, at, err)
+		})
+	}
+}
+
+// remembersRemoved is false if a trim may find no room for the stamps, or the storage doesn't keep any.
+func (s *streams) remembersRemoved() bool { return !s.fillsDisks && !s.hasOwnStorage() }
+
 func (s *streams) checkBounds(ctx context.Context, log *stream) {
 	s.call(ctx, func(ctx context.Context, c *topiclog.Client) {
 		seen, removed := log.end, log.removed
@@ -304,7 +333,7 @@ func (s *streams) checkBounds(ctx context.Context, log *stream) {
 func (s *streams) trimOnce(ctx context.Context, log *stream) {
 	s.call(ctx, func(ctx context.Context, c *topiclog.Client) {
 		before := log.end - s.rand.Uint64N(1+log.end)*s.rand.Uint64N(2)
-		if s.damages || s.fillsDisks || s.hasOwnStorage() {
+		if !s.remembersRemoved() {
 			before = min(before, log.repeatable[1], log.repeatable[2])
 		}
 		log.removable = max(log.removable, before)

@@ -961,7 +961,9 @@ type Mend struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Gap   *Gap                   `protobuf:"bytes,1,opt,name=gap,proto3" json:"gap,omitempty"`
 	// Places that the asking copy is sure of. Any one that both copies have tells where the batches belong.
-	Anchors       []*Place `protobuf:"bytes,2,rep,name=anchors,proto3" json:"anchors,omitempty"`
+	Anchors []*Place `protobuf:"bytes,2,rep,name=anchors,proto3" json:"anchors,omitempty"`
+	// It asks for the table of writers instead, for a copy that ends here. It needs feature level 9.
+	WritersAt     *Mark `protobuf:"bytes,3,opt,name=writers_at,json=writersAt,proto3" json:"writers_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1010,6 +1012,13 @@ func (x *Mend) GetAnchors() []*Place {
 	return nil
 }
 
+func (x *Mend) GetWritersAt() *Mark {
+	if x != nil {
+		return x.WritersAt
+	}
+	return nil
+}
+
 // Patch answers a Mend with the first batches of the gap that the sender has, if any.
 type Patch struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1018,7 +1027,9 @@ type Patch struct {
 	// They are the first batches after the gap's from.
 	Adjoins bool `protobuf:"varint,3,opt,name=adjoins,proto3" json:"adjoins,omitempty"`
 	// The sender lacks them too, and an operator has accepted that.
-	Accepted      bool `protobuf:"varint,4,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	Accepted bool `protobuf:"varint,4,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// The encoded table of writers. It is empty unless the sender is sure that both copies have the same history.
+	Writers       []byte `protobuf:"bytes,5,opt,name=writers,proto3" json:"writers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1081,13 +1092,22 @@ func (x *Patch) GetAccepted() bool {
 	return false
 }
 
+func (x *Patch) GetWriters() []byte {
+	if x != nil {
+		return x.Writers
+	}
+	return nil
+}
+
 // Stamps is what a log remembers of the batches before its start. It is also stored.
 type Stamps struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The last batches of each writer without their events, the newest first.
 	Batches []*Batch `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
 	// No writer is missing whose last batch ends after this mark.
-	Since         *Mark `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	Since *Mark `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	// Only in an Order, from feature level 9 on: the encoded table of writers at the log's start.
+	Writers       []byte `protobuf:"bytes,3,opt,name=writers,proto3" json:"writers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1132,6 +1152,13 @@ func (x *Stamps) GetBatches() []*Batch {
 func (x *Stamps) GetSince() *Mark {
 	if x != nil {
 		return x.Since
+	}
+	return nil
+}
+
+func (x *Stamps) GetWriters() []byte {
+	if x != nil {
+		return x.Writers
 	}
 	return nil
 }
@@ -1872,18 +1899,22 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x02to\x18\x02 \x01(\v2\x19.rivven.topiclog.v1.PlaceR\x02to\x12-\n" +
 	"\x04next\x18\x03 \x01(\v2\x19.rivven.topiclog.v1.PlaceR\x04next\x12\x10\n" +
 	"\x03why\x18\x04 \x01(\tR\x03why\x12\x1a\n" +
-	"\baccepted\x18\x05 \x01(\bR\baccepted\"f\n" +
+	"\baccepted\x18\x05 \x01(\bR\baccepted\"\x9f\x01\n" +
 	"\x04Mend\x12)\n" +
 	"\x03gap\x18\x01 \x01(\v2\x17.rivven.topiclog.v1.GapR\x03gap\x123\n" +
-	"\aanchors\x18\x02 \x03(\v2\x19.rivven.topiclog.v1.PlaceR\aanchors\"\x84\x01\n" +
+	"\aanchors\x18\x02 \x03(\v2\x19.rivven.topiclog.v1.PlaceR\aanchors\x127\n" +
+	"\n" +
+	"writers_at\x18\x03 \x01(\v2\x18.rivven.topiclog.v1.MarkR\twritersAt\"\x9e\x01\n" +
 	"\x05Patch\x123\n" +
 	"\abatches\x18\x01 \x03(\v2\x19.rivven.topiclog.v1.BatchR\abatches\x12\x10\n" +
 	"\x03pos\x18\x02 \x01(\x03R\x03pos\x12\x18\n" +
 	"\aadjoins\x18\x03 \x01(\bR\aadjoins\x12\x1a\n" +
-	"\baccepted\x18\x04 \x01(\bR\baccepted\"m\n" +
+	"\baccepted\x18\x04 \x01(\bR\baccepted\x12\x18\n" +
+	"\awriters\x18\x05 \x01(\fR\awriters\"\x87\x01\n" +
 	"\x06Stamps\x123\n" +
 	"\abatches\x18\x01 \x03(\v2\x19.rivven.topiclog.v1.BatchR\abatches\x12.\n" +
-	"\x05since\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05since\"g\n" +
+	"\x05since\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05since\x12\x18\n" +
+	"\awriters\x18\x03 \x01(\fR\awriters\"g\n" +
 	"\x04Memo\x122\n" +
 	"\x06stamps\x18\x01 \x01(\v2\x1a.rivven.topiclog.v1.StampsR\x06stamps\x12+\n" +
 	"\x04gaps\x18\x02 \x03(\v2\x17.rivven.topiclog.v1.GapR\x04gaps\"\xe9\x03\n" +
@@ -2006,33 +2037,34 @@ var file_ringactor_topiclog_internal_logpb_log_proto_depIdxs = []int32{
 	8,  // 19: rivven.topiclog.v1.Gap.next:type_name -> rivven.topiclog.v1.Place
 	9,  // 20: rivven.topiclog.v1.Mend.gap:type_name -> rivven.topiclog.v1.Gap
 	8,  // 21: rivven.topiclog.v1.Mend.anchors:type_name -> rivven.topiclog.v1.Place
-	2,  // 22: rivven.topiclog.v1.Patch.batches:type_name -> rivven.topiclog.v1.Batch
-	2,  // 23: rivven.topiclog.v1.Stamps.batches:type_name -> rivven.topiclog.v1.Batch
-	1,  // 24: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
-	12, // 25: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
-	9,  // 26: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
-	17, // 27: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
-	16, // 28: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
-	16, // 29: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
-	16, // 30: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
-	15, // 31: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
-	7,  // 32: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
-	18, // 33: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
-	19, // 34: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
-	1,  // 35: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
-	2,  // 36: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
-	1,  // 37: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 38: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 39: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
-	12, // 40: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
-	1,  // 41: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
-	1,  // 42: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
-	0,  // 43: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	1,  // 22: rivven.topiclog.v1.Mend.writers_at:type_name -> rivven.topiclog.v1.Mark
+	2,  // 23: rivven.topiclog.v1.Patch.batches:type_name -> rivven.topiclog.v1.Batch
+	2,  // 24: rivven.topiclog.v1.Stamps.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 25: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
+	12, // 26: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
+	9,  // 27: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
+	17, // 28: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
+	16, // 29: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
+	16, // 30: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
+	16, // 31: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
+	15, // 32: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
+	7,  // 33: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
+	18, // 34: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
+	19, // 35: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
+	1,  // 36: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
+	2,  // 37: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 38: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 39: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 40: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
+	12, // 41: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
+	1,  // 42: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 43: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
+	0,  // 44: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_topiclog_internal_logpb_log_proto_init() }

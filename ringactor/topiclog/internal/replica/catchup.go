@@ -87,7 +87,7 @@ func (fs *feeds) reset(f *feed) *job {
 	return &job{
 		pool: &fs.l.node.reading,
 		work: func(ctx context.Context, log packedLog) (err error) {
-			order.Stamps, err = log.Stamps(ctx)
+			order.Stamps, err = log.Handover(ctx)
 			return err
 		},
 		then: func(ctx actor.Context) {

@@ -34,8 +34,7 @@ type mending struct {
 	// attempt is nil unless a gap is being mended. source is the node that has helped last.
 	attempt *attempt
 	source  uint64
-	// awaiting is the question that is on its way, or nil.
-	awaiting *logpb.Request
+	inquiry inquiry
 	// jobs has the next step of the attempt, and the work for callers.
 	jobs []*job
 }
@@ -143,28 +142,37 @@ func (m *mending) askNext(ctx actor.Context) {
 		m.giveUp()
 		return
 	}
-	node, id := a.unasked[0], r.env.NewID()
+	node := a.unasked[0]
 	a.unasked = a.unasked[1:]
+	m.inquiry.send(ctx, r, node, a.question, func(answer *logpb.Answer) { m.onPatch(ctx, node, answer.GetPatch()) })
+}
+
+// inquiry is a question to another copy. Its request is nil unless it is on its way.
+type inquiry struct{ request *logpb.Request }
+
+// send calls then with the answer, or with nil if there is none.
+func (q *inquiry) send(ctx actor.Context, r *replica, node uint64, question *logpb.Mend, then func(*logpb.Answer)) {
+	id := r.env.NewID()
 	request := &logpb.Request{
-		TopicId: r.Key().TopicID, Partition: r.Key().Partition, Mend: a.question,
+		TopicId: r.Key().TopicID, Partition: r.Key().Partition, Mend: question,
 		Node: r.Host().Node, Ticket: binary.LittleEndian.Uint64(id[:]), TimeoutMs: uint32(patchTimeout.Milliseconds()),
 	}
 	to := actor.NewPID(r.node.view.Table().State.Node(node).GetAddress(), exchange.Name)
-	m.awaiting = request
+	q.request = request
 	actors.Ask(ctx, r.node.exchange, &exchange.Await{To: to, Request: request}, patchTimeout, func(res any, _ error) {
 		if r.port != nil {
 			answer, _ := res.(*logpb.Answer)
-			m.stopWaiting(ctx)
-			m.onPatch(ctx, node, answer.GetPatch())
+			q.cancel(ctx, r)
+			then(answer)
 			r.advance(ctx)
 		}
 	})
 }
 
-func (m *mending) stopWaiting(ctx actor.Context) {
-	if m.awaiting != nil {
-		ctx.Send(m.r.node.exchange, &exchange.Forget{Request: m.awaiting})
-		m.awaiting = nil
+func (q *inquiry) cancel(ctx actor.Context, r *replica) {
+	if q.request != nil {
+		ctx.Send(r.node.exchange, &exchange.Forget{Request: q.request})
+		q.request = nil
 	}
 }
 
@@ -261,6 +269,11 @@ func (m *mending) help(ctx actor.Context, request *logpb.Request) {
 	m.jobs = append(m.jobs, m.job(&r.node.reading, func(ctx actor.Context) {
 		ctx.Send(r.node.exchange, &exchange.Reply{To: []exchange.Caller{caller}, Answer: answer, Fresh: true})
 	}, func(ctx context.Context, log segments.Log) (err error) {
+		if at := request.Mend.WritersAt; at != nil {
+			answer.Patch = &logpb.Patch{}
+			answer.Patch.Writers, err = log.ExportWriters(ctx, at.Position())
+			return err
+		}
 		answer.Patch, err = log.Patch(ctx, request.Mend, patchBytes)
 		return err
 	}))

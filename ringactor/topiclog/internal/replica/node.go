@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/writertable"
 )
 
 // The numbers of storage calls that run at once on a node. Each may block a thread, and each read holds a megabyte or two.
@@ -25,11 +26,14 @@ type node struct {
 	log      *zap.Logger
 
 	writing, reading pool
-	// waitingBytes is the size of all appends that wait for their answers, and writers that of all tables of writers.
+	// waitingBytes is the size of all appends that wait for their answers, and writers that of the leaders' caches of sequences.
 	waitingBytes, writers atomic.Int64
 	scrubs                scrubLine
 	cut                   cutBatches
 	histories             atomic.Uint64
+
+	tables                        writertable.Budget
+	lastingWriters, singleWriters actors.Gauge
 
 	mu sync.Mutex
 	// inUse has the partitions whose storage an actor has open, or a job that has outlived its actor.
@@ -79,8 +83,22 @@ func nodeOf(ctx actor.Context) (*node, error) {
 		scrubbedBytes: m.Counter("rivven_topiclog_scrubbed_bytes_total", "Bytes of logs that the scrub has read."),
 		waiting:       m.Gauge("rivven_topiclog_waiting_bytes", "Memory of the appends that wait for their answers. Appends are refused at 64 MiB."),
 	}
+	const writers = "Writers that the logs on this node remember. They share room for 131,072 lasting ones, and for 262,144 with a single append."
+	n.lastingWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "lasting")
+	n.singleWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "single")
 	system.Extensions.Register(n)
 	return n, nil
+}
+
+// countWriters notes the new size of a table of writers.
+func (n *node) countWriters(before, after writertable.Count) {
+	if before == after {
+		return
+	}
+	n.tables.Update(before, after)
+	used := n.tables.Used()
+	n.lastingWriters.Set(float64(used.Lasting))
+	n.singleWriters.Set(float64(used.Single))
 }
 
 // setInUse reports whether the partition was in use before.

@@ -11,17 +11,88 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/writertable"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
-// The log itself is the memory of past appends: a leader reads it backwards when an append may be a repeat. So a
-// follower keeps nothing for the time when it leads, and an election reads nothing.
-const (
-	// A leader looks back for segments.Window. Each batch counts batchOverhead more than its events take on the disk.
-	batchOverhead = 128
-	// maxQuestions limits the appends that one search is for.
-	maxQuestions = 256
-)
+// A leader first asks the log's table of writers whether an append is a repeat. If that can't tell, or the storage has
+// none, the leader searches the log backwards, for segments.Window.
+
+// maxQuestions limits the appends that one search is for.
+const maxQuestions = 256
+
+// batchOverhead estimates the memory that a batch takes beside its events.
+const batchOverhead = 128
+
+// recall looks up the appends that have arrived since its last call, or returns the job that loads the table for that.
+// It is called only between two jobs, when the table contains all batches that were placed.
+func (ws *writes) recall(ctx actor.Context) *job {
+	l, first := ws.l, len(ws.queued)
+	if first == 0 || !l.keepsWriters() {
+		return nil
+	}
+	table := l.disk.Writers.Table
+	if table == nil {
+		return l.mending.job(&l.node.reading, nil, func(ctx context.Context, log segments.Log) error { return log.LoadWriters(ctx) })
+	}
+	for first > 0 && !ws.queued[first-1].isRecalled {
+		first--
+	}
+	for _, w := range ws.queued[first:] {
+		w.isRecalled = true
+		if w.Stamped || !w.isNew {
+			ws.lookUp(ctx, table, w)
+		}
+	}
+	if slices.ContainsFunc(ws.queued[first:], isSettled) {
+		ws.dequeueSettled(ctx)
+	}
+	return nil
+}
+
+func (ws *writes) lookUp(ctx actor.Context, table *writertable.Table, w *write) {
+	if last, known := table.Last(w.Batch.Writer); known && w.Stamped {
+		ws.writers.advance(ws.l.node, stamp{w.Batch.Writer, last}, w.since)
+	}
+	if w.isNew {
+		return
+	}
+	switch verdict, found := table.Find(w.question()); {
+	case verdict == writertable.Stored:
+		ws.placeRepeat(w, found.At, found.End())
+	case verdict == writertable.Absent:
+		w.isNew = true
+	case w.Stamped && ws.l.tableRepair.isPending():
+		ws.answer(ctx, w, failure(partition.CodeUnavailable, "its leader can't look for an earlier attempt until it has fetched the table of writers"))
+	case verdict == writertable.Stranger: // the cache may know a writer that the table has evicted
+		highest, known := ws.writers.highest[w.Batch.Writer]
+		w.isNew = !known || highest < w.Batch.Sequence
+	case verdict == writertable.Overtaken:
+		w.isOvertaken = true
+	}
+}
+
+func (w *write) question() writertable.Question {
+	return writertable.Question{
+		Writer: w.Batch.Writer, Sequence: w.Batch.Sequence, Rises: w.Stamped,
+		HasFloor: w.Floor != nil, Floor: w.Floor.Position(), EndsAtFloor: !w.Stamped || w.OnlyCall && w.Follows == nil,
+	}
+}
+
+// placeRepeat lets an append wait for the watermark to pass its earlier attempt.
+func (ws *writes) placeRepeat(w *write, at, end topic.Position) {
+	ws.l.node.repeats.Add(1)
+	w.isRepeat = true
+	w.stored = &logpb.Batch{Epoch: at.Epoch, Offset: at.Offset, Count: uint32(end.Offset - at.Offset)}
+	ws.placed = append(ws.placed, w)
+}
+
+func isSettled(w *write) bool { return isAnswered(w) || w.isRepeat }
+
+func (ws *writes) dequeueSettled(ctx actor.Context) {
+	ws.queued = slices.DeleteFunc(ws.queued, isSettled)
+	ws.acknowledge(ctx)
+}
 
 // mayBeRepeat reports whether only a search can tell that the log lacks an append.
 func (ws *writes) mayBeRepeat(w *write) bool {
@@ -31,16 +102,13 @@ func (ws *writes) mayBeRepeat(w *write) bool {
 	if highest, known := ws.writers.highest[w.Batch.Writer]; known {
 		return w.Batch.Sequence <= highest
 	}
-	return !ws.writers.complete || w.Floor != nil
+	return !ws.writers.complete || w.Floor != nil || w.isOvertaken
 }
 
 // question asks whether the log contains an append. If neither found nor absent is set, the search couldn't tell.
 type question struct {
 	write *write // only the actor may use it
-	stamp
-	// rises means that the writer's sequences do, and endsAtFloor that nothing before floor is of interest.
-	rises, endsAtFloor bool
-	floor              topic.Position
+	writertable.Question
 
 	found  *summary
 	absent bool
@@ -55,19 +123,18 @@ type summary struct {
 	size    int
 }
 
-// summaryOf doesn't count the lengths of the events, of which each takes up to three bytes.
 func summaryOf(b *logpb.Batch) summary {
-	return summary{stampOf(b), b.Begin(), b.End(), batchOverhead + max(len(b.Events)-3*int(b.Count), len(b.Events)/4)}
+	return summary{stampOf(b), b.Begin(), b.End(), writertable.Weight(len(b.Events), b.Count)}
 }
 
 // see reports whether a batch ends the search for the question. The batches come newest first.
 func (q *question) see(b *summary, isRemoved bool) bool {
-	if b.stamp == q.stamp {
+	if b.stamp == (stamp{q.Writer, q.Sequence}) {
 		q.found = b
 		return true
 	}
-	q.absent = q.rises && b.writer == q.writer && b.sequence < q.sequence || q.endsAtFloor && storage.Compare(b.end, q.floor) <= 0
-	if isRemoved && b.writer == q.writer {
+	q.absent = q.Rises && b.writer == q.Writer && b.sequence < q.Sequence || q.EndsAtFloor && storage.Compare(b.end, q.Floor) <= 0
+	if isRemoved && b.writer == q.Writer {
 		q.kept++
 	}
 	return q.absent || q.kept == segments.StampsPerWriter
@@ -78,13 +145,11 @@ func (ws *writes) search() *job {
 	var questions []*question
 	for _, w := range ws.queued {
 		if ws.mayBeRepeat(w) && len(questions) < maxQuestions {
-			questions = append(questions, &question{
-				write: w, stamp: stampOf(w.Batch), rises: w.Stamped, endsAtFloor: !w.Stamped || w.OnlyCall && w.Follows == nil, floor: w.Floor.Position(),
-			})
+			questions = append(questions, &question{write: w, Question: w.question()})
 		}
 	}
 	s := &search{open: slices.Clone(questions)}
-	if slices.ContainsFunc(questions, func(q *question) bool { return q.rises }) {
+	if slices.ContainsFunc(questions, func(q *question) bool { return q.Rises }) {
 		s.highest = map[uint64]uint64{}
 	}
 	return &job{
@@ -104,23 +169,17 @@ func (ws *writes) settle(ctx actor.Context, s *search, questions []*question) {
 		}
 	}
 	for _, q := range questions {
-		if sequence, met := s.highest[q.writer]; met { // the table may have overflowed meanwhile
-			ws.writers.advance(l.node, stamp{q.writer, sequence}, now)
-		}
 		w := q.write
-		highest, known := ws.writers.highest[q.writer]
-		switch isOvertaken := q.rises && known && highest >= q.sequence; {
+		highest, known := ws.writers.highest[q.Writer]
+		switch isOvertaken := w.isOvertaken || q.Rises && known && highest >= q.Sequence; {
 		case isAnswered(w):
 		case q.found != nil:
-			l.node.repeats.Add(1)
-			at := q.found.at
-			w.isRepeat, w.stored = true, &logpb.Batch{Epoch: at.Epoch, Offset: at.Offset, Count: uint32(q.found.end.Offset - at.Offset)}
-			ws.placed = append(ws.placed, w)
-		case isOvertaken && q.absent && highest > q.sequence:
+			ws.placeRepeat(w, q.found.at, q.found.end)
+		case isOvertaken && q.absent && highest > q.Sequence:
 			ws.refuseStamp(ctx, w)
-		case s.gap != nil && !l.mending.isLost(s.gap) && (!q.absent || q.rises && !q.endsAtFloor && !known):
+		case s.gap != nil && !l.mending.isLost(s.gap) && (!q.absent || q.Rises && !q.EndsAtFloor && !known):
 			ws.answer(ctx, w, failure(partition.CodeUnavailable, "its leader can't look for an earlier attempt until it has mended a gap"))
-		case !isOvertaken && (q.absent || q.rises && w.Floor == nil && s.sawWindow):
+		case !isOvertaken && (q.absent || q.Rises && w.Floor == nil && s.sawWindow):
 			w.isNew = true
 		case s.gap != nil:
 			ws.answer(ctx, w, because(logpb.ReasonForgotten, partition.CodeUnknownOutcome, "an earlier attempt may lie in a part of the log that is damaged"))
@@ -128,8 +187,7 @@ func (ws *writes) settle(ctx actor.Context, s *search, questions []*question) {
 			ws.answer(ctx, w, because(logpb.ReasonForgotten, partition.CodeUnknownOutcome, "an earlier attempt may be stored further back than its leader looks"))
 		}
 	}
-	ws.queued = slices.DeleteFunc(ws.queued, func(w *write) bool { return isAnswered(w) || w.isRepeat })
-	ws.acknowledge(ctx)
+	ws.dequeueSettled(ctx)
 }
 
 // search reads a log backwards until its questions are answered.
@@ -187,7 +245,7 @@ func (s *search) run(ctx context.Context, log packedLog) error {
 func (s *search) endAt(reached topic.Position) {
 	s.sawWindow = s.gap == nil
 	for _, q := range s.open {
-		q.absent = storage.Compare(reached, q.floor) <= 0
+		q.absent = storage.Compare(reached, q.Floor) <= 0
 	}
 }
 

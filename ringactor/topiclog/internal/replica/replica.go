@@ -65,6 +65,8 @@ type replica struct {
 	scrub   scrub
 	health  health
 	turn    int
+
+	tableRepair tableRepair
 }
 
 // part is anything that has work for the storage.
@@ -158,6 +160,7 @@ func (r *replica) start(ctx actor.Context) {
 	r.env, r.port = actors.EnvOf(ctx), &exchange.Port{PID: ctx.Self(), Key: r.Key()}
 	r.disk.node, r.disk.key = r.node, r.Key()
 	r.reads.r, r.mending.r, r.scrub.r, r.health.r = r, r, r, r
+	r.tableRepair.r = r
 	r.reads.restart(ctx)
 	ctx.Send(r.node.exchange, &exchange.Attach{Port: r.port, Node: r.Host().Node})
 }
@@ -217,6 +220,11 @@ func (r *replica) records() (*metadata.Topic, *metadata.Partition) {
 
 // hasLevel reports whether all nodes know the second version of the files, and the messages that came with it.
 func (r *replica) hasLevel() bool { return r.node.view.Table().Level >= featurelevel.LogRepair }
+
+// keepsWriters reports whether the log has a table of writers.
+func (r *replica) keepsWriters() bool {
+	return r.disk.isFiles && r.node.view.Table().Level >= featurelevel.WriterTables
+}
 
 // isDamaged reports whether the log is in an own storage, and has to be copied as a whole.
 func (r *replica) isDamaged() bool { return r.health.state.Damaged != "" }
@@ -284,6 +292,7 @@ func (r *replica) advance(ctx actor.Context) {
 	if !r.disk.busy() {
 		if j := r.nextJob(ctx); j != nil {
 			j.safe, j.hasLevel = r.safe, r.hasLevel()
+			j.keepsWriters, j.writers = r.keepsWriters(), r.disk.Writers.Count
 			r.disk.begin(ctx, j)
 		}
 		if r.role != nil { // choosing a job may have ended or held back some requests
@@ -294,6 +303,7 @@ func (r *replica) advance(ctx actor.Context) {
 		r.assertOffsets(ctx)
 		_, mendAt := r.mending.due()
 		wakeAt = min(wakeAt, r.reads.advance(ctx, now), r.health.publish(ctx, now), later(mendAt, now), later(r.scrub.dueAt(), now))
+		wakeAt = min(wakeAt, later(r.tableRepair.retryAt, now))
 	}
 	if wakeAt = min(wakeAt, r.disk.stallsAt()); wakeAt != never {
 		r.alarm.Set(ctx, wakeAt, tick{})
@@ -307,7 +317,7 @@ func (r *replica) nextJob(ctx actor.Context) *job {
 	case !r.disk.isOpen:
 		return nil
 	}
-	j := nextInTurn(ctx, &r.turn, r.role, &r.reads, &r.mending, &r.scrub)
+	j := nextInTurn(ctx, &r.turn, r.role, &r.reads, &r.mending, &r.scrub, &r.tableRepair)
 	if j != nil {
 		j.ofRole = r.turn == 0
 	}
@@ -375,6 +385,7 @@ func (r *replica) onJobEnd(ctx actor.Context, j *job) {
 	if !r.disk.onEnd(j) {
 		return
 	}
+	r.tableRepair.onStatus(before.Writers)
 	if !leavesLogOpen(j.err) || j.err != nil && j.pool == nil {
 		r.fail(ctx, j.err)
 		return
@@ -439,7 +450,8 @@ func (r *replica) stop(ctx actor.Context) {
 	r.endRole(ctx)
 	r.alarm.Stop()
 	r.disk.stop(ctx)
-	r.mending.stopWaiting(ctx)
+	r.mending.inquiry.cancel(ctx, r)
+	r.tableRepair.stop(ctx)
 	r.node.scrubs.schedule(ctx, &r.scrub.turn, never)
 	r.health.entry.Remove()
 	ctx.Send(r.node.exchange, &exchange.Detach{Port: r.port})

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/writertable"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -27,6 +28,8 @@ type packedLog interface {
 	FindTime(ctx context.Context, t time.Time) (topic.Position, error)
 	StartFor(ctx context.Context, offset uint64) (topic.Position, error)
 	Stamps(ctx context.Context) (*logpb.Stamps, error)
+	Handover(ctx context.Context) (*logpb.Stamps, error)
+	KeepWriters(limit writertable.Count)
 	ResetWith(ctx context.Context, start topic.Position, stamps *logpb.Stamps) error
 	Scrub(ctx context.Context, from int64, bytes int) (next int64, err error)
 	Prove(ctx context.Context) error
@@ -99,6 +102,10 @@ func (l ownLog) Read(ctx context.Context, offset uint64, maxBytes int) ([]storag
 func (ownLog) AllowVersion2() {}
 
 func (ownLog) Stamps(context.Context) (*logpb.Stamps, error) { return nil, nil }
+
+func (ownLog) Handover(context.Context) (*logpb.Stamps, error) { return nil, nil }
+
+func (ownLog) KeepWriters(writertable.Count) {}
 
 func (l ownLog) Prove(ctx context.Context) error { return l.Sync(ctx) }
 

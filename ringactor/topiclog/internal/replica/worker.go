@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/invariant"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/writertable"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -40,6 +41,9 @@ type job struct {
 	// safe and hasLevel are what the replica knew when the job began.
 	safe     uint64
 	hasLevel bool
+	// keepsWriters means that the log has a table of writers, of so many before the job.
+	keepsWriters bool
+	writers      writertable.Count
 
 	owner *actor.PID
 	slot  slotState // guarded by the pool
@@ -121,6 +125,9 @@ func (w *worker) run(ctx context.Context, j *job) error {
 	}
 	if j.hasLevel && w.log != nil {
 		w.log.AllowVersion2()
+	}
+	if j.keepsWriters && w.log != nil {
+		w.log.KeepWriters(w.node.tables.Limit(j.writers))
 	}
 	err := j.work(ctx, w.log)
 	if w.log == nil || !leavesLogOpen(err) {

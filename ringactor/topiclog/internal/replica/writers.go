@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// maxWriters limits the entries in all of a node's tables of writers, and a table is forgotten after writersIdle
-	// without use. Either costs only another search.
+	// maxWriters limits the entries in all of a node's caches of sequences, and a cache is forgotten after writersIdle
+	// without use. Either costs only another look at the log or its table.
 	maxWriters, writersIdle = 1 << 18, time.Minute
-	// A table with less than fewWriters is kept in any case, so that one partition doesn't break the chains of all others.
+	// A cache with less than fewWriters is kept in any case, so that one partition doesn't make all others search.
 	fewWriters = 64
 	// maxHeld limits the appends of a partition that wait for their predecessors.
 	maxHeld = 1024
@@ -24,10 +24,11 @@ const (
 	maxRepeated = 1024
 )
 
-// writers remembers the highest sequence of each writer that stamps its own appends, so that the next needs no search.
+// writers is a leader's cache of the highest sequence of each writer that stamps its own appends. Unlike the log's table
+// of writers, it includes the batches that are still being stored, and what searches have found.
 type writers struct {
 	highest map[uint64]uint64
-	// complete means that the table has all such writers within the window.
+	// complete means that the cache has all such writers within the window.
 	complete bool
 	usedAt   time.Duration
 }
@@ -35,9 +36,6 @@ type writers struct {
 // advance notes a stamp that the log contains.
 func (t *writers) advance(n *node, s stamp, now time.Duration) {
 	highest, known := t.highest[s.writer]
-	if !known && n.writers.Load() >= maxWriters && len(t.highest) >= fewWriters {
-		t.forget(n)
-	}
 	if t.highest == nil {
 		t.highest = map[uint64]uint64{}
 	}
@@ -52,13 +50,24 @@ func (t *writers) forget(n *node) {
 	*t = writers{}
 }
 
-// expire forgets an idle table, and returns when it will be idle.
-func (t *writers) expire(n *node, now time.Duration) time.Duration {
-	if t.highest != nil && now < t.usedAt+writersIdle {
-		return t.usedAt + writersIdle
+// expireWriters empties a cache that is idle or too large, and returns when it will be idle. The writers of open appends
+// stay, because those appends may already have been looked up.
+func (ws *writes) expireWriters(now time.Duration) time.Duration {
+	cache, n := &ws.writers, ws.l.node
+	isTooLarge := n.writers.Load() > maxWriters && len(cache.highest) >= fewWriters+2*len(ws.open)
+	if cache.highest != nil && (isTooLarge || now >= cache.usedAt+writersIdle) {
+		before := cache.highest
+		cache.forget(n)
+		for _, w := range slices.Concat(ws.queued, ws.held, ws.placed) {
+			if highest, known := before[w.Batch.Writer]; known {
+				cache.advance(n, stamp{w.Batch.Writer, highest}, now)
+			}
+		}
 	}
-	t.forget(n)
-	return never
+	if cache.highest == nil {
+		return never
+	}
+	return cache.usedAt + writersIdle
 }
 
 // repeated remembers the highest sequence that each writer has repeated in this epoch. A repeat that is relayed can

@@ -50,6 +50,8 @@ type write struct {
 	since   time.Duration
 	// isNew means that the log doesn't contain the batch. isRepeat means that it did when the request came.
 	isNew, isRepeat bool
+	// isRecalled means that the table of writers was asked, and isOvertaken that it has a higher sequence of the writer.
+	isRecalled, isOvertaken bool
 	// stored is the batch with its place in the log, or nil.
 	stored *logpb.Batch
 }
@@ -195,6 +197,9 @@ func isAnswered(w *write) bool { return w.callers == nil }
 
 // nextJob stores the appends that have arrived during the previous job with one sync, unless the first may be a repeat.
 func (ws *writes) nextJob(ctx actor.Context) *job {
+	if j := ws.recall(ctx); j != nil {
+		return j
+	}
 	if len(ws.queued) == 0 {
 		return nil
 	}
@@ -262,7 +267,7 @@ func (ws *writes) advance(ctx actor.Context, now time.Duration) (wakeAt time.Dur
 		ws.answer(ctx, ws.queued[0], failure(partition.CodeUnavailable, "earlier appends have kept its leader busy for "+maxWait.String()))
 		ws.queued[0], ws.queued = nil, ws.queued[1:]
 	}
-	wakeAt = min(ws.expireHeld(ctx, now), ws.writers.expire(ws.l.node, now))
+	wakeAt = min(ws.expireHeld(ctx, now), ws.expireWriters(now))
 	for _, list := range [...][]*write{ws.placed, ws.queued} {
 		if len(list) > 0 {
 			wakeAt = min(wakeAt, list[0].since+maxWait)

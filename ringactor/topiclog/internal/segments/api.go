@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/writertable"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -40,8 +41,21 @@ type Log interface {
 	StartFor(ctx context.Context, offset uint64) (topic.Position, error)
 	// Stamps returns what the log remembers of the writers before its start, or nil.
 	Stamps(ctx context.Context) (*logpb.Stamps, error)
-	// ResetWith is Reset, and takes over another copy's stamps.
+	// Handover is Stamps together with the table of writers, for a copy that begins at this log's start.
+	Handover(ctx context.Context) (*logpb.Stamps, error)
+	// ResetWith is Reset, and takes over the result of another copy's Handover.
 	ResetWith(ctx context.Context, start topic.Position, stamps *logpb.Stamps) error
+
+	// KeepWriters lets the log keep and store a table of up to so many writers.
+	KeepWriters(limit writertable.Count)
+	// LoadWriters makes that table appear in the status. Appending events and removing them do so too.
+	LoadWriters(ctx context.Context) error
+	// ExportWriters returns the table for a copy with the given end, or nil if that copy may have another history.
+	ExportWriters(ctx context.Context, end topic.Position) ([]byte, error)
+	// ImportWriters takes over such a table if it has missed less than the log's own, and reports whether it fits the log.
+	ImportWriters(ctx context.Context, table []byte) (fits bool, err error)
+	// GiveUpWriters records that no other copy has a better table.
+	GiveUpWriters()
 
 	// Scrub verifies about so many bytes from a place on, and returns the next place. A pass begins and ends with 0.
 	Scrub(ctx context.Context, from int64, bytes int) (next int64, err error)
@@ -68,7 +82,20 @@ type Status struct {
 	// The events below the offset Safe were acknowledged.
 	Safe uint64
 	// Gaps has those that are known, in order. They never change.
-	Gaps []*logpb.Gap
+	Gaps    []*logpb.Gap
+	Writers WritersStatus
+}
+
+// WritersStatus describes a log's table of writers. It is zero until the table is loaded.
+type WritersStatus struct {
+	// Table may be read only until the next call of the log.
+	Table *writertable.Table
+	Count writertable.Count
+	// The table has missed batches up to Unseen. NeedsRepair means that another copy may know them.
+	Unseen      topic.Position
+	NeedsRepair bool
+	// Damage describes a snapshot that was found damaged since the last status, or is nil.
+	Damage error
 }
 
 // ErrFull means that a write has found no room. The log can still be used.
@@ -110,6 +137,10 @@ func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) 
 		status = Status{Bytes: l.liveBytes(), OldestMs: l.oldestMs, Safe: l.state.safe, Gaps: l.gaps}
 		for _, g := range l.gaps {
 			status.Bytes -= g.To.Pos - g.From.Pos
+		}
+		status.Writers = l.writers.report()
+		if err := l.settleWriters(ctx); err != nil {
+			return err
 		}
 		return l.saveGaps(ctx)
 	})

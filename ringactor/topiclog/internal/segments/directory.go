@@ -41,7 +41,7 @@ const (
 // InDirectory returns a storage in real files.
 func InDirectory(dir string) storage.Storage {
 	o := options{
-		segmentBytes: 64 << 20, checkpointBytes: 4 << 20, slackBytes: 64 << 10, places: 32 << 10,
+		segmentBytes: 64 << 20, checkpointBytes: 4 << 20, snapshotBytes: 4 << 20, slackBytes: 64 << 10, places: 32 << 10,
 		salt:  func(topic.ID) uint64 { return rand.Uint64() | 1 }, // a producer can't guess it, and so can't forge a frame
 		later: func(f func()) { time.AfterFunc(sealDelay, f) },
 	}

@@ -15,7 +15,7 @@ import (
 // OnDisk returns a storage for simulations. It has small segments, and no goroutine, timer or randomness.
 func OnDisk(disk func(topic.Host) storage.Disk) storage.Storage {
 	o := options{
-		segmentBytes: 4 << 10, checkpointBytes: 2 << 10, slackBytes: 512, places: 256,
+		segmentBytes: 4 << 10, checkpointBytes: 2 << 10, snapshotBytes: 128 << 10, slackBytes: 512, places: 256,
 		salt: func(id topic.ID) uint64 { return uint64(id) * 0x9e3779b97f4a7c15 },
 	}
 	return newStore(o, func(host topic.Host) (volume, error) { return onDisk{Disk: disk(host)}, nil })

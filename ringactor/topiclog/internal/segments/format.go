@@ -14,11 +14,13 @@ const (
 	headMagic    = "RVTLOG01"
 	headMagic2   = "RVTLOG02"
 	segmentMagic = "RVTSEG01"
+	writersMagic = "RVTWRT01"
 	brokerMagic  = "events1\n" // of the example broker, whose files are refused
 
 	slotSize          = 512
 	headSize          = 2 * slotSize
 	segmentHeaderSize = 8 + 5*8 + 4
+	writersHeaderSize = 8 + 3*8 + 4
 	frameHeaderSize   = 72
 
 	flagCut, flagSettled = 1, 2

@@ -219,6 +219,9 @@ func (l *log) Scrub(ctx context.Context, from int64, bytes int) (next int64, _ e
 			if err := l.checkSlots(ctx); err != nil {
 				return err
 			}
+			if err := l.checkSnapshots(ctx); err != nil {
+				return err
+			}
 		}
 		from = max(from, l.state.start.pos)
 		limit := from + int64(bytes)

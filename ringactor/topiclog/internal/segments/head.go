@@ -274,5 +274,8 @@ func (l *log) clear(ctx context.Context, found headCondition, seen bool) error {
 	if err := l.removeAllSegments(ctx); err != nil {
 		return err
 	}
+	if err := l.removeSnapshots(ctx, anySnapshot); err != nil {
+		return err
+	}
 	return l.files.Remove(ctx, l.stateName())
 }

@@ -56,6 +56,7 @@ type log struct {
 	unreadable error
 	// oldestMs is the time of the first event, or 0 if it has to be looked up.
 	oldestMs int64
+	writers  writers
 }
 
 // segment reaches up to the next one. So it takes the place of a file that was missing when the log was opened.
@@ -119,6 +120,10 @@ func (l *log) Append(ctx context.Context, batches []storage.Batch) error {
 func (l *log) AppendPacked(ctx context.Context, batches []*logpb.Batch) error {
 	return l.change(ctx, func() error {
 		err := l.prepareFor(ctx, l.tail.end, batches)
+		if err == nil && slices.ContainsFunc(batches, func(b *logpb.Batch) bool { return b.Count > 0 }) {
+			err = l.loadWriters(ctx)
+		}
+		defer l.noteWriters(batches)
 		for err == nil && len(batches) > 0 {
 			switch {
 			case batches[0].Skip > 0:

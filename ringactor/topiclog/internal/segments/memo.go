@@ -8,6 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/writertable"
 )
 
 // The memo has what a log of version 2 remembers beside its frames: its gaps, and the stamps of removed batches. It lies in
@@ -16,13 +17,14 @@ import (
 const (
 	// Window is how far back from the end of its log a leader looks for a repeat. Removing batches doesn't shorten it,
 	// because the memo keeps the last StampsPerWriter batches of each of the maxWriters most recent writers.
-	Window                      = 32 << 20
+	Window                      = writertable.Window
 	StampsPerWriter, maxWriters = 5, 1024
 
 	maxMemo = 2 << 20
 )
 
-// readMemo returns an empty memo if there is none, or if it is damaged.
+// readMemo returns an empty memo if there is none, or if it is damaged. Without stamps, a memo says nothing about the
+// batches before the log's start, so a table of writers that relies on it counts them as unseen.
 func (l *log) readMemo(ctx context.Context) (*logpb.Memo, error) {
 	memo, where := &logpb.Memo{}, l.state.memo
 	if where.size == 0 {

@@ -12,17 +12,19 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// Names are a part of the stored format. A log has the files FOLDER/TOPICID-PARTITION.head, .state and .NUMBER.seg.
+// Names are a part of the stored format. A log has the files FOLDER/TOPICID-PARTITION.head, .state, .NUMBER.seg,
+// .0.writers and .1.writers.
 const (
 	headSuffix    = "head"
 	stateSuffix   = "state"
 	segmentSuffix = ".seg"
+	writersSuffix = ".writers"
 	brokerSuffix  = "log"
 )
 
 var (
 	topicID    = regexp.MustCompile(`^[0-9a-z]{1,64}$`)
-	fileName   = regexp.MustCompile(`^([0-9a-z]{1,64})-(\d+)\.(head|state|log|\d+\.seg)$`)
+	fileName   = regexp.MustCompile(`^([0-9a-z]{1,64})-(\d+)\.(head|state|log|\d+\.seg|[01]\.writers)$`)
 	unportable = regexp.MustCompile(`[A-Z]|^\.|\.$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)`)
 )
 

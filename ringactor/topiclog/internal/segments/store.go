@@ -53,6 +53,8 @@ type options struct {
 	segmentBytes int64
 	// checkpointBytes is how much Open may have to read after a power failure, apart from the last write.
 	checkpointBytes int64
+	// snapshotBytes is how much of a log may have to be read to bring a small table of writers up to date.
+	snapshotBytes int64
 	// slackBytes of removed batches may stay on the disk however small the log is.
 	slackBytes int64
 	// places is the size of the cache of that name.

@@ -44,6 +44,7 @@ func (l *log) cutAt(ctx context.Context, end cursor) error {
 	l.segments, l.tail, l.token = l.segments[:i+1], end, l.store.cache.newToken()
 	s.synced, s.check, s.cut = end.pos, l.beforeTail, true
 	s.safe = min(s.safe, end.end.Offset)
+	l.rewindWriters()
 	l.onNewBounds()
 	if err := l.restoreSegment(ctx, l.active()); err != nil {
 		return err
@@ -59,10 +60,22 @@ func (l *log) Reset(ctx context.Context, start topic.Position) error {
 // ResetWith implements [Log].
 func (l *log) ResetWith(ctx context.Context, start topic.Position, stamps *logpb.Stamps) error {
 	return l.change(ctx, func() error {
-		if err := l.writeMemo(ctx, &logpb.Memo{Stamps: stamps}); err != nil {
+		if err := l.removeSnapshots(ctx, anySnapshot); err != nil { // they may belong to another history
 			return err
 		}
-		return l.reset(ctx, start)
+		l.writers = writers{limit: l.writers.limit}
+		memo := &logpb.Memo{}
+		if stamps != nil {
+			memo.Stamps = &logpb.Stamps{Batches: stamps.Batches, Since: stamps.Since}
+		}
+		if err := l.writeMemo(ctx, memo); err != nil {
+			return err
+		}
+		if err := l.reset(ctx, start); err != nil {
+			return err
+		}
+		_, err := l.importWriters(ctx, stamps.GetWriters())
+		return err
 	})
 }
 
@@ -128,17 +141,31 @@ func (l *log) TruncateStart(ctx context.Context, start topic.Position) error {
 		if err := l.sync(ctx); err != nil {
 			return err
 		}
-		if err := l.keepStamps(ctx, at); err != nil {
+		if err := l.loadWriters(ctx); err != nil {
 			return err
 		}
-		if start == l.tail.end {
-			return l.reset(ctx, start)
-		}
-		if err := l.moveStart(ctx, at); err != nil {
+		if err := l.saveWriters(ctx, start); err != nil {
 			return err
 		}
-		return l.freeFirstSegment(ctx)
+		if err := l.removeBefore(ctx, at); err != nil || l.writers.table == nil {
+			return err
+		}
+		return l.replayRemoved(ctx, l.writers.table)
 	})
+}
+
+// removeBefore removes the frames before a synced place, and keeps their last stamps in the memo.
+func (l *log) removeBefore(ctx context.Context, at cursor) error {
+	if err := l.keepStamps(ctx, at); err != nil {
+		return err
+	}
+	if at.end == l.tail.end {
+		return l.reset(ctx, at.end)
+	}
+	if err := l.moveStart(ctx, at); err != nil {
+		return err
+	}
+	return l.freeFirstSegment(ctx)
 }
 
 // moveStart makes the log begin at a synced place, and deletes the segments before it.
