@@ -31,16 +31,16 @@ func (ws *writes) recall(ctx actor.Context) *job {
 	if first == 0 || !l.keepsWriters() {
 		return nil
 	}
-	table := l.disk.Writers.Table
-	if table == nil {
-		return l.mending.job(&l.node.reading, nil, func(ctx context.Context, log segments.Log) error { return log.LoadWriters(ctx) })
-	}
 	for first > 0 && !ws.queued[first-1].isRecalled {
 		first--
 	}
+	table := l.disk.Writers.Table
+	if table == nil && slices.ContainsFunc(ws.queued[first:], needsTable) {
+		return l.mending.job(&l.node.reading, nil, func(ctx context.Context, log segments.Log) error { return log.LoadWriters(ctx) })
+	}
 	for _, w := range ws.queued[first:] {
 		w.isRecalled = true
-		if w.Stamped || !w.isNew {
+		if needsTable(w) {
 			ws.lookUp(ctx, table, w)
 		}
 	}
@@ -49,6 +49,8 @@ func (ws *writes) recall(ctx actor.Context) *job {
 	}
 	return nil
 }
+
+func needsTable(w *write) bool { return w.Stamped || !w.isNew }
 
 func (ws *writes) lookUp(ctx actor.Context, table *writertable.Table, w *write) {
 	if last, known := table.Last(w.Batch.Writer); known && w.Stamped {

@@ -37,6 +37,7 @@ func (l *log) open(ctx context.Context, key topic.Key, newID topic.ID, seen bool
 		}
 		l.state, l.checkpoint = state{id: newID, salt: l.store.salt(newID)}, 0
 		l.segments = []segment{l.headSegment()}
+		l.writers.isNewLog = true
 		err = l.create(ctx, found)
 	}
 	if err != nil {

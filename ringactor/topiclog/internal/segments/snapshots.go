@@ -26,6 +26,8 @@ const (
 // one intact. Both reach at least to the log's start, so either is enough to rebuild the table.
 type snapshots struct {
 	files [2]snapshotFile
+	// isNewLog means that Open has created the log, so its first append needn't look for files.
+	isNewLog bool
 	// number counts the snapshots. Its last bit selects the file.
 	number uint64
 	// size is that of the last snapshot, and unsaved the cost of replaying the frames after it.
@@ -80,6 +82,9 @@ func decodeSnapshot(data []byte, salt uint64) (_ *writertable.Table, number uint
 // readSnapshots judges both files, and returns the newest intact table, or nil.
 func (l *log) readSnapshots(ctx context.Context) (newest *writertable.Table, _ error) {
 	s := &l.writers.snapshots
+	if s.isNewLog && s.number == 0 {
+		return nil, nil
+	}
 	for i := range s.files {
 		file, name := &s.files[i], l.snapshotName(uint64(i))
 		data, err := l.readWhole(ctx, name)
@@ -154,7 +159,7 @@ func (l *log) settleWriters(ctx context.Context) error {
 	if l.gapsChanged && len(l.gaps) > 0 {
 		ws.outdate()
 	}
-	needsFirst := ws.number == 0 && l.liveBytes() >= l.store.snapshotBytes
+	needsFirst := ws.number == 0 && l.liveBytes() >= firstReplay/2
 	if needsFirst || ws.unsaved >= max(l.store.snapshotBytes, snapshotRatio*ws.size) {
 		ws.next().isDue = true
 	}
