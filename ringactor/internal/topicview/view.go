@@ -3,6 +3,7 @@
 package topicview
 
 import (
+	"bytes"
 	"maps"
 	"math"
 	"sync"
@@ -108,7 +109,9 @@ func (v *View) Partition(topic string, number uint32) (*metadata.Topic, *metadat
 func (v *View) Lags(topic string) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.newer[topic].change != 0
+	n := v.newer[topic]
+	isReplaced := n.topic != nil && !bytes.Equal(n.topic.Topic.GetId(), v.Table().State.Topic(topic).GetId())
+	return n.change != 0 || isReplaced
 }
 
 // Publish replaces the table.

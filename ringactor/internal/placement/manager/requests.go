@@ -80,8 +80,7 @@ func (r *topicRequests) accept(ctx actor.Context, change topicChange, done respo
 	r.inFlight++
 	request := &topicRequest{first: change, deadline: r.m.env.Boot() + r.m.cfg.RequestTimeout, done: func(ctx actor.Context, answer proto.Message) {
 		r.inFlight--
-		r.m.view.onAnswer(ctx, change.GetName(), answer)
-		done(ctx, answer)
+		r.m.view.onAnswer(ctx, change, answer, done)
 	}}
 	switch first := change.(type) {
 	case *partition.CreateTopic:

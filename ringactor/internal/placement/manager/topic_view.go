@@ -7,6 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/clientsession"
@@ -14,7 +15,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-const refreshTimeout = 2500 * time.Millisecond
+const (
+	refreshTimeout = 2500 * time.Millisecond
+	// maxAnswerDelay is how long the answer to a change waits for a refresh.
+	maxAnswerDelay = 500 * time.Millisecond
+)
 
 // sharedView keeps the node's topicview.View up to date.
 type sharedView struct {
@@ -32,13 +37,36 @@ func (v *sharedView) publish(tableChanged bool) {
 	v.Publish(&topicview.Table{State: m.cache.state, Index: m.cache.index, Node: m.cfg.NodeID, Cluster: m.cfg.topicCluster(), Level: level})
 }
 
-// onAnswer is called before a client learns that a topic exists, or that it doesn't. From then on, no call through this
-// node may reach an earlier topic with that name, even if the node's copy of the metadata lags.
-func (v *sharedView) onAnswer(ctx actor.Context, name string, answer proto.Message) {
-	failure, failed := answer.(*partition.Failed)
-	if failed && failure.Code != partition.CodeAlreadyExists && failure.Code != partition.CodeNotFound {
+// onAnswer passes on the answer to a change. Once a client has learned that a topic exists, or that it doesn't, no call
+// through this node may reach an earlier topic with that name, even if the node's copy of the metadata lags.
+//
+// Hiding the topic ensures that at once, but stops its calls for a moment. So an answer that a client can get again and
+// again for a topic in use waits for a refresh instead.
+func (v *sharedView) onAnswer(ctx actor.Context, change topicChange, answer proto.Message, done respond) {
+	name := change.GetName()
+	switch failure, failed := answer.(*partition.Failed); {
+	case failure.GetCode() == partition.CodeAlreadyExists, !failed && succeedsAgain(change):
+		actors.Ask(ctx, ctx.Self(), &topicview.Refresh{Topic: name}, maxAnswerDelay, func(res any, _ error) {
+			if refreshed, ok := res.(*topicview.Refreshed); !ok || refreshed.Err != nil {
+				v.hide(ctx, name)
+			}
+			done(ctx, answer)
+		})
 		return
+	case failure.GetCode() == partition.CodeNotFound, !failed:
+		v.hide(ctx, name)
 	}
+	done(ctx, answer)
+}
+
+// succeedsAgain reports whether a change also succeeds if it has been made before.
+func succeedsAgain(change topicChange) bool {
+	creation, _ := change.(*partition.CreateTopic)
+	_, grows := change.(*partition.GrowTopic)
+	return grows || creation.GetAdopt()
+}
+
+func (v *sharedView) hide(ctx actor.Context, name string) {
 	v.Changed(name)
 	v.readIndex(ctx, name)
 }
