@@ -26,6 +26,7 @@ type Client struct {
 	sequence atomic.Uint64
 	readers  atomic.Int64
 	room     appendRoom
+	pages    readRoom
 }
 
 // NewClient returns a client for a node, such as a *node.Node or a *cli.Node.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"math"
-	"math/bits"
 	"slices"
 	"time"
 
@@ -19,8 +18,8 @@ import (
 )
 
 const (
-	// A client refuses readers beyond maxReaders. pageBudget is shared by the pages of all of them.
-	maxReaders, pageBudget = 16384, 32 << 20
+	// A client refuses readers beyond maxReaders.
+	maxReaders = 16384
 	// copyPause is the time between two rounds of asking the followers while the leader doesn't serve a reader.
 	copyPause = time.Second
 	// copyTimeout is short, because a follower never waits for events, and the leader may be back soon.
@@ -52,10 +51,12 @@ func (c *Client) Fetch(ctx context.Context, topic string, partition uint32, from
 	if err := c.addReader(n); err != nil {
 		return Page{}, err
 	}
+	var borrowed loan
+	defer c.pages.repay(&borrowed)
 	until := c.node.Env.Boot() + min(max(wait, 0), math.MaxInt64/2)
 	for {
 		timeout := min(live.Remaining(ctx, dispatch.DefaultTimeout), math.MaxInt64/2)
-		f := &fetch{call: c.newCall(n, timeout), from: from, maxBytes: maxBytes, waitUntil: until}
+		f := &fetch{call: c.newCall(n, timeout), from: from, maxBytes: min(max(maxBytes, 0), storage.MaxBytes), loan: &borrowed, waitUntil: until}
 		page, err := f.run(ctx)
 		if from = page.Next; err != nil || len(page.Events) > 0 || c.node.Env.Boot() >= until && from.Offset >= page.End.Offset {
 			return page, err
@@ -97,13 +98,15 @@ func (c *Client) read(ctx context.Context, n dispatch.Name, at Cursor, yield fun
 	if err := c.addReader(n); err != nil {
 		return err
 	}
+	var borrowed loan
+	defer c.pages.repay(&borrowed)
 	var keptBack, spare []Event
 	for {
 		timeout := dispatch.DefaultTimeout // the caller's deadline is for all pages together
 		if keptBack != nil {
 			timeout = min(timeout, live.Remaining(ctx, 2*timeout)/10*9)
 		}
-		f := &fetch{call: c.newCall(n, timeout), from: at, maxBytes: storage.MaxBytes, waitUntil: math.MaxInt64, needsLeader: keptBack != nil, spare: spare}
+		f := &fetch{call: c.newCall(n, timeout), from: at, maxBytes: storage.MaxBytes, loan: &borrowed, waitUntil: math.MaxInt64, needsLeader: keptBack != nil, spare: spare}
 		page, err := f.run(ctx)
 		switch last := len(page.Events) - 1; {
 		case errors.Is(err, partition.ErrUnavailable) && keptBack != nil:
@@ -148,6 +151,8 @@ type fetch struct {
 	hasFailed bool
 	// spare is memory that the page may use for its list of events.
 	spare []Event
+	// loan belongs to the caller, who keeps it while it holds the page.
+	loan *loan
 }
 
 func (f *fetch) run(ctx context.Context) (Page, error) {
@@ -182,10 +187,36 @@ func (f *fetch) run(ctx context.Context) (Page, error) {
 			page.Events = append(page.Events, Event{Data: data, Offset: at.Offset - 1, Time: written, Next: *at, Behind: end - at.Offset})
 		}
 	}
+	f.settleLoan(&page, answer.Batches)
 	return page, nil
 }
 
+// share returns the size that a page may have without a loan.
+func (f *fetch) share() int { return min(f.maxBytes, shareOf(pageBudget, int(f.readers.Load()))) }
+
+// borrow is called when events are known to be waiting.
+func (f *fetch) borrow() {
+	if f.share() < f.maxBytes {
+		f.pages.lend(f.loan, f.maxBytes)
+	}
+}
+
+// settleLoan repays a loan that the page hasn't needed, and notes whether the next page should get one.
+func (f *fetch) settleLoan(page *Page, batches []*logpb.Batch) {
+	size := 0
+	for _, b := range batches {
+		size += b.Weight()
+	}
+	if size <= f.share() {
+		f.pages.repay(f.loan)
+	}
+	if f.share() < f.maxBytes && page.Next.Offset < page.End.Offset {
+		f.pages.noteEnd(f.route.Key, page.End.Offset)
+	}
+}
+
 func (f *fetch) attempt(ctx context.Context) (*logpb.Answer, error) {
+	f.pages.repay(f.loan)
 	if err := f.checkTopic(ctx, f.from); err != nil {
 		return nil, err
 	}
@@ -195,11 +226,17 @@ func (f *fetch) attempt(ctx context.Context) (*logpb.Answer, error) {
 			return answer, nil
 		}
 	}
+	if f.pages.isBehind(r.Key, f.from) {
+		f.borrow()
+	}
 	answer, err := f.askLeader(ctx, r.Record.Leader != r.Table.Node && slices.Contains(r.Record.Isr, r.Table.Node))
 	if answer.GetUseCopy() {
 		if own := f.askCopy(ctx, r.Table.Node, answer.At, answer.End); own != nil {
 			return own, nil
 		}
+	}
+	if leavesEventsOut(answer) {
+		f.borrow()
 		answer, err = f.askLeader(ctx, false)
 	}
 	if errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrUnavailable) {
@@ -210,9 +247,14 @@ func (f *fetch) attempt(ctx context.Context) (*logpb.Answer, error) {
 	return answer, err
 }
 
+// leavesEventsOut reports whether the leader has events for the reader, but expects it to use its own copy or a larger page.
+func leavesEventsOut(a *logpb.Answer) bool {
+	return len(a.GetBatches()) == 0 && a.GetGap() == nil && a.GetAt().GetOffset() < a.GetEnd().GetOffset()
+}
+
 func (f *fetch) request(wait time.Duration) *logpb.Request {
-	share := pageBudget >> bits.Len64(uint64(f.readers.Load()))
-	read := &logpb.Read{MaxBytes: uint32(min(max(f.maxBytes, 0), share, storage.MaxBytes)), WaitMs: new(uint32((wait + time.Millisecond - 1).Milliseconds()))}
+	size := max(f.share(), f.loan.bytes)
+	read := &logpb.Read{MaxBytes: uint32(size), WaitMs: new(uint32((wait + time.Millisecond - 1).Milliseconds()))}
 	if f.from != (Cursor{}) {
 		read.From = f.from.mark()
 	}
@@ -237,6 +279,7 @@ func (f *fetch) askLeader(ctx context.Context, hasCopy bool) (*logpb.Answer, err
 		}
 	}
 	request, limit := f.request(wait), longest-logpb.MaxPark+dispatch.AttemptTimeout
+	request.Read.CanGrow = !f.loan.isOpen && int(request.Read.MaxBytes) < f.maxBytes
 	if request.Read.HasCopy = hasCopy; f.needsLeader {
 		limit = f.limit()
 	}
@@ -272,10 +315,12 @@ func (f *fetch) askCopies(ctx context.Context) *logpb.Answer {
 
 // askCopy returns a page with events, or nil. from and high are nil, or what the leader has said.
 func (f *fetch) askCopy(ctx context.Context, node uint64, from, high *logpb.Mark) *logpb.Answer {
+	f.borrow()
 	request := f.request(0)
 	request.Read.FromCopy, request.Read.From, request.Read.High = true, cmp.Or(from, request.Read.From), high
 	if answer, _ := f.send(ctx, node, request, copyTimeout); len(answer.GetBatches()) > 0 {
 		return answer
 	}
+	f.pages.repay(f.loan)
 	return nil
 }

@@ -239,12 +239,12 @@ func TestManyReadersShareOneLog(t *testing.T) {
 	await.Medium(t)
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})
-		n, done, largest := c.follower("orders"), 0, 0
+		n, done, asked := c.follower("orders"), 0, 0
 		c.fill(n, "orders", 1, 1)
 		c.sleep(time.Second)
-		c.On(testkit.Match{Kind: "turn", Message: (*logpb.Request)(nil)}, func(e testkit.Event) {
-			if read := e.Message.(*logpb.Request).Read; read.GetFrom() != nil && done == 0 {
-				largest = max(largest, int(read.MaxBytes))
+		c.On(testkit.Match{Kind: "turn", Actor: exchange.Name, Message: (*logpb.Request)(nil)}, func(e testkit.Event) {
+			if read := e.Message.(*logpb.Request).Read; read.GetFromCopy() && read.From.GetOffset() == 0 {
+				asked += int(read.MaxBytes)
 			}
 		})
 		for range 500 {
@@ -252,6 +252,9 @@ func TestManyReadersShareOneLog(t *testing.T) {
 				next := uint64(0)
 				for event, err := range c.logs(n).Read(ctx, "orders", 0, fromStart) {
 					c.check(err == nil && event.Offset == next, "offset %d, want %d; error %v", event.Offset, next, err)
+					if next == 0 { // so that all hold their first pages at once
+						_ = testkit.Sleep(ctx, time.Second)
+					}
 					if next++; next == 257 {
 						break
 					}
@@ -262,7 +265,7 @@ func TestManyReadersShareOneLog(t *testing.T) {
 		c.sleep(3 * time.Second)
 		c.append(n, "orders", "tea")
 		c.await("all have read the log", 5*time.Second, func() bool { return done == 500 })
-		c.check(largest > 0 && 500*largest <= 32<<20, "each reader asks for %d bytes", largest)
+		c.check(asked > 0 && asked <= 64<<20, "the readers ask for %d bytes at once", asked)
 	})
 }
 

@@ -29,7 +29,7 @@ type node struct {
 	// waitingBytes is the size of all appends that wait for their answers, and writers that of the leaders' caches of sequences.
 	waitingBytes, writers atomic.Int64
 	scrubs                scrubLine
-	cut                   cutBatches
+	rests                 rests
 	histories             atomic.Uint64
 
 	tables                        writertable.Budget
@@ -86,6 +86,7 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	const writers = "Writers that the logs on this node remember. They share room for 131,072 lasting ones, and for 262,144 with a single append."
 	n.lastingWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "lasting")
 	n.singleWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "single")
+	n.rests.gauge = m.Gauge("rivven_topiclog_read_ahead_bytes", "Memory of the events that are kept for readers whose pages are smaller than a batch; at most 64 MiB.")
 	system.Extensions.Register(n)
 	return n, nil
 }

@@ -3,7 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
-	"sync"
+	"errors"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -12,9 +12,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
-// pageOf returns the events from an offset on, as far as they are consecutive, below high and within maxBytes, but
+// errMustGrow means that a reader should ask again for a larger page, so that its next batch needn't be cut.
+var errMustGrow = errors.New("the next batch is larger than the page")
+
+// pageOf returns a reader's next events, as far as they are consecutive, below high and within maxBytes, but
 // at least one. Whole batches stay as they are. Only the first may have to be cut, and is then also returned unpacked.
-func pageOf(batches []*logpb.Batch, from, high uint64, maxBytes int) (page []*logpb.Batch, cut *storage.Batch, _ error) {
+func pageOf(batches []*logpb.Batch, q query, high uint64) (page []*logpb.Batch, cut *cutBatch, _ error) {
+	from, maxBytes := q.from.Offset, q.maxBytes
 	for _, b := range batches {
 		if b.End().Offset <= from {
 			continue
@@ -27,25 +31,43 @@ func pageOf(batches []*logpb.Batch, from, high uint64, maxBytes int) (page []*lo
 		if b.Offset > from || b.End().Offset > high || !fits && len(page) > 0 {
 			break
 		}
+		if !fits && q.canGrow {
+			return nil, nil, errMustGrow
+		}
 		if b.Offset < from || !fits {
 			plain, err := b.Unpack()
 			if err != nil {
 				return nil, nil, err
 			}
-			cut, b = &plain, partOf(&plain, from, maxBytes)
+			cut = &cutBatch{plain, b.Compressed}
+			b = cut.part(from, maxBytes).packFor(q)
 		}
 		page, from, maxBytes = append(page, b), b.End().Offset, maxBytes-batchOverhead-b.Weight()
 	}
 	return page, cut, nil
 }
 
-// partOf returns at least one of a batch's events.
-func partOf(b *storage.Batch, from uint64, maxBytes int) *logpb.Batch {
-	rest, count := b.Events[from-b.Offset:], 0
-	for ; count < len(rest) && (maxBytes >= len(rest[count]) || count == 0); count++ {
-		maxBytes -= max(len(rest[count]), 1)
+// cutBatch is a batch that was unpacked to be cut, or a part of one.
+type cutBatch struct {
+	storage.Batch
+	wasCompressed bool
+}
+
+// part returns at least one of the events.
+func (b cutBatch) part(from uint64, maxBytes int) cutBatch {
+	events, count := b.Events[from-b.Offset:], 0
+	for ; count < len(events) && (maxBytes >= len(events[count]) || count == 0); count++ {
+		maxBytes -= max(len(events[count]), 1)
 	}
-	return logpb.Pack(&storage.Batch{Epoch: b.Epoch, Offset: from, Time: b.Time, Events: rest[:count]})
+	b.Offset, b.Events = from, events[:count]
+	return b
+}
+
+// packFor compresses the events again if they have to cross a link.
+func (b cutBatch) packFor(q query) *logpb.Batch {
+	packed := logpb.Encode(b.Events, b.wasCompressed && q.isRemote)
+	packed.Epoch, packed.Offset, packed.Time = b.Epoch, b.Offset, b.Time
+	return packed
 }
 
 func sizeOf(page []*logpb.Batch) (bytes int) {
@@ -55,42 +77,6 @@ func sizeOf(page []*logpb.Batch) (bytes int) {
 	return bytes
 }
 
-// cutBatches keeps a few batches of which readers have got only a part, so that a reader with small pages doesn't make
-// the node read and unpack a large batch for each of them. All replicas of a node share it.
-type cutBatches struct {
-	mu      sync.Mutex
-	entries [16]cutBatch
-	next    int
-}
-
-type cutBatch struct {
-	// history is new whenever a replica's log may be truncated.
-	history uint64
-	batch   *storage.Batch
-}
-
-func (c *cutBatches) put(history uint64, b *storage.Batch) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.entries[c.next], c.next = cutBatch{history, b}, (c.next+1)%len(c.entries)
-}
-
-// part returns nil unless a batch with the event at an offset is kept.
-func (c *cutBatches) part(history, from uint64, maxBytes int) *logpb.Batch {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for i, e := range c.entries {
-		if e.batch != nil && e.history == history && e.batch.Offset < from && from < e.batch.End().Offset {
-			part := partOf(e.batch, from, maxBytes)
-			if part.End() == e.batch.End() {
-				c.entries[i] = cutBatch{}
-			}
-			return part
-		}
-	}
-	return nil
-}
-
 // errand is the part of a job that is for one reader.
 type errand struct {
 	query
@@ -98,6 +84,8 @@ type errand struct {
 	high   uint64
 	parted *topic.Position
 	page   []*logpb.Batch
+	// mustGrow stands for errMustGrow.
+	mustGrow bool
 }
 
 // errands is one job for several readers.
@@ -106,7 +94,7 @@ type errands struct {
 	done int
 	// last has the batches that were read last, in which the next reader may find its events too.
 	last    []*logpb.Batch
-	cut     *cutBatches
+	rests   *rests
 	history uint64
 }
 
@@ -123,6 +111,11 @@ func (es *errands) run(ctx context.Context, log packedLog) (err error) {
 		if err == nil && e.seekMs == nil && e.parted == nil && e.from.Offset < e.high && !e.hasCopy {
 			e.page, err = es.read(ctx, log, e)
 		}
+		if errors.Is(err, errMustGrow) {
+			e.mustGrow = true
+			err = nil
+			size += e.maxBytes
+		}
 		if err != nil {
 			return err
 		}
@@ -133,20 +126,20 @@ func (es *errands) run(ctx context.Context, log packedLog) (err error) {
 
 func (es *errands) read(ctx context.Context, log packedLog, e *errand) ([]*logpb.Batch, error) {
 	from := e.from.Offset
-	if part := es.cut.part(es.history, from, e.maxBytes); part != nil && part.End().Offset <= e.high {
-		return []*logpb.Batch{part}, nil
+	if part := es.rests.take(es.history, from, e.maxBytes); len(part.Events) > 0 && part.End().Offset <= e.high {
+		return []*logpb.Batch{part.packFor(e.query)}, nil
 	}
-	page, cut, err := pageOf(es.last, from, e.high, e.maxBytes)
+	page, cut, err := pageOf(es.last, e.query, e.high)
 	if len(page) == 0 && err == nil {
 		if es.last, err = log.ReadPacked(ctx, from, e.maxBytes); err == nil {
-			page, cut, err = pageOf(es.last, from, e.high, e.maxBytes)
+			page, cut, err = pageOf(es.last, e.query, e.high)
 		}
 	}
 	if len(page) == 0 {
 		return nil, cmp.Or(err, noEventAt(from))
 	}
 	if cut != nil && page[0].End() != cut.End() {
-		es.cut.put(es.history, cut)
+		es.rests.put(es.history, *cut, page[0].End().Offset)
 	}
 	return page, nil
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -40,7 +41,9 @@ type reads struct {
 	tickets map[uint64]*reader
 	// serving has the reads of the running job.
 	serving []*reader
-	history uint64 // see cutBatch
+	history uint64 // see rest
+	// restsUntil is when the replica drops its rests, or 0 if it has none.
+	restsUntil time.Duration
 }
 
 // query is what a job needs to know of a reader.
@@ -51,6 +54,8 @@ type query struct {
 	seekMs *int64
 	// isChecked means that from is known to lie in this log, and hasCopy that the reader's node has the events too.
 	isChecked, hasCopy bool
+	// canGrow is the field of logpb.Read. isRemote means that the reader is on another node.
+	canGrow, isRemote bool
 }
 
 type reader struct {
@@ -85,7 +90,7 @@ func (rs *reads) admit(ctx actor.Context, m *logpb.Request) {
 		Caller: exchange.CallerOf(ctx, m, now), request: read, fromStart: read.GetFrom() == nil,
 		query: query{
 			from: read.GetFrom().Position(), maxBytes: int(min(read.GetMaxBytes(), storage.MaxBytes)), seekMs: m.SeekMs,
-			isChecked: read.GetHigh() != nil, hasCopy: read.GetHasCopy(),
+			isChecked: read.GetHigh() != nil, hasCopy: read.GetHasCopy(), canGrow: read.GetCanGrow(), isRemote: m.Node != 0,
 		},
 		waitUntil: now + min(time.Duration(read.GetWaitMs())*time.Millisecond, logpb.LongPark),
 	}
@@ -206,7 +211,8 @@ func (rs *reads) nextJob(ctx actor.Context) *job {
 	if len(all) == 0 {
 		return nil
 	}
-	es := &errands{all: all, cut: &rs.r.node.cut, history: rs.history}
+	rs.restsUntil = rs.r.env.Boot() + restsIdle
+	es := &errands{all: all, rests: &rs.r.node.rests, history: rs.history}
 	return &job{
 		pool: &rs.r.node.reading, work: es.run,
 		then:    func(ctx actor.Context) { rs.onServed(ctx, es, false, nil) },
@@ -216,6 +222,7 @@ func (rs *reads) nextJob(ctx actor.Context) *job {
 
 func (rs *reads) onServed(ctx actor.Context, es *errands, isDamaged bool, gap *logpb.Gap) {
 	if es.history != rs.history { // the role has ended, and they were sent away
+		rs.r.node.rests.drop(es.history)
 		return
 	}
 	served := rs.serving
@@ -238,6 +245,8 @@ func (rs *reads) onErrand(ctx actor.Context, r *reader, e *errand) {
 		rs.finish(ctx, r, refusal)
 	case len(e.page) > 0:
 		rs.sendPage(ctx, e.page, r)
+	case e.mustGrow:
+		rs.finish(ctx, r, rs.bounds(r))
 	case e.parted != nil:
 		rs.finishConfirmed(ctx, l, r, l.parted(*e.parted))
 	case r.seekMs != nil:
@@ -313,11 +322,13 @@ func (rs *reads) wake(ctx actor.Context, passed []*logpb.Batch, high uint64) {
 	for len(woken) > 0 {
 		var same []*reader
 		first := woken[0]
-		page, _, _ := pageOf(passed, first.from.Offset, high, first.maxBytes) // the leader has checked them
+		page, _, err := pageOf(passed, first.query, high)
 		isLarge := sizeOf(page) > smallPage
 		for ; len(woken) > 0 && order(first, woken[0]) == 0; woken = woken[1:] {
 			r := woken[0]
 			switch rs.parked.Remove(r); {
+			case errors.Is(err, errMustGrow) && r.canGrow && !r.hasCopy:
+				rs.finish(ctx, r, rs.bounds(r))
 			case len(page) == 0, isLarge && r.hasCopy:
 				rs.place(ctx, r)
 			case isLarge && r.isOld(): // it doesn't say when it leaves, so it has to ask again
@@ -332,17 +343,28 @@ func (rs *reads) wake(ctx actor.Context, passed []*logpb.Batch, high uint64) {
 	}
 }
 
-// advance sends an empty page to the readers that have waited long enough.
+// advance sends an empty page to the readers that have waited long enough, and frees the rests that nobody has come for.
 func (rs *reads) advance(ctx actor.Context, now time.Duration) time.Duration {
+	if now >= rs.restsUntil {
+		rs.dropRests()
+	}
+	wakeAt := later(rs.restsUntil, now)
 	for rs.parked.Len() > 0 {
 		r := rs.parked.First()
 		if now < r.waitUntil {
-			return r.waitUntil
+			return min(wakeAt, r.waitUntil)
 		}
 		rs.parked.Remove(r)
 		rs.finish(ctx, r, rs.bounds(r))
 	}
-	return never
+	return wakeAt
+}
+
+func (rs *reads) dropRests() {
+	if rs.restsUntil != 0 {
+		rs.r.node.rests.drop(rs.history)
+		rs.restsUntil = 0
+	}
 }
 
 func (rs *reads) dismissParked(ctx actor.Context) {
@@ -358,5 +380,6 @@ func (rs *reads) restart(ctx actor.Context) {
 	for _, r := range slices.Concat(rs.serving, rs.queued) {
 		rs.finish(ctx, r, changing())
 	}
+	rs.dropRests()
 	rs.serving, rs.queued, rs.history = nil, nil, rs.r.node.histories.Add(1)
 }
