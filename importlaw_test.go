@@ -66,7 +66,7 @@ var rules = []rule{
 	// Pure cores, and seams.
 	{
 		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ringactor/topiclog/internal/writertable ringactor/internal/placement/autoscale ringactor/internal/placement/topicelections ~runs/... ~values/cron ringactor/internal/storage/... ~storage/... ~state/... ~serving/gate ~serving/views ~serving/limits " +
-			"~replication/entry ~replication/split raftactor/members raftactor/guard raftactor/elections raftactor/readindex node/internal/slowness internal/leaderrank",
+			"~replication/entry ~replication/split raftactor/members raftactor/guard raftactor/elections raftactor/readindex node/internal/slowness internal/leaderrank ringactor/topiclog/internal/schedule",
 		"actors github.com/asynkron/protoactor-go/... go.uber.org/zap/...", "a pure core has no actor, no clock and no log",
 	},
 	{"ours !node/... !testkit/... !remote !ringactor/router !ringactor/topic !ringactor/topiclog !ringactor/topiclog/consumer !ringactor/topiclog/internal/replica !~fronts/kindclient !~serving/activityrunner", "actors/live", "simulated code takes its time from actors.Env, and only calls from outside of actors wait"},

@@ -152,4 +152,6 @@ const (
 const (
 	// WriterTables lets the replicas of a log keep tables of their writers, store them, and send them to each other.
 	WriterTables = 9
+	// SharedLinks lets the logs send a node several messages in pieces at once, appends among them.
+	SharedLinks = 9
 )

@@ -232,6 +232,12 @@ func (l *stream) Run() {
 	}
 }
 
+// window grows with a link that is long and wide, as QUIC's does.
+func (c *conn) window() int {
+	m := c.transport.network.model
+	return min(max(window, int(float64(m.Bandwidth)*2*m.Latency.Min.Seconds())), maxWindow)
+}
+
 // transmit encodes what waits, as long as the window is open.
 func (l *stream) transmit() {
 	c := l.conn
@@ -239,7 +245,7 @@ func (l *stream) transmit() {
 		return
 	}
 	l.scheduled = false
-	for !c.gone && l.out != nil && l.inFlight < window && l.transmitNext() {
+	for !c.gone && l.out != nil && l.inFlight < c.window() && l.transmitNext() {
 	}
 	c.tryFinish()
 }
@@ -268,7 +274,7 @@ func (l *stream) transmitNext() bool {
 
 // arrived frees the window that the data took.
 func (l *stream) arrived(size int) {
-	full := l.inFlight >= window
+	full := l.inFlight >= l.conn.window()
 	l.inFlight -= size
 	if full {
 		l.conn.scheduleSend(l.class)

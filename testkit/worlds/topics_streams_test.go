@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -223,6 +224,10 @@ func (s *streams) seeEvent(log *stream, e topiclog.Event) {
 }
 
 func (s *streams) onAppended(b *sentBatch, at topiclog.Cursor, err error, further ...error) {
+	if errors.Is(err, partition.ErrBusy) && strings.Contains(err.Error(), "too full to carry") {
+		s.w.Count("append refused for a full link")
+		return
+	}
 	if errors.Is(err, partition.ErrOverBudget) && s.fillsDisks {
 		s.w.Count("append refused for room")
 		return

@@ -44,6 +44,7 @@ type Append struct {
 	// The rest belongs to the actor.
 	caller *actor.PID
 	serial uint64
+	since  time.Duration
 	// doubtEpoch is the epoch of the last attempt that has had no clear answer, or 0. floor precedes the first of them.
 	doubtEpoch uint64
 	floor      *logpb.Mark

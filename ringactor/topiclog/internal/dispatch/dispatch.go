@@ -56,6 +56,7 @@ type Dispatcher struct {
 	Producers *ProducerHealth
 
 	system  *actor.ActorSystem
+	gate    *exchange.Gate
 	tickets atomic.Uint64
 	links   links
 }
@@ -80,6 +81,7 @@ func Of(as *actor.ActorSystem) (_ *Dispatcher, err error) {
 		return d, nil
 	}
 	d := &Dispatcher{Manager: as.NewLocalPID(actors.NameRing), Env: system.Env(), View: topicview.Of(as), system: as, links: links{byNode: map[uint64]link{}}}
+	d.gate = exchange.GateOf(as)
 	d.Refusals = system.Metrics().Counter("rivven_topiclog_client_refusals_total", "Times that a client or a producer on this node had no room for a further append, event or reader.")
 	d.Producers = newProducerHealth(system.Metrics())
 	id := d.NewWriter()

@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
 
@@ -37,6 +38,7 @@ type queue struct {
 	name   Name
 	wakeAt time.Duration
 
+	admission
 	waiting []*Append
 	flights []*flight
 	// stamps counts the open appends that have stamps.
@@ -63,6 +65,7 @@ type flight struct {
 	route   Route
 	via     uint64
 	appends []*Append
+	size    int
 	watchAt time.Duration
 }
 
@@ -121,6 +124,9 @@ func (q *queue) advance(ctx actor.Context, now time.Duration) time.Duration {
 	wakeAt := never
 	if len(q.waiting) > 0 && !q.isAsking && now >= q.retryAt {
 		wakeAt = q.dispatch(ctx, now)
+	}
+	if wakeAt == never || len(q.waiting) == 0 { // it doesn't wait for the link
+		q.leave(0)
 	}
 	for _, f := range q.flights {
 		wakeAt = min(wakeAt, f.watchAt)
@@ -245,11 +251,30 @@ func (q *queue) send(ctx actor.Context, r Route, now time.Duration) (wakeAt time
 			return min(wakeAt, q.lingerUntil)
 		}
 	}
+	if ready == 0 {
+		q.leave(0)
+		q.lingerUntil = 0
+		return wakeAt
+	}
+	for left := true; left; {
+		room := q.enter(ctx, r, now)
+		if room == 0 {
+			return min(wakeAt, q.reviewAt)
+		}
+		used := q.sendReady(ctx, r, room, now)
+		q.leave(used)
+		left = used >= room && len(q.waiting) > 0
+	}
+	return wakeAt
+}
+
+// sendReady launches appends until they have used some room, and returns how much they have used.
+func (q *queue) sendReady(ctx actor.Context, r Route, room int, now time.Duration) (used int) {
 	var group []*Append
-	size := 0
+	size, shares := 0, r.HasLevel(r.Record.Leader)
 	fence := q.fence.Load() // before any append is exposed, so that its caller can only leave with a higher fence
 	q.waiting = slices.DeleteFunc(q.waiting, func(a *Append) bool {
-		if a.retryAt > now {
+		if a.retryAt > now || used >= room {
 			return false
 		}
 		if a.flags.Or(exposed)&gone != 0 {
@@ -261,20 +286,27 @@ func (q *queue) send(ctx actor.Context, r Route, now time.Duration) (wakeAt time
 			q.sendGroup(ctx, r, group, fence, now)
 			group, size = nil, 0
 		}
+		used += a.Batch.WireSize()
 		group, size = append(group, a), size+a.Batch.Weight()+appendOverhead
 		return true
 	})
 	if q.lingerUntil = 0; len(group) > 0 {
 		q.sendGroup(ctx, r, group, fence, now)
 	}
-	return wakeAt
+	return used
 }
 
 func (q *queue) sendGroup(ctx actor.Context, r Route, group []*Append, fence uint64, now time.Duration) {
 	var left time.Duration
 	messages, request := make([]logpb.Append, len(group)), &logpb.Request{Dispatcher: q.id, Fence: fence}
+	f := &flight{route: r, appends: group}
+	for _, a := range group {
+		f.size += a.Batch.WireSize()
+	}
+	arrivesAt := now + q.delay(f.size, now)
 	for i, a := range group {
 		a.attempt(&messages[i], r, q.end, now)
+		messages[i].TimeoutMs = uint32(min(max(a.Deadline-arrivesAt, time.Millisecond), time.Hour).Milliseconds())
 		a.isEarly, left = a.Follows != nil && q.stamps[stamp{a.Batch.Writer, *a.Follows}] > 0, max(left, a.Deadline-now)
 	}
 	if len(group) == 1 {
@@ -286,14 +318,24 @@ func (q *queue) sendGroup(ctx actor.Context, r Route, group []*Append, fence uin
 		}
 	}
 	// A late request is more likely waiting in a slow link than lost, and a repeat would only add to that queue.
-	q.launch(ctx, &flight{route: r, appends: group}, request, max(min(left, AttemptTimeout), min(left/2, DefaultTimeout)))
+	q.launch(ctx, f, request, max(min(left, AttemptTimeout), min(left/2, DefaultTimeout)))
 }
 
 func (q *queue) launch(ctx actor.Context, f *flight, request *logpb.Request, limit time.Duration) {
 	var to *actor.PID
 	f.via, to = q.Address(f.route, f.route.Record.Leader, request, limit)
 	f.watchAt, q.flights = q.Env.Boot()+watchInterval, append(q.flights, f)
-	actors.Ask(ctx, to, request, limit, func(res any, err error) {
+	q.unanswered += f.size
+	var message any = request
+	isDirect := f.via == f.route.Table.Node || f.size == 0 || len(q.flights) == 1 && q.unanswered < directBytes
+	if !isDirect {
+		message = q.gate.NewSubmit(request, exchange.Peer{Node: f.via, Address: to.Address}, q.Env.Boot())
+		to = q.Exchange
+	}
+	actors.Ask(ctx, to, message, limit, func(res any, err error) {
+		if !isDirect && errors.Is(err, actors.ErrDeadLetter) { // it comes from the way beyond the exchange
+			err = actors.ErrLost
+		}
 		if slices.Contains(q.flights, f) {
 			answer, err := q.AnswerOf(f.via, res, err)
 			q.land(ctx, f, answer, err)
@@ -306,6 +348,7 @@ func (q *queue) launch(ctx actor.Context, f *flight, request *logpb.Request, lim
 func (q *queue) land(ctx actor.Context, f *flight, answer *logpb.Answer, err error) {
 	now, waiting, succeeded := q.Env.Boot(), len(q.waiting), false
 	q.flights = slices.DeleteFunc(q.flights, func(other *flight) bool { return other == f })
+	q.unanswered -= f.size
 	if f.appends == nil {
 		if q.isAsking, succeeded = false, err == nil; err != nil {
 			q.fail(ctx, WithoutEffect(err), q.serial)

@@ -22,6 +22,8 @@ type sender struct {
 	flushing bool
 	alarm    actors.Alarm
 	serial   uint64
+	// unanswered is the size of the appends in all flights.
+	unanswered int
 	// fence counts the appends that have ended with unknown outcomes, and rises before their callers return. Requests carry
 	// it with the id, so that a leader can refuse such an append if the caller's next one has overtaken it.
 	fence atomic.Uint64
@@ -40,14 +42,20 @@ func (s *sender) Receive(ctx actor.Context) {
 		s.serial++
 		m.caller, m.serial = ctx.Sender(), s.serial
 		m.fence = &s.fence
+		m.since = s.Env.Boot()
 		q := s.queues[m.Name]
 		if q == nil {
 			q = &queue{sender: s, name: m.Name}
+			q.ticket.Wake = func() { s.system.Root.Send(s.PID, turn{q.name}) }
 			s.queues[m.Name] = q
 			s.timers.Push(q)
 		}
 		q.add(m)
 		s.lookSoon(ctx, q)
+	case turn:
+		if q := s.queues[m.name]; q != nil {
+			s.lookSoon(ctx, q)
+		}
 	case probe:
 		s.probe(ctx, m.node)
 	case tick, *actor.Started:

@@ -27,7 +27,7 @@ const Name = "topiclog"
 // Start returns the exchange of an actor system, and starts it unless it runs. The actor is restarted whenever it fails,
 // and keeps only its replicas and its callers.
 func Start(system *actor.ActorSystem) (*actor.PID, error) {
-	e := &exchange{ports: map[partitionID]*Port{}, awaited: map[uint64]*actor.PID{}, view: topicview.Of(system)}
+	e := &exchange{ports: map[partitionID]*Port{}, awaited: map[uint64]*actor.PID{}, view: topicview.Of(system), gate: GateOf(system)}
 	pid, err := system.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return e }, actors.Named(Name),
 		actor.WithGuardian(actors.Supervise(actors.Supervision{MaxRestarts: math.MaxInt}))), Name)
 	if errors.Is(err, actor.ErrNameExists) {
@@ -54,9 +54,10 @@ type exchange struct {
 	ports   map[partitionID]*Port
 	links   []*link
 	view    *topicview.View
+	gate    *Gate
 	// awaited has the callers on this node by their tickets, and replies the answers that wait for other nodes.
 	awaited map[uint64]*actor.PID
-	replies map[uint64]*reply
+	replies map[uint64]reply
 	// relaying is the size of the requests that this node has passed on, and that have no answer yet.
 	relaying int
 	// flushing means that a flush is in the mailbox. All that arrives before it shares its frames.
@@ -65,6 +66,7 @@ type exchange struct {
 
 	sentBytes       [lanes]actors.Counter
 	losses, relayed actors.Counter
+	queuedBytes     actors.Gauge
 }
 
 type (
@@ -98,6 +100,8 @@ func (e *exchange) Receive(ctx actor.Context) {
 	case *Await:
 		e.node, e.awaited[m.Request.Ticket] = cmp.Or(m.Request.Node, e.node), ctx.Sender()
 		ctx.RequestWithCustomSender(m.To, m.Request, ctx.Sender())
+	case *Submit:
+		e.link(ctx, m.to).submit(ctx, m)
 	case *Forget:
 		e.forget(ctx, m)
 	case *Reply:
@@ -115,7 +119,9 @@ func (e *exchange) start(ctx actor.Context) {
 	system := actors.Of(ctx)
 	id, metrics := system.Env().NewID(), system.Metrics()
 	e.env, e.session, e.links, e.flushing = system.Env(), binary.LittleEndian.Uint64(id[:])|1, nil, false
-	e.replies = map[uint64]*reply{}
+	e.replies = map[uint64]reply{}
+	e.gate.change(e.gate.gate.Forget)
+	e.queuedBytes = metrics.Gauge("rivven_topiclog_queued_bytes", "Bytes of batches, appends and pages that wait for their turn on the links to other nodes.")
 	e.relayed = metrics.Counter("rivven_topiclog_relayed_total", "Requests that this node has passed on to the leader of a log, because their senders couldn't reach it.")
 	for lane, name := range [lanes]string{"live", "bulk", "pages"} {
 		e.sentBytes[lane] = metrics.Counter("rivven_topiclog_sent_bytes_total", "Bytes that the replicas of logs have sent to other nodes. The lane bulk is for catching up, and pages for readers and for mending.", "lane", name)
@@ -141,6 +147,9 @@ func (e *exchange) detach(ctx actor.Context, p *Port) {
 // link returns the link to a peer, which is about to have something to do.
 func (e *exchange) link(ctx actor.Context, to Peer) *link {
 	e.flushSoon(ctx)
+	if e.node == 0 { // this node has only clients
+		e.node = e.view.Table().Node
+	}
 	i := slices.IndexFunc(e.links, func(l *link) bool { return l.Node == to.Node })
 	if i < 0 {
 		i, e.links = len(e.links), append(e.links, newLink(e))
@@ -165,9 +174,14 @@ func (e *exchange) flushSoon(ctx actor.Context) {
 
 func (e *exchange) flush(ctx actor.Context) {
 	now, wakeAt := e.env.Boot(), never
+	queued := 0
 	for _, l := range e.links {
 		wakeAt = min(wakeAt, l.flush(ctx, now))
+		for lane := range lanes {
+			queued += l.scheduler.Queued(lane)
+		}
 	}
+	e.queuedBytes.Set(float64(queued))
 	if wakeAt != never {
 		e.alarm.Set(ctx, wakeAt, tick{})
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
 )
 
 const (
@@ -19,8 +20,8 @@ const (
 type incoming struct {
 	session, intactFrom, through uint64
 	held                         int
-	// pieces is nil unless all pieces since a first one have arrived. It has the capacity for the whole.
-	pieces []byte
+	// A slot is nil unless all pieces since a first one have arrived. It has the capacity for the whole.
+	slots [schedule.Slots][]byte
 }
 
 func (in *incoming) receipt() *logpb.Receipt {
@@ -32,19 +33,25 @@ func (in *incoming) receipt() *logpb.Receipt {
 
 func (l *link) receive(ctx actor.Context, frame *logpb.Frame) {
 	now := l.exchange.env.Boot()
-	l.onReceipt(ctx, Live, frame.LiveReceipt, now)
-	l.onReceipt(ctx, Bulk, frame.BulkReceipt, now)
-	l.onReceipt(ctx, pages, frame.PagesReceipt, now)
 	lane := Live
 	if frame.Bulk {
 		lane = Bulk
 	} else if frame.Pages {
-		lane = pages
+		lane = calls
 	}
 	in := &l.in[lane]
+	isBack := now-l.heardAt > schedule.SilentAfter
+	l.heardAt = now
 	if in.session != frame.Session {
 		*in = incoming{session: frame.Session, intactFrom: 1, held: in.held}
-		for lane := range l.out { // the peer has restarted, so don't wait to find out what it has missed
+		isBack = true
+		if lane == Live {
+			l.scheduler.ForgetPath()
+		}
+	}
+	for lane, r := range [lanes]*logpb.Receipt{Live: frame.LiveReceipt, Bulk: frame.BulkReceipt, calls: frame.PagesReceipt} {
+		l.onReceipt(ctx, Lane(lane), r, time.Duration(frame.SentAt), now)
+		if isBack { // don't wait to find out what the peer has missed, because that takes up the window
 			l.out[lane].probeAt = min(l.out[lane].probeAt, now)
 		}
 	}
@@ -52,7 +59,7 @@ func (l *link) receive(ctx actor.Context, frame *logpb.Frame) {
 		return
 	}
 	whole := in.take(frame)
-	if l.receiptAt = min(l.receiptAt, now+receiptDelay); frame.Probe || lane != Live || len(whole.GetNotes()) >= receiptNotes {
+	if l.receiptAt = min(l.receiptAt, now+receiptDelay); frame.Probe || frame.Prompt || lane != Live || len(whole.GetNotes()) >= receiptNotes {
 		l.receiptAt = now
 	}
 	for _, note := range whole.GetNotes() {
@@ -60,6 +67,9 @@ func (l *link) receive(ctx actor.Context, frame *logpb.Frame) {
 	}
 	for _, r := range whole.GetReplies() {
 		l.exchange.onReply(ctx, r)
+	}
+	if request := whole.GetRequest(); request != nil {
+		l.exchange.forward(ctx, request)
 	}
 }
 
@@ -70,29 +80,46 @@ func (in *incoming) take(frame *logpb.Frame) *logpb.Frame {
 		previous = frame.Number
 	}
 	if previous > in.through {
-		in.intactFrom, in.pieces = previous+1, nil
+		in.intactFrom = previous + 1
+		clear(in.slots[:])
 	}
 	in.through = max(in.through, frame.Number)
-	if frame.WholeSize > 0 {
-		in.pieces = make([]byte, 0, min(frame.WholeSize, maxPieces))
+	part := frame.Part
+	if part == nil {
+		part = &logpb.Part{Piece: frame.Piece, WholeSize: frame.WholeSize}
 	}
-	if len(frame.Piece) == 0 {
+	if len(part.Piece) == 0 {
 		return frame
 	}
-	if in.pieces == nil { // an earlier piece is lost, even if it had its receipt before this exchange restarted
+	whole, ok := in.assemble(part)
+	if !ok {
 		in.intactFrom = frame.Number + 1
-		return nil
 	}
-	if len(in.pieces)+len(frame.Piece) < cap(in.pieces) {
-		in.pieces = append(in.pieces, frame.Piece...)
-		return nil
-	}
-	whole := &logpb.Frame{}
-	if whole.UnmarshalVT(append(in.pieces, frame.Piece...)) != nil {
-		in.intactFrom, whole = frame.Number+1, nil
-	}
-	in.pieces = nil
 	return whole
+}
+
+// assemble returns a frame once its last piece has come. It fails if an earlier piece is missing, as after a restart.
+func (in *incoming) assemble(part *logpb.Part) (whole *logpb.Frame, ok bool) {
+	if part.Slot >= schedule.Slots {
+		return nil, false
+	}
+	pieces := in.slots[part.Slot]
+	if part.WholeSize > 0 {
+		pieces = make([]byte, 0, min(part.WholeSize, maxPieces))
+	}
+	if pieces == nil {
+		return nil, false
+	}
+	if len(pieces)+len(part.Piece) < cap(pieces) {
+		in.slots[part.Slot] = append(pieces, part.Piece...)
+		return nil, true
+	}
+	in.slots[part.Slot] = nil
+	whole = &logpb.Frame{}
+	if whole.UnmarshalVT(append(pieces, part.Piece...)) != nil {
+		return nil, false
+	}
+	return whole, true
 }
 
 // deliver drops a note for a replica that doesn't run. That replica speaks first once it has a role.

@@ -6,22 +6,24 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
 )
 
 const (
-	// window limits the batches of a lane that are on their way, or wait for the peer's disk.
-	window = 12 << 20
-	// Small notes may exceed the window by so much, because the peer's disk may be waiting for none of them.
-	smallWindow = 1 << 20
-	// maxQueued limits what waits for the window. Beyond it the leaders read the batches from their disks later.
+	// maxUnstored limits the batches of a lane that are on their way, or wait for the peer's disk.
+	maxUnstored = 12 << 20
+	// Small notes may exceed that by so much, because the peer's disk may be waiting for none of them.
+	smallWindow = 4 << 20
+	// maxQueued limits what waits in a lane. Beyond it the leaders read the batches from their disks later.
 	maxQueued = 64 << 20
-	// A frame of the live lane takes no further note once it has this size.
-	frameBytes = 256 << 10
-	// The live lane grants so many bytes at once, and up to four times as many ahead.
-	liveGrant = 1 << 20
+	// A replica reads a window's worth at once, within these bounds. A lane grants up to four times as much ahead.
+	minGrant, maxGrant = 64 << 10, 1 << 20
+	// Urgent replicas may read further ahead, so that they don't wait for what the others have read.
+	urgentAhead = 8 << 20
 
 	// After so long without a receipt, all that is open counts as lost. The replicas that still need the peer ask again.
 	giveUpAfter = time.Minute
@@ -41,171 +43,80 @@ type link struct {
 	// receiptAt is when the peer gets its receipts, unless a frame takes them along earlier.
 	receiptAt time.Duration
 	losses    uint64
-	replies   replyQueue
+	// heardAt is when the last frame came.
+	heardAt time.Duration
+
+	scheduler *schedule.Scheduler[parcel]
+	// unframed is the size of the requests that were sent, and that no frame accounts for yet.
+	unframed int
 }
 
 // outgoing is the sender's side of a lane.
 type outgoing struct {
 	urgent, others line
-	queue          []parcel
 	flights        []flight
 	number         uint64
 	// These count bytes. held is what the last receipt said.
-	granted, queued, flying, held int
+	granted, flying, held int
 
 	// heardAt is the time of the last receipt, or since when one is awaited. probeAt is 0 while none is.
 	heardAt, probeAt, probePause time.Duration
-
-	// Only the paced lanes use these. unsent is the rest of a frame that travels in pieces, and unsentOf lists its senders.
-	pace     pace
-	unsent   []byte
-	unsentOf []*share
-}
-
-type parcel struct {
-	from *share
-	note *logpb.Note
-	size int
+	// owedSince is like heardAt, but only the arrival of scheduled bytes counts. It is 0 while the lane has none.
+	owedSince time.Duration
 }
 
 // flight is a frame without a receipt.
 type flight struct {
+	schedule.Flight
 	number uint64
-	size   int
-	sentAt time.Duration
-	from   []*share
+	// size includes the small notes.
+	size int
+	from []origin
 }
 
 func newLink(e *exchange) *link {
-	return &link{exchange: e, receiptAt: never, out: [lanes]outgoing{Bulk: {pace: newPace(bulkTarget)}, pages: {pace: newPace(pagesTarget)}}}
+	return &link{exchange: e, receiptAt: never, scheduler: schedule.New[parcel]()}
 }
 
-// flush sends what the windows allow, and returns when it has to be called again.
+func (l *link) hasLevel() bool {
+	return l.exchange.view.Table().State.Node(l.Node).GetFeatureLevel() >= featurelevel.SharedLinks
+}
+
+// flush sends what the scheduler allows, and returns when it has to be called again.
 func (l *link) flush(ctx actor.Context, now time.Duration) time.Duration {
-	for l.sendLive(ctx, now) {
-	}
-	for l.sendPiece(ctx, Bulk, now) {
-	}
-	for l.sendPiece(ctx, pages, now) {
-	}
-	l.grant(ctx, Live, liveGrant, 4*liveGrant)
-	l.grant(ctx, Bulk, l.out[Bulk].pace.grant(), 4*l.out[Bulk].pace.grant())
-	wakeAt := min(l.probe(ctx, Live, now), l.probe(ctx, Bulk, now), l.probe(ctx, pages, now))
+	l.scheduler.Interleaves = l.hasLevel()
+	l.send(ctx, now)
+	l.grant(ctx, Live)
+	l.grant(ctx, Bulk)
+	wakeAt := min(l.probe(ctx, Live, now), l.probe(ctx, Bulk, now), l.probe(ctx, calls, now))
 	if l.receiptAt <= now {
-		l.post(ctx, Live, &logpb.Frame{})
+		l.post(ctx, Live, &logpb.Frame{}, nil)
 	}
+	l.informGate(Live, now)
+	l.informGate(calls, now)
 	return min(wakeAt, l.receiptAt)
 }
 
-func (o *outgoing) hasRoom() bool { return o.flying+o.held < window }
-
-// bundle gathers the notes of one frame.
-type bundle struct {
-	notes []*logpb.Note
-	from  []*share
-	size  int
-}
-
-func (b *bundle) add(p parcel) {
-	b.notes, b.from, b.size = append(b.notes, p.note), append(b.from, p.from), b.size+p.size
-}
-
-// fill moves notes from the queue into a bundle until that has a size.
-func (o *outgoing) fill(b *bundle, size int) {
-	for len(o.queue) > 0 && b.size < size {
-		p := o.queue[0]
-		o.queue[0] = parcel{}
-		o.queue, o.queued = o.queue[1:], o.queued-p.size
-		b.add(p)
-	}
-}
-
-func (l *link) sendLive(ctx actor.Context, now time.Duration) bool {
-	var b bundle
-	out := &l.out[Live]
-	for len(l.telling) > 0 && b.size < frameBytes && out.flying < window+smallWindow {
-		s := l.telling[0]
-		l.telling[0], l.telling = nil, l.telling[1:]
-		if !s.closed {
-			b.add(parcel{s, s.told, s.told.SizeVT()})
-		}
-		s.told = nil
-	}
-	if out.hasRoom() {
-		out.fill(&b, frameBytes)
-	}
-	if len(b.notes) > 0 {
-		l.launch(ctx, Live, &logpb.Frame{Notes: b.notes}, flight{size: b.size, sentAt: now, from: b.from})
-	}
-	return len(b.notes) > 0
-}
-
-// sendPiece cuts large content into pieces, because a whole batch could fill the queue of a slow link for all other traffic.
-func (l *link) sendPiece(ctx actor.Context, lane Lane, now time.Duration) bool {
-	out, piece, wholeSize := &l.out[lane], l.out[lane].pace.piece(), 0
-	if out.flying >= out.pace.window {
-		return false
-	}
-	if len(out.unsent) == 0 {
-		var b bundle
-		var replies []*logpb.Reply
-		if lane == pages {
-			replies = l.takeReplies(now, piece)
-		} else if out.hasRoom() {
-			out.fill(&b, piece)
-		}
-		if len(b.notes)+len(replies) == 0 {
-			return false
-		}
-		whole := &logpb.Frame{Notes: b.notes, Replies: replies}
-		// If all pieces of a page would leave at once, cutting it would only copy it three more times.
-		if lane == pages {
-			if size := whole.SizeVT(); size > piece && out.flying+size <= out.pace.window {
-				l.launch(ctx, lane, whole, flight{size: size, sentAt: now})
-				return true
-			}
-		}
-		out.unsent, _ = whole.MarshalVT() // numbers and bytes can't fail
-		out.unsentOf, wholeSize = b.from, len(out.unsent)
-	}
-	size := min(piece, len(out.unsent))
-	l.launch(ctx, lane, &logpb.Frame{Piece: out.unsent[:size], WholeSize: uint32(wholeSize)}, flight{size: size, sentAt: now, from: out.unsentOf})
-	if out.unsent = out.unsent[size:]; len(out.unsent) == 0 {
-		out.unsent, out.unsentOf = nil, nil
-	}
-	return true
-}
-
-func (l *link) launch(ctx actor.Context, lane Lane, frame *logpb.Frame, f flight) {
+func (l *link) informGate(lane Lane, now time.Duration) {
 	out := &l.out[lane]
-	out.number++
-	frame.Number, f.number = out.number, out.number
-	out.flights, out.flying = append(out.flights, f), out.flying+f.size
-	l.exchange.sentBytes[lane].Add(uint64(f.size))
-	l.post(ctx, lane, frame)
-}
-
-// post sends a frame. Each frame of the live lane takes the receipts along.
-func (l *link) post(ctx actor.Context, lane Lane, frame *logpb.Frame) {
-	frame.Node, frame.Session = l.exchange.node, l.exchange.session
-	class := actors.Default
-	switch lane {
-	case Bulk:
-		class, frame.Bulk = actors.Bulk, true
-	case pages: // an operator's limit for the bulk class doesn't apply to readers
-		frame.Pages = true
-	default:
-		l.receiptAt = never
-		frame.LiveReceipt, frame.BulkReceipt, frame.PagesReceipt = l.in[Live].receipt(), l.in[Bulk].receipt(), l.in[pages].receipt()
+	switch isBusy := l.scheduler.IsBusy(lane); {
+	case !isBusy && out.owedSince == 0:
+		return
+	case !isBusy:
+		out.owedSince = 0
+	case out.owedSince == 0:
+		out.owedSince = now
 	}
-	actors.Request(class, ctx, l.pid, frame)
+	g, way := l.exchange.gate, schedule.Way{Node: l.Node, Lane: lane}
+	g.change(func() { g.gate.Observe(way, l.scheduler.Path(), out.owedSince) }, way)
 }
 
 // grant lets replicas read ahead of the window, the urgent ones first.
-func (l *link) grant(ctx actor.Context, lane Lane, bytes, ahead int) {
-	for out := &l.out[lane]; out.granted+out.queued < ahead; {
+func (l *link) grant(ctx actor.Context, lane Lane) {
+	bytes := min(max(l.scheduler.Path().Window, minGrant), maxGrant)
+	for out := &l.out[lane]; out.granted < urgentAhead; {
 		s := out.urgent.next()
-		if s == nil {
+		if s == nil && out.granted < 4*bytes {
 			s = out.others.next()
 		}
 		if s == nil {
@@ -221,7 +132,7 @@ func (l *link) grant(ctx actor.Context, lane Lane, bytes, ahead int) {
 func (l *link) probe(ctx actor.Context, lane Lane, now time.Duration) time.Duration {
 	out := &l.out[lane]
 	switch {
-	case len(out.flights)+len(out.queue) == 0:
+	case len(out.flights)+l.scheduler.Queued(lane) == 0:
 		out.probeAt = 0
 		return never
 	case out.probeAt == 0:
@@ -229,34 +140,44 @@ func (l *link) probe(ctx actor.Context, lane Lane, now time.Duration) time.Durat
 	case now < out.probeAt:
 		return out.probeAt
 	case now-out.heardAt > giveUpAfter:
-		l.lose(ctx, lane, len(out.flights))
+		l.lose(ctx, lane, len(out.flights), now)
 		out.held, out.probeAt = 0, 0
 		return now // small notes may fit now
 	default:
-		l.post(ctx, lane, &logpb.Frame{Number: out.number, Probe: true})
+		l.post(ctx, lane, &logpb.Frame{Number: out.number, Probe: true}, nil)
 		out.probePause = probePauses.After(out.probePause)
 	}
 	out.probeAt = now + out.probePause
 	return out.probeAt
 }
 
-func (l *link) onReceipt(ctx actor.Context, lane Lane, r *logpb.Receipt, now time.Duration) {
+func (l *link) onReceipt(ctx actor.Context, lane Lane, r *logpb.Receipt, peerTime, now time.Duration) {
 	if r.GetSession() != l.exchange.session {
 		return
 	}
 	out := &l.out[lane]
-	out.heardAt, out.held = now, int(min(r.Held, window))
+	out.heardAt, out.held = now, int(min(r.Held, maxUnstored))
 	if lost := out.flightsBefore(r.IntactFrom); lost > 0 {
-		l.lose(ctx, lane, lost)
+		l.lose(ctx, lane, lost, now)
+		out.owedSince = now
 	}
 	arrived := out.flightsBefore(r.Through + 1)
 	if arrived == 0 {
 		return
 	}
-	if lane != Live {
-		isFull := out.flying >= out.pace.window/2
-		for _, f := range out.flights[:arrived] {
-			out.pace.measure(f.sentAt, now, f.size, isFull)
+	for _, f := range out.flights[:arrived] {
+		l.scheduler.Arrived(f.Flight, peerTime, now)
+		if f.Size > 0 {
+			out.owedSince = now
+		}
+		arrivedAt := now
+		if !f.IsTimed { // its receipt may have waited
+			arrivedAt = max(f.SentAt, now-receiptDelay)
+		}
+		for _, o := range f.from {
+			if o.delivery != nil {
+				o.delivery.arrivedAt.Store(int64(arrivedAt))
+			}
 		}
 	}
 	out.land(arrived)
@@ -278,29 +199,32 @@ func (o *outgoing) land(count int) {
 	o.flights = slices.Delete(o.flights, 0, count)
 }
 
-// lose gives up the first flights of a lane. It also drops the queue, since much of that would no longer fit the peer's logs.
-func (l *link) lose(ctx actor.Context, lane Lane, flights int) {
+// lose gives up the first flights of a lane, and the messages that have left in part. It also drops the queued notes,
+// since many of them would no longer fit the peer's logs.
+func (l *link) lose(ctx actor.Context, lane Lane, flights int, now time.Duration) {
 	l.losses++
 	l.exchange.losses.Add(1)
-	tell := func(s *share) {
-		if !s.closed && s.loss != l.losses {
-			s.loss = l.losses
-			ctx.Send(s.port.PID, &Lost{Port: s.port, Node: l.Node})
-		}
-	}
 	out := &l.out[lane]
 	for _, f := range out.flights[:flights] {
-		for _, s := range f.from {
-			tell(s)
+		l.scheduler.Lost(f.Flight)
+		for _, o := range f.from {
+			l.reportLoss(ctx, o)
 		}
 	}
-	for _, p := range out.queue {
-		tell(p.from)
-	}
-	for _, s := range out.unsentOf {
-		tell(s)
-	}
-	out.unsent, out.unsentOf = nil, nil
 	out.land(flights)
-	out.queue, out.queued = nil, 0
+	for _, m := range l.scheduler.Messages(lane) {
+		if lane != calls || m.Unsent() < m.Size {
+			l.drop(ctx, m, now)
+		}
+	}
+}
+
+func (l *link) reportLoss(ctx actor.Context, o origin) {
+	if s := o.share; s != nil && !s.closed && s.loss != l.losses {
+		s.loss = l.losses
+		ctx.Send(s.port.PID, &Lost{Port: s.port, Node: l.Node})
+	}
+	if o.caller != nil {
+		ctx.Send(o.caller, &partition.Failed{Code: partition.CodeUnknownOutcome, Message: "the request may not have reached its leader"})
+	}
 }

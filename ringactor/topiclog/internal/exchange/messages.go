@@ -7,20 +7,18 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
 )
 
-// Lane is one of the ways to another node. Within a lane, the notes of [Send] arrive in order.
-type Lane uint8
+// Lane is one of the ways to another node. Within a lane, a replica's notes of [Send] arrive in order.
+type Lane = schedule.Lane
 
-// The lanes.
+// The lanes. Live also carries all small notes.
 const (
-	// Live carries what writes are waiting for, and all small notes.
-	Live Lane = iota
-	// Bulk carries the batches of followers that catch up.
-	Bulk
-	// pages carries the answers for readers and for copies that are being mended. It is paced like Bulk.
-	pages
-	lanes
+	Live  = schedule.Live
+	Bulk  = schedule.Bulk
+	calls = schedule.Calls
+	lanes = schedule.Lanes
 )
 
 // Peer is another node.
@@ -65,7 +63,7 @@ type Send struct {
 	*Port
 	To      Peer
 	Lane    Lane
-	Note    *logpb.Note
+	Note    *Delivery
 	Granted int
 }
 
@@ -111,7 +109,7 @@ type Lost struct {
 	Node uint64
 }
 
-// Await passes a request on to another node's exchange, whose answer may then come on the lane for pages. The sender
+// Await passes a request on to another node's exchange, whose answer may then come on the lane for calls. The sender
 // gets the answer, and must send a [Forget] in any case.
 type Await struct {
 	To      *actor.PID
@@ -133,13 +131,11 @@ type Caller struct {
 	Deadline time.Duration
 }
 
-// Reply sends an answer to callers on one node, with the bandwidth that live writes leave.
+// Reply sends an answer to callers on one node, when it is its turn on the link.
 type Reply struct {
+	*Port
 	To     []Caller
 	Answer *logpb.Answer
-	// Fresh means that the callers are at the end of the log, and so shouldn't queue up after readers of old events.
+	// Fresh means that the callers are at the end of the log, and so count as live traffic.
 	Fresh bool
 }
-
-// IgnoreDeadLetterLogging keeps users' events out of protoactor's log.
-func (*Reply) IgnoreDeadLetterLogging() {}

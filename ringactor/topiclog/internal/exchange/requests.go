@@ -26,6 +26,20 @@ func timeoutOf(m *logpb.Request) time.Duration {
 	return min(cmp.Or(time.Duration(m.TimeoutMs)*time.Millisecond, maxTimeout), maxTimeout)
 }
 
+// submit queues a request of this node's dispatcher.
+func (l *link) submit(ctx actor.Context, s *Submit) {
+	if now := l.exchange.env.Boot(); l.scheduler.Queued(calls)+s.size > 2*maxQueued { // requests for a relay don't wait at the gate
+		l.dequeue(&message{Lane: calls, Topic: s.request.TopicId}, s.size, now)
+		ctx.Respond(&partition.Failed{Code: partition.CodeBusy, Message: "too many appends are waiting for the link"})
+		return
+	}
+	l.scheduler.Add(&message{
+		Content: parcel{origin: origin{caller: ctx.Sender()}, request: s.request},
+		Lane:    calls, Topic: s.request.TopicId, Partition: s.request.Partition, Size: s.size,
+		IsWhole: !l.hasLevel(), Deadline: l.exchange.env.Boot() + timeoutOf(s.request),
+	})
+}
+
 // forward answers for a replica that doesn't run. A dead letter couldn't tell the client that its request had no effect.
 func (e *exchange) forward(ctx actor.Context, m *logpb.Request) {
 	switch p := e.ports[partitionID{m.TopicId, m.Partition}]; {
@@ -33,7 +47,7 @@ func (e *exchange) forward(ctx actor.Context, m *logpb.Request) {
 	case m.RelayTo != 0:
 		e.relay(ctx, m)
 	case m.Cancel:
-		if e.cancel(m.Ticket); p != nil {
+		if e.cancel(ctx, m.Ticket); p != nil {
 			ctx.Send(p.PID, m)
 		}
 	case p == nil: // this also answers the probe of a link, which mustn't wait for other traffic

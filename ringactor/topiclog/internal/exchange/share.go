@@ -47,15 +47,20 @@ func (s *share) tell(note *logpb.Note) {
 }
 
 func (s *share) send(ctx actor.Context, m *Send) {
-	out := &s.link.out[m.Lane]
+	l := s.link
 	s.giveBack(m.Lane, m.Granted)
 	if m.Note == nil {
 		return
 	}
-	size := m.Note.SizeVT()
-	out.queue, out.queued = append(out.queue, parcel{s, m.Note, size}), out.queued+size
-	if out.queued > maxQueued {
-		s.link.lose(ctx, m.Lane, 0)
+	p := parcel{origin: origin{share: s, delivery: m.Note}, note: m.Note.note}
+	m.Note.note = nil // the leader keeps the delivery for longer
+	if m.Granted > 0 {
+		p.granted = m.Note.Size
+		l.out[m.Lane].granted += p.granted
+	}
+	l.scheduler.Add(&message{Content: p, Lane: m.Lane, Topic: m.Key.TopicID, Partition: m.Key.Partition, Size: m.Note.Size})
+	if l.scheduler.Queued(m.Lane) > maxQueued {
+		l.lose(ctx, m.Lane, 0, l.exchange.env.Boot())
 	}
 }
 

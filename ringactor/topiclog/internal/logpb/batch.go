@@ -194,3 +194,6 @@ func (*Request) IgnoreDeadLetterLogging() {}
 
 // IgnoreDeadLetterLogging keeps users' events out of protoactor's log.
 func (*Answer) IgnoreDeadLetterLogging() {}
+
+// WireSize estimates what a batch takes of a link.
+func (b *Batch) WireSize() int { return len(b.Events) + 48 }

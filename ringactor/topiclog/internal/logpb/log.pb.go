@@ -435,7 +435,9 @@ type Append struct {
 	Follows *uint64 `protobuf:"varint,6,opt,name=follows,proto3,oneof" json:"follows,omitempty"`
 	HoldMs  uint32  `protobuf:"varint,7,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`
 	// No other call has used this stamp, so repeat and floor mean what they do without a stamp.
-	OnlyCall      bool `protobuf:"varint,8,opt,name=only_call,json=onlyCall,proto3" json:"only_call,omitempty"`
+	OnlyCall bool `protobuf:"varint,8,opt,name=only_call,json=onlyCall,proto3" json:"only_call,omitempty"`
+	// How long its caller will still wait when it arrives. Without it, the timeout of the request counts.
+	TimeoutMs     uint32 `protobuf:"varint,15,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -524,6 +526,13 @@ func (x *Append) GetOnlyCall() bool {
 		return x.OnlyCall
 	}
 	return false
+}
+
+func (x *Append) GetTimeoutMs() uint32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
 }
 
 // Outcome is where an append was stored, or else the fields of a Failed.
@@ -1228,15 +1237,22 @@ type Frame struct {
 	// A probe has no content, and repeats the last number. It follows the frames that it asks about.
 	Probe bool    `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"`
 	Notes []*Note `protobuf:"bytes,6,rep,name=notes,proto3" json:"notes,omitempty"`
-	// The notes of the bulk lane travel as pieces of an encoded Frame. Only the first piece has the size of the whole.
+	// Large content travels as pieces of an encoded Frame. Only the first piece has the size of the whole.
 	Piece       []byte   `protobuf:"bytes,7,opt,name=piece,proto3" json:"piece,omitempty"`
 	WholeSize   uint32   `protobuf:"varint,8,opt,name=whole_size,json=wholeSize,proto3" json:"whole_size,omitempty"`
 	LiveReceipt *Receipt `protobuf:"bytes,9,opt,name=live_receipt,json=liveReceipt,proto3" json:"live_receipt,omitempty"`
 	BulkReceipt *Receipt `protobuf:"bytes,10,opt,name=bulk_receipt,json=bulkReceipt,proto3" json:"bulk_receipt,omitempty"`
-	// The frame belongs to the lane for pages, which works like the bulk lane but carries replies.
-	Pages         bool     `protobuf:"varint,11,opt,name=pages,proto3" json:"pages,omitempty"`
-	PagesReceipt  *Receipt `protobuf:"bytes,12,opt,name=pages_receipt,json=pagesReceipt,proto3" json:"pages_receipt,omitempty"`
-	Replies       []*Reply `protobuf:"bytes,13,rep,name=replies,proto3" json:"replies,omitempty"`
+	// The frame belongs to the lane for calls, which carries replies and requests.
+	Pages        bool     `protobuf:"varint,11,opt,name=pages,proto3" json:"pages,omitempty"`
+	PagesReceipt *Receipt `protobuf:"bytes,12,opt,name=pages_receipt,json=pagesReceipt,proto3" json:"pages_receipt,omitempty"`
+	Replies      []*Reply `protobuf:"bytes,13,rep,name=replies,proto3" json:"replies,omitempty"`
+	// The sender measures the round trip, so the receipt mustn't wait. This field and the rest came with feature level 9.
+	Prompt bool `protobuf:"varint,14,opt,name=prompt,proto3" json:"prompt,omitempty"`
+	// With receipts: the sender's monotonic clock in nanoseconds.
+	SentAt int64 `protobuf:"varint,15,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
+	Part   *Part `protobuf:"bytes,16,opt,name=part,proto3" json:"part,omitempty"`
+	// Only in a frame that travels in pieces. The answer goes to the sender of the last piece.
+	Request       *Request `protobuf:"bytes,17,opt,name=request,proto3" json:"request,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1362,6 +1378,95 @@ func (x *Frame) GetReplies() []*Reply {
 	return nil
 }
 
+func (x *Frame) GetPrompt() bool {
+	if x != nil {
+		return x.Prompt
+	}
+	return false
+}
+
+func (x *Frame) GetSentAt() int64 {
+	if x != nil {
+		return x.SentAt
+	}
+	return 0
+}
+
+func (x *Frame) GetPart() *Part {
+	if x != nil {
+		return x.Part
+	}
+	return nil
+}
+
+func (x *Frame) GetRequest() *Request {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+// Part is a piece in another slot than the first, so that several frames can travel in pieces at once.
+type Part struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Slot          uint32                 `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"`
+	Piece         []byte                 `protobuf:"bytes,2,opt,name=piece,proto3" json:"piece,omitempty"`
+	WholeSize     uint32                 `protobuf:"varint,3,opt,name=whole_size,json=wholeSize,proto3" json:"whole_size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Part) Reset() {
+	*x = Part{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Part) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Part) ProtoMessage() {}
+
+func (x *Part) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Part.ProtoReflect.Descriptor instead.
+func (*Part) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Part) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *Part) GetPiece() []byte {
+	if x != nil {
+		return x.Piece
+	}
+	return nil
+}
+
+func (x *Part) GetWholeSize() uint32 {
+	if x != nil {
+		return x.WholeSize
+	}
+	return 0
+}
+
 // Reply answers the requests with these tickets.
 type Reply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1373,7 +1478,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1385,7 +1490,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1398,7 +1503,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Reply) GetTickets() []uint64 {
@@ -1429,7 +1534,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1546,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1559,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Receipt) GetSession() uint64 {
@@ -1499,7 +1604,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1616,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1629,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Note) GetTopicId() string {
@@ -1591,7 +1696,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1603,7 +1708,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1616,7 +1721,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Order) GetRound() uint64 {
@@ -1723,7 +1828,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1840,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1853,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Report) GetId() uint64 {
@@ -1851,7 +1956,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"dispatcher\x12\x14\n" +
 	"\x05fence\x18\x11 \x01(\x04R\x05fenceB\n" +
 	"\n" +
-	"\b_seek_ms\"\x92\x02\n" +
+	"\b_seek_ms\"\xb1\x02\n" +
 	"\x06Append\x12/\n" +
 	"\x05batch\x18\x01 \x01(\v2\x19.rivven.topiclog.v1.BatchR\x05batch\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
@@ -1860,7 +1965,9 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x05floor\x18\x05 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05floor\x12\x1d\n" +
 	"\afollows\x18\x06 \x01(\x04H\x00R\afollows\x88\x01\x01\x12\x17\n" +
 	"\ahold_ms\x18\a \x01(\rR\x06holdMs\x12\x1b\n" +
-	"\tonly_call\x18\b \x01(\bR\bonlyCallB\n" +
+	"\tonly_call\x18\b \x01(\bR\bonlyCall\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x0f \x01(\rR\ttimeoutMsB\n" +
 	"\n" +
 	"\b_follows\"}\n" +
 	"\aOutcome\x12\x14\n" +
@@ -1917,7 +2024,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\awriters\x18\x03 \x01(\fR\awriters\"g\n" +
 	"\x04Memo\x122\n" +
 	"\x06stamps\x18\x01 \x01(\v2\x1a.rivven.topiclog.v1.StampsR\x06stamps\x12+\n" +
-	"\x04gaps\x18\x02 \x03(\v2\x17.rivven.topiclog.v1.GapR\x04gaps\"\xe9\x03\n" +
+	"\x04gaps\x18\x02 \x03(\v2\x17.rivven.topiclog.v1.GapR\x04gaps\"\xff\x04\n" +
 	"\x05Frame\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x12\n" +
@@ -1933,7 +2040,16 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	" \x01(\v2\x1b.rivven.topiclog.v1.ReceiptR\vbulkReceipt\x12\x14\n" +
 	"\x05pages\x18\v \x01(\bR\x05pages\x12@\n" +
 	"\rpages_receipt\x18\f \x01(\v2\x1b.rivven.topiclog.v1.ReceiptR\fpagesReceipt\x123\n" +
-	"\areplies\x18\r \x03(\v2\x19.rivven.topiclog.v1.ReplyR\areplies\"U\n" +
+	"\areplies\x18\r \x03(\v2\x19.rivven.topiclog.v1.ReplyR\areplies\x12\x16\n" +
+	"\x06prompt\x18\x0e \x01(\bR\x06prompt\x12\x17\n" +
+	"\asent_at\x18\x0f \x01(\x03R\x06sentAt\x12,\n" +
+	"\x04part\x18\x10 \x01(\v2\x18.rivven.topiclog.v1.PartR\x04part\x125\n" +
+	"\arequest\x18\x11 \x01(\v2\x1b.rivven.topiclog.v1.RequestR\arequest\"O\n" +
+	"\x04Part\x12\x12\n" +
+	"\x04slot\x18\x01 \x01(\rR\x04slot\x12\x14\n" +
+	"\x05piece\x18\x02 \x01(\fR\x05piece\x12\x1d\n" +
+	"\n" +
+	"whole_size\x18\x03 \x01(\rR\twholeSize\"U\n" +
 	"\x05Reply\x12\x18\n" +
 	"\atickets\x18\x01 \x03(\x06R\atickets\x122\n" +
 	"\x06answer\x18\x02 \x01(\v2\x1a.rivven.topiclog.v1.AnswerR\x06answer\"r\n" +
@@ -1991,7 +2107,7 @@ func file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_topiclog_internal_logpb_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_ringactor_topiclog_internal_logpb_log_proto_goTypes = []any{
 	(Room)(0),       // 0: rivven.topiclog.v1.Room
 	(*Mark)(nil),    // 1: rivven.topiclog.v1.Mark
@@ -2008,11 +2124,12 @@ var file_ringactor_topiclog_internal_logpb_log_proto_goTypes = []any{
 	(*Stamps)(nil),  // 12: rivven.topiclog.v1.Stamps
 	(*Memo)(nil),    // 13: rivven.topiclog.v1.Memo
 	(*Frame)(nil),   // 14: rivven.topiclog.v1.Frame
-	(*Reply)(nil),   // 15: rivven.topiclog.v1.Reply
-	(*Receipt)(nil), // 16: rivven.topiclog.v1.Receipt
-	(*Note)(nil),    // 17: rivven.topiclog.v1.Note
-	(*Order)(nil),   // 18: rivven.topiclog.v1.Order
-	(*Report)(nil),  // 19: rivven.topiclog.v1.Report
+	(*Part)(nil),    // 15: rivven.topiclog.v1.Part
+	(*Reply)(nil),   // 16: rivven.topiclog.v1.Reply
+	(*Receipt)(nil), // 17: rivven.topiclog.v1.Receipt
+	(*Note)(nil),    // 18: rivven.topiclog.v1.Note
+	(*Order)(nil),   // 19: rivven.topiclog.v1.Order
+	(*Report)(nil),  // 20: rivven.topiclog.v1.Report
 }
 var file_ringactor_topiclog_internal_logpb_log_proto_depIdxs = []int32{
 	4,  // 0: rivven.topiclog.v1.Request.append:type_name -> rivven.topiclog.v1.Append
@@ -2043,28 +2160,30 @@ var file_ringactor_topiclog_internal_logpb_log_proto_depIdxs = []int32{
 	1,  // 25: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
 	12, // 26: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
 	9,  // 27: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
-	17, // 28: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
-	16, // 29: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
-	16, // 30: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
-	16, // 31: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
-	15, // 32: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
-	7,  // 33: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
-	18, // 34: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
-	19, // 35: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
-	1,  // 36: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
-	2,  // 37: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
-	1,  // 38: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 39: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 40: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
-	12, // 41: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
-	1,  // 42: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
-	1,  // 43: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
-	0,  // 44: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	18, // 28: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
+	17, // 29: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
+	17, // 30: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
+	17, // 31: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
+	16, // 32: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
+	15, // 33: rivven.topiclog.v1.Frame.part:type_name -> rivven.topiclog.v1.Part
+	3,  // 34: rivven.topiclog.v1.Frame.request:type_name -> rivven.topiclog.v1.Request
+	7,  // 35: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
+	19, // 36: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
+	20, // 37: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
+	1,  // 38: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
+	2,  // 39: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 40: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 41: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 42: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
+	12, // 43: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
+	1,  // 44: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 45: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
+	0,  // 46: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_topiclog_internal_logpb_log_proto_init() }
@@ -2081,7 +2200,7 @@ func file_ringactor_topiclog_internal_logpb_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc), len(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -49,7 +49,7 @@ func (fs *feeds) onGranted(ctx actor.Context, m *exchange.Granted) {
 	}
 }
 
-func (fs *feeds) endGrant(ctx actor.Context, f *feed, note *logpb.Note) {
+func (fs *feeds) endGrant(ctx actor.Context, f *feed, note *exchange.Delivery) {
 	if f.grant != nil {
 		fs.l.giveBack(ctx, f.grant, note)
 		f.want, f.grant = nil, nil
@@ -140,7 +140,7 @@ func (fs *feeds) read(f *feed) *job {
 			return err
 		},
 		then: func(ctx actor.Context) {
-			var note *logpb.Note
+			var note *exchange.Delivery
 			if f.round == round && f.sent == sent && f.grant == grant {
 				note = fs.order(f, grant.Lane, packed)
 			}
@@ -189,7 +189,7 @@ func (fs *feeds) vouchFor(f *feed) {
 	f.verifyAt = never
 	l.scrub.verify(func(ctx actor.Context, intact bool) {
 		if f.verifyAt = l.env.Boot() + damagePause; intact && l.leading() == l && fs.find(f.Node) == f {
-			note := fs.noteFor(f, &logpb.Order{Discard: true})
+			note := fs.deliveryFor(f, exchange.Live, &logpb.Order{Discard: true})
 			ctx.Send(l.node.exchange, &exchange.Send{Port: l.port, To: f.to, Note: note})
 		}
 	})

@@ -40,6 +40,8 @@ type feed struct {
 	// toldSafe is the highest safe offset that was sent. startDueAt is when it must have moved its start, or 0.
 	toldSafe   uint64
 	startDueAt time.Duration
+	// Its link was found much slower than another follower's at each look from slowSince to slowAt.
+	slowSince, slowAt time.Duration
 
 	want        *exchange.Want // nil unless it stands in the exchange's line
 	grant       *exchange.Granted
@@ -237,8 +239,12 @@ func (fs *feeds) sendLive(ctx actor.Context, f *feed, batches []*logpb.Batch) {
 }
 
 // order returns the note with a follower's next batches, and counts them as sent.
-func (fs *feeds) order(f *feed, lane exchange.Lane, batches []*logpb.Batch) *logpb.Note {
-	note := fs.noteFor(f, &logpb.Order{After: logpb.MarkOf(f.sent), Batches: batches})
-	f.onSent(lane, batches[len(batches)-1].End(), note.SizeVT())
+func (fs *feeds) order(f *feed, lane exchange.Lane, batches []*logpb.Batch) *exchange.Delivery {
+	note := fs.deliveryFor(f, lane, &logpb.Order{After: logpb.MarkOf(f.sent), Batches: batches})
+	f.onSent(lane, batches[len(batches)-1].End(), note)
 	return note
+}
+
+func (fs *feeds) deliveryFor(f *feed, lane exchange.Lane, order *logpb.Order) *exchange.Delivery {
+	return fs.l.node.gate.NewDelivery(fs.noteFor(f, order), f.Node, lane, fs.l.env.Boot())
 }

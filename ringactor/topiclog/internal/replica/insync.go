@@ -9,11 +9,15 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
+// A follower's link is much slower than another if it carries less by this factor.
+const muchSlower = 4
+
 // gatekeeper is the topic.Replica that the watermark sees. The watermark judges a follower only by the end of its log,
-// and the gatekeeper adds the other reasons to go on without it.
+// and the gatekeeper adds the other reasons to go on without it, or to wait for it.
 type gatekeeper struct {
 	topic.Replica
 	feeds *feeds
@@ -21,10 +25,62 @@ type gatekeeper struct {
 
 // CaughtUp implements topic.Replica.
 func (g gatekeeper) CaughtUp(p topic.Peer) error {
-	if f := g.feeds.find(p.Node); f != nil && g.feeds.isUnwanted(f) {
-		return cmp.Or(g.Lagging(p), topic.ErrStale)
+	if f := g.feeds.find(p.Node); f != nil && (g.feeds.isUnwanted(f) || g.feeds.holdsUpAppends(f)) {
+		return cmp.Or(g.Replica.Lagging(p), topic.ErrStale)
 	}
 	return g.Replica.CaughtUp(p)
+}
+
+// Lagging implements topic.Replica.
+func (g gatekeeper) Lagging(p topic.Peer) error {
+	if f := g.feeds.find(p.Node); f != nil && g.feeds.confirmsWhatItGets(f) {
+		return g.CaughtUp(p)
+	}
+	return g.Replica.Lagging(p)
+}
+
+func (fs *feeds) linkTo(f *feed, now time.Duration) schedule.State {
+	return fs.l.node.gate.State(f.Node, fs.l.port.Key.TopicID, now)
+}
+
+// confirmsWhatItGets reports whether a follower is behind only because its batches have waited for a full link.
+func (fs *feeds) confirmsWhatItGets(f *feed) bool {
+	now := fs.l.env.Boot()
+	link := fs.linkTo(f, now)
+	if f.state != copying || link.Silence > schedule.SilentAfter {
+		return false
+	}
+	if len(f.inflight) == 0 {
+		return f.want != nil || f.grant != nil
+	}
+	arrivedAt := f.inflight[0].note.ArrivedAt()
+	return f.lane == schedule.Live && (arrivedAt == 0 || now-arrivedAt < maxLag)
+}
+
+// holdsUpAppends reports whether a required follower's link has been silent, or much slower than another's, for maxLag.
+// The watermark can't see that, because appends wait for the link before they get their offsets.
+func (fs *feeds) holdsUpAppends(f *feed) bool {
+	l := fs.l
+	required, _ := l.Required()
+	if len(required) <= l.minimum || !slices.Contains(required, f.Peer) {
+		return false
+	}
+	now := l.env.Boot()
+	link := fs.linkTo(f, now)
+	if placed := l.writes.placed; link.Silence > maxLag && len(placed) > 0 && now-placed[0].since > maxLag {
+		return true
+	}
+	isSlow := link.HasQueue && link.Speed > 0 && slices.ContainsFunc(fs.all, func(other *feed) bool {
+		return slices.Contains(required, other.Peer) && fs.linkTo(other, now).Speed/muchSlower > link.Speed
+	})
+	if !isSlow || now-f.slowAt > maxWait {
+		f.slowSince = 0
+	}
+	if !isSlow {
+		return false
+	}
+	f.slowSince, f.slowAt = cmp.Or(f.slowSince, now), now
+	return now-f.slowSince > maxLag
 }
 
 // isUnwanted reports whether a follower holds up trims, or whether appends would fill its disk although the partition

@@ -53,6 +53,7 @@ type leader struct {
 	isolated, superseded bool
 
 	writes        writes
+	admission     admission
 	feeds         feeds
 	confirmations confirmations
 	retention     retention
@@ -63,6 +64,7 @@ func lead(ctx actor.Context, r *replica, epoch uint64) *leader {
 	l := &leader{replica: r, epoch: epoch, movedAt: r.env.Boot()}
 	l.watermark = topic.NewWatermark(gatekeeper{r.Replica, &l.feeds}, epoch, maxLag)
 	l.writes.l, l.feeds.l, l.confirmations.l, l.retention.l = l, l, l, l
+	l.admission.start(ctx, l)
 	l.onChange(ctx)
 	return l
 }
@@ -168,7 +170,7 @@ func (l *leader) advance(ctx actor.Context, now time.Duration) time.Duration {
 	}
 	quietAt := l.movedAt + quietAfter
 	wakeAt := min(l.feeds.advance(ctx, now, now >= quietAt), l.writes.advance(ctx, now), l.retention.advance(ctx, now), l.confirmations.advance(ctx, now))
-	return min(wakeAt, l.lookAt, later(quietAt, now), later(l.storeAt, now))
+	return min(wakeAt, l.admission.advance(ctx, now), l.lookAt, later(quietAt, now), later(l.storeAt, now))
 }
 
 // look moves the watermark, and answers the requests that have waited for it.
@@ -247,6 +249,7 @@ func (l *leader) onSynced(replica topic.Peer, end topic.Position) {
 // dismiss answers the requests that would wait in vain.
 func (l *leader) dismiss(ctx actor.Context) {
 	l.writes.dismiss(ctx)
+	l.admission.leave(0)
 	l.reads.dismissParked(ctx)
 	l.retention.dismiss(ctx)
 	l.confirmations.dismiss(ctx)

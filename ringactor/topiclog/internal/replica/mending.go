@@ -267,7 +267,7 @@ func (m *mending) help(ctx actor.Context, request *logpb.Request) {
 	}
 	caller := exchange.CallerOf(ctx, request, r.env.Boot())
 	m.jobs = append(m.jobs, m.job(&r.node.reading, func(ctx actor.Context) {
-		ctx.Send(r.node.exchange, &exchange.Reply{To: []exchange.Caller{caller}, Answer: answer, Fresh: true})
+		ctx.Send(r.node.exchange, &exchange.Reply{Port: r.port, To: []exchange.Caller{caller}, Answer: answer, Fresh: true})
 	}, func(ctx context.Context, log segments.Log) (err error) {
 		if at := request.Mend.WritersAt; at != nil {
 			answer.Patch = &logpb.Patch{}

@@ -22,6 +22,7 @@ const maxWriting, maxReading = 64, 16
 // node is what all replicas in one actor system share. It is safe for concurrent use.
 type node struct {
 	exchange *actor.PID
+	gate     *exchange.Gate
 	view     *topicview.View
 	log      *zap.Logger
 
@@ -87,6 +88,7 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	n.lastingWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "lasting")
 	n.singleWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "single")
 	n.rests.gauge = m.Gauge("rivven_topiclog_read_ahead_bytes", "Memory of the events that are kept for readers whose pages are smaller than a batch; at most 64 MiB.")
+	n.gate = exchange.GateOf(ctx.ActorSystem())
 	system.Extensions.Register(n)
 	return n, nil
 }

@@ -38,7 +38,7 @@ type progress struct {
 
 type inflightOrder struct {
 	end  topic.Position
-	size int
+	note *exchange.Delivery
 }
 
 type progressState uint8
@@ -78,7 +78,7 @@ func (p *progress) update(r *logpb.Report) {
 	p.instance, p.start, p.end = r.Instance, r.Start.Position(), r.End.Position()
 	done := 0
 	for ; done < len(p.inflight) && storage.Compare(p.inflight[done].end, p.end) <= 0; done++ {
-		p.inflightBytes -= p.inflight[done].size
+		p.inflightBytes -= p.inflight[done].note.Size
 	}
 	p.inflight = slices.Delete(p.inflight, 0, done)
 }
@@ -89,7 +89,7 @@ func (p *progress) canSend(lane exchange.Lane) bool {
 }
 
 // onSent counts an order as in flight.
-func (p *progress) onSent(lane exchange.Lane, end topic.Position, size int) {
+func (p *progress) onSent(lane exchange.Lane, end topic.Position, note *exchange.Delivery) {
 	p.sent, p.lane = end, lane
-	p.inflight, p.inflightBytes = append(p.inflight, inflightOrder{end, size}), p.inflightBytes+size
+	p.inflight, p.inflightBytes = append(p.inflight, inflightOrder{end, note}), p.inflightBytes+note.Size
 }

@@ -23,7 +23,7 @@ const (
 	maxReaders = 16384
 	// One job serves so many readers, or fewer once their pages have so many bytes. Writes wait meanwhile.
 	jobReaders, jobPageBytes = 256, 1 << 20
-	// A page up to this size that reaches the end of the log is sent at once. All others give way to live writes.
+	// A page up to this size that reaches the end of the log is sent at once. All others take their turns on the link.
 	smallPage = 16 << 10
 	// While a job has been running for longer, readers who have a choice are sent to another replica.
 	slowJob = time.Second
@@ -298,7 +298,7 @@ func (rs *reads) sendPage(ctx actor.Context, page []*logpb.Batch, readers ...*re
 	for _, b := range page { // without compression, as appends are counted
 		rs.r.health.state.ReadBytes += uint64(b.Weight() * len(readers))
 	}
-	reply := exchange.Reply{Answer: answer, Fresh: page[len(page)-1].End().Offset == answer.End.GetOffset()}
+	reply := exchange.Reply{Port: rs.r.port, Answer: answer, Fresh: page[len(page)-1].End().Offset == answer.End.GetOffset()}
 	for _, r := range readers {
 		if r.Node == 0 || reply.Fresh && size*len(readers) <= smallPage {
 			rs.finish(ctx, r, answer)

@@ -254,7 +254,7 @@ func (r *replica) decline(ctx actor.Context) {
 }
 
 // giveBack ends a grant. note is what was read for it, or nil.
-func (r *replica) giveBack(ctx actor.Context, g *exchange.Granted, note *logpb.Note) {
+func (r *replica) giveBack(ctx actor.Context, g *exchange.Granted, note *exchange.Delivery) {
 	ctx.Send(r.node.exchange, &exchange.Send{Port: r.port, To: g.To, Lane: g.Lane, Granted: g.Bytes, Note: note})
 }
 

@@ -48,6 +48,8 @@ type write struct {
 	first   [1]caller
 	size    int
 	since   time.Duration
+	// deadline is when its last caller stops waiting, and placedAt when it got its offsets, or 0.
+	deadline, placedAt time.Duration
 	// isNew means that the log doesn't contain the batch. isRepeat means that it did when the request came.
 	isNew, isRepeat bool
 	// isRecalled means that the table of writers was asked, and isOvertaken that it has a higher sequence of the writer.
@@ -57,6 +59,9 @@ type write struct {
 }
 
 func (w *write) weight() int { return w.Batch.Weight() + writeOverhead }
+
+// expiresAt allows maxWait for getting offsets, and as long again for the followers.
+func (w *write) expiresAt() time.Duration { return max(w.since, w.placedAt) + maxWait }
 
 // caller waits for one append, which may share its request with others.
 type caller struct {
@@ -74,23 +79,23 @@ type sharedRequest struct {
 func (ws *writes) admit(ctx actor.Context, m *logpb.Request) {
 	now := ws.l.env.Boot()
 	if m.Append != nil {
-		ws.admitOne(ctx, m.Append, caller{pid: ctx.Sender()}, now)
+		ws.admitOne(ctx, m.Append, caller{pid: ctx.Sender()}, deadlineOf(m, m.Append, now), now)
 		return
 	}
 	outcomes := make([]logpb.Outcome, len(m.Appends))
 	shared := &sharedRequest{outcomes: make([]*logpb.Outcome, len(outcomes)), open: len(outcomes)}
 	for i, a := range m.Appends {
 		shared.outcomes[i] = &outcomes[i]
-		ws.admitOne(ctx, a, caller{ctx.Sender(), shared, &outcomes[i]}, now)
+		ws.admitOne(ctx, a, caller{ctx.Sender(), shared, &outcomes[i]}, deadlineOf(m, a, now), now)
 	}
 }
 
-func (ws *writes) admitOne(ctx actor.Context, m *logpb.Append, c caller, now time.Duration) {
+func (ws *writes) admitOne(ctx actor.Context, m *logpb.Append, c caller, deadline, now time.Duration) {
 	if m.GetBatch().GetCount() == 0 || m.Batch.Weight() > logpb.MaxBody {
 		ws.tell(ctx, c, nil, malformed())
 		return
 	}
-	w := &write{Append: m, first: [1]caller{c}, since: now}
+	w := &write{Append: m, first: [1]caller{c}, since: now, deadline: deadline}
 	first, size := ws.open[stampOf(m.Batch)], writeOverhead
 	if first == nil {
 		size = w.weight()
@@ -104,6 +109,7 @@ func (ws *writes) admitOne(ctx actor.Context, m *logpb.Append, c caller, now tim
 	if first != nil {
 		ws.l.node.repeats.Add(1)
 		first.callers, first.size = append(first.callers, c), first.size+size
+		first.deadline = max(first.deadline, deadline)
 		return
 	}
 	if ws.open == nil {
@@ -206,7 +212,8 @@ func (ws *writes) nextJob(ctx actor.Context) *job {
 	var batches []*logpb.Batch
 	l, taken, size := ws.l, 0, 0
 	next, now, areFull := l.tail.Offset, l.timeMs(), l.feeds.areFull()
-	for ; taken < len(ws.queued) && size < orderBytes && ws.uncommittedBytes < maxUncommitted; taken++ {
+	room, used := l.admission.enter(ctx), 0
+	for ; taken < len(ws.queued) && used < room && size < orderBytes && ws.uncommittedBytes < maxUncommitted; taken++ {
 		w := ws.queued[taken]
 		if ws.mayBeRepeat(w) {
 			break
@@ -219,6 +226,8 @@ func (ws *writes) nextJob(ctx actor.Context) *job {
 			continue
 		}
 		b := w.Batch
+		used += b.WireSize()
+		w.placedAt = l.env.Boot()
 		w.stored = &logpb.Batch{Epoch: l.epoch, Offset: next, Time: now, Writer: b.Writer, Sequence: b.Sequence, Count: b.Count, Events: b.Events, Compressed: b.Compressed}
 		batches, ws.placed = append(batches, w.stored), append(ws.placed, w)
 		next, size, ws.uncommittedBytes = w.stored.End().Offset, size+w.weight(), ws.uncommittedBytes+w.weight()
@@ -228,6 +237,9 @@ func (ws *writes) nextJob(ctx actor.Context) *job {
 		}
 	}
 	ws.queued = slices.Delete(ws.queued, 0, taken)
+	if room > 0 {
+		defer l.admission.leave(used) // by then the gate has counted the batches
+	}
 	switch {
 	case len(batches) > 0:
 		bytes := uint64(size - writeOverhead*len(batches))
@@ -259,18 +271,18 @@ func (ws *writes) acknowledge(ctx actor.Context) (passed []*logpb.Batch) {
 
 // advance ends the appends that have waited too long, so that a stuck partition doesn't keep the node's memory.
 func (ws *writes) advance(ctx actor.Context, now time.Duration) (wakeAt time.Duration) {
-	for len(ws.placed) > 0 && now >= ws.placed[0].since+maxWait {
+	for len(ws.placed) > 0 && now >= ws.placed[0].expiresAt() {
 		ws.answer(ctx, ws.placed[0], failure(partition.CodeUnknownOutcome, "its replicas have not all stored the events within "+maxWait.String()))
 		ws.placed[0], ws.placed = nil, ws.placed[1:]
 	}
-	for len(ws.queued) > 0 && now >= ws.queued[0].since+maxWait {
+	for len(ws.queued) > 0 && now >= ws.queued[0].expiresAt() {
 		ws.answer(ctx, ws.queued[0], failure(partition.CodeUnavailable, "earlier appends have kept its leader busy for "+maxWait.String()))
 		ws.queued[0], ws.queued = nil, ws.queued[1:]
 	}
 	wakeAt = min(ws.expireHeld(ctx, now), ws.expireWriters(now))
 	for _, list := range [...][]*write{ws.placed, ws.queued} {
 		if len(list) > 0 {
-			wakeAt = min(wakeAt, list[0].since+maxWait)
+			wakeAt = min(wakeAt, list[0].expiresAt())
 		}
 	}
 	return wakeAt

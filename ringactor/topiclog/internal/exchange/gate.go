@@ -1,0 +1,118 @@
+package exchange
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/asynkron/protoactor-go/extensions"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
+)
+
+// Gate is a node's [schedule.Gate], whose methods it has. The leaders and the dispatcher call it directly, so an append
+// on an idle link pays no message for its admission.
+type Gate struct {
+	// mu guards gate, and the tickets that stand in it.
+	mu   sync.Mutex
+	gate schedule.Gate
+}
+
+var (
+	extensionID = extensions.NextExtensionID()
+	// registering guards the first use in each actor system.
+	registering sync.Mutex
+)
+
+// ExtensionID implements protoactor's extensions.Extension.
+func (*Gate) ExtensionID() extensions.ExtensionID { return extensionID }
+
+// GateOf returns the gate of an actor system.
+func GateOf(system *actor.ActorSystem) *Gate {
+	registering.Lock()
+	defer registering.Unlock()
+	g, ok := system.Extensions.Get(extensionID).(*Gate)
+	if !ok {
+		g = &Gate{}
+		system.Extensions.Register(g)
+	}
+	return g
+}
+
+// change runs a function under the lock, and then wakes the partitions whose turn has come on some ways.
+func (g *Gate) change(do func(), ways ...schedule.Way) {
+	for _, t := range g.changeAndCall(do, ways) {
+		t.Wake()
+	}
+}
+
+func (g *Gate) changeAndCall(do func(), ways []schedule.Way) (called []*schedule.Ticket) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	do()
+	for _, way := range ways {
+		called = append(called, g.gate.Call(way)...)
+	}
+	return called
+}
+
+// Room returns how many bytes a partition may queue. If that is 0, its ticket is woken later.
+func (g *Gate) Room(t *schedule.Ticket, ways []schedule.Way, now time.Duration) (room int) {
+	g.change(func() { room = g.gate.Room(t, ways, now) }, ways...)
+	return room
+}
+
+// Leave ends a partition's turn, or gives up its place.
+func (g *Gate) Leave(t *schedule.Ticket, ways []schedule.Way, used int) {
+	g.change(func() { g.gate.Leave(t, used) }, ways...)
+}
+
+// Delay estimates how long further bytes would take, or returns 0 if no way is full.
+func (g *Gate) Delay(topic string, ways []schedule.Way, bytes int, now time.Duration) time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.gate.Delay(topic, ways, bytes, now)
+}
+
+// State describes the way to a follower.
+func (g *Gate) State(node uint64, topic string, now time.Duration) schedule.State {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.gate.State(schedule.Way{Node: node, Lane: Live}, topic, now)
+}
+
+// Delivery is a note for a [Send]. It lets the leader tell the time in its own queue from the follower's lag.
+type Delivery struct {
+	note      *logpb.Note
+	Size      int
+	arrivedAt atomic.Int64
+}
+
+// ArrivedAt returns when the peer got the note, or 0 if no receipt has said so.
+func (d *Delivery) ArrivedAt() time.Duration { return time.Duration(d.arrivedAt.Load()) }
+
+// NewDelivery counts a note as queued, so the caller must send it.
+func (g *Gate) NewDelivery(note *logpb.Note, node uint64, lane Lane, now time.Duration) *Delivery {
+	d := &Delivery{note: note, Size: note.SizeVT()}
+	g.change(func() { g.gate.Queue(schedule.Way{Node: node, Lane: lane}, note.TopicId, d.Size, now) })
+	return d
+}
+
+// Submit passes a request with appends on to another node when it is its turn. The sender gets the answer.
+type Submit struct {
+	to      Peer
+	request *logpb.Request
+	size    int
+}
+
+// IgnoreDeadLetterLogging keeps users' events out of protoactor's log.
+func (*Submit) IgnoreDeadLetterLogging() {}
+
+// NewSubmit counts a request as queued, so the caller must send it.
+func (g *Gate) NewSubmit(request *logpb.Request, to Peer, now time.Duration) *Submit {
+	m := &Submit{to: to, request: request, size: request.SizeVT()}
+	g.change(func() { g.gate.Queue(schedule.Way{Node: to.Node, Lane: calls}, request.TopicId, m.size, now) })
+	return m
+}
