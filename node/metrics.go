@@ -64,9 +64,22 @@ func (p *prometheusMetrics) Histogram(name, help string, buckets []float64, labe
 	return vec.WithLabelValues(values...)
 }
 
+// RemoveSeries implements logwatch.SeriesRemover.
+func (p *prometheusMetrics) RemoveSeries(name string, labels ...string) {
+	_, values := splitLabels(name, labels)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if vec, ok := p.instruments[name].(interface{ DeleteLabelValues(...string) bool }); ok {
+		vec.DeleteLabelValues(values...)
+	}
+	delete(p.series[name], seriesKey(values))
+}
+
+func seriesKey(values []string) string { return strings.Join(values, "\xff") }
+
 // limit reports whether a metric may have a series with these values. Otherwise it replaces all of them.
 func (p *prometheusMetrics) limit(name string, values []string) bool {
-	key := strings.Join(values, "\xff")
+	key := seriesKey(values)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.series[name] == nil {

@@ -30,7 +30,7 @@ const (
 
 // problemsOf returns the findings of a diagnosis, without those that a world keeps after its
 // faults: wrong clocks or settings, fewer nodes than a replication factor, voters of the metadata that no
-// autopilot replaces, what a repair leaves to an operator, queries that failed minutes ago, consumers whose topics
+// autopilot replaces, what a repair or a restore leaves to an operator, queries that failed minutes ago, consumers whose topics
 // the test doesn't create, and the dead letters of a bank that has some.
 func (n *Node) problemsOf(answer any, err error) error {
 	d, ok := answer.(*client.Diagnosis)
@@ -41,6 +41,7 @@ func (n *Node) problemsOf(answer any, err error) error {
 	findings := slices.DeleteFunc(slices.Clone(d.Findings), func(f client.Finding) bool {
 		return f.Cause == client.CauseClockSkew || f.Cause == client.CauseMoveBlocked || f.Cause == client.CauseBackupSkew ||
 			f.Cause == client.CauseTransactionsTorn || f.Cause == client.CauseUniqueStale || f.Cause == client.CauseQueriesFailing ||
+			f.Cause == client.CauseTopicRetentionOff || f.Cause == client.CauseTopicExpiryWaits && strings.Contains(f.Message, "in the future") ||
 			f.Cause == client.CauseDeadLetters && n.world.bank != nil && n.world.bank.HasDeadLetters() ||
 			f.Cause == client.CauseConsumerStuck && strings.Contains(f.Message, "waits for the topic") ||
 			manual && f.Cause == client.CauseUnderReplicated && strings.Contains(f.Message, "1 group, such as the metadata")

@@ -154,4 +154,6 @@ const (
 	WriterTables = 9
 	// SharedLinks lets the logs send a node several messages in pieces at once, appends among them.
 	SharedLinks = 9
+	// ProtectedTopics adds the setting log.protected, with which the metadata refuses to delete a topic.
+	ProtectedTopics = 9
 )

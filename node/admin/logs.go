@@ -185,7 +185,9 @@ func (s topicHandlers) trimLog(_ http.ResponseWriter, r *http.Request, decode fu
 	case in.Offset != nil:
 		cut = topiclog.Cursor{TopicID: cut.TopicID, Offset: *in.Offset}
 	}
-	if err == nil {
+	if in.DryRun {
+		cut.Offset = max(cut.Offset, start.Offset)
+	} else if err == nil {
 		cut, err = logs.Trim(ctx, key.Topic, key.Partition, cut)
 	}
 	if err != nil {

@@ -3082,6 +3082,7 @@ paths:
     delete:
       operationId: deleteTopic
       summary: Delete a topic and its partitions.
+      description: The request is invalid if the topic has the setting log.protected=true.
       responses:
         '204': {description: The topic is deleted.}
         '400': {$ref: '#/components/responses/Error'}
@@ -4068,6 +4069,7 @@ components:
           - topic_disk_low
           - consumer_stuck
           - producer_stopped
+          - topic_retention_off
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -5626,9 +5628,10 @@ components:
         offset: {type: integer, minimum: 0, description: The events before this offset.}
         before: {type: string, format: date-time, description: The events that were appended before this time.}
         all: {type: boolean, description: All acknowledged events.}
+        dry_run: {type: boolean, description: '`dry_run` removes nothing, and returns the most that the trim would remove. A node that doesn''t know it refuses the request.'}
       additionalProperties: false
       type: object
-      description: TrimLog says which events to remove. Set exactly one field.
+      description: TrimLog says which events to remove. Set exactly one of `offset`, `before` and `all`.
     Turn:
       properties:
         number: {type: integer, minimum: 0, description: Rises by one with each turn that is kept.}

@@ -133,7 +133,10 @@ func (a *invocation) trackRun(c *cobra.Command) {
 const exitCodesHelp = `Exit codes: 0 success, 1 failure, 2 wrong usage or configuration, 3 not found, 4 conflict (it exists, a
 condition is false, or a lock is held), 5 unavailable (no node, leader or quorum answers), 6 the outcome of a write is unknown,
 7 the token is missing, wrong or not sufficient. "status" has further codes, one for each cause, and "lock" passes on that of its command.
-A command that Ctrl-C cuts short dies of SIGINT, so that a calling script stops too.`
+A command that Ctrl-C cuts short dies of SIGINT, so that a calling script stops too.
+
+Durations look like 90s, 1d12h or 2w. A time is a duration ago, a time with its zone such as 2026-12-24T18:00Z,
+a local time such as "2026-12-24 18:00:00", or the start of a day in UTC, such as 2026-12-24.`
 
 func (a *invocation) report(err error) {
 	if a.Output != command.FormatJSON {

@@ -60,10 +60,11 @@ const (
 	CauseWipeOverdue        Cause = "wipe_overdue"         // 63: erased data has not left all files in time
 	CauseTopicEventsLost    Cause = "topic_events_lost"    // 64: no replica of a log can read some of its events
 	CauseTopicCopyDamaged   Cause = "topic_copy_damaged"   // 65: a copy of a log has damage that isn't mended yet
-	CauseTopicExpiryWaits   Cause = "topic_expiry_waits"   // 66: old events are kept because the clocks disagree
+	CauseTopicExpiryWaits   Cause = "topic_expiry_waits"   // 66: old events are kept because of wrong clocks
 	CauseTopicDiskLow       Cause = "topic_disk_low"       // 67: a disk has little room left for the logs of topics
 	CauseConsumerStuck      Cause = "consumer_stuck"       // 68: a consumer of a log keeps failing, or lacks its cursor or topic
 	CauseProducerStopped    Cause = "producer_stopped"     // 69: a producer refuses events after a failure
+	CauseTopicRetentionOff  Cause = "topic_retention_off"  // 70: a restore has turned off the retention of a log
 
 	// End of what is generated.
 )

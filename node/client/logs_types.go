@@ -81,11 +81,13 @@ type LogGap struct {
 	Accepted bool   `json:"accepted,omitempty"` // an operator has given them up
 }
 
-// TrimLog says which events to remove. Set exactly one field.
+// TrimLog says which events to remove. Set exactly one of Offset, Before and All.
 type TrimLog struct {
 	Offset *uint64    `json:"offset,omitempty"` // the events before this offset
 	Before *time.Time `json:"before,omitempty"` // the events that were appended before this time
 	All    bool       `json:"all,omitempty"`    // all acknowledged events
+	// DryRun removes nothing, and returns the most that the trim would remove. A node that doesn't know it refuses the request.
+	DryRun bool `json:"dry_run,omitempty"`
 }
 
 // LogTrimmed is the result of a trim. The events of one append go together, so a few more may stay than you asked for.

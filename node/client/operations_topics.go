@@ -57,12 +57,13 @@ func (operations) UpdateTopic() (op operation.Of[*UpdateTopic, none]) {
 
 func (operations) DeleteTopic() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
-		Route:      "DELETE /v1/topics/{name}",
-		Needs:      operation.Admin,
-		Summary:    "Delete a topic and its partitions.",
-		Parameters: []parameter{topicParam},
-		Answer:     "The topic is deleted.",
-		Errors:     []int{404, 504},
+		Route:       "DELETE /v1/topics/{name}",
+		Needs:       operation.Admin,
+		Summary:     "Delete a topic and its partitions.",
+		Description: "The request is invalid if the topic has the setting log.protected=true.",
+		Parameters:  []parameter{topicParam},
+		Answer:      "The topic is deleted.",
+		Errors:      []int{404, 504},
 	})
 	return op
 }

@@ -69,7 +69,7 @@ type period time.Duration
 func (p *period) set(text string) error {
 	d, err := spelling.Duration(text)
 	if err != nil || d <= 0 {
-		return fmt.Errorf("%s is no time above zero with the unit s, m, h or d, such as 5m or 7d", shortQuote(text))
+		return fmt.Errorf("%s is no time above zero with the unit s, m, h, d or w, such as 5m or 7d", shortQuote(text))
 	}
 	*p = period(d)
 	return nil

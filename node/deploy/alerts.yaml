@@ -466,8 +466,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Old events are kept because the clocks disagree
-          description: Events outlive log.max_age until a majority of the clocks agrees.
+          summary: Old events are kept because of wrong clocks
+          description: Events outlive log.max_age while the clocks disagree, or if they are dated in the future.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopicexpirywaits
 
       - alert: RivvenTopicDiskLow
@@ -496,6 +496,15 @@ groups:
           summary: A producer refuses events after a failure
           description: The app's events for a partition aren't stored until it resumes the producer.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenproducerstopped
+
+      - alert: RivvenTopicRetentionOff
+        expr: max by (job) (rivven_health_findings{cause="topic_retention_off"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: A restore has turned off the retention of a log
+          description: The log grows until you set its limits again.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopicretentionoff
 
       # End of what is generated.
 

@@ -45,6 +45,19 @@ func checkArguments(t *testing.T, args []string) {
 	}
 }
 
+// With ProtectSystem=strict, the node can write only where the unit says so.
+func TestSystemdUnitAllowsTheManualsSecondDisk(t *testing.T) {
+	const disk = "/srv/rivven"
+	if !strings.Contains(read(t, "../../docs/operate/deployment.md"), "`"+disk+"`") {
+		t.Errorf("the manual doesn't name %s", disk)
+	}
+	for _, line := range []string{"ReadWritePaths=-" + disk, "RequiresMountsFor=" + disk} {
+		if !strings.Contains(read(t, "rivven-node.service"), "\n"+line+"\n") {
+			t.Errorf("the unit lacks %s", line)
+		}
+	}
+}
+
 func TestSystemdUnit(t *testing.T) {
 	const unit = "rivven-node.service"
 	text := read(t, unit)

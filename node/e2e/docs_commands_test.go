@@ -11,7 +11,7 @@ import (
 )
 
 // blocksNotRun lists the shell blocks of the manual that a test can't run, each by a text that only
-// that block contains. The tests named here are under node/deploy.
+// that block contains. The tests of deployment.md are under node/deploy.
 var blocksNotRun = []struct{ page, text, reason string }{
 	{"operate/deployment.md", "sysctl -w", "changes the kernel's settings"},
 	{"operate/deployment.md", "useradd", "needs root and systemd; TestSystemdUnit checks the unit"},
@@ -21,6 +21,9 @@ var blocksNotRun = []struct{ page, text, reason string }{
 	{"operate/deployment.md", "kubectl create secret", "needs Kubernetes; TestManifests and TestPodCopiesItsOwnKey check the pods"},
 	{"operate/deployment.md", "kubectl rollout", "needs Kubernetes"},
 	{"operate/deployment.md", "kubectl scale", "needs Kubernetes; operate/nodes.md has the same drain and removal"},
+	{upgradesPage, `cp -a "$logs/."`, "needs the last release; TestUpgradeKeepsAWayBack runs it"},
+	{upgradesPage, "recover reset", "needs the last release; TestUpgradeKeepsAWayBack runs it"},
+	{upgradesPage, "backup restore", "needs the last release; TestUpgradeKeepsAWayBack runs it"},
 }
 
 // checkAllBlocksRun checks that each block of commands in the manual is in a script or in blocksNotRun.

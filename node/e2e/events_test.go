@@ -141,6 +141,7 @@ func (e *eventsRun) checkEdges() {
 		{command: "produce edges", in: "last\n" + longest + "x\n", err: "only the first 1 lines are stored"},
 		{command: "consume edges", out: odd + "\nlast\n"},
 		{command: "consume edges --since 1h", out: odd + "\nlast\n"},
+		{command: "consume edges --since 2w --timeout 1d12h", out: odd + "\nlast\n"},
 		{command: "consume edges --since 2999-01-01"},
 		{command: "consume edges --since soon", err: "want a time"},
 		{command: "produce empty"},

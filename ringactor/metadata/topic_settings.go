@@ -20,6 +20,12 @@ func (x *Topic) SettingsMap() map[string]string {
 	return settings
 }
 
+// isProtected reports whether the topic must not be deleted. What a failed creation has left behind may always go.
+// The setting is refused below its feature level, so older entries apply as before.
+func (x *Topic) isProtected() bool {
+	return x.isComplete() && x.SettingsMap()["log.protected"] == "true"
+}
+
 // hasSettings reports whether a command gives or changes the settings of a topic.
 func hasSettings(command proto.Message) bool {
 	switch c := command.(type) {

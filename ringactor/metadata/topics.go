@@ -132,6 +132,9 @@ func (s *transition) deleteTopic(c *DeleteTopic) (proto.Message, error) {
 	if err != nil {
 		return nil, err
 	}
+	if old.isProtected() {
+		return nil, refuse(ReasonInvalid, "topic %q is protected: to delete it, first remove its setting log.protected", old.Name)
+	}
 	last := old.Assigned
 	if old.isComplete() {
 		last = old.Partitions

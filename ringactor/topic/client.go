@@ -218,6 +218,7 @@ func (c *Client) Track(ctx context.Context, name string, sources []uint64) error
 }
 
 // Delete deletes a topic. The replicas of a tracked topic receive [Drop], also on nodes that return later.
+// It fails with [partition.ErrInvalid] if the topic has the setting log.protected=true.
 func (c *Client) Delete(ctx context.Context, name string) error {
 	if err := checkName(name); err != nil {
 		return err

@@ -174,3 +174,26 @@ func TestNewSettingsAndRollCallsWaitForTheLastNode(t *testing.T) {
 		})
 	})
 }
+
+func TestProtectionWaitsForTheLastNodeAndHoldsAtOnce(t *testing.T) {
+	operate(t, true, func(o *operator) {
+		protected := topic.Settings{"log.protected": "true"}
+		o.Node(3).Crash(testkit.KeepPageCache)
+		o.RunFor(time.Minute)
+		o.propose(&metadata.UpdateNode{NodeId: 3, Generation: o.View().Table().Node(3).Generation, FeatureLevel: new(uint32(featurelevel.LogRepair))})
+		o.RunFor(time.Second)
+		o.do("refusals", func(ctx context.Context, c *topic.Client) {
+			o.expect(nil, c.Create(ctx, "t", topic.Config{Partitions: 1}))
+			o.expectRefusal("needs feature level 9", c.Create(ctx, "u", topic.Config{Partitions: 1, Settings: &protected}))
+			o.expectRefusal("needs feature level 9", c.Update(ctx, "t", changing(protected)))
+		})
+		o.Node(3).Restart()
+		o.RunFor(20 * time.Second)
+		o.do("upgraded", func(ctx context.Context, c *topic.Client) {
+			o.expect(nil, c.Update(ctx, "t", changing(protected)))
+			o.expectRefusal("is protected", c.Delete(ctx, "t"))
+			o.expect(nil, c.Update(ctx, "t", changing(topic.Settings{"log.protected": "false"})))
+			o.expect(nil, c.Delete(ctx, "t"))
+		})
+	})
+}

@@ -2,10 +2,16 @@ package topiclog_test
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/testkit"
@@ -96,5 +102,39 @@ func TestTrimRemovesWholeBatchesEverywhere(t *testing.T) {
 		old := c.leader("orders")
 		c.now(func() { old.Crash(testkit.LoseUnsynced) })
 		c.expect(n, "orders", fromStart, "milk", "honey")
+	})
+}
+
+func TestTimesFromAWrongClockDoNotBlockExpiry(t *testing.T) {
+	const ahead = 30 * 24 * time.Hour
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", topic.Config{Partitions: 1, Settings: &topic.Settings{"log.max_age": "2m"}})
+		n, wrong, late := c.Node(1), c.Node(2), c.Node(3)
+		isReported := func() bool {
+			answer, _ := live.AskWithin(c.ctx, n.System(), n.System().NewLocalPID(actors.NameNode), &node.GetDiagnosis{}, time.Minute)
+			d, ok := answer.(*client.Diagnosis)
+			return ok && slices.ContainsFunc(d.Findings, func(f client.Finding) bool {
+				return f.Cause == client.CauseTopicExpiryWaits && strings.Contains(f.Message, "future")
+			})
+		}
+		c.now(func() {
+			for _, n := range c.Nodes() {
+				n.Crash(testkit.KeepPageCache)
+			}
+			wrong.JumpClock(ahead)
+		})
+		c.restart(n, wrong)
+		c.sleep(20 * time.Second)
+		first := c.append(n, "orders", "tea")
+		c.now(func() { wrong.JumpClock(-ahead) })
+		c.restart(late)
+		c.sleep(110 * time.Second)
+		c.check(isReported(), "no finding says that an event is dated in the future")
+		c.append(n, "orders", "milk")
+		c.expect(n, "orders", first, "tea", "milk")
+
+		c.sleep(100 * time.Second)
+		c.expect(n, "orders", fromStart, "milk")
+		c.check(!isReported(), "the finding has outlasted the event")
 	})
 }

@@ -38,5 +38,9 @@ func VolumeOf(dir string) (Volume, bool) {
 	if syscall.Statfs(dir, &s) != nil || syscall.Stat(dir, &file) != nil {
 		return Volume{}, false
 	}
-	return Volume{ID: fmt.Sprint(file.Dev), Free: available(&s), Size: int64(s.Blocks * uint64(s.Bsize))}, true
+	const few = 8 // a write that has failed may have given some back
+	return Volume{
+		ID: fmt.Sprint(file.Dev), Free: available(&s), Size: int64(s.Blocks * uint64(s.Bsize)),
+		FewInodes: s.Files > 0 && s.Ffree < few,
+	}, true
 }

@@ -30,6 +30,7 @@ type Disk struct {
 	written    int64 // since the last measurement began
 	reserve    int64
 	full       bool
+	noInodes   bool
 	distrust   int // the ticks that are left of failureTicks
 	refusals   uint64
 }
@@ -150,12 +151,22 @@ func (d *Disk) measure() {
 	d.mu.Unlock()
 
 	free, size, known := d.ask()
+	fewInodes := d.hasFewInodes()
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.free, d.size, d.known = free, size, known
 	d.written -= covered
+	d.noInodes = fewInodes && d.appendRoom() > 0 // some file systems derive them from the free bytes
 	d.full = d.holdsLogs && (d.distrust > 0 || known && isShort(d.full, d.appendRoom(), d.margin()/2))
+}
+
+func (d *Disk) hasFewInodes() bool {
+	if d.dir == "" {
+		return false
+	}
+	v, _ := volumeAround(d.dir)
+	return v.FewInodes
 }
 
 // isShort is the rule of every shortage: it begins when the room is used up, and ends with room to spare.
@@ -179,6 +190,7 @@ type State struct {
 	Room                 int64 // for appends
 	Lacking              int64 // what must be freed before a full disk takes appends again
 	Full                 bool
+	NoInodes             bool   // the disk lacks inodes rather than bytes
 	Refusals             uint64 // writes of logs that found no room
 }
 
@@ -186,7 +198,7 @@ type State struct {
 func (d *Disk) State() State {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := State{Dir: d.dir, HoldsData: d.holdsData, HoldsLogs: d.holdsLogs, Full: d.full, Refusals: d.refusals}
+	s := State{Dir: d.dir, HoldsData: d.holdsData, HoldsLogs: d.holdsLogs, Full: d.full, NoInodes: d.noInodes, Refusals: d.refusals}
 	if !d.known {
 		return s
 	}

@@ -473,11 +473,11 @@ var (
 	})
 	TopicExpiryWaits = declare(Type{
 		Cause: "topic_expiry_waits", ExitCode: 66, Impact: Advisory,
-		Summary: "old events are kept because the clocks disagree",
+		Summary: "old events are kept because of wrong clocks",
 		Link:    "operate/logs.md#wrong-clocks",
 		Alert: &Alert{
 			Name: "RivvenTopicExpiryWaits", For: 15 * time.Minute,
-			Description: "Events outlive log.max_age until a majority of the clocks agrees.",
+			Description: "Events outlive log.max_age while the clocks disagree, or if they are dated in the future.",
 		},
 	})
 	TopicDiskLow = declare(Type{
@@ -505,6 +505,15 @@ var (
 		Alert: &Alert{
 			Name: "RivvenProducerStopped", For: time.Minute,
 			Description: "The app's events for a partition aren't stored until it resumes the producer.",
+		},
+	})
+	TopicRetentionOff = declare(Type{
+		Cause: "topic_retention_off", ExitCode: 70, Impact: Advisory,
+		Summary: "a restore has turned off the retention of a log",
+		Link:    "operate/backup.md#tracked-topics",
+		Alert: &Alert{
+			Name: "RivvenTopicRetentionOff", For: 30 * time.Minute,
+			Description: "The log grows until you set its limits again.",
 		},
 	})
 )

@@ -25,7 +25,8 @@ type State struct {
 	Gaps        []Gap  // immutable
 	Damaged     string // damage in an app's own storage, which waits for a whole copy
 	Full        bool   // the replica refuses appends, or has stopped copying, for lack of room
-	ExpiryWaits bool   // log.max_age waits because no majority of clocks agrees
+	ExpiryWaits bool   // log.max_age waits because no majority of clocks agrees, or because of FutureMs
+	FutureMs    int64  // the time of the next events to expire, if it lies in the future
 }
 
 // Gap is a range of events that a copy can't read.

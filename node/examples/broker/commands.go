@@ -18,6 +18,7 @@ import (
 	"unicode"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/node/cli"
 )
 
 const (
@@ -38,10 +39,13 @@ type client struct {
 }
 
 func runClient(ctx context.Context, command string, args []string) error {
-	c := &client{out: bufio.NewWriter(os.Stdout)}
+	c := &client{out: bufio.NewWriter(os.Stdout), timeout: 30 * time.Second}
 	flags := flag.NewFlagSet(command+" TOPIC", flag.ExitOnError)
 	brokers := flags.String("brokers", "127.0.0.1:8080,127.0.0.1:8081,127.0.0.1:8082", "addresses of the nodes")
-	flags.DurationVar(&c.timeout, "timeout", 30*time.Second, "how long to repeat a request that fails")
+	flags.Func("timeout", "the `duration` for which to repeat a request that fails (default 30s)", func(text string) (err error) {
+		c.timeout, err = cli.ParseDuration(text)
+		return err
+	})
 	flags.BoolVar(&c.offsets, "offsets", false, "print the partition and the offset of each line")
 	_ = flags.Parse(args) // exits after an error
 	if c.topic = flags.Arg(0); c.topic != "" {

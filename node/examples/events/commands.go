@@ -18,6 +18,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -33,11 +34,14 @@ type client struct {
 }
 
 func runCommand(name string, args []string) error {
-	var c client
+	c := client{patience: 30 * time.Second}
 	flags := pflag.NewFlagSet(name+" TOPIC", pflag.ExitOnError)
 	flags.Uint32Var(&c.log.partition, "partition", 0, "the partition of the topic (default 0)")
 	flags.StringSliceVar(&c.brokers, "brokers", []string{"127.0.0.1:9180", "127.0.0.1:9181", "127.0.0.1:9182"}, "where the nodes listen")
-	flags.DurationVar(&c.patience, "timeout", 30*time.Second, "give up if no node has served a request for so long")
+	flags.Func("timeout", "give up if no node has served a request for this `duration` (default 30s)", func(text string) (err error) {
+		c.patience, err = cli.ParseDuration(text)
+		return err
+	})
 	if name == "consume" {
 		flags.BoolVarP(&c.log.wait, "follow", "f", false, "wait for new events at the end of the log")
 		flags.Func("since", "begin at this `time`, such as 2030-01-31T09:00:00Z, or so long ago, such as 90m", func(text string) (err error) {
@@ -52,19 +56,12 @@ func runCommand(name string, args []string) error {
 	return commands[name](&c)
 }
 
+// parseSince begins a day at local midnight.
 func parseSince(text string) (time.Time, error) {
-	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
-		return time.Now().Add(-ago), nil
+	if day, err := time.ParseInLocation(time.DateOnly, text, time.Local); err == nil {
+		return day, nil
 	}
-	if days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); err == nil && strings.HasSuffix(text, "d") {
-		return time.Now().AddDate(0, 0, -int(days)), nil
-	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", time.DateTime, time.DateOnly} {
-		if at, err := time.ParseInLocation(layout, text, time.Local); err == nil {
-			return at, nil
-		}
-	}
-	return time.Time{}, errors.New("want a time such as 2030-01-31T09:00:00Z, a date, or a duration such as 90m or 7d")
+	return cli.ParseTime(text, time.Now())
 }
 
 // produce appends the lines of the standard input. Each batch has a stamp, so it is stored once however often it is sent.

@@ -22,7 +22,7 @@ type facts struct {
 }
 
 func (f facts) problems() []actors.Problem {
-	return []actors.Problem{f.full(), f.low(), f.lost(), f.damaged(), f.expiryWaits()}
+	return []actors.Problem{f.noInodesOr(f.full()), f.low(), f.lost(), f.damaged(), f.expiryWaits()}
 }
 
 // first returns the first troubled replica that matches, or nil, and words for the number of the others.
@@ -127,14 +127,5 @@ func (f facts) damaged() actors.Problem {
 		p.Message = fmt.Sprintf("it can't read %s of %s/%d%s: %s", plural.Offsets(g.From, g.To), r.Topic, r.Partition, others, g.Why)
 	}
 	p.NextStep = fmt.Sprintf(`other replicas mend it; if this stays or returns, replace the disk, or move the node's replicas away with "rivven-node members drain %d"`, f.node)
-	return p
-}
-
-func (f facts) expiryWaits() actors.Problem {
-	p := actors.Problem{Cause: finding.TopicExpiryWaits.Cause}
-	if r, others := f.first(func(r *logstatus.Replica) bool { return r.ExpiryWaits }); r != nil {
-		p.Message = fmt.Sprintf("log.max_age waits in %s/%d%s, because no majority of the clocks agrees", r.Topic, r.Partition, others)
-		p.NextStep = "synchronize the clocks of the nodes, and start those that are stopped"
-	}
 	return p
 }

@@ -2,17 +2,24 @@ package logwatch
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 )
 
 const (
-	// The first namedTopics topics that a process stores get series of their own. The rest share the label
+	// Up to namedTopics of the topics that a node stores get series of their own. The rest share the label
 	// otherTopics, which is no valid name.
 	namedTopics = 256
 	otherTopics = "(other)"
 )
+
+// SeriesRemover is implemented by metrics that can remove a series. With others, a topic that has left the node keeps
+// its place among the named ones, or their number would have no bound.
+type SeriesRemover interface {
+	RemoveSeries(name string, labels ...string)
+}
 
 type meters struct {
 	source  actors.Metrics
@@ -27,6 +34,7 @@ type meters struct {
 }
 
 type topicMeters struct {
+	label                  string
 	size                   actors.Gauge
 	events, appended, read actors.Counter
 }
@@ -47,7 +55,8 @@ func (m *meters) of(topic string) *topicMeters {
 		return m.byLabel[otherTopics]
 	}
 	t := &topicMeters{
-		size:     m.source.Gauge("rivven_topic_stored_bytes", "Size of this node's copies of a log. After 256 topics, further ones count as (other).", "topic", topic),
+		label:    topic,
+		size:     m.source.Gauge("rivven_topic_stored_bytes", "Size of this node's copies of a log. Topics beyond 256 count as (other).", "topic", topic),
 		events:   m.source.Counter("rivven_topic_appended_events_total", "Events that this node has appended to a log as a leader.", "topic", topic),
 		appended: m.source.Counter("rivven_topic_appended_bytes_total", "Bytes that this node has appended to a log as a leader.", "topic", topic),
 		read:     m.source.Counter("rivven_topic_read_bytes_total", "Bytes of a log that this node has given to readers.", "topic", topic),
@@ -56,7 +65,30 @@ func (m *meters) of(topic string) *topicMeters {
 	return t
 }
 
+// removeAbsent removes the series of the topics that were deleted, or have moved away.
+func (m *meters) removeAbsent(f facts) {
+	remover, ok := m.source.(SeriesRemover)
+	if !ok {
+		return
+	}
+	present := map[string]bool{otherTopics: true}
+	for _, t := range f.topics {
+		present[t.Topic] = true
+	}
+	m.topics = slices.DeleteFunc(m.topics, func(t *topicMeters) bool {
+		if present[t.label] {
+			return false
+		}
+		for _, name := range []string{"rivven_topic_stored_bytes", "rivven_topic_appended_events_total", "rivven_topic_appended_bytes_total", "rivven_topic_read_bytes_total"} {
+			remover.RemoveSeries(name, "topic", t.label)
+		}
+		delete(m.byLabel, t.label)
+		return true
+	})
+}
+
 func (m *meters) show(f facts) {
+	m.removeAbsent(f)
 	sizes := map[*topicMeters]int64{}
 	for _, totals := range f.topics {
 		t, growth := m.of(totals.Topic), m.counted.growth(totals)

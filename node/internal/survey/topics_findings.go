@@ -177,6 +177,7 @@ func (v *View) topicFindings() []client.Finding {
 		summarizePartitions(client.CauseTopicReplicaBehind, in(client.PartitionUnderReplicated), "redundancy is reduced"),
 		summarizePartitions(client.CauseUnknown, in(client.PartitionUnknown), "the state is unknown"),
 		summarizePartitions(client.CauseTopicUndeclared, v.trackedWhere(func(p *trackedPartition) bool { return p.topic.isUndeclared() }), "no replica runs"),
+		v.retentionFindings(),
 	)
 }
 

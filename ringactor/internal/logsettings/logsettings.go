@@ -2,12 +2,9 @@
 package logsettings
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
-	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +19,7 @@ const (
 	MaxAge      = prefix + "max_age"
 	MaxBytes    = prefix + "max_bytes"
 	Compression = prefix + "compression"
+	Protected   = prefix + "protected" // the metadata enforces it
 )
 
 // A smaller limit is more likely a slip than a wish, and it would delete nearly everything.
@@ -54,6 +52,10 @@ func Parse(settings map[string]string) (Retention, error) {
 			r.MaxAge, err = parseAge(settings[key])
 		case MaxBytes:
 			r.MaxBytes, err = parseBytes(settings[key])
+		case Protected:
+			if settings[key] != "true" && settings[key] != "false" {
+				return Retention{}, fmt.Errorf("the setting %s is %.50q: want true or false", key, settings[key])
+			}
 		case Compression:
 			if r.Compress = settings[key] == "s2"; !r.Compress && settings[key] != "none" {
 				return Retention{}, fmt.Errorf("the setting %s is %.50q: want none or s2", key, settings[key])
@@ -68,8 +70,9 @@ func Parse(settings map[string]string) (Retention, error) {
 
 // CheckKey refuses a key that begins with "log.", in upper or lower case, unless this version knows it.
 func CheckKey(key string) error {
-	if key != MaxAge && key != MaxBytes && key != Compression && strings.HasPrefix(strings.ToLower(key), prefix) {
-		return fmt.Errorf("the setting %.50q is unknown: keys that begin with %q belong to the library, which has %s, %s and %s", key, prefix, MaxAge, MaxBytes, Compression)
+	known := []string{MaxAge, MaxBytes, Compression, Protected}
+	if !slices.Contains(known, key) && strings.HasPrefix(strings.ToLower(key), prefix) {
+		return fmt.Errorf("the setting %.50q is unknown: keys that begin with %q belong to the library, which has %s", key, prefix, strings.Join(known, ", "))
 	}
 	return nil
 }
@@ -77,35 +80,17 @@ func CheckKey(key string) error {
 // Level returns the feature level that a valid setting needs, or 0 if every version with settings can read it. A leader
 // that can't read one of the library's settings ignores them all.
 func Level(key, value string) uint32 {
-	if _, err := spelling.Duration(value); key == Compression || key == MaxAge && err != nil {
+	if key == Protected {
+		return featurelevel.ProtectedTopics
+	}
+	if key == Compression || key == MaxAge && strings.ContainsAny(value, "wWDHS") { // weeks, or units in upper case
 		return featurelevel.LogRepair
 	}
 	return 0
 }
 
-var (
-	// lowerUnits leaves out M, which could mean months.
-	lowerUnits = strings.NewReplacer("W", "w", "D", "d", "H", "h", "S", "s")
-	withWeeks  = regexp.MustCompile(`^([0-9.]+)w([0-9.].*)?$`)
-)
-
-// parseDuration is [spelling.Duration] with a leading number of weeks, and with units in upper case.
-func parseDuration(text string) (time.Duration, error) {
-	text = lowerUnits.Replace(strings.TrimSpace(text))
-	weeks, rest := "0", text
-	if parts := withWeeks.FindStringSubmatch(text); parts != nil {
-		weeks, rest = parts[1], cmp.Or(parts[2], "0")
-	}
-	seventh, badWeeks := spelling.Duration(weeks + "d")
-	d, badRest := spelling.Duration(rest)
-	if badWeeks != nil || badRest != nil || seventh > (math.MaxInt64-max(d, 0))/7 {
-		return 0, errors.New("want a duration with the unit s, m, h, d or w, such as 90s, 1h30m or 7d")
-	}
-	return 7*seventh + d, nil
-}
-
 func parseAge(text string) (time.Duration, error) {
-	age, err := parseDuration(text)
+	age, err := spelling.Duration(text)
 	if err == nil && age < leastAge {
 		err = fmt.Errorf("want at least %v", leastAge)
 	}

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
 )
 
 func TestGoodSettings(t *testing.T) {
@@ -62,6 +60,7 @@ func TestNewSettingsNeedTheirLevel(t *testing.T) {
 		{MaxAge, "1w", Retention{MaxAge: 7 * day}, 8},
 		{MaxAge, "1.5W2d12H", Retention{MaxAge: 13 * day}, 8},
 		{Compression, "s2", Retention{Compress: true}, 8},
+		{Protected, "false", Retention{}, 9},
 		{Compression, "none", Retention{}, 8},
 	} {
 		got, err := Parse(map[string]string{c.key: c.value})
@@ -71,16 +70,16 @@ func TestNewSettingsNeedTheirLevel(t *testing.T) {
 	}
 }
 
-// FuzzMaxAge checks that an age which needs no new level means the same to the versions that know only [spelling.Duration].
+// FuzzMaxAge checks that an age which needs no new level has only the units that all versions know: days, and those of Go.
 func FuzzMaxAge(f *testing.F) {
 	for _, seed := range []string{"7d", "1W2D", " 90s", "15250w1d", "-1h"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		age, err := parseAge(text)
-		old, _ := spelling.Duration(text)
-		if (old >= leastAge || err == nil && Level(MaxAge, text) == 0) && age != old {
-			t.Errorf("%q is %v with error %v, and was %v", text, age, err, old)
+		_, refused := time.ParseDuration(strings.Replace(strings.TrimSpace(text), "d", "h", 1))
+		if err == nil && (Level(MaxAge, text) == 0) != (refused == nil) {
+			t.Errorf("%q is %v and needs level %d, but Go says: %v", text, age, Level(MaxAge, text), refused)
 		}
 	})
 }

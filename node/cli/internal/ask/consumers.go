@@ -150,7 +150,7 @@ func parsePlace(text string) (client.ResetConsumer, error) {
 		return client.ResetConsumer{Offset: &offset}, nil
 	}
 	now := time.Now()
-	if at, err := spelling.Time(text, now); err == nil && text != "" && !at.After(now) {
+	if at, err := spelling.LocalTime(text, now); err == nil && text != "" && !at.After(now) {
 		return client.ResetConsumer{Time: &at}, nil
 	}
 	return client.ResetConsumer{}, command.Usage("--to is %.50q, want start, end, an offset, a time in the past such as 2026-12-24T18:00Z, or an age such as 2h", text)

@@ -236,7 +236,7 @@ func (*timeFlag) Type() string { return "time" }
 func (f *timeFlag) String() string { return strings.Join(f.bound(), "") }
 
 func (f *timeFlag) Set(text string) (err error) {
-	f.at, err = spelling.Time(text, time.Now())
+	f.at, err = spelling.LocalTime(text, time.Now())
 	return err
 }
 

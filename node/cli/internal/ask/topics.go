@@ -65,7 +65,7 @@ func awaitAdoption(ctx context.Context, c *client.Client, t *client.Topic) (*cli
 		}
 		if t.UnknownID { // so deleting it drops nothing, and frees the name for the right id
 			return nil, errors.Join(&client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf(
-				`no node stores data of topic %q with the id %s: take the id from "rivven-node status"`, t.Name, t.ID)}, c.DeleteTopic(ctx, t.Name))
+				`no node stores data of topic %q with the id %s: take the id from "rivven-node status"`, t.Name, t.ID)}, undoCreation(ctx, c, t))
 		}
 		// The topic was created, even if the time runs out or it can't be read.
 		_ = live.Sleep(ctx, nil, pause)
@@ -122,18 +122,6 @@ func (a topicCommands) describe(o *command.Connection) *cobra.Command {
 				a.table(b, *topic)
 				a.logTable(b, described)
 			})
-		}),
-	}
-}
-
-func (a topicCommands) delete(o *command.Connection) *cobra.Command {
-	return &cobra.Command{
-		Use: "delete NAME", Short: "Delete a topic and its partitions", Args: cobra.ExactArgs(1), ValidArgsFunction: o.CompleteTopics,
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			if err := c.DeleteTopic(ctx, args[0]); err != nil {
-				return err
-			}
-			return a.Print(map[string]string{"deleted": args[0]}, func(b *bytes.Buffer) { fmt.Fprintf(b, "topic %s is deleted\n", args[0]) })
 		}),
 	}
 }

@@ -162,7 +162,8 @@ func (a topicCommands) trim(o *command.Connection) *cobra.Command {
 		Use: "trim NAME [PARTITION]", Short: "Remove the oldest events of a log", Args: cobra.RangeArgs(1, 2), ValidArgsFunction: o.CompleteTopics,
 		Long: `Remove the oldest events of a replicated log for good, from one partition or
 from all. This also works when the disks are full. The events of one append go
-together, so a few more may stay than you asked for.
+together, so a few more may stay than you asked for, or than --dry-run shows.
+A warning names the consumers that haven't handled the events.
 
 To keep a log small from now on, set log.max_age or log.max_bytes with "topics
 update".`,
@@ -171,8 +172,9 @@ update".`,
 	before := flags.String("before", "", "remove the events before a `TIME`, such as\n2026-12-24T18:00Z, or older than an age, such as 7d")
 	offset := flags.Uint64("offset", 0, "remove one partition's events before this offset")
 	all := flags.Bool("all", false, "remove all events")
+	dryRun := flags.Bool("dry-run", false, "only show what would be removed")
 	c.RunE = o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-		trim := client.TrimLog{All: *all}
+		trim := client.TrimLog{All: *all, DryRun: *dryRun}
 		switch byTime, byOffset := flags.Changed("before"), flags.Changed("offset"); {
 		case byTime && byOffset, *all == (byTime || byOffset):
 			return command.Usage("give exactly one of --before, --offset and --all")
@@ -182,7 +184,7 @@ update".`,
 			trim.Offset = offset
 		case byTime:
 			now := time.Now()
-			at, err := spelling.Time(*before, now)
+			at, err := spelling.LocalTime(*before, now)
 			if err != nil || !at.Before(now) {
 				return command.Usage("--before is %.50q, want a time in the past such as 2026-12-24T18:00Z, or an age such as 7d", *before)
 			}
@@ -213,17 +215,37 @@ func (a topicCommands) trimPartitions(ctx context.Context, c *client.Client, arg
 	if err != nil {
 		return err
 	}
+	consumers := a.consumersOf(ctx, c, args[0]) // before any of them skips the removed events
 	var results []*client.LogTrimmed
 	t := command.Table{Header: []string{"TOPIC", "PARTITION", "START", "REMOVED"}}
 	for i, partition := range partitions {
 		result, err := c.TrimLog(ctx, args[0], partition, trim)
+		if err != nil && trim.DryRun {
+			return failedDryRun(err)
+		}
 		if err != nil {
 			return partlyDone(i, len(partitions), err)
 		}
 		results = append(results, result)
 		t.Row(args[0], partition, result.Start, result.Removed)
 	}
-	return a.Print(map[string]any{"name": args[0], "partitions": results}, func(b *bytes.Buffer) { t.Write(b, a.Color) })
+	for _, consumer := range consumers {
+		a.warnOfUnhandled(consumer, unhandledAmong(results, consumer))
+	}
+	return a.Print(map[string]any{"name": args[0], "partitions": results, "dry_run": trim.DryRun}, func(b *bytes.Buffer) {
+		t.Write(b, a.Color)
+		if trim.DryRun {
+			b.WriteString("this was a dry run, so nothing was removed\n")
+		}
+	})
+}
+
+// failedDryRun explains the answer of an older node, which refuses a request with a field that it doesn't know.
+func failedDryRun(err error) error {
+	if errors.Is(err, client.CodeInvalid) && strings.Contains(err.Error(), "dry_run") {
+		return fmt.Errorf("nothing was removed, but --dry-run needs a node with a newer version: %w", err)
+	}
+	return err
 }
 
 func (a topicCommands) acceptLoss(o *command.Connection) *cobra.Command {

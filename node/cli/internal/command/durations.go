@@ -7,7 +7,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
 )
 
-// SpellDurations lets all flags of a command and its subcommands that take a duration take days, too.
+// SpellDurations lets all flags of a command and its subcommands that take a duration take days and weeks, too.
 func SpellDurations(c *cobra.Command) {
 	for _, flags := range []*pflag.FlagSet{c.Flags(), c.PersistentFlags()} {
 		flags.VisitAll(func(f *pflag.Flag) {

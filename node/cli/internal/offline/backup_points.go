@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
+	"github.com/hupe1980/rivven-cluster/node/recovery"
 )
 
 // pointID is how the commands name a restore point.
@@ -55,6 +56,7 @@ room for the largest partition. For a file, use "backup inspect".`,
 				if len(v.NotRebuilt) > 0 {
 					fmt.Fprintf(b, "only the checksums were compared of %s, whose state machines this program lacks\n", groupList(v.NotRebuilt))
 				}
+				writeGaps(b, "the point", recovery.Gaps{TrackedTopics: v.TrackedTopics})
 			})
 		},
 	}

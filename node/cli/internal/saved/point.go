@@ -121,6 +121,8 @@ type Verified struct {
 	Digests int `json:"digests"`
 	// NotRebuilt are the groups whose state machines the program lacks. Their data was read and checked.
 	NotRebuilt []string `json:"not_rebuilt,omitempty"`
+	// TrackedTopics are the topics of which the point has only the metadata.
+	TrackedTopics []string `json:"tracked_topics,omitempty"`
 }
 
 // Verify reads all of the point, and rebuilds the state of each group whose machine the program has.
@@ -129,6 +131,11 @@ func (p *Point) Verify(ctx context.Context) (v Verified, err error) {
 	err = p.withBench(ctx, func(b *bench) error {
 		if missing := statewiring.MissingInPoint(p.Reader, b.metadata); len(missing) > 0 {
 			return fmt.Errorf("the point lacks the groups %q", missing)
+		}
+		for t := range b.metadata.Topics() {
+			if t.Tracked {
+				v.TrackedTopics = append(v.TrackedTopics, t.Name)
+			}
 		}
 		for i, c := range p.Chains {
 			var err error

@@ -161,7 +161,7 @@ func (s *Source) Open(ctx context.Context, program *command.Program, destination
 	}
 	var at time.Time
 	if s.at != "" {
-		if at, err = spelling.Time(s.at, time.Now()); err != nil {
+		if at, err = spelling.LocalTime(s.at, time.Now()); err != nil {
 			return nil, command.Usage("--at is %.50q, %v", s.at, err)
 		}
 		if s.point != 0 {

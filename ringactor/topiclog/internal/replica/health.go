@@ -79,7 +79,11 @@ func (h *health) publish(ctx actor.Context, now time.Duration) time.Duration {
 		ctx.Send(ctx.Parent(), new(h.report))
 	}
 	l := r.leading()
-	s.Leads, s.ExpiryWaits = l != nil, l != nil && l.retention.waitsForClocks
+	s.Leads, s.ExpiryWaits, s.FutureMs = l != nil, false, 0
+	if l != nil {
+		s.FutureMs = l.retention.postdated.timeMs
+		s.ExpiryWaits = l.retention.waitsForClocks || s.FutureMs != 0
+	}
 	s.Start, s.End, s.Safe, s.Bytes, s.OldestMs = r.disk.start.Offset, r.disk.end.Offset, r.safe, r.disk.Bytes, r.disk.OldestMs
 	h.entry.Set(*s)
 	if s.Full {

@@ -33,6 +33,7 @@ type retention struct {
 	adopted topic.Position
 	// waitsForClocks means that events would have expired by some clocks, but that no majority agrees.
 	waitsForClocks bool
+	postdated      postdated
 }
 
 // trim is a caller's request to remove the events before a cursor.
@@ -54,6 +55,9 @@ func (rt *retention) onChange() {
 	}
 	if limits.Compress = false; limits != rt.limits {
 		rt.limits, rt.dueAt, rt.waitsForClocks = limits, 0, false
+	}
+	if limits.MaxAge == 0 {
+		rt.postdated = postdated{}
 	}
 }
 
@@ -164,13 +168,17 @@ func (rt *retention) trim(t *trim) *job {
 	}
 }
 
-// expire removes only what is old by the clocks of a majority.
+// expire removes only what is old by the clocks of a majority, or what this leader has itself kept for that long.
 func (rt *retention) expire() *job {
 	var before, next time.Time
 	l, limits, high, name := rt.l, rt.limits, rt.l.safe, rt.l.Key().Topic
 	clocks := l.node.view.Time()
 	if now, ok := clocks.ForExpiry(l.env); ok && limits.MaxAge > 0 {
 		before = now.Add(-limits.MaxAge)
+	}
+	var outlived uint64
+	if l.env.Boot() >= rt.postdated.dueAt(limits.MaxAge) {
+		outlived = rt.postdated.end
 	}
 	return &job{
 		pool: &l.node.writing,
@@ -183,9 +191,15 @@ func (rt *retention) expire() *job {
 			case err != nil:
 				return err
 			}
+			offset = max(offset, outlived)
 			return removeBefore(ctx, log, min(offset, high))
 		},
 		then: func(actor.Context) {
+			if outlived > 0 { // next may describe events that are gone now
+				rt.postdated, rt.dueAt = postdated{}, 0
+				return
+			}
+			rt.watchDates(next)
 			switch rt.waitsForClocks = false; {
 			case limits.MaxAge == 0 || next.IsZero():
 			case !clocks.IsAgreed():
