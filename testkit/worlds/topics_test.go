@@ -212,6 +212,10 @@ func (tw *topicWorld) drills(ctx context.Context) {
 		}
 		choices[tw.rand.IntN(len(choices))]()
 	}
+	// A replica that is replaced takes its events along.
+	if d := tw.startDrill(ctx); tw.hasLogs() && !tw.hasOwnStorage() && (len(d.spares()) == 0 || tw.replacementDelay > time.Minute) {
+		d.sharedGap()
+	}
 }
 
 // pick returns a node and a partition, or nil if the node is down or there is no topic.

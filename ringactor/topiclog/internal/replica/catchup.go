@@ -170,12 +170,15 @@ func readAfter(ctx context.Context, log packedLog, from topic.Position, skip int
 }
 
 // onDamage lets a follower wait for a gap to be filled. A follower whose log ends in the gap may have the only copy of
-// some events, so it gives them up only if their loss was accepted.
+// some events, so it gives them up only if their loss was accepted, and the leader has since fetched what it can.
 func (fs *feeds) onDamage(ctx actor.Context, f *feed, round uint64, gap *logpb.Gap) {
 	fs.endGrant(ctx, f, nil)
 	switch {
 	case gap == nil:
 		f.pausedUntil = fs.l.env.Boot() + damagePause
+	case gap.Accepted && !fs.l.mending.hasExhausted(gap, source{f.Node, f.opening}):
+		fs.l.mending.retryAccepted()
+		f.pausedUntil = fs.l.env.Boot() + gapPause
 	case gap.Accepted && fs.isInRound(f, round) && storage.Compare(f.sent, gap.From.Position()) > 0:
 		fs.ask(ctx, f, &logpb.Order{After: logpb.MarkOf(f.sent), TruncateTo: gap.From.Mark})
 	default:

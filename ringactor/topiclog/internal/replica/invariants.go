@@ -39,6 +39,16 @@ func assertOrder(ctx actor.Context, note *logpb.Note) {
 	}
 }
 
+// assertPatch checks another copy's answer to a question. A batch past the question's end may belong to another history.
+func assertPatch(ctx actor.Context, question *logpb.Mend, patch *logpb.Patch) {
+	from, to := question.Gap.From.Position(), question.Gap.To.Position()
+	for _, b := range patch.Batches {
+		if storage.Compare(b.End(), from) <= 0 || storage.Compare(b.End(), to) > 0 {
+			invariant.Broken(ctx, "mending fetches only what is missing", "a batch ends at %v, and the gap reaches from %v to %v", b.End(), from, to)
+		}
+	}
+}
+
 // assertPage checks a page that is about to be sent to a reader.
 func assertPage(ctx actor.Context, page *logpb.Answer) {
 	next := page.At.GetOffset()

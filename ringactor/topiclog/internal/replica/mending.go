@@ -31,9 +31,9 @@ type mending struct {
 	r *replica
 	// verdicts has the gaps for which all copies have been asked in vain.
 	verdicts map[gapID]verdict
-	// attempt is nil unless a gap is being mended. source is the node that has helped last.
+	// attempt is nil unless a gap is being mended. helpful is the query that has brought the last patch.
 	attempt *attempt
-	source  uint64
+	helpful gapQuery
 	inquiry inquiry
 	// jobs has the next step of the attempt, and the work for callers.
 	jobs []*job
@@ -49,13 +49,36 @@ type verdict struct {
 	// lost means that none has them, and that all in-sync replicas have answered.
 	lost           bool
 	pause, retryAt time.Duration
+	// exhausted lists the copies that had nothing more to give, after the loss was accepted.
+	exhausted []source
+}
+
+// source is another copy. Once it has been opened again it may have other files, so it counts as a new one.
+type source struct {
+	node    uint64
+	opening [2]uint64
+}
+
+// gapQuery is one question for one copy.
+type gapQuery struct {
+	source
+	question *logpb.Mend
+}
+
+// continues reports whether a query asks the same copy for the rest of the same range.
+func (q gapQuery) continues(earlier gapQuery) bool {
+	return q.node == earlier.node && q.question.Gap.To.Pos == earlier.question.Gap.To.Pos
 }
 
 // attempt asks one copy after the other.
 type attempt struct {
+	// question asks for the whole gap, and narrower for its parts up to each election.
 	question *logpb.Mend
-	// unasked and silent list nodes. silent begins as the in-sync set.
-	unasked, silent   []uint64
+	narrower []*logpb.Mend
+	unasked  []gapQuery
+	// silent begins as the nodes of the in-sync set, and exhausted as all copies.
+	silent            []uint64
+	exhausted         []source
 	offered, accepted bool
 }
 
@@ -66,6 +89,27 @@ func (m *mending) verdictOn(g *logpb.Gap) (_ verdict, tried bool) {
 }
 
 func (m *mending) isLost(g *logpb.Gap) bool { return m.verdicts[idOf(g)].lost }
+
+func (m *mending) hasExhausted(g *logpb.Gap, s source) bool {
+	return slices.Contains(m.verdicts[idOf(g)].exhausted, s)
+}
+
+// retryAccepted asks once more for the gaps whose loss was accepted, because a copy with their batches may have returned.
+func (m *mending) retryAccepted() {
+	for _, g := range m.r.disk.Gaps {
+		if v := m.verdicts[idOf(g)]; v.retryAt == never {
+			v.retryAt = m.r.env.Boot() + mendPauses.Min
+			m.verdicts[idOf(g)] = v
+		}
+	}
+}
+
+// hasIntactLeader reports whether another replica leads, and knows of no gap.
+func (m *mending) hasIntactLeader() bool {
+	_, p := m.r.records()
+	leader := p.GetLeader()
+	return leader != 0 && leader != m.r.Host().Node && len(p.CopyOn(leader).GetGaps()) == 0
+}
 
 // onGaps is called when the log's gaps have changed.
 func (m *mending) onGaps(before []*logpb.Gap) {
@@ -87,7 +131,7 @@ func (m *mending) onGaps(before []*logpb.Gap) {
 func (m *mending) due() (first *logpb.Gap, at time.Duration) {
 	at = never
 	for _, g := range m.r.disk.Gaps {
-		if retryAt := m.verdicts[idOf(g)].retryAt; !g.Accepted && retryAt < at && m.attempt == nil {
+		if retryAt := m.verdicts[idOf(g)].retryAt; retryAt < at && m.attempt == nil {
 			first, at = g, retryAt
 		}
 	}
@@ -108,6 +152,9 @@ func (m *mending) nextJob(actor.Context) *job {
 	m.attempt = a
 	return m.job(&m.r.node.reading, m.begin, func(ctx context.Context, log segments.Log) (err error) {
 		a.question, err = log.Question(ctx, gap)
+		if a.question != nil {
+			a.narrower = log.Narrow(a.question)
+		}
 		return err
 	})
 }
@@ -126,10 +173,19 @@ func (m *mending) begin(ctx actor.Context) {
 	_, p := r.records()
 	for _, c := range p.GetCopies() {
 		if c.NodeId != self && table.State.IsOpen(c) {
-			a.unasked = append(a.unasked, c.NodeId)
+			s := source{c.NodeId, [2]uint64{c.Generation, c.Sequence}}
+			a.exhausted = append(a.exhausted, s)
+			a.unasked = append(a.unasked, gapQuery{s, a.question})
+			for _, question := range a.narrower {
+				a.unasked = append(a.unasked, gapQuery{s, question})
+			}
 		}
 	}
-	if i := slices.Index(a.unasked, m.source); i > 0 {
+	i := slices.IndexFunc(a.unasked, func(q gapQuery) bool { return q.continues(m.helpful) })
+	if i < 0 {
+		i = slices.IndexFunc(a.unasked, func(q gapQuery) bool { return q.node == m.helpful.node })
+	}
+	if i > 0 {
 		a.unasked[0], a.unasked[i] = a.unasked[i], a.unasked[0]
 	}
 	a.silent = slices.DeleteFunc(slices.Clone(p.GetIsr()), func(node uint64) bool { return node == self })
@@ -142,9 +198,9 @@ func (m *mending) askNext(ctx actor.Context) {
 		m.giveUp()
 		return
 	}
-	node := a.unasked[0]
+	q := a.unasked[0]
 	a.unasked = a.unasked[1:]
-	m.inquiry.send(ctx, r, node, a.question, func(answer *logpb.Answer) { m.onPatch(ctx, node, answer.GetPatch()) })
+	m.inquiry.send(ctx, r, q.node, q.question, func(answer *logpb.Answer) { m.onAnswer(ctx, q, answer) })
 }
 
 // inquiry is a question to another copy. Its request is nil unless it is on its way.
@@ -176,12 +232,18 @@ func (q *inquiry) cancel(ctx actor.Context, r *replica) {
 	}
 }
 
-// onPatch gets nil if a node hasn't answered.
-func (m *mending) onPatch(ctx actor.Context, node uint64, patch *logpb.Patch) {
-	a, r := m.attempt, m.r
+// onAnswer gets nil if a node hasn't answered.
+func (m *mending) onAnswer(ctx actor.Context, q gapQuery, answer *logpb.Answer) {
+	a, r, patch := m.attempt, m.r, answer.GetPatch()
+	if answer == nil || len(patch.GetBatches()) > 0 {
+		a.exhausted = slices.DeleteFunc(a.exhausted, func(s source) bool { return s == q.source })
+		a.unasked = slices.DeleteFunc(a.unasked, func(other gapQuery) bool { return other.source == q.source })
+	}
 	if patch != nil {
-		a.silent = slices.DeleteFunc(a.silent, func(other uint64) bool { return other == node })
-		a.accepted, a.offered = a.accepted || patch.Accepted, a.offered || len(patch.Batches) > 0
+		assertPatch(ctx, q.question, patch)
+		a.silent = slices.DeleteFunc(a.silent, func(other uint64) bool { return other == q.node })
+		a.accepted = a.accepted || patch.Accepted && q.question == a.question
+		a.offered = a.offered || len(patch.Batches) > 0
 	}
 	if len(patch.GetBatches()) == 0 {
 		m.askNext(ctx)
@@ -193,7 +255,7 @@ func (m *mending) onPatch(ctx actor.Context, node uint64, patch *logpb.Patch) {
 			m.askNext(ctx)
 			return
 		}
-		m.attempt, m.source = nil, node
+		m.attempt, m.helpful = nil, q
 		r.node.mendedBytes.Add(uint64(size))
 	}, func(ctx context.Context, log segments.Log) (err error) {
 		if disk.Spare(size) {
@@ -211,10 +273,14 @@ func (m *mending) giveUp() {
 	a, gap := m.attempt, m.attempt.question.Gap
 	v := verdict{offered: a.offered, lost: !a.offered && len(a.silent) == 0 && m.r.role != nil, pause: mendPauses.After(m.verdicts[idOf(gap)].pause)}
 	v.retryAt = m.r.env.Boot() + v.pause
-	m.attempt, m.verdicts[idOf(gap)] = nil, v
-	if from, to := gap.Offsets(); a.accepted && !a.offered || v.lost && from == to {
+	switch from, to := gap.Offsets(); {
+	case a.offered:
+	case gap.Accepted:
+		v.retryAt, v.exhausted = never, a.exhausted
+	case a.accepted, v.lost && from == to:
 		m.accept(nil, gap)
 	}
+	m.attempt, m.verdicts[idOf(gap)] = nil, v
 	m.r.health.describeGaps()
 }
 

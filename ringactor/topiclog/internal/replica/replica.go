@@ -336,16 +336,20 @@ func (r *replica) open(ctx actor.Context, newID topic.ID) {
 	var id topic.ID
 	var disk *room.Disk
 	host, key, system, isFiles := r.Host(), r.Key(), ctx.ActorSystem(), false
+	hasOtherCopy := r.mending.hasIntactLeader()
 	r.disk.begin(ctx, &job{
 		work: func(ctx context.Context, _ packedLog) error {
 			if err := r.disk.claim(ctx); err != nil {
 				return err
 			}
+			if hasOtherCopy {
+				ctx = segments.WithOtherCopy(ctx)
+			}
 			log, err := r.storage.Open(ctx, host, key, newID)
 			if err != nil {
 				return err
 			}
-			r.disk.log, id = ownLog{log}, log.ID()
+			r.disk.log, id = ownLog{log, new(uint64)}, log.ID()
 			if files, ok := log.(segments.Log); ok {
 				r.disk.log, disk, isFiles = files, files.Attach(system), true
 			}
@@ -395,6 +399,9 @@ func (r *replica) onJobEnd(ctx actor.Context, j *job) {
 	if !slices.Equal(before.Gaps, r.disk.Gaps) {
 		r.mending.onGaps(before.Gaps)
 	}
+	if r.disk.SetAside != nil {
+		r.node.warn("a file of a log was set aside", r.Key().String(), r.disk.SetAside)
+	}
 	if r.disk.end.Offset < before.end.Offset {
 		r.reads.restart(ctx)
 	}
@@ -443,6 +450,7 @@ func (r *replica) endRole(ctx actor.Context) {
 	if r.disk.worksForRole() {
 		r.disk.abandon(ctx)
 	}
+	r.mending.retryAccepted()
 	r.reads.restart(ctx)
 }
 

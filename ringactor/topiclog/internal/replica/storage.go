@@ -21,6 +21,7 @@ type packedLog interface {
 	storage.Log
 	storage.Expirer
 	AllowVersion2()
+	KeepLandmarks()
 	Settle(ctx context.Context, safe uint64) (segments.Status, error)
 	AppendPacked(ctx context.Context, batches []*logpb.Batch) error
 	ReadPacked(ctx context.Context, offset uint64, maxBytes int) ([]*logpb.Batch, error)
@@ -81,7 +82,11 @@ const maxUnpacked = 4 << 20
 var errNoExpirer = errors.New("its storage doesn't implement storage.Expirer")
 
 // ownLog is a log of an app's own storage. It gets plain events, and remembers nothing but its batches.
-type ownLog struct{ storage.Log }
+type ownLog struct {
+	storage.Log
+	// scrubEnd is where the log ended when the present pass of Scrub began.
+	scrubEnd *uint64
+}
 
 // damageAt is an own storage's damage, with the offset at which it was met.
 type damageAt struct {
@@ -100,6 +105,8 @@ func (l ownLog) Read(ctx context.Context, offset uint64, maxBytes int) ([]storag
 }
 
 func (ownLog) AllowVersion2() {}
+
+func (ownLog) KeepLandmarks() {}
 
 func (ownLog) Stamps(context.Context) (*logpb.Stamps, error) { return nil, nil }
 
@@ -217,6 +224,10 @@ func (l ownLog) StartFor(ctx context.Context, offset uint64) (topic.Position, er
 // Scrub counts in offsets, and ends with the first damage.
 func (l ownLog) Scrub(ctx context.Context, from int64, bytes int) (int64, error) {
 	start, end := l.Bounds()
+	if from == 0 {
+		*l.scrubEnd = end.Offset
+	}
+	end.Offset = min(end.Offset, *l.scrubEnd)
 	offset := max(uint64(from), start.Offset)
 	if offset >= end.Offset {
 		return 0, nil

@@ -127,6 +127,7 @@ func (w *worker) run(ctx context.Context, j *job) error {
 		w.log.AllowVersion2()
 	}
 	if j.keepsWriters && w.log != nil {
+		w.log.KeepLandmarks() // they need the same feature level
 		w.log.KeepWriters(w.node.tables.Limit(j.writers))
 	}
 	err := j.work(ctx, w.log)

@@ -17,7 +17,7 @@ import (
 )
 
 // Log is what a replica can do with these files beyond the contract of package storage. It depends on the format,
-// because batches stay encoded, and a gap is filled in place.
+// because batches stay encoded, and a gap keeps their room.
 type Log interface {
 	storage.Log
 	storage.Expirer
@@ -26,6 +26,8 @@ type Log interface {
 	Attach(system *actor.ActorSystem) *room.Disk
 	// AllowVersion2 lets the log use the second version of the format from its next change on.
 	AllowVersion2()
+	// KeepLandmarks lets the log store where its epochs have ended.
+	KeepLandmarks()
 	// Settle notes that the events below an offset are safe, saves the gaps that were found, and describes the log.
 	Settle(ctx context.Context, safe uint64) (Status, error)
 
@@ -58,11 +60,15 @@ type Log interface {
 	GiveUpWriters()
 
 	// Scrub verifies about so many bytes from a place on, and returns the next place. A pass begins and ends with 0.
+	// It covers what the log had at its beginning, and reads that from the disk and not from the cache, if the system allows.
 	Scrub(ctx context.Context, from int64, bytes int) (next int64, err error)
 	// Prove writes to the disk without using any room, and checks that the log still has its last file.
 	Prove(ctx context.Context) error
 	// Question looks at a gap again. It returns what to ask the other copies, or nil if the gap is gone.
 	Question(ctx context.Context, gap *logpb.Gap) (*logpb.Mend, error)
+	// Narrow returns a question for each epoch that has ended in a gap, the latest first. A copy that has missed the
+	// following election can answer only those.
+	Narrow(question *logpb.Mend) []*logpb.Mend
 	// Patch answers another copy's question with about so many bytes.
 	Patch(ctx context.Context, question *logpb.Mend, maxBytes int) (*logpb.Patch, error)
 	// Fill writes a patch into a gap, and reports whether it could read the batches back. Errors: [ErrFull].
@@ -84,6 +90,8 @@ type Status struct {
 	// Gaps has those that are known, in order. They never change.
 	Gaps    []*logpb.Gap
 	Writers WritersStatus
+	// SetAside describes a file that was set aside since the last status, or is nil.
+	SetAside error
 }
 
 // WritersStatus describes a log's table of writers. It is zero until the table is loaded.
@@ -111,6 +119,7 @@ func orFull(err error) error {
 // Attach implements [Log].
 func (l *log) Attach(system *actor.ActorSystem) *room.Disk {
 	l.room = l.volume.room(system)
+	l.files.room = l.room
 	return l.room
 }
 
@@ -138,6 +147,7 @@ func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) 
 		for _, g := range l.gaps {
 			status.Bytes -= g.To.Pos - g.From.Pos
 		}
+		status.SetAside, l.files.setAside = l.files.setAside, nil
 		status.Writers = l.writers.report()
 		if err := l.settleWriters(ctx); err != nil {
 			return err

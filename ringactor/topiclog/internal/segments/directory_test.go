@@ -166,7 +166,7 @@ func TestRetentionWorksOnAFullDisk(t *testing.T) {
 func TestOpenFilesAreBounded(t *testing.T) {
 	host, s := topic.Host{Node: 1, DataDir: t.TempDir()}, InDirectory("events")
 	logs := []*log{openAt(t, s, host, 0, 1)}
-	d := logs[0].files.(*session).dir
+	d := logs[0].files.files.(*session).dir
 	d.maxOpen = 4
 	for p := range uint32(15) {
 		logs = append(logs, openAt(t, s, host, p+1, 1))

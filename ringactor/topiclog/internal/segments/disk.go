@@ -1,9 +1,13 @@
 package segments
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"sort"
 	"strings"
+	"syscall"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -52,10 +56,41 @@ func (d onDisk) size(ctx context.Context, name string) (size int64, _ error) {
 	const step = 256 << 10
 	for {
 		data, err := d.Read(ctx, name, size, step)
+		if errors.Is(err, syscall.EIO) {
+			return d.probeSize(ctx, name, err)
+		}
 		if size += int64(len(data)); err != nil || len(data) < step {
 			return size, err
 		}
 	}
+}
+
+// probeSize bisects a file that has a bad block. A byte that gives EIO exists.
+func (d onDisk) probeSize(ctx context.Context, name string, cause error) (_ int64, failure error) {
+	const limit = 1<<30 - 1
+	size := sort.Search(limit, func(at int) bool {
+		data, err := d.Read(ctx, name, int64(at), 1)
+		if errors.Is(err, syscall.EIO) {
+			return false
+		}
+		failure = cmp.Or(failure, err)
+		return len(data) == 0
+	})
+	if size == limit {
+		return 0, cause
+	}
+	return int64(size), failure
+}
+
+func (d onDisk) uncache(_ context.Context, name string, _, _ int64) {
+	if cached, ok := d.Disk.(interface{ UncacheFile(name string) }); ok {
+		cached.UncacheFile(name)
+	}
+}
+
+func (d onDisk) replacer() replacer {
+	r, _ := d.Disk.(replacer)
+	return r
 }
 
 func (onDisk) close() error { return nil }

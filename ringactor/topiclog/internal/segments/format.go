@@ -11,14 +11,17 @@ import (
 
 // The stored format. The last two characters of a magic are its version. Numbers are little-endian.
 const (
-	headMagic    = "RVTLOG01"
-	headMagic2   = "RVTLOG02"
-	segmentMagic = "RVTSEG01"
-	writersMagic = "RVTWRT01"
-	brokerMagic  = "events1\n" // of the example broker, whose files are refused
+	headMagic      = "RVTLOG01"
+	headMagic2     = "RVTLOG02"
+	segmentMagic   = "RVTSEG01"
+	writersMagic   = "RVTWRT01"
+	landmarksMagic = "RVTMRK01"
+	brokerMagic    = "events1\n" // of the example broker, whose files are refused
 
 	slotSize          = 512
 	headSize          = 2 * slotSize
+	stateSize2        = 8 + 21*8 + 4
+	landmarksBodyAt   = stateSize2 + 8 + 2
 	segmentHeaderSize = 8 + 5*8 + 4
 	writersHeaderSize = 8 + 3*8 + 4
 	frameHeaderSize   = 72
@@ -70,6 +73,7 @@ type state struct {
 	// The events below the offset safe were acknowledged. It may lag, and a seal may change it.
 	safe uint64
 	memo extent
+	landmarks
 }
 
 // extent is a part of the state file.
@@ -114,7 +118,8 @@ func (s *state) encode() []byte {
 	if !s.isVersion2() {
 		return encodeRecord(headMagic, fields...)
 	}
-	return encodeRecord(headMagic2, append(fields, s.saves, s.safe, uint64(s.memo.at), uint64(s.memo.size), uint64(s.memo.sum))...)
+	fields = append(fields, s.saves, s.safe, uint64(s.memo.at), uint64(s.memo.size), uint64(s.memo.sum))
+	return s.appendLandmarks(encodeRecord(headMagic2, fields...))
 }
 
 func decodeCursor(f []uint64) cursor {
@@ -131,6 +136,9 @@ func decodeState(data []byte) (s state, ok bool) {
 		start: decodeCursor(f[7:]), check: decodeCursor(f[10:]), synced: int64(f[13]), run: uint32(f[14]),
 		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0,
 		saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
+	}
+	if s.isVersion2() {
+		s.landmarks = decodeLandmarks(data)
 	}
 	return s, s.low <= s.high && s.first <= s.last && s.last <= s.high && f[18] <= 4*maxMemo && f[19] <= maxMemo &&
 		0 <= s.base && s.base <= s.start.pos && s.start.pos <= s.synced && s.check.pos <= s.synced

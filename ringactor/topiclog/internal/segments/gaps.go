@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"slices"
 	"sort"
 
@@ -46,11 +47,24 @@ func covers(outer, inner *logpb.Gap) bool {
 
 // damaged returns the error for a pos at which no intact frame was found.
 func (l *log) damaged(ctx context.Context, pos int64) error {
+	if known := l.gapWithin(pos, pos+1); known != nil {
+		return gapError{known}
+	}
 	gap, _, err := l.gapAround(ctx, pos)
 	if gap == nil {
 		return cmp.Or(err, errFlickers)
 	}
 	return gapError{gap}
+}
+
+// gapWithin returns the first known gap that overlaps the range from one pos up to another, or nil.
+func (l *log) gapWithin(from, to int64) *logpb.Gap {
+	for _, g := range l.gaps {
+		if g.From.Pos < to && from < g.To.Pos {
+			return g
+		}
+	}
+	return nil
 }
 
 // gapAround notes and returns the gap that contains a pos, if there is one. next is where that gap or frame ends.
@@ -90,12 +104,11 @@ func (l *log) gapAround(ctx context.Context, pos int64) (_ *logpb.Gap, next int6
 func (l *log) explain(ctx context.Context, from, to int64) string {
 	i := l.segmentAt(from)
 	s := &l.segments[i]
-	l.unreadable = nil
-	n, err := l.readFile(ctx, s.name, s.offsetOf(from), make([]byte, min(to-from, frameHeaderSize+logpb.MaxBody)))
+	n, err := l.readFile(ctx, s.name, s.offsetOf(from), make([]byte, 1))
 	switch name := l.volume.describe(s.name); {
 	case errors.Is(err, fs.ErrNotExist):
 		return name + " is missing"
-	case l.unreadable != nil:
+	case l.files.isBad(s.name, s.offsetOf(from), to-from):
 		return fmt.Sprintf("%s gives an I/O error after byte %d", name, s.offsetOf(from))
 	case n == 0 && i+1 < len(l.segments) && l.segments[i+1].number > s.number+1:
 		return l.volume.describe(segmentName(l.prefix, s.number+1)) + " is missing"
@@ -129,7 +142,7 @@ func (l *log) setGaps(gaps []*logpb.Gap) {
 	}
 }
 
-// onNewBounds cuts the gaps to the log's bounds.
+// onNewBounds cuts the gaps, and all else that the log knows about places, to its bounds.
 func (l *log) onNewBounds() {
 	var kept []*logpb.Gap
 	for _, g := range l.gaps {
@@ -146,6 +159,10 @@ func (l *log) onNewBounds() {
 	}
 	l.setGaps(kept)
 	l.oldestMs = 0
+	l.barren = l.barren.without(l.tail.pos, math.MaxInt64)
+	l.pass.last = cursor{}
+	l.served = nil
+	l.cutLandmarks()
 }
 
 // Accept implements [Log].
@@ -181,7 +198,7 @@ func (l *log) loadGaps(ctx context.Context, suspects []int64) error {
 func (l *log) recheck(ctx context.Context, gap *logpb.Gap) error {
 	before, changed := l.gaps, l.gapsChanged
 	l.gaps = slices.DeleteFunc(slices.Clone(before), func(g *logpb.Gap) bool { return covers(gap, g) })
-	_, err := l.verify(ctx, gap.From.Pos, gap.To.Pos)
+	_, err := l.verify(ctx, gap.From.Pos, gap.To.Pos, new(cursor))
 	if gap.Accepted {
 		l.Accept(gap)
 	}
@@ -191,8 +208,9 @@ func (l *log) recheck(ctx context.Context, gap *logpb.Gap) error {
 	return err
 }
 
-// verify checks the frames that begin from one pos up to another, and returns where the last of them ends.
-func (l *log) verify(ctx context.Context, pos, limit int64) (int64, error) {
+// verify checks the frames that begin from one pos up to another, and returns where the last of them ends. last is
+// the place after the previous intact frame, if that is known, and is kept up to date.
+func (l *log) verify(ctx context.Context, pos, limit int64, last *cursor) (int64, error) {
 	w := l.newWindow(l.tail.pos, int(min(limit-pos, 256<<10)))
 	defer w.close()
 	for pos = max(pos, l.state.start.pos); pos < min(limit, l.tail.pos); {
@@ -201,7 +219,13 @@ func (l *log) verify(ctx context.Context, pos, limit int64) (int64, error) {
 			ok, err = w.hasBody(ctx, &f)
 		}
 		if ok {
-			pos = f.after().pos
+			if pos == l.state.start.pos && f.offset == l.state.start.end.Offset {
+				l.noteFrame(l.state.start, f.epoch)
+			} else if pos == last.pos && pos > l.state.start.pos {
+				l.noteFrame(*last, f.epoch)
+			}
+			*last = f.after()
+			pos = last.pos
 		} else if err == nil {
 			_, pos, err = l.gapAround(ctx, pos)
 		}
@@ -210,72 +234,4 @@ func (l *log) verify(ctx context.Context, pos, limit int64) (int64, error) {
 		}
 	}
 	return pos, nil
-}
-
-// Scrub implements [Log].
-func (l *log) Scrub(ctx context.Context, from int64, bytes int) (next int64, _ error) {
-	err := l.change(ctx, func() (err error) {
-		if from == 0 {
-			if err := l.checkSlots(ctx); err != nil {
-				return err
-			}
-			if err := l.checkSnapshots(ctx); err != nil {
-				return err
-			}
-		}
-		from = max(from, l.state.start.pos)
-		limit := from + int64(bytes)
-		for i := l.segmentAt(from); i <= l.segmentAt(limit); i++ {
-			if err := l.checkFile(ctx, &l.segments[i]); err != nil {
-				return err
-			}
-		}
-		if next, err = l.verify(ctx, from, limit); next >= l.tail.pos {
-			next = 0
-		}
-		return err
-	})
-	return next, err
-}
-
-// checkSlots saves the state again if a slot is damaged or missing.
-func (l *log) checkSlots(ctx context.Context) error {
-	data, intact := make([]byte, slotSize), true
-	for _, s := range l.slots() {
-		_, err := l.files.size(ctx, s.name)
-		if err == nil {
-			_, err = l.readFile(ctx, s.name, s.offset, data)
-		}
-		if err != nil && (s.name == l.active().name || unlessMissing(err) != nil) {
-			return err
-		}
-		_, ok := decodeState(data)
-		intact = intact && ok && err == nil
-	}
-	if intact {
-		return nil
-	}
-	return l.restoreSlots(ctx)
-}
-
-// checkFile mends a segment's header. A missing file is a gap, unless the log has lost its end with it.
-func (l *log) checkFile(ctx context.Context, s *segment) error {
-	switch _, err := l.files.size(ctx, s.name); {
-	case err == nil:
-		return l.restoreSegment(ctx, s)
-	case s == l.active() || unlessMissing(err) != nil:
-		return err
-	}
-	_, _, err := l.gapAround(ctx, max(s.from.pos, l.state.start.pos))
-	return err
-}
-
-// Prove implements [Log].
-func (l *log) Prove(ctx context.Context) error {
-	return l.change(ctx, func() error {
-		if err := l.files.Sync(ctx, l.active().name); err != nil {
-			return err
-		}
-		return l.save(ctx)
-	})
 }

@@ -58,6 +58,11 @@ func mendFrom(t testing.TB, l *log, others ...*log) (moved int) {
 					continue
 				}
 				patch, err := other.Patch(t.Context(), question, 2000)
+				for _, narrower := range l.Narrow(question) {
+					if err == nil && len(patch.Batches) == 0 {
+						patch, err = other.Patch(t.Context(), narrower, 2000)
+					}
+				}
 				must(t, err)
 				filled, err := l.Fill(t.Context(), question.Gap, patch)
 				if must(t, err); filled {

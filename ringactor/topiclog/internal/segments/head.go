@@ -139,8 +139,19 @@ func (l *log) save(ctx context.Context) error {
 	return l.writeSlots(ctx)
 }
 
+// rescueOlderSlot writes that slot if its block is bad. Until then, a torn write of the newer one would leave none.
+func (l *log) rescueOlderSlot(ctx context.Context) error {
+	if !l.files.isBad(l.head, olderSlot, slotSize) {
+		return nil
+	}
+	return l.writeDurably(ctx, l.head, olderSlot, l.state.encode())
+}
+
 func (l *log) writeSlots(ctx context.Context) error {
 	l.state.settled = false
+	if err := l.rescueOlderSlot(ctx); err != nil {
+		return err
+	}
 	data := l.state.encode()
 	for _, s := range l.slots() {
 		if err := l.writeDurably(ctx, s.name, s.offset, data); err != nil {
@@ -253,6 +264,9 @@ func (l *log) drop(ctx context.Context, seen bool) error {
 	if err == nil && l.state.id != 0 && l.state.high > 0 { // otherwise the id and the batches go in one step
 		l.state.id = 0
 		err = l.save(ctx)
+	}
+	if err == nil {
+		err = l.files.removeLeftovers(ctx)
 	}
 	if err == nil {
 		err = l.clear(ctx, found, seen)

@@ -1,13 +1,14 @@
 package segments
 
 import (
-	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
@@ -29,6 +30,10 @@ func (l *log) loadSegments(ctx context.Context) (suspects []int64, isStale bool,
 			return nil, false, err
 		case !exists && number == s.first:
 			next.from = s.start
+			l.standIn.name = next.name
+			if l.standIn.size, err = l.sizeOrZero(ctx, next.name); err != nil {
+				return nil, false, err
+			}
 			l.segments = append(l.segments, next)
 		case !exists:
 		case number == s.first && next.from.pos > s.start.pos, number > s.first && next.from.pos < l.active().from.pos:
@@ -41,6 +46,9 @@ func (l *log) loadSegments(ctx context.Context) (suspects []int64, isStale bool,
 		}
 		afterMissing, isStale = !exists, isStale || number == s.last && (!exists || next.from.pos > s.synced)
 	}
+	if l.standIn.size > maxProbe && len(l.segments) > 1 { // it has just been searched
+		l.barren = l.barren.with(s.start.pos, max(s.start.pos, l.endOf(0)))
+	}
 	if s.first == 0 && len(l.segments) > 1 { // the head is there even if it has lost its frames
 		var size int64
 		if size, err = l.files.size(ctx, l.head); size < l.segments[0].offsetOf(l.endOf(0)) {
@@ -51,8 +59,8 @@ func (l *log) loadSegments(ctx context.Context) (suspects []int64, isStale bool,
 }
 
 func (l *log) unplaceable(name string) error {
-	return fmt.Errorf("%s doesn't fit the other files of its log, so all are left as they are: put back the files that belong together, "+
-		"or move %s* away so that the log is copied from another replica", l.volume.describe(name), l.volume.describe(l.prefix))
+	return leftAlone{fmt.Errorf("%s doesn't fit the other files of its log, so all are left as they are: put back the files that belong together, "+
+		"or move %s* away so that the log is copied from another replica", l.volume.describe(name), l.volume.describe(l.prefix))}
 }
 
 // readHeader returns the beginning of a segment's file, or nil if that is missing.
@@ -89,10 +97,13 @@ func (l *log) loadSegment(ctx context.Context, number uint64) (_ segment, exists
 		guesses = append(guesses, l.active().from.pos+size-l.active().skip)
 	}
 	first, err := l.place(ctx, &s, guesses)
+	if isLeftAlone(err) && errors.Is(err, syscall.EIO) && number < l.state.last { // the gap has both of its ends
+		return s, false, nil
+	}
 	if first == nil {
 		return s, false, err
 	}
-	return s, true, l.restoreSegment(ctx, &s)
+	return s, true, unlessLeftAlone(l.restoreSegment(ctx, &s))
 }
 
 // place finds where a segment begins, and returns its first intact header, or nil if the file has no frames. A frame's
@@ -132,23 +143,40 @@ func (l *log) place(ctx context.Context, s *segment, guesses []int64) (*frame, e
 	if mayHaveFrames {
 		return nil, l.unplaceable(s.name)
 	}
-	return nil, l.unreadable
+	if l.unreadable != nil {
+		return nil, leftAlone{l.unreadable}
+	}
+	return nil, nil
 }
 
-// restoreSegment gives a segment its file and its header, unless it has them.
+// restoreSegment gives a segment its file and its header, unless it has them. It never overwrites an intact header.
 func (l *log) restoreSegment(ctx context.Context, s *segment) error {
 	if s.number == 0 {
 		return nil
 	}
-	want := encodeSegmentHeader(l.state.salt, s.number, s.from)
 	data, err := l.readHeader(ctx, s.number)
-	if err != nil || bytes.HasPrefix(data, want) {
+	if err != nil {
 		return err
+	}
+	if h, ok := decodeSegmentHeader(data); ok {
+		if h.salt != l.state.salt || h.number != s.number || h.from.pos != s.from.pos {
+			return l.unplaceable(s.name)
+		}
+		return nil
+	}
+	if s.name == l.standIn.name {
+		if size, err := l.sizeOrZero(ctx, s.name); err != nil || size != l.standIn.size {
+			return cmp.Or(err, l.unplaceable(s.name))
+		}
 	}
 	if err := l.files.Create(ctx, s.name); err != nil {
 		return err
 	}
-	return l.writeDurably(ctx, s.name, 0, want)
+	err = l.writeDurably(ctx, s.name, 0, encodeSegmentHeader(l.state.salt, s.number, s.from))
+	if err == nil && s.name == l.standIn.name {
+		l.standIn = standIn{}
+	}
+	return err
 }
 
 // listSegments returns the numbers of the log's segment files in order.

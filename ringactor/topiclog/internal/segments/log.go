@@ -31,7 +31,7 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }}
 type log struct {
 	store        *store
 	volume       volume
-	files        files
+	files        *blockGuard
 	prefix, head string
 	token        uint64 // in the cache of places
 
@@ -54,6 +54,13 @@ type log struct {
 	gapsChanged bool
 	// unreadable is the last error for which a read has returned zeros.
 	unreadable error
+	// barren has long ranges of pos without any header. Each search would otherwise read through a large gap again.
+	barren  spans
+	standIn standIn
+	pass    scrubPass
+	// filling is what the last patch has left of its gap, and served says where the last patches for other copies have ended.
+	filling *logpb.Gap
+	served  []servedPatch
 	// oldestMs is the time of the first event, or 0 if it has to be looked up.
 	oldestMs int64
 	writers  writers
@@ -180,12 +187,14 @@ func (l *log) write(ctx context.Context, batches []*logpb.Batch) (rest []*logpb.
 	defer buffers.Put(buffer)
 	data, at, limit := (*buffer)[:0], l.tail.pos, min(l.segmentRoom(), maxWrite)
 	tail, beforeTail := l.tail, l.beforeTail
+	all := batches
 	for ; len(batches) > 0 && batches[0].Skip == 0 && int64(len(data)) < limit; batches = batches[1:] {
 		b := batches[0]
 		if b.Time < l.lastTime {
 			l.state.run++
 		}
 		l.lastTime = b.Time
+		l.noteFrame(tail, b.Epoch)
 		data = l.state.appendFrame(data, b, tail.pos, l.state.run, uint32(tail.pos-l.state.synced))
 		tail, beforeTail = cursor{at + int64(len(data)), b.End()}, tail
 		if b.Count > 0 && (len(batches) == 1 || tail.pos-beforeTail.pos >= largeFrame) {
@@ -194,6 +203,10 @@ func (l *log) write(ctx context.Context, batches []*logpb.Batch) (rest []*logpb.
 	}
 	*buffer = data
 	if err := l.files.Write(ctx, l.active().name, l.active().offsetOf(at), data); err != nil {
+		l.cutLandmarks()
+		if isLeftAlone(err) && at > l.active().from.pos { // the file ends in a bad block
+			return all, l.roll(ctx)
+		}
 		return nil, l.takeBack(ctx, err)
 	}
 	l.tail, l.beforeTail = tail, beforeTail
@@ -226,6 +239,9 @@ func (l *log) leap(ctx context.Context, b *logpb.Batch) error {
 	data := l.state.appendFrame(nil, b, at.pos, l.state.run, 0)
 	if err := l.addSegment(ctx, at, data); err != nil {
 		return err
+	}
+	if before == l.state.start { // the leader may not know the size of this gap
+		l.state.isStartExact = false
 	}
 	l.tail = cursor{at.pos + int64(len(data)), b.End()}
 	l.beforeTail, l.state.check, l.state.synced = l.tail, l.tail, l.tail.pos

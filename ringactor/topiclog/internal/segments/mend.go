@@ -1,9 +1,12 @@
 package segments
 
 import (
+	"bytes"
 	"context"
 	"math"
 	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
@@ -16,36 +19,125 @@ import (
 // Question implements [Log].
 func (l *log) Question(ctx context.Context, gap *logpb.Gap) (question *logpb.Mend, _ error) {
 	err := l.use(func() error {
-		if err := l.recheck(ctx, gap); err != nil {
-			return err
+		if gap != l.filling {
+			if err := l.lookAgain(ctx, gap); err != nil {
+				return err
+			}
 		}
-		i := slices.IndexFunc(l.gaps, func(g *logpb.Gap) bool { return g.From.Pos < gap.To.Pos && gap.From.Pos < g.To.Pos })
-		if i < 0 {
-			return nil
-		}
-		gap = l.gaps[i]
-		question = &logpb.Mend{Gap: gap, Anchors: []*logpb.Place{gap.Next, l.tail.place()}}
-		if gap.From.Position() != l.state.start.end { // a start that was moved into the gap has kept its old pos
-			question.Anchors = append(question.Anchors, gap.From)
+		l.filling = nil
+		if left := l.gapWithin(gap.From.Pos, gap.To.Pos); left != nil {
+			question = l.ask(left, left.Next, l.tail.place())
 		}
 		return nil
 	})
 	return question, err
 }
 
+// ask returns the question for a gap, with some anchors that don't lie before its end.
+func (l *log) ask(gap *logpb.Gap, anchors ...*logpb.Place) *logpb.Mend {
+	if gap.From.Position() != l.state.start.end || l.state.isStartExact {
+		anchors = append(anchors, gap.From)
+	}
+	return &logpb.Mend{Gap: gap, Anchors: anchors}
+}
+
+// lookAgain finds out whether a gap's files are back, or its blocks have recovered. It reads through a large gap only
+// if its first frame has returned, and leaves the rest to the scrub.
+func (l *log) lookAgain(ctx context.Context, gap *logpb.Gap) error {
+	l.files.bad = nil
+	for i := l.segmentAt(gap.From.Pos); i <= l.segmentAt(gap.To.Pos-1); i++ {
+		if err := l.revisit(ctx, i); err != nil {
+			return err
+		}
+	}
+	pos := max(gap.From.Pos, l.state.start.pos)
+	l.barren = l.barren.without(pos, pos+1)
+	w := l.newWindow(l.tail.pos, frameHeaderSize)
+	defer w.close()
+	f, isBack, err := w.next(ctx, pos, pos+1)
+	if isBack {
+		isBack, err = w.hasBody(ctx, &f)
+	}
+	if err != nil {
+		return err
+	}
+	if isBack {
+		l.onNewFrames(pos, gap.To.Pos)
+	}
+	return l.recheck(ctx, gap)
+}
+
+// Narrow implements [Log].
+func (l *log) Narrow(question *logpb.Mend) (narrower []*logpb.Mend) {
+	gap := question.Gap
+	for _, c := range slices.Backward(l.state.epochEnds) {
+		if gap.From.Pos < c.pos && c.pos <= gap.To.Pos {
+			end := c.place()
+			narrower = append(narrower, l.ask(&logpb.Gap{From: gap.From, To: end, Next: end}, end))
+		}
+	}
+	return narrower
+}
+
+// maxServed is the number of copies that can fetch large gaps at once without a search for each patch.
+const maxServed = 4
+
+// servedPatch is the end of a patch for another copy, whose next question most likely begins there.
+type servedPatch struct {
+	// next identifies the history of the asking copy: it is the end of the batch after the gap.
+	next  cursor
+	end   cursor
+	shift int64
+}
+
+// findGap returns where another copy's gap begins in this one. The other results are those of align.
+func (l *log) findGap(ctx context.Context, question *logpb.Mend) (at cursor, shift int64, ok bool, _ error) {
+	from, next := cursorOf(question.Gap.GetFrom()), cursorOf(question.Gap.GetNext())
+	for i, s := range l.served {
+		if s.next == next && from == (cursor{s.end.pos + s.shift, s.end.end}) {
+			l.served = slices.Delete(l.served, i, i+1)
+			return s.end, s.shift, true, nil
+		}
+	}
+	shift, ok, err := l.align(ctx, question)
+	if !ok {
+		return at, 0, false, err
+	}
+	b, err := l.searchAfter(ctx, from.end)
+	return b.before, shift, err == nil, err
+}
+
+func (l *log) noteServed(question *logpb.Mend, patch *logpb.Patch, shift int64) {
+	if len(patch.Batches) > 0 {
+		end := endOfPatch(patch)
+		end.pos -= shift
+		l.served = append(l.served, servedPatch{cursorOf(question.Gap.Next), end, shift})
+		l.served = l.served[max(0, len(l.served)-maxServed):]
+	}
+}
+
+// endOfPatch returns the place after a patch in the asking copy.
+func endOfPatch(patch *logpb.Patch) cursor {
+	end := cursor{pos: patch.Pos}
+	for _, b := range patch.Batches {
+		end = cursor{end.pos + int64(FrameSize(b)), b.End()}
+	}
+	return end
+}
+
 // Patch implements [Log].
 func (l *log) Patch(ctx context.Context, question *logpb.Mend, maxBytes int) (*logpb.Patch, error) {
 	patch, from, to := &logpb.Patch{}, question.Gap.GetFrom().Position(), question.Gap.GetTo().Position()
 	return patch, l.use(func() error {
-		shift, ok, err := l.align(ctx, question)
+		at, shift, ok, err := l.findGap(ctx, question)
 		if !ok {
 			return err
 		}
-		b, err := l.searchAfter(ctx, from)
-		for at := b.before; err == nil && at.pos < l.tail.pos && at.pos+shift < question.Gap.GetTo().GetPos(); {
+		for err == nil && at.pos < l.tail.pos && at.pos+shift < question.Gap.GetTo().GetPos() {
 			if patch.Batches, _, err = l.read(ctx, at.pos, int(min(int64(maxBytes), question.Gap.To.Pos-shift-at.pos))); len(patch.Batches) > 0 {
 				patch.Batches = slices.DeleteFunc(patch.Batches, func(b *logpb.Batch) bool { return storage.Compare(b.End(), to) > 0 })
 				patch.Pos, patch.Adjoins = at.pos+shift, at.end == from
+				l.noteServed(question, patch, shift)
 				return nil
 			}
 			if err == nil {
@@ -97,19 +189,34 @@ func (l *log) Fill(ctx context.Context, gap *logpb.Gap, patch *logpb.Patch) (fil
 			return err
 		}
 		if patch.Adjoins && patch.Pos > gap.From.Pos {
-			if err := l.moveStart(ctx, cursor{patch.Pos, l.state.start.end}); err != nil {
+			if err := l.moveStart(ctx, cursor{patch.Pos, l.state.start.end}, true); err != nil {
 				return err
 			}
 		}
-		if err := l.overwrite(ctx, patch.Pos, patch.Batches); err != nil {
-			return orFull(err)
+		l.onNewFrames(patch.Pos, end)
+		// Even a write that fails halfway may have mended something, which the next question finds.
+		err := l.overwrite(WithOtherCopy(ctx), patch.Pos, patch.Batches)
+		if err != nil {
+			return orFull(unlessLeftAlone(err))
 		}
-		l.oldestMs, l.token = 0, l.store.cache.newToken()
-		err := l.recheck(ctx, gap)
-		filled = !slices.ContainsFunc(l.gaps, func(g *logpb.Gap) bool { return g.From.Pos < end && patch.Pos < g.To.Pos })
+		if patch.Pos == gap.From.Pos && end < gap.To.Pos {
+			l.shorten(gap, endOfPatch(patch))
+		} else {
+			err = l.recheck(ctx, gap)
+		}
+		filled = l.gapWithin(patch.Pos, end) == nil
 		return err
 	})
 	return filled, err
+}
+
+// shorten lets a gap begin later, without searching for its ends again.
+func (l *log) shorten(gap *logpb.Gap, from cursor) {
+	l.filling = proto.CloneOf(gap)
+	l.filling.From = from.place()
+	gaps := slices.Clone(l.gaps)
+	gaps[slices.IndexFunc(gaps, func(g *logpb.Gap) bool { return sameGap(g, gap) })] = l.filling
+	l.setGaps(gaps)
 }
 
 // fits reports whether a gap is still as it was, and a patch lies within it. end is the pos after the patch.
@@ -117,10 +224,7 @@ func (l *log) fits(gap *logpb.Gap, patch *logpb.Patch) (end int64, ok bool) {
 	if len(patch.Batches) == 0 || !slices.ContainsFunc(l.gaps, func(g *logpb.Gap) bool { return sameGap(g, gap) }) {
 		return 0, false
 	}
-	end = patch.Pos
-	for _, b := range patch.Batches {
-		end += int64(FrameSize(b))
-	}
+	end = endOfPatch(patch).pos
 	from, to := cursorOf(gap.From), cursorOf(gap.To)
 	first, last := patch.Batches[0], patch.Batches[len(patch.Batches)-1].End()
 	switch {
@@ -137,6 +241,9 @@ func FrameSize(b *logpb.Batch) int { return frameHeaderSize + len(b.Events) }
 
 // overwrite durably stores batches from a pos on. They get runs of their own, because their former ones are unknown.
 func (l *log) overwrite(ctx context.Context, pos int64, batches []*logpb.Batch) error {
+	if err := l.rescueOlderSlot(ctx); err != nil {
+		return err
+	}
 	l.lastTime, l.unsealed = math.MaxInt64, true // the next append begins a run too
 	for lastTime := int64(math.MaxInt64); len(batches) > 0; {
 		i := l.segmentAt(pos)
@@ -155,6 +262,19 @@ func (l *log) overwrite(ctx context.Context, pos int64, batches []*logpb.Batch) 
 		if err := l.writeDurably(ctx, s.name, s.offsetOf(at), data); err != nil {
 			return err
 		}
+		if err := l.readBack(ctx, s.name, s.offsetOf(at), data); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// readBack checks that the disk has what was written.
+func (l *log) readBack(ctx context.Context, name string, offset int64, want []byte) error {
+	l.files.uncache(ctx, name, offset, int64(len(want)))
+	got := make([]byte, len(want))
+	if _, err := l.readFile(ctx, name, offset, got); err != nil || bytes.Equal(got, want) {
+		return err
+	}
+	return leftAlone{errFlickers}
 }

@@ -13,12 +13,14 @@ import (
 )
 
 // Names are a part of the stored format. A log has the files FOLDER/TOPICID-PARTITION.head, .state, .NUMBER.seg,
-// .0.writers and .1.writers.
+// .0.writers and .1.writers. A bad block may add .new and .NUMBER.aside, which alone make no log.
 const (
 	headSuffix    = "head"
 	stateSuffix   = "state"
 	segmentSuffix = ".seg"
 	writersSuffix = ".writers"
+	draftSuffix   = "new"
+	asideSuffix   = ".aside"
 	brokerSuffix  = "log"
 )
 

@@ -67,6 +67,9 @@ func (l *log) recover(ctx context.Context, newID topic.ID, inDoubt bool) error {
 	if err != nil {
 		return err
 	}
+	if isStale { // the log may have been truncated since
+		l.state.epochEnds = nil
+	}
 	from := l.active().from
 	if l.state.start.pos >= from.pos {
 		from = l.state.start
@@ -183,6 +186,9 @@ func (l *log) scan(ctx context.Context, from cursor) (found scanned, _ error) {
 			return found, err
 		}
 		if f.isIntact(data) {
+			if l.tail != l.active().from || l.tail == l.state.start { // a segment's header may have a guess
+				l.noteFrame(l.tail, f.epoch)
+			}
 			l.tail, l.beforeTail, l.state.run = f.after(), l.tail, max(l.state.run, f.run)
 		}
 	}

@@ -18,6 +18,10 @@ const maxRead = 16 << 20
 
 // Read implements [storage.Log].
 func (l *log) Read(ctx context.Context, offset uint64, maxBytes int) ([]storage.Batch, error) {
+	_ = l.use(func() error { // the read reports it
+		l.forgetDamage() // a storage that wraps these files has no other way to try again
+		return nil
+	})
 	packed, err := l.readEvents(ctx, offset, maxBytes, func(from, to uint64) bool { return to > offset || from == offset })
 	batches := make([]storage.Batch, len(packed))
 	for i := 0; i < len(packed) && err == nil; i++ {
@@ -165,7 +169,9 @@ func (l *log) EpochEnd(ctx context.Context, epoch uint64) (end topic.Position, _
 			return nil
 		}
 		b, err := l.searchEnd(ctx, func(p topic.Position) bool { return p.Epoch > epoch })
-		if end = b.before.end; err == nil && b.hasGap() {
+		end = b.before.end
+		isKnown := end.Epoch == epoch && slices.Contains(l.state.epochEnds, b.before)
+		if err == nil && b.hasGap() && !isKnown {
 			return l.damaged(ctx, b.before.pos)
 		}
 		return err

@@ -3,7 +3,7 @@ package segments
 import (
 	"bytes"
 	"context"
-	"errors"
+	"io/fs"
 	"math"
 	"slices"
 	"sort"
@@ -21,33 +21,20 @@ func (l *log) segmentAt(pos int64) int {
 	return max(0, sort.Search(len(l.segments), func(i int) bool { return l.segments[i].from.pos > pos })-1)
 }
 
-// A block counts as damaged if it gives EIO so many times in a row.
-const blockSize, blockTries = 4 << 10, 3
-
 // readFile fills a buffer, with zeros for blocks that can't be read and after the end of the file. It returns the
 // number of bytes before that end.
-func (l *log) readFile(ctx context.Context, name string, offset int64, buffer []byte) (n int, err error) {
-	defer func() { clear(buffer[n:]) }()
-	if n, err = l.files.readAt(ctx, name, offset, buffer); !errors.Is(err, syscall.EIO) {
-		return n, err
-	}
-	for n = 0; n < len(buffer); {
-		at, got := offset+int64(n), 0
-		block := buffer[n:min(len(buffer), n+int(blockSize-at%blockSize))]
-		for range blockTries {
-			if got, err = l.files.readAt(ctx, name, at, block); !errors.Is(err, syscall.EIO) {
-				break
-			}
-		}
-		if errors.Is(err, syscall.EIO) {
-			clear(block)
-			l.unreadable, got, err = err, len(block), nil
-		}
-		if n += got; err != nil || got < len(block) {
-			break
-		}
+func (l *log) readFile(ctx context.Context, name string, offset int64, buffer []byte) (int, error) {
+	n, unread, err := l.files.read(ctx, name, offset, buffer)
+	if unread {
+		l.unreadable = &fs.PathError{Op: "read", Path: l.volume.describe(name), Err: syscall.EIO}
 	}
 	return n, err
+}
+
+// forgetDamage makes the next reads try again where earlier ones have found nothing.
+func (l *log) forgetDamage() {
+	l.barren = nil
+	l.files.bad = nil
 }
 
 // readAt fills a buffer with the bytes from a pos on. Bytes that the files have lost read as zeros, and so as damage.
@@ -114,6 +101,10 @@ func (w *window) next(ctx context.Context, pos, limit int64) (_ frame, ok bool, 
 	le.PutUint64(salt[:], w.log.state.salt)
 	defer func(ahead int) { w.ahead = ahead }(w.ahead)
 	for pos < limit && pos+frameHeaderSize <= w.end {
+		if after := w.log.barren.skip(pos); after > pos {
+			pos = after
+			continue
+		}
 		data, err := w.from(ctx, pos, frameHeaderSize)
 		if err != nil {
 			return frame{}, false, err
@@ -126,7 +117,11 @@ func (w *window) next(ctx context.Context, pos, limit int64) (_ frame, ok bool, 
 		} else if i := bytes.Index(data[1:], salt[:]); i >= 0 {
 			pos += int64(1 + i)
 		} else {
-			pos += int64(len(data) - len(salt) + 1)
+			after := pos + int64(len(data)-len(salt)+1)
+			if len(data) > minProbe {
+				w.log.barren = w.log.barren.with(pos, after)
+			}
+			pos = after
 			w.ahead = max(w.ahead, min(2*w.ahead, maxProbe))
 		}
 	}

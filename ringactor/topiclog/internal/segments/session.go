@@ -220,6 +220,31 @@ func (s *session) punch(ctx context.Context, name string, offset, length int64) 
 	_ = s.with(ctx, name, func(f *descriptor) error { return punchHole(f.File, offset, length) }) // the room comes back with the segment
 }
 
+func (s *session) uncache(ctx context.Context, name string, offset, length int64) {
+	_ = s.with(ctx, name, func(f *descriptor) error { return dropCache(f.File, offset, length) }) // the next read reports a missing file
+}
+
+func (s *session) replacer() replacer { return s }
+
+// ReplaceFile implements replacer.
+func (s *session) ReplaceFile(ctx context.Context, name, draft, aside string) error {
+	return s.call(ctx, func() error {
+		for _, open := range []string{name, draft} {
+			if f := s.find(open); f != nil {
+				f.discard()
+			}
+		}
+		file := s.dir.describe(name)
+		folder := filepath.Dir(file)
+		if aside != "" {
+			if err := filesystem.ChangeDir(folder, func() error { return os.Link(file, s.dir.describe(aside)) }); err != nil {
+				return leftAlone{err}
+			}
+		}
+		return filesystem.ChangeDir(folder, func() error { return filesystem.Rename(s.dir.describe(draft), file) })
+	})
+}
+
 // Create implements files.
 func (s *session) Create(ctx context.Context, name string) error {
 	return s.call(ctx, func() error {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -43,6 +44,10 @@ type files interface {
 	size(ctx context.Context, name string) (int64, error)
 	// punch frees a part of a file that is never read again, if the file system can.
 	punch(ctx context.Context, name string, offset, length int64)
+	// uncache makes the next read of a part of a file go to the disk, if the system can. The length 0 reaches to the end.
+	uncache(ctx context.Context, name string, offset, length int64)
+	// replacer returns nil if files can't be renamed.
+	replacer() replacer
 	// list returns the names of the log's files. It may have to look at those of all logs.
 	list(ctx context.Context) ([]string, error)
 	close() error
@@ -142,7 +147,8 @@ func (s *store) claim(ctx context.Context, host topic.Host, key topic.Key) (*log
 		return nil, err
 	}
 	head := segmentName(prefix, 0)
-	return &log{store: s, volume: v, files: f, head: head, prefix: head[:len(prefix)], token: s.cache.newToken()}, nil
+	guard := &blockGuard{files: f, volume: v, prefix: head[:len(prefix)]}
+	return &log{store: s, volume: v, files: guard, head: head, prefix: head[:len(prefix)], token: s.cache.newToken()}, nil
 }
 
 // Open implements [storage.Storage].
@@ -155,7 +161,10 @@ func (s *store) Open(ctx context.Context, host topic.Host, key topic.Key, newID 
 		return nil, err
 	}
 	if err := l.open(ctx, key, newID, s.see(host, key)); err != nil {
-		return nil, errors.Join(err, l.files.close())
+		if hasOtherCopy(ctx) && errors.Is(err, syscall.EIO) {
+			err = errors.Join(err, l.files.renewAll(ctx))
+		}
+		return nil, errors.Join(err, l.files.setAside, l.files.close())
 	}
 	return l, nil
 }

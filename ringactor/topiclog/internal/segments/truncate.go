@@ -117,6 +117,8 @@ func (l *log) reset(ctx context.Context, start topic.Position) error {
 	s.base, s.start, s.check, s.synced, s.cut = at.pos, at, at, at.pos, true
 	l.segments, l.tail, l.beforeTail, l.token = []segment{l.headSegment()}, at, at, l.store.cache.newToken()
 	s.safe = start.Offset
+	s.landmarks = landmarks{areStored: s.areStored}
+	l.standIn = standIn{}
 	l.onNewBounds()
 	return l.commit(ctx)
 }
@@ -147,7 +149,7 @@ func (l *log) TruncateStart(ctx context.Context, start topic.Position) error {
 		if err := l.saveWriters(ctx, start); err != nil {
 			return err
 		}
-		if err := l.removeBefore(ctx, at); err != nil || l.writers.table == nil {
+		if err := l.removeBefore(ctx, at, b.before.end == start); err != nil || l.writers.table == nil {
 			return err
 		}
 		return l.replayRemoved(ctx, l.writers.table)
@@ -155,21 +157,22 @@ func (l *log) TruncateStart(ctx context.Context, start topic.Position) error {
 }
 
 // removeBefore removes the frames before a synced place, and keeps their last stamps in the memo.
-func (l *log) removeBefore(ctx context.Context, at cursor) error {
+func (l *log) removeBefore(ctx context.Context, at cursor, isExact bool) error {
 	if err := l.keepStamps(ctx, at); err != nil {
 		return err
 	}
 	if at.end == l.tail.end {
 		return l.reset(ctx, at.end)
 	}
-	if err := l.moveStart(ctx, at); err != nil {
+	if err := l.moveStart(ctx, at, isExact); err != nil {
 		return err
 	}
 	return l.freeFirstSegment(ctx)
 }
 
 // moveStart makes the log begin at a synced place, and deletes the segments before it.
-func (l *log) moveStart(ctx context.Context, at cursor) error {
+func (l *log) moveStart(ctx context.Context, at cursor, isExact bool) error {
+	l.state.isStartExact = isExact
 	l.segments = slices.Delete(l.segments, 0, l.segmentAt(at.pos))
 	l.state.start, l.state.first = at, l.segments[0].number
 	l.onNewBounds()

@@ -1,0 +1,112 @@
+package segments
+
+import (
+	"cmp"
+	"encoding/binary"
+	"hash/crc32"
+	"slices"
+)
+
+// maxEpochEnds limits the elections that a log remembers. If their numbers are huge, a slot has room for fewer.
+const maxEpochEnds = 24
+
+// landmarks are places that a log is sure of, even if the frames around them are lost. Without them, a gap that spans an
+// election would hide which of a former leader's batches belong to the log, so that copy couldn't fill it.
+//
+// They follow the state in its slot, so they cost no write, and change in one step with the log's bounds. A log works
+// without them, and learns them again from the frames that it verifies.
+type landmarks struct {
+	// areStored is false below the feature level that has them.
+	areStored bool
+	// isStartExact means that the first batch belongs at the start's pos. A start that was moved into a gap keeps its old pos.
+	isStartExact bool
+	// epochEnds has the places at which the latest epochs with events have ended, in order.
+	epochEnds []cursor
+}
+
+// KeepLandmarks implements [Log].
+func (l *log) KeepLandmarks() {
+	_ = l.use(func() error { // the next method reports it
+		l.state.areStored = true
+		return nil
+	})
+}
+
+// noteFrame learns from a frame of an epoch that directly follows a place.
+func (l *log) noteFrame(before cursor, epoch uint64) {
+	m := &l.state.landmarks
+	switch {
+	case before == l.state.start && !m.isStartExact:
+		m.isStartExact = true
+	case epoch > before.end.Epoch && before.end.Offset > l.state.start.end.Offset:
+		i, isKnown := slices.BinarySearchFunc(m.epochEnds, before, func(a, b cursor) int { return cmp.Compare(a.end.Offset, b.end.Offset) })
+		if isKnown {
+			return
+		}
+		m.epochEnds = slices.Insert(m.epochEnds, i, before)
+		m.epochEnds = m.epochEnds[max(0, len(m.epochEnds)-maxEpochEnds):]
+	default:
+		return
+	}
+	l.unsealed = l.unsealed || m.areStored && l.state.isVersion2()
+}
+
+// cutLandmarks forgets the epochs that no longer end within the log. One that ends at the tail may go on.
+func (l *log) cutLandmarks() {
+	s := &l.state
+	s.epochEnds = slices.DeleteFunc(s.epochEnds, func(c cursor) bool { return c.end.Offset <= s.start.end.Offset || c.pos >= l.tail.pos })
+}
+
+// landmarksSum also covers the state, so that a torn write can't pair it with older landmarks.
+func landmarksSum(slot []byte) uint32 {
+	return crc32.Update(le.Uint32(slot[stateSize2-4:]), castagnoli, slot[stateSize2:])
+}
+
+// appendLandmarks adds the synced landmarks to an encoded state of version 2, the latest first.
+func (s *state) appendLandmarks(slot []byte) []byte {
+	if !s.areStored {
+		return slot
+	}
+	body := []byte{0}
+	if s.isStartExact {
+		body[0] = 1
+	}
+	for _, c := range slices.Backward(s.epochEnds) {
+		longer := body
+		for _, field := range []uint64{uint64(c.pos), c.end.Epoch, c.end.Offset} {
+			longer = binary.AppendUvarint(longer, field)
+		}
+		if c.pos < s.synced && landmarksBodyAt+len(longer)+4 <= slotSize {
+			body = longer
+		}
+	}
+	slot = append(slot, landmarksMagic...)
+	slot = le.AppendUint16(slot, uint16(len(body)))
+	slot = append(slot, body...)
+	return le.AppendUint32(slot, landmarksSum(slot))
+}
+
+// decodeLandmarks returns none unless they are intact.
+func decodeLandmarks(slot []byte) landmarks {
+	if len(slot) < landmarksBodyAt || string(slot[stateSize2:][:len(landmarksMagic)]) != landmarksMagic {
+		return landmarks{}
+	}
+	end := landmarksBodyAt + int(le.Uint16(slot[landmarksBodyAt-2:]))
+	if end == landmarksBodyAt || end+4 > len(slot) || le.Uint32(slot[end:]) != landmarksSum(slot[:end]) {
+		return landmarks{}
+	}
+	m := landmarks{areStored: true, isStartExact: slot[landmarksBodyAt] == 1}
+	for body := slot[landmarksBodyAt+1 : end]; len(body) > 0; {
+		var fields [3]uint64
+		for i := range fields {
+			field, n := binary.Uvarint(body)
+			if n <= 0 {
+				return landmarks{}
+			}
+			fields[i], body = field, body[n:]
+		}
+		m.epochEnds = append(m.epochEnds, decodeCursor(fields[:]))
+	}
+	slices.Reverse(m.epochEnds)
+	return m
+}
