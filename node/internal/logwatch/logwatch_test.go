@@ -34,7 +34,6 @@ func TestFindings(t *testing.T) {
 		{room.State{HoldsLogs: true, HoldsData: true, Size: 1 << 40, Room: 1 << 33}, state{Bytes: mib}, ""},
 		{room.State{HoldsLogs: true, Dir: "/logs", Size: 100 << 30, Free: 3 << 30, Room: 2 << 30}, state{Bytes: 48 << 30}, "topic_disk_low|/logs is 97% full|log.max_bytes=24576MiB"},
 		{room.State{Full: true, Size: 1 << 30, Lacking: 9 * mib}, state{Bytes: mib}, "disk_full|remove other files"},
-		{room.State{Full: true, NoInodes: true, Size: 1 << 30}, state{Bytes: mib}, "disk_full|no inodes left|df -i"},
 		{room.State{}, state{Bytes: -1, Full: true}, "disk_full|topics trim orders"},
 		{room.State{}, state{Gaps: []logstatus.Gap{{From: 4, To: 7, Why: "EIO"}}}, "topic_copy_damaged|offsets 4 to 6 of orders/0|1 other partition|EIO|drain 2"},
 		{room.State{}, state{Gaps: []logstatus.Gap{{From: 4, To: 5, Lost: true}}}, "topic_events_lost|offset 4 of|accept-loss orders 0"},
@@ -92,5 +91,13 @@ func TestReportsAddUp(t *testing.T) {
 	}
 	if p, found := MergePartition(0, 1, ask(Query{Topic: "a", TopicID: "newer"})); found {
 		t.Errorf("a newer topic with that name has %+v", p)
+	}
+}
+
+func TestDiskWithoutInodesIsNotShortOfBytes(t *testing.T) {
+	f := numberedTopics(0, 1)
+	f.disks = []room.State{{Full: true, NoInodes: true, Size: 1 << 30}}
+	if got := fmt.Sprint(f.problems()); !strings.Contains(got, "no inodes left") || strings.Contains(got, "MiB") {
+		t.Errorf("got %s", got)
 	}
 }

@@ -20,6 +20,7 @@ func TestRetentionThatARestoreTurnedOffIsAFinding(t *testing.T) {
 			key, value, _ := strings.Cut(pair, "=")
 			f.t.Settings = append(f.t.Settings, &metadata.TopicSetting{Key: key, Value: value})
 		}
+		f.current = true
 		f.judgeTopics()
 		got := fmt.Sprint(f.topicFindings())
 		if !strings.Contains(got, want) || strings.Contains(got, "topic_retention_off") != (want != "") {
