@@ -1219,7 +1219,10 @@ type Plan struct {
 	// The number of further moves that don't fit in the answer.
 	More uint32 `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	// The splits that are under way or begin next.
-	Splits        []*Split `protobuf:"bytes,3,rep,name=splits,proto3" json:"splits,omitempty"`
+	Splits []*Split `protobuf:"bytes,3,rep,name=splits,proto3" json:"splits,omitempty"`
+	// Up to 1,000 moves of logs for which no node has room, and the bytes that all such moves lack.
+	Waiting       []*ReplicaMove `protobuf:"bytes,4,rep,name=waiting,proto3" json:"waiting,omitempty"`
+	MissingBytes  int64          `protobuf:"varint,5,opt,name=missing_bytes,json=missingBytes,proto3" json:"missing_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1273,6 +1276,20 @@ func (x *Plan) GetSplits() []*Split {
 		return x.Splits
 	}
 	return nil
+}
+
+func (x *Plan) GetWaiting() []*ReplicaMove {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+func (x *Plan) GetMissingBytes() int64 {
+	if x != nil {
+		return x.MissingBytes
+	}
+	return 0
 }
 
 type Split struct {
@@ -1359,9 +1376,13 @@ type ReplicaMove struct {
 	Topic     bool   `protobuf:"varint,2,opt,name=topic,proto3" json:"topic,omitempty"`
 	Partition uint32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	// The nodes of the replicas before and after the move.
-	Before        []uint64 `protobuf:"varint,4,rep,packed,name=before,proto3" json:"before,omitempty"`
-	After         []uint64 `protobuf:"varint,5,rep,packed,name=after,proto3" json:"after,omitempty"`
-	Reason        string   `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	Before []uint64 `protobuf:"varint,4,rep,packed,name=before,proto3" json:"before,omitempty"`
+	After  []uint64 `protobuf:"varint,5,rep,packed,name=after,proto3" json:"after,omitempty"`
+	Reason string   `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// What the move of a log copies, or 0 if that is unknown.
+	Bytes int64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The room for logs that the target of a waiting move lacks, on top of what the earlier ones lack.
+	MissingBytes  int64 `protobuf:"varint,8,opt,name=missing_bytes,json=missingBytes,proto3" json:"missing_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1436,6 +1457,20 @@ func (x *ReplicaMove) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *ReplicaMove) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ReplicaMove) GetMissingBytes() int64 {
+	if x != nil {
+		return x.MissingBytes
+	}
+	return 0
 }
 
 // Failed is the answer to a request that failed.
@@ -1599,24 +1634,28 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\"=\n" +
 	"\aGetPlan\x12\x14\n" +
 	"\x05drain\x18\x01 \x03(\x04R\x05drain\x12\x1c\n" +
-	"\tforwarded\x18\x02 \x01(\bR\tforwarded\"\x86\x01\n" +
+	"\tforwarded\x18\x02 \x01(\bR\tforwarded\"\xe7\x01\n" +
 	"\x04Plan\x126\n" +
 	"\x05moves\x18\x01 \x03(\v2 .rivven.partition.v1.ReplicaMoveR\x05moves\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\rR\x04more\x122\n" +
-	"\x06splits\x18\x03 \x03(\v2\x1a.rivven.partition.v1.SplitR\x06splits\"}\n" +
+	"\x06splits\x18\x03 \x03(\v2\x1a.rivven.partition.v1.SplitR\x06splits\x12:\n" +
+	"\awaiting\x18\x04 \x03(\v2 .rivven.partition.v1.ReplicaMoveR\awaiting\x12#\n" +
+	"\rmissing_bytes\x18\x05 \x01(\x03R\fmissingBytes\"}\n" +
 	"\x05Split\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
 	"\x05child\x18\x03 \x01(\rR\x05child\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05begun\x18\x05 \x01(\bR\x05begun\"\x9b\x01\n" +
+	"\x05begun\x18\x05 \x01(\bR\x05begun\"\xd6\x01\n" +
 	"\vReplicaMove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\bR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x03 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06before\x18\x04 \x03(\x04R\x06before\x12\x14\n" +
 	"\x05after\x18\x05 \x03(\x04R\x05after\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"\x81\x01\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05bytes\x18\a \x01(\x03R\x05bytes\x12#\n" +
+	"\rmissing_bytes\x18\b \x01(\x03R\fmissingBytes\"\x81\x01\n" +
 	"\x06Failed\x12-\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x19.rivven.partition.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
@@ -1686,12 +1725,13 @@ var file_actors_partition_partition_proto_depIdxs = []int32{
 	14, // 6: rivven.partition.v1.ReportLoad.groups:type_name -> rivven.partition.v1.GroupLoad
 	20, // 7: rivven.partition.v1.Plan.moves:type_name -> rivven.partition.v1.ReplicaMove
 	19, // 8: rivven.partition.v1.Plan.splits:type_name -> rivven.partition.v1.Split
-	0,  // 9: rivven.partition.v1.Failed.code:type_name -> rivven.partition.v1.Code
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	20, // 9: rivven.partition.v1.Plan.waiting:type_name -> rivven.partition.v1.ReplicaMove
+	0,  // 10: rivven.partition.v1.Failed.code:type_name -> rivven.partition.v1.Code
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_actors_partition_partition_proto_init() }

@@ -156,4 +156,6 @@ const (
 	SharedLinks = 9
 	// ProtectedTopics adds the setting log.protected, with which the metadata refuses to delete a topic.
 	ProtectedTopics = 9
+	// RoomReports makes nodes tell the controller how much room they have for logs. Only the controller needs the level.
+	RoomReports = 9
 )

@@ -123,19 +123,27 @@ func (s kindHandlers) getPlan(_ http.ResponseWriter, r *http.Request) (*client.P
 	if err != nil {
 		return nil, err
 	}
-	out := client.Plan{Moves: []client.ReplicaMove{}, More: plan.GetMore()}
+	out := client.Plan{Moves: []client.ReplicaMove{}, More: plan.GetMore(), MissingBytes: plan.GetMissingBytes()}
 	if out.BalancePaused, err = s.isBalancePaused(r); err != nil {
 		return nil, err
 	}
 	for _, m := range plan.GetMoves() {
-		out.Moves = append(out.Moves, client.ReplicaMove{
-			Name: m.GetName(), Topic: m.GetTopic(), Partition: m.GetPartition(), Before: append([]uint64{}, m.GetBefore()...), After: append([]uint64{}, m.GetAfter()...), Reason: m.GetReason(),
-		})
+		out.Moves = append(out.Moves, plannedMove(m))
+	}
+	for _, m := range plan.GetWaiting() {
+		out.Waiting = append(out.Waiting, plannedMove(m))
 	}
 	for _, s := range plan.GetSplits() {
 		out.Splits = append(out.Splits, client.Split{Kind: s.GetKind(), Partition: s.GetPartition(), Child: s.GetChild(), Reason: s.GetReason(), Begun: s.GetBegun()})
 	}
 	return &out, nil
+}
+
+func plannedMove(m *partition.ReplicaMove) client.ReplicaMove {
+	return client.ReplicaMove{
+		Name: m.GetName(), Topic: m.GetTopic(), Partition: m.GetPartition(), Before: append([]uint64{}, m.GetBefore()...), After: append([]uint64{}, m.GetAfter()...),
+		Reason: m.GetReason(), Bytes: m.GetBytes(), MissingBytes: m.GetMissingBytes(),
+	}
 }
 
 // plan asks the partition controller.

@@ -98,6 +98,7 @@ func (s memberHandlers) getDrain(_ http.ResponseWriter, r *http.Request, id uint
 			out.Blocked = f.Message + ": " + f.NextStep
 		}
 	}
+	s.addBytes(r, o, &out)
 	return &out, nil
 }
 

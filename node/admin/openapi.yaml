@@ -3825,6 +3825,8 @@ components:
         dropping: {type: integer, description: '`dropping` counts the former replicas of tracked topics whose data the node has yet to delete. The drain waits for that only while the node runs.'}
         progress: {type: string, description: '`progress` describes a partition of a tracked topic that has not left the node, and how far it has got.'}
         blocked: {type: string, description: '`blocked` says why the remaining replicas can''t move, with the remedy. Empty if they can.'}
+        bytes: {type: integer, description: '`bytes` is the size of the logs on the node, or 0 if the node doesn''t tell.'}
+        missing_bytes: {type: integer, description: '`missing_bytes` is the room that the other nodes lack to take those logs.'}
       type: object
       required: [node, draining, replicas, leaders, done]
       description: DrainStatus says what a node still has.
@@ -4070,6 +4072,7 @@ components:
           - consumer_stuck
           - producer_stopped
           - topic_retention_off
+          - move_lacks_room
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -5035,6 +5038,11 @@ components:
           items: {$ref: '#/components/schemas/ReplicaMove'}
           type: array
         more: {type: integer, minimum: 0, description: Number of further moves.}
+        waiting:
+          items: {$ref: '#/components/schemas/ReplicaMove'}
+          type: array
+          description: '`waiting` lists up to 1,000 moves of logs for which no node has room.'
+        missing_bytes: {type: integer, description: '`missing_bytes` is the room for logs that all waiting moves lack together.'}
         splits:
           items: {$ref: '#/components/schemas/Split'}
           type: array
@@ -5325,6 +5333,8 @@ components:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
         reason: {type: string}
+        bytes: {type: integer, description: '`bytes` is what the move of a log copies, or 0 if that is unknown.'}
+        missing_bytes: {type: integer, description: '`missing_bytes` is the room for logs that the target of a waiting move lacks, on top of what the earlier ones lack.'}
       type: object
       required: [name, topic, partition, before, after, reason]
       description: ReplicaMove is a planned change of the nodes that have replicas of a partition.

@@ -65,6 +65,7 @@ const (
 	CauseConsumerStuck      Cause = "consumer_stuck"       // 68: a consumer of a log keeps failing, or lacks its cursor or topic
 	CauseProducerStopped    Cause = "producer_stopped"     // 69: a producer refuses events after a failure
 	CauseTopicRetentionOff  Cause = "topic_retention_off"  // 70: a restore has turned off the retention of a log
+	CauseMoveLacksRoom      Cause = "move_lacks_room"      // 71: no disk has room for a replica of a log that must move
 
 	// End of what is generated.
 )

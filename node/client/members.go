@@ -19,6 +19,10 @@ type DrainStatus struct {
 	Progress string `json:"progress,omitempty"`
 	// Blocked says why the remaining replicas can't move, with the remedy. Empty if they can.
 	Blocked string `json:"blocked,omitempty"`
+	// Bytes is the size of the logs on the node, or 0 if the node doesn't tell.
+	Bytes int64 `json:"bytes,omitempty"`
+	// MissingBytes is the room that the other nodes lack to take those logs.
+	MissingBytes int64 `json:"missing_bytes,omitempty"`
 }
 
 // Drain moves the replicas and leaderships of a node to other nodes, and gives it no new ones until Undrain. It returns at once; Drained

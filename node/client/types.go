@@ -216,6 +216,10 @@ type KindPartition struct {
 type Plan struct {
 	Moves []ReplicaMove `json:"moves"`
 	More  uint32        `json:"more"` // number of further moves
+	// Waiting lists up to 1,000 moves of logs for which no node has room.
+	Waiting []ReplicaMove `json:"waiting,omitempty"`
+	// MissingBytes is the room for logs that all waiting moves lack together.
+	MissingBytes int64 `json:"missing_bytes,omitempty"`
 	// Splits are under way, or begin next because an operator has asked.
 	Splits []Split `json:"splits,omitempty"`
 	// BalancePaused is true while an operator has paused the moves for balance. Moves leaves them out then.
@@ -239,6 +243,10 @@ type ReplicaMove struct {
 	Before    []uint64 `json:"before" openapi:"[]NodeID"`
 	After     []uint64 `json:"after" openapi:"[]NodeID"`
 	Reason    string   `json:"reason"`
+	// Bytes is what the move of a log copies, or 0 if that is unknown.
+	Bytes int64 `json:"bytes,omitempty"`
+	// MissingBytes is the room for logs that the target of a waiting move lacks, on top of what the earlier ones lack.
+	MissingBytes int64 `json:"missing_bytes,omitempty"`
 }
 
 // Health is the answer of /livez and /readyz if the node is healthy. Otherwise the answer is an Error.

@@ -506,6 +506,15 @@ groups:
           description: The log grows until you set its limits again.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopicretentionoff
 
+      - alert: RivvenMoveLacksRoom
+        expr: max by (job) (rivven_health_findings{cause="move_lacks_room"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: No disk has room for a replica of a log that must move
+          description: A repair or a drain waits, so that it doesn't stop the appends to other logs.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenmovelacksroom
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

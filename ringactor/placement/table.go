@@ -128,6 +128,10 @@ const (
 	ReplicaBroken
 	// RackSpread moves a replica out of a rack that has too many of the partition.
 	RackSpread
+	// DiskFilling moves the replica of a log away from a disk that is nearly full.
+	DiskFilling
+	// RoomLacking takes back a move whose new replica has no room.
+	RoomLacking
 )
 
 // String returns the reason in words.
@@ -171,6 +175,10 @@ func (r Reason) String() string {
 		return "spread over zones"
 	case RackSpread:
 		return "spread over racks"
+	case DiskFilling:
+		return "disk is filling up"
+	case RoomLacking:
+		return "target has no room"
 	case NodeJoined:
 		return "node joined"
 	case ReplicaBalance:

@@ -24,8 +24,12 @@ import (
 //
 // Two of five seeds have the demanding clients of type streams, with full disks, wrong clocks and damaged files. The
 // others watch each disk, may go on with a restore of old metadata under load, and end with drills for rare faults.
+// Some seeds are of type unequalDisks instead.
 func TestTopics(t *testing.T) {
-	testkit.Run(t, testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) { varyTopics(r, s, true) }})
+	testkit.Run(t, testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) {
+		varyTopics(r, s, true)
+		drawUnequalDisks(r, s)
+	}})
 }
 
 // TestOwnProtocol is a small TestTopics for the example broker, which replicates its data by itself.

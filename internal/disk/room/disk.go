@@ -1,6 +1,9 @@
 package room
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 const (
 	// The margin is a sixteenth of the disk, up to maxMargin.
@@ -19,6 +22,8 @@ type Disk struct {
 	holdsData   bool
 	block       int64
 	ask         func() (free, size int64, known bool)
+
+	logBytes atomic.Int64 // the size of the open logs
 
 	measuring sync.Mutex // keeps an older measurement from replacing a newer one
 

@@ -516,4 +516,13 @@ var (
 			Description: "The log grows until you set its limits again.",
 		},
 	})
+	MoveLacksRoom = declare(Type{
+		Cause: "move_lacks_room", ExitCode: 71, Impact: Advisory, Shared: true,
+		Summary: "no disk has room for a replica of a log that must move",
+		Link:    "operate/logs.md#moves-need-room",
+		Alert: &Alert{
+			Name: "RivvenMoveLacksRoom", For: 10 * time.Minute,
+			Description: "A repair or a drain waits, so that it doesn't stop the appends to other logs.",
+		},
+	})
 )

@@ -10,11 +10,14 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/extensions"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 )
 
 // State is what a replica knows about its copy.
 type State struct {
 	Leads bool
+	Disk  *room.Disk // nil for an app's own storage
 	// The offsets of the oldest event, the synced end, and the high watermark as far as it is known.
 	Start, End, Safe uint64
 	Bytes            int64 // -1 if the storage doesn't tell
@@ -51,6 +54,7 @@ func (r *Replica) compare(o *Replica) int {
 // Totals sums up the replicas of a topic on one node.
 type Totals struct {
 	Topic, TopicID string
+	Disk           *room.Disk // nil for an app's own storage
 	Replicas       int
 	Unsized        int   // replicas whose storage doesn't tell its size
 	Bytes          int64 // of the others
@@ -65,6 +69,8 @@ type Registry struct {
 	mu       sync.Mutex
 	topics   map[string]*topic // by name and id
 	troubled []*Entry
+	// partitions is nil until Attach is called.
+	partitions func(topic string) int
 }
 
 type topic struct {
@@ -131,7 +137,10 @@ func (e *Entry) Set(s State) {
 
 func (e *Entry) set(s State) {
 	r, t, old := e.registry, &e.topic.totals, &e.replica.State
-	t.Bytes += max(s.Bytes, 0) - max(old.Bytes, 0)
+	growth := max(s.Bytes, 0) - max(old.Bytes, 0)
+	t.Bytes += growth
+	t.Disk = cmp.Or(s.Disk, t.Disk)
+	cmp.Or(s.Disk, old.Disk).CountLogs(growth)
 	t.Unsized += int(min(old.Bytes, 0) - min(s.Bytes, 0))
 	t.AppendedEvents += s.AppendedEvents - min(old.AppendedEvents, s.AppendedEvents)
 	t.AppendedBytes += s.AppendedBytes - min(old.AppendedBytes, s.AppendedBytes)

@@ -9,7 +9,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/internal/status/logstatus"
-	"github.com/hupe1980/rivven-cluster/node/diagnose"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
@@ -19,6 +18,7 @@ type facts struct {
 	disks    []room.State
 	topics   []logstatus.Totals
 	troubled []logstatus.Replica
+	replicas *logstatus.Registry
 }
 
 func (f facts) problems() []actors.Problem {
@@ -76,24 +76,6 @@ func (f facts) low() actors.Problem {
 		}
 	}
 	return p
-}
-
-// makeRoom proposes a retention that keeps a half of the largest topic, or down to a quarter if the disk needs that.
-func (f facts) makeRoom(d room.State) string {
-	if f.bytes() <= d.Lacking || f.bytes() < d.Size/100 {
-		return fmt.Sprintf("remove other files from the disk, or enlarge it or its quota, by at least %s", plural.Bytes(max(d.Lacking, d.Size/10-d.Room, 1<<20)))
-	}
-	largest, needed := slices.MaxFunc(f.topics, func(a, b logstatus.Totals) int { return cmp.Compare(a.Bytes, b.Bytes) }), d.Lacking
-	if d.HoldsData {
-		needed = max(needed, diagnose.MinDiskFree+diagnose.MinDiskFree/4-d.Free)
-	}
-	keep := min(max(largest.Bytes-needed, largest.Bytes/4), largest.Bytes/2) / int64(largest.Replicas)
-	limit := fmt.Sprintf("%dKiB", max(keep>>10, 1))
-	if keep >= 16<<20 {
-		limit = fmt.Sprintf("%dMiB", keep>>20)
-	}
-	return fmt.Sprintf(`enlarge the disk, or give up the older events of the largest topic for good with "rivven-node topics update %s --set log.max_bytes=%s"; see also "rivven-node topics trim --help"`,
-		largest.Topic, limit)
 }
 
 // openGap returns the first gap that nobody has accepted and that is lost, or isn't. It may return nil.

@@ -32,7 +32,7 @@ func TestFindings(t *testing.T) {
 		want    string
 	}{
 		{room.State{HoldsLogs: true, HoldsData: true, Size: 1 << 40, Room: 1 << 33}, state{Bytes: mib}, ""},
-		{room.State{HoldsLogs: true, Dir: "/logs", Size: 100 << 30, Free: 3 << 30, Room: 2 << 30}, state{Bytes: 48 << 30}, "topic_disk_low|/logs is 97% full|log.max_bytes=24576MiB"},
+		{room.State{HoldsLogs: true, Dir: "/logs", Size: 100 << 30, Free: 3 << 30, Room: 2 << 30}, state{Bytes: 48 << 30}, "topic_disk_low|/logs is 97% full|oldest 18.0GiB"},
 		{room.State{Full: true, Size: 1 << 30, Lacking: 9 * mib}, state{Bytes: mib}, "disk_full|remove other files"},
 		{room.State{}, state{Bytes: -1, Full: true}, "disk_full|topics trim orders"},
 		{room.State{}, state{Gaps: []logstatus.Gap{{From: 4, To: 7, Why: "EIO"}}}, "topic_copy_damaged|offsets 4 to 6 of orders/0|1 other partition|EIO|drain 2"},
@@ -44,7 +44,7 @@ func TestFindings(t *testing.T) {
 		m, publish := newNode(2)
 		found := func() string {
 			var all []string
-			for _, p := range (facts{2, []room.State{c.disk}, m.replicas.Topics(), m.replicas.Troubled()}).problems() {
+			for _, p := range (facts{2, []room.State{c.disk}, m.replicas.Topics(), m.replicas.Troubled(), m.replicas}).problems() {
 				if p.Message != "" {
 					all = append(all, p.Cause, p.Message, p.NextStep)
 				}
@@ -99,5 +99,18 @@ func TestDiskWithoutInodesIsNotShortOfBytes(t *testing.T) {
 	f.disks = []room.State{{Full: true, NoInodes: true, Size: 1 << 30}}
 	if got := fmt.Sprint(f.problems()); !strings.Contains(got, "no inodes left") || strings.Contains(got, "MiB") {
 		t.Errorf("got %s", got)
+	}
+}
+
+// A retention that suits this node's partitions might delete nearly all of a larger one elsewhere.
+func TestAdviceTouchesNoUnknownPartition(t *testing.T) {
+	m, publish := newNode(1)
+	for p := range uint32(23) {
+		publish("orders", p, logstatus.State{Bytes: 1 << 10})
+	}
+	publish("orders", 39, logstatus.State{Bytes: 104 << 20, Start: 100, End: 204})
+	advice := facts{topics: m.replicas.Topics(), replicas: m.replicas}.makeRoom(room.State{Size: 120 << 20, Room: 8 << 20})
+	if !strings.Contains(advice, `topics trim orders 39 --offset 116" deletes about the oldest 16.0MiB`) {
+		t.Errorf("the advice is to %s", advice)
 	}
 }

@@ -62,7 +62,7 @@ func New(node uint64, disks *room.Disks, replicas *logstatus.Registry, metrics a
 // Check is called every second. It measures the disks, updates the metrics, and returns a problem for each
 // cause that it watches. Those that don't apply have no message.
 func (m *Monitor) Check(ctx actor.Context) []actors.Problem {
-	f := facts{node: m.node, topics: m.replicas.Topics(), troubled: m.replicas.Troubled()}
+	f := facts{node: m.node, topics: m.replicas.Topics(), troubled: m.replicas.Troubled(), replicas: m.replicas}
 	for _, d := range m.disks.All() {
 		m.measure(ctx, d)
 		f.disks = append(f.disks, d.State())

@@ -38,6 +38,7 @@ type Report struct {
 	Topics   []client.LogSummary          `json:"topics,omitempty"` // one more than the limit, if the node has more
 	Disks    []client.Disk                `json:"disks,omitempty"`
 	Replicas map[uint32]client.LogReplica `json:"replicas,omitempty"` // by partition
+	Bytes    int64                        `json:"bytes,omitempty"`    // of all topics
 }
 
 // Answer returns the Report for a Query, or nil if that can't be decoded. It doesn't block.
@@ -66,6 +67,7 @@ func (m *Monitor) report(q Query) (out Report) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range m.replicas.Topics() {
+		out.Bytes += t.Bytes
 		if t.Topic > q.After && strings.HasPrefix(t.Topic, q.Prefix) && len(out.Topics) <= q.limit() {
 			summary := client.LogSummary{Name: t.Topic, ID: t.TopicID, Replicas: t.Replicas, Bytes: t.Bytes, PerSecond: m.rates[t.TopicID]}
 			if t.Unsized > 0 {

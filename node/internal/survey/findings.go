@@ -245,6 +245,11 @@ func (v *View) replicaFindings() []client.Finding {
 	return out
 }
 
+// Reports says whether any node reports a problem with a cause.
+func (v *View) Reports(cause client.Cause) bool {
+	return slices.ContainsFunc(v.reportedFindings(), func(f client.Finding) bool { return f.Cause == cause })
+}
+
 // reportedFindings returns a finding for each node and cause of [actors.ReportProblem], and only one for
 // a cause that is about the whole cluster.
 func (v *View) reportedFindings() []client.Finding {

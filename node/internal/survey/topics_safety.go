@@ -124,3 +124,6 @@ func (v *View) TopicHoldings(id uint64) (out TopicHoldings) {
 	}
 	return out
 }
+
+// HasTrackedTopics reports whether any topic is tracked.
+func (v *View) HasTrackedTopics() bool { return len(v.tracked) > 0 }

@@ -82,12 +82,18 @@ func (a program) followDrain(ctx context.Context, c *client.Client, status *clie
 }
 
 func holdings(s *client.DrainStatus) string {
-	return plural.Of(s.Replicas, "replica") + " and " + plural.Of(s.Leaders, "leadership")
+	replicas := plural.Of(s.Replicas, "replica")
+	if s.Bytes > 0 {
+		replicas += " with " + plural.Bytes(s.Bytes) + " of logs"
+	}
+	return replicas + " and " + plural.Of(s.Leaders, "leadership")
 }
 
 // awaited returns what the drain waits for in tracked topics, as the end of a line.
 func awaited(s *client.DrainStatus) string {
 	switch {
+	case s.MissingBytes > 0:
+		return "; the other nodes lack " + plural.Bytes(s.MissingBytes) + " of room to take them all"
 	case s.Progress != "":
 		return "; waiting for " + command.Escape(s.Progress)
 	case s.Dropping > 0:

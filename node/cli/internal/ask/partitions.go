@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -73,7 +74,8 @@ func (a program) plan(o *command.Connection) *cobra.Command {
 		Use: "plan", Short: "Show the moves of replicas that the cluster would make now", Args: cobra.NoArgs,
 		Long: `Show the moves of replicas that the cluster would make now, with their reasons,
 and change nothing. With --drain it shows what would move if these nodes were
-drained. The cluster makes a few moves at a time.`,
+drained. The cluster makes a few moves at a time. Moves of logs show their
+sizes, and those that wait for room show how much is missing.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, _ []string) error {
 			ids := make([]uint64, len(drain))
 			for i, id := range drain {
@@ -84,27 +86,49 @@ drained. The cluster makes a few moves at a time.`,
 				return err
 			}
 			return a.Print(plan, func(b *bytes.Buffer) {
-				defer a.splitTable(b, plan.Splits)
-				switch {
-				case plan.BalancePaused:
-					b.WriteString(balancePaused + "\n")
-				case len(plan.Moves) == 0:
-					b.WriteString("all replicas are where they should be\n")
-				}
-				if len(plan.Moves) == 0 {
-					return
-				}
-				t := command.Table{Header: []string{"NAME", "PARTITION", "BEFORE", "AFTER", "REASON"}}
-				for _, m := range plan.Moves {
-					t.Row(m.Name, m.Partition, plural.IDs(m.Before), plural.IDs(m.After), m.Reason)
-				}
-				t.Write(b, a.Color)
-				if plan.More > 0 {
-					fmt.Fprintf(b, "and %d more\n", plan.More)
-				}
+				a.moveTables(b, plan)
+				a.splitTable(b, plan.Splits)
 			})
 		}),
 	}
 	c.Flags().UintSliceVar(&drain, "drain", nil, "ids of nodes to plan without")
 	return c
+}
+
+func (a program) moveTables(b *bytes.Buffer, plan *client.Plan) {
+	switch {
+	case plan.BalancePaused:
+		b.WriteString(balancePaused + "\n")
+	case len(plan.Moves)+len(plan.Waiting) == 0:
+		b.WriteString("all replicas are where they should be\n")
+	}
+	a.moveTable(b, plan.Moves)
+	if plan.More > 0 {
+		fmt.Fprintf(b, "and %d more\n", plan.More)
+	}
+	if len(plan.Waiting) > 0 {
+		fmt.Fprintf(b, "these moves wait, because the disks lack %s of room for logs:\n", plural.Bytes(plan.MissingBytes))
+		a.moveTable(b, plan.Waiting)
+	}
+}
+
+func (a program) moveTable(b *bytes.Buffer, moves []client.ReplicaMove) {
+	t := command.Table{Header: []string{"NAME", "PARTITION", "BEFORE", "AFTER", "REASON"}}
+	switch {
+	case len(moves) == 0:
+		return
+	case slices.ContainsFunc(moves, func(m client.ReplicaMove) bool { return m.MissingBytes > 0 }):
+		t.Header = append(t.Header, "SIZE", "MISSING")
+	case slices.ContainsFunc(moves, func(m client.ReplicaMove) bool { return m.Bytes > 0 }):
+		t.Header = append(t.Header, "SIZE")
+	}
+	for _, m := range moves {
+		size := "-"
+		if m.Bytes > 0 {
+			size = plural.Bytes(m.Bytes)
+		}
+		row := []any{m.Name, m.Partition, plural.IDs(m.Before), plural.IDs(m.After), m.Reason, size, plural.Bytes(m.MissingBytes)}
+		t.Row(row[:len(t.Header)]...)
+	}
+	t.Write(b, a.Color)
 }

@@ -113,7 +113,7 @@ func (a topicCommands) logTable(b *bytes.Buffer, d describedTopic) {
 		if !p.Oldest.IsZero() {
 			oldest = p.Oldest.Format(time.RFC3339)
 		}
-		t.Row(p.Partition, p.Start, p.End, plural.Bytes(p.Bytes), oldest, lagsOf(p, assigned.Replicas), orDash(logNotes(p)))
+		t.Row(p.Partition, p.Start, p.End, plural.Bytes(p.Bytes), oldest, lagsOf(p, assigned.Replicas), orDash(logNotes(p, assigned)))
 	}
 	b.WriteByte('\n')
 	t.Write(b, a.Color)
@@ -131,7 +131,7 @@ func lagsOf(p client.PartitionLog, nodes []uint64) string {
 	return strings.Join(lags, ",")
 }
 
-func logNotes(p client.PartitionLog) string {
+func logNotes(p client.PartitionLog, assigned *client.Partition) string {
 	var notes []string
 	note := func(applies bool, format string, args ...any) {
 		if text := fmt.Sprintf(format, args...); applies && !slices.Contains(notes, text) {
@@ -144,6 +144,8 @@ func logNotes(p client.PartitionLog) string {
 		if r.Full {
 			full = append(full, r.Node)
 		}
+		arrives := assigned.Move != nil && slices.Contains(assigned.Move.To, r.Node) && !slices.Contains(assigned.ISR, r.Node)
+		note(arrives && r.Bytes >= 0, "node %d has copied %s", r.Node, plural.Bytes(r.Bytes))
 		note(r.Damaged, "damaged on node %d", r.Node)
 		note(r.ExpiryWaits, "log.max_age waits for the clocks")
 		for _, g := range r.Gaps {

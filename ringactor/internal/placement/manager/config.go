@@ -119,5 +119,5 @@ func stopChild(supervisor actor.Supervisor, child *actor.PID, _, _ any) {
 
 // WireTypes returns the messages that the partition manager accepts from other nodes.
 func WireTypes() []proto.Message {
-	return []proto.Message{&partition.CreateTopic{}, &partition.DeleteTopic{}, &partition.ListTopics{}, &partition.DescribeTopic{}, &partition.ReportSettled{}, &partition.ReportLoad{}, &partition.GetPlan{}, &ReportKinds{}, &partition.GrowTopic{}, &Ping{}, &ReportLinks{}, &Clock{}}
+	return []proto.Message{&partition.CreateTopic{}, &partition.DeleteTopic{}, &partition.ListTopics{}, &partition.DescribeTopic{}, &partition.ReportSettled{}, &partition.ReportLoad{}, &partition.GetPlan{}, &ReportKinds{}, &partition.GrowTopic{}, &Ping{}, &ReportLinks{}, &ReportRoom{}, &Clock{}}
 }

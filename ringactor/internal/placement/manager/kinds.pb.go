@@ -208,6 +208,183 @@ func (x *Clock) GetUnixMs() int64 {
 	return 0
 }
 
+// ReportRoom tells the controller about the sender's disks for logs. It has no answer, and is repeated every ten
+// seconds, or sooner after a change. The controller must have feature level 9.
+type ReportRoom struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Up to 8.
+	Disks         []*LogDisk `protobuf:"bytes,1,rep,name=disks,proto3" json:"disks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportRoom) Reset() {
+	*x = ReportRoom{}
+	mi := &file_ringactor_internal_placement_manager_kinds_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportRoom) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportRoom) ProtoMessage() {}
+
+func (x *ReportRoom) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_placement_manager_kinds_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportRoom.ProtoReflect.Descriptor instead.
+func (*ReportRoom) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_placement_manager_kinds_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ReportRoom) GetDisks() []*LogDisk {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+type LogDisk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The bytes that logs take, and that they may take until appends are refused.
+	Used     int64 `protobuf:"varint,1,opt,name=used,proto3" json:"used,omitempty"`
+	Capacity int64 `protobuf:"varint,2,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	// Up to 256 logs, the largest first, and the number of the others.
+	Largest       []*LogSize `protobuf:"bytes,3,rep,name=largest,proto3" json:"largest,omitempty"`
+	Others        uint32     `protobuf:"varint,4,opt,name=others,proto3" json:"others,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogDisk) Reset() {
+	*x = LogDisk{}
+	mi := &file_ringactor_internal_placement_manager_kinds_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogDisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogDisk) ProtoMessage() {}
+
+func (x *LogDisk) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_placement_manager_kinds_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogDisk.ProtoReflect.Descriptor instead.
+func (*LogDisk) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_placement_manager_kinds_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *LogDisk) GetUsed() int64 {
+	if x != nil {
+		return x.Used
+	}
+	return 0
+}
+
+func (x *LogDisk) GetCapacity() int64 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
+func (x *LogDisk) GetLargest() []*LogSize {
+	if x != nil {
+		return x.Largest
+	}
+	return nil
+}
+
+func (x *LogDisk) GetOthers() uint32 {
+	if x != nil {
+		return x.Others
+	}
+	return 0
+}
+
+type LogSize struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition     uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogSize) Reset() {
+	*x = LogSize{}
+	mi := &file_ringactor_internal_placement_manager_kinds_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogSize) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogSize) ProtoMessage() {}
+
+func (x *LogSize) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_placement_manager_kinds_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogSize.ProtoReflect.Descriptor instead.
+func (*LogSize) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_placement_manager_kinds_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *LogSize) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *LogSize) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *LogSize) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 var File_ringactor_internal_placement_manager_kinds_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_placement_manager_kinds_proto_rawDesc = "" +
@@ -222,7 +399,19 @@ const file_ringactor_internal_placement_manager_kinds_proto_rawDesc = "" +
 	"\vReportLinks\x12 \n" +
 	"\vunreachable\x18\x01 \x03(\x04R\vunreachable\" \n" +
 	"\x05Clock\x12\x17\n" +
-	"\aunix_ms\x18\x01 \x01(\x03R\x06unixMsBIZGgithub.com/hupe1980/rivven-cluster/ringactor/internal/placement/managerb\x06proto3"
+	"\aunix_ms\x18\x01 \x01(\x03R\x06unixMs\">\n" +
+	"\n" +
+	"ReportRoom\x120\n" +
+	"\x05disks\x18\x01 \x03(\v2\x1a.rivven.manager.v1.LogDiskR\x05disks\"\x87\x01\n" +
+	"\aLogDisk\x12\x12\n" +
+	"\x04used\x18\x01 \x01(\x03R\x04used\x12\x1a\n" +
+	"\bcapacity\x18\x02 \x01(\x03R\bcapacity\x124\n" +
+	"\alargest\x18\x03 \x03(\v2\x1a.rivven.manager.v1.LogSizeR\alargest\x12\x16\n" +
+	"\x06others\x18\x04 \x01(\rR\x06others\"S\n" +
+	"\aLogSize\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytesBIZGgithub.com/hupe1980/rivven-cluster/ringactor/internal/placement/managerb\x06proto3"
 
 var (
 	file_ringactor_internal_placement_manager_kinds_proto_rawDescOnce sync.Once
@@ -236,21 +425,26 @@ func file_ringactor_internal_placement_manager_kinds_proto_rawDescGZIP() []byte 
 	return file_ringactor_internal_placement_manager_kinds_proto_rawDescData
 }
 
-var file_ringactor_internal_placement_manager_kinds_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_ringactor_internal_placement_manager_kinds_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_ringactor_internal_placement_manager_kinds_proto_goTypes = []any{
 	(*ReportKinds)(nil),   // 0: rivven.manager.v1.ReportKinds
 	(*Ping)(nil),          // 1: rivven.manager.v1.Ping
 	(*ReportLinks)(nil),   // 2: rivven.manager.v1.ReportLinks
 	(*Clock)(nil),         // 3: rivven.manager.v1.Clock
-	(*metadata.Kind)(nil), // 4: rivven.metadata.v1.Kind
+	(*ReportRoom)(nil),    // 4: rivven.manager.v1.ReportRoom
+	(*LogDisk)(nil),       // 5: rivven.manager.v1.LogDisk
+	(*LogSize)(nil),       // 6: rivven.manager.v1.LogSize
+	(*metadata.Kind)(nil), // 7: rivven.metadata.v1.Kind
 }
 var file_ringactor_internal_placement_manager_kinds_proto_depIdxs = []int32{
-	4, // 0: rivven.manager.v1.ReportKinds.kinds:type_name -> rivven.metadata.v1.Kind
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	7, // 0: rivven.manager.v1.ReportKinds.kinds:type_name -> rivven.metadata.v1.Kind
+	5, // 1: rivven.manager.v1.ReportRoom.disks:type_name -> rivven.manager.v1.LogDisk
+	6, // 2: rivven.manager.v1.LogDisk.largest:type_name -> rivven.manager.v1.LogSize
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_placement_manager_kinds_proto_init() }
@@ -264,7 +458,7 @@ func file_ringactor_internal_placement_manager_kinds_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_placement_manager_kinds_proto_rawDesc), len(file_ringactor_internal_placement_manager_kinds_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

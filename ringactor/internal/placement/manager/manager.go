@@ -59,6 +59,7 @@ type manager struct {
 	actors     topicActors
 	exits      exitWatch
 	links      linkWatch
+	rooms      roomWatch
 	own        ownPartitions
 	view       sharedView
 	clocks     clockPoll
@@ -81,6 +82,7 @@ func newManager(cfg Config, opened *openedReplicas) *manager {
 	m.actors = topicActors{m: m, creating: map[string]bool{}}
 	m.exits = exitWatch{m: m}
 	m.links = newLinkWatch(m)
+	m.rooms = roomWatch{m: m, received: map[uint64]receivedRoom{}}
 	m.view, m.clocks = sharedView{m: m, next: map[string][]*actor.PID{}}, clockPoll{m: m}
 	return m
 }
@@ -209,6 +211,7 @@ func (m *manager) onTick(ctx actor.Context) {
 	m.groups.raiseReplicas(ctx)
 	m.reporter.announce(ctx)
 	m.links.onTick(ctx)
+	m.rooms.onTick(ctx)
 	m.clocks.advance(ctx)
 	m.actors.onTick(ctx)
 	if m.ticks%loadTicks == 0 {
@@ -243,6 +246,7 @@ func (m *manager) onTableChanged(ctx actor.Context) {
 	m.clocks.advance(ctx)
 	m.actors.sync(ctx)
 	m.exits.ping(ctx, nil)
+	m.rooms.introduce(ctx)
 	m.reporter.announce(ctx)
 }
 
@@ -258,6 +262,8 @@ func (m *manager) onLeaderChanged(ctx actor.Context, e *consensus.LeaderChanged)
 		m.log.Info("no longer the partition controller", zap.Uint64("term", e.GetTerm()), zap.Uint64("leader", m.leader.GetNodeId()))
 		m.controller.stepDown(ctx)
 	}
+	m.rooms.sent = nil
+	m.rooms.introduce(ctx)
 	m.controller.advance(ctx)
 }
 

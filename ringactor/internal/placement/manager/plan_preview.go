@@ -87,17 +87,31 @@ func preview(cluster *topicelections.Cluster, drain []uint64) proto.Message {
 				plan.More += uint32(len(moves) - i)
 				return
 			}
-			move := &moves[i]
-			kept := slices.DeleteFunc(slices.Clone(move.Replicas), func(id uint64) bool { return slices.Contains(move.Added, id) })
-			before := slices.Concat(kept, move.Removed)
-			slices.Sort(before)
-			plan.Moves = append(plan.Moves, &partition.ReplicaMove{
-				Name: move.Name, Topic: topic, Partition: move.Index, Before: before, After: move.Replicas, Reason: move.Reason.String(),
-			})
+			plan.Moves = append(plan.Moves, previewMove(cluster, &moves[i], topic))
 		}
 	}
 	add(kinds, false)
 	add(topics, true)
-	add(tracked, true)
+	add(tracked.Moves, true)
+	for i := range tracked.Waiting {
+		w := &tracked.Waiting[i]
+		plan.MissingBytes += w.Missing
+		if i < maxPreviewed {
+			move := previewMove(cluster, &w.ReplicaMove, true)
+			move.MissingBytes = w.Missing
+			plan.Waiting = append(plan.Waiting, move)
+		}
+	}
 	return plan
+}
+
+func previewMove(cluster *topicelections.Cluster, move *placement.ReplicaMove, topic bool) *partition.ReplicaMove {
+	kept := slices.DeleteFunc(slices.Clone(move.Replicas), func(id uint64) bool { return slices.Contains(move.Added, id) })
+	before := slices.Concat(kept, move.Removed)
+	slices.Sort(before)
+	out := &partition.ReplicaMove{Name: move.Name, Topic: topic, Partition: move.Index, Before: before, After: move.Replicas, Reason: move.Reason.String()}
+	if topic {
+		out.Bytes = cluster.BytesOf(move)
+	}
+	return out
 }

@@ -14,13 +14,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topichost"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
 
 // cluster returns the input for planning topics: the metadata s, and which of its nodes are up, slow or cut off.
 func (c *controller) cluster(s metadata.State) *topicelections.Cluster {
 	cluster := &topicelections.Cluster{
 		State: s, Nodes: c.kinds.nodes(s), Presence: make(map[uint64]topicelections.Presence, s.NodeCount()),
-		Slow: c.m.monitor.slow, Links: c.m.links.all,
+		Slow: c.m.monitor.slow, Links: c.m.links.all, Rooms: c.m.rooms.rooms,
 	}
 	for n := range s.Nodes() {
 		cluster.Presence[n.NodeId] = c.m.exits.presence(n)
@@ -86,12 +87,12 @@ func (c *controller) countSteps(steps []*metadata.PartitionStep) {
 	for _, step := range steps {
 		counts[step.Type]++
 		level := zap.DebugLevel
-		if step.Type == metadata.PartitionStep_ACCEPT_LOSS {
+		if step.Type == metadata.PartitionStep_ACCEPT_LOSS || step.Reason == placement.RoomLacking.String() {
 			level = zap.WarnLevel
 		}
 		if line := c.m.log.Check(level, "planned a step"); line != nil {
 			line.Write(zap.String("step", strings.ToLower(step.Type.String())), zap.String("topic", step.Topic), zap.Uint32("partition", step.Partition),
-				zap.Uint64("node", step.NodeId), zap.Uint64s("nodes", step.Nodes))
+				zap.Uint64("node", step.NodeId), zap.Uint64s("nodes", step.Nodes), zap.String("reason", step.Reason))
 		}
 	}
 	for typ, count := range counts {

@@ -53,6 +53,10 @@ func (m *manager) onRequest(ctx actor.Context, request any, peer *actors.PeerInf
 		if peer != nil {
 			m.links.onReport(peer.NodeID, request)
 		}
+	case *ReportRoom:
+		if peer != nil {
+			m.rooms.onReport(ctx, peer.NodeID, request)
+		}
 	case *Clock:
 		done(ctx, &Clock{UnixMs: m.env.Now().UnixMilli()})
 	case *partition.GetPlan:

@@ -83,6 +83,8 @@ func (pl *Planner) nextJob() time.Duration {
 	switch {
 	case b.running != nil || !pl.tally.complete || len(pl.agenda.urgent)+len(pl.stepped) > 0 && !pl.isOverdue() || len(pl.agenda.topics) == 0:
 		return 0
+	case b.replicasAt != 0 && pl.waits.now < pl.shortage.reportsDue:
+		return pl.shortage.reportsDue
 	case pl.mayBalanceLeaders():
 		return earliest(b.replicasAt, b.leadersAt)
 	}
@@ -102,7 +104,7 @@ type Job struct {
 	// outdated belongs to the planner.
 	outdated bool
 
-	moves     []placement.ReplicaMove
+	verdict   Verdict
 	handovers []leaderMove
 	err       error
 }
@@ -132,7 +134,7 @@ func (pl *Planner) newJob() *Job {
 
 // CurrentTroubles returns a copy of what the plans have found, for placing new partitions and for previews.
 func (pl *Planner) CurrentTroubles() Troubles {
-	return Troubles{Avoided: pl.Avoided, unfit: maps.Clone(pl.repairs.unfit)}
+	return Troubles{Avoided: pl.Avoided, unfit: maps.Clone(pl.repairs.unfit), justMoved: pl.shortage.justMoved()}
 }
 
 // Run does the work. It takes time in proportion to all partitions.
@@ -141,9 +143,9 @@ func (j *Job) Run() {
 		j.handovers, j.err = j.planLeaders()
 	}
 	if j.replicas {
-		sets := j.cluster.replicaSets(func(t *metadata.Topic) bool { return t.Cluster == j.clusterID })
+		sets, copying := j.cluster.replicaSets(func(t *metadata.Topic) bool { return t.Cluster == j.clusterID })
 		moves, err := j.cluster.planReplicas(sets, len(sets))
-		j.moves, j.err = Unpaused(j.cluster.State, moves), cmp.Or(j.err, err)
+		j.verdict, j.err = j.cluster.judge(Unpaused(j.cluster.State, moves), copying), cmp.Or(j.err, err)
 	}
 }
 
@@ -184,7 +186,10 @@ func (pl *Planner) Finish(j *Job) error {
 	if j.leaders {
 		b.leaders = j.handovers
 	}
-	for _, m := range j.moves {
+	if j.replicas {
+		pl.onVerdict(j)
+	}
+	for _, m := range j.verdict.Moves {
 		if isOptional(m) {
 			b.optional.push(m)
 		} else {

@@ -20,6 +20,8 @@ func (pl *Planner) catchUp(c Cluster, settings Settings) {
 	pl.onRecords(last.State)
 	pl.tally.Update(c.State)
 	pl.onNodes(&last, newRules || !pl.begun)
+	pl.onRooms(&last)
+	pl.awaitReports()
 	pl.begun = true
 	if !pl.calm && now >= pl.changedAt+calmTime {
 		pl.calm = true
@@ -54,6 +56,7 @@ func (pl *Planner) onRecords(before metadata.State) {
 	if pl.begun {
 		for old, p := range pl.State.ChangedPartitions(before) {
 			pl.onPartition(old, p)
+			pl.noteEndOfMove(old, p)
 		}
 	}
 }

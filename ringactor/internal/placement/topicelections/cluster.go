@@ -36,6 +36,8 @@ type Cluster struct {
 	Slow map[uint64]leaderrank.Slowness
 	// Links says which running nodes can't reach each other.
 	Links Links
+	// Rooms has the reports of the nodes that have disks for logs. Nobody changes the map.
+	Rooms map[uint64]*Room
 	// Troubles says which replicas and nodes keep failing. See [Planner.CurrentTroubles].
 	Troubles
 }

@@ -17,9 +17,9 @@ const (
 )
 
 // replicaSets returns the partitions of tracked topics as placement sees them. The replicas of an offline
-// partition stay, because there is no leader to copy from.
-func (c *Cluster) replicaSets(wanted func(*metadata.Topic) bool) []placement.ReplicaSet {
-	sets := make([]placement.ReplicaSet, 0, c.State.PartitionCount())
+// partition stay, because there is no leader to copy from. It also returns those that may be copying, which saves the gate a second walk.
+func (c *Cluster) replicaSets(wanted func(*metadata.Topic) bool) (sets []placement.ReplicaSet, copying []*metadata.Partition) {
+	sets = make([]placement.ReplicaSet, 0, c.State.PartitionCount())
 	for t := range c.State.Topics() {
 		if !t.Tracked || !wanted(t) {
 			continue
@@ -27,6 +27,9 @@ func (c *Cluster) replicaSets(wanted func(*metadata.Topic) bool) []placement.Rep
 		declares := c.declaring(t)
 		kind := c.Restrict(declares)
 		for p := range c.State.PartitionsOf(t.Name) {
+			if c.mayBeCopying(p) {
+				copying = append(copying, p)
+			}
 			set := setOf(t, p, kind)
 			if c.unfit[keyOf(p)] != nil {
 				set.Kind = c.Restrict(func(n placement.Node) bool { return declares(n) && !c.isUnfit(keyOf(p), n.ID) })
@@ -36,7 +39,7 @@ func (c *Cluster) replicaSets(wanted func(*metadata.Topic) bool) []placement.Rep
 			}
 		}
 	}
-	return sets
+	return sets, copying
 }
 
 func (c *Cluster) declaring(t *metadata.Topic) func(placement.Node) bool {
@@ -48,8 +51,10 @@ func setOf(t *metadata.Topic, p *metadata.Partition, kind string) placement.Repl
 }
 
 // AllMoves returns all moves that the replicas of tracked topics should make, the most urgent first.
-func (c *Cluster) AllMoves() ([]placement.ReplicaMove, error) {
-	return c.planReplicas(c.replicaSets((*metadata.Topic).GetTracked), placement.Unlimited)
+func (c *Cluster) AllMoves() (Verdict, error) {
+	sets, copying := c.replicaSets((*metadata.Topic).GetTracked)
+	moves, err := c.planReplicas(sets, placement.Unlimited)
+	return c.judge(Unpaused(c.State, moves), copying), err
 }
 
 // planReplicas is [placement.PlanReplicas], but uses the avoided nodes only for repairs that no other node can take.

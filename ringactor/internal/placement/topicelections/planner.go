@@ -50,11 +50,12 @@ type Planner struct {
 	// sweepLimit is maxSwept, except in tests.
 	sweepLimit int
 
-	agenda  agenda
-	waits   Waits
-	tally   tally
-	repairs repairs
-	balance balance
+	agenda   agenda
+	waits    Waits
+	tally    tally
+	repairs  repairs
+	balance  balance
+	shortage shortage
 	// stepped has the records for which the last plan has made steps.
 	stepped []part
 }
@@ -194,6 +195,7 @@ func (r *round) review(key partitionKey) {
 	} else {
 		r.maintain(p)
 	}
+	r.cancelIfStarved(p)
 	r.noteMove(p)
 	r.agenda.timers.Set(key, r.waits.next)
 }

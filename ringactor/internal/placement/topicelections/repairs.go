@@ -28,6 +28,8 @@ type Troubles struct {
 	Avoided []uint64
 	// unfit lists, for some partitions, the nodes that they must leave or stay away from.
 	unfit map[partitionKey][]uint64
+	// justMoved has the partitions whose new copies may be missing from the reports of room.
+	justMoved map[partitionKey]bool
 }
 
 // repairs is what a planner knows about broken replicas.

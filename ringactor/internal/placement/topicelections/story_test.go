@@ -34,6 +34,7 @@ type story struct {
 	presence map[uint64]Presence
 	diedAt   map[uint64]time.Duration
 	links    Links
+	rooms    map[uint64]*Room
 	// rollCalls has the numbers of all roll calls so far.
 	rollCalls []uint64
 	// options has the NAME=VALUE of the present command.
@@ -116,8 +117,14 @@ func (s *story) doOn(node uint64, verb string) {
 	case "dead": // as the controller now knows
 		s.presence[node], s.diedAt[node] = Down, s.now
 		s.apply(&metadata.UpdateNode{NodeId: node, Generation: generation, State: metadata.NodeDead.Enum()})
-	case "drain":
-		s.apply(&metadata.UpdateNode{NodeId: node, Generation: generation, Drain: new(true)})
+	case "disk": // a report of 1000 bytes, which lists the node's copy if it has a size
+		var logs []LogSize
+		if size := s.option("log", 0); size > 0 {
+			logs = []LogSize{{Topic: storyTopic, Bytes: int64(size)}}
+		}
+		s.rooms[node] = &Room{Disks: []*Disk{NewDisk(int64(s.option("used", 0)), 1000, logs, 0)}}
+	case "drain", "undrain":
+		s.apply(&metadata.UpdateNode{NodeId: node, Generation: generation, Drain: new(verb == "drain")})
 	case "prefer":
 		s.apply(&metadata.ElectLeader{Topic: storyTopic, NodeId: node})
 	case "open":
@@ -150,7 +157,7 @@ func (s *story) doOn(node uint64, verb string) {
 func (s *story) create(replicas []uint64) {
 	*s = story{
 		t: s.t, options: s.options, planner: NewPlanner(), now: storyStart, presence: map[uint64]Presence{}, diedAt: map[uint64]time.Duration{},
-		settings: Settings{ClusterID: "first", FailoverGrace: 30 * time.Second, ReplacementDelay: 5 * time.Minute},
+		rooms: map[uint64]*Room{}, settings: Settings{ClusterID: "first", FailoverGrace: 30 * time.Second, ReplacementDelay: 5 * time.Minute},
 	}
 	factor := uint64(len(replicas))
 	for node := range s.option("nodes", factor) {
@@ -193,7 +200,7 @@ func (s *story) report(node uint64, r *metadata.ReplicaReport) {
 }
 
 func (s *story) cluster() Cluster {
-	c := Cluster{State: s.state, Presence: maps.Clone(s.presence), Links: s.links}
+	c := Cluster{State: s.state, Presence: maps.Clone(s.presence), Links: s.links, Rooms: maps.Clone(s.rooms)}
 	for n := range s.state.Nodes() {
 		node := placement.Node{ID: n.NodeId, Zone: n.Zone, Weight: 1, Drain: n.Drain, Status: placement.Alive}
 		if s.presence[n.NodeId] == Down && s.now >= s.diedAt[n.NodeId]+s.settings.ReplacementDelay {

@@ -51,6 +51,9 @@ func (s *story) tell(commands string) string {
 		}
 	}
 	s.settle()
+	for _, w := range s.planner.Waiting() {
+		s.out = append(s.out, fmt.Sprintf("%v lacks %d bytes: %s", w.Added, w.Missing, w.Reason))
+	}
 	return strings.Join(append(s.out, "=> "+showPartition(s.partition())), "\n")
 }
 

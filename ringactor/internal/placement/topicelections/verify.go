@@ -49,8 +49,9 @@ func (pl *Planner) verifyBalance(skipped bool) error {
 	j.replicas = b.running == nil && b.replicasAt == 0 && len(b.repairs)+len(b.optional) == 0 && !skipped
 	j.leaders = b.running == nil && b.leadersAt == 0 && pl.mayBalanceLeaders()
 	switch j.Run(); {
-	case len(j.moves) > 0:
-		return fmt.Errorf("no job has planned the move %+v of %v", j.moves[0], pl.State.Partition(j.moves[0].Name, j.moves[0].Index))
+	case len(j.verdict.Moves) > 0:
+		m := j.verdict.Moves[0]
+		return fmt.Errorf("no job has planned the move %+v of %v", m, pl.State.Partition(m.Name, m.Index))
 	case len(j.handovers) > 0:
 		return fmt.Errorf("no job has planned the handover %+v", j.handovers[0])
 	}

@@ -56,6 +56,7 @@ const (
 	lossAccepted              // the partition may go on with the best copy, once all have answered
 	repair                    // a replica is out of sync, and isn't getting anywhere
 	fullLeader                // the leader has no room, and another replica has
+	noRoom                    // a move's new replica doesn't fit on its node
 )
 
 // Begin starts a new plan. Waits that this plan doesn't ask about are forgotten.

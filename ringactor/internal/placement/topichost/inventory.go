@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
@@ -57,7 +58,7 @@ func (i *inventory) refresh(ctx actor.Context, s *pass, cfg *Config) {
 		defer root.Send(self, answer)
 		var failures []error
 		for _, d := range cfg.Declarations {
-			keys, err := d.Stored(ctx, cfg.Host)
+			keys, err := d.Stored(room.WithSystem(ctx, root.ActorSystem()), cfg.Host)
 			answer.keys, failures = append(answer.keys, keys...), append(failures, err)
 		}
 		answer.err = errors.Join(failures...)

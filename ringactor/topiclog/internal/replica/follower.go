@@ -95,7 +95,7 @@ func (f *follower) advance(ctx actor.Context, now time.Duration) time.Duration {
 	}
 	f.safe = max(f.safe, min(f.leaderSafe, f.disk.end.Offset))
 	if f.refused > 0 && now >= f.roomAt {
-		if f.roomAt = now + roomPause; f.disk.room.Spare(f.refused) {
+		if f.roomAt = now + roomPause; f.takeRoom(f.refused) {
 			f.disk.room.Abandon(f.refused)
 			f.refused = 0
 		}
@@ -200,7 +200,7 @@ func (f *follower) takeOrders() *job {
 		}
 	}
 	start, size := f.wantedStart, roomFor(batches...)
-	if size > 0 && !f.disk.room.Spare(size) {
+	if size > 0 && !f.takeRoom(size) {
 		f.refuse(min(size, orderBytes))
 		batches, size = nil, 0
 	}

@@ -360,6 +360,7 @@ func (r *replica) open(ctx actor.Context, newID topic.ID) {
 				r.node.scrubs.schedule(ctx, &r.scrub.turn, r.env.Boot()+firstScrub)
 			}
 			h := &r.health
+			h.state.Disk = disk
 			h.entry = logstatus.Register(system, key.Topic, key.TopicID, key.Partition)
 			h.report.Key, h.report.Instance, h.isDue = key, newID, true
 			h.describeGaps()

@@ -101,6 +101,7 @@ func (s *store) List(ctx context.Context, host topic.Host) ([]topic.Key, error) 
 	if err != nil {
 		return nil, err
 	}
+	v.room(room.SystemIn(ctx)) // the node reports the disk from now on
 	var keys []topic.Key
 	for _, name := range names {
 		key, suffix, ok := parseName(name)
