@@ -30,7 +30,7 @@ func TestFullLinks(t *testing.T) {
 	await.Long(t)
 	links := []fullLink{{mbit: 20, lasts: 10 * time.Second}}
 	if *wideLinks {
-		links = append(links, fullLink{mbit: 1000, lasts: 1500 * time.Millisecond})
+		links = append(links, fullLink{mbit: 1000, lasts: 2500 * time.Millisecond})
 	}
 	for _, l := range links {
 		for _, l.roundTrip = range []time.Duration{time.Millisecond, 80 * time.Millisecond} {
@@ -38,9 +38,7 @@ func TestFullLinks(t *testing.T) {
 			l.test(t, "replica", (*fullLink).newReplicaCatchesUp)
 			l.test(t, "lone", (*fullLink).loneProducer)
 			l.test(t, "overload", func(l *fullLink) { l.overload(l.Node(2)) })
-			if l.carries(l.roundTrip)/5 < 1<<20 { // even on an idle link, a reader gets only one page in each round trip
-				l.test(t, "reader", (*fullLink).readerKeepsUp)
-			}
+			l.test(t, "reader", (*fullLink).readerKeepsUp)
 		}
 	}
 }

@@ -101,13 +101,16 @@ func (c *Client) read(ctx context.Context, n dispatch.Name, at Cursor, yield fun
 	var borrowed loan
 	defer c.pages.repay(&borrowed)
 	var keptBack, spare []Event
+	maxBytes := storage.MaxBytes
 	for {
 		timeout := dispatch.DefaultTimeout // the caller's deadline is for all pages together
 		if keptBack != nil {
 			timeout = min(timeout, live.Remaining(ctx, 2*timeout)/10*9)
 		}
-		f := &fetch{call: c.newCall(n, timeout), from: at, maxBytes: storage.MaxBytes, loan: &borrowed, waitUntil: math.MaxInt64, needsLeader: keptBack != nil, spare: spare}
+		f := &fetch{call: c.newCall(n, timeout), from: at, maxBytes: maxBytes, loan: &borrowed, waitUntil: math.MaxInt64, needsLeader: keptBack != nil, spare: spare}
+		began := c.node.Env.Boot()
 		page, err := f.run(ctx)
+		maxBytes = nextPageSize(f.size, c.node.Env.Boot()-began)
 		switch last := len(page.Events) - 1; {
 		case errors.Is(err, partition.ErrUnavailable) && keptBack != nil:
 			page.Events = keptBack
@@ -138,6 +141,17 @@ func (c *Client) read(ctx context.Context, n dispatch.Name, at Cursor, yield fun
 	}
 }
 
+// nextPageSize returns what to ask for after a page of some size. A reader gets one page in each round trip, so on a long,
+// wide link it needs larger pages to keep up. On a short or a narrow link they would only cost memory.
+func nextPageSize(last int, took time.Duration) int {
+	const longTrip, pageTime = 25 * time.Millisecond, 250 * time.Millisecond
+	if took < longTrip {
+		return storage.MaxBytes
+	}
+	fits := int64(last) * int64(pageTime) / int64(took)
+	return int(min(max(fits, storage.MaxBytes), logpb.MaxPage))
+}
+
 // fetch gets one page, from the leader if it can.
 type fetch struct {
 	*call
@@ -153,6 +167,8 @@ type fetch struct {
 	spare []Event
 	// loan belongs to the caller, who keeps it while it holds the page.
 	loan *loan
+	// size is the memory that the events of the result take.
+	size int
 }
 
 func (f *fetch) run(ctx context.Context) (Page, error) {
@@ -172,6 +188,7 @@ func (f *fetch) run(ctx context.Context) (Page, error) {
 	}
 	for _, packed := range answer.Batches {
 		count += int(min(packed.Count, storage.MaxEvents))
+		f.size += packed.Weight()
 	}
 	if page.Events = f.spare[:0]; f.spare == nil {
 		page.Events = make([]Event, 0, min(count, storage.MaxEvents))
@@ -187,7 +204,7 @@ func (f *fetch) run(ctx context.Context) (Page, error) {
 			page.Events = append(page.Events, Event{Data: data, Offset: at.Offset - 1, Time: written, Next: *at, Behind: end - at.Offset})
 		}
 	}
-	f.settleLoan(&page, answer.Batches)
+	f.settleLoan(&page)
 	return page, nil
 }
 
@@ -202,12 +219,8 @@ func (f *fetch) borrow() {
 }
 
 // settleLoan repays a loan that the page hasn't needed, and notes whether the next page should get one.
-func (f *fetch) settleLoan(page *Page, batches []*logpb.Batch) {
-	size := 0
-	for _, b := range batches {
-		size += b.Weight()
-	}
-	if size <= f.share() {
+func (f *fetch) settleLoan(page *Page) {
+	if f.size <= f.share() {
 		f.pages.repay(f.loan)
 	}
 	if f.share() < f.maxBytes && page.Next.Offset < page.End.Offset {

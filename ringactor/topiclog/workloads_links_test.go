@@ -28,6 +28,9 @@ func init() {
 	add("lone-producer", fullLink{mbit: 50, roundTrip: 80 * ms, lasts: 6 * s}, (*fullLink).loneProducer)
 }
 
+// warmUp is the time in which the windows open. Rates are measured after it.
+const warmUp = 2 * time.Second
+
 // fullLink is a cluster whose links are narrow, and which the topic "imports" fills for some time.
 type fullLink struct {
 	*cluster
@@ -163,7 +166,8 @@ func (l *fullLink) overload(n *testkit.Node) {
 	l.createOnFirst("imports", partitions, 3)
 	l.stayInSync("imports")
 	event, acknowledged, busy, stored := make([]byte, 64<<10), 0, 0, 0
-	count, first, last := l.carries(l.lasts)*3/2/len(event), l.Now(), l.Now()
+	count := l.carries(l.lasts) * 3 / 2 / len(event)
+	first, last, sinceFirst := l.Now()+warmUp, l.Now(), 0
 	for i := range count {
 		l.within(n, 2*time.Second, func(ctx context.Context, _ func()) {
 			began := l.Now()
@@ -172,6 +176,9 @@ func (l *fullLink) overload(n *testkit.Node) {
 			if err == nil {
 				acknowledged++
 				last = l.Now()
+				if last > first {
+					sinceFirst++
+				}
 			} else if errors.Is(err, partition.ErrBusy) {
 				busy++
 			}
@@ -186,7 +193,7 @@ func (l *fullLink) overload(n *testkit.Node) {
 		stored += int(at.Offset)
 	}
 	l.check(acknowledged >= stored*8/10 && busy > 0 && stored+busy <= count, "of %d appends, %d are stored, %d acknowledged and %d busy", count, stored, acknowledged, busy)
-	l.check(acknowledged*len(event) >= l.carries(last-first)*8/10, "%d appends were acknowledged in %v", acknowledged, last-first)
+	l.check(sinceFirst*len(event) >= l.carries(last-first)*8/10, "%d appends were acknowledged in %v", sinceFirst, last-first)
 	l.check(l.Now()-ended < time.Second, "the next appends took %v", l.Now()-ended)
 }
 
@@ -222,7 +229,7 @@ func (l *fullLink) loneProducer() {
 	partitions := max(8, l.mbit/40)
 	l.createOnFirst("imports", partitions, 3)
 	l.flood(l.Node(2), uint32(partitions))
-	l.sleep(min(l.lasts, 2*time.Second))
+	l.sleep(warmUp)
 	before := l.imported
 	l.sleep(l.lasts)
 	// A simulated stream pauses after each message that exceeds its window, which costs a short, wide link 11 %.

@@ -29,6 +29,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 const actorName = exchange.Name + "/dispatch"
@@ -196,6 +197,9 @@ func (d *Dispatcher) Address(r Route, node uint64, request *logpb.Request, limit
 	}
 	if relays := d.relays(r, node); len(relays) > 0 {
 		request.RelayTo, node = node, relays[d.NewTicket()*0x9e3779b97f4a7c15>>32%uint64(len(relays))]
+		if read := request.Read; read != nil { // a relayed page isn't cut into pieces, so it must fit into one message
+			read.MaxBytes = min(read.MaxBytes, storage.MaxBytes)
+		}
 	}
 	return node, actor.NewPID(r.Table.State.Node(node).GetAddress(), exchange.Name)
 }

@@ -66,7 +66,7 @@ func (l *link) send(ctx actor.Context, now time.Duration) {
 	b := l.bundleSmallNotes(ctx, now)
 	for {
 		for _, lane := range [...]Lane{Live, Bulk} {
-			l.scheduler.Pause(lane, l.out[lane].flying+l.out[lane].held >= maxUnstored)
+			l.scheduler.Pause(lane, max(l.out[lane].flying, l.out[lane].held) >= maxUnstored)
 		}
 		piece, ok := l.scheduler.Next(now)
 		if !ok {

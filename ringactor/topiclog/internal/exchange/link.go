@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// maxUnstored limits the batches of a lane that are on their way, or wait for the peer's disk.
+	// maxUnstored limits the batches of a lane that are on their way, and also those that wait for the peer's disk. One
+	// limit for both would leave a long, wide link half empty.
 	maxUnstored = 12 << 20
 	// Small notes may exceed that by so much, because the peer's disk may be waiting for none of them.
 	smallWindow = 4 << 20

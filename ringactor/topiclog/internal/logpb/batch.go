@@ -31,6 +31,9 @@ const MaxPark, LongPark = 10 * time.Second, 30 * time.Second
 // MaxBody is the largest size of a batch's events together with their lengths, of which each takes at most three bytes.
 const MaxBody = storage.MaxBytes + 3*storage.MaxEvents
 
+// MaxPage is the most that a reader can ask for at once. A node below feature level 9 gives at most storage.MaxBytes.
+const MaxPage = 6 << 20
+
 // minCompressed is the size below which compression saves too little to be worth a try.
 const minCompressed = 256
 

@@ -89,7 +89,7 @@ func (rs *reads) admit(ctx actor.Context, m *logpb.Request) {
 	r := &reader{
 		Caller: exchange.CallerOf(ctx, m, now), request: read, fromStart: read.GetFrom() == nil,
 		query: query{
-			from: read.GetFrom().Position(), maxBytes: int(min(read.GetMaxBytes(), storage.MaxBytes)), seekMs: m.SeekMs,
+			from: read.GetFrom().Position(), maxBytes: int(min(read.GetMaxBytes(), logpb.MaxPage)), seekMs: m.SeekMs,
 			isChecked: read.GetHigh() != nil, hasCopy: read.GetHasCopy(), canGrow: read.GetCanGrow(), isRemote: m.Node != 0,
 		},
 		waitUntil: now + min(time.Duration(read.GetWaitMs())*time.Millisecond, logpb.LongPark),

@@ -29,6 +29,9 @@ const Slots = 8
 // A message that takes the link no longer than wholeWithin isn't cut, because cutting copies it three more times.
 const wholeWithin = 8 * time.Millisecond
 
+// A larger message is always cut, because the remote might refuse it.
+const maxWhole = 2 << 20
+
 // The classes of traffic.
 const (
 	liveTraffic = iota
@@ -267,6 +270,7 @@ func (s *Scheduler[T]) nextSize(m *Message[T]) int {
 		return m.Size
 	case w.base == 0: // a large frame would add its own length to the base
 		return min(m.Unsent(), MinPiece)
+	case m.Size > maxWhole:
 	case m.sent == 0 && m.Lane != Bulk && m.Size <= max(s.room(false), rateOf(w.limit(), w.allowed()).bytesIn(wholeWithin)):
 		return m.Size
 	}
