@@ -11,8 +11,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
 )
 
-// While less than directBytes are unanswered, a partition's only request skips the exchange. So little can't fill a link.
-const directBytes = 32 << 10
+// While less than directBytes are unanswered, requests skip the exchange. That is less than a link's first window.
+const directBytes = 96 << 10
 
 var errLinkFull = fmt.Errorf("%w: the link to its leader is too full to carry the events in time, so they weren't sent", partition.ErrBusy)
 

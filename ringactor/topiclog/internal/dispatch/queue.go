@@ -67,6 +67,8 @@ type flight struct {
 	appends []*Append
 	size    int
 	watchAt time.Duration
+	// isScheduled means that it goes through the exchange, where later requests must not overtake it.
+	isScheduled bool
 }
 
 // Before orders the timers.
@@ -327,13 +329,14 @@ func (q *queue) launch(ctx actor.Context, f *flight, request *logpb.Request, lim
 	f.watchAt, q.flights = q.Env.Boot()+watchInterval, append(q.flights, f)
 	q.unanswered += f.size
 	var message any = request
-	isDirect := f.via == f.route.Table.Node || f.size == 0 || len(q.flights) == 1 && q.unanswered < directBytes
-	if !isDirect {
+	mustQueue := q.unanswered >= directBytes || slices.ContainsFunc(q.flights, func(f *flight) bool { return f.isScheduled })
+	f.isScheduled = mustQueue && f.via != f.route.Table.Node && f.size > 0
+	if f.isScheduled {
 		message = q.gate.NewSubmit(request, exchange.Peer{Node: f.via, Address: to.Address}, q.Env.Boot())
 		to = q.Exchange
 	}
 	actors.Ask(ctx, to, message, limit, func(res any, err error) {
-		if !isDirect && errors.Is(err, actors.ErrDeadLetter) { // it comes from the way beyond the exchange
+		if f.isScheduled && errors.Is(err, actors.ErrDeadLetter) { // it comes from the way beyond the exchange
 			err = actors.ErrLost
 		}
 		if slices.Contains(q.flights, f) {

@@ -294,6 +294,9 @@ func (s *Scheduler[T]) Sent(lane Lane, size int, now time.Duration) Flight {
 	s.flying[lane] += size
 	f := Flight{Size: size, SentAt: now, lane: lane, isAlone: s.window.isDraining, delivered: s.delivered + int64(s.presumed)}
 	f.IsTimed = size >= MinPiece || size > 0 && s.room(false)-s.presumed < s.window.limit()*3/4
+	if lane == Live && s.isFastAndIdle() {
+		f.IsTimed = false
+	}
 	if !f.IsTimed {
 		return f
 	}
@@ -305,6 +308,13 @@ func (s *Scheduler[T]) Sent(lane Lane, size int, now time.Duration) Flight {
 	}
 	s.timed++
 	return f
+}
+
+// isFastAndIdle reports whether the link carries all that is in flight within a moment. There is no queue to measure then,
+// and a receipt for each batch would only cost processor time.
+func (s *Scheduler[T]) isFastAndIdle() bool {
+	const fast, few = 20 << 20, firstWindow * 3 / 4
+	return s.meter.rate() >= fast && s.window.limit() >= firstWindow && s.flying[Live]+s.flying[Calls]+s.flying[Bulk] <= few
 }
 
 // Lost takes a frame out of the window.
