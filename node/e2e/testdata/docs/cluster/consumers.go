@@ -27,4 +27,6 @@ func makeInvoice(context.Context, []byte) (customer, invoice []byte, err error) 
 
 // insert: type Sales struct
 
-func init() { validate(billing, invoicing, orders.With(publish.Implement(appendOrder)), sales.Kind, counter) }
+func init() {
+	validate(billing, invoicing, orders.With(publish.Implement(appendOrder)), sales.Kind, counter)
+}
