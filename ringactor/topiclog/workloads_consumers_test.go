@@ -19,22 +19,22 @@ func init() {
 	const ms = time.Millisecond
 	rarely := []consumer.Option{consumer.CommitEvery(time.Second)}
 
-	mailer{perEvent: 50 * ms}.add("slow-events", backlogOf(10_000, 505*time.Second))
-	mailer{perEvent: 50 * ms}.add("slow-events-under-load", backlogUnderLoad)
-	mailer{perEvent: 50 * ms, options: []consumer.Option{consumer.Timeout(500 * ms)}}.add("short-timeout", backlogOf(500, 27*time.Second))
-	mailer{perCall: 3 * time.Second}.add("slow-calls", backlogOf(50_000, 40*time.Second))
-	mailer{}.add("quick-calls", backlogOf(200_000, time.Second))
+	mailer{perEvent: 50 * ms}.add("consumer-slow-events", backlogOf(10_000, 505*time.Second))
+	mailer{perEvent: 50 * ms}.add("consumer-slow-events-under-load", backlogUnderLoad)
+	mailer{perEvent: 50 * ms, options: []consumer.Option{consumer.Timeout(500 * ms)}}.add("consumer-short-timeout", backlogOf(500, 27*time.Second))
+	mailer{perCall: 3 * time.Second}.add("consumer-slow-calls", backlogOf(50_000, 40*time.Second))
+	mailer{}.add("consumer-quick-calls", backlogOf(200_000, time.Second))
 
-	mailer{perEvent: 50 * ms}.add("elections", threeElections)
-	mailer{perEvent: 50 * ms, ignoresContext: true}.add("elections-ignored-context", threeElections)
-	mailer{perEvent: 1900 * ms, partitions: 6}.add("rolling-restart", rollingRestart)
-	mailer{perEvent: 50 * ms, partitions: 6, options: rarely}.add("rolling-restart-rare-commits", rollingRestart)
-	mailer{perEvent: 50 * ms, mayRepeat: 40}.add("kill", killedConsumer)
+	mailer{perEvent: 50 * ms}.add("consumer-elections", threeElections)
+	mailer{perEvent: 50 * ms, ignoresContext: true}.add("consumer-elections-ignored-context", threeElections)
+	mailer{perEvent: 1900 * ms, partitions: 6}.add("consumer-rolling-restart", rollingRestart)
+	mailer{perEvent: 50 * ms, partitions: 6, options: rarely}.add("consumer-rolling-restart-rare-commits", rollingRestart)
+	mailer{perEvent: 50 * ms, mayRepeat: 40}.add("consumer-kill", killedConsumer)
 
-	mailer{partitions: 16}.add("trickle", trickleWithEntries(1000))
-	mailer{partitions: 16, options: rarely}.add("trickle-rare-commits", trickleWithEntries(50))
-	mailer{perCall: 10 * ms, partitions: 40, nodes: 1, options: []consumer.Option{consumer.PageBytes(4096)}}.add("small-pages", smallPages)
-	mailer{partitions: 24, nodes: 1}.add("tiny-events", tinyEvents)
+	mailer{partitions: 16}.add("consumer-trickle", trickleWithEntries(1000))
+	mailer{partitions: 16, options: rarely}.add("consumer-trickle-rare-commits", trickleWithEntries(50))
+	mailer{perCall: 10 * ms, partitions: 40, nodes: 1, options: []consumer.Option{consumer.PageBytes(4096)}}.add("consumer-small-pages", smallPages)
+	mailer{partitions: 24, nodes: 1}.add("consumer-tiny-events", tinyEvents)
 }
 
 // mailer is a consumer of "orders" whose effects take time. It counts those that are repeated.
@@ -57,7 +57,7 @@ type mailer struct {
 }
 
 func (m mailer) add(name string, script func(*mailer)) {
-	workloadTable.Add("consumer-"+name, func(sheet *workloads.Sheet) error {
+	workloadTable.Add(name, func(sheet *workloads.Sheet) error {
 		run := m
 		run.sheet = sheet
 		return run.find(script)
