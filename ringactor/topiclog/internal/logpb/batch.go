@@ -199,4 +199,4 @@ func (*Request) IgnoreDeadLetterLogging() {}
 func (*Answer) IgnoreDeadLetterLogging() {}
 
 // WireSize estimates what a batch takes of a link.
-func (b *Batch) WireSize() int { return len(b.Events) + 48 }
+func (x *Batch) WireSize() int { return len(x.Events) + 48 }
