@@ -114,6 +114,8 @@ type question struct {
 
 	found  *summary
 	absent bool
+	// onlySinceFloor limits absent to the attempts of this call. An earlier call may have stored the same stamp.
+	onlySinceFloor bool
 	// kept counts the writer's batches among the stamps of removed events.
 	kept int
 }
@@ -177,9 +179,9 @@ func (ws *writes) settle(ctx actor.Context, s *search, questions []*question) {
 		case isAnswered(w):
 		case q.found != nil:
 			ws.placeRepeat(w, q.found.at, q.found.end)
-		case isOvertaken && q.absent && highest > q.Sequence:
+		case isOvertaken && q.absent && !q.onlySinceFloor && highest > q.Sequence:
 			ws.refuseStamp(ctx, w)
-		case s.gap != nil && !l.mending.isLost(s.gap) && (!q.absent || q.Rises && !q.EndsAtFloor && !known):
+		case s.gap != nil && !l.mending.isLost(s.gap) && (!q.absent || isOvertaken || q.Rises && !q.EndsAtFloor && !known):
 			ws.answer(ctx, w, failure(partition.CodeUnavailable, "its leader can't look for an earlier attempt until it has mended a gap"))
 		case !isOvertaken && (q.absent || q.Rises && w.Floor == nil && s.sawWindow):
 			w.isNew = true
@@ -248,6 +250,7 @@ func (s *search) endAt(reached topic.Position) {
 	s.sawWindow = s.gap == nil
 	for _, q := range s.open {
 		q.absent = storage.Compare(reached, q.Floor) <= 0
+		q.onlySinceFloor = !q.EndsAtFloor && reached != topic.Position{}
 	}
 }
 

@@ -66,11 +66,11 @@ func (t *Table) Find(q Question) (Verdict, Stamp) {
 	coversFloor := !isAfter(since, q.Floor)
 	_, knowsLast := t.Last(q.Writer)
 	switch {
-	case since == topic.Position{}, coversFloor && knowsLast:
+	case since == topic.Position{}:
 		return Absent, Stamp{}
-	case isOvertaken:
+	case isOvertaken: // an earlier call may have stored it before the floor
 		return Overtaken, Stamp{}
-	case coversFloor && q.EndsAtFloor:
+	case coversFloor && (knowsLast || q.EndsAtFloor):
 		return Absent, Stamp{}
 	case q.Rises && !isAfter(since, t.window.reach()) && (coversFloor || !q.HasFloor):
 		return Stranger, Stamp{}
