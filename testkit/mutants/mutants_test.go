@@ -45,6 +45,9 @@ const (
 // randomHunts draw their clusters, workloads and faults from the seed. The others aim at one part.
 var randomHunts = []string{"random", "calls", "bank", "splits", "checkpoints", "coordination"}
 
+// brokenInvariant finds the invariant and the message of a test that saves no plan, such as a row of TestWorkloads.
+var brokenInvariant = regexp.MustCompile(`: seed 1: (.+?) at step \d+, t=\S+ (.*)`)
+
 // found is how a hunt ended.
 type found struct {
 	Invariant string            `json:"invariant"`
@@ -285,6 +288,12 @@ func runBatch(t *testing.T, binary, active, hunt string, first, seeds int) (f fo
 	if _, figures, isWorse := bytes.Cut(out, []byte(workloads.Verdict+":")); isWorse { // a row has one seed, and saves no plan
 		f.Invariant = workloads.Verdict
 		f.Message = string(figures)
+		f.Seed = 1
+		return f
+	}
+	if m := brokenInvariant.FindSubmatch(out); m != nil && len(plans) == 0 {
+		f.Invariant = string(m[1])
+		f.Message = string(m[2])
 		f.Seed = 1
 		return f
 	}
