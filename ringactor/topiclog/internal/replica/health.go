@@ -23,6 +23,8 @@ type health struct {
 	report    copyhealth.Report
 	isDue     bool
 	fullSince time.Duration
+	// lastFullAt is when the disk was last seen full.
+	lastFullAt time.Duration
 	// rereadAt is when a damaged own storage may be read again, to see whether a trim has removed the damage.
 	rereadAt time.Duration
 }
@@ -68,11 +70,25 @@ func (h *health) check(m *copyhealth.Check) {
 	h.r.scrub.verify(func(actor.Context, bool) { h.report.Checked, h.isDue = m.Number, true })
 }
 
+// isOnTrial reports whether a copy that fell behind for lack of room still has to show that it can write. A disk that
+// has refused a write is tried again now and then, and in that moment the cluster must not give it new replicas.
+func (h *health) isOnTrial(now time.Duration) bool {
+	if !h.report.Full || now >= h.lastFullAt+3*roomPause {
+		return false
+	}
+	_, p := h.r.records()
+	return !slices.Contains(p.GetIsr(), h.r.Host().Node)
+}
+
 // publish returns when it has to be called again.
 func (h *health) publish(ctx actor.Context, now time.Duration) time.Duration {
 	r, s := h.r, &h.state
-	if s.Full = r.disk.room.Full(); s.Full != h.report.Full {
-		h.report.Full, h.isDue, h.fullSince = s.Full, true, now
+	s.Full = r.disk.room.Full()
+	if s.Full {
+		h.lastFullAt = now
+	}
+	if isFull := s.Full || h.isOnTrial(now); isFull != h.report.Full {
+		h.report.Full, h.isDue, h.fullSince = isFull, true, now
 	}
 	if h.isDue && ctx.Parent() != nil {
 		h.isDue = false
@@ -86,7 +102,7 @@ func (h *health) publish(ctx actor.Context, now time.Duration) time.Duration {
 	}
 	s.Start, s.End, s.Safe, s.Bytes, s.OldestMs = r.disk.start.Offset, r.disk.end.Offset, r.safe, r.disk.Bytes, r.disk.OldestMs
 	h.entry.Set(*s)
-	if s.Full {
+	if h.report.Full {
 		return now + roomPause
 	}
 	return never
