@@ -1,6 +1,7 @@
 package topiclog_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -162,6 +163,11 @@ func drainBesideWriters(c *cluster, sheet *workloads.Sheet, size float64) {
 func TestSmallDisksGetOnlyWhatFits(t *testing.T) {
 	simulateOnce(t, testkit.Scenario{}, func(c *cluster) {
 		s := withDisks(c, sizeUnit(), 300, times(20, 6)...)
+		c.Go("planned replicas", func(ctx context.Context) { // cancelling a move would hide that it should never have begun
+			for until := c.Now() + time.Minute; c.Now() < until && testkit.Sleep(ctx, 10*time.Millisecond) == nil; {
+				c.check(max(s.replicasOn(4), s.replicasOn(5)) <= 5, "they get %d and %d replicas, and five fit", s.replicasOn(4), s.replicasOn(5))
+			}
+		})
 		s.join(50)
 		s.join(50)
 		s.writeFor(time.Minute)
