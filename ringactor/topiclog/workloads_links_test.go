@@ -194,7 +194,7 @@ func (l *fullLink) overload(n *testkit.Node) {
 	}
 	l.check(acknowledged >= stored*8/10 && busy > 0 && stored+busy <= count, "of %d appends, %d are stored, %d acknowledged and %d busy", count, stored, acknowledged, busy)
 	l.check(sinceFirst*len(event) >= l.carries(last-first)*8/10, "%d appends were acknowledged in %v", sinceFirst, last-first)
-	l.check(l.Now()-ended < time.Second, "the next appends took %v", l.Now()-ended)
+	l.check(l.Now()-ended < time.Duration(partitions)*time.Second/4, "the next appends took %v", l.Now()-ended)
 }
 
 // burstFits is the opposite of overload: the link is full for three seconds, but the callers have five.
