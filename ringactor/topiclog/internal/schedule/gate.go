@@ -59,7 +59,7 @@ type account struct {
 // Ticket is a partition's place at the gate.
 type Ticket struct {
 	Topic string
-	// Wake is for whoever gets the ticket from [Gate.Call].
+	// Wake tells the partition that its turn has come. The caller of [Gate.Call] runs it.
 	Wake func()
 
 	// at is nil unless it stands in a line, or has been called and may send turn bytes.

@@ -52,7 +52,7 @@ type Message[T any] struct {
 	Size      int
 	// IsOld marks a page for a reader that is behind, and IsWhole a message that the peer can't take in pieces.
 	IsOld, IsWhole bool
-	// Deadline is when nobody waits for it any longer, or 0.
+	// Deadline is when the last caller gives up on the message, or 0.
 	Deadline time.Duration
 
 	sent, slot int

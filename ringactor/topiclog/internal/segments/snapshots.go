@@ -30,7 +30,7 @@ type snapshots struct {
 	isNewLog bool
 	// number counts the snapshots. Its last bit selects the file.
 	number uint64
-	// size is that of the last snapshot, and unsaved the cost of replaying the frames after it.
+	// size is the last snapshot's size, and unsaved is the cost of replaying the frames after it.
 	size, unsaved int64
 	// fullAt has the log's bounds when the disk last had no room for a snapshot. The next attempt waits until they move.
 	fullAt [2]cursor
