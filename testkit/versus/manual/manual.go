@@ -22,9 +22,14 @@ func Main(ctx context.Context, args []string, progress io.Writer) error {
 	flags := flag.NewFlagSet("versus manual", flag.ExitOnError)
 	path := flags.String("page", "../../docs/performance.md", "the page to write")
 	keep := flags.String("keep", "", "a folder that keeps each finished table, so that an interrupted run can go on")
+	only := flags.String("only", "", "measure and write only the tables with these names or of these suites, separated by commas")
 	_ = flags.Parse(args) // it exits
 	if flags.NArg() > 0 {
 		return fmt.Errorf("manual takes no argument such as %q", flags.Arg(0))
+	}
+	chosen, err := choose(*only)
+	if err != nil {
+		return err
 	}
 	if *keep != "" {
 		if err := os.MkdirAll(*keep, 0o750); err != nil {
@@ -32,7 +37,7 @@ func Main(ctx context.Context, args []string, progress io.Writer) error {
 		}
 	}
 	measured := map[string][]runner.Row{}
-	for _, t := range tables {
+	for _, t := range chosen {
 		rows, err := t.measure(ctx, *keep, progress)
 		if err != nil {
 			return fmt.Errorf("measuring the table %s: %w", t.name, err)
@@ -47,7 +52,29 @@ func Main(ctx context.Context, args []string, progress io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", *path, err)
 	}
+	if !strings.Contains(page, runner.Machine()) {
+		_, _ = fmt.Fprintln(progress, "The page names another machine. Add that these tables were measured on", runner.Machine())
+	}
 	return os.WriteFile(*path, []byte(page), 0o600)
+}
+
+// choose returns the tables for a list of names and suites, or all for an empty list.
+func choose(list string) (chosen []table, _ error) {
+	if list == "" {
+		return tables, nil
+	}
+	for name := range strings.SplitSeq(list, ",") {
+		before := len(chosen)
+		for _, t := range tables {
+			if t.name == name || strings.Fields(t.command)[0] == name {
+				chosen = append(chosen, t)
+			}
+		}
+		if len(chosen) == before {
+			return nil, fmt.Errorf("the page has no table or suite %q", name)
+		}
+	}
+	return chosen, nil
 }
 
 func (t table) measure(ctx context.Context, keep string, progress io.Writer) ([]runner.Row, error) {

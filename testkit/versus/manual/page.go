@@ -3,6 +3,7 @@ package manual
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,10 +11,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
-// rewrite replaces what stands between "<!-- measured: NAME -->" and "<!-- end -->", for each table, the chart and the machine.
+// rewrite replaces what stands between "<!-- measured: NAME -->" and "<!-- end -->", for each measured table and the chart.
+// It names the machine only if all tables were measured.
 func rewrite(page string, tables []table, measured map[string][]runner.Row, machine string) (string, error) {
-	blocks := map[string]string{"machine": "The machine was " + machine + ".\n", "chart": chart(tables, measured)}
+	blocks := map[string]string{"machine": "The machine was " + machine + ".\n", "chart": chart(tables, measured, barsOf(page))}
 	for _, t := range tables {
+		if _, ok := measured[t.name]; !ok {
+			delete(blocks, "machine")
+			continue
+		}
 		for _, c := range t.columns {
 			if !slices.ContainsFunc(measured[t.name], func(r runner.Row) bool { return r.System == c.system }) {
 				return "", fmt.Errorf("the table %s has no figure for %s; is it installed?", t.name, c.system)
@@ -59,6 +65,11 @@ func (t table) markdown(rows []runner.Row) string {
 		if text += markdownRow(cells); l.delays != "" {
 			text += markdownRow(delays)
 		}
+		if l.syncs != "" && own.Syncs > 0 {
+			syncs := make([]string, len(head))
+			syncs[0], syncs[2] = l.syncs, number(own.Syncs, 3)
+			text += markdownRow(syncs)
+		}
 	}
 	return text
 }
@@ -72,16 +83,40 @@ func find(rows []runner.Row, l line, c column) (runner.Row, bool) {
 	return runner.Row{}, false
 }
 
-// chart has a bar for each line that asks for one, with our rate as a multiple of the first peer's.
-func chart(tables []table, measured map[string][]runner.Row) string {
+var chartPattern = regexp.MustCompile(`x-axis \["(.*)"\]\n.*\n *bar \[(.*)\]`)
+
+// barsOf returns the bars of a page's chart by their names.
+func barsOf(page string) map[string]float64 {
+	match := chartPattern.FindStringSubmatch(page)
+	if match == nil {
+		return nil
+	}
+	bars := map[string]float64{}
+	names, ratios := strings.Split(match[1], `", "`), strings.Split(match[2], ", ")
+	for i := range min(len(names), len(ratios)) {
+		if ratio, err := strconv.ParseFloat(ratios[i], 64); err == nil {
+			bars[names[i]] = ratio
+		}
+	}
+	return bars
+}
+
+// chart has a bar for each line that asks for one, with our rate as a multiple of the first peer's. A line that
+// wasn't measured keeps its old bar.
+func chart(tables []table, measured map[string][]runner.Row, old map[string]float64) string {
 	var names, ratios []string
 	highest := 1.0
 	for _, t := range tables {
 		for _, l := range t.lines {
+			name := l.bar + ", " + t.columns[1].title
+			ratio := old[name]
 			own, _ := find(measured[t.name], l, t.columns[0])
-			if peer, ok := find(measured[t.name], l, t.columns[1]); ok && l.bar != "" {
-				names, ratios = append(names, strconv.Quote(l.bar+", "+t.columns[1].title)), append(ratios, number(own.Value/peer.Value, 2))
-				highest = max(highest, own.Value/peer.Value)
+			if peer, ok := find(measured[t.name], l, t.columns[1]); ok {
+				ratio = own.Value / peer.Value
+			}
+			if l.bar != "" && ratio > 0 {
+				names, ratios = append(names, strconv.Quote(name)), append(ratios, number(ratio, 2))
+				highest = max(highest, ratio)
 			}
 		}
 	}

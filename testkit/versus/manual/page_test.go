@@ -25,6 +25,14 @@ func TestRewriteReplacesOnlyTheMeasuredBlocks(t *testing.T) {
 			t.Errorf("%q is missing in:\n%s", want, got)
 		}
 	}
+	small = append(small, table{"keyed", "topic", []column{ours, jetStream}, []line{{name: "keyed", bar: "keys", syncs: "syncs"}}})
+	keyed := []runner.Row{{Case: "keyed", System: "rivven", Value: 3, Syncs: 250}, {Case: "keyed", System: "nats", Value: 2}}
+	got, err = rewrite(got+"<!-- measured: keyed -->\n<!-- end -->", small, map[string][]runner.Row{"keyed": keyed}, "large")
+	for _, want := range []string{"was small.", "bar [2.5, 1.5]", "1,230,000/s", "| syncs |  | 250 |  |"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("after measuring only one table, %q is missing in:\n%s\nerror %v", want, got, err)
+		}
+	}
 	if _, err := rewrite(page, small, map[string][]runner.Row{"raft": rows[:2]}, ""); err == nil {
 		t.Error("a table without its peer was written")
 	}

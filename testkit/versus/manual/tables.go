@@ -9,8 +9,9 @@ type table struct {
 
 type column struct{ system, title string }
 
-// line is a case. bar is its name in the chart, and delays the title of a further line with its p50 and p99. Both are optional.
-type line struct{ name, title, bar, delays string }
+// line is a case. bar is its name in the chart, and delays and syncs are the titles of further lines with its p50 and p99
+// and with its syncs. These three are optional.
+type line struct{ name, title, bar, delays, syncs string }
 
 var (
 	ours      = column{"rivven", "rivven"}
@@ -37,7 +38,7 @@ var tables = []table{
 		{name: "append/64x64/1k", title: "the same in 1,000 partitions, against one stream"},
 		{name: "append/64x512", title: "64 callers, batches of 512"},
 		{name: "read/1x64", title: "one reader", bar: "reading random bytes"},
-		{name: "read/1x64/local", title: "one reader on a follower's node"},
+		{name: "read/1x64/local", title: "one reader inside a server with a replica"},
 		{name: "read/64x64/1k", title: "64 readers of 1,000 partitions"},
 	}},
 	{"zones", "topic --for 1s --distance zones", []column{ours, jetStream}, []line{
@@ -47,7 +48,18 @@ var tables = []table{
 	}},
 	{"streams", "topic --for 1s", []column{ours, jetStream}, []line{
 		{name: "produce/1", title: "one producer of single events", bar: "a producer"},
-		{name: "consume/16", title: "a consumer of 16 partitions", delays: "from an append to its handler, p50 and p99"},
+		{name: "consume/16", title: "a consumer of 16 partitions, inside the servers", delays: "from an append to its handler, p50 and p99"},
+		{name: "consume/16/remote", title: "the same in another process", delays: "from an append to its handler, p50 and p99"},
+	}},
+	{"keyed", "topic", []column{ours, jetStream, {"nats-batch", "JetStream, publishing in batches"}}, []line{
+		{name: "keyed/16", title: "events through 16 partitions"},
+		{name: "keyed/16/default", title: "the same with a commit for each page"},
+		{name: "keyed/256", title: "events through 256 partitions"},
+		{name: "keyed/256/default", title: "the same with a commit for each page"},
+		{name: "keyed/16/steady", title: "median time to the handler, with 16 partitions"},
+		{name: "keyed/16/steady/default", title: "the same with a commit for each page"},
+		{name: "keyed/256/steady", title: "median time to the handler, with 256 partitions", syncs: "syncs of logs for 1,000 of those events"},
+		{name: "keyed/256/steady/default", title: "that time with a commit for each page"},
 	}},
 	{"raft", "raft --quick", []column{ours, etcd, {"hashicorp", "hashicorp/raft"}}, []line{
 		{name: "propose/1", title: "one proposer"},

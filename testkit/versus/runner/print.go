@@ -55,6 +55,9 @@ func (p tablePrinter) rows(s Suite, c Case, rows []Row) error {
 		} else if r.CPU > 0 {
 			_, _ = fmt.Fprintf(p.out, "  %s: %s µs of processor time for each, in servers and clients\n", r.System, short(r.CPU))
 		}
+		if r.Syncs > 0 {
+			_, _ = fmt.Fprintf(p.out, "  %s: %s syncs of logs for 1,000 events, on all servers\n", r.System, short(r.Syncs))
+		}
 		if r.Distance != nil {
 			_, _ = fmt.Fprintf(p.out, "  %s: %s\n", r.System, r.Distance)
 		}

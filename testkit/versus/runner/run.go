@@ -112,6 +112,7 @@ func row(suite string, c Case, system string, samples []Sample) Row {
 	r.CPU = median(column(samples, func(s Sample) float64 { return 1000 * milliseconds(s.CPU) }))
 	for _, s := range samples {
 		r.Memory = r.Max(s.Memory)
+		r.Syncs += s.Syncs / float64(len(samples))
 	}
 	return r
 }

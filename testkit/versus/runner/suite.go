@@ -89,6 +89,7 @@ type Sample struct {
 	Value    float64
 	P50, P99 time.Duration // zero where the case has none
 	CPU      time.Duration // processor time of all processes for one operation; zero if it isn't measured
+	Syncs    float64       // of logs on all servers, for 1,000 events; zero if they aren't counted
 	Memory   Memory        // of the servers; zero if it isn't measured
 	From, To time.Time     // when answers counted; zero if the case doesn't say
 }
@@ -102,7 +103,8 @@ type Row struct {
 	Unit     string   `json:"unit"`
 	P50      *float64 `json:"p50_ms"` // null where the case has none
 	P99      *float64 `json:"p99_ms"`
-	CPU      float64  `json:"cpu_us,omitempty"` // for one operation
+	CPU      float64  `json:"cpu_us,omitempty"`         // for one operation
+	Syncs    float64  `json:"syncs_per_1000,omitempty"` // the mean of all rounds, because some syncs come in rare bursts
 	Memory            // the highest of all rounds
 	Distance *Delays  `json:"distance,omitempty"` // nil on loopback
 

@@ -80,13 +80,17 @@ func connect(ctx context.Context, j job) (client, error) {
 	return connectRivven(ctx, j)
 }
 
-// call is the callers' process. It gets the length of each round as a line, and answers with the sample.
+// call is the callers' process.
 func call(ctx context.Context, j job) error {
 	c, err := connect(ctx, j)
 	if err != nil {
 		return err
 	}
 	defer c.close()
+	if j.Traffic.Keyed {
+		load := newKeyedLoad(j, c.(asyncClient))
+		return answerRounds(j, func(w runner.Window) (result, error) { return load.measure(ctx, w) })
+	}
 	cs, batches := newCallers(*j.Traffic, c), j.Partitions
 	cs.handler = newHandler(j)
 	if cs.Reads {
@@ -95,16 +99,25 @@ func call(ctx context.Context, j job) error {
 	if err := cs.fill(ctx, batches); err != nil {
 		return err
 	}
+	return answerRounds(j, func(w runner.Window) (result, error) {
+		sample, err := cs.measure(ctx, w)
+		return result{Sample: sample}, err
+	})
+}
+
+// answerRounds gets the length of each round as a line, and prints its result.
+func answerRounds(j job, measure func(runner.Window) (result, error)) error {
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 		length, err := time.ParseDuration(in.Text())
 		if err != nil {
 			return err
 		}
-		sample, err := cs.measure(ctx, runner.Window{Length: length, Processes: append(slices.Clone(j.Servers), os.Getpid())})
+		res, err := measure(runner.Window{Length: length, Processes: append(slices.Clone(j.Servers), os.Getpid())})
 		if err != nil {
 			return err
 		}
-		if err := json.NewEncoder(os.Stdout).Encode(sample); err != nil {
+		res.Case = j.Traffic.name()
+		if err := json.NewEncoder(os.Stdout).Encode(res); err != nil {
 			return err
 		}
 	}

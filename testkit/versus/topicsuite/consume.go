@@ -13,8 +13,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nats-io/nats.go/jetstream"
-
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
@@ -24,7 +22,7 @@ import (
 // trickled is the number of batches whose way to the handler is timed in each round.
 const trickled = 200
 
-// handler is the function of both systems' consumers. Ours run in the servers, so it talks to the callers through two files.
+// handler is the function of both systems' consumers. They may run in the servers, so it talks to the callers through two files.
 type handler struct {
 	pattern []byte
 	// hold stops the handler while it exists, and receipts gets a line for each page.
@@ -141,29 +139,4 @@ func (h handler) kind() ringactor.Kind {
 		}
 		return h.handle(page.Next.Offset-uint64(len(events)), events)
 	})
-}
-
-// startConsumer runs a durable pull consumer until the connection closes. It acknowledges the last message of each page,
-// which ends when it is full or nothing more is pending.
-func (c *natsClient) startConsumer(ctx context.Context, partition int, h handler) error {
-	pull, err := c.leaders[0].CreateOrUpdateConsumer(ctx, streamName(0), jetstream.ConsumerConfig{
-		Durable: fmt.Sprint("check", partition), FilterSubject: c.subjects[partition], AckPolicy: jetstream.AckAllPolicy, AckWait: roundTimeout,
-	})
-	if err != nil {
-		return err
-	}
-	var page [][]byte
-	_, err = pull.Consume(func(m jetstream.Msg) {
-		events := eventsOf(m.Data())
-		page = append(page, events...)
-		about, err := m.Metadata()
-		if err == nil && about.NumPending > 0 && len(page) < c.page*len(events) {
-			return
-		}
-		if err := errors.Join(err, h.handle(0, page), m.Ack()); err != nil {
-			fmt.Fprintln(os.Stderr, "a consumer:", err) // the callers will miss its receipt
-		}
-		page = page[:0]
-	}, jetstream.PullMaxMessages(c.page))
-	return err
 }

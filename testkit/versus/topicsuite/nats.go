@@ -27,7 +27,7 @@ type natsBroker struct {
 	streams jetstream.JetStream
 }
 
-func startNATS(_ context.Context, j job) (broker, error) {
+func startNATS(ctx context.Context, j job) (broker, error) {
 	own, err := netip.ParseAddrPort(j.Routes[j.Node.ID-1])
 	if err != nil {
 		return nil, err
@@ -45,6 +45,9 @@ func startNATS(_ context.Context, j job) (broker, error) {
 			return nil, err
 		}
 	}
+	if j.Traffic != nil && j.Traffic.Local { // or any replica might answer a get, across TLS
+		options.Cluster.Permissions = &server.RoutePermissions{Export: &server.SubjectPermission{Deny: []string{"$JS.API.DIRECT.GET.>"}}}
+	}
 	s, err := server.NewServer(options)
 	if err != nil {
 		return nil, err
@@ -53,15 +56,19 @@ func startNATS(_ context.Context, j job) (broker, error) {
 	if !s.ReadyForConnections(time.Minute) {
 		return nil, fmt.Errorf("%s takes no connections", s.Name())
 	}
-	if j.Traffic != nil {
-		return &natsBroker{server: s}, nil
-	}
-	connection, err := nats.Connect("", nats.InProcessServer(s))
+	connection, err := nats.Connect("", nats.InProcessServer(s), nats.Timeout(roundTimeout))
 	if err != nil {
 		return nil, err
 	}
 	streams, err := jetstream.New(connection)
-	return &natsBroker{s, streams}, err
+	if err != nil {
+		return nil, err
+	}
+	b := &natsBroker{s, streams}
+	if j.Traffic != nil && j.Traffic.consumesInServers() {
+		go b.runLedConsumers(ctx, j)
+	}
+	return b, nil
 }
 
 func (b *natsBroker) create(ctx context.Context) error {

@@ -40,15 +40,26 @@ func listenWithTLS(options *server.Options, j job) error {
 // natsClient keeps all partitions in one stream, where they share their syncs, unless the case has a stream for each.
 type natsClient struct {
 	// servers has a connection to each server, and leaders the connection for each stream.
-	servers, leaders []jetstream.JetStream
-	subjects         []string
-	page             int // the messages of one get
-	compresses       bool
+	servers, leaders    []jetstream.JetStream
+	subjects            []string
+	page                int // the messages of one get
+	compresses, batches bool
+	// local is the server in the callers' process, or nil.
+	local *natsBroker
 }
 
+// natsPage returns the messages of one get or pull. A server closes a connection for which it has 64 MiB waiting.
+func (t traffic) natsPage() int { return max(1, min(1<<20, 32<<20/t.Callers)/t.batchBytes()) }
+
 func connectNATS(ctx context.Context, j job) (client, error) {
-	// A server closes a connection for which it has 64 MiB waiting.
-	c := &natsClient{page: max(1, min(1<<20, 32<<20/j.Traffic.Callers)/j.Traffic.batchBytes()), compresses: j.System == natsCompressed}
+	c := &natsClient{page: j.Traffic.natsPage(), compresses: j.System == natsCompressed, batches: j.System == natsBatched}
+	if j.Traffic.Local {
+		b, err := startNATS(ctx, j)
+		if err != nil {
+			return nil, err
+		}
+		c.local = b.(*natsBroker)
+	}
 	if c.leaders = make([]jetstream.JetStream, 1); j.Traffic.hasStreams() {
 		c.leaders = make([]jetstream.JetStream, j.Partitions)
 	}
@@ -69,10 +80,10 @@ func connectNATS(ctx context.Context, j job) (client, error) {
 			return err
 		})
 	})
-	if err != nil || !j.Traffic.Consumes {
-		return c, err
+	if err != nil {
+		return nil, err
 	}
-	return c, runner.Share(j.Partitions, j.Partitions, func(_, partition int) error { return c.startConsumer(ctx, partition, newHandler(j)) })
+	return c, c.createConsumers(ctx, j)
 }
 
 func (c *natsClient) logOf(partition int) int { return partition % len(c.leaders) }
@@ -97,7 +108,9 @@ func (c *natsClient) dial(j job, id int) error {
 func (c *natsClient) create(ctx context.Context, name string) (leader int, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	s, err := c.servers[0].CreateStream(ctx, jetstream.StreamConfig{Name: name, Subjects: []string{name + ".*"}, Replicas: servers, Storage: jetstream.FileStorage, AllowDirect: true})
+	s, err := c.servers[0].CreateStream(ctx, jetstream.StreamConfig{
+		Name: name, Subjects: []string{name + ".*"}, Replicas: servers, Storage: jetstream.FileStorage, AllowDirect: true, AllowBatchPublish: c.batches,
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -114,6 +127,9 @@ func (c *natsClient) create(ctx context.Context, name string) (leader int, _ err
 func (c *natsClient) close() {
 	for _, s := range c.servers {
 		s.Conn().Close()
+	}
+	if c.local != nil {
+		c.local.server.Shutdown()
 	}
 }
 
@@ -164,6 +180,9 @@ func (c *natsClient) read(ctx context.Context, partition int, from place) iter.S
 // get returns at least one of a partition's messages from a sequence number on.
 func (c *natsClient) get(ctx context.Context, partition int, from uint64) (page []*nats.Msg, _ error) {
 	connection := c.leaders[c.logOf(partition)].Conn()
+	if c.local != nil {
+		connection = c.local.streams.Conn()
+	}
 	request, err := json.Marshal(server.JSApiMsgGetRequest{Seq: from, NextFor: c.subjects[partition], Batch: c.page})
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -27,6 +28,7 @@ type rivvenBroker struct {
 	topics     []string
 	partitions int // of each
 	settings   *topic.Settings
+	metrics    prometheus.Gatherer
 }
 
 func startRivven(ctx context.Context, j job) (broker, error) {
@@ -34,7 +36,10 @@ func startRivven(ctx context.Context, j job) (broker, error) {
 	if j.System == example {
 		return startNode(ctx, j, ringactor.Topics("*", logs.Props, logs.Stored))
 	}
-	if j.Traffic != nil && j.Traffic.Consumes {
+	if j.Traffic != nil && j.Traffic.Keyed {
+		return startNode(ctx, j, logKind(), newKeyedHandler(j).kind(j.Traffic.CommitEvery))
+	}
+	if j.Traffic != nil && j.Traffic.consumesInServers() {
 		return startNode(ctx, j, logKind(), newHandler(j).kind())
 	}
 	return startNode(ctx, j, logKind())
@@ -43,11 +48,15 @@ func startRivven(ctx context.Context, j job) (broker, error) {
 func logKind() ringactor.Kind { return topiclog.Topics("*", topiclog.Files("events")) }
 
 func startNode(ctx context.Context, j job, kinds ...ringactor.Kind) (*rivvenBroker, error) {
-	n, err := node.Start(ctx, localnodes.NewSystem(), j.Node, node.WithLogger(zap.NewNop()), node.WithKinds(kinds...))
+	metrics := prometheus.NewRegistry()
+	n, err := node.Start(ctx, localnodes.NewSystem(), j.Node, node.WithLogger(zap.NewNop()), node.WithKinds(kinds...), node.WithMetrics(metrics, metrics))
 	if err != nil {
 		return nil, err
 	}
-	b := &rivvenBroker{Node: n, partitions: min(j.Partitions, partitionsPerTopic)}
+	b := &rivvenBroker{Node: n, partitions: min(j.Partitions, partitionsPerTopic), metrics: metrics}
+	if j.Traffic != nil && j.Traffic.Keyed {
+		b.partitions = j.Partitions
+	}
 	if j.Traffic != nil && j.Traffic.JSON {
 		b.settings = &topic.Settings{"log.compression": "s2"}
 	}
@@ -111,4 +120,18 @@ func (b *rivvenBroker) write(ctx context.Context) error {
 			return err
 		})
 	})
+}
+
+// syncs returns how often the node's logs have synced a file.
+func (b *rivvenBroker) syncs() (count float64) {
+	families, _ := b.metrics.Gather() // after an error it still returns the other metrics
+	for _, family := range families {
+		if family.GetName() != "rivven_topiclog_syncs_total" {
+			continue
+		}
+		for _, m := range family.GetMetric() {
+			count += m.GetCounter().GetValue()
+		}
+	}
+	return count
 }

@@ -30,6 +30,9 @@ func connectRivven(ctx context.Context, j job) (client, error) {
 	if j.Traffic.Local {
 		kinds = append(kinds, logKind())
 	}
+	if j.Traffic.Remote {
+		kinds = append(kinds, newHandler(j).kind())
+	}
 	b, err := startNode(ctx, j, kinds...)
 	if err != nil {
 		return nil, err

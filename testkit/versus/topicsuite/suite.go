@@ -14,6 +14,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node"
@@ -23,7 +24,7 @@ import (
 
 const (
 	rivven, example, natsSystem = "rivven", "broker", "nats"
-	natsCompressed              = "nats-s2"
+	natsCompressed, natsBatched = "nats-s2", "nats-batch"
 
 	servers      = 3
 	producers    = 64
@@ -36,7 +37,7 @@ var event = make([]byte, 100)
 func Suite() runner.Suite {
 	b := &bench{}
 	s := runner.Suite{Name: "topic", Process: runner.Jobs(serve), Close: b.close, QuickFor: 500 * time.Millisecond, Systems: []runner.System{
-		{Name: rivven, Settings: "the default settings: 3 replicas, a minimum of 2, synced on all that are in sync, mutual TLS; topics of up to 100 partitions; " +
+		{Name: rivven, Settings: "the default settings: 3 replicas, a minimum of 2, synced on all that are in sync, mutual TLS; topics of up to 100 partitions, but one for keyed events; " +
 			"topiclog with its files; log.compression=s2 for JSON"},
 		{Name: example, Settings: "node/examples/broker with the same settings, only for append and read; its callers keep less than its limit of 16 MiB in flight"},
 		{Name: natsSystem, Modules: []string{"github.com/nats-io/nats-server/v2", "github.com/nats-io/nats.go"},
@@ -45,6 +46,7 @@ func Suite() runner.Suite {
 				"a connection to the stream's leader, and direct gets of up to 1 MiB; " +
 				"the other cases: no TLS, and a publish is repeated after 250 ms without an answer"},
 		{Name: natsCompressed, Settings: "the same, only for JSON, with callers that compress each message with S2"},
+		{Name: natsBatched, Settings: "as nats, only for keyed events, with fast batch publishing in place of PublishAsync"},
 	}}
 	s.AtDistance = "the callers are in a fourth place; the failovers are left out"
 	add := func(name string, f failover, atMostMs float64) {
@@ -151,6 +153,9 @@ func (f failover) prepare(ctx context.Context, all []*runner.Process) (victim in
 // The commands of a server. It answers with an empty line, or with an error.
 const create, control, lead, write = "create", "control", "lead", "write"
 
+// countSyncs is a command that only our servers know. They answer with the number of their logs' syncs.
+const countSyncs = "syncs"
+
 func ask(p *runner.Process, command string) error {
 	answer, err := p.Ask(command)
 	if answer != "" {
@@ -172,7 +177,7 @@ type job struct {
 	Servers []int    // their processes, which only the callers' process is told
 }
 
-func (j job) isNATS() bool { return j.System == natsSystem || j.System == natsCompressed }
+func (j job) isNATS() bool { return strings.HasPrefix(j.System, natsSystem) }
 
 // broker is one server of either system.
 type broker interface {
@@ -201,7 +206,9 @@ func serve(ctx context.Context, j job) error {
 	}
 	commands := map[string]func(context.Context) error{create: b.create, control: b.control, lead: b.lead, write: b.write}
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); fmt.Println() {
-		if err := commands[in.Text()](ctx); err != nil {
+		if own, ok := b.(*rivvenBroker); ok && in.Text() == countSyncs {
+			fmt.Print(own.syncs())
+		} else if err := commands[in.Text()](ctx); err != nil {
 			fmt.Printf("%.500q", err)
 		}
 	}

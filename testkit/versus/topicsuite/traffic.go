@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
@@ -20,9 +21,17 @@ type traffic struct {
 	Partitions int
 	// Produces means that the caller doesn't wait for its answers, and Consumes that the system runs the readers.
 	Produces, Consumes bool
-	// JSON replaces the random bytes, and Local puts a follower on the node of our callers.
+	// JSON replaces the random bytes, and Local puts a replica into the callers' process.
 	JSON, Local bool
+	// Remote moves the consumers from the servers into the callers' process.
+	Remote bool
+	// Keyed spreads single events over the partitions, with a consumer behind them. Steady sends them at steadyRate.
+	Keyed, Steady bool
+	// CommitEvery is how often that consumer stores its progress. 0 means after each page.
+	CommitEvery time.Duration
 }
+
+func (t traffic) consumesInServers() bool { return t.Keyed || t.Consumes && !t.Remote }
 
 // hasStreams reports whether JetStream gets a stream for each partition.
 func (t traffic) hasStreams() bool { return t.Partitions == 100 }
@@ -32,6 +41,10 @@ func (t traffic) name() string {
 	switch {
 	case t.Produces:
 		return "produce/1"
+	case t.Keyed:
+		return t.keyedName()
+	case t.Remote:
+		return fmt.Sprint("consume/", t.Partitions, "/remote")
 	case t.Consumes:
 		return fmt.Sprint("consume/", t.Partitions)
 	case t.Reads:
@@ -99,7 +112,8 @@ func (b *bench) cases() (cases []runner.Case) {
 	add(traffic{Reads: true, Callers: 64, Batch: 64, Partitions: 1000}, false)
 	add(traffic{Produces: true, Callers: 1, Batch: 1, Partitions: 1}, false)
 	add(traffic{Consumes: true, Callers: 16, Batch: 64, Partitions: 16}, false)
-	return cases
+	add(traffic{Consumes: true, Callers: 16, Batch: 64, Partitions: 16, Remote: true}, false)
+	return append(cases, b.keyedCases()...)
 }
 
 func (b *bench) measure(ctx context.Context, r runner.Round, t traffic) (sample runner.Sample, err error) {
@@ -126,15 +140,38 @@ func (b *bench) measure(ctx context.Context, r runner.Round, t traffic) (sample 
 			return sample, err
 		}
 	}
-	var answer string
-	memory := runner.WatchMemory(d.ids(), func() { answer, err = d.callers.Ask(r.For.String()) })
-	if err != nil {
-		return sample, fmt.Errorf("the callers: %w", err)
+	run := d.round
+	if t.Keyed {
+		run = d.keyedRound
 	}
+	var res result
+	memory := runner.WatchMemory(d.ids(), func() { res, err = run(r, t) })
 	syscall.Sync() // or the next system would share the disk with what this one has put off
-	err = json.Unmarshal([]byte(answer), &sample)
-	sample.Memory = memory
-	return sample, err
+	res.Memory = memory
+	return res.Sample, err
+}
+
+// result is the callers' answer for a round. A build of 0.8 sends only the sample.
+type result struct {
+	runner.Sample
+	// Case exposes an older build, which ignores the fields of a job that it doesn't know and measures something else.
+	Case string
+	// Events is the number of keyed events.
+	Events int
+}
+
+func (d *deployment) round(r runner.Round, t traffic) (res result, _ error) {
+	answer, err := d.callers.Ask(r.For.String())
+	if err != nil {
+		return res, fmt.Errorf("the callers: %w", err)
+	}
+	if err := json.Unmarshal([]byte(answer), &res); err != nil {
+		return res, err
+	}
+	if (t.Keyed || t.Remote) && res.Case != t.name() {
+		return res, fmt.Errorf("%s doesn't have this case", r.Program)
+	}
+	return res, nil
 }
 
 func (b *bench) close() {
@@ -168,7 +205,11 @@ func (d *deployment) startServers(ctx context.Context, r runner.Round, t traffic
 	for i := range configs {
 		configs[i].Peers = configs[i].Peers[:servers]
 	}
-	for _, j.Node = range configs[:servers] {
+	processes := servers
+	if t.Local && j.isNATS() {
+		processes-- // the callers run the last server
+	}
+	for _, j.Node = range configs[:processes] {
 		p, err := runner.Start(ctx, r, runner.Job(j))
 		if err != nil {
 			return j, err
@@ -180,7 +221,7 @@ func (d *deployment) startServers(ctx context.Context, r runner.Round, t traffic
 			return j, err
 		}
 	}
-	j.Node, j.Servers = configs[servers], d.ids()
+	j.Node, j.Servers = configs[processes], d.ids()
 	return j, nil
 }
 
