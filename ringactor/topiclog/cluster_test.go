@@ -29,6 +29,8 @@ type cluster struct {
 	clients map[*node.Node]*topiclog.Client
 	// readBytes is what the logs have read from all disks.
 	readBytes int
+	// syncs counts those of the logs on all disks.
+	syncs int
 }
 
 type countingDisk struct {
@@ -40,6 +42,11 @@ func (d countingDisk) Read(ctx context.Context, name string, offset int64, lengt
 	data, err := d.AppDisk.Read(ctx, name, offset, length)
 	d.c.readBytes += len(data)
 	return data, err
+}
+
+func (d countingDisk) Sync(ctx context.Context, name string) error {
+	d.c.syncs++
+	return d.AppDisk.Sync(ctx, name)
 }
 
 // ownStorage hides all that the files can do beyond storage.Log.

@@ -23,6 +23,9 @@ const (
 	maxProducing, producedOverhead = 32 << 20, 64
 	// A batch takes no event that would bring it above producedBatch, and each partition has up to maxInFlight on their way.
 	producedBatch, maxInFlight = 512 << 10, 5
+	// A batch below ripeBatch waits while its partition has another in flight. Each batch costs messages and syncs on all
+	// replicas, so sending small ones sooner would only make a busy cluster slower.
+	ripeBatch = 64 << 10
 	// deliveryTimeout is how long a batch is repeated.
 	deliveryTimeout = 2 * time.Minute
 )
@@ -33,7 +36,8 @@ var ErrProducerStopped = errors.New("the producer has stopped after a failure")
 var errProducerFull = fmt.Errorf("%w: this producer has too many events waiting, of at most %d MiB", partition.ErrBusy, maxProducing>>20)
 
 // Producer appends single events to a topic without making its caller wait. It gathers them into batches, and keeps several
-// batches in flight. A partition stores its events in the order of the calls, each once, and never one without the earlier ones.
+// large batches in flight. A batch below 64 KiB waits for the outcome of the one before it, or for [Producer.Flush].
+// A partition stores its events in the order of the calls, each once, and never one without the earlier ones.
 //
 // A batch is repeated through failovers for two minutes. If it fails, so do the later events for its partition, and the producer
 // takes no more for it until you call [Producer.Resume]. A producer is safe for concurrent use. It needn't be closed, but
@@ -71,10 +75,21 @@ type lane struct {
 	failedAt time.Duration
 }
 
+// sendable returns how many of the lane's batches should be in flight, including those that are.
+func (l *lane) sendable() int {
+	count := len(l.batches)
+	if count > 1 && !l.batches[count-1].isRipe {
+		count--
+	}
+	return min(count, maxInFlight)
+}
+
 type producedEvents struct {
 	batch logpb.Batch
 	done  []func(Cursor, error)
 	bytes int
+	// isRipe means that the batch needn't wait for the outcomes of earlier ones.
+	isRipe bool
 	// calls wait for this batch. stopsLane means that it also contains an event from Send or SendWait, whose
 	// caller may send the next event before it hears of a failure.
 	calls     []*produceCall
@@ -162,7 +177,7 @@ func (p *Producer) enqueue(name dispatch.Name, event []byte, done func(Cursor, e
 		p.client.node.Refusals.Add(1)
 		return nil, errProducerFull
 	}
-	if err := p.wake(l); err != nil {
+	if err := p.startActor(); err != nil {
 		return nil, err
 	}
 	if count := len(l.batches); count == l.sent || l.batches[count-1].bytes+size > producedBatch {
@@ -170,6 +185,7 @@ func (p *Producer) enqueue(name dispatch.Name, event []byte, done func(Cursor, e
 		b := &producedEvents{batch: logpb.Batch{Writer: p.writer, Sequence: p.made}}
 		if count > l.sent { // the last batch is full, so this one probably will be
 			b.batch.Events = make([]byte, 0, producedBatch)
+			b.isRipe = true // or the end of a large burst would take another round trip
 		}
 		l.batches, p.lanes[name.Partition] = append(l.batches, b), l
 	}
@@ -179,6 +195,8 @@ func (p *Producer) enqueue(name dispatch.Name, event []byte, done func(Cursor, e
 	}
 	b.batch.Events, b.batch.Count, b.done = logpb.AppendEvents(b.batch.Events, event), b.batch.Count+1, append(b.done, done)
 	b.bytes, l.bytes, p.bytes = b.bytes+size, l.bytes+size, p.bytes+size
+	b.isRipe = b.isRipe || b.bytes >= ripeBatch
+	p.wake(l)
 	return b, nil
 }
 
@@ -195,7 +213,12 @@ func (p *Producer) Flush(ctx context.Context) error {
 	defer p.mu.Unlock()
 	f := &flush{upTo: p.made, open: p.made - p.ended}
 	for _, number := range slices.Sorted(maps.Keys(p.lanes)) {
-		f.failure = cmp.Or(f.failure, p.lanes[number].failure)
+		l := p.lanes[number]
+		f.failure = cmp.Or(f.failure, l.failure)
+		if len(l.batches) > l.sent {
+			l.batches[len(l.batches)-1].isRipe = true
+			p.wake(l)
+		}
 	}
 	p.flushes = append(p.flushes, f)
 	defer func() { p.flushes = slices.DeleteFunc(p.flushes, func(other *flush) bool { return other == f }) }()

@@ -53,18 +53,16 @@ func (awaitEnd) IgnoreDeadLetterLogging() {}
 // IgnoreDeadLetterLogging keeps a question to an actor that has just stopped out of protoactor's log.
 func (awaitCall) IgnoreDeadLetterLogging() {}
 
-// wake makes the actor look at a lane, and starts it if necessary. The caller holds the lock.
-func (p *Producer) wake(l *lane) error {
-	if l.isDue || l.sent >= maxInFlight {
-		return nil
+// wake makes the running actor look at a lane, if that has a batch to send. The caller holds the lock.
+func (p *Producer) wake(l *lane) {
+	if l.isDue || l.sendable() <= l.sent {
+		return
 	}
-	if err := p.startActor(); err != nil {
-		return err
-	}
-	if l.isDue, p.due = true, append(p.due, l); len(p.due) == 1 {
+	l.isDue = true
+	p.due = append(p.due, l)
+	if len(p.due) == 1 {
 		p.client.system.Root.Send(p.actor, lanesDue{})
 	}
-	return nil
 }
 
 // startActor does nothing if the actor is running. The caller holds the lock.
@@ -154,7 +152,7 @@ func (a *producerActor) launch(ctx actor.Context, l *lane, wasDue bool) {
 	}
 	a.mu.Lock()
 	first := l.sent
-	l.sent, l.isDue = max(first, min(len(l.batches), limit)), l.isDue && !wasDue
+	l.sent, l.isDue = max(first, min(l.sendable(), limit)), l.isDue && !wasDue
 	flying := l.batches[:l.sent]
 	a.mu.Unlock()
 	for i := first; i < len(flying); i++ {

@@ -40,19 +40,22 @@ func TestActorProducesInOrderThroughFailovers(t *testing.T) {
 		c.setLinks(0, 5*time.Millisecond)
 		n, next := c.outsider("orders"), 0
 		p := c.logs(n).Producer("orders")
+		var want []string
 		pid, err := n.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
 			switch m := ctx.Message().(type) {
 			case int:
-				c.must(p.Send(0, []byte(label(m)), topiclog.Notify(ctx, m)))
+				c.must(p.Send(0, []byte(want[m]), topiclog.Notify(ctx, m)))
 			case topiclog.Produced[int]:
 				c.check(m.Err == nil && m.Tag == next && m.Cursor.Offset == uint64(next), "%+v, want number %d", m, next)
 				next++
 			}
 		}), "shop")
 		c.must(err)
-		var want []string
 		for i := range 300 {
 			want = append(want, label(i))
+			if i%100 > 46 && i%100 < 53 { // so that several batches are in flight at the failover
+				want[i] = numbered(i, 64<<10)
+			}
 			n.System().Root.Send(pid, i)
 			if c.sleep(2 * time.Millisecond); i%100 == 50 {
 				c.restart(c.leader("orders"))

@@ -112,11 +112,13 @@ func (cw *consumerWorld) prepare(ctx context.Context, c *testkit.Caller) error {
 	return err
 }
 
-// produce sends bursts of numbered events, so that several batches are in flight.
+// produce sends bursts of numbered events. It begins a flush after most of them, so that several small batches are in flight.
 func (cw *consumerWorld) produce(ctx context.Context, n *node.Node) error {
 	cw.producers++
 	id, producer := cw.producers, topiclog.NewClient(n).Producer("events")
 	var sent, answered [grownPartitions]int
+	impatient, cancel := context.WithCancel(ctx)
+	cancel()
 	for cw.pause(ctx, 1500*time.Millisecond) && cw.hasFaults() {
 		p := cw.rand.Uint32N(max(cw.partitions, 1))
 		for i := 0; i < 4 && cw.partitions > 0 && cw.pause(ctx, 2*time.Millisecond); i++ {
@@ -130,6 +132,9 @@ func (cw *consumerWorld) produce(ctx context.Context, n *node.Node) error {
 					cw.acked[event] = at.Offset
 				}
 			})
+			if number%5 != 0 {
+				_ = producer.Flush(impatient)
+			}
 		}
 		if cw.rand.IntN(4) == 0 && producer.Flush(ctx) == nil {
 			cw.w.Require(flushWaits, answered == sent, "of %v events, %v have their outcomes", sent, answered)
