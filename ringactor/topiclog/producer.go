@@ -95,8 +95,9 @@ type producedEvents struct {
 	calls     []*produceCall
 	stopsLane bool
 	// These belong to the actor.
-	append     *dispatch.Append
-	hasOutcome bool
+	append        *dispatch.Append
+	hasOutcome    bool
+	isCompressing bool
 }
 
 // flush waits for the open batches up to a sequence.

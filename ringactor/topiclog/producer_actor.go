@@ -36,6 +36,8 @@ type producerActor struct {
 	seen uint64
 	// reported is how many stopped lanes it has added to the node's finding. It keeps running until that is 0.
 	reported int
+	// compressing counts the batches that are being compressed outside of the actor.
+	compressing int
 }
 
 type (
@@ -91,6 +93,8 @@ func (a *producerActor) Receive(ctx actor.Context) {
 		for _, l := range due {
 			a.launch(ctx, l, true)
 		}
+	case *compression:
+		a.onCompressed(ctx, m)
 	case *dispatch.Append:
 		a.onOutcome(ctx, m)
 	case awaitEnd:
@@ -154,16 +158,23 @@ func (a *producerActor) launch(ctx actor.Context, l *lane, wasDue bool) {
 	first := l.sent
 	l.sent, l.isDue = max(first, min(l.sendable(), limit)), l.isDue && !wasDue
 	flying := l.batches[:l.sent]
+	isAlone := a.made-a.ended == 1
 	a.mu.Unlock()
-	for i := first; i < len(flying); i++ {
-		var follows *uint64
-		if i > 0 {
-			follows = new(flying[i-1].batch.Sequence)
+	if first < len(flying) && a.client.node.Compresses(a.topic) {
+		for _, b := range flying[first:] {
+			a.compress(ctx, l, b, isAlone)
 		}
-		if a.client.node.Compresses(a.topic) {
-			flying[i].batch.Compress()
+	}
+	for i, b := range flying {
+		switch {
+		case b.isCompressing: // the later ones must not overtake it
+			return
+		case b.append != nil:
+		case i == 0:
+			a.send(ctx, l, b, nil)
+		default:
+			a.send(ctx, l, b, new(flying[i-1].batch.Sequence))
 		}
-		a.send(ctx, l, flying[i], follows)
 	}
 }
 

@@ -34,6 +34,26 @@ func TestProducerFillsALongLink(t *testing.T) {
 	})
 }
 
+func TestProducerCompressesSeveralBatchesAndKeepsTheirOrder(t *testing.T) {
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", topic.Config{Partitions: 3, Settings: &topic.Settings{"log.compression": "s2"}})
+		n, sent := c.follower("orders"), c.traffic()
+		p := c.logs(n).Producer("orders")
+		var want []string
+		for i, size := range []int{512 << 10, 300, 512 << 10, 20 << 10, 512 << 10, 300} { // each is a batch
+			want = append(want, numbered(i, size))
+			for partition := range uint32(3) {
+				c.must(p.Send(partition, []byte(want[i]), func(at topiclog.Cursor, err error) {
+					c.check(err == nil && at.Offset == uint64(i), "event %d is at %v; error %v", i, at, err)
+				}))
+			}
+		}
+		c.must(p.Flush(c.ctx))
+		c.check(sent() < 1<<20, "%d bytes were sent", sent())
+		c.expect(n, "orders", fromStart, want...)
+	})
+}
+
 func TestActorProducesInOrderThroughFailovers(t *testing.T) {
 	simulate(t, testkit.Scenario{Nodes: 4}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})
