@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/eventstream"
@@ -12,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/process/closing"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
@@ -259,6 +261,9 @@ func (r *root) close() {
 		r.remote.Shutdown(false) // it was drained before, or there is no time to drain it
 	}
 	r.node.system.EventStream.Unsubscribe(r.refusals)
+	if !closing.Wait(r.node.System(), stopGrace-time.Second) {
+		r.log.Warn("some logs of topics are still being closed, so the next start may have to replay their journal")
+	}
 	if err := r.closeCrashNotes(); err != nil {
 		r.node.addErr(fmt.Errorf("node %d: close the crash notes: %w", r.node.cfg.ID, err))
 	}

@@ -158,4 +158,6 @@ const (
 	ProtectedTopics = 9
 	// RoomReports makes nodes tell the controller how much room they have for logs. Only the controller needs the level.
 	RoomReports = 9
+	// LogJournal lets the small writes of logs rely on a journal, which older versions wouldn't replay.
+	LogJournal = 9
 )

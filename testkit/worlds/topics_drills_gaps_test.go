@@ -35,6 +35,7 @@ func (d drill) sharedGap() {
 	from, to := kept-1-d.rand.Uint64N(3), d.end(d.key)-2
 	d.log(d.key).removableUpTo = max(d.log(d.key).removableUpTo, to)
 	d.sleep(time.Second)
+	d.awaitIdle()
 	for _, id := range d.p().Isr {
 		d.now(func() { d.wipeEvents(id, from, to) })
 	}

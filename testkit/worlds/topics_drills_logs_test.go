@@ -113,6 +113,7 @@ func (d drill) behindTheStart() {
 // damage changes a byte of an old event in the leader's files. Readers must get the right one, and the copy must be mended.
 func (d drill) damage() {
 	d.mustWrite(3)
+	d.awaitIdle()
 	victim, event := d.p().Leader, []byte(d.log(d.key).events[d.end(d.key)-2])
 	holds := func() bool {
 		return slices.ContainsFunc(d.disk(victim).namesOf(d.key), func(name string) bool { return bytes.Contains(d.disk(victim).Content(name), event) })
@@ -150,7 +151,7 @@ func (d drill) tornEnds() {
 	for _, id := range before.Isr {
 		junk := bytes.Repeat([]byte{byte(d.rand.IntN(2) * d.rand.IntN(256))}, 1+d.rand.IntN(4096))
 		for _, name := range d.disk(id).namesOf(d.key) {
-			if content := d.disk(id).Content(name); bytes.Contains(content, last) {
+			if content := d.disk(id).Content(name); bytes.Contains(d.disk(id).files(d.key)[name], last) {
 				d.disk(id).SetContent(name, slices.Concat(content, junk))
 			}
 		}

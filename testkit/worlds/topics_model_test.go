@@ -1,7 +1,6 @@
 package worlds_test
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/hex"
@@ -51,6 +50,8 @@ type brokerModel struct {
 	replacementDelay time.Duration
 	// calm means that no fault is in force, so a leader has no excuse for being replaced before it has resigned.
 	calm bool
+	// lacksJournals means that each log syncs its own files, as a lone one does.
+	lacksJournals bool
 	// isolated says what the last topic.Changed has told the actors on each node.
 	isolated map[uint64]bool
 }
@@ -152,8 +153,8 @@ func (m *brokerModel) holdsLast(node uint64, key topic.Key) bool {
 	if log == nil || log.adrift {
 		return true
 	}
-	hasLast := func(name string) bool { return bytes.Contains(d.Content(name), []byte(log.events[log.end-1])) }
-	return log.end == 0 || slices.ContainsFunc(d.namesOf(key), hasLast) || m.mayBeRemoved(key, log.end) && d.content(key).start >= log.end
+	last := log.events[log.end-1]
+	return log.end == 0 || d.hasInFiles(key, last) || d.hasInJournal(key, last) || m.mayBeRemoved(key, log.end) && d.content(key).start >= log.end
 }
 
 // mayBeRemoved reports whether the events before an offset may be gone.
@@ -348,7 +349,7 @@ func (m *brokerModel) spreadOverRacks(*node.Node) error {
 func (m *brokerModel) tidy(*node.Node) error {
 	table := m.w.View().Table()
 	for _, id := range slices.Sorted(maps.Keys(m.disks)) {
-		left := m.disks[id].Names()
+		left := slices.DeleteFunc(m.disks[id].Names(), func(name string) bool { return name == journalFile })
 		for p := range table.Partitions() {
 			left = slices.DeleteFunc(left, func(name string) bool { return isFileOf(keyIn(table, p), name) && slices.Contains(p.Replicas, id) })
 		}

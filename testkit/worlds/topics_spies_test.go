@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -35,6 +36,9 @@ type spiedDisk struct {
 	mute bool
 	// failedListings is how many of the next listings fail, as if the disk weren't mounted yet.
 	failedListings int
+	// journal is that of the process whose actor system is life.
+	journal *atomic.Value
+	life    *actor.ActorSystem
 }
 
 func (m *brokerModel) disk(id uint64) *spiedDisk {
@@ -92,12 +96,13 @@ func (d *spiedDisk) namesOf(key topic.Key) []string {
 	return slices.DeleteFunc(d.Names(), func(name string) bool { return !isFileOf(key, name) })
 }
 
-// files returns a copy of what a node has synced of a partition.
+// files returns a copy of what a node has synced of a partition, in its files or in the journal.
 func (d *spiedDisk) files(key topic.Key) files {
 	synced := files{}
 	for _, name := range d.namesOf(key) {
 		synced[name] = slices.Clone(d.Content(name))
 	}
+	d.replayInto(synced)
 	return synced
 }
 

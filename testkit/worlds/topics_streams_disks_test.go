@@ -160,9 +160,10 @@ func (s *streams) damage(n *testkit.Node, log *stream) {
 	for at := range before.intact {
 		log.harmed = append(log.harmed, at.Offset)
 	}
-	content := harmed()
+	whole, content := d.files(log.key), harmed()
 	for _, name := range d.namesOf(log.key) {
-		if !bytes.Equal(content[name], d.Content(name)) {
+		// A node that is down gets all files as its replay would leave them.
+		if !bytes.Equal(content[name], whole[name]) || !n.Up() && !bytes.Equal(content[name], d.Content(name)) {
 			d.SetContent(name, content[name])
 		}
 	}

@@ -100,6 +100,7 @@ func varyTopics(r *rand.Rand, s *testkit.Scenario, logs bool) {
 	}
 	if b, ok := tw.broker.(*logBroker); ok {
 		b.isOwn = r.IntN(5) == 0
+		tw.lacksJournals = b.isOwn || r.IntN(5) == 0
 	}
 	if hasStreams {
 		s.For, s.Chaos.Jump, s.Setup = 2*s.For, 0, tw.setupStreams
@@ -216,6 +217,16 @@ func (tw *topicWorld) drills(ctx context.Context) {
 		}
 		choices[tw.rand.IntN(len(choices))]()
 	}
+	if tw.hasLogs() && !tw.lacksJournals {
+		switch d := tw.startDrill(ctx); d.rand.IntN(4) {
+		case 0:
+			d.journalBlackout(d.rand.IntN(60))
+		case 1:
+			d.breakJournal()
+		default:
+			d.loseJournal(d.coin())
+		}
+	}
 	// A replica that is replaced takes its events along.
 	if d := tw.startDrill(ctx); tw.hasLogs() && !tw.hasOwnStorage() && (len(d.spares()) == 0 || tw.replacementDelay > time.Minute) {
 		d.sharedGap()
@@ -322,8 +333,14 @@ func (tw *topicWorld) troubleDisks() {
 	})
 }
 
-// loseData kills a node, and empties the app's disk or takes the last records from its logs.
+// loseData kills a node, and empties the app's disk, removes its journal or takes the last records from its logs.
 func (tw *topicWorld) loseData(n *testkit.Node) {
+	if d := tw.disk(n.NodeID()); d.Content(journalFile) != nil && tw.rand.IntN(3) == 0 {
+		tw.w.Count("journal lost")
+		n.Crash(testkit.LoseUnsynced)
+		d.setJournal(nil)
+		return
+	}
 	if !tw.shortensLogs {
 		tw.loseDisk(n)
 		return

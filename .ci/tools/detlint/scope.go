@@ -40,7 +40,8 @@ var exempt = []string{
 	"ringactor/topiclog/internal/segments/directory.go", "ringactor/topiclog/internal/segments/session.go", // behind storage.Disk
 	"ringactor/topiclog/internal/segments/link_*.go", "ringactor/topiclog/internal/segments/hole_*.go",
 	"internal/workloads/record.go", "internal/workloads/table.go", // read and write the records of tests, outside of their worlds
-	"node/coord/context.go", // a context has a channel; it waits for none
+	"internal/process/closing/**", // only real files are waited for
+	"node/coord/context.go",       // a context has a channel; it waits for none
 	// They schedule the goroutines of tasks.
 	"testkit/world/task.go", "testkit/world/wait.go", "testkit/world/context.go", "testkit/world/content.go",
 }

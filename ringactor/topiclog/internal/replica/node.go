@@ -45,6 +45,7 @@ type node struct {
 
 	appendedBytes, repeats, unknowns, refusals actors.Counter
 	damage, mendedBytes, scrubbedBytes         actors.Counter
+	logSyncs, journalSyncs, journalRefusals    actors.Counter
 	waiting                                    actors.Gauge
 }
 
@@ -89,6 +90,10 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	n.singleWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "single")
 	n.rests.gauge = m.Gauge("rivven_topiclog_read_ahead_bytes", "Memory of the events that are kept for readers whose pages are smaller than a batch; at most 64 MiB.")
 	n.gate = exchange.GateOf(ctx.ActorSystem())
+	const syncs = "Syncs of the files of logs, and of the journal that their small writes share."
+	n.logSyncs = m.Counter("rivven_topiclog_syncs_total", syncs, "file", "log")
+	n.journalSyncs = m.Counter("rivven_topiclog_syncs_total", syncs, "file", "journal")
+	n.journalRefusals = m.Counter("rivven_topiclog_journal_refusals_total", "Times that a log has synced its own file because the journal was full, had no room on the disk or had failed.")
 	system.Extensions.Register(n)
 	return n, nil
 }

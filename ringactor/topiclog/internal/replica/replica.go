@@ -67,6 +67,7 @@ type replica struct {
 	turn    int
 
 	tableRepair tableRepair
+	journal     journalUse
 }
 
 // part is anything that has work for the storage.
@@ -161,6 +162,7 @@ func (r *replica) start(ctx actor.Context) {
 	r.disk.node, r.disk.key = r.node, r.Key()
 	r.reads.r, r.mending.r, r.scrub.r, r.health.r = r, r, r, r
 	r.tableRepair.r = r
+	r.journal.start(ctx, r)
 	r.reads.restart(ctx)
 	ctx.Send(r.node.exchange, &exchange.Attach{Port: r.port, Node: r.Host().Node})
 }
@@ -293,6 +295,7 @@ func (r *replica) advance(ctx actor.Context) {
 		if j := r.nextJob(ctx); j != nil {
 			j.safe, j.hasLevel = r.safe, r.hasLevel()
 			j.keepsWriters, j.writers = r.keepsWriters(), r.disk.Writers.Count
+			j.journal = r.journal.owner(r.env.Boot())
 			r.disk.begin(ctx, j)
 		}
 		if r.role != nil { // choosing a job may have ended or held back some requests
@@ -303,7 +306,7 @@ func (r *replica) advance(ctx actor.Context) {
 		r.assertOffsets(ctx)
 		_, mendAt := r.mending.due()
 		wakeAt = min(wakeAt, r.reads.advance(ctx, now), r.health.publish(ctx, now), later(mendAt, now), later(r.scrub.dueAt(), now))
-		wakeAt = min(wakeAt, later(r.tableRepair.retryAt, now))
+		wakeAt = min(wakeAt, later(r.tableRepair.retryAt, now), later(r.journal.leavesAt(), now))
 	}
 	if wakeAt = min(wakeAt, r.disk.stallsAt()); wakeAt != never {
 		r.alarm.Set(ctx, wakeAt, tick{})
@@ -317,7 +320,7 @@ func (r *replica) nextJob(ctx actor.Context) *job {
 	case !r.disk.isOpen:
 		return nil
 	}
-	j := nextInTurn(ctx, &r.turn, r.role, &r.reads, &r.mending, &r.scrub, &r.tableRepair)
+	j := nextInTurn(ctx, &r.turn, r.role, &r.reads, &r.mending, &r.scrub, &r.tableRepair, &r.journal)
 	if j != nil {
 		j.ofRole = r.turn == 0
 	}
@@ -400,6 +403,7 @@ func (r *replica) onJobEnd(ctx actor.Context, j *job) {
 	if !slices.Equal(before.Gaps, r.disk.Gaps) {
 		r.mending.onGaps(before.Gaps)
 	}
+	r.journal.onStatus(before)
 	if r.disk.SetAside != nil {
 		r.node.warn("a file of a log was set aside", r.Key().String(), r.disk.SetAside)
 	}

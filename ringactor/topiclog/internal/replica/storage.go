@@ -22,6 +22,7 @@ type packedLog interface {
 	storage.Expirer
 	AllowVersion2()
 	KeepLandmarks()
+	UseJournal(owner segments.JournalOwner)
 	Settle(ctx context.Context, safe uint64) (segments.Status, error)
 	AppendPacked(ctx context.Context, batches []*logpb.Batch) error
 	ReadPacked(ctx context.Context, offset uint64, maxBytes int) ([]*logpb.Batch, error)
@@ -107,6 +108,8 @@ func (l ownLog) Read(ctx context.Context, offset uint64, maxBytes int) ([]storag
 func (ownLog) AllowVersion2() {}
 
 func (ownLog) KeepLandmarks() {}
+
+func (ownLog) UseJournal(segments.JournalOwner) {}
 
 func (ownLog) Stamps(context.Context) (*logpb.Stamps, error) { return nil, nil }
 

@@ -44,6 +44,8 @@ type job struct {
 	// keepsWriters means that the log has a table of writers, of so many before the job.
 	keepsWriters bool
 	writers      writertable.Count
+	// journal is nil unless the log may use the journal.
+	journal segments.JournalOwner
 
 	owner *actor.PID
 	slot  slotState // guarded by the pool
@@ -129,6 +131,9 @@ func (w *worker) run(ctx context.Context, j *job) error {
 	if j.keepsWriters && w.log != nil {
 		w.log.KeepLandmarks() // they need the same feature level
 		w.log.KeepWriters(w.node.tables.Limit(j.writers))
+	}
+	if w.log != nil {
+		w.log.UseJournal(j.journal)
 	}
 	err := j.work(ctx, w.log)
 	if w.log == nil || !leavesLogOpen(err) {

@@ -28,6 +28,8 @@ type Log interface {
 	AllowVersion2()
 	// KeepLandmarks lets the log store where its epochs have ended.
 	KeepLandmarks()
+	// UseJournal lets Sync use the journal of the log's folder. After a call with nil, Settle ends the log's reliance on it.
+	UseJournal(owner JournalOwner)
 	// Settle notes that the events below an offset are safe, saves the gaps that were found, and describes the log.
 	Settle(ctx context.Context, safe uint64) (Status, error)
 
@@ -92,6 +94,10 @@ type Status struct {
 	Writers WritersStatus
 	// SetAside describes a file that was set aside since the last status, or is nil.
 	SetAside error
+	// Journaled means that the log relies on the journal. LostJournal is set once if that has cost the log its end.
+	Journaled, LostJournal bool
+	// Syncs counts those of the log's own files since the last status.
+	Syncs uint64
 }
 
 // WritersStatus describes a log's table of writers. It is zero until the table is loaded.
@@ -120,6 +126,7 @@ func orFull(err error) error {
 func (l *log) Attach(system *actor.ActorSystem) *room.Disk {
 	l.room = l.volume.room(system)
 	l.files.room = l.room
+	l.onClosed = l.volume.hold(system)
 	return l.room
 }
 
@@ -152,6 +159,12 @@ func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) 
 		if err := l.settleWriters(ctx); err != nil {
 			return err
 		}
+		if err := l.settleJournal(ctx); err != nil {
+			return err
+		}
+		status.Syncs, l.files.syncs = l.files.syncs, 0
+		status.Journaled = l.state.journaled
+		status.LostJournal, l.sharing.wasLost = l.sharing.wasLost, false
 		return l.saveGaps(ctx)
 	})
 	return status, err

@@ -24,6 +24,7 @@ type blockGuard struct {
 	// renewals counts the files that were renewed, and setAside describes the last one that was kept, until it is reported.
 	renewals int
 	setAside error
+	syncs    uint64 // that are yet to be reported
 }
 
 // leftAlone is the reason why a file wasn't written. The log's files are still in order.
@@ -157,4 +158,10 @@ func (g *blockGuard) Truncate(ctx context.Context, name string, size int64) erro
 func (g *blockGuard) Remove(ctx context.Context, name string) error {
 	delete(g.bad, name)
 	return g.files.Remove(ctx, name)
+}
+
+// Sync implements files.
+func (g *blockGuard) Sync(ctx context.Context, name string) error {
+	g.syncs++
+	return g.files.Sync(ctx, name)
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
+	"github.com/hupe1980/rivven-cluster/internal/process/closing"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -36,6 +38,8 @@ const (
 	maxCalls = 256
 	// maxFolders limits the folders that are remembered as durable.
 	maxFolders = 4096
+	// maxReplays limits the logs into which the journal is replayed at once.
+	maxReplays = 16
 )
 
 // InDirectory returns a storage in real files.
@@ -44,6 +48,8 @@ func InDirectory(dir string) storage.Storage {
 		segmentBytes: 64 << 20, checkpointBytes: 4 << 20, snapshotBytes: 4 << 20, slackBytes: 64 << 10, places: 32 << 10,
 		salt:  func(topic.ID) uint64 { return rand.Uint64() | 1 }, // a producer can't guess it, and so can't forge a frame
 		later: func(f func()) { time.AfterFunc(sealDelay, f) },
+
+		journal: journalOptions{size: 32 << 20, block: blockSize, smallWrite: 32 << 10, crowd: 3, streak: 3, lonely: 64, backoff: 10_000},
 	}
 	return newStore(o, func(host topic.Host) (volume, error) { return newLocation(dir, host) })
 }
@@ -80,6 +86,49 @@ func (l location) describe(name string) string {
 
 func (l location) room(system *actor.ActorSystem) *room.Disk {
 	return room.ForLogs(system, l.root, nil)
+}
+
+func (location) hold(system *actor.ActorSystem) func() { return closing.Hold(system) }
+
+func (l location) journal(o journalOptions) (*journal, func(), error) {
+	d, err := l.acquire()
+	if err != nil {
+		return nil, nil, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.shared == nil {
+		d.shared = newJournal(o, goroutines{}, l)
+	}
+	return d.shared, d.release, nil
+}
+
+// goroutines is the scheduler of a real journal.
+type goroutines struct{}
+
+func (goroutines) newLatch() latch { return make(channelLatch) }
+
+func (goroutines) each(n int, f func(int)) {
+	var workers sync.WaitGroup
+	for first := range min(n, maxReplays) {
+		workers.Go(func() {
+			for i := first; i < n; i += maxReplays {
+				f(i)
+			}
+		})
+	}
+	workers.Wait()
+}
+
+func (goroutines) yield() { runtime.Gosched() }
+
+type channelLatch chan struct{}
+
+func (c channelLatch) open() { close(c) }
+
+func (c channelLatch) wait(context.Context) error {
+	<-c
+	return nil
 }
 
 func (l location) list(context.Context) ([]string, error) {
@@ -148,6 +197,7 @@ type directory struct {
 	durable  map[string]bool     // folders
 	open     list.List           // of *descriptor, the most recently used first
 	maxOpen  int
+	shared   *journal
 }
 
 func (l location) acquire() (*directory, error) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -21,6 +22,8 @@ func OnDisk(disk func(topic.Host) storage.Disk) storage.Storage {
 	o := options{
 		segmentBytes: 4 << 10, checkpointBytes: 2 << 10, snapshotBytes: 128 << 10, slackBytes: 512, places: 256,
 		salt: func(id topic.ID) uint64 { return uint64(id) * 0x9e3779b97f4a7c15 },
+		// Every log joins at once, and the ring wraps often.
+		journal: journalOptions{size: 8 << 10, block: 64, smallWrite: 1 << 10, crowd: 1, streak: 1, lonely: 64, backoff: 4},
 	}
 	return newStore(o, func(host topic.Host) (volume, error) { return onDisk{Disk: disk(host)}, nil })
 }
@@ -93,6 +96,12 @@ func (d onDisk) replacer() replacer {
 	return r
 }
 
+func (onDisk) checkLink(context.Context, string) error { return nil } // the write would have failed
+
+func (onDisk) closeIdle(context.Context, string) {}
+
+func (onDisk) hold(*actor.ActorSystem) func() { return func() {} }
+
 func (onDisk) close() error { return nil }
 
 func (onDisk) punch(context.Context, string, int64, int64) {}
@@ -103,4 +112,47 @@ func (d onDisk) room(system *actor.ActorSystem) *room.Disk {
 		measure = limited.Room
 	}
 	return room.ForLogs(system, "", measure)
+}
+
+// journalDisk is a simulated disk that has a journal. A storage.Disk alone can't have one, because it tells neither when
+// its process has ended, nor which other storages use it.
+type journalDisk interface {
+	// JournalSlot returns memory that lasts as long as the disk's present process, or nil if there is to be no journal.
+	JournalSlot() *atomic.Value
+	// AwaitJournal lets other tasks run until a condition holds. It fails if the caller's process ends.
+	AwaitJournal(ctx context.Context, holds func() bool) error
+}
+
+func (d onDisk) journal(o journalOptions) (j *journal, release func(), _ error) {
+	if disk, ok := d.Disk.(journalDisk); ok {
+		if slot := disk.JournalSlot(); slot != nil {
+			slot.CompareAndSwap(nil, newJournal(o, tasks{disk}, d))
+			j = slot.Load().(*journal)
+		}
+	}
+	return j, func() {}, nil
+}
+
+// tasks is the scheduler of a simulated journal.
+type tasks struct{ disk journalDisk }
+
+func (t tasks) newLatch() latch { return &polledLatch{disk: t.disk} }
+
+func (tasks) yield() {}
+
+func (tasks) each(n int, f func(int)) {
+	for i := range n {
+		f(i)
+	}
+}
+
+type polledLatch struct {
+	disk   journalDisk
+	isOpen atomic.Bool
+}
+
+func (p *polledLatch) open() { p.isOpen.Store(true) }
+
+func (p *polledLatch) wait(ctx context.Context) error {
+	return p.disk.AwaitJournal(context.WithoutCancel(ctx), p.isOpen.Load)
 }

@@ -26,7 +26,7 @@ const (
 	writersHeaderSize = 8 + 3*8 + 4
 	frameHeaderSize   = 72
 
-	flagCut, flagSettled = 1, 2
+	flagCut, flagSettled, flagJournaled = 1, 2, 4
 )
 
 // layout says how a frame's body is encoded. It is stored in the highest byte of the number of events.
@@ -73,6 +73,8 @@ type state struct {
 	// The events below the offset safe were acknowledged. It may lag, and a seal may change it.
 	safe uint64
 	memo extent
+	// journaled means that the last segment may lack synced frames until the journal has been replayed.
+	journaled bool
 	landmarks
 }
 
@@ -112,6 +114,9 @@ func (s *state) encode() []byte {
 	if s.settled {
 		flags |= flagSettled
 	}
+	if s.journaled {
+		flags |= flagJournaled
+	}
 	fields := []uint64{uint64(s.id), s.salt, s.low, s.first, s.last, s.high, uint64(s.base),
 		uint64(s.start.pos), s.start.end.Epoch, s.start.end.Offset, uint64(s.check.pos), s.check.end.Epoch, s.check.end.Offset,
 		uint64(s.synced), uint64(s.run), flags}
@@ -134,7 +139,7 @@ func decodeState(data []byte) (s state, ok bool) {
 	s = state{
 		id: topic.ID(f[0]), salt: f[1], low: f[2], first: f[3], last: f[4], high: f[5], base: int64(f[6]),
 		start: decodeCursor(f[7:]), check: decodeCursor(f[10:]), synced: int64(f[13]), run: uint32(f[14]),
-		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0,
+		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0, journaled: f[15]&flagJournaled != 0,
 		saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
 	}
 	if s.isVersion2() {

@@ -131,12 +131,20 @@ func (l *log) create(ctx context.Context, found headCondition) error {
 	return l.files.Sync(ctx, l.head)
 }
 
-// save makes the state durable.
+// save makes the state durable, and ends the log's reliance on the journal.
 func (l *log) save(ctx context.Context) error {
+	if err := l.syncDirty(ctx); err != nil {
+		return err
+	}
+	l.state.journaled = false
 	if l.state.isVersion2() {
 		l.state.saves++
 	}
-	return l.writeSlots(ctx)
+	if err := l.writeSlots(ctx); err != nil {
+		return err
+	}
+	l.sharing.release(ctx)
+	return nil
 }
 
 // rescueOlderSlot writes that slot if its block is bad. Until then, a torn write of the newer one would leave none.
@@ -183,6 +191,7 @@ func (l *log) sealSoon(ctx context.Context) error {
 		l.store.later(func() {
 			_ = l.use(func() error { // the next method reports it
 				l.sealDue, l.err = false, l.seal(context.Background())
+				l.files.closeIdle(context.Background(), l.active().name)
 				return nil
 			})
 		})

@@ -49,6 +49,7 @@ type log struct {
 
 	mayUpgrade bool
 	room       *room.Disk
+	onClosed   func() // nil until Attach
 	// gaps has those that were found, in order. A change replaces the slice, and sets gapsChanged until it is saved.
 	gaps        []*logpb.Gap
 	gapsChanged bool
@@ -64,6 +65,7 @@ type log struct {
 	// oldestMs is the time of the first event, or 0 if it has to be looked up.
 	oldestMs int64
 	writers  writers
+	sharing  sharing
 }
 
 // segment reaches up to the next one. So it takes the place of a file that was missing when the log was opened.
@@ -210,6 +212,7 @@ func (l *log) write(ctx context.Context, batches []*logpb.Batch) (rest []*logpb.
 		return nil, l.takeBack(ctx, err)
 	}
 	l.tail, l.beforeTail = tail, beforeTail
+	l.sharing.onWrite(data)
 	return batches, nil
 }
 
@@ -285,7 +288,7 @@ func (l *log) createSegment(ctx context.Context, from cursor) (segment, error) {
 // Sync implements [storage.Log].
 func (l *log) Sync(ctx context.Context) error {
 	return l.change(ctx, func() error {
-		if err := l.sync(ctx); err != nil || l.state.synced-l.checkpoint < l.store.checkpointBytes {
+		if err := l.syncShared(ctx); err != nil || l.state.synced-l.checkpoint < l.store.checkpointBytes {
 			return err
 		}
 		l.checkpoint = l.state.synced
@@ -296,25 +299,41 @@ func (l *log) Sync(ctx context.Context) error {
 	})
 }
 
+// sync makes the frames durable in their segment.
 func (l *log) sync(ctx context.Context) error {
 	if l.state.synced == l.tail.pos {
-		return nil
+		return l.syncDirty(ctx)
 	}
 	if err := l.files.Sync(ctx, l.active().name); err != nil {
 		return err
 	}
-	l.state.synced, l.state.check, l.unsealed = l.tail.pos, l.beforeTail, true
+	l.sharing.dirty = ""
+	l.onSynced()
 	return nil
+}
+
+func (l *log) onSynced() {
+	l.state.synced, l.state.check, l.unsealed = l.tail.pos, l.beforeTail, true
+	l.sharing.frames = nil
 }
 
 // Close implements [storage.Log].
 func (l *log) Close() error {
-	_ = l.use(func() error { // without the seal, the next Open only has more to read
+	if l.onClosed != nil {
+		defer l.onClosed()
+	}
+	ctx := context.Background()
+	_ = l.use(func() error { // after a failure, the next Open only has more to replay and to read
 		l.err = errClosed
-		if !l.sealDue {
+		if l.state.journaled {
+			if err := l.leaveJournal(ctx); err != nil {
+				return err
+			}
+		} else if !l.sealDue {
 			return nil
 		}
-		return l.seal(context.Background())
+		return l.seal(ctx)
 	})
+	l.sharing.journal.onClose(ctx, l)
 	return l.files.close()
 }

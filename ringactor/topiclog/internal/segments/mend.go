@@ -185,6 +185,9 @@ func (l *log) Fill(ctx context.Context, gap *logpb.Gap, patch *logpb.Patch) (fil
 		if !ok {
 			return nil
 		}
+		if err := l.leaveJournal(ctx); err != nil {
+			return err
+		}
 		if err := l.prepareFor(ctx, topic.Position{Offset: patch.Batches[0].Offset}, patch.Batches); err != nil {
 			return err
 		}

@@ -30,7 +30,8 @@ func (l *log) open(ctx context.Context, key topic.Key, newID topic.ID, seen bool
 	case err != nil:
 		return err
 	case l.state.id != 0:
-		err = l.recover(ctx, newID, isHeadless)
+		l.sharing.wasLost = l.state.journaled // a complete replay would have cleared the flag
+		err = l.recover(ctx, newID, isHeadless || l.sharing.wasLost)
 	default:
 		if err := l.clear(ctx, found, seen); err != nil {
 			return err
@@ -92,7 +93,11 @@ func (l *log) recover(ctx context.Context, newID topic.ID, inDoubt bool) error {
 	if err != nil {
 		return err
 	}
-	return l.loadGaps(ctx, suspects)
+	if err := l.loadGaps(ctx, suspects); err != nil || !l.sharing.wasLost {
+		return err
+	}
+	_, err = l.verify(ctx, l.active().from.pos, l.tail.pos, new(cursor)) // any of its unsynced pages may be missing
+	return err
 }
 
 // scanPastDamage goes on from where the log is known to have been synced. If no header tells the position there, the

@@ -216,6 +216,21 @@ func (f *descriptor) checkLink() error {
 	return fmt.Errorf("%s was deleted while the node was using it: %w", f.Name(), fs.ErrNotExist)
 }
 
+func (s *session) checkLink(ctx context.Context, name string) error {
+	return s.with(ctx, name, (*descriptor).checkLink)
+}
+
+func (s *session) closeIdle(ctx context.Context, keep string) {
+	_ = s.call(ctx, func() error { // the next call reports it
+		for _, f := range slices.Clone(s.open) {
+			if !f.dirty && f.name != keep && !strings.HasSuffix(f.name, segmentSuffix) {
+				f.discard()
+			}
+		}
+		return nil
+	})
+}
+
 func (s *session) punch(ctx context.Context, name string, offset, length int64) {
 	_ = s.with(ctx, name, func(f *descriptor) error { return punchHole(f.File, offset, length) }) // the room comes back with the segment
 }

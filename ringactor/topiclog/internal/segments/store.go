@@ -27,6 +27,10 @@ type volume interface {
 	describe(name string) string
 	// room returns the node's judgement of the disk.
 	room(system *actor.ActorSystem) *room.Disk
+	// hold makes a node that stops wait for the call of release.
+	hold(system *actor.ActorSystem) (release func())
+	// journal returns nil if the volume has none. The journal is valid until release is called, or as long as any files are claimed.
+	journal(o journalOptions) (_ *journal, release func(), _ error)
 }
 
 // files is the access to the files of one log. The methods that storage.Disk also has work as they do there.
@@ -42,6 +46,10 @@ type files interface {
 	readAt(ctx context.Context, name string, offset int64, buffer []byte) (int, error)
 	// size, Sync and note fail with fs.ErrNotExist if the file has been deleted, even if it is still open.
 	size(ctx context.Context, name string) (int64, error)
+	// checkLink fails like those, for a file that has just been written.
+	checkLink(ctx context.Context, name string) error
+	// closeIdle gives back the descriptors that are rarely needed: all but those of numbered segments, and of one more file.
+	closeIdle(ctx context.Context, keep string)
 	// punch frees a part of a file that is never read again, if the file system can.
 	punch(ctx context.Context, name string, offset, length int64)
 	// uncache makes the next read of a part of a file go to the disk, if the system can. The length 0 reaches to the end.
@@ -67,7 +75,8 @@ type options struct {
 	// salt returns the salt of a new log.
 	salt func(topic.ID) uint64
 	// later runs a function soon, on another goroutine. If it is nil, a log is sealed at once after each sync.
-	later func(func())
+	later   func(func())
+	journal journalOptions
 }
 
 // store is a storage.Storage.
@@ -134,7 +143,8 @@ func (s *store) see(host topic.Host, key topic.Key) bool {
 	return seen
 }
 
-func (s *store) claim(ctx context.Context, host topic.Host, key topic.Key) (*log, error) {
+// claim returns a log that has yet to be loaded. mayGiveUp says after which errors it can do without its replay.
+func (s *store) claim(ctx context.Context, host topic.Host, key topic.Key, mayGiveUp func(error) bool) (*log, error) {
 	prefix, err := prefixOf(key)
 	if err != nil {
 		return nil, err
@@ -143,6 +153,23 @@ func (s *store) claim(ctx context.Context, host topic.Host, key topic.Key) (*log
 	if err != nil {
 		return nil, err
 	}
+	j, release, err := v.journal(s.journal)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	if err := j.recoverFor(ctx, s, prefix, mayGiveUp); err != nil {
+		return nil, err
+	}
+	l, err := s.newLog(ctx, v, prefix)
+	if err != nil {
+		return nil, err
+	}
+	l.sharing.journal = j
+	return l, nil
+}
+
+func (s *store) newLog(ctx context.Context, v volume, prefix string) (*log, error) {
 	f, err := v.claim(ctx, prefix)
 	if err != nil {
 		return nil, err
@@ -157,7 +184,7 @@ func (s *store) Open(ctx context.Context, host topic.Host, key topic.Key, newID 
 	if newID == 0 {
 		return nil, errors.New("the id of a log can't be 0")
 	}
-	l, err := s.claim(ctx, host, key)
+	l, err := s.claim(ctx, host, key, func(err error) bool { return hasOtherCopy(ctx) && errors.Is(err, syscall.EIO) })
 	if err != nil {
 		return nil, err
 	}
@@ -167,12 +194,14 @@ func (s *store) Open(ctx context.Context, host topic.Host, key topic.Key, newID 
 		}
 		return nil, errors.Join(err, l.files.setAside, l.files.close())
 	}
+	l.files.closeIdle(ctx, l.active().name)
+	l.sharing.journal.onOpen(l)
 	return l, nil
 }
 
 // Drop implements [storage.Storage].
 func (s *store) Drop(ctx context.Context, host topic.Host, key topic.Key) error {
-	l, err := s.claim(ctx, host, key)
+	l, err := s.claim(ctx, host, key, func(error) bool { return true })
 	if err != nil {
 		return err
 	}

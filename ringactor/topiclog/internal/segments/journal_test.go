@@ -1,0 +1,284 @@
+package segments
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
+)
+
+// openShared opens some partitions that may use the journal. New ones get the ids from firstID on.
+func openShared(t testing.TB, s storage.Storage, host topic.Host, count int, firstID topic.ID, owner JournalOwner) (logs []*log) {
+	for i := range count {
+		l := openAt(t, s, host, uint32(i), firstID+topic.ID(i))
+		l.AllowVersion2()
+		l.UseJournal(owner)
+		logs = append(logs, l)
+	}
+	return logs
+}
+
+// journaledDisk has lost its power. Logs 0 and 1 have four events, of which only the first is in their files. Log 2 was cut back to two, and has left it.
+func journaledDisk(t testing.TB) *testDisk {
+	d := newTestDisk(lost, 0)
+	logs := openShared(t, d.boot(), topic.Host{}, 3, 1, &tally{})
+	for range 4 {
+		for _, l := range logs {
+			fill(t, l, 1, 1, 20)
+		}
+	}
+	must(t, logs[2].TruncateEnd(t.Context(), topic.Position{Epoch: 1, Offset: 2}))
+	d.crash()
+	return d.clone()
+}
+
+const wholeLogs = "1:0-4 2:0-4 3:0-2"
+
+// describeLogs returns the ids and the events of the logs of a journaledDisk. New ids begin with 11.
+func describeLogs(t testing.TB, s storage.Storage, host topic.Host) string {
+	var parts []string
+	for _, l := range openShared(t, s, host, 3, 11, nil) {
+		parts = append(parts, fmt.Sprintf("%d:%s", l.ID(), intactRanges(t, l)))
+	}
+	return strings.Join(parts, " ")
+}
+
+func TestGoldenJournalIsReplayed(t *testing.T) {
+	golden := filepath.Join("testdata", journalMagic)
+	_, missing := os.Stat(golden)
+	for name, f := range journaledDisk(t).files {
+		if name = filepath.Join(golden, name); *record && missing != nil {
+			must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, f.visible, 0o644)))
+		}
+		if want, err := os.ReadFile(name); err != nil || !bytes.Equal(want, f.visible) {
+			t.Errorf("%s differs, so the format needs a new version; error %v", name, err)
+		}
+	}
+	host := topic.Host{Node: 1, DataDir: t.TempDir()}
+	must(t, os.CopyFS(filepath.Join(host.DataDir, "events"), os.DirFS(golden)))
+	if got := describeLogs(t, InDirectory("events"), host); got != wholeLogs {
+		t.Errorf("got %s, want %s", got, wholeLogs)
+	}
+}
+
+func TestHarmToTheJournalCostsOnlyTheEndsOfItsMembers(t *testing.T) {
+	commit := func(number int) int { return 64 + 256*(number-1) }
+	for name, tc := range map[string]struct {
+		harm func(*testDisk)
+		want string
+	}{
+		"removed":      {func(d *testDisk) { delete(d.files, journalName) }, "11:0-1 12:0-1 3:0-2"},
+		"header":       {func(d *testDisk) { d.flip(journalName, 7) }, "11:0-1 12:0-1 3:0-2"},
+		"cut short":    {func(d *testDisk) { d.put(journalName, d.files[journalName].visible[:commit(7)]) }, "11:0-2 12:0-2 3:0-2"},
+		"first commit": {func(d *testDisk) { d.flip(journalName, commit(1)) }, "11:0-4 2:0-4 3:0-2"},
+		"amid":         {func(d *testDisk) { d.flip(journalName, commit(4)+99) }, "11:0-1 2-4 12:0-4 3:0-2"},
+		"last two":     {func(d *testDisk) { d.flip(journalName, commit(11)+99); d.flip(journalName, commit(12)+99) }, "11:0-4 12:0-3 3:0-2"},
+		"torn end":     {func(d *testDisk) { d.flip(journalName, commit(12)+99) }, wholeLogs},
+		"bad block":    {func(d *testDisk) { d.files[journalName].unreadable = 5000 }, "11:0-4 12:0-4 3:0-2"},
+		"missing copy": {func(d *testDisk) {
+			maps.DeleteFunc(d.files, func(name string, _ *testFile) bool { return strings.Contains(name, "-1.") })
+		}, "1:0-4 12: 3:0-2"},
+	} {
+		d := journaledDisk(t)
+		tc.harm(d)
+		for range 2 {
+			if got := describeLogs(t, d.boot(), topic.Host{}); got != tc.want || d.files[journalName] != nil {
+				t.Errorf("%s: got %s in %v, want %s", name, got, d.names(), tc.want)
+			}
+			d.crash()
+		}
+	}
+}
+
+// The end of a log that keeps its id is trusted, so no damage may go unnoticed.
+func checkDamagedJournal(t *testing.T, d *testDisk) {
+	for i, l := range openShared(t, d.boot(), topic.Host{}, 3, 11, nil) {
+		if got := intactRanges(t, l); (l.ID() < 11 || i == 2) && !strings.Contains(wholeLogs+" ", fmt.Sprintf("%d:%s ", l.ID(), got)) {
+			t.Fatalf("log %d has id %d with %s", i, l.ID(), got)
+		}
+	}
+}
+
+func TestDamageToAnyByteOfTheJournalIsFound(t *testing.T) {
+	whole := journaledDisk(t)
+	for at := 0; at < 13*256; at += await.Scale(37, 1) {
+		d := whole.clone()
+		d.flip(journalName, at)
+		checkDamagedJournal(t, d)
+	}
+}
+
+// FuzzJournal overwrites the journal anywhere before its last commit, and also gives the same bytes a valid checksum.
+func FuzzJournal(f *testing.F) {
+	whole := journaledDisk(f)
+	f.Add(uint16(700), make([]byte, 600))
+	f.Add(uint16(0), (&journalRecord{prefix: "../x", pos: 5, isBase: true, frames: []byte("abc")}).appendTo(nil))
+	f.Fuzz(func(t *testing.T, at uint16, data []byte) {
+		d := whole.clone()
+		content := d.files[journalName].visible
+		last := bytes.LastIndex(content, []byte(commitMagic))
+		copy(content[int(at)%last:last], data)
+		checkDamagedJournal(t, d)
+
+		h := journalHeader{salt: 1, block: 64}
+		for _, b := range h.decodeBacklogs(h.sealCommit(append(make([]byte, commitHeaderSize), data...), 1), true) {
+			if again, ok := decodeJournalRecords(b.records[0].appendTo(nil)); !ok || !reflect.DeepEqual(again, b.records[:1]) {
+				t.Errorf("%+v comes back as %+v", b.records[0], again)
+			}
+		}
+	})
+}
+
+func TestJournalStaysUntilItCanBeReplayed(t *testing.T) {
+	d := journaledDisk(t)
+	content := slices.Clone(d.files[journalName].visible)
+	s, first := d.boot(), topic.Key{Topic: testKey.Topic, TopicID: testKey.TopicID}
+	d.put(journalName, encodeRecord("RVTJRN02", 1, 2, 3))
+	_, err := s.Open(t.Context(), topic.Host{}, first, 11)
+	expectError(t, err, "newer version")
+
+	d.put(journalName, content)
+	d.isFull = true
+	_, err = s.Open(t.Context(), topic.Host{}, first, 11)
+	expectError(t, err, "replay the journal")
+	must(t, openAt(t, s, topic.Host{}, 2, 13).Close())
+	d.isFull = false
+	if got := describeLogs(t, s, topic.Host{}); got != wholeLogs || d.files[journalName] != nil {
+		t.Errorf("got %s in %v", got, d.names())
+	}
+}
+
+func TestLogsSyncThemselvesWithoutRoomForAJournal(t *testing.T) {
+	d, owner := newTestDisk(lost, 0), &tally{}
+	l := openShared(t, d.boot(), topic.Host{}, 1, 1, owner)[0]
+	must(t, l.Append(t.Context(), []storage.Batch{batchAt(0, 20)}))
+	d.isFull = true
+	must(t, l.Sync(t.Context()))
+	if head := d.files[l.head]; len(head.changes) > 0 || d.files[journalName] != nil {
+		t.Errorf("%d writes aren't synced, and the disk has %v", len(head.changes), d.names())
+	}
+	d.isFull = false
+	fill(t, l, 10, 1, 20)
+	if owner.commits.Load() == 0 {
+		t.Error("the journal isn't used although there is room")
+	}
+}
+
+func TestOldJournalChangesNothing(t *testing.T) {
+	d := journaledDisk(t)
+	old := slices.Clone(d.files[journalName].visible)
+	l := openShared(t, d.boot(), topic.Host{}, 1, 11, &tally{})[0]
+	must(t, l.TruncateEnd(t.Context(), topic.Position{Epoch: 1, Offset: 1}))
+	fill(t, l, 2, 1, 30)
+	d.crash()
+	d.put(journalName, old)
+	if got, want := describeLogs(t, d.clone().boot(), topic.Host{}), "11:0-2 2:0-4 3:0-2"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// Each sync of these real files takes a millisecond of virtual time.
+func TestOnlySmallWritesOfManyLogsShareSyncs(t *testing.T) {
+	await.Medium(t)
+	host := topic.Host{Node: 1, DataDir: t.TempDir()}
+	file := filepath.Join(host.DataDir, "events", journalName)
+	synctest.Test(t, func(t *testing.T) {
+		s, owner := InDirectory("events").(*store), &tally{}
+		s.journal.size = 1 << 20
+		s.later = func(func()) {}
+		logs := openShared(t, s, host, 16, 1, owner)
+		var syncs atomic.Int64
+		defer filesystem.Intercept(func(op, _ string) error {
+			if op == "sync" {
+				syncs.Add(1)
+				<-time.After(time.Millisecond)
+			}
+			return nil
+		})()
+		run := func(count, writes, size int) (all, shared int64) {
+			var writers sync.WaitGroup
+			for _, l := range logs[:count] {
+				writers.Go(func() {
+					for range writes {
+						fill(t, l, 1, 1, size)
+						_, err := l.Settle(t.Context(), 0)
+						must(t, err)
+					}
+				})
+			}
+			writers.Wait()
+			return syncs.Swap(0), owner.commits.Swap(0)
+		}
+		run(16, 1, 100)
+		if all, shared := run(1, 20, 100); all != 20 || shared != 0 {
+			t.Errorf("20 writes of a lone log take %d syncs, %d of them shared", all, shared)
+		}
+		run(16, 20, 100)
+		if all, _ := run(16, 100, 1000); all > 400 || owner.reminders.Load() == 0 {
+			t.Errorf("1,600 small writes take %d syncs, with %d reminders", all, owner.reminders.Load())
+		}
+		j := logs[0].sharing.journal
+		head := j.head
+		if run(16, 5, 64<<10); j.head-head > 16*blockSize {
+			t.Errorf("large writes have added %d bytes to the journal", j.head-head)
+		}
+		run(1, 70, 100)
+		if all, shared := run(1, 20, 100); all != 20 || shared != 0 {
+			t.Errorf("20 writes of a log that is alone again take %d syncs, %d of them shared", all, shared)
+		}
+		for _, l := range logs {
+			must(t, l.Close())
+		}
+		if found, _ := exists(file); found || len(directories.byRoot) > 0 {
+			t.Errorf("after a clean stop, the journal exists: %v; directories in use: %d", found, len(directories.byRoot))
+		}
+	})
+}
+
+func TestDeletedFilesAreNoticedWithAJournal(t *testing.T) {
+	host, s := topic.Host{Node: 1, DataDir: t.TempDir()}, InDirectory("events").(*store)
+	s.journal = OnDisk(nil).(*store).journal
+	logs := openShared(t, s, host, 2, 1, &tally{})
+	fill(t, logs[0], 2, 1, 20)
+	fill(t, logs[1], 2, 1, 20)
+	if err := os.Remove(logs[0].volume.describe(logs[0].head)); err != nil {
+		t.Skipf("this system can't delete an open file: %v", err)
+	}
+	must(t, logs[0].Append(t.Context(), []storage.Batch{batchAt(2, 20)}))
+	expectError(t, logs[0].Sync(t.Context()), "was deleted")
+	must(t, os.Remove(logs[1].volume.describe(journalName)))
+	if fill(t, logs[1], 1, 1, 20); logs[1].state.journaled {
+		t.Error("the log relies on a journal that was deleted")
+	}
+}
+
+func TestIdleLogKeepsOneDescriptor(t *testing.T) {
+	host := topic.Host{Node: 1, DataDir: t.TempDir()}
+	synctest.Test(t, func(t *testing.T) {
+		for range 2 {
+			l := openShared(t, InDirectory("events"), host, 1, 1, nil)[0]
+			s := l.files.files.(*session)
+			opened := len(s.open)
+			fill(t, l, 1, 1, 20)
+			<-time.After(2 * sealDelay)
+			if synctest.Wait(); opened != 1 || len(s.open) != 1 {
+				t.Errorf("%d files are open at first, and %d after a write", opened, len(s.open))
+			}
+		}
+	})
+}
