@@ -89,8 +89,6 @@ linters:
       - linters: [staticcheck]
         path: _test\.go$
         text: SA4000|ST1013 # two calls that need not agree are compared; plain status codes read well
-      - linters: [staticcheck]
-        text: "SA1019: s2\\." # its successor has another format, and S2 is what logs store
       - linters: [unused]
         text: Signature\[In, Out\]\)\.signature # it is called through a generic interface, which the check can't follow
       # A comment has to be there and to be right, whatever its first word; constants explain themselves in blocks.

@@ -139,7 +139,7 @@ func (c *natsClient) append(ctx context.Context, partition int, batch []byte) (p
 	if c.compresses {
 		buffer := scratch.Get().(*[]byte)
 		defer scratch.Put(buffer)
-		*buffer = s2.Encode((*buffer)[:cap(*buffer)], batch)
+		*buffer = s2.EncodeSnappy((*buffer)[:cap(*buffer)], batch)
 		batch = *buffer
 	}
 	ack, err := c.leaders[c.logOf(partition)].Publish(ctx, c.subjects[partition], batch)

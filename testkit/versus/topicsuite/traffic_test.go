@@ -112,7 +112,7 @@ func TestOrdersAreJSONThatShrinksAsTheManualSays(t *testing.T) {
 			t.Fatalf("%s", event)
 		}
 	}
-	ratio := float64(len(batch)) / float64(len(s2.Encode(nil, batch)))
+	ratio := float64(len(batch)) / float64(len(s2.EncodeSnappy(nil, batch)))
 	if t.Log(ratio); ratio < 2.5 || ratio > 2.8 {
 		t.Errorf("S2 shrinks them %.2f times", ratio)
 	}

@@ -98,7 +98,7 @@ func (x *Batch) Compress() {
 	}
 	buffer := scratch.Get().(*[]byte)
 	defer scratch.Put(buffer)
-	*buffer = s2.Encode((*buffer)[:cap(*buffer)], x.Events)
+	*buffer = s2.EncodeSnappy((*buffer)[:cap(*buffer)], x.Events)
 	if len(*buffer) <= len(x.Events)/8*7 {
 		x.Events, x.Compressed = slices.Clone(*buffer), true
 	}
