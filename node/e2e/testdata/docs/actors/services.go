@@ -9,7 +9,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
-// insert: type Cart struct
+var carts = ringactor.Define[[]string]("cart")
+
+var add = ringactor.Handle(carts, "Add", func(*ringactor.Turn, *[]string, string) (int, error) { return 0, nil }).Expose()
+
+// insert: var checkout
 
 func checkOut(*workflow.Run, string) (string, error) { return "", nil }
 

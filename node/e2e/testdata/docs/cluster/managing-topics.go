@@ -2,12 +2,9 @@ package page
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
 func followLeaders(ctx context.Context, n *node.Node) error {
