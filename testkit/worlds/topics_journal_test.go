@@ -164,7 +164,9 @@ func TestJournalBringsNoTruncatedEventBack(t *testing.T) {
 		old, n := d.p().Leader, d.viaLeader()
 		d.writeToJournal(old)
 		d.now(func() { d.w.Net().Isolate(int(old)) })
-		d.w.Go("write", func(ctx context.Context) { _ = d.produce(ctx, n, d.key) })
+		d.w.Go("write", func(ctx context.Context) {
+			_, _ = topiclog.NewClient(n).Append(ctx, d.key.Topic, d.key.Partition, []byte(d.nextEvent()))
+		})
 		d.sleep(2 * time.Minute)
 		d.expect("the old leader has an event too many", d.disk(old).content(d.key).end.Offset > d.end(d.key))
 		d.now(d.w.Net().ClearFaults)

@@ -75,7 +75,6 @@ type journal struct {
 	members []*member
 	logs    map[string]*log // the open ones, by prefix
 	next    *commit         // collects records until it gets its turn
-	spare   []byte          // the buffer of the last commit
 	turn    latch           // opens when the last turn that was asked for has ended
 	ignored int             // what is left of the backoff
 
@@ -110,7 +109,7 @@ func (m *member) remind() {
 
 // commit is the records that share a sync.
 type commit struct {
-	data  []byte
+	data  *[]byte // from buffers
 	bases []*member
 	done  latch
 	err   error
@@ -260,12 +259,12 @@ func (j *journal) store(ctx context.Context, m *member, r *journalRecord) error 
 	}
 	var begin latch
 	if j.next == nil {
-		j.next = &commit{data: append(j.spare[:0], make([]byte, commitHeaderSize)...), err: ErrJournalBusy}
-		j.spare = nil
+		j.next = &commit{data: buffers.Get().(*[]byte), err: ErrJournalBusy}
+		*j.next.data = append((*j.next.data)[:0], make([]byte, commitHeaderSize)...)
 		begin, j.next.done = j.lineUp()
 	}
 	c := j.next
-	c.data = r.appendTo(c.data)
+	*c.data = r.appendTo(*c.data)
 	if r.isBase {
 		c.bases = append(c.bases, m)
 	}
@@ -291,6 +290,7 @@ func (j *journal) store(ctx context.Context, m *member, r *journalRecord) error 
 
 func (j *journal) write(ctx context.Context, c *commit) error {
 	at, ok := j.place(c)
+	defer buffers.Put(c.data)
 	if !ok {
 		return ErrJournalBusy
 	}
@@ -299,8 +299,8 @@ func (j *journal) write(ctx context.Context, c *commit) error {
 		j.file.uncache(ctx, journalName, 0, 0)
 	}
 	j.number++
-	data := h.sealCommit(c.data, j.number)
-	err := j.writeDurably(ctx, h.block+at%h.size, data)
+	*c.data = h.sealCommit(*c.data, j.number)
+	err := j.writeDurably(ctx, h.block+at%h.size, *c.data)
 
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -308,8 +308,7 @@ func (j *journal) write(ctx context.Context, c *commit) error {
 		j.retire()
 		return err
 	}
-	j.head = at + int64(len(data))
-	j.spare = data
+	j.head = at + int64(len(*c.data))
 	for _, m := range c.bases {
 		m.pin = at
 		m.isDue.Store(false)
@@ -328,7 +327,7 @@ func (j *journal) place(c *commit) (at int64, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.next = nil
-	ring, size := j.header.size, j.header.padded(len(c.data))
+	ring, size := j.header.size, j.header.padded(len(*c.data))
 	at = j.head
 	if left := ring - at%ring; size > left {
 		at += left
