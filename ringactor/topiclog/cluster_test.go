@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,8 +30,12 @@ type cluster struct {
 	clients map[*node.Node]*topiclog.Client
 	// readBytes is what the logs have read from all disks.
 	readBytes int
-	// syncs counts those of the logs on all disks.
-	syncs int
+	// syncs and writtenBytes count those of the logs on all disks.
+	syncs, writtenBytes int
+	// syncDelay makes the syncs of some files slower, unless it is nil.
+	syncDelay func(name string) time.Duration
+	// journals has an entry for each disk whose logs may share their syncs.
+	journals map[*testkit.AppDisk]*atomic.Value
 }
 
 type countingDisk struct {
@@ -44,8 +49,16 @@ func (d countingDisk) Read(ctx context.Context, name string, offset int64, lengt
 	return data, err
 }
 
+func (d countingDisk) Write(ctx context.Context, name string, offset int64, data []byte) error {
+	d.c.writtenBytes += len(data)
+	return d.AppDisk.Write(ctx, name, offset, data)
+}
+
 func (d countingDisk) Sync(ctx context.Context, name string) error {
 	d.c.syncs++
+	if d.c.syncDelay != nil {
+		_ = testkit.Sleep(ctx, d.c.syncDelay(name))
+	}
 	return d.AppDisk.Sync(ctx, name)
 }
 

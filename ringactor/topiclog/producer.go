@@ -36,7 +36,8 @@ var ErrProducerStopped = errors.New("the producer has stopped after a failure")
 var errProducerFull = fmt.Errorf("%w: this producer has too many events waiting, of at most %d MiB", partition.ErrBusy, maxProducing>>20)
 
 // Producer appends single events to a topic without making its caller wait. It gathers them into batches, and keeps several
-// large batches in flight. A batch below 64 KiB waits for the outcome of the one before it, or for [Producer.Flush].
+// large batches in flight. A batch below 64 KiB waits for the outcome of the one before it, and up to 25 ms for those of
+// other partitions. [Producer.Flush] ends that wait.
 // A partition stores its events in the order of the calls, each once, and never one without the earlier ones.
 //
 // A batch is repeated through failovers for two minutes. If it fails, so do the later events for its partition, and the producer
@@ -69,6 +70,8 @@ type lane struct {
 	batches     []*producedEvents
 	sent, bytes int
 	isDue       bool
+	// isHeld means that the next wave will look at the lane.
+	isHeld bool
 	// failure has stopped the lane, unless it is nil.
 	failure error
 	// failedAt is when the stopped lane last failed or refused an event.
@@ -98,6 +101,7 @@ type producedEvents struct {
 	append        *dispatch.Append
 	hasOutcome    bool
 	isCompressing bool
+	wave          uint64
 }
 
 // flush waits for the open batches up to a sequence.

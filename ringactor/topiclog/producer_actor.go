@@ -38,6 +38,7 @@ type producerActor struct {
 	reported int
 	// compressing counts the batches that are being compressed outside of the actor.
 	compressing int
+	waves       waves
 }
 
 type (
@@ -57,7 +58,7 @@ func (awaitCall) IgnoreDeadLetterLogging() {}
 
 // wake makes the running actor look at a lane, if that has a batch to send. The caller holds the lock.
 func (p *Producer) wake(l *lane) {
-	if l.isDue || l.sendable() <= l.sent {
+	if l.isDue || l.sendable() <= l.sent || l.isHeld && l.awaitsWave() {
 		return
 	}
 	l.isDue = true
@@ -84,7 +85,10 @@ func (p *Producer) startActor() error {
 
 // Receive handles one message.
 func (a *producerActor) Receive(ctx actor.Context) {
+	defer a.advanceWave(ctx)
 	switch m := ctx.Message().(type) {
+	case waveDue:
+		a.waves.alarm.Stop()
 	case lanesDue:
 		a.mu.Lock()
 		due := a.due
@@ -155,6 +159,10 @@ func (a *producerActor) launch(ctx actor.Context, l *lane, wasDue bool) {
 		limit = 1
 	}
 	a.mu.Lock()
+	if l.awaitsWave() {
+		a.waves.hold(l)
+		limit = 0
+	}
 	first := l.sent
 	l.sent, l.isDue = max(first, min(l.sendable(), limit)), l.isDue && !wasDue
 	flying := l.batches[:l.sent]
@@ -224,6 +232,7 @@ func (a *producerActor) take(ctx actor.Context, l *lane, failure error) (taken [
 	}
 	taken = slices.Clone(l.batches[:count])
 	for _, b := range taken {
+		a.waves.end(b)
 		l.bytes, a.bytes = l.bytes-b.bytes, a.bytes-b.bytes
 		for _, c := range b.calls {
 			c.endBatch(ctx, failure)

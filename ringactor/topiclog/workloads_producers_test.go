@@ -3,6 +3,7 @@ package topiclog_test
 import (
 	"context"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/workloads"
@@ -14,6 +15,7 @@ import (
 func init() {
 	addWorkload("producer-keyed", testkit.Scenario{}, keyedProducer)
 	addWorkload("producer-far-away", testkit.Scenario{}, farProducers)
+	addWorkload("producer-beside-slow-partition", testkit.Scenario{}, producerBesideSlowPartition)
 }
 
 // warmProducer returns a producer whose node already knows the ends of the partitions.
@@ -70,18 +72,49 @@ func farProducers(c *cluster, sheet *workloads.Sheet) {
 	stream("20 large events a second", 40, 64<<10, 50*time.Millisecond)
 	stream("a burst and a flush", 5, 100, time.Millisecond)
 
-	running := 0
+	var callers []func()
 	for range 16 {
-		running++
-		c.Go("caller", func(ctx context.Context) {
-			for range 10 {
-				began := c.Now()
-				err := p.Produce(ctx, topiclog.Record{Data: []byte("tea")})
-				sheet.Callers("16 callers of Produce").Add(err, began, c.Now())
-			}
-			running--
-		})
+		callers = append(callers, c.repeatFor(2*time.Second, sheet.Callers("16 callers of Produce"), func(ctx context.Context) error {
+			return p.Produce(ctx, topiclog.Record{Data: []byte("tea")})
+		}))
 		c.sleep(10 * time.Millisecond)
 	}
-	c.await("the callers are done", time.Minute, func() bool { return running == 0 })
+	for _, await := range callers {
+		await()
+	}
+}
+
+// producerBesideSlowPartition is what waves could harm: a quick caller shares its producer with one whose partition is slow.
+func producerBesideSlowPartition(c *cluster, sheet *workloads.Sheet) {
+	c.create("orders", topic.Config{Partitions: 2})
+	p := c.warmProducer(c.Node(1), 2)
+	c.syncDelay = func(name string) time.Duration {
+		if strings.Contains(name, "-1.") {
+			return 30 * time.Millisecond
+		}
+		return 0
+	}
+	start := func(name string, partition uint32) (await func()) {
+		return c.repeatFor(time.Second, sheet.Callers(name), func(ctx context.Context) error {
+			return p.Produce(ctx, topiclog.Record{Partition: partition, Data: []byte("tea")})
+		})
+	}
+	start("quick, alone", 0)()
+	awaitSlow := start("slow", 1)
+	start("quick, beside slow", 0)()
+	awaitSlow()
+}
+
+// repeatFor starts a caller that makes one call after the other.
+func (c *cluster) repeatFor(length time.Duration, callers *workloads.Callers, call func(context.Context) error) (await func()) {
+	isDone := false
+	c.Go("caller", func(ctx context.Context) {
+		for until := c.Now() + length; c.Now() < until; {
+			began := c.Now()
+			err := call(ctx)
+			callers.Add(err, began, c.Now())
+		}
+		isDone = true
+	})
+	return func() { c.await("the caller is done", time.Minute, func() bool { return isDone }) }
 }

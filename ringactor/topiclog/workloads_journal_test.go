@@ -1,0 +1,60 @@
+package topiclog_test
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/workloads"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/testkit"
+)
+
+func init() {
+	addWorkload("journal-small-appends", testkit.Scenario{}, func(c *cluster, sheet *workloads.Sheet) {
+		syncs, _ := c.appendWithJournals(sheet, 6, 8)
+		c.check(syncs < 1, "a replica syncs %.2f times for each append", syncs)
+	})
+	addWorkload("journal-large-appends", testkit.Scenario{}, func(c *cluster, sheet *workloads.Sheet) {
+		const size = 64 << 10
+		_, bytes := c.appendWithJournals(sheet, 4, size)
+		c.check(bytes < 1.1*size, "a replica writes %.0f bytes for each append", bytes)
+	})
+}
+
+// JournalSlot is only for clusters whose nodes never restart.
+func (d countingDisk) JournalSlot() *atomic.Value { return d.c.journals[d.AppDisk] }
+
+func (d countingDisk) AwaitJournal(ctx context.Context, holds func() bool) (err error) {
+	for err == nil && !holds() {
+		err = testkit.Sleep(ctx, 500*time.Microsecond)
+	}
+	return err
+}
+
+// appendWithJournals gives each partition a caller, on disks with slow syncs. It returns what an append costs a replica.
+func (c *cluster) appendWithJournals(sheet *workloads.Sheet, partitions, size int) (syncs, bytes float64) {
+	c.journals = map[*testkit.AppDisk]*atomic.Value{}
+	for _, n := range c.Nodes() {
+		c.journals[n.AppDisk()] = new(atomic.Value)
+	}
+	c.create("orders", topic.Config{Partitions: partitions})
+	c.warmProducer(c.Node(1), uint32(partitions))
+	c.syncDelay = func(string) time.Duration { return 4 * time.Millisecond }
+	c.syncs, c.writtenBytes = 0, 0
+	var copies float64
+	var callers []func()
+	for p := range uint32(partitions) {
+		callers = append(callers, c.repeatFor(time.Second, sheet.Callers("appends"), func(ctx context.Context) error {
+			copies += 3
+			_, err := c.logs(c.Node(1)).Append(ctx, "orders", p, make([]byte, size))
+			return err
+		}))
+	}
+	for _, await := range callers {
+		await()
+	}
+	syncs, bytes = float64(c.syncs)/copies, float64(c.writtenBytes)/copies
+	sheet.Cost("syncs of a replica for 1,000 appends", 1000*syncs)
+	return syncs, bytes
+}
