@@ -187,7 +187,9 @@ func (l *link) post(ctx actor.Context, lane Lane, frame *logpb.Frame, sender *ac
 		frame.Pages = true
 	default:
 		l.receiptAt = never
-		frame.LiveReceipt, frame.BulkReceipt, frame.PagesReceipt = l.in[Live].receipt(), l.in[Bulk].receipt(), l.in[calls].receipt()
+		frame.LiveReceipt = l.in[Live].receipt()
+		frame.BulkReceipt = l.in[Bulk].receipt()
+		frame.PagesReceipt = l.in[calls].receipt()
 		frame.SentAt = int64(l.exchange.env.Boot())
 	}
 	if sender != nil {

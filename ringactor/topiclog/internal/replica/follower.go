@@ -107,7 +107,9 @@ func (f *follower) advance(ctx actor.Context, now time.Duration) time.Duration {
 		left = logpb.Room_ROOM_MARGIN
 	}
 	if f.owesReport || left != f.room || f.damaged != f.isDamaged() {
-		f.owesReport, f.room, f.damaged = false, left, f.isDamaged()
+		f.owesReport = false
+		f.room = left
+		f.damaged = f.isDamaged()
 		f.report(ctx)
 	}
 	return min(later(f.roomAt, now), later(f.resumeAt, now))
@@ -126,7 +128,9 @@ func (f *follower) nextJob(ctx actor.Context) *job {
 		return f.saveSafe()
 	}
 	f.owesReport = true
-	j.pool, j.then, j.damaged = &f.node.writing, f.finishOrders, f.onDamage
+	j.pool = &f.node.writing
+	j.then = f.finishOrders
+	j.damaged = f.onDamage
 	j.full = func(ctx actor.Context) {
 		f.refuse(j.granted)
 		f.finishOrders(ctx)

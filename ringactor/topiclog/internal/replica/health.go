@@ -88,19 +88,27 @@ func (h *health) publish(ctx actor.Context, now time.Duration) time.Duration {
 		h.lastFullAt = now
 	}
 	if isFull := s.Full || h.isOnTrial(now); isFull != h.report.Full {
-		h.report.Full, h.isDue, h.fullSince = isFull, true, now
+		h.report.Full = isFull
+		h.isDue = true
+		h.fullSince = now
 	}
 	if h.isDue && ctx.Parent() != nil {
 		h.isDue = false
 		ctx.Send(ctx.Parent(), new(h.report))
 	}
 	l := r.leading()
-	s.Leads, s.ExpiryWaits, s.FutureMs = l != nil, false, 0
+	s.Leads = l != nil
+	s.ExpiryWaits = false
+	s.FutureMs = 0
 	if l != nil {
 		s.FutureMs = l.retention.postdated.timeMs
 		s.ExpiryWaits = l.retention.waitsForClocks || s.FutureMs != 0
 	}
-	s.Start, s.End, s.Safe, s.Bytes, s.OldestMs = r.disk.start.Offset, r.disk.end.Offset, r.safe, r.disk.Bytes, r.disk.OldestMs
+	s.Start = r.disk.start.Offset
+	s.End = r.disk.end.Offset
+	s.Safe = r.safe
+	s.Bytes = r.disk.Bytes
+	s.OldestMs = r.disk.OldestMs
 	h.entry.Set(*s)
 	if h.report.Full {
 		return now + roomPause

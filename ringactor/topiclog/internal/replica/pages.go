@@ -42,7 +42,9 @@ func pageOf(batches []*logpb.Batch, q query, high uint64) (page []*logpb.Batch, 
 			cut = &cutBatch{plain, b.Compressed}
 			b = cut.part(from, maxBytes).packFor(q)
 		}
-		page, from, maxBytes = append(page, b), b.End().Offset, maxBytes-batchOverhead-b.Weight()
+		page = append(page, b)
+		from = b.End().Offset
+		maxBytes -= batchOverhead + b.Weight()
 	}
 	return page, cut, nil
 }
@@ -66,7 +68,9 @@ func (b cutBatch) part(from uint64, maxBytes int) cutBatch {
 // packFor compresses the events again if they have to cross a link.
 func (b cutBatch) packFor(q query) *logpb.Batch {
 	packed := logpb.Encode(b.Events, b.wasCompressed && q.isRemote)
-	packed.Epoch, packed.Offset, packed.Time = b.Epoch, b.Offset, b.Time
+	packed.Epoch = b.Epoch
+	packed.Offset = b.Offset
+	packed.Time = b.Time
 	return packed
 }
 

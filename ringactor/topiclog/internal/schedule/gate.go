@@ -106,7 +106,9 @@ func (w *way) silence(now time.Duration) time.Duration {
 // count adds to the sample. After a long pause, be it idle or silent, the rate is unknown again.
 func (w *way) count(sent int, now time.Duration) {
 	if now-w.countedAt > SilentAfter {
-		w.bytes, w.busy, w.samples = 0, 0, [2]Rate{}
+		w.bytes = 0
+		w.busy = 0
+		w.samples = [2]Rate{}
 	} else if w.queued > 0 {
 		w.busy += now - w.countedAt
 	}

@@ -353,7 +353,9 @@ func (s *Scheduler[T]) Arrived(f Flight, peerTime, now time.Duration) {
 
 // ForgetPath is for a peer that has restarted. It has a new clock, and may be somewhere else.
 func (s *Scheduler[T]) ForgetPath() {
-	s.window, s.meter, s.wayBack = window{size: firstWindow}, meter{}, wayBack{}
+	s.window = window{size: firstWindow}
+	s.meter = meter{}
+	s.wayBack = wayBack{}
 }
 
 // Path is what has been measured of a link.
