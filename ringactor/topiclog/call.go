@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
 
-// call makes attempts at one request until it has an answer. Appends have their own way, in package dispatch.
+// call makes attempts at one request until it has an answer. It runs in its caller's goroutine, so readers never delay appends.
 type call struct {
 	*Client
 	name     dispatch.Name
@@ -45,7 +45,8 @@ func (c *call) repeat(ctx context.Context, attempt func() (*logpb.Answer, error)
 		return nil, c.name.Explain(c.err)
 	}
 	env := c.node.Env
-	for failures, refreshAt := 0, env.Boot()+dispatch.RefreshAfter; ; failures++ {
+	retry := dispatch.Retry{RefreshAt: env.Boot() + dispatch.RefreshAfter}
+	for {
 		err := c.findRoute(ctx)
 		if err == nil {
 			var answer *logpb.Answer
@@ -56,21 +57,15 @@ func (c *call) repeat(ctx context.Context, attempt func() (*logpb.Answer, error)
 		if c.isReading && ctx.Err() != nil && !errors.Is(err, partition.ErrNoLeader) { // most likely it has waited at the end of the log
 			return nil, ctx.Err()
 		}
-		if !c.passes(err) {
+		if !dispatch.Passes(err, c.mayHaveEffect || c.isReading) {
 			return nil, c.name.Conclude(err, c.mayHaveEffect)
 		}
-		if now := env.Boot(); now >= refreshAt {
-			refreshAt = now + dispatch.RefreshAfter
-			c.system.Root.Send(c.node.Manager, &topicview.Refresh{Topic: c.name.Topic})
-		}
-		if pause := dispatch.Pauses.At(failures); env.Boot()+pause >= c.deadline || live.Sleep(ctx, c.system, pause) != nil {
+		retry.SuspectView(c.node, c.name)
+		pause := retry.Postpone(env.Boot())
+		if retry.At >= c.deadline || live.Sleep(ctx, c.system, pause) != nil {
 			return nil, c.name.Conclude(dispatch.TimeIsUp(ctx.Err(), err), c.mayHaveEffect)
 		}
 	}
-}
-
-func (c *call) passes(err error) bool {
-	return dispatch.Passes(err) || errors.Is(err, partition.ErrBusy) && (c.mayHaveEffect || c.isReading)
 }
 
 func (c *call) findRoute(ctx context.Context) error {
@@ -92,10 +87,7 @@ func (c *call) findRoute(ctx context.Context) error {
 
 func (c *call) refresh(ctx context.Context) (dispatch.Route, error) {
 	res, _ := live.AskWithin(ctx, c.system, c.node.Manager, &topicview.Refresh{Topic: c.name.Topic}, c.limit())
-	if err := dispatch.RefreshError(res); err != nil {
-		return dispatch.Route{}, err
-	}
-	return c.node.Find(c.name, true)
+	return c.node.FindRefreshed(c.name, res)
 }
 
 // limit returns how long an attempt may take.

@@ -49,9 +49,8 @@ type Append struct {
 	doubtEpoch uint64
 	floor      *logpb.Mark
 	// isEarly means that its predecessor was still open when it was last sent.
-	isEarly  bool
-	failures int
-	retryAt  time.Duration
+	isEarly bool
+	retry   Retry
 }
 
 // The flags of an Append.
@@ -121,5 +120,5 @@ func (a *Append) judge(err error, epoch uint64) (passes bool) {
 		a.flags.And(^uint32(exposed))
 	}
 	isPatient := a.doubtEpoch != 0 || a.OnlyCall && !errors.Is(err, partition.ErrOverBudget) // a producer has a limit of its own
-	return Passes(err) || isPatient && errors.Is(err, partition.ErrBusy)
+	return Passes(err, isPatient)
 }

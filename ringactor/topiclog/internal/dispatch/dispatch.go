@@ -147,16 +147,17 @@ func (d *Dispatcher) Find(n Name, refreshed bool) (Route, error) {
 	return Route{}, fmt.Errorf("%w: the topic is untracked, because no node declared it with topiclog.Topics when it was created", partition.ErrInvalid)
 }
 
-// RefreshError returns nil if the answer to a topicview.Refresh says that it has succeeded.
-func RefreshError(res any) error {
+// FindRefreshed returns the route to a log, given the answer to a topicview.Refresh.
+func (d *Dispatcher) FindRefreshed(n Name, res any) (Route, error) {
 	switch refreshed, ok := res.(*topicview.Refreshed); {
 	case !ok:
-		return fmt.Errorf("%w: the node has not loaded the metadata yet, or has stopped", partition.ErrUnavailable)
-	case refreshed.Err == nil || errors.Is(refreshed.Err, partition.ErrNotFound):
-		return refreshed.Err
-	default:
-		return fmt.Errorf("%w: the topic could not be read: %s", partition.ErrUnavailable, refreshed.Err.Error())
+		return Route{}, fmt.Errorf("%w: the node has not loaded the metadata yet, or has stopped", partition.ErrUnavailable)
+	case errors.Is(refreshed.Err, partition.ErrNotFound):
+		return Route{}, refreshed.Err
+	case refreshed.Err != nil:
+		return Route{}, fmt.Errorf("%w: the topic could not be read: %s", partition.ErrUnavailable, refreshed.Err.Error())
 	}
+	return d.Find(n, true)
 }
 
 // Compresses reports whether a topic's settings ask for compression.
@@ -232,8 +233,35 @@ func ReasonOf(err error) string {
 	return ""
 }
 
-// Passes reports whether another attempt may succeed. It leaves out partition.ErrBusy, which callers should see at once.
-func Passes(err error) bool {
+// Retry paces the attempts at any request, so that they neither flood a new leader nor keep going to an old one.
+type Retry struct {
+	// At is the earliest time for the next attempt. RefreshAt is when failures cast doubt on the node's view, or 0.
+	At, RefreshAt time.Duration
+	failures      int
+}
+
+// Postpone counts a failure, and returns the pause before the next attempt.
+func (r *Retry) Postpone(now time.Duration) time.Duration {
+	r.At = now + Pauses.At(r.failures)
+	r.failures++
+	return r.At - now
+}
+
+// SuspectView is called after a failure. While failures last, it has the topic read from the majority every RefreshAfter.
+func (r *Retry) SuspectView(d *Dispatcher, n Name) {
+	if now := d.Env.Boot(); now >= r.RefreshAt {
+		if r.RefreshAt != 0 {
+			d.system.Root.Send(d.Manager, &topicview.Refresh{Topic: n.Topic})
+		}
+		r.RefreshAt = now + RefreshAfter
+	}
+}
+
+// Passes reports whether another attempt may succeed. Callers should see partition.ErrBusy at once, unless they are patient.
+func Passes(err error, isPatient bool) bool {
+	if isPatient && errors.Is(err, partition.ErrBusy) {
+		return true
+	}
 	if reason := ReasonOf(err); reason == logpb.ReasonDamaged || reason == logpb.ReasonForgotten {
 		return false
 	}

@@ -52,12 +52,9 @@ type queue struct {
 	endIn string
 	endAt time.Duration
 
-	// isAsking means that the queue waits for the topic or for the end. It sends nothing until then, nor before retryAt.
+	// isAsking means that the queue waits for the topic or for the end. It sends nothing until then, nor before retry.At.
 	isAsking bool
-	retryAt  time.Duration
-	failures int
-	// refreshAt is when failures make it read the topic from the majority, or 0.
-	refreshAt time.Duration
+	retry    Retry
 }
 
 // flight is a request without an answer. If it has no appends, it asks for the end.
@@ -124,7 +121,7 @@ func (q *queue) advance(ctx actor.Context, now time.Duration) time.Duration {
 		}
 	}
 	wakeAt := never
-	if len(q.waiting) > 0 && !q.isAsking && now >= q.retryAt {
+	if len(q.waiting) > 0 && !q.isAsking && now >= q.retry.At {
 		wakeAt = q.dispatch(ctx, now)
 	}
 	if wakeAt == never || len(q.waiting) == 0 { // it doesn't wait for the link
@@ -136,8 +133,8 @@ func (q *queue) advance(ctx actor.Context, now time.Duration) time.Duration {
 	switch {
 	case q.isIdle():
 		return q.endAt + endLife
-	case q.retryAt > now:
-		return min(wakeAt, q.retryAt)
+	case q.retry.At > now:
+		return min(wakeAt, q.retry.At)
 	}
 	return wakeAt
 }
@@ -187,11 +184,8 @@ func (q *queue) refresh(ctx actor.Context) {
 	serial := q.serial
 	q.isAsking = true
 	actors.Ask(ctx, q.Manager, &topicview.Refresh{Topic: q.name.Topic}, AttemptTimeout, func(res any, _ error) {
-		err := RefreshError(res)
-		if q.isAsking = false; err == nil {
-			_, err = q.Find(q.name, true)
-		}
-		if err != nil {
+		q.isAsking = false
+		if _, err := q.FindRefreshed(q.name, res); err != nil {
 			q.fail(ctx, err, serial)
 		}
 		q.lookSoon(ctx, q)
@@ -200,31 +194,21 @@ func (q *queue) refresh(ctx actor.Context) {
 
 // fail takes an error that has kept the appends from being sent. It can be final only for those up to a serial.
 func (q *queue) fail(ctx actor.Context, err error, serial uint64) {
-	passes := Passes(err)
+	passes := Passes(err, false)
 	if passes {
-		q.retryAt, q.failures = q.Env.Boot()+Pauses.At(q.failures), q.failures+1
-		q.suspectView(ctx)
+		q.retry.Postpone(q.Env.Boot())
+		q.retry.SuspectView(q.Dispatcher, q.name)
 	}
 	q.sweep(ctx, func(a *Append) error {
 		if passes {
 			a.last.Store(&err)
-			return timeIsUp(a, q.retryAt, err)
+			return timeIsUp(a, q.retry.At, err)
 		}
 		if a.serial > serial {
 			return nil
 		}
 		return err
 	})
-}
-
-func (q *queue) suspectView(ctx actor.Context) {
-	now := q.Env.Boot()
-	if q.refreshAt != 0 && now >= q.refreshAt {
-		ctx.Send(q.Manager, &topicview.Refresh{Topic: q.name.Topic})
-	}
-	if now >= q.refreshAt {
-		q.refreshAt = now + RefreshAfter
-	}
 }
 
 var errNoChains = fmt.Errorf("%w: a stamp can name the sequence that it follows only once all nodes have feature level %d", partition.ErrInvalid, featurelevel.LogRepair)
@@ -238,8 +222,8 @@ func (q *queue) send(ctx actor.Context, r Route, now time.Duration) (wakeAt time
 			return ErrDeleted
 		case a.Follows != nil && r.Table.Level < featurelevel.LogRepair:
 			return errNoChains
-		case a.retryAt > now:
-			wakeAt = min(wakeAt, a.retryAt)
+		case a.retry.At > now:
+			wakeAt = min(wakeAt, a.retry.At)
 		case a.Follows != nil: // it travels alone, so waiting would gain nothing
 			ready += requestBytes
 		default:
@@ -276,7 +260,7 @@ func (q *queue) sendReady(ctx actor.Context, r Route, room int, now time.Duratio
 	size, shares := 0, r.HasLevel(r.Record.Leader)
 	fence := q.fence.Load() // before any append is exposed, so that its caller can only leave with a higher fence
 	q.waiting = slices.DeleteFunc(q.waiting, func(a *Append) bool {
-		if a.retryAt > now || used >= room {
+		if a.retry.At > now || used >= room {
 			return false
 		}
 		if a.flags.Or(exposed)&gone != 0 {
@@ -366,8 +350,8 @@ func (q *queue) land(ctx actor.Context, f *flight, answer *logpb.Answer, err err
 			q.finish(ctx, a, failure)
 			continue
 		}
-		a.retryAt, a.failures = now+Pauses.At(a.failures), a.failures+1
-		if late := timeIsUp(a, a.retryAt, *a.last.Load()); late != nil {
+		a.retry.Postpone(now)
+		if late := timeIsUp(a, a.retry.At, *a.last.Load()); late != nil {
 			q.finish(ctx, a, late)
 		} else {
 			q.waiting = append(q.waiting, a)
@@ -375,10 +359,11 @@ func (q *queue) land(ctx actor.Context, f *flight, answer *logpb.Answer, err err
 	}
 	if len(q.waiting) > waiting {
 		slices.SortFunc(q.waiting, func(a, b *Append) int { return cmp.Compare(a.serial, b.serial) })
-		q.suspectView(ctx)
+		q.retry.SuspectView(q.Dispatcher, q.name)
 	}
 	if succeeded {
-		q.end, q.endIn, q.endAt, q.failures, q.refreshAt = answer.End, f.route.Key.TopicID, now, 0, 0
+		q.end, q.endIn, q.endAt = answer.End, f.route.Key.TopicID, now
+		q.retry = Retry{At: q.retry.At}
 	}
 }
 
