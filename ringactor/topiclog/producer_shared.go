@@ -1,11 +1,16 @@
 package topiclog
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/extensions"
 )
+
+// A node looks for obsolete shared producers when their number reaches a multiple of sharedProducersSweep.
+const sharedProducersSweep = 64
 
 // sharedProducers maps topics to producers. It belongs to an actor system, so nodes in one process don't mix theirs up.
 type sharedProducers map[string]*Producer
@@ -20,7 +25,8 @@ var (
 func (sharedProducers) ExtensionID() extensions.ExtensionID { return sharedProducersID }
 
 // SharedProducer returns a node's one shared producer for a topic. Pass ctx.ActorSystem() in an actor, and n.System() elsewhere.
-// It returns at once. The producer stays as long as the system, so don't pass topic names that you haven't checked.
+// It returns at once. The node forgets a producer only if it has been used, is neither busy nor stopped, and its topic doesn't exist.
+// So don't pass topic names that you haven't checked, and call SharedProducer again for a topic that was created anew.
 //
 // Each caller learns the outcomes of its own events from [Producer.Produce], or from the function that it gives to [Producer.Send].
 func SharedProducer(system *actor.ActorSystem, topic string) *Producer {
@@ -38,6 +44,20 @@ func SharedProducer(system *actor.ActorSystem, topic string) *Producer {
 		all = sharedProducers{}
 		system.Extensions.Register(all)
 	}
+	if len(all)%sharedProducersSweep == 0 {
+		for _, name := range slices.Sorted(maps.Keys(all)) {
+			if all[name].isObsolete() {
+				delete(all, name)
+			}
+		}
+	}
 	all[topic] = p
 	return p
+}
+
+// isObsolete reports false while a successor could overtake the producer's events, or would hide its failure.
+func (p *Producer) isObsolete() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.made > 0 && len(p.lanes) == 0 && p.partitionCount() == 0
 }

@@ -54,6 +54,30 @@ func TestSharedProducerLosesNothingForALateTopic(t *testing.T) {
 	})
 }
 
+func TestOnlyObsoleteSharedProducersAreForgotten(t *testing.T) {
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		shared := func(name string) *topiclog.Producer { return topiclog.SharedProducer(c.Node(1).System(), name) }
+		for _, name := range []string{"orders", "drafts"} {
+			c.create(name, topic.Config{Partitions: 1})
+			c.must(shared(name).Produce(c.ctx, topiclog.Record{Data: []byte("a")}))
+		}
+		c.must(c.Node(1).Running().Topics().Delete(c.ctx, "drafts"))
+		c.must(shared("stopped").Send(0, []byte("a"), nil))
+		c.check(shared("stopped").Flush(c.ctx) != nil, "an event for a missing topic has not failed")
+		c.must(shared("busy").Send(0, []byte("a"), nil))
+		names := []string{"orders", "drafts", "stopped", "busy", "unused"}
+		before := map[string]*topiclog.Producer{}
+		for _, name := range names {
+			before[name] = shared(name)
+		}
+		for i := range 64 {
+			shared(fmt.Sprint("other-", i))
+		}
+		forgotten := slices.DeleteFunc(names, func(name string) bool { return shared(name) == before[name] })
+		c.check(slices.Equal(forgotten, []string{"drafts"}), "the node has forgotten the producers of %q", forgotten)
+	})
+}
+
 func TestProduceSaysWhetherItHadAnEffect(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})
