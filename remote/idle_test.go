@@ -258,7 +258,7 @@ func TestProbesCostTheSameAtAnySize(t *testing.T) {
 				}
 			}
 			pass(time.Second) // a probe that overtook the addresses would open a main connection to ask for them
-			probe(nodes)      // every pair has met
+			probe(4 * nodes)  // every pair has met, and has found the size of its packets
 			before := l.packets()
 			probe(nodes)
 			cost[nodes] = float64(l.packets()-before) / float64(nodes*nodes)
