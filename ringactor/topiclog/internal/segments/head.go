@@ -171,14 +171,17 @@ func (l *log) writeSlots(ctx context.Context) error {
 }
 
 // seal notes in the head how far the log is synced. That lets Open skip what precedes it, and tell damage in
-// the last write from a torn end. A seal needs no sync, because the log is correct without it.
+// the last write from a torn end. That needs no sync, because the log is correct without it.
 func (l *log) seal(ctx context.Context) error {
 	if !l.unsealed {
 		return nil
 	}
 	l.state.settled, l.unsealed = true, false
 	newer := l.slots()[0]
-	return l.files.note(ctx, newer.name, newer.offset, l.state.encode())
+	if err := l.files.note(ctx, newer.name, newer.offset, l.state.encode()); err != nil {
+		return err
+	}
+	return l.syncLandmarks(ctx)
 }
 
 // sealSoon lets many syncs share one seal, if there is a timer.

@@ -2,6 +2,7 @@ package segments
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"hash/crc32"
 	"slices"
@@ -40,15 +41,34 @@ func (l *log) noteFrame(before cursor, epoch uint64) {
 		m.isStartExact = true
 	case epoch > before.end.Epoch && before.end.Offset > l.state.start.end.Offset:
 		i, isKnown := slices.BinarySearchFunc(m.epochEnds, before, func(a, b cursor) int { return cmp.Compare(a.end.Offset, b.end.Offset) })
-		if isKnown {
+		switch {
+		case !isKnown && (i > 0 || len(m.epochEnds) < maxEpochEnds):
+			m.epochEnds = slices.Insert(m.epochEnds, i, before)
+			m.epochEnds = m.epochEnds[max(0, len(m.epochEnds)-maxEpochEnds):]
+		case isKnown && before.pos < m.epochEnds[i].pos: // the epoch that was noted first had no events
+			m.epochEnds[i] = before
+		default:
 			return
 		}
-		m.epochEnds = slices.Insert(m.epochEnds, i, before)
-		m.epochEnds = m.epochEnds[max(0, len(m.epochEnds)-maxEpochEnds):]
+		l.hasNewEpochEnd = true
 	default:
 		return
 	}
 	l.unsealed = l.unsealed || m.areStored && l.state.isVersion2()
+}
+
+// syncLandmarks follows a seal. It makes that durable if it is the first with the end of an epoch, because nothing could
+// tell that place if a power failure took the seal, and damage the frames.
+func (l *log) syncLandmarks(ctx context.Context) error {
+	s := &l.state
+	if !l.hasNewEpochEnd || !s.areStored || !s.isVersion2() || len(s.epochEnds) == 0 {
+		return nil
+	}
+	if s.epochEnds[len(s.epochEnds)-1].pos >= s.synced { // the seal has left it out
+		return nil
+	}
+	l.hasNewEpochEnd = false
+	return l.files.Sync(ctx, l.stateName())
 }
 
 // cutLandmarks forgets the epochs that no longer end within the log. One that ends at the tail may go on.

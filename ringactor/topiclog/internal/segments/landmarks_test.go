@@ -17,7 +17,7 @@ import (
 
 // A copy has stopped anywhere, perhaps with batches that the log doesn't have. It must give all common batches, and no other.
 func TestStoppedCopyFillsAGapAcrossElections(t *testing.T) {
-	for seed := range await.Scale[uint64](30, 1000) {
+	for seed := range await.Scale[uint64](50, 1000) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r, ctx := rand.New(rand.NewPCG(seed, 2)), t.Context()
 			all := history(r)
@@ -54,10 +54,29 @@ func TestStoppedCopyFillsAGapAcrossElections(t *testing.T) {
 			}
 			for _, b := range slices.Concat(all[:common], got) {
 				if b.Count > 0 && !(has(got, b) && has(all, b)) {
-					t.Fatalf("the batch up to %v is missing or wrong; the gaps are %v", b.End(), l.gaps)
+					t.Fatalf("the batch up to %v is missing or wrong; the gaps are %v, and the epochs end at %v", b.End(), l.gaps, l.state.epochEnds)
 				}
 			}
 		})
+	}
+}
+
+// A gap may hide an election at any time, so a power failure must not make the log forget it. That takes one more sync.
+func TestEndOfAnEpochOutlastsAPowerFailure(t *testing.T) {
+	d := newTestDisk(lost, 0)
+	l := open(t, upgrading{d.storage()}, 1)
+	l.KeepLandmarks()
+	fill(t, l, 1, 9, 20)
+	before := l.files.syncs
+	fill(t, l, 3, 1, 20)
+	if syncs := l.files.syncs - before; syncs != 4 {
+		t.Errorf("three writes with an election between them took %d syncs, want 4", syncs)
+	}
+	d.crash()
+	d.flip(l.head, headSize+10*93)
+	want := []cursor{{10 * 93, topic.Position{Epoch: 1, Offset: 10}}}
+	if got := open(t, upgrading{d.storage()}, 2).state.epochEnds; !slices.Equal(got, want) {
+		t.Errorf("the epochs end at %v, want %v", got, want)
 	}
 }
 

@@ -44,6 +44,8 @@ type log struct {
 	checkpoint       int64 // state.synced, as the head has it durably
 	// unsealed means that the head file lags behind state, and sealDue that options.later will see to it.
 	unsealed, sealDue bool
+	// hasNewEpochEnd means that the landmarks have one that may not be durable yet.
+	hasNewEpochEnd bool
 	// err ends the log's use. What the files show after a failed change may not be what the disk has.
 	err error
 
