@@ -224,7 +224,8 @@ func TestGossipAddressOfAnotherNode(t *testing.T) {
 func TestProbesCostTheSameAtAnySize(t *testing.T) {
 	await.Medium(t)
 	cost := make(map[int]float64)
-	for _, nodes := range []int{10, 40} {
+	many := await.ScaleLong(20, 40)
+	for _, nodes := range []int{10, many} {
 		inLab(t, func(t *testing.T, l *lab) {
 			mesh := make([]*testNode, nodes)
 			for i := range mesh {
@@ -267,13 +268,13 @@ func TestProbesCostTheSameAtAnySize(t *testing.T) {
 			}
 		})
 	}
-	t.Logf("packets per node-second: %.2f of 10 nodes, %.2f of 40", cost[10], cost[40])
+	t.Logf("packets per node-second: %.2f of 10 nodes, %.2f of %d", cost[10], cost[many], many)
 	for nodes, packets := range cost {
 		if packets > 4.2 {
 			t.Errorf("%.2f packets per node-second of %d nodes, want at most 4.2", packets, nodes)
 		}
 	}
-	if cost[40] > 1.05*cost[10] {
-		t.Errorf("%.2f packets per node-second of 40 nodes, %.2f of 10: they grow with the number", cost[40], cost[10])
+	if cost[many] > 1.05*cost[10] {
+		t.Errorf("%.2f packets per node-second of %d nodes, %.2f of 10: they grow with the number", cost[many], many, cost[10])
 	}
 }

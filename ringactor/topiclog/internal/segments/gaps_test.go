@@ -269,7 +269,7 @@ func harm(r *rand.Rand, d *testDisk, l *log) {
 // TestCopiesMendEachOther damages three copies at random, and makes a fourth from one of them. In the end each must
 // have every batch that any had intact.
 func TestCopiesMendEachOther(t *testing.T) {
-	for seed := range await.Scale[uint64](100, 1000) {
+	for seed := range await.ScaleLong[uint64](100, 1000) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r, ctx := rand.New(rand.NewPCG(seed, 1)), t.Context()
 			all := history(r)

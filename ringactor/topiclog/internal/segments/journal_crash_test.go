@@ -247,6 +247,6 @@ func TestFailureOfEveryCallWithAJournal(t *testing.T) {
 			_ = l.Close()
 		}
 	}) {
-		calls += await.Scale(3, 1)
+		calls += await.ScaleLong(3, 1)
 	}
 }

@@ -116,7 +116,7 @@ func checkDamagedJournal(t *testing.T, d *testDisk) {
 
 func TestDamageToAnyByteOfTheJournalIsFound(t *testing.T) {
 	whole := journaledDisk(t)
-	for at := 0; at < 13*256; at += await.Scale(37, 1) {
+	for at := 0; at < 13*256; at += await.ScaleLong(37, 1) {
 		d := whole.clone()
 		d.flip(journalName, at)
 		checkDamagedJournal(t, d)

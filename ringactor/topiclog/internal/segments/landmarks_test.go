@@ -17,7 +17,7 @@ import (
 
 // A copy has stopped anywhere, perhaps with batches that the log doesn't have. It must give all common batches, and no other.
 func TestStoppedCopyFillsAGapAcrossElections(t *testing.T) {
-	for seed := range await.Scale[uint64](50, 1000) {
+	for seed := range await.ScaleLong[uint64](50, 1000) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r, ctx := rand.New(rand.NewPCG(seed, 2)), t.Context()
 			all := history(r)

@@ -281,7 +281,7 @@ func fillGaps(ctx context.Context, l, source *log, patchBytes int) (fetched int,
 }
 
 func TestMendingReadsAtMostThreeTimesItsSegment(t *testing.T) {
-	size := await.Scale(3<<20, 24<<20)
+	size := await.ScaleLong(3<<20, 24<<20)
 	for _, eventSize := range []int{1000, size / 24} {
 		whole := &blockDisk{testDisk: newTestDisk(lost, 0)}
 		source := open(t, whole.storage(), 1)
@@ -323,7 +323,7 @@ func TestPowerCutsDuringMendingLoseNothing(t *testing.T) {
 	whole.flip(segmentName(source.prefix, 1), 9000)
 	bad := map[string]int{testHead: 1, last: 5000}
 	for loss := range anyOfThem + 1 {
-		for calls, isDone := 0, false; !isDone; calls += await.Scale(23, 1) {
+		for calls, isDone := 0, false; !isDone; calls += await.ScaleLong(23, 1) {
 			d := &blockDisk{testDisk: newTestDisk(loss, uint64(calls))}
 			d.files = whole.clone().files
 			l := open(t, d.storage(), 2)
