@@ -85,12 +85,17 @@ func (d drill) awaitIdle() {
 
 // writeToJournal goes on until only a node's journal has the last two events, and returns the first of them.
 func (d drill) writeToJournal(id uint64) (event string) {
-	d.expect("topics: small writes use the journal", d.within(time.Minute, func() bool {
+	usesJournal := func() bool {
 		d.mustWrite(1)
 		event = d.lastEvent()
 		d.mustWrite(1)
 		return !d.disk(id).hasInFiles(d.key, event) && d.disk(id).hasInJournal(d.key, d.lastEvent())
-	}))
+	}
+	if !d.within(time.Minute, usesJournal) { // a log that has long been its node's only busy one syncs its own files
+		d.crash(id)
+		d.restart(0, id)
+		d.expect("topics: small writes use the journal", d.within(time.Minute, usesJournal))
+	}
 	return event
 }
 
