@@ -93,7 +93,7 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	const syncs = "Syncs of the files of logs, and of the journal that their small writes share."
 	n.logSyncs = m.Counter("rivven_topiclog_syncs_total", syncs, "file", "log")
 	n.journalSyncs = m.Counter("rivven_topiclog_syncs_total", syncs, "file", "journal")
-	n.journalRefusals = m.Counter("rivven_topiclog_journal_refusals_total", "Times that a log has synced its own file because the journal was full, had no room on the disk or had failed.")
+	n.journalRefusals = m.Counter("rivven_topiclog_journal_refusals_total", "Times that a log has synced its own file because the journal was being created, was full, had no room on the disk or had failed.")
 	system.Extensions.Register(n)
 	return n, nil
 }

@@ -127,6 +127,40 @@ func TestAbandonedLogNeverWritesAfterItsSuccessorHasOpened(t *testing.T) {
 	})
 }
 
+// A node that stops cancels its jobs, while thousands of logs that close take all of the directory's calls.
+func TestStopDuringAWriteLeavesNoJournal(t *testing.T) {
+	host := topic.Host{Node: 1, DataDir: t.TempDir()}
+	synctest.Test(t, func(t *testing.T) {
+		s := InDirectory("events").(*store)
+		s.journal.crowd = 1
+		l := openAt(t, s, host, 0, 1)
+		l.AllowVersion2()
+		l.UseJournal(new(tally))
+		fill(t, l, 5, 1, 20)
+		journal := filepath.Join(host.DataDir, "events", journalName)
+		_, err := os.Stat(journal)
+		must(t, err)
+
+		calls := l.files.files.(*session).dir.calls
+		for range maxCalls {
+			calls <- struct{}{}
+		}
+		stopping, cancel := context.WithCancel(t.Context())
+		cancel()
+		appended := make(chan error, 1)
+		go func() { appended <- l.Append(stopping, []storage.Batch{batchAt(5, 20)}) }()
+		synctest.Wait()
+		for range maxCalls {
+			<-calls
+		}
+		err = <-appended
+		must(t, l.Close())
+		if isLeft, _ := exists(journal); isLeft {
+			t.Errorf("the journal is left; the append returned %v", err)
+		}
+	})
+}
+
 func TestIdleLogIsSealed(t *testing.T) {
 	host := topic.Host{Node: 1, DataDir: t.TempDir()}
 	synctest.Test(t, func(t *testing.T) {

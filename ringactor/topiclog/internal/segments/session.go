@@ -101,15 +101,12 @@ func take(ctx context.Context, slots chan struct{}) error {
 	}
 }
 
-// call runs system calls in the session's turn.
-func (s *session) call(ctx context.Context, work func() error) error {
-	if err := take(ctx, s.dir.calls); err != nil {
-		return err
-	}
+// call runs system calls in the session's turn. Like those, it outlasts its context: a change that ended halfway
+// would fail the log, which then couldn't leave the journal when its node stops.
+func (s *session) call(_ context.Context, work func() error) error {
+	s.dir.calls <- struct{}{}
 	defer func() { <-s.dir.calls }()
-	if err := take(ctx, s.turn); err != nil {
-		return err
-	}
+	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
 	if s.ended.Load() {
 		return errSuperseded
