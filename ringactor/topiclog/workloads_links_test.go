@@ -235,3 +235,25 @@ func (l *fullLink) loneProducer() {
 	// A simulated stream pauses after each message that exceeds its window, which costs a short, wide link 11 %.
 	l.check(l.imported-before >= l.carries(l.lasts)*85/100, "the producer has stored %d bytes, and the link carries %d", l.imported-before, l.carries(l.lasts))
 }
+
+func init() { addWorkload("elections-while-catching-up", testkit.Scenario{}, electionsWhileCatchingUp) }
+
+// electionsWhileCatchingUp moves the leadership while a follower catches up. What the old leader has read ahead must not take up the link.
+func electionsWhileCatchingUp(c *cluster, sheet *workloads.Sheet) {
+	const batches, missed = 48, 48 << 18
+	c.create("orders", topic.Config{Partitions: 1})
+	c.elect("orders", c.Node(1))
+	c.crash(c.Node(3))
+	c.fill(c.Node(1), "orders", 1, batches)
+	c.setLinks(20e6, time.Millisecond)
+	sent := c.traffic()
+	c.restart(c.Node(3))
+	for i, leader := range []int{2, 1} {
+		c.await("the node is copying", time.Minute, func() bool { return sent() > (i+1)*missed/4 })
+		c.elect("orders", c.Node(leader))
+	}
+	c.awaitInSync("orders", time.Minute)
+	c.sleep(5 * time.Second)
+	c.check(sent() < missed*115/100, "the nodes have sent %d bytes for %d", sent(), missed)
+	sheet.Cost("bytes sent", float64(sent()))
+}

@@ -28,7 +28,7 @@ func (d drill) sharedGap() {
 		d.diverge()
 	}
 	d.crash(keeper)
-	if !d.write(4, 15*time.Second) || d.p().Move != nil || slices.Contains(d.p().Isr, keeper) {
+	if !d.write(4, 15*time.Second) || d.p().Move != nil || slices.Contains(d.p().Isr, keeper) || !slices.Contains(d.p().Replicas, keeper) {
 		d.mend()
 		return
 	}

@@ -87,6 +87,8 @@ func (e *exchange) Receive(ctx actor.Context) {
 		e.share(ctx, m.Port, m.To).tell(m.Note)
 	case *Send:
 		e.share(ctx, m.Port, m.To).send(ctx, m)
+	case *Withdraw:
+		e.share(ctx, m.Port, m.To).withdraw(ctx)
 	case *Want:
 		e.share(ctx, m.Port, m.To).want(m)
 	case *Released:

@@ -67,6 +67,12 @@ type Send struct {
 	Granted int
 }
 
+// Withdraw drops a replica's notes that still wait in the lane [Bulk].
+type Withdraw struct {
+	*Port
+	To Peer
+}
+
 // Want asks for a [Granted], in place of any earlier wish for the same peer.
 type Want struct {
 	*Port

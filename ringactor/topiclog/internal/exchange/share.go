@@ -64,6 +64,15 @@ func (s *share) send(ctx actor.Context, m *Send) {
 	}
 }
 
+func (s *share) withdraw(ctx actor.Context) {
+	for _, m := range s.link.scheduler.Messages(Bulk) {
+		if m.Content.share == s {
+			m.Content.share = nil // the replica needn't hear of this loss
+			s.link.drop(ctx, m, s.link.exchange.env.Boot())
+		}
+	}
+}
+
 // giveBack allows for a grant from before a restart of the exchange.
 func (s *share) giveBack(lane Lane, bytes int) {
 	bytes = min(bytes, s.granted[lane])

@@ -61,7 +61,7 @@ func (fs *feeds) onChange(ctx actor.Context, record *metadata.Partition) {
 	fs.all = slices.DeleteFunc(fs.all, func(f *feed) bool {
 		gone := !slices.Contains(peers, f.Peer)
 		if gone {
-			fs.endGrant(ctx, f, nil)
+			fs.endFeed(ctx, f)
 		}
 		return gone
 	})
@@ -167,7 +167,15 @@ func (fs *feeds) onReport(ctx actor.Context, node uint64, report *logpb.Report) 
 
 func (fs *feeds) end(ctx actor.Context) {
 	for _, f := range fs.all {
-		fs.endGrant(ctx, f, nil)
+		fs.endFeed(ctx, f)
+	}
+}
+
+// endFeed also takes back what was read ahead. The follower would discard it, after it has taken up the link.
+func (fs *feeds) endFeed(ctx actor.Context, f *feed) {
+	fs.endGrant(ctx, f, nil)
+	if len(f.inflight) > 0 && f.lane == exchange.Bulk {
+		ctx.Send(fs.l.node.exchange, &exchange.Withdraw{Port: fs.l.port, To: f.to})
 	}
 }
 
