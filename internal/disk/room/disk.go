@@ -147,7 +147,8 @@ func (d *Disk) Failed() {
 	d.measure()
 }
 
-// measure errs on the safe side: a write that ends meanwhile may count twice until the next measurement.
+// measure puts an unexplained loss of room down to the writes that haven't ended, as far as their grants go. They would
+// otherwise count twice, and a move that fits could make the disk full. Only a write that ends meanwhile still does.
 func (d *Disk) measure() {
 	d.measuring.Lock()
 	defer d.measuring.Unlock()
@@ -160,6 +161,9 @@ func (d *Disk) measure() {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if known && d.known && size == d.size {
+		free += min(max(d.free-covered-free, 0), d.granted)
+	}
 	d.free, d.size, d.known = free, size, known
 	d.written -= covered
 	d.noInodes = fewInodes && d.appendRoom() > 0 // some file systems derive them from the free bytes

@@ -110,3 +110,28 @@ func TestFollowerStopsWhileASnapshotStillFits(t *testing.T) {
 		t.Errorf("it stops at %+v", g)
 	}
 }
+
+func TestWriteThatHasNotEndedCountsOnce(t *testing.T) {
+	free := int64(1100)
+	d := &Disk{holdsLogs: true, ask: func() (int64, int64, bool) { return free, 1600, true }}
+	d.Tick()
+	if !d.AdmitCopy(800) {
+		t.Fatal("a copy that fits was refused")
+	}
+	expect := func(when string, room int64) {
+		t.Helper()
+		d.Tick()
+		if s := d.State(); s.Room != room || s.Full != (room == 0) {
+			t.Errorf("%s: %+v, want room for %d bytes", when, s, room)
+		}
+	}
+	expect("before the write", 200)
+	free -= 800
+	expect("during its sync", 200)
+	free -= 50
+	expect("after another program has written", 150)
+	d.Done(800)
+	expect("after its end", 150)
+	free = 0
+	expect("after another program has filled the disk", 0)
+}
