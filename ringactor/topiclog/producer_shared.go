@@ -25,8 +25,8 @@ var (
 func (sharedProducers) ExtensionID() extensions.ExtensionID { return sharedProducersID }
 
 // SharedProducer returns a node's one shared producer for a topic. Pass ctx.ActorSystem() in an actor, and n.System() elsewhere.
-// It returns at once. The node forgets a producer only if it has been used, is neither busy nor stopped, and its topic doesn't exist.
-// So don't pass topic names that you haven't checked, and call SharedProducer again for a topic that was created anew.
+// It returns at once. The node keeps a producer for each name, so don't pass topic names that you haven't checked.
+// It may forget the idle producer of a deleted topic. If you create that topic again, call SharedProducer again too.
 //
 // Each caller learns the outcomes of its own events from [Producer.Produce], or from the function that it gives to [Producer.Send].
 func SharedProducer(system *actor.ActorSystem, topic string) *Producer {

@@ -16,7 +16,7 @@ const gapPerBatch, maxWaveGap = 4 * time.Millisecond, 25 * time.Millisecond
 // event would otherwise travel alone, and share neither packets nor syncs with others. It belongs to the producer's actor.
 type waves struct {
 	held []*lane
-	// number is that of the latest wave, of which open batches have no outcome yet.
+	// number identifies the latest wave, and open counts its batches that have no outcome yet.
 	number uint64
 	open   int
 	sentAt time.Duration

@@ -36,7 +36,7 @@ type spiedDisk struct {
 	mute bool
 	// failedListings is how many of the next listings fail, as if the disk weren't mounted yet.
 	failedListings int
-	// journal is that of the process whose actor system is life.
+	// journal holds the journal of one process of the node, and life is that process's actor system.
 	journal *atomic.Value
 	life    *actor.ActorSystem
 }

@@ -105,7 +105,7 @@ type keyedLoad struct {
 	client asyncClient
 	corpus corpus
 	random *rand.Rand
-	// firstID is that of the round's first event.
+	// firstID is the id of the round's first event.
 	firstID uint64
 	// read is how many bytes of the file of arrivals have been read.
 	arrivals string

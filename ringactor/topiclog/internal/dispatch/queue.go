@@ -362,7 +362,9 @@ func (q *queue) land(ctx actor.Context, f *flight, answer *logpb.Answer, err err
 		q.retry.SuspectView(q.Dispatcher, q.name)
 	}
 	if succeeded {
-		q.end, q.endIn, q.endAt = answer.End, f.route.Key.TopicID, now
+		q.end = answer.End
+		q.endIn = f.route.Key.TopicID
+		q.endAt = now
 		q.retry = Retry{At: q.retry.At}
 	}
 }

@@ -23,7 +23,7 @@ const (
 var ErrJournalBusy = errors.New("the journal has no room")
 
 type journalOptions struct {
-	// size is that of the ring. Commits begin at multiples of block, so that a torn one can't harm its neighbours.
+	// size is the ring's length in bytes. Commits begin at multiples of block, so that a torn one can't harm its neighbours.
 	size, block int64
 	// smallWrite is the most that one record contains.
 	smallWrite int
@@ -78,7 +78,7 @@ type journal struct {
 	turn    latch           // opens when the last turn that was asked for has ended
 	ignored int             // what is left of the backoff
 
-	// The remaining fields belong to whoever has the turn.
+	// Callers use the file one at a time, in the order of lineUp. Only the present one touches the remaining fields.
 	file   files
 	header journalHeader
 	// head counts the bytes of the ring that were used, through all laps, and number the commits.

@@ -49,7 +49,7 @@ func (h journalHeader) sealCommit(data []byte, number uint64) []byte {
 // journalRecord repeats a write to the last segment of a log.
 type journalRecord struct {
 	prefix string
-	// salt and saves are those of the log's state. So no record applies to another copy, or after the state has been saved again.
+	// salt and saves are copied from the log's state. So no record applies to another copy, or after the state has been saved again.
 	salt, saves uint64
 	// pos is where the frames begin in the log, and offset in their file.
 	pos, offset int64

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -256,9 +257,10 @@ func TestDeletedFilesAreNoticedWithAJournal(t *testing.T) {
 	logs := openShared(t, s, host, 2, 1, &tally{})
 	fill(t, logs[0], 2, 1, 20)
 	fill(t, logs[1], 2, 1, 20)
-	if err := os.Remove(logs[0].volume.describe(logs[0].head)); err != nil {
-		t.Skipf("this system can't delete an open file: %v", err)
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows can't delete an open file")
 	}
+	must(t, os.Remove(logs[0].volume.describe(logs[0].head)))
 	must(t, logs[0].Append(t.Context(), []storage.Batch{batchAt(2, 20)}))
 	expectError(t, logs[0].Sync(t.Context()), "was deleted")
 	must(t, os.Remove(logs[1].volume.describe(journalName)))

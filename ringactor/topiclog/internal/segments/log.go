@@ -315,7 +315,9 @@ func (l *log) sync(ctx context.Context) error {
 }
 
 func (l *log) onSynced() {
-	l.state.synced, l.state.check, l.unsealed = l.tail.pos, l.beforeTail, true
+	l.state.synced = l.tail.pos
+	l.state.check = l.beforeTail
+	l.unsealed = true
 	l.sharing.frames = nil
 }
 
