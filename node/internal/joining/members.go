@@ -24,6 +24,8 @@ const (
 	unknownSenderPause = 10 * time.Second
 	// unansweredPause is the same if one of those that were asked gave no answer, or if there is no leader.
 	unansweredPause = 2 * time.Second
+	// startingPause is the shortest such pause, for a node that has just started.
+	startingPause = 20 * time.Millisecond
 	// confirmedMax is the highest number of members that the local replica doesn't know yet.
 	confirmedMax = 1024
 	// maxConfirmers is the highest number of nodes that are asked about an unknown sender.
@@ -51,6 +53,7 @@ type memberList struct {
 	appliedIndex uint64            // log index that the lists above reflect
 	confirmed    map[uint64]uint64 // nodes that another member confirmed, and the log index from which on the local replica knows them itself
 	claimants    claimants
+	startedAt    time.Duration
 	refreshing   bool
 	afterRefresh []func() // called when the current refresh has ended
 }
@@ -64,6 +67,7 @@ func (l *memberList) start(ctx actor.Context) {
 		return
 	}
 	l.confirmed, l.claimants.nodes = make(map[uint64]uint64), make(map[uint64]bool)
+	l.startedAt = actors.EnvOf(ctx).Boot()
 	l.initial = append(l.initial, l.bootstrap.id.NodeID)
 	for _, v := range l.bootstrap.configuration.GetVoters() {
 		l.initial = append(l.initial, v.GetNodeId())
@@ -240,10 +244,17 @@ func (l *memberList) askOthersAbout(ctx actor.Context, peer *actors.PeerInfo) {
 	}
 }
 
+// refuse turns a sender away for a while. A node that has just started looks again instead, at growing intervals:
+// after a blackout, no node may have read the part of its log that names the sender.
 func (l *memberList) refuse(ctx actor.Context, peer *actors.PeerInfo, pause time.Duration) {
+	env := actors.EnvOf(ctx)
+	if age := env.Boot() - l.startedAt; age < memberListInterval {
+		env.After(max(age, startingPause), ctx.Self(), &unknownSender{peer})
+		return
+	}
 	l.bootstrap.log.Warn("messages refused: the sender is not a member of the cluster as far as this node and its peers know; if it is one, add its address to raft.peers and restart this node",
 		zap.Stringer("peer", peer))
-	actors.EnvOf(ctx).After(pause, ctx.Self(), &forgetSender{peer.NodeID})
+	env.After(pause, ctx.Self(), &forgetSender{peer.NodeID})
 }
 
 func (l *memberList) askOneAbout(ctx actor.Context, address string, node uint64, done func(*MemberConfirmed)) {

@@ -74,6 +74,32 @@ func TestUnknownMemberIsConfirmedByOthers(t *testing.T) {
 	}
 }
 
+// Only the log names a node that joined later, and after a blackout its messages arrive before anybody has read that far.
+func TestLaterMemberIsAdmittedAsSoonAsTheLogIsRead(t *testing.T) {
+	w := newWorld(t, 4)
+	w.startFirstThree()
+	first, later := w.nodes[0], w.nodes[3]
+	later.start()
+	w.runUntil("all ready", time.Minute, w.allReady)
+	for _, n := range w.nodes {
+		n.crash()
+	}
+	for _, n := range w.nodes[:3] {
+		n.start()
+		n.stale = &consensus.Status{Voters: w.meta.GetVoters()[:3], Applied: 1}
+	}
+	w.runFor(50 * time.Millisecond)
+	if first.members.Admit(later.info()) {
+		t.Fatal("the test proves nothing: the replica knows node 4")
+	}
+	w.runFor(50 * time.Millisecond)
+	first.stale = nil
+	w.runFor(150 * time.Millisecond)
+	if !first.members.Has(4) {
+		t.Fatal("node 4 is still turned away")
+	}
+}
+
 // A node above the limit is refused, and both sides log the reason. A node that lost its disk replaces its own replica, so it may join.
 func TestJoinIsRefusedAtTheNodeLimit(t *testing.T) {
 	w := newWorld(t, 2)
