@@ -199,6 +199,7 @@ func (o *observer) subscribeTo(n *Node, name string) {
 			members: check.NewMembers(n.ID(), o.world.Fail),
 		}
 		o.subscriptions[n] = s
+		o.detector.Disturbed(n.ID(), o.world.Now()) // a quick restart falls between two calls of checkDetector
 	}
 	process, there := n.System().ProcessRegistry.GetLocal(name)
 	if !there || s.actors[name] {
