@@ -212,16 +212,19 @@ func (d drill) diverge() bool {
 		return false
 	}
 	d.now(func() { d.w.Net().Isolate(int(leader)) })
-	for range 8 {
+	for range 16 {
 		d.w.Go("write", func(ctx context.Context) { _ = d.produce(ctx, n, d.key) })
 	}
 	d.sleep(100 * time.Millisecond)
 	d.crash(leader)
-	d.now(d.w.Net().ClearFaults)
 	diverged := d.write(2, 20*time.Second)
-	d.w.Sometimes("a longer log has a lower epoch", diverged)
+	d.now(d.w.Net().ClearFaults) // any earlier, and the network would still deliver the records
+	d.w.Sometimes("a longer log has a lower epoch", diverged && d.hasSurplus(leader))
 	return diverged
 }
+
+// hasSurplus reports whether a node's log is longer than what was acknowledged.
+func (d drill) hasSurplus(id uint64) bool { return d.disk(id).content(d.key).end.Offset > d.end(d.key) }
 
 // leaveBehind keeps a follower from writing, until the partition has gone on without it.
 func (d drill) leaveBehind(follower uint64) bool {

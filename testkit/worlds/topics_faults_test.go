@@ -119,6 +119,29 @@ func TestShortenedLogWaitsForTheOthers(t *testing.T) {
 	})
 }
 
+func TestLongerLogOfAnOlderEpochDoesNotLead(t *testing.T) {
+	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, func(d drill) {
+		d.mustWrite(2)
+		old, others := d.p().Leader, d.roles()[1:]
+		d.expect("the old leader has the longest log", d.diverge() && d.hasSurplus(old))
+		d.crash(others...)
+		for _, id := range others { // the longest log answers first
+			d.disk(id).SetModel(testkit.AppDiskModel{Latency: testkit.Dist{Min: 100 * time.Millisecond}})
+		}
+		d.restart(0, d.allNodes()...)
+		d.sleep(20 * time.Second)
+		d.mend()
+	})
+}
+
+func TestNodeThatWasAwayDropsADeletedTopic(t *testing.T) {
+	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, drill.deleteWhileAway)
+}
+
+func TestEmptyDiskDoesNotFillTheMinimum(t *testing.T) {
+	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, drill.belowMinimum)
+}
+
 func TestLateNodesKeepTheirNewerCopies(t *testing.T) {
 	brokerCluster{}.drill(t, topic.Config{Partitions: 1}, func(d drill) { d.lateNodes(20) })
 }
@@ -154,7 +177,7 @@ func TestLeaderOutOfTouchWithTheControllerGivesWay(t *testing.T) {
 		d.pin(4, 5, 6)
 		d.choose(4)
 		d.strand(5)
-		d.expect("it writes again", d.write(1, 30*time.Second))
+		d.expect("topics: a partition that can write does so within 30 s", d.write(1, 30*time.Second))
 		d.mend()
 	})
 }

@@ -173,7 +173,7 @@ func TestJournalBringsNoTruncatedEventBack(t *testing.T) {
 			_, _ = topiclog.NewClient(n).Append(ctx, d.key.Topic, d.key.Partition, []byte(d.nextEvent()))
 		})
 		d.sleep(2 * time.Minute)
-		d.expect("the old leader has an event too many", d.disk(old).content(d.key).end.Offset > d.end(d.key))
+		d.expect("the old leader has an event too many", d.hasSurplus(old))
 		d.now(d.w.Net().ClearFaults)
 		d.sleep(30 * time.Second)
 		d.expect("topics: removed events don't come back", d.disk(old).content(d.key).end == d.disk(d.p().Leader).content(d.key).end)
