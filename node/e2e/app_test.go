@@ -48,6 +48,7 @@ type appCluster struct {
 	http     *http.Client
 	calls    atomic.Uint32
 	holders  sync.Map // of incrementLocked, by key
+	storedAt sync.Map // when the write of an item began, by key
 
 	lacksAppData bool // after a restore, until the nodes with the data of tracked topics have joined
 }

@@ -82,7 +82,10 @@ type batch struct {
 
 func (c *appCluster) store(b batch) {
 	c.t.Helper()
-	c.eachItem([]batch{b}, func(ctx context.Context, s stateSort, i item) error { return s.write(ctx, c, i) })
+	c.eachItem([]batch{b}, func(ctx context.Context, s stateSort, i item) error {
+		c.storedAt.Store(i.key, time.Now())
+		return s.write(ctx, c, i)
+	})
 }
 
 func (c *appCluster) has(batches ...batch) {
@@ -231,7 +234,18 @@ func incrementAt(route string) func(context.Context, *appCluster, item) (int64, 
 // checkRequestID repeats the request. It reads first, because a key that was lost together with its
 // id would give the right answer.
 func checkRequestID(ctx context.Context, c *appCluster, i item) error {
-	return errors.Join(readFrom("counter")(ctx, c, i), addTo("counter")(ctx, c, i))
+	return errors.Join(readFrom("counter")(ctx, c, i), c.repeatWrite(ctx, "counter", i))
+}
+
+// repeatWrite sends the request that wrote an item again, unless the test has been so slow that its id may have expired.
+func (c *appCluster) repeatWrite(ctx context.Context, route string, i item) error {
+	const idRetention = 10 * time.Minute
+	value, _ := c.storedAt.Load(i.key)
+	if at, ok := value.(time.Time); ok && time.Since(at) > idRetention-patience {
+		c.t.Logf("%s is too old to be repeated", i.key)
+		return nil
+	}
+	return addTo(route)(ctx, c, i)
 }
 
 func startTicks(ctx context.Context, c *appCluster, i item) error {

@@ -21,7 +21,7 @@ func writeTransaction(ctx context.Context, c *appCluster, i item) error {
 
 // checkTransaction reads the keys in a transaction, and then repeats the request, whose answers are stored with its id.
 func checkTransaction(ctx context.Context, c *appCluster, i item) error {
-	return errors.Join(readFrom("transact")(ctx, c, i), addTo("transact")(ctx, c, i))
+	return errors.Join(readFrom("transact")(ctx, c, i), c.repeatWrite(ctx, "transact", i))
 }
 
 // uniqueValue is one that no other counter has, and is in the range of the unique index.
