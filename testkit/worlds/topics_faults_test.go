@@ -138,8 +138,29 @@ func TestNodeThatWasAwayDropsADeletedTopic(t *testing.T) {
 	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, drill.deleteWhileAway)
 }
 
-func TestEmptyDiskDoesNotFillTheMinimum(t *testing.T) {
-	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, drill.belowMinimum)
+func TestRestartedFollowerCountsOnlyOnceItHasAnswered(t *testing.T) {
+	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, func(d drill) {
+		roles := d.roles()
+		restarted := roles[1]
+		d.expect("topics: a follower that lags stays out of the in-sync set", d.leaveBehind(roles[2]))
+		d.mustWrite(2)
+		d.crash(restarted)
+		d.disk(restarted).shorten(d.key, 1)
+		d.disk(restarted).mute = true
+		d.restart(0, restarted)
+		d.sleep(10 * time.Second)
+		d.expect("topics: a write is on the minimum of replicas", !d.write(1, 5*time.Second))
+		d.disk(restarted).mute = false
+		d.mend()
+	})
+}
+
+func TestLateReportDoesNotCountForARestartedFollower(t *testing.T) {
+	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, drill.lateReport)
+}
+
+func TestFollowerBehindTheStartBeginsThere(t *testing.T) {
+	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, drill.behindTheStart)
 }
 
 func TestLateNodesKeepTheirNewerCopies(t *testing.T) {
@@ -278,6 +299,19 @@ func TestRestoreKeepsTheChosenLeader(t *testing.T) {
 		d.sleep(3 * time.Second)
 		d.restore(install)
 		d.expect("the choice holds", d.within(time.Minute, func() bool { return d.p().Leader == chosen && d.p().PreferredLeader == chosen }))
+	})
+}
+
+func TestRestoreTakesTheHighestCopy(t *testing.T) {
+	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, func(d drill) {
+		var install inside.Restore
+		d.now(func() { install = inside.Of(d.w).BackupNow() })
+		d.sleep(3 * time.Second)
+		d.choose(2)
+		d.expect("node 1 lacks an event", d.leaveBehind(1))
+		d.crash(1)
+		d.disk(1).SetModel(testkit.AppDiskModel{})
+		d.restore(install) // on node 1, which therefore answers first
 	})
 }
 
