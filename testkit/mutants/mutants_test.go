@@ -297,7 +297,7 @@ func runBatch(t *testing.T, binary, active, hunt string, first, seeds int) (f fo
 		f.Seed = 1
 		return f
 	}
-	if len(plans) != 1 {
+	if len(plans) == 0 { // each subtest that fails leaves one
 		t.Fatalf("hunt %s ended without a verdict: %v\n%s", hunt, err, tail(out))
 	}
 	b, err := os.ReadFile(plans[0])
