@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // outsider returns a node without a replica of the first partition.
@@ -38,6 +39,7 @@ func TestReadEndsWithItsContext(t *testing.T) {
 }
 
 func TestCompleteCopyCanBeReadAlone(t *testing.T) {
+	await.Medium(t)
 	for _, nodes := range []int{3, 5} { // with five, the metadata keeps its majority
 		s := testkit.Scenario{Nodes: nodes}
 		s.Limits.MetadataReplicas = nodes

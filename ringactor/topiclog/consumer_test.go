@@ -102,6 +102,7 @@ func (b *billing) deploy(only ...int) {
 }
 
 func TestConsumerStopsRightBeforeAPoisonousEvent(t *testing.T) {
+	await.Medium(t)
 	for _, bad := range []string{"poison", "panic"} {
 		new(billing).run(t, func(b *billing) {
 			good := slices.Repeat([]string{"tea"}, 77)
@@ -226,6 +227,7 @@ func TestConsumerWithALostCursor(t *testing.T) {
 }
 
 func TestConsumerThroughDeployments(t *testing.T) {
+	await.Medium(t)
 	(&billing{only: []int{}, options: []consumer.Option{consumer.StartAtEnd()}}).run(t, func(b *billing) {
 		b.add("old")
 		b.deploy(3)
@@ -247,6 +249,7 @@ func TestConsumerThroughDeployments(t *testing.T) {
 }
 
 func TestIdleConsumerWritesNothingAndSeldomAsks(t *testing.T) {
+	await.Medium(t)
 	new(billing).run(t, func(b *billing) {
 		b.add("tea")
 		b.gets(15*time.Second, "tea")

@@ -120,6 +120,7 @@ func TestFullDisksStopOnlyAppends(t *testing.T) {
 }
 
 func TestOneFullDiskDoesNotStopThePartition(t *testing.T) {
+	await.Medium(t)
 	for _, leads := range []bool{false, true} {
 		simulate(t, testkit.Scenario{}, func(c *cluster) {
 			c.create("orders", topic.Config{Partitions: 1})
@@ -233,6 +234,7 @@ func TestCopiesWithDifferentDamageMendEachOther(t *testing.T) {
 }
 
 func TestUnreadDamageAndAReplacedDiskLoseNothing(t *testing.T) {
+	await.Medium(t)
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})
 		events, replaced := c.appendMany("orders", 30), c.leader("orders")

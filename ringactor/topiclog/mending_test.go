@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // loseFileWith restarts some nodes without the file that has an event.
@@ -32,6 +33,7 @@ func (c *cluster) appendLater(n *testkit.Node, count int) {
 }
 
 func TestStoppedLeaderFillsTheGapAtItsElection(t *testing.T) {
+	await.Medium(t)
 	for _, acceptsFirst := range []bool{false, true} {
 		simulate(t, testkit.Scenario{}, func(c *cluster) {
 			c.create("orders", topic.Config{Partitions: 1})
@@ -178,6 +180,7 @@ func TestReplicaWhoseEndCannotBeReadCatchesUp(t *testing.T) {
 }
 
 func TestRollCallsOfANodeShareOnePace(t *testing.T) {
+	await.Medium(t)
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		const partitions = 6
 		c.create("orders", topic.Config{Partitions: partitions})

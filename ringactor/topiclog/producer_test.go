@@ -55,6 +55,7 @@ func TestProducerCompressesSeveralBatchesAndKeepsTheirOrder(t *testing.T) {
 }
 
 func TestActorProducesInOrderThroughFailovers(t *testing.T) {
+	await.Medium(t)
 	simulate(t, testkit.Scenario{Nodes: 4}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})
 		c.setLinks(0, 5*time.Millisecond)
@@ -89,6 +90,7 @@ func TestActorProducesInOrderThroughFailovers(t *testing.T) {
 }
 
 func TestProducerStopsAtAFailureUntilItIsResumed(t *testing.T) {
+	await.Medium(t)
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})
 		leader := c.leader("orders")
