@@ -73,8 +73,8 @@ func TestPartsAlone(t *testing.T) {
 			}
 			size := len(textOf(t, program))
 			t.Logf("%s: %.1f MB, %.2f times the remote's, %d modules", filepath.Base(program), float64(size)/1e6, float64(size)/float64(base), len(info.Deps))
-			if size > base/100*133 {
-				t.Error("want at most 1.33 times")
+			if size > base/100*140 {
+				t.Error("want at most 1.40 times")
 			}
 		}
 	})

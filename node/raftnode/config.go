@@ -33,6 +33,9 @@ type Config struct {
 	Group string
 	// Machine returns an empty state machine. Required.
 	Machine func() consensus.Machine
+	// Membership makes the node also run the SWIM membership on its port, and keep a hash ring of the live members. See
+	// [Node.SwimMembers] and [Node.KeyOwner]. Default: neither.
+	Membership *Membership
 
 	// ElectionTimeout is how long a follower waits at least for a silent leader, from 10 ms to a minute. A leader sends
 	// ten heartbeats in that time. Default 1 s.

@@ -1,5 +1,6 @@
 // Package raftnode runs a single Raft group, for apps that need only one replicated state machine. It provides the
-// group's log and snapshots and the QUIC remote of a node, but no membership, durable actors, backups or admin API.
+// group's log and snapshots and the QUIC remote of a node, through which the app's own actors reach those on the other
+// nodes. [Config.Membership] adds the SWIM membership and a hash ring. There are no durable actors, backups or admin API.
 //
 // It forms and joins groups in the same way as node.StartRaft, and has the same data directory.
 package raftnode
@@ -95,8 +96,9 @@ func (n *Node) ask(ctx context.Context, request proto.Message) (proto.Message, e
 }
 
 // Shutdown refuses new proposals with [consensus.ErrShuttingDown], and waits for the open ones for at most two seconds or
-// half of the time that ctx has left. Then it hands the leadership to another voter, stops the node and closes its files.
-// If ctx ends first, it stops the node at once, waits up to five more seconds for that, and returns an error.
+// half of the time that ctx has left. Then it hands the leadership to another voter, leaves the membership if it runs
+// one, stops the node and closes its files. If ctx ends first, it stops the node at once, waits up to five more seconds
+// for that, and returns an error.
 func (n *Node) Shutdown(ctx context.Context) error {
 	n.beginShutdown(live.Remaining(ctx, 2*drainMax))
 	return n.node.Shutdown(ctx)

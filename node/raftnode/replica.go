@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -15,12 +16,14 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/process/departure"
 	"github.com/hupe1980/rivven-cluster/node/internal/capacity"
 	"github.com/hupe1980/rivven-cluster/node/internal/datadir"
 	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/node/internal/part"
 	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
 	"github.com/hupe1980/rivven-cluster/raftactor"
@@ -29,6 +32,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/raftactor/ticker"
 	"github.com/hupe1980/rivven-cluster/remote"
+	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/swimactor"
 )
 
 // replica is the part that the node runs.
@@ -41,6 +46,11 @@ type replica struct {
 	// open opens the storage, and returns further options for the remote. A simulation replaces it.
 	open func() ([]remote.ConfigOption, error)
 
+	member       *swimwiring.Member // runs only with Config.Membership
+	self         *actors.PeerInfo
+	certificates *certs.Source
+	joined       bool
+
 	waiting  atomic.Pointer[joining.Waiting] // nil once the node is ready
 	ready    chan struct{}
 	leader   latestLeader
@@ -52,8 +62,12 @@ func newReplica(cfg Config) (*replica, error) {
 	if err != nil {
 		return nil, err
 	}
+	if m := cfg.Membership; m != nil { // it is read after Start has returned
+		cfg.Membership = &Membership{Tags: maps.Clone(m.Tags), Protocol: m.Protocol}
+	}
 	r := &replica{cfg: cfg, group: raftwiring.Group{Name: cfg.Group, DataDir: cfg.DataDir, Raft: settings}, ready: make(chan struct{})}
 	r.open = r.openFiles
+	r.member = swimwiring.NewMember()
 	r.waiting.Store(&joining.Waiting{For: []string{"no peer has answered yet"}})
 	return r, nil
 }
@@ -61,6 +75,7 @@ func newReplica(cfg Config) (*replica, error) {
 func (r *replica) Open(ctx actor.Context, n *part.Node) error {
 	g := &r.group
 	g.System, g.Config, g.Members = n.System, n.Config, new(actors.Members)
+	r.certificates = n.Certificates
 	options, err := r.open()
 	if err != nil {
 		return err
@@ -75,7 +90,14 @@ func (r *replica) Open(ctx actor.Context, n *part.Node) error {
 		actors.NameBootstrap: joining.WireTypes(), actors.NameSnapshots: snapshots.WireTypes(),
 		actors.NameTicks: ticker.WireTypes(), actors.RaftPrefix: raftactor.WireTypes(),
 	}
-	if _, err := n.Listen(accepted, append(g.RemoteOptions(g.Store.Identity()), options...)...); err != nil {
+	if r.cfg.Membership != nil {
+		accepted[actors.NameSwim] = swimactor.WireTypes()
+		n.Config.ProbePeriod = swimwiring.ProbePeriod(r.cfg.Membership.Protocol)
+	}
+	if r.self, err = n.Listen(accepted, append(g.RemoteOptions(g.Store.Identity()), options...)...); err != nil {
+		return err
+	}
+	if err := r.checkMembership(); err != nil {
 		return err
 	}
 	r.storage.Writer, r.storage.Snapshots = n.System.NewLocalPID(actors.NameStore), n.System.NewLocalPID(actors.NameSnapshots)
@@ -114,20 +136,45 @@ func (r *replica) openFiles() ([]remote.ConfigOption, error) {
 }
 
 func (r *replica) Receive(ctx actor.Context) error {
-	if r.waiting.Load() == nil {
-		return nil
-	}
+	r.member.Receive(ctx)
 	switch m := ctx.Message().(type) {
 	case *joining.Waiting:
-		r.waiting.Store(m)
-	case *joining.Ready:
-		if err := r.spawnGroup(ctx); err != nil {
-			return err
+		if !r.joined {
+			r.waiting.Store(m)
 		}
-		r.waiting.Store(nil)
-		close(r.ready)
+	case *joining.Ready:
+		if !r.joined {
+			r.joined = true
+			return r.onJoined(ctx)
+		}
+	case *membership.Snapshot:
+		if r.member.Runs() {
+			r.becomeReady()
+		}
 	}
 	return nil
+}
+
+// onJoined starts the actors that need a group. A node with a membership is ready only once it has a hash ring.
+func (r *replica) onJoined(ctx actor.Context) error {
+	if r.cfg.Membership != nil {
+		if err := r.member.Spawn(ctx, r.swimConfig()); err != nil {
+			return err
+		}
+	}
+	if err := r.spawnGroup(ctx); err != nil {
+		return err
+	}
+	if !r.member.Runs() {
+		r.becomeReady()
+	}
+	return nil
+}
+
+func (r *replica) becomeReady() {
+	if r.waiting.Swap(nil) != nil {
+		close(r.ready)
+	}
 }
 
 func (r *replica) spawnGroup(ctx actor.Context) error {
@@ -158,7 +205,7 @@ func (r *replica) handOver(ctx actor.Context, then func()) {
 		if err != nil {
 			r.group.System.Log().Named("node").Warn("leadership transfer failed, which is expected if the other nodes stop, too", zap.Error(err))
 		}
-		then()
+		r.member.Leave(ctx, then)
 	})
 }
 

@@ -1,22 +1,23 @@
 // Package swimnode runs the SWIM membership and the QUIC remote of a node, for apps that only need to know which of
 // their nodes are alive. It links neither Raft nor durable actors, writes no file, and opens no admin port.
+//
+// An actor system runs one node. For the membership beside a Raft group, use only package raftnode, and set its Config.Membership.
 package swimnode
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node/internal/part"
 	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/ringactor/ring"
 	"github.com/hupe1980/rivven-cluster/swimactor"
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
 )
@@ -41,23 +42,31 @@ type Config struct {
 }
 
 // Node is a running member. Its methods are safe for concurrent use.
-type Node struct{ node *part.Node }
+type Node struct {
+	node *part.Node
+	ring *swimwiring.Ring
+}
 
 // Start starts a member and returns once it listens. It then keeps trying to reach its peers.
 //
 // Peers tell a member's starts apart by its clock, which must not go back beyond its previous start.
 //
 // The node logs to the actor system's logger. For another logger or for metrics, pass [actors.WithLogger] or
-// [actors.WithMetrics] to [live.Install] first. No actor may send messages while the first node of a system starts,
+// [actors.WithMetrics] to live.Install first. No actor may send messages while the first node of a system starts,
 // because protoactor reads the system's address without a lock.
 func Start(ctx context.Context, system *actor.ActorSystem, cfg Config) (*Node, error) {
-	period := cmp.Or(cfg.Protocol.ProtocolPeriod, swim.DefaultLAN().ProtocolPeriod)
-	settings := wiring.Settings{Advertise: cfg.Address, Bind: cfg.Bind, Peers: cfg.Peers, ProbePeriod: period}
-	n, err := part.Start(ctx, system, settings, cfg.TLS, &member{cfg: cfg, view: membership.View{}})
+	settings := wiring.Settings{Advertise: cfg.Address, Bind: cfg.Bind, Peers: cfg.Peers, ProbePeriod: swimwiring.ProbePeriod(cfg.Protocol)}
+	m := &member{Member: swimwiring.NewMember(), cfg: cfg, hasRing: make(chan struct{})}
+	n, err := part.Start(ctx, system, settings, cfg.TLS, m)
 	if err != nil {
 		return nil, err
 	}
-	return &Node{n}, nil
+	select {
+	case <-m.hasRing:
+	case <-n.Done():
+	case <-ctx.Done():
+	}
+	return &Node{n, m.Ring}, nil
 }
 
 // Swim returns the PID of the membership actor, which takes the messages of package [membership].
@@ -66,10 +75,17 @@ func (n *Node) Swim() *actor.PID { return n.node.System.NewLocalPID(actors.NameS
 // Members returns the members that this node knows, including itself and those that have recently died or left. It
 // blocks, so actors send [membership.GetMembers] or [membership.Subscribe] instead.
 func (n *Node) Members(ctx context.Context) ([]*membership.Member, error) {
-	res, err := live.Ask(ctx, n.node.System.ActorSystem, n.Swim(), &membership.GetMembers{})
-	members, _ := res.(*membership.Members)
-	return members.GetMembers(), err
+	return swimwiring.Members(ctx, n.node.System.ActorSystem)
 }
+
+// HashRing returns the consistent-hash ring over the members that are alive or suspect at this moment. Its nodes are
+// named by their ids in decimal. Two nodes may see different rings while the membership changes. The snapshot doesn't
+// change, so call HashRing again for the next lookup.
+func (n *Node) HashRing() *ring.Snapshot { return n.ring.Snapshot() }
+
+// KeyOwner returns the member that [Node.HashRing] assigns a key to. An actor called name on that member has the PID
+// actor.NewPID(owner.GetAddress(), name). The error is [ring.ErrEmptyRing] if no member is up.
+func (n *Node) KeyOwner(key string) (*membership.Member, error) { return n.ring.KeyOwner(key) }
 
 // Shutdown tells the other members that this one leaves, and stops it. If ctx ends first, it stops the node at once
 // and returns an error.
@@ -86,9 +102,9 @@ func (n *Node) Err() error { return n.node.Err() }
 
 // member is the part that the node runs.
 type member struct {
-	cfg  Config
-	id   uint64
-	view membership.View
+	*swimwiring.Member
+	cfg     Config
+	hasRing chan struct{} // closed once the ring contains this node
 }
 
 func (m *member) Open(ctx actor.Context, n *part.Node) error {
@@ -100,31 +116,20 @@ func (m *member) Open(ctx actor.Context, n *part.Node) error {
 		return err
 	}
 	cfg := swimwiring.Swim(n.Config, m.cfg.Protocol, *self, n.Certificates, env)
-	cfg.Tags, cfg.MergeTags = m.cfg.Tags, swimwiring.MergeTags(func(string) bool { return false })
-	m.id = self.NodeID
-	props, err := swimactor.Props(cfg)
-	if err := wiring.Spawn(ctx, props, err, actors.NameSwim); err != nil {
-		return err
-	}
-	ctx.Request(n.System.NewLocalPID(actors.NameSwim), &membership.Subscribe{})
-	return nil
+	cfg.Tags = m.cfg.Tags
+	return m.Spawn(ctx, cfg)
 }
 
 func (m *member) Receive(ctx actor.Context) error {
-	switch event := ctx.Message().(type) {
-	case *membership.Snapshot:
-		m.view.Apply(event)
-		for _, other := range m.view.Sorted() {
-			swimwiring.SendLiveness(ctx, m.id, other)
-		}
-	case *membership.Joined, *membership.Updated, *membership.Recovered, *membership.Died, *membership.Left:
-		if other := m.view.Apply(event); other != nil {
-			swimwiring.SendLiveness(ctx, m.id, other)
+	m.Member.Receive(ctx)
+	if _, ok := ctx.Message().(*membership.Snapshot); ok {
+		select {
+		case <-m.hasRing:
+		default:
+			close(m.hasRing)
 		}
 	}
 	return nil
 }
-
-func (*member) Leave(ctx actor.Context, then func()) { swimwiring.Leave(ctx, then) }
 
 func (*member) Close() error { return nil }

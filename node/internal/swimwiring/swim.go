@@ -1,4 +1,4 @@
-// Package swimwiring connects the membership with the rest of a node, for a full node and for package swimnode.
+// Package swimwiring connects the membership with the rest of a node, for a full node and for the packages swimnode and raftnode.
 package swimwiring
 
 import (
@@ -18,14 +18,14 @@ import (
 
 const leaveTimeout = 6 * time.Second
 
-// Swim returns the configuration of the membership, without its tags. Records are unsigned if certificates is nil.
+// Swim returns the configuration of the membership, without its tags. Records are unsigned without certificates.
 func Swim(cfg wiring.Settings, protocol swim.Config, self actors.PeerInfo, certificates *certs.Source, env actors.Env) swimactor.Config {
 	c := swimactor.Config{
 		NodeID: cfg.ID, DirectoryID: self.DirectoryID, Generation: self.Generation, Name: cfg.NodeName, ClusterID: self.ClusterID,
 		Address: self.Address, GossipAddress: self.GossipAddress,
 		KnownPeers: slices.Concat(cfg.KnownPeers, cfg.Peers), Protocol: protocol,
 	}
-	if certificates != nil {
+	if certificates != nil && certificates.Certificate != nil {
 		c.Authority = certs.NewSigner(*certificates, cfg.Name, env.Now)
 	}
 	return c
