@@ -54,7 +54,9 @@ func (s *succession) add(r *Remote) {
 func CheckSystem(system *actor.ActorSystem) error {
 	s := successionOf(system)
 	if s.isRunning() {
-		return fmt.Errorf("the actor system already runs a remote or a node at %s: shut that down first, or use another actor system", system.Address())
+		return fmt.Errorf("the actor system already runs a remote or a node at %s, and can have only one: for Raft and SWIM together, start only raftnode "+
+			"and set its Config.Membership; for several groups or for partitions, start only a full node; every node includes the remote, so your "+
+			"actors need no other; otherwise shut the first one down, or use another actor system", system.Address())
 	}
 	anyPeer := actor.NewPID("peer.invalid:1", actors.NameRemote) // nothing is sent to it
 	for i, resolve := range system.ProcessRegistry.RemoteHandlers {
