@@ -15,16 +15,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/status/logstatus"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/logwatch"
+	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
 	"github.com/hupe1980/rivven-cluster/raftactor"
-)
-
-const (
-	budgetInterval = time.Second
-	// logsFullChecks is for how many checks in a row the logs must be full. A burst of writes fills
-	// them for a moment.
-	logsFullChecks = 10
-	// budgetLogPause is the shortest time between two warnings about the same budget.
-	budgetLogPause = time.Minute
 )
 
 // budgetLimits are the budgets of a node in bytes; 0 is none.
@@ -72,38 +64,31 @@ type budgetMonitor struct {
 	ofTopics map[string]*budgetReport // by cause
 	logs     budgetReport
 	state    budgetReport
-	logsFull int // checks in a row
+	meter    *raftwiring.BudgetMeter
 
 	unconverted     int           // state files at the last check
 	conversionQuiet time.Duration // until when no failure is logged
 
-	usedLog     actors.Gauge
-	usedState   actors.Gauge
-	usedMemory  actors.Gauge
 	usedChanges actors.Gauge
 }
 
 // budgetReport is what the monitor keeps for one budget.
 type budgetReport struct {
 	cause   client.Cause
-	message string        // of the present finding
-	quiet   time.Duration // until when nothing is logged
+	message string // of the present finding
+	log     raftwiring.FindingLog
 }
 
 // start makes the budget that the groups of the node share.
 func (m *budgetMonitor) start(ctx actor.Context, n *Node, storage Storage) *raftactor.Budget {
 	limits, metrics := storage.budgets.with(n.cfg), n.system.Metrics()
-	gauge := func(name string, limit uint64) actors.Gauge {
-		metrics.Gauge("rivven_budget_limit_bytes", "The node's budget for logs, state, or the state in memory; 0 is none.", "budget", name).Set(float64(limit))
-		return metrics.Gauge("rivven_budget_used_bytes", "What all replicas on the node use of a budget.", "budget", name)
-	}
 	m.node, m.limits, m.store = n, limits, checkpoint.Of(storage.Files)
 	if m.store != nil {
 		m.store.SetReserve(limits.diskReserve())
 	}
 	m.budget = raftactor.NewBudget(n.cfg.ID, limits.log, limits.state, metrics)
 	m.budget.LimitMemory(limits.memory, limits.changes())
-	m.usedLog, m.usedState, m.usedMemory = gauge("log", limits.log), gauge("state", limits.state), gauge("memory", limits.memory)
+	m.meter = raftwiring.NewBudgetMeter(m.budget, raftwiring.BudgetLimits{Log: limits.log, State: limits.state, Memory: limits.memory}, refusesGrowth, metrics)
 	m.usedChanges = metrics.Gauge("rivven_state_unwritten_bytes", "Memory of the changes that no checkpoint has yet.")
 	m.logs.cause, m.state.cause = client.CauseLogBudget, client.CauseStateBudget
 	if limits != (budgetLimits{}) {
@@ -115,26 +100,15 @@ func (m *budgetMonitor) start(ctx actor.Context, n *Node, storage Storage) *raft
 }
 
 func (m *budgetMonitor) check(ctx actor.Context) {
-	logs, state := m.budget.Used()
-	memory, changes := m.budget.UsedMemory()
-	m.usedLog.Set(float64(logs))
-	m.usedState.Set(float64(state))
-	m.usedMemory.Set(float64(memory))
+	found := m.meter.Check()
+	_, state := m.budget.Used()
+	_, changes := m.budget.UsedMemory()
 	m.usedChanges.Set(float64(changes))
-
-	if m.logsFull++; m.limits.log == 0 || logs < m.limits.log {
-		m.logsFull = 0
-	}
-	ofLogs := ""
-	if m.logsFull >= logsFullChecks {
-		ofLogs = describeUse(logs, m.limits.log, "logs: snapshots don't make them shorter in time")
-	}
-	m.report(&m.logs, ofLogs, "repair the node's halted replicas and failing snapshots; if it has none, raise budget.log_mib")
+	m.report(&m.logs, found.Log, "repair the node's halted replicas and failing snapshots; if it has none, raise budget.log_mib")
 
 	cramped := m.judgeDisk()
 	m.budget.SetDiskFull(cramped)
 	m.checkTopics(ctx)
-	ofState, ofMemory := describeState(state, m.limits.state, "state"), describeState(memory, m.limits.memory, "state in memory")
 	conversion := m.followConversion()
 	switch {
 	case cramped && conversion.Lacking > 0:
@@ -142,12 +116,12 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 			"delete data, add nodes, or give the node more disk")
 	case cramped:
 		m.report(&m.state, "its disk has only the room that checkpoints need: "+needsMajority, "delete data, add nodes, or give the node more disk")
-	case ofMemory != "" && state < cmp.Or(m.limits.state, math.MaxUint64):
-		m.report(&m.state, ofMemory, "delete data of machine kinds or of the metadata, or restart the node with more memory, or with a higher budget.memory_mib")
+	case found.Memory != "" && state < cmp.Or(m.limits.state, math.MaxUint64):
+		m.report(&m.state, found.Memory, "delete data of machine kinds or of the metadata, or restart the node with more memory, or with a higher budget.memory_mib")
 	default:
-		m.report(&m.state, ofState, "delete data, add nodes, or restart the node with more disk, or with a higher budget.state_mib")
+		m.report(&m.state, found.State, "delete data, add nodes, or restart the node with more disk, or with a higher budget.state_mib")
 	}
-	m.node.system.Env().After(budgetInterval, ctx.Self(), &budgetCheck{})
+	m.node.system.Env().After(raftwiring.BudgetInterval, ctx.Self(), &budgetCheck{})
 }
 
 // followConversion logs the progress of converting state files.
@@ -156,7 +130,7 @@ func (m *budgetMonitor) followConversion() (c checkpoint.Conversion) {
 		c = m.store.Conversion()
 	}
 	if now := m.node.system.Env().Boot(); c.Failure != nil && now >= m.conversionQuiet {
-		m.conversionQuiet = now + budgetLogPause
+		m.conversionQuiet = now + raftwiring.BudgetLogPause
 		m.node.system.Log().Named("node").Warn("a state file can't be converted; the node keeps using it, and tries again", zap.Error(c.Failure))
 	}
 	switch {
@@ -214,32 +188,14 @@ const (
 	needsMajority = "where a majority has room, its copies are at risk of falling behind; otherwise " + refusesGrowth
 )
 
-// describeState returns the finding about a budget for state, "" if there is none.
-func describeState(used, limit uint64, what string) string {
-	switch {
-	case limit == 0 || used < limit-limit/5:
-		return ""
-	case used >= limit:
-		return describeUse(used, limit, what+": "+refusesGrowth)
-	}
-	return describeUse(used, limit, what+": at the budget its groups will refuse growth")
-}
-
-func describeUse(used, limit uint64, problem string) string {
-	return fmt.Sprintf("it uses %d%% of its budget of %d MiB for %s", used*100/limit, limit>>20, problem)
-}
-
 // report publishes a finding. Without a message it withdraws it.
 func (m *budgetMonitor) report(r *budgetReport, message, nextStep string) {
-	m.publish(r, "a budget is running out", actors.Problem{Cause: string(r.cause), Message: message, NextStep: nextStep})
+	m.publish(r, raftwiring.BudgetWarning, actors.Problem{Cause: string(r.cause), Message: message, NextStep: nextStep})
 }
 
 func (m *budgetMonitor) publish(r *budgetReport, warning string, p actors.Problem) {
 	system := m.node.system
-	if now := system.Env().Boot(); p.Message != "" && now >= r.quiet {
-		r.quiet = now + budgetLogPause
-		system.Log().Named("node").Warn(warning, zap.String("finding", p.Message), zap.String("next_step", p.NextStep))
-	}
+	r.log.Warn(system, warning, p.Message, p.NextStep)
 	if p.Message != "" || r.message != "" { // again and again, because the receiver may have restarted
 		r.message = p.Message
 		actors.ReportProblem(system.ActorSystem, p)

@@ -4,14 +4,11 @@ import (
 	"strings"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/enroll"
+	"github.com/hupe1980/rivven-cluster/node/internal/expiry"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
-
-const warningInterval = 24 * time.Hour // between two warnings in the log about the same certificate
 
 // managesCertificate reports whether the node reads its certificate from the files of its configuration.
 func (r *root) managesCertificate() bool { return r.certificates != nil && r.node.opts.tls == nil }
@@ -30,18 +27,18 @@ func (r *root) renewer() *enroll.Renewer {
 	})
 }
 
-// checkCertificate records that the node's certificate expires soon, or that a new one is in use. It repeats the warning in the log every day.
+// certificateWarning says that the node's certificate has expired or expires soon. Otherwise it returns "".
+func (n *Node) certificateWarning(now time.Time) string {
+	if n.opts.tls != nil && n.opts.transport == nil {
+		return expiry.OfSource(*n.opts.tls, now)
+	}
+	return strings.Join(n.cfg.TLSWarnings(now), "; ")
+}
+
+// checkCertificate records that the node's certificate expires soon, or that a new one is in use.
 func (m *readinessMonitor) checkCertificate() {
-	now := m.node.system.Env().Now()
-	if m.certificates != nil {
-		if pair, err := m.certificates.Certificate(); err == nil && pair.Leaf != nil {
-			m.node.system.Metrics().Gauge("rivven_certificate_expiry_timestamp_seconds", "When the node's certificate expires, in seconds since 1970.").Set(float64(pair.Leaf.NotAfter.Unix()))
-		}
-	}
-	warning := strings.Join(m.node.cfg.TLSWarnings(now), "; ")
-	if m.warningDue(warning, now) {
-		m.node.system.Log().Named("node").Warn("certificate expires soon", zap.String("details", warning))
-	}
+	warning := m.node.certificateWarning(m.node.system.Env().Now())
+	m.expiry.Report(m.node.system, m.certificates, warning)
 	if warning == m.warning {
 		return
 	}
@@ -51,17 +48,4 @@ func (m *readinessMonitor) checkCertificate() {
 		e.Type, e.Message = client.EventCertificateRenewed, "this node has a new certificate"
 	}
 	m.record(e)
-}
-
-// warningDue reports whether the log should have the warning now: when it is new, and then every day.
-func (m *readinessMonitor) warningDue(warning string, now time.Time) bool {
-	if warning == "" {
-		m.warned = time.Time{}
-		return false
-	}
-	if now.Sub(m.warned) < warningInterval {
-		return false
-	}
-	m.warned = now
-	return true
 }

@@ -176,8 +176,12 @@ func (d *drainer) finishConsumers(ctx actor.Context) {
 }
 
 // drainRouter waits for the answers to this node's requests to kinds, while all groups still
-// have their leaders.
+// have their leaders. A node of StartRaft has no kinds, and waits for the proposals to its group instead.
 func (d *drainer) drainRouter(ctx actor.Context) {
+	if run := d.root.node.opts.components; d.root.spawned && run.raft && !run.ring {
+		d.root.group().Drain(ctx, d.attemptsUntil-actors.EnvOf(ctx).Boot(), func() { d.transferLeaderships(ctx, func() { d.leave(ctx) }) })
+		return
+	}
 	if !d.root.spawned || !d.root.isRunning(actors.NameRouter) {
 		d.transferLeaderships(ctx, func() { d.leave(ctx) })
 		return

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -137,7 +136,7 @@ func (h health) missingReplicas(ctx context.Context) string {
 // localState returns what the diagnosis needs to know from the node itself.
 func (h health) localState() admin.LocalState {
 	f := h.node.state.Load()
-	return admin.LocalState{Stopping: f.draining, Waits: f.waitingFor, Certificate: strings.Join(h.node.cfg.TLSWarnings(h.node.system.Env().Now()), "; ")}
+	return admin.LocalState{Stopping: f.draining, Waits: f.waitingFor, Certificate: h.node.certificateWarning(h.node.system.Env().Now())}
 }
 
 func (h health) ownStatus(ctx context.Context) (*consensus.Status, error) {

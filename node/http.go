@@ -36,7 +36,7 @@ const httpCloseTimeout = 2 * time.Second
 func (r *root) startHTTPServers(actor.Context) error {
 	n, cfg := r.node, r.node.cfg.Admin
 	if cfg.Bind == config.AdminOff && cfg.HealthBind == "" {
-		if r.managesCertificate() {
+		if n.opts.transport == nil { // otherwise the node needs no certificate
 			go (&readinessMonitor{node: n, certificates: r.certificates}).run()
 		}
 		return nil

@@ -6,13 +6,11 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/events"
+	"github.com/hupe1980/rivven-cluster/node/internal/expiry"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
-const (
-	readinessInterval   = time.Second
-	certificateInterval = time.Minute
-)
+const readinessInterval = time.Second
 
 // readinessMonitor records changes of the node's own readiness and of its certificate in the history of events. It runs on a goroutine of its own.
 type readinessMonitor struct {
@@ -24,12 +22,12 @@ type readinessMonitor struct {
 
 	certificates *certs.Source // nil if the node has none
 	warning      string        // about the certificate
-	warned       time.Time     // when the log last had it
+	expiry       expiry.Monitor
 }
 
 // run returns when the node has stopped.
 func (m *readinessMonitor) run() {
-	readiness, certificate := time.NewTicker(readinessInterval), time.NewTicker(certificateInterval)
+	readiness, certificate := time.NewTicker(readinessInterval), time.NewTicker(expiry.CheckInterval)
 	defer readiness.Stop()
 	defer certificate.Stop()
 	m.checkCertificate()

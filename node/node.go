@@ -20,10 +20,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/diagnose"
 	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
 	"github.com/hupe1980/rivven-cluster/node/internal/spool"
+	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/ringactor/ring"
 )
 
 // ErrStopped is the internal reason for which a node that was shut down normally has stopped. [Node.Err] returns nil instead of it.
@@ -39,7 +39,7 @@ type Node struct {
 	ready   chan struct{} // closed once the node belongs to a cluster and all its actors run
 	done    chan struct{}
 	state   atomic.Pointer[nodeState]
-	ring    atomic.Pointer[memberRing]
+	ring    *swimwiring.Ring
 	spools  []*spool.Queue
 
 	plainLog *zap.Logger // the system's logger before the node began to keep its lines; nil if it doesn't
@@ -159,7 +159,7 @@ func (p *plan) newNode() *Node {
 		n.opts.registry, n.opts.gatherer = own, own
 	}
 	n.state.Store(&nodeState{})
-	n.ring.Store(&memberRing{ring: ring.New(n.cfg.Partitioning.VirtualNodes).Snapshot})
+	n.ring = swimwiring.NewRing(n.cfg.Partitioning.VirtualNodes)
 	return n
 }
 

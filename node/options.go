@@ -50,6 +50,7 @@ type options struct {
 	components components
 	group      string // the group that bootstrap forms
 	machine    func() consensus.Machine
+	onFault    func(error) // see RaftConfig
 	limits     Limits
 	buckets    func(string) (Bucket, error) // see WithBuckets
 	backups    *backup.Schedule             // nil without backup.to

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -24,7 +23,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor/observer"
-	"github.com/hupe1980/rivven-cluster/ringactor/ring"
 )
 
 // root is the supervisor of all actors of a node. It starts and stops them in order.
@@ -40,8 +38,6 @@ type root struct {
 	http             *httpServers
 	history          *events.History // for the admin API; nil without it
 	members          membership.View
-	hashRing         *ring.HashRing // the alive and suspect members, as of the last lookup
-	hashRingLock     sync.Mutex
 	generations      *bootstrap.Generations // generations of the peers' data directories
 	refusals         *eventstream.Subscription
 	clusterMembers   *actors.Members // nodes whose messages are accepted; nil without a Raft group: then every node with a certificate is accepted
@@ -131,7 +127,6 @@ func (r *root) start(ctx actor.Context) {
 	r.log = n.system.Log().Named("node")
 	r.quorum = quorumMonitor{node: n, log: r.log}
 	r.members = make(membership.View)
-	r.hashRing = ring.New(n.cfg.Partitioning.VirtualNodes)
 	if err := r.open(ctx); err != nil {
 		n.setErr(fmt.Errorf("start node %d: %w", n.cfg.ID, err))
 		if ctx.Parent() != nil { // nobody has the Node, so nobody can ask for its error
@@ -219,7 +214,7 @@ func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 			swimwiring.SendLiveness(ctx, r.node.cfg.ID, m)
 			r.crashes.hear(ctx, m)
 		}
-		r.updateHashRing()
+		r.node.ring.Update(r.members, r.log)
 		r.quorum.schedule(ctx)
 		if r.spawned && !isClosed(r.node.ready) {
 			close(r.node.ready)
@@ -228,7 +223,7 @@ func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 		if m := r.members.Apply(event); m != nil {
 			swimwiring.SendLiveness(ctx, r.node.cfg.ID, m)
 			r.crashes.hear(ctx, m)
-			r.updateHashRing()
+			r.node.ring.Update(r.members, r.log)
 			r.quorum.schedule(ctx)
 		}
 	}

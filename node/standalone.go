@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
 )
 
 // components says which parts of a node run. A complete node has all three.
@@ -20,16 +21,24 @@ type RaftConfig struct {
 	Node    Config
 	Group   string
 	Machine func() consensus.Machine // returns a new state machine; called at each start
+	// OnFault, if set, is called on a goroutine of its own when the node keeps running but its replica takes no part in
+	// the group. The error is [consensus.ErrHalted] or [ErrRemoved]. It may call [Node.Shutdown].
+	OnFault func(error)
 }
 
+// ErrRemoved is passed to [RaftConfig.OnFault] when the group has removed the node.
+var ErrRemoved = raftwiring.ErrRemoved
+
 // StartRaft starts a node that runs a single Raft group, on an actor system of its own. [Node.Group] is the group's PID.
-// [Node.WaitReady] returns once the group is formed or joined.
+// [Node.WaitReady] returns once the group is formed or joined. [Node.Shutdown] refuses new proposals with
+// [consensus.ErrShuttingDown], and waits up to two seconds for the open ones.
 func StartRaft(ctx context.Context, cfg RaftConfig, opts ...Option) (*Node, error) {
 	if cfg.Group == "" || cfg.Machine == nil {
 		return nil, errors.New("start a raft group: Group and Machine are required")
 	}
 	return start(ctx, live.NewSystem().ActorSystem, cfg.Node, append(opts, func(o *options) {
 		o.components, o.group, o.machine = components{raft: true}, cfg.Group, cfg.Machine
+		o.onFault = cfg.OnFault
 	}))
 }
 

@@ -184,7 +184,7 @@ func (r *root) spawnGroup(ctx actor.Context) error {
 		return err
 	}
 	if group.Membership == nil {
-		if err := r.spawn(ctx, r.group().Locator(), nil, raftwiring.LocatorName); err != nil {
+		if err := r.spawn(ctx, r.group().Locator(&raftwiring.Fault{Notify: r.node.opts.onFault}), nil, raftwiring.LocatorName); err != nil {
 			return err
 		}
 	}

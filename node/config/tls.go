@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
+	"github.com/hupe1980/rivven-cluster/node/internal/expiry"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
@@ -80,10 +81,6 @@ func (c Config) checkCertificate(now time.Time) error {
 	return nil
 }
 
-// warningTime is how long before its end a certificate is reported. A certificate with a short lifetime is reported in the last quarter of
-// it: programs such as cert-manager should have renewed it by then.
-const warningTime = 30 * 24 * time.Hour
-
 // TLSWarnings returns a warning if the certificate has expired, or expires within 30 days after
 // the time now. It returns none if the files can't be read: see [Config.CheckTLSFiles].
 func (c Config) TLSWarnings(now time.Time) []string {
@@ -91,19 +88,15 @@ func (c Config) TLSWarnings(now time.Time) []string {
 	if err != nil {
 		return nil
 	}
-	left, lifetime := pair.Leaf.NotAfter.Sub(now), pair.Leaf.NotAfter.Sub(pair.Leaf.NotBefore)
-	if left <= 0 {
-		return []string{fmt.Sprintf("tls.cert %s expired at %s, so new connections fail: %s",
-			c.TLS.Cert, pair.Leaf.NotAfter.UTC().Format(time.RFC3339), strings.ReplaceAll(c.renewHint(), "\n", " "))}
-	}
-	if left > min(warningTime, lifetime/4) {
+	warning := expiry.Warning(pair.Leaf, now, expiry.Advice{
+		Name: "tls.cert " + c.TLS.Cert, EndsWithCA: c.endsWithCA,
+		Renew:   "renew it with \"rivven-node tls cert renew\" where the CA's key is",
+		Replace: strings.ReplaceAll(c.renewHint(), "\n", " "),
+	})
+	if warning == "" {
 		return nil
 	}
-	remedy := "renew it with \"rivven-node tls cert renew\" where the CA's key is"
-	if c.endsWithCA(pair.Leaf) {
-		remedy = "its CA expires then, too; \"rivven-node tls ca create --help\" describes how to replace it"
-	}
-	return []string{fmt.Sprintf("tls.cert %s expires at %s: %s", c.TLS.Cert, pair.Leaf.NotAfter.UTC().Format(time.RFC3339), remedy)}
+	return []string{warning}
 }
 
 // endsWithCA reports whether a new certificate by the same CA would expire at the same time.

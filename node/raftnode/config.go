@@ -36,6 +36,8 @@ type Config struct {
 	// Membership makes the node also run the SWIM membership on its port, and keep a hash ring of the live members. See
 	// [Node.SwimMembers] and [Node.KeyOwner]. Default: neither.
 	Membership *Membership
+	// OnFault, if set, is called with each new [Node.Fault]. It runs on a goroutine of its own, and may call [Node.Shutdown].
+	OnFault func(error)
 
 	// ElectionTimeout is how long a follower waits at least for a silent leader, from 10 ms to a minute. A leader sends
 	// ten heartbeats in that time. Default 1 s.

@@ -18,11 +18,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/internal/part"
+	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
 )
 
 // drainMax is how long Shutdown waits at most for open proposals.
-const drainMax = 2 * time.Second
+const drainMax = raftwiring.DrainMax
+
+// ErrRemoved is the [Node.Fault] of a node that its group has removed.
+var ErrRemoved = raftwiring.ErrRemoved
 
 // Node is a running replica. Its methods are safe for concurrent use. Those with a context block, so actors send
 // messages to [Node.Group] instead.
@@ -115,7 +119,16 @@ func (n *Node) ID() uint64 { return n.node.Config.ID }
 func (n *Node) Address() string { return n.node.System.Address() }
 
 // Done returns a channel that is closed when the node has stopped. A new node may then start on the same actor system.
+// A node whose replica has halted or was removed doesn't stop: see [Node.Fault].
 func (n *Node) Done() <-chan struct{} { return n.node.Done() }
 
 // Err returns why the node has stopped. It is nil while the node runs, and after a Shutdown that has met no error.
 func (n *Node) Err() error { return n.node.Err() }
+
+// Fault returns why the replica takes no part in its group although the node runs, or nil. It doesn't block.
+// [Config.OnFault] reports each new fault. Having no leader is none: see [Node.Leader].
+//
+// [consensus.ErrHalted] shows about a second after the replica has halted, for example because Apply has panicked or
+// its files are damaged. A damaged replica is rebuilt from the leader, and then Fault returns nil again. [ErrRemoved]
+// shows once the node has learned of its removal, which takes up to 15 seconds if it can reach a member.
+func (n *Node) Fault() error { return n.replica.fault.Get() }

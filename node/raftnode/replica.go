@@ -17,7 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/internal/process/departure"
 	"github.com/hupe1980/rivven-cluster/node/internal/capacity"
 	"github.com/hupe1980/rivven-cluster/node/internal/datadir"
 	"github.com/hupe1980/rivven-cluster/node/internal/joining"
@@ -42,6 +41,7 @@ type replica struct {
 	cfg               Config
 	storage           raftactor.NodeStorage
 	files             snapshots.Files
+	budget            budgetMonitor
 	refusals, leaders *eventstream.Subscription
 	// open opens the storage, and returns further options for the remote. A simulation replaces it.
 	open func() ([]remote.ConfigOption, error)
@@ -54,6 +54,7 @@ type replica struct {
 	waiting  atomic.Pointer[joining.Waiting] // nil once the node is ready
 	ready    chan struct{}
 	leader   latestLeader
+	fault    raftwiring.Fault
 	drainFor atomic.Int64 // how long Leave waits for open proposals, in nanoseconds; 0 until Shutdown
 }
 
@@ -67,6 +68,7 @@ func newReplica(cfg Config) (*replica, error) {
 	}
 	r := &replica{cfg: cfg, group: raftwiring.Group{Name: cfg.Group, DataDir: cfg.DataDir, Raft: settings}, ready: make(chan struct{})}
 	r.open = r.openFiles
+	r.fault.Notify = cfg.OnFault
 	r.member = swimwiring.NewMember()
 	r.waiting.Store(&joining.Waiting{For: []string{"no peer has answered yet"}})
 	return r, nil
@@ -100,6 +102,7 @@ func (r *replica) Open(ctx actor.Context, n *part.Node) error {
 	if err := r.checkMembership(); err != nil {
 		return err
 	}
+	r.budget.start(ctx, r.storage.Budget)
 	r.storage.Writer, r.storage.Snapshots = n.System.NewLocalPID(actors.NameStore), n.System.NewLocalPID(actors.NameSnapshots)
 	props, err := joining.Props(g.Bootstrap(ctx.Self()), nil)
 	return errors.Join(
@@ -116,10 +119,11 @@ func (r *replica) openFiles() ([]remote.ConfigOption, error) {
 		return nil, fmt.Errorf("make the data directory: %w", err)
 	}
 	machine := capacity.Of(cfg.DataDir)
-	logBytes := machine.Log()
-	r.storage.Budget = raftactor.NewBudget(g.Config.ID, logBytes, cmp.Or(cfg.StateBytes, machine.State()), g.System.Metrics())
-	r.storage.Budget.LimitMemory(cmp.Or(cfg.StateBytes, machine.MemoryState()), 0)
-	dir, err := datadir.Open(cfg.DataDir, g.Config.ID, g.System.Env(), logBytes)
+	limits := raftwiring.BudgetLimits{Log: machine.Log(), State: cmp.Or(cfg.StateBytes, machine.State()), Memory: cmp.Or(cfg.StateBytes, machine.MemoryState())}
+	r.storage.Budget = raftactor.NewBudget(g.Config.ID, limits.Log, limits.State, g.System.Metrics())
+	r.storage.Budget.LimitMemory(limits.Memory, 0)
+	r.budget.limits = limits
+	dir, err := datadir.Open(cfg.DataDir, g.Config.ID, g.System.Env(), limits.Log)
 	if err != nil {
 		return nil, err
 	}
@@ -146,6 +150,10 @@ func (r *replica) Receive(ctx actor.Context) error {
 		if !r.joined {
 			r.joined = true
 			return r.onJoined(ctx)
+		}
+	case *budgetCheck:
+		if m.of == &r.budget {
+			r.budget.check(ctx)
 		}
 	case *membership.Snapshot:
 		if r.member.Runs() {
@@ -184,7 +192,7 @@ func (r *replica) spawnGroup(ctx actor.Context) error {
 	if err := wiring.Spawn(ctx, props, err, actors.RaftName(cfg.Group)); err != nil {
 		return err
 	}
-	if err := wiring.Spawn(ctx, r.group.Locator(), nil, raftwiring.LocatorName); err != nil {
+	if err := wiring.Spawn(ctx, r.group.Locator(&r.fault), nil, raftwiring.LocatorName); err != nil {
 		return err
 	}
 	pilot, err := r.group.Autopilot()
@@ -197,7 +205,7 @@ func (r *replica) spawnGroup(ctx actor.Context) error {
 }
 
 func (r *replica) Leave(ctx actor.Context, then func()) {
-	actors.Ask(ctx, r.group.PID(), &departure.Drain{}, time.Duration(r.drainFor.Load()), func(any, error) { r.handOver(ctx, then) })
+	r.group.Drain(ctx, time.Duration(r.drainFor.Load()), func() { r.handOver(ctx, then) })
 }
 
 func (r *replica) handOver(ctx actor.Context, then func()) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/node/internal/expiry"
 	"github.com/hupe1980/rivven-cluster/node/internal/spool"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
 	"github.com/hupe1980/rivven-cluster/remote"
@@ -52,6 +53,7 @@ type Node struct {
 	part             Part
 	remote           *remote.Remote
 	logs             []*spool.Queue
+	expiry           expiry.Monitor
 	opened, leaving  bool
 	stoppingChildren bool
 }
@@ -110,9 +112,13 @@ func (n *Node) Listen(accepted map[string][]proto.Message, opts ...remote.Config
 
 func (n *Node) receive(ctx actor.Context) {
 	var err error
-	switch ctx.Message().(type) {
+	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		err = n.open(ctx)
+	case *certificateCheck:
+		if m.of == n {
+			n.checkCertificate(ctx)
+		}
 	case *leave:
 		if !n.leaving {
 			n.leaving = true
@@ -140,6 +146,7 @@ func (n *Node) open(ctx actor.Context) error {
 	if err := n.part.Open(ctx, n); err != nil {
 		return err
 	}
+	n.watchCertificate(ctx)
 	close(n.started)
 	return nil
 }

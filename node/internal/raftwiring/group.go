@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/process/departure"
 	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
@@ -26,6 +27,8 @@ const (
 	formAloneAfter = 4 * time.Second
 	// transferTimeout is longer than the two election timeouts that a transfer may take.
 	transferTimeout = 3 * time.Second
+	// DrainMax is how long a node that stops waits at most for open proposals.
+	DrainMax = 2 * time.Second
 )
 
 // Settings mean the same as those of config.Raft.
@@ -116,6 +119,11 @@ func (g *Group) Autopilot() (autopilot.Config, error) {
 		cfg.TargetVoters = initial.DefaultVoters()
 	}
 	return cfg, nil
+}
+
+// Drain makes the replica refuse new proposals, and continues in the calling actor once the open ones are answered, or after a limit.
+func (g *Group) Drain(ctx actor.Context, limit time.Duration, then func()) {
+	actors.Ask(ctx, g.PID(), &departure.Drain{}, max(min(limit, DrainMax), time.Millisecond), func(any, error) { then() })
 }
 
 // TransferLeadership hands a group to the best other voter, if this node leads it, and then continues in the calling actor.

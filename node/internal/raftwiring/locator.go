@@ -34,12 +34,13 @@ const (
 //
 // It dials the configured peers and the members, asks them where the others are, and dials those too. The replica gets
 // an address only from a connection, and only if the certificate names the node that the group has for that replica.
-// All its questions are ones that every version answers.
+// All its questions are ones that every version answers. Their answers also show whether the replica was removed.
 type locator struct {
 	group, remote *actor.PID
 	self          *actors.PeerInfo
 	configured    []string
 	remembered    []string // where the members were before this start
+	fault         *Fault
 
 	connected map[uint64]*actors.PeerInfo // the latest connection of each node
 	status    *consensus.Status           // of the local replica
@@ -61,13 +62,14 @@ type check struct{}
 
 // Locator returns the actor that a node without a membership runs beside its replica. Call it when the replica
 // starts, before the known members are replaced with those of its log.
-func (g *Group) Locator() *actor.Props {
+func (g *Group) Locator(fault *Fault) *actor.Props {
 	id := g.Store.Identity()
 	initial := locator{
 		group: g.PID(), remote: g.System.NewLocalPID(actors.NameRemote),
 		self:       &actors.PeerInfo{NodeID: id.NodeID, DirectoryID: id.DirectoryID, ClusterID: id.ClusterID, Address: g.System.Address()},
 		configured: slices.Concat(g.Config.Peers, g.Config.KnownPeers),
 		remembered: joining.KnownAddresses(g.KnownMembers),
+		fault:      fault,
 	}
 	return actor.PropsFromProducer(func() actor.Actor { return new(initial) }, actors.Named(LocatorName))
 }
@@ -100,6 +102,7 @@ func (l *locator) check(ctx actor.Context) {
 			l.newest = report{}
 		}
 		l.tellReplica(ctx)
+		l.fault.set(status.GetHalted(), l.removedAt() != 0)
 		interval := searchInterval
 		if status.GetLeader() == nil && l.removedAt() == 0 {
 			interval = askTimeout

@@ -9,7 +9,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/raftnode"
-	"github.com/hupe1980/rivven-cluster/node/swimnode"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -25,7 +24,6 @@ func _(system *actor.ActorSystem, cfg node.Config, bill func(context.Context, []
 func _(system *actor.ActorSystem, peers []string, newCounter func() consensus.Machine) error {
 	tls := certs.FromFiles("ca.pem", "node.pem", "node.key")
 	// insert: raftnode.Start(
-	// insert: swimnode.Start(
-	_, _ = sum, members
+	_, _, _ = sum, members, owner
 	return err
 }

@@ -1,4 +1,4 @@
-package node
+package expiry
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 )
 
 func TestCertificateWarningIsRepeatedDaily(t *testing.T) {
-	var m readinessMonitor
+	var m Monitor
 	start := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
 	const warning = "it expires"
 	for _, c := range []struct {
@@ -21,8 +21,11 @@ func TestCertificateWarningIsRepeatedDaily(t *testing.T) {
 		{24*time.Hour + time.Minute, warning, true},
 		{25 * time.Hour, "", false}, // renewed
 		{26 * time.Hour, warning, true},
+		{27 * time.Hour, "it has expired", true},
+		{28 * time.Hour, "", false},
+		{60 * time.Hour, "", false},
 	} {
-		if got := m.warningDue(c.warning, start.Add(c.after)); got != c.want {
+		if got := m.isDue(c.warning, start.Add(c.after)); got != c.want {
 			t.Errorf("after %v, warning %q: due is %v", c.after, c.warning, got)
 		}
 	}
