@@ -18,11 +18,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/node/internal/part"
-	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
-	"github.com/hupe1980/rivven-cluster/raftactor"
-	"github.com/hupe1980/rivven-cluster/remote"
-	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/disk"
 	"github.com/hupe1980/rivven-cluster/testkit/network"
@@ -33,6 +30,10 @@ import (
 var (
 	firstSeed = flag.Uint64("testkit.seed", 1, "the first seed")
 	seedCount = flag.Int("testkit.seeds", 0, "the number of seeds")
+
+	// The hunt for a planted bug passes these.
+	_ = flag.Bool("testkit.shrink", false, "has no effect")
+	_ = flag.String("testkit.report", "", "has no effect")
 )
 
 func TestMain(m *testing.M) { await.Main(m) }
@@ -144,26 +145,18 @@ func (h *host) newAddress() {
 }
 
 func (h *host) start() {
-	w, id := h.w, uint64(h.machine.ID())
-	r, err := newReplica(w.config)
-	w.must(err)
-	r.open = func() (_ []remote.ConfigOption, err error) {
-		g := &r.group
-		if g.Store, r.files, err = h.disk.Open(max(h.disk.Generation()+1, uint64(g.System.Env().Now().UnixMilli()))); err != nil {
-			return nil, err
-		}
-		r.storage = raftactor.NodeStorage{Reader: g.Store, Files: r.files, Budget: raftactor.NewBudget(id, 1<<30, 1<<30, actors.NoMetrics)}
-		g.KnownMembers = &h.known
-		g.Generations, err = g.LoadGenerations(h.disk.SmallFile())
-		return []remote.ConfigOption{remote.WithTransport(h.endpoint.Transport())}, err
-	}
-	settings := wiring.Settings{ID: id, Name: "test", NodeName: fmt.Sprint("node", id), Bind: h.address, Advertise: h.address}
+	w, cfg := h.w, h.w.config
+	cfg.Address = h.address
 	for _, peer := range w.peers {
-		settings.Peers = append(settings.Peers, peer.address)
+		cfg.Peers = append(cfg.Peers, peer.address)
 	}
-	n, err := part.Spawn(h.machine.Boot(actors.WithLogger(zap.NewNop())), settings, certs.Source{}, r)
+	system := h.machine.Boot(actors.WithLogger(zap.NewNop()))
+	open := func() (logstore.Store, snapshots.Files, error) {
+		return h.disk.Open(max(h.disk.Generation()+1, uint64(system.Env().Now().UnixMilli())))
+	}
+	var err error
+	h.Node, _, err = spawnSimulated(system, cfg, uint64(h.machine.ID()), h.endpoint.Transport(), open, h.disk.SmallFile(), &h.known)
 	w.must(err)
-	h.Node = &Node{n, r}
 	h.endpoint.ResetConns()
 }
 
@@ -174,6 +167,15 @@ func (h *host) crash() {
 }
 
 func (h *host) isReady() bool { return h.machine.Up() && h.replica.waiting.Load() == nil }
+
+// require fails in the words of the kit, from which the hunt for a planted bug reads its verdict.
+func (w *world) require(invariant string, holds bool, format string, args ...any) {
+	w.t.Helper()
+	if !holds {
+		w.Fail(invariant, format, args...)
+		w.t.Fatalf("seed %d: %v", w.Seed(), w.Failure())
+	}
+}
 
 func (w *world) must(err error) {
 	w.t.Helper()
