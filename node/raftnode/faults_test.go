@@ -11,7 +11,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/testkit/disk"
 )
 
 func TestReplacedVoterReturns(t *testing.T) {
@@ -128,6 +130,103 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 		w.RunFor(time.Second)
 		w.must(other.tell(other, &consensus.ChangeMembership{Changes: []*consensus.Change{{Kind: consensus.ChangeAddLearner, Peer: stopped.report().GetSelf()}}}))
 		stopped.works()
+	})
+}
+
+// oldCopy returns a copy of the node's disk that lacks a later start and an acknowledged command. The node is down afterwards.
+func (h *host) oldCopy() *disk.Copy {
+	h.crash()
+	old := h.disk.Copy()
+	h.start()
+	h.w.allWork()
+	h.w.RunFor(time.Second)
+	h.crash()
+	return old
+}
+
+// refusesItsDisk starts the node, and checks that it stops with the reason before it has served.
+func (h *host) refusesItsDisk() {
+	w := h.w
+	w.t.Helper()
+	h.start()
+	w.RunUntil(func() bool { return h.node.Stopped() || h.isReady() }, patience)
+	w.require("an old disk is refused", h.node.Stopped() && strings.Contains(fmt.Sprint(h.Err()), "old copy"),
+		"node %d: ready %t, error %v", h.ID(), h.isReady(), h.Err())
+	h.crash()
+}
+
+// A data directory is replaced with an earlier copy, which lacks commands that the node has acknowledged.
+func TestOldDiskIsRefused(t *testing.T) {
+	simulate(t, Config{}, func(w *world) {
+		for _, h := range append(slices.Clone(w.members), w.join()) { // each voter, and a learner
+			h.disk.PutBack(h.oldCopy())
+			others := slices.DeleteFunc(slices.Clone(w.members), func(m *host) bool { return m == h })
+			for _, m := range others { // they must remember on their disks which start of the node they have seen
+				m.crash()
+				m.start()
+			}
+			others[0].works()
+			h.refusesItsDisk()
+
+			w.net.Isolate(h.machine.ID()) // the node remembers the refusal
+			h.refusesItsDisk()
+			w.net.ClearFaults()
+
+			h.disk.Format() // as the error advises
+			h.known = memoryFile{}
+			h.start()
+			h.works()
+			w.RunFor(75 * time.Second) // until the group has three running voters again
+		}
+	})
+}
+
+// With the only other node that is up, the old disk would form a majority that has lost an acknowledged command.
+func TestOldDiskFormsNoMajority(t *testing.T) {
+	simulate(t, Config{}, func(w *world) {
+		h, complete, behind := w.members[0], w.members[1], w.members[2]
+		old := h.oldCopy()
+		h.start()
+		w.allWork()
+		behind.crash()
+		h.works()
+		h.crash()
+		complete.crash()
+
+		h.disk.PutBack(old)
+		behind.start()
+		h.refusesItsDisk()
+
+		complete.start()
+		h.disk.Format()
+		h.known = memoryFile{}
+		h.start()
+	})
+}
+
+// No peer can tell a copy of a running node from that node after a crash. The leader notices what the log lacks.
+func TestOldDiskOfARunningNodeHalts(t *testing.T) {
+	simulate(t, Config{}, func(w *world) {
+		leader, h := w.members[0], w.members[1]
+		w.must(leader.change((*Node).TransferLeadership, leader.ID()))
+		h.works()
+		old := h.disk.Copy()
+		for range 5 {
+			h.works()
+		}
+		w.RunFor(time.Second)
+		h.crash()
+		h.disk.PutBack(old)
+		h.start()
+		w.RunFor(10 * time.Second)
+		leader.works()
+		status, err := consensus.Reply[*consensus.Status](live.AskWithin(w.t.Context(), h.machine.System(), h.Group(), &consensus.GetStatus{}, time.Second))
+		w.require("an old disk is refused", status.GetHalted() != "", "node %d goes on: %v, %v", h.ID(), status, err)
+
+		h.crash()
+		h.disk.Format()
+		h.known = memoryFile{}
+		h.start()
 	})
 }
 

@@ -38,6 +38,14 @@ func (d *Disk) Copy() *Copy {
 			}
 			w.Entries = entries
 		}
+		if s.Snapshot != nil && s.Snapshot.Index >= s.FirstIndex {
+			// The log keeps entries before its snapshot. A new log begins at a snapshot, so it first gets an earlier one.
+			start := *s.Snapshot
+			start.Index, start.Term = s.FirstIndex-1, d.Term(group, s.FirstIndex-1)
+			w.Snapshot = &start
+			c.groups = append(c.groups, w)
+			w = logstore.GroupWrite{Group: group, Snapshot: s.Snapshot}
+		}
 		c.groups = append(c.groups, w)
 		if err := copyFiles(c.files, d.files, group); err != nil {
 			d.fail(err)
