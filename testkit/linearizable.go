@@ -62,6 +62,7 @@ func search(model porcupine.Model, operations []check.Operation) error {
 }
 
 // OutcomeOf returns the outcome of a request to a Raft group, or to a key of a kind, that returned err. Only a refusal proves that it had no effect.
+// ErrShuttingDown and ErrHalted are refusals, because a replica that stops reports the proposals in its log as unknown.
 // An answer of the wrong type is WrongType, for which [Client.Do] fails the seed.
 func OutcomeOf(err error) Outcome {
 	var ofKind *partition.Error
@@ -72,11 +73,13 @@ func OutcomeOf(err error) Outcome {
 		return WrongType
 	case errors.As(err, &ofKind) && ofKind.Code != partition.CodeUnknownOutcome:
 		return Failed
-	case errors.Is(err, actors.ErrLost):
+	case errors.Is(err, actors.ErrLost), errors.Is(err, consensus.ErrUnknownOutcome): // whatever else it wraps
 		return Unknown
 	case errors.Is(err, consensus.ErrNotLeader), errors.Is(err, consensus.ErrDropped), errors.Is(err, consensus.ErrBusy),
-		errors.Is(err, consensus.ErrTooLarge), errors.Is(err, consensus.ErrRefused), errors.Is(err, consensus.ErrInvalid),
-		errors.Is(err, actors.ErrDeadLetter):
+		errors.Is(err, consensus.ErrTooLarge), errors.Is(err, consensus.ErrRefused), errors.Is(err, actors.ErrDeadLetter),
+		errors.Is(err, consensus.ErrShuttingDown), errors.Is(err, consensus.ErrHalted):
+		return Failed
+	case errors.Is(err, partition.ErrInvalid): // matches consensus.ErrInvalid, except for a result that can't be decoded
 		return Failed
 	}
 	return Unknown
