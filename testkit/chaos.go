@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -329,7 +330,7 @@ func (c *chaos) move(f Fault) {
 
 func (c *chaos) request(n *Node, f Fault, message any) {
 	c.world.Record(Event{Kind: f.Kind, Node: n.ID(), Detail: fmt.Sprint(f.Other)})
-	n.Request(meta, message, load.ClientTimeout, func(any, error) {})
+	n.Request(actors.RaftName(c.world.mainGroup()), message, load.ClientTimeout, func(any, error) {})
 }
 
 // wipe gives a node an empty disk, if in each group a majority of the voters has everything that is committed without that node.

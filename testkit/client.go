@@ -195,8 +195,13 @@ var KVModel = porcupine.Model{
 // Drive runs operations of the test until the end of the run. Each client has one operation at a time, all clients together begin perSecond
 // operations a second, and each operation gets a random node. turn begins one; done must be called at its end, as [Client.Do] does.
 func (w *World) Drive(clients int, perSecond float64, turn func(c *Client, n *Node, done func(Outcome))) {
+	w.drive(0, clients, perSecond, turn)
+}
+
+// drive is Drive with clients that are numbered from first.
+func (w *World) drive(first, clients int, perSecond float64, turn func(c *Client, n *Node, done func(Outcome))) {
 	for id := range clients {
-		c := w.Client(id)
+		c := w.Client(first + id)
 		pause := func() time.Duration {
 			return time.Duration(c.rand.ExpFloat64() * float64(clients) / perSecond * float64(time.Second))
 		}

@@ -3,8 +3,8 @@
 // it injects faults. The same seed gives the same trace on every machine, so every failure can be repeated. Apps need
 // this package only in tests.
 //
-// To test an app's kinds and workflows, start with [AppScenario]. For plain actors, or for faults of your own
-// choice, write a [Scenario]:
+// To test an app's kinds and workflows, start with [AppScenario], and for its own state machine with
+// [MachineScenario]. For plain actors, or for faults of your own choice, write a [Scenario]:
 //
 //	func TestCart(t *testing.T) {
 //		testkit.Run(t, testkit.Scenario{

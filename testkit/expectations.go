@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -27,7 +26,7 @@ func SameIndexes(v View) error {
 				return fmt.Errorf("group %s: node %d applied %d of %d", group, n.ID(), s.applied[group], last)
 			}
 		}
-		if s.applied[actors.GroupMeta] == 0 {
+		if s.applied[v.w.mainGroup()] == 0 {
 			return fmt.Errorf("node %d applied nothing", n.ID())
 		}
 	}

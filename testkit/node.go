@@ -11,6 +11,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/testkit/disk"
 	"github.com/hupe1980/rivven-cluster/testkit/network"
 	"github.com/hupe1980/rivven-cluster/testkit/world"
@@ -21,21 +23,24 @@ const snapshotThreshold = 100
 
 // Node is one node of a world: the real wiring of package node over a simulated host, network and disk.
 type Node struct {
-	world       *World
-	host        *world.Host
-	endpoint    *network.Endpoint
-	disk        *Disk
-	appDisk     *AppDisk
-	notes       *crashNotes // a pointer, because programs may compare nodes
-	nodeID      int         // that its certificates name; another node's for a clone
-	certificate int         // counts its certificates
-	running     *node.Node
-	snapshots   int // files that were written
-	leaving     bool
-	downSince   time.Duration
-	stalledTo   time.Duration
-	budgeted    bool   // it may compact as on a full disk
-	threshold   uint64 // of snapshots
+	world        *World
+	host         *world.Host
+	endpoint     *network.Endpoint
+	disk         *Disk
+	appDisk      *AppDisk
+	notes        *crashNotes // a pointer, because programs may compare nodes
+	nodeID       int         // that its certificates name; another node's for a clone
+	certificate  int         // counts its certificates
+	running      *node.Node
+	raft         *raftProcess    // takes the place of running in a MachineScenario
+	knownMembers *memoryFile     // of raft
+	files        snapshots.Files // as they were last opened
+	snapshots    int             // files that were written
+	leaving      bool
+	downSince    time.Duration
+	stalledTo    time.Duration
+	budgeted     bool   // it may compact as on a full disk
+	threshold    uint64 // of snapshots
 
 	// snapshotFailed is the metadata's index when a fault of the disk last prevented a snapshot.
 	snapshotFailed uint64
@@ -49,7 +54,7 @@ type Node struct {
 func (w *World) add(nodeID int) *Node {
 	name := "n" + strconv.Itoa(len(w.nodes)+1)
 	main, gossip := name+":9093", name+":7946"
-	n := &Node{world: w, notes: &crashNotes{}, nodeID: nodeID, host: w.NewHost(main, gossip)}
+	n := &Node{world: w, notes: &crashNotes{}, knownMembers: &memoryFile{}, nodeID: nodeID, host: w.NewHost(main, gossip)}
 	n.endpoint = w.net.Add(n.host, uint64(nodeID), main, gossip)
 	n.disk = disk.New(n.host, uint64(nodeID), w.scenario.Disk, w.observed.disk(n))
 	n.appDisk = disk.NewApp(n.host)
@@ -106,6 +111,10 @@ func (n *Node) start() {
 	system := n.host.Boot(actors.WithLogger(w.log.logger(n)))
 	system.Extensions.Register(w.load.Limits)
 	system.Extensions.Register(w.newTest(n, system))
+	if w.machine != nil {
+		w.machine.startNode(n, system)
+		return
+	}
 	life := n.host.Life()
 	cfg := node.Config{
 		ID: n.NodeID(), NodeName: "n" + strconv.Itoa(n.ID()), Bind: n.Address(), Advertise: n.Address(), DataDir: "disk",
@@ -117,19 +126,18 @@ func (n *Node) start() {
 	}
 	n.threshold = cfg.Raft.SnapshotThreshold
 	n.budgeted = cfg.Budget != config.Budget{}
+	kinds := w.kindsOf(n)
+	w.observed.ofApps.noteKinds(kinds)
 	options := []node.Option{
 		node.WithStorage(func(_ node.Config, env actors.Env) (node.Storage, error) {
-			store, files, err := n.disk.Open(max(n.disk.Generation()+1, uint64(env.Now().UnixMilli())))
-			if err != nil {
-				w.chaos.refusedDisk(n)
-			}
+			store, files, err := n.openDisk(env)
 			return node.Storage{Store: store, Files: files, Generations: n.smallFiles()}, err
 		}),
 		node.WithTransport(n.endpoint.Transport()),
 		node.WithCertificates(n.certificates(cfg.Name)),
 		node.WithInstruments(actors.NoMetrics),
 		node.WithLimits(w.scenario.Limits),
-		node.WithKinds(w.kindsOf(n)...),
+		node.WithKinds(kinds...),
 	}
 	if w.scenario.ActorsOnly {
 		options = append(options, node.WithActorsOnly())
@@ -156,6 +164,15 @@ func (n *Node) start() {
 	}
 }
 
+func (n *Node) openDisk(env actors.Env) (logstore.Store, snapshots.Files, error) {
+	store, files, err := n.disk.Open(max(n.disk.Generation()+1, uint64(env.Now().UnixMilli())))
+	if err != nil {
+		n.world.chaos.refusedDisk(n)
+	}
+	n.files = files
+	return store, files, err
+}
+
 // awaitReady calls the scenario's OnReady, and the workload's, once the node belongs to a cluster.
 func (n *Node) awaitReady(life int) {
 	const every = 10 * time.Millisecond
@@ -180,11 +197,15 @@ func (n *Node) Running() *node.Node { return n.running }
 
 // stopped reports whether the node ended by itself, though its process still runs: after a failed sync, for example.
 func (n *Node) stopped() bool {
-	if n.running == nil {
-		return false
+	var done <-chan struct{}
+	switch {
+	case n.raft != nil:
+		done = n.raft.Done()
+	case n.running != nil:
+		done = n.running.Done()
 	}
 	select {
-	case <-n.running.Done():
+	case <-done:
 		return true
 	default:
 		return false
@@ -221,12 +242,16 @@ func (n *Node) Leave(limit time.Duration) { n.leave(limit, func() {}) }
 
 // leave calls then when the node is down.
 func (n *Node) leave(limit time.Duration, then func()) {
-	if !n.Up() || n.running == nil || n.leaving {
+	if !n.Up() || n.running == nil && n.raft == nil || n.leaving {
 		return
 	}
 	n.leaving = true
 	n.world.Record(Event{Kind: "leave", Node: n.ID()})
-	n.System().Root.Send(n.System().NewLocalPID(actors.NameNode), &node.Drain{Timeout: limit})
+	if n.raft != nil {
+		n.raft.leave(limit)
+	} else {
+		n.System().Root.Send(n.System().NewLocalPID(actors.NameNode), &node.Drain{Timeout: limit})
+	}
 	life, until := n.host.Life(), n.world.Now()+limit
 	var check func()
 	check = func() {
@@ -272,6 +297,7 @@ func (n *Node) Wipe() {
 	n.world.Record(Event{Kind: "wipe", Node: n.ID()})
 	n.disk.Format()
 	n.notes.contents = nil
+	n.knownMembers.content = nil
 }
 
 // WipeAppDisk crashes the node and empties its [Node.AppDisk]. The node keeps its own disk.

@@ -31,6 +31,7 @@ type observer struct {
 	onMetadata    func(*consensus.Applied)   // sees each command of the metadata once, in order; may be nil
 	subscriptions map[*Node]*subscription
 	detector      *check.Detector
+	ofApps        *appSnapshots
 	entries       map[uint64]bool // the ids of the applied entries of durable kinds
 
 	cluster        string // the first one that was formed
@@ -67,7 +68,7 @@ const (
 func newObserver(w *World) *observer {
 	return &observer{
 		world: w, groups: make(map[groupID]*check.Raft), tables: make(map[string]*check.Metadata), subscriptions: make(map[*Node]*subscription),
-		detector: check.NewDetector(w.Fail), entries: make(map[uint64]bool),
+		detector: check.NewDetector(w.Fail), entries: make(map[uint64]bool), ofApps: newAppSnapshots(w),
 	}
 }
 
@@ -125,6 +126,10 @@ func (o *observer) disk(n *Node) disk.Observer {
 		known := make([]uint64, len(peers))
 		for i, p := range peers {
 			known[i] = p.GetReplica()
+		}
+		if o.ofApps.covers(ref.Group) {
+			o.ofApps.compare(n, ref)
+			ref.Checksum, ref.Size = 0, 0
 		}
 		o.groupOf(n, ref.Group).Snapshotted(n.ID(), ref, known)
 	}
@@ -185,7 +190,7 @@ func (o *observer) watch() {
 
 func (o *observer) subscribe(n *Node) {
 	o.subscribeTo(n, actors.NameSwim)
-	o.subscribeTo(n, actors.RaftName(actors.GroupMeta))
+	o.subscribeTo(n, actors.RaftName(o.world.mainGroup()))
 	for _, g := range n.disk.Groups() {
 		o.subscribeTo(n, actors.RaftName(g))
 	}
@@ -227,6 +232,9 @@ func (s *subscription) SendUserMessage(subscriber *actor.PID, message any) {
 		g := o.groupOf(s.node, m.Entry.Group)
 		if o.onMetadata != nil && g == o.group(actors.GroupMeta) && m.Entry.Index > g.Last() {
 			o.onMetadata(m)
+		}
+		if o.world.machine != nil && m.Entry.Group == machineGroup {
+			m = o.world.machine.onApplied(m)
 		}
 		g.Applied(s.node.ID(), after, m)
 	case *consensus.Restored:

@@ -55,7 +55,7 @@ func (w *World) report(lines int) string {
 	if len(nodes) > 0 {
 		fmt.Fprintf(&b, "last events of nodes %v:\n  %s\n", nodes, strings.Join(w.Last(lines, nodes...), "\n  "))
 	}
-	if len(nodes) == 0 || lines > 60 {
+	if w.Steps() > 0 && (len(nodes) == 0 || lines > 60) {
 		fmt.Fprintf(&b, "last events:\n  %s\n", strings.Join(w.Last(lines), "\n  "))
 	}
 	return b.String()

@@ -264,6 +264,12 @@ func (w *World) run() {
 	if w.scenario.newApp != nil {
 		w.app = newAppRun(w)
 	}
+	if w.scenario.machine != nil {
+		if w.machine = newMachineRun(w); w.Failure() != nil {
+			return
+		}
+		w.machine.start()
+	}
 	w.start()
 	w.observed.watch()
 	if w.app != nil {
@@ -289,6 +295,9 @@ func (w *World) run() {
 	}
 	if w.app != nil {
 		w.app.finish()
+	}
+	if w.machine != nil {
+		w.machine.finish()
 	}
 	for _, e := range w.checks.eventually {
 		w.checks.await(e)

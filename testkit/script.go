@@ -45,7 +45,7 @@ func (w *World) Consistently(name string, d time.Duration, f func(View) error) {
 
 // Leader returns the leader of the metadata group in the highest known term, nil if that term has no leader yet, and the term.
 func (w *World) Leader() (*Node, uint64) {
-	replica, term := w.observed.group(actors.GroupMeta).Leader()
+	replica, term := w.observed.group(w.mainGroup()).Leader()
 	return w.NodeOf(replica), term
 }
 
@@ -104,7 +104,7 @@ func (n *Node) Request(name string, message any, limit time.Duration, end func(a
 
 // Status returns the status of the node's replica of the metadata, an empty one if there is no answer.
 func (n *Node) Status() *consensus.Status {
-	status, err := n.groupStatus(actors.GroupMeta)
+	status, err := n.groupStatus(n.world.mainGroup())
 	if err != nil {
 		return &consensus.Status{}
 	}

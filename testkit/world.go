@@ -9,6 +9,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit/check"
@@ -96,6 +97,7 @@ type Scenario struct {
 	Parallel bool
 
 	newApp       func(*World) App // nil unless AppScenario has made it
+	machine      *Machine         // nil unless MachineScenario has made it
 	deploysLast  bool             // the saved plan of an App lacks the rollout
 	notesCrashes bool             // the nodes have crash notes, and so set work aside
 	basic        bool             // a saved plan rules out an extended world
@@ -139,8 +141,9 @@ type World struct {
 	bank      *load.Bank
 	backups   *backups
 	reader    reader
-	app       *appRun // nil unless the scenario is an AppScenario
-	story     *story  // nil unless the run may be reported
+	app       *appRun     // nil unless the scenario is an AppScenario
+	machine   *machineRun // nil unless the scenario is a MachineScenario
+	story     *story      // nil unless the run may be reported
 	servers   map[*Node]servers
 	leftovers []string // at the end of the run
 
@@ -182,6 +185,14 @@ func (w *World) beforeTurn(h *world.Host, actor string, message any) {
 	if len(w.chaos.byStep) > 0 {
 		w.chaos.injectPlanned()
 	}
+}
+
+// mainGroup returns the group that every node runs.
+func (w *World) mainGroup() string {
+	if w.scenario.machine != nil {
+		return machineGroup
+	}
+	return actors.GroupMeta
 }
 
 // addresses returns the addresses of the scenario's first nodes.
