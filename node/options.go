@@ -57,6 +57,8 @@ type options struct {
 	paused     bool                         // see WithAppPaused
 	logLevel   *zap.AtomicLevel             // nil: the node can't change it
 	recentLog  func() []byte                // set by install, if logLevel is
+
+	snapshotBySize bool // see raftactor.Config; only StartRaft sets it
 }
 
 // check returns the faults that would otherwise stop the node only once it belongs to a cluster.

@@ -32,6 +32,9 @@ var ErrRemoved = raftwiring.ErrRemoved
 // StartRaft starts a node that runs a single Raft group, on an actor system of its own. [Node.Group] is the group's PID.
 // [Node.WaitReady] returns once the group is formed or joined. [Node.Shutdown] refuses new proposals with
 // [consensus.ErrShuttingDown], and waits up to two seconds for the open ones.
+//
+// If Raft.SnapshotThreshold and Raft.SnapshotLogMiB are both zero, the group takes snapshots by the size of its state, as
+// raftnode does. Loading a configuration from a file sets them, so clear them afterwards if you want that.
 func StartRaft(ctx context.Context, cfg RaftConfig, opts ...Option) (*Node, error) {
 	if cfg.Group == "" || cfg.Machine == nil {
 		return nil, errors.New("start a raft group: Group and Machine are required")
@@ -39,6 +42,7 @@ func StartRaft(ctx context.Context, cfg RaftConfig, opts ...Option) (*Node, erro
 	return start(ctx, live.NewSystem().ActorSystem, cfg.Node, append(opts, func(o *options) {
 		o.components, o.group, o.machine = components{raft: true}, cfg.Group, cfg.Machine
 		o.onFault = cfg.OnFault
+		o.snapshotBySize = cfg.Node.Raft.SnapshotThreshold == 0 && cfg.Node.Raft.SnapshotLogMiB == 0
 	}))
 }
 

@@ -113,7 +113,8 @@ func (r *root) group() *raftwiring.Group {
 		System: r.node.system, Config: r.settings(), DataDir: r.node.cfg.DataDir, Name: r.node.opts.group,
 		Raft: raftwiring.Settings{
 			ElectionTimeoutMin: raft.ElectionTimeoutMin, Heartbeat: raft.Heartbeat, SnapshotThreshold: raft.SnapshotThreshold,
-			SnapshotLogMiB: raft.SnapshotLogMiB, TargetVoters: raft.TargetVoters, DeadVoterGrace: raft.DeadVoterGrace,
+			SnapshotLogMiB: raft.SnapshotLogMiB, SnapshotBySize: r.node.opts.snapshotBySize,
+			TargetVoters: raft.TargetVoters, DeadVoterGrace: raft.DeadVoterGrace,
 		},
 		Store: r.storage.Store, KnownMembers: r.storage.KnownMembers, Generations: r.generations, Members: r.clusterMembers,
 	}

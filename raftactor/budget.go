@@ -264,7 +264,11 @@ func (a *accounting) admit(p *proposal) *consensus.Failed {
 	case a.grower == nil && len(p.command.GetValue()) <= smallCommand:
 		level = budget.Exhausted
 	}
-	if err := a.account.AdmitBelow(level, 0); err != nil {
+	advice := budget.DeleteOrRaise
+	if a.grower == nil {
+		advice = budget.RaiseOrTellDeletes
+	}
+	if err := a.account.AdmitBelow(level, 0, advice); err != nil {
 		return &consensus.Failed{Code: consensus.CodeBusy, Reason: consensus.ReasonOverBudget, Message: err.Error()}
 	}
 	return nil

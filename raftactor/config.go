@@ -46,6 +46,9 @@ type Config struct {
 	// SnapshotLogBytes is the size of applied entries after which a snapshot is taken, even if they are few. The log has about twice this size. While the disk
 	// is full, it only has the entries since the last snapshot. Default 64 MiB.
 	SnapshotLogBytes uint64
+	// SnapshotBySize delays a snapshot that those limits ask for, until the log since the last snapshot is as large as that
+	// snapshot, or has taken five seconds to apply. A large state is then written far less often.
+	SnapshotBySize bool
 
 	// Machine returns a new state machine. It is called at each start of the group, for each snapshot that the group installs, and once for a state machine that
 	// only checks commands ([consensus.Checker]).

@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/answers"
 	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
@@ -73,7 +74,7 @@ func (ps *proposals) propose(ctx actor.Context, r request, m *consensus.Propose)
 	id, bytes := m.GetId(), wire.CommandSize(m.GetCommand())
 	switch {
 	case m.GetCommand() == nil:
-		ps.fail(ctx, r.from, consensus.CodeInvalid, "no command given")
+		ps.fail(ctx, r.from, consensus.CodeInvalid, "no command given, or it %s", answers.Unencodable)
 		return
 	case bytes > ps.cfg.MaxCommandBytes:
 		ps.fail(ctx, r.from, consensus.CodeTooLarge, "command of %d bytes, at most %d fit", bytes, ps.cfg.MaxCommandBytes)

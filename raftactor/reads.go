@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/answers"
 	"github.com/hupe1980/rivven-cluster/raftactor/readindex"
 )
 
@@ -42,7 +43,7 @@ func (rs *reads) idle() bool { return rs.queue.Len()+len(rs.earlyPeerReads)+rs.p
 
 func (rs *reads) query(ctx actor.Context, r request, m *consensus.Query) {
 	if m.GetRequest() == nil {
-		rs.fail(ctx, r.from, consensus.CodeInvalid, "no request given")
+		rs.fail(ctx, r.from, consensus.CodeInvalid, "no request given, or it %s", answers.Unencodable)
 		return
 	}
 	if m.GetStale() {

@@ -312,6 +312,7 @@ func (g *group) handleApplier(ctx actor.Context, m applier.Answer) {
 		}
 	case *applier.Begun:
 		g.loading, g.shortage = false, ""
+		g.snapshots.replay.restart(g.env.Boot())
 		g.budget.applied(m.Usage, 0)
 		// Subscribers of an earlier instance see the state return to the snapshot, and then every entry after it.
 		g.events.publish(ctx, &consensus.Restored{Group: g.cfg.Group, Index: m.Ref.Index})
@@ -359,6 +360,9 @@ func (g *group) batchApplied(ctx actor.Context, m *applier.Applied) {
 		}
 	}
 	g.traces.Reached(traces.Apply, g.applied, g.view.Term)
+	if g.backlog.entries > 0 {
+		g.snapshots.replay.add(g.backlog.since, g.env.Boot())
+	}
 	g.noteApplied(len(m.Results))
 	g.pacer.repay(len(m.Results))
 	g.meter.ApplyTime.Reached(g.applied, g.env)

@@ -38,6 +38,7 @@ type snapshotter struct {
 	large      bool          // the snapshot in progress is taken because of these bytes
 	freeing    bool          // the log before the last snapshot is being removed, because the disk is full
 	last       time.Duration // when the last one became durable; 0: before this instance
+	replay     replayClock
 
 	forBudget budgetSnapshots
 	postponed bool // the last attempt has met a shortage other than a full disk
@@ -47,6 +48,7 @@ type snapshotter struct {
 
 	tokens       uint64
 	sends        snapshots.Sends
+	receivers    map[uint64]receiver // by replica id
 	renewals     renewals
 	failedOffers map[uint64]failedOffer // by replica id
 	verifying    *raftpb.Message        // the leader's snapshot whose file is being checked
@@ -97,13 +99,6 @@ func (s *snapshotter) takeIfDue(ctx actor.Context) {
 	s.retryPostponed(ctx)
 }
 
-// waitsForLog reports whether the group is of a kind, and its log since the last snapshot is smaller
-// than that. Otherwise the bytes that an entry costs would grow with the state.
-func (s *snapshotter) waitsForLog() bool {
-	ref := s.storage.Ref
-	return s.ofKind && ref != nil && s.bytes+entryOverhead*(s.applied-min(s.applied, ref.Index)) < ref.Size
-}
-
 func (s *snapshotter) take(ctx actor.Context) {
 	if !s.taking {
 		s.postponed = false
@@ -117,6 +112,7 @@ func (s *snapshotter) take(ctx actor.Context) {
 func (s *snapshotter) captured(ctx actor.Context, m *applier.Captured) {
 	s.entryBytes = cmp.Or(s.bytes/max(s.applied-min(s.applied, s.snapshotIndex()), 1), s.entryBytes)
 	s.bytes = 0
+	s.replay.restart(s.env.Boot())
 	switch {
 	case m.Err != nil:
 		s.failure = m.Err.Error()
@@ -247,6 +243,7 @@ func (s *snapshotter) sent(ctx actor.Context, m *snapshots.Sent) {
 			done.Message.Snapshot = wire.EncodeSnapshot(&m.Ref)
 		}
 		s.sends.Received(done, s.env.Boot())
+		s.noteReceiver(to, done.Ref.Index)
 		s.network.send(ctx, s.network.withInstances([]*raftpb.Message{done.Message}))
 		s.node.ReportSnapshot(to, raft.SnapshotFinish)
 	}
@@ -317,6 +314,7 @@ func (s *snapshotter) restored(ctx actor.Context, m *applier.Restored) {
 	}
 	s.applied = max(s.applied, m.Ref.Index)
 	s.bytes, s.budget.room.fitted = 0, 0
+	s.replay.restart(s.env.Boot())
 	s.proposals.snapshotRestored(ctx)
 	s.meter.Applied.Set(float64(s.applied))
 	s.events.publish(ctx, &consensus.Restored{Group: s.cfg.Group, Index: m.Ref.Index})
@@ -367,8 +365,7 @@ func (s *snapshotter) compactTo(index uint64) uint64 {
 		index = min(index, previous.Index+trailing)
 	}
 	if index = s.sends.Needed(index); !s.diskFull && s.isLeader() {
-		progress := s.node.Status().Progress
-		index = s.sends.NeededByReceivers(index, s.env.Boot(), func(follower uint64) uint64 { return progress[follower].Match })
+		index = s.neededToCatchUp(index)
 	}
 	if index = s.neededByBackups(index - min(index, trailing)); index < s.storage.First {
 		return 0

@@ -65,9 +65,18 @@ func Pack(m proto.Message) *anypb.Any {
 // packCommand leaves out the host of the URL, which was a tenth of a log of small commands. Results keep it: their size decides when a client session forgets them, so it must
 // be the same in all versions.
 func packCommand(m proto.Message) *anypb.Any {
-	packed := Pack(m)
+	packed := packRequest(m)
 	if packed != nil {
 		packed.TypeUrl = packed.TypeUrl[len(urlHost):]
+	}
+	return packed
+}
+
+// packRequest returns nil for a message that can't be encoded. A group refuses such a request with ErrInvalid.
+func packRequest(m proto.Message) *anypb.Any {
+	packed, err := TryPack(m)
+	if err != nil {
+		return nil
 	}
 	return packed
 }

@@ -43,7 +43,8 @@ type Config struct {
 	// ten heartbeats in that time. Default 1 s.
 	ElectionTimeout time.Duration
 	// SnapshotThreshold is the number of commands after which the node takes a snapshot, unless they reach 64 MiB
-	// sooner. Default 10,000.
+	// sooner. By default it takes one after 10,000 commands or 64 MiB at the earliest, and waits further until the commands
+	// are as large as the last snapshot, or have taken five seconds to apply.
 	SnapshotThreshold uint64
 	// TargetVoters is how many nodes vote: 1, 3, 5 or 7. The others are learners, which replace voters that have been dead
 	// for a minute. Those become learners. With -1, only the app changes the voters.
@@ -71,6 +72,7 @@ func (c Config) settings() (raftwiring.Settings, error) {
 	}
 	return raftwiring.Settings{
 		ElectionTimeoutMin: election, Heartbeat: election / 10,
-		SnapshotThreshold: cmp.Or(c.SnapshotThreshold, 10_000), SnapshotLogMiB: 64, TargetVoters: c.TargetVoters,
+		SnapshotThreshold: cmp.Or(c.SnapshotThreshold, 10_000), SnapshotLogMiB: 64, SnapshotBySize: c.SnapshotThreshold == 0,
+		TargetVoters: c.TargetVoters,
 	}, errors.Join(faults...)
 }

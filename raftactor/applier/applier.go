@@ -9,6 +9,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -46,6 +47,9 @@ type applier struct {
 	evicted  actors.Counter
 	crashes  *crashes.Guard // nil for the metadata
 	measured Usage          // after the last batch
+	// newerCommands logs the first command with fields that this program doesn't know. It is nil after that, and for the
+	// metadata, which has feature levels instead.
+	newerCommands *zap.Logger
 
 	checkpoints checkpoints
 
@@ -97,6 +101,7 @@ func (a *applier) handle(ctx actor.Context, message any) bool {
 		if a.group != actors.GroupMeta {
 			a.crashes = crashes.Of(ctx.ActorSystem())
 			a.crashes.Watch()
+			a.newerCommands = actors.Of(ctx).Log()
 		}
 		a.begin(ctx, m)
 	case *Restore:
@@ -294,6 +299,9 @@ func (a *applier) command(r *Result, id *consensus.ProposalID, packed wire.Comma
 	if err != nil {
 		return err
 	}
+	if r.Origin != a.instance { // otherwise this replica has checked it as the leader
+		a.warnOfUnknownFields(command, index)
+	}
 	entry := consensus.Entry{Group: a.group, Index: index, Term: r.Entry.GetTerm(), ID: id, Command: command}
 	// The result is packed only if it may be sent: by the proposer's replica, or by any replica when a session repeats the command.
 	value, out, refusal, err := a.call(entry, s != nil || r.Origin == a.instance)
@@ -364,7 +372,7 @@ func (a *applier) call(e consensus.Entry, pack bool) (value proto.Message, packe
 	if pack {
 		if packed, err = consensus.TryPack(value); err != nil {
 			// Sessions store this text, so it omits the error, whose wording differs between builds.
-			failure = answers.ResultLost("can't be encoded: its strings must be UTF-8, and its required fields set")
+			failure = answers.ResultLost(answers.Unencodable)
 		}
 	}
 	return value, packed, failure, nil

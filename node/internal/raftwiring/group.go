@@ -35,6 +35,7 @@ const (
 type Settings struct {
 	ElectionTimeoutMin, Heartbeat     time.Duration
 	SnapshotThreshold, SnapshotLogMiB uint64
+	SnapshotBySize                    bool // as in raftactor.Config
 	TargetVoters                      int
 	DeadVoterGrace                    time.Duration
 }
@@ -104,7 +105,7 @@ func (g *Group) Replica(storage raftactor.NodeStorage) raftactor.Config {
 		NodeID: g.Config.ID, Replica: actors.ReplicaID(g.Store.Identity().DirectoryID),
 		ElectionTimeoutMin: cfg.ElectionTimeoutMin, HeartbeatInterval: cfg.Heartbeat,
 		SnapshotThreshold: cfg.SnapshotThreshold, SnapshotTrailing: max(cfg.SnapshotThreshold/10, 1), SnapshotLogBytes: cfg.SnapshotLogMiB << 20,
-		Store: storage, Ticks: g.System.NewLocalPID(actors.NameTicks),
+		SnapshotBySize: cfg.SnapshotBySize, Store: storage, Ticks: g.System.NewLocalPID(actors.NameTicks),
 	}
 }
 

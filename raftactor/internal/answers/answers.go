@@ -16,6 +16,9 @@ const (
 	textRunesKept = 4096
 )
 
+// Unencodable says why a message can't be encoded. Client sessions store this text, so it must never change.
+const Unencodable = "can't be encoded: its strings must be UTF-8, and its required fields set"
+
 // ResultLost returns the answer to a command that took effect and whose result can't be delivered.
 func ResultLost(why string) *consensus.Failed {
 	f := consensus.NewFailed(consensus.CodeUnknownOutcome, "the command took effect, but its result "+why, nil)

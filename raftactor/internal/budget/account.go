@@ -209,22 +209,35 @@ func (a *Account) HasRoomToSpare() bool {
 }
 
 // Admit implements [consensus.Budget].
-func (a *Account) Admit(pending uint64) error { return a.AdmitBelow(Full, pending) }
+func (a *Account) Admit(pending uint64) error {
+	return a.AdmitBelow(Full, pending, DeleteOrRaise)
+}
+
+// Advice tells a caller who is refused at the budget for state what to do.
+type Advice string
+
+const (
+	raise = "restart it with a higher budget (StateBytes of raftnode, or budget.state_mib and budget.memory_mib) or a larger disk"
+	// DeleteOrRaise is for groups that admit deletes at the budget.
+	DeleteOrRaise Advice = "delete data, or " + raise
+	// RaiseOrTellDeletes is for groups that can't recognize deletes.
+	RaiseOrTellDeletes Advice = raise + "; deletes are refused too, unless the state machine implements consensus.Grower"
+)
 
 // AdmitBelow returns an error if a node with a replica has reached a level, or if too few voters have room.
-func (a *Account) AdmitBelow(level Level, pending uint64) error {
-	const state = "node %d is at its budget for state, or its disk is full: delete data, or see its status"
+func (a *Account) AdmitBelow(level Level, pending uint64, advice Advice) error {
+	const state = "node %d is at its budget for state, or its disk is full: %s"
 	l, shortNode := a.ledger, a.shortNode.Load()
 	switch {
 	case !a.Tight(pending):
 		return nil
 	case l.levelWith(pending, !a.onDisk.Load()) >= level:
-		return l.refuse(state, l.node)
+		return l.refuse(state, l.node, advice)
 	case level == Full && a.LogStuck():
 		return l.refuse("node %d is at its budget for logs and can't take a snapshot: see its status", l.node)
 	case a.MajorityHasRoom():
 	case level == Full && l.DiskFull():
-		return l.refuse(state, l.node)
+		return l.refuse(state, l.node, advice)
 	case a.NoRoom():
 		return l.refuse("node %d can't write checkpoints: see its status, and delete data if its disk is full", l.node)
 	case level == Full && shortNode != 0:
@@ -234,17 +247,17 @@ func (a *Account) AdmitBelow(level Level, pending uint64) error {
 	defer l.mu.Unlock()
 	for _, replica := range a.members {
 		if p := l.peers[replica]; p.level >= level {
-			return l.refuse(state, p.node)
+			return l.refuse(state, p.node, advice)
 		}
 	}
 	return nil
 }
 
-func (l *Ledger) refuse(format string, node uint64) error {
+func (l *Ledger) refuse(format string, args ...any) error {
 	l.refused.Add(1)
 	return &consensus.Error{
 		Code:    consensus.CodeBusy,
 		Reason:  consensus.ReasonOverBudget,
-		Message: "this attempt to grow the state had no effect, because " + fmt.Sprintf(format, node),
+		Message: "this attempt to grow the state had no effect, because " + fmt.Sprintf(format, args...),
 	}
 }

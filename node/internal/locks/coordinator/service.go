@@ -72,7 +72,7 @@ func query[T proto.Message](ctx context.Context, s *Service, q proto.Message) (n
 	return consensus.Reply[T](m, nil)
 }
 
-// newWrite checks a command before it is encoded, which would panic at a text that is not UTF-8.
+// newWrite checks a command before it is encoded, so that the error names what is wrong with it.
 func newWrite(command proto.Message, needsEpoch bool) (write, error) {
 	if err := metadata.Check(command); err != nil {
 		return write{}, invalid(err)
