@@ -112,6 +112,10 @@ func TestPartsAlone(t *testing.T) {
 		}
 		counts(c.members[2])
 	})
+	t.Run("raft_lost_majority", func(t *testing.T) {
+		t.Parallel()
+		counterOutlivesItsMajority(t, counter)
+	})
 	t.Run("raft_machines", func(t *testing.T) {
 		t.Parallel()
 		counterOutlivesItsMachines(t, counter)
