@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/process/closing"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
@@ -143,7 +144,7 @@ func (r *root) start(ctx actor.Context) {
 
 // open starts the remote before any other actor, because the remote sets the system's address, which protoactor reads without a lock.
 func (r *root) open(ctx actor.Context) error {
-	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, r.spawnSurvey, r.openCrashNotes, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.startHTTPServers} {
+	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, lifetime.Begin, r.spawnSurvey, r.openCrashNotes, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.startHTTPServers} {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
@@ -51,6 +52,7 @@ func WireTypes() map[string][]proto.Message {
 		actors.NameActivator:    {&remote.ActorPidRequest{}},
 
 		nodeview.Name(actors.NameSwim): nil,
+		lifetime.Name:                  nil,
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -64,8 +65,11 @@ func isTemporary(err error) bool {
 
 // ask sends one request to the node's partition manager, which answers with an A.
 func ask[A, R any](ctx context.Context, c *Client, request R, limit time.Duration) (answer A, _ error) {
-	res, err := live.AskWithin(ctx, c.system, c.system.NewLocalPID(actors.NameRing), request, limit)
-	if errors.Is(err, actors.ErrDeadLetter) {
+	res, err := lifetime.Of(c.system).Ask(ctx, c.system.NewLocalPID(actors.NameRing), request, limit)
+	switch {
+	case errors.Is(err, lifetime.ErrStopped):
+		return answer, err
+	case errors.Is(err, actors.ErrDeadLetter):
 		return answer, errNotRunning
 	}
 	answer, ok := res.(A)
@@ -108,6 +112,8 @@ func (c *Client) read(ctx context.Context, query proto.Message) (a *nodeview.Top
 			a, err = ask[*nodeview.TopicsAnswer[metadata.State]](ctx, c, &nodeview.ReadTopics{Query: query, Stale: c.stale, Timeout: managerTimeout(left)}, left)
 		}
 		switch {
+		case errors.Is(err, lifetime.ErrInterrupted):
+			return lifetime.ErrStopped
 		case errors.Is(err, partition.ErrUnknownOutcome): // a read has no effect
 			return fmt.Errorf("%w: the topics could not be read: %w", partition.ErrUnavailable, cmp.Or(ctx.Err(), context.DeadlineExceeded))
 		case err != nil:

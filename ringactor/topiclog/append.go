@@ -9,8 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -88,7 +90,7 @@ func (c *Client) appendStamped(ctx context.Context, n dispatch.Name, stamp Stamp
 
 func (c *Client) append(ctx context.Context, a *dispatch.Append, writer, sequence uint64, events [][]byte) (_ Cursor, err error) {
 	size, err := measure(events)
-	if err = cmp.Or(err, c.err); err != nil {
+	if err = cmp.Or(err, c.ready()); err != nil {
 		return Cursor{}, a.Explain(err)
 	}
 	if ctx.Err() != nil {
@@ -110,6 +112,8 @@ func (c *Client) append(ctx context.Context, a *dispatch.Append, writer, sequenc
 		_, err = live.AskWithin(ctx, c.system, c.node.PID, a, dispatch.DefaultTimeout)
 	}
 	switch {
+	case errors.Is(err, actors.ErrDeadLetter):
+		return Cursor{}, a.Leave(lifetime.ErrStopped)
 	case err != nil:
 		return Cursor{}, a.Leave(err)
 	case a.Err != nil:

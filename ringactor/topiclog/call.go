@@ -47,6 +47,9 @@ func (c *call) repeat(ctx context.Context, attempt func() (*logpb.Answer, error)
 	env := c.node.Env
 	retry := dispatch.Retry{RefreshAt: env.Boot() + dispatch.RefreshAfter}
 	for {
+		if err := c.node.Start(); err != nil {
+			return nil, c.name.Conclude(err, c.mayHaveEffect)
+		}
 		err := c.findRoute(ctx)
 		if err == nil {
 			var answer *logpb.Answer
@@ -59,6 +62,9 @@ func (c *call) repeat(ctx context.Context, attempt func() (*logpb.Answer, error)
 		}
 		if !dispatch.Passes(err, c.mayHaveEffect || c.isReading) {
 			return nil, c.name.Conclude(err, c.mayHaveEffect)
+		}
+		if stopped := c.node.Life.Err(); stopped != nil {
+			return nil, c.name.Conclude(stopped, c.mayHaveEffect)
 		}
 		retry.SuspectView(c.node, c.name)
 		pause := retry.Postpone(env.Boot())
@@ -86,7 +92,7 @@ func (c *call) findRoute(ctx context.Context) error {
 }
 
 func (c *call) refresh(ctx context.Context) (dispatch.Route, error) {
-	res, _ := live.AskWithin(ctx, c.system, c.node.Manager, &topicview.Refresh{Topic: c.name.Topic}, c.limit())
+	res, _ := c.node.Life.Ask(ctx, c.node.Manager(), &topicview.Refresh{Topic: c.name.Topic}, c.limit())
 	return c.node.FindRefreshed(c.name, res)
 }
 
@@ -130,7 +136,7 @@ func (c *call) sendToLeader(ctx context.Context, request *logpb.Request, limit t
 func (c *call) send(ctx context.Context, node uint64, request *logpb.Request, limit time.Duration) (*logpb.Answer, error) {
 	via, to := c.node.Address(c.route, node, request, min(limit, live.Remaining(ctx, limit)))
 	if request.Read == nil {
-		res, err := live.AskWithin(ctx, c.system, to, request, limit)
+		res, err := c.node.Life.Ask(ctx, to, request, limit)
 		return c.node.AnswerOf(via, res, err)
 	}
 	request.Ticket = c.node.NewTicket()
@@ -139,7 +145,7 @@ func (c *call) send(ctx context.Context, node uint64, request *logpb.Request, li
 	if isRemote {
 		request.Node, message = c.route.Table.Node, &exchange.Await{To: to, Request: request}
 	}
-	res, err := live.AskWithin(ctx, c.system, c.node.Exchange, message, limit)
+	res, err := c.node.Life.Ask(ctx, c.node.Exchange, message, limit)
 	if isRemote && errors.Is(err, actors.ErrDeadLetter) {
 		err = actors.ErrLost
 	} else if err != nil {

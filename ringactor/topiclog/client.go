@@ -16,6 +16,9 @@ import (
 //
 // A call finds the partition's leader, and waits through a failover until its context ends, or for 30 seconds if that has no
 // deadline. Errors match those of package partition, such as [partition.ErrNotFound] for a topic that doesn't exist.
+//
+// When the node stops, all calls end at once: with [partition.ErrUnknownOutcome] if a change was on its way, and
+// otherwise with [partition.ErrUnavailable]. The client works again once a new node has started in the same actor system.
 type Client struct {
 	system *actor.ActorSystem
 	// node is nil if err says why.
@@ -36,8 +39,17 @@ func newClient(system *actor.ActorSystem) *Client {
 	c := &Client{system: system, room: appendRoom{shares: map[dispatch.Name]appendShare{}}}
 	if c.node, c.err = dispatch.Of(c.system); c.err == nil {
 		c.writer = c.node.NewWriter()
+		_ = c.node.Start() // takes the actors' names early; each call tries again, and reports the error
 	}
 	return c
+}
+
+// ready returns an error unless the client's actors run.
+func (c *Client) ready() error {
+	if c.err != nil {
+		return c.err
+	}
+	return c.node.Start()
 }
 
 // Bounds returns the cursors before a partition's oldest event, and after its newest acknowledged one. The leader first

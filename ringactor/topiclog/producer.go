@@ -42,7 +42,8 @@ var errProducerFull = fmt.Errorf("%w: this producer has too many events waiting,
 //
 // A batch is repeated through failovers for two minutes. If it fails, so do the later events for its partition, and the producer
 // takes no more for it until you call [Producer.Resume]. A producer is safe for concurrent use. It needn't be closed, but
-// call [Producer.Flush] before its node stops, because waiting events are only in memory.
+// call [Producer.Flush] before its node stops, because waiting events are only in memory. They fail when the node stops, and so
+// stop their partitions. After Resume the producer goes on with a new node in the same actor system.
 //
 // Flush and Resume are meant for a single owner. Goroutines that share a producer, such as the calls of a consumer, use [Producer.Produce].
 type Producer struct {
@@ -62,6 +63,8 @@ type Producer struct {
 	// made and ended count batches. A batch's number is its sequence.
 	made, ended uint64
 	flushes     []*flush
+	// refusal is why the last event wasn't taken, if that was because the client's actors can't run.
+	refusal error
 }
 
 // lane has the batches for one partition in order. The first sent of them are in flight, and the last takes events unless it is.
@@ -124,8 +127,9 @@ func (c *Client) Producer(topic string) *Producer {
 // the cursor before the event or with an error as from [Client.Append]. done may be nil. It runs in the producer's own
 // actor, in the order of the partition's events, and must not block. An actor gets a message instead with [Notify].
 //
-// Errors: [partition.ErrBusy] if 32 MiB are waiting, or three quarters of that for this partition, [partition.ErrTooLarge]
-// and [ErrProducerStopped]. The event was then not taken, so send it again before later ones if their order matters.
+// Errors: [partition.ErrBusy] if 32 MiB are waiting, or three quarters of that for this partition, [partition.ErrTooLarge],
+// [ErrProducerStopped], and [partition.ErrUnavailable] if the node has stopped. The event was then not taken, so send it
+// again before later ones if their order matters.
 func (p *Producer) Send(partition uint32, event []byte, done func(Cursor, error)) error {
 	name := dispatch.Name{Topic: p.topic, Partition: partition}
 	if _, err := p.add(name, event, done); err != nil {
@@ -168,6 +172,10 @@ func (p *Producer) add(name dispatch.Name, event []byte, done func(Cursor, error
 
 // enqueue copies an event into its lane's last batch, and returns that batch. The caller holds the lock.
 func (p *Producer) enqueue(name dispatch.Name, event []byte, done func(Cursor, error)) (*producedEvents, error) {
+	if p.refusal = p.client.ready(); p.refusal != nil {
+		p.client.node.Producers.Failed.Add(1)
+		return nil, p.refusal
+	}
 	l, size := p.lanes[name.Partition], len(event)+producedOverhead
 	if l == nil {
 		l = &lane{name: name}
@@ -212,14 +220,15 @@ func stoppedBy(failure error) error { return fmt.Errorf("%w: %s", ErrProducerSto
 // failed, even if that was earlier and its partition hasn't been resumed. So it can miss a failure if somebody else calls
 // [Producer.Resume]; use [Producer.Produce] then. An actor must not call it.
 //
-// If ctx ends first, the error also matches [partition.ErrUnknownOutcome], and the producer goes on.
+// If ctx ends first, the error also matches [partition.ErrUnknownOutcome], and the producer goes on. While the node is
+// stopped, Flush also fails if an event was refused for that reason.
 func (p *Producer) Flush(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f := &flush{upTo: p.made, open: p.made - p.ended}
 	for _, number := range slices.Sorted(maps.Keys(p.lanes)) {
 		l := p.lanes[number]
-		f.failure = cmp.Or(f.failure, l.failure)
+		f.note(l.failure)
 		if len(l.batches) > l.sent {
 			l.batches[len(l.batches)-1].isRipe = true
 			p.wake(l)
@@ -232,7 +241,17 @@ func (p *Producer) Flush(ctx context.Context) error {
 			return p.stillOnTheirWay(err)
 		}
 	}
+	if f.failure == nil && p.refusal != nil {
+		return p.client.ready()
+	}
 	return f.failure
+}
+
+// note keeps the first failure, unless that would hide an unknown outcome.
+func (f *flush) note(err error) {
+	if f.failure == nil || errors.Is(err, partition.ErrUnknownOutcome) && !errors.Is(f.failure, partition.ErrUnknownOutcome) {
+		f.failure = err
+	}
 }
 
 func (p *Producer) stillOnTheirWay(cause error) error {

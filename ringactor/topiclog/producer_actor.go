@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
@@ -39,6 +40,8 @@ type producerActor struct {
 	// compressing counts the batches that are being compressed outside of the actor.
 	compressing int
 	waves       waves
+	// isRetired means that it stops because it is idle. The lanes may then already belong to its successor.
+	isRetired bool
 }
 
 type (
@@ -55,6 +58,9 @@ func (awaitEnd) IgnoreDeadLetterLogging() {}
 
 // IgnoreDeadLetterLogging keeps a question to an actor that has just stopped out of protoactor's log.
 func (awaitCall) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps protoactor quiet while the node stops.
+func (lanesDue) IgnoreDeadLetterLogging() {}
 
 // wake makes the running actor look at a lane, if that has a batch to send. The caller holds the lock.
 func (p *Producer) wake(l *lane) {
@@ -75,9 +81,9 @@ func (p *Producer) startActor() error {
 	}
 	a, name := &producerActor{Producer: p}, fmt.Sprintf("%s/producer-%x-%d", exchange.Name, p.writer, p.spawned)
 	p.spawned++
-	pid, err := p.client.system.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return a }, actors.Named(name)), name)
+	pid, err := p.client.node.Life.Spawn(name, func() actor.Actor { return a })
 	if err != nil {
-		return fmt.Errorf("%w: the producer's actor can't be started: %w", partition.ErrUnavailable, err)
+		return fmt.Errorf("the producer's actor can't be started: %w", err)
 	}
 	p.actor = pid
 	return nil
@@ -112,6 +118,10 @@ func (a *producerActor) Receive(ctx actor.Context) {
 		m.call.waiter = ctx.Sender()
 		m.call.wakeIfDone(ctx)
 		a.mu.Unlock()
+	case *actor.Stopping:
+		if !a.isRetired {
+			a.abandon(ctx)
+		}
 	case *actor.Started, idleCheck:
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -119,13 +129,42 @@ func (a *producerActor) Receive(ctx actor.Context) {
 		a.wakeWaiters(ctx)
 		a.reportStops(ctx)
 		if a.ended == a.made && a.seen == a.made && len(a.due) == 0 && a.reported == 0 {
-			a.actor = nil
+			a.actor, a.isRetired = nil, true
 			ctx.Stop(ctx.Self())
 			return
 		}
 		a.seen = a.made
 		a.alarm.Set(ctx, a.client.node.Env.Boot()+producerIdle, idleCheck{})
 	}
+}
+
+// abandon fails all events, because the node stops. The producer has begun to refuse new ones before.
+func (a *producerActor) abandon(ctx actor.Context) {
+	a.alarm.Stop()
+	a.waves.alarm.Stop()
+	a.waves.held = nil
+	var open []*lane
+	a.mu.Lock()
+	for _, number := range slices.Sorted(maps.Keys(a.lanes)) {
+		if l := a.lanes[number]; len(l.batches) > 0 {
+			open = append(open, l)
+		}
+	}
+	a.mu.Unlock()
+	for _, l := range open {
+		failure := l.name.Explain(lifetime.ErrStopped)
+		if first := l.batches[0].append; first != nil {
+			failure = first.Leave(lifetime.ErrStopped)
+		}
+		a.stop(ctx, l, failure)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.reported > 0 {
+		a.client.node.Producers.AddStopped(ctx, a.topic, -a.reported, nil)
+	}
+	a.actor, a.due = nil, nil
+	a.wakeWaiters(ctx)
 }
 
 // reportStops updates the node's gauge and finding. The caller holds the lock.
@@ -279,7 +318,8 @@ func (a *producerActor) report(ctx actor.Context, b *producedEvents, at Cursor, 
 	a.ended++
 	for _, f := range a.flushes {
 		if b.batch.Sequence <= f.upTo {
-			f.open, f.failure = f.open-1, cmp.Or(f.failure, err)
+			f.open--
+			f.note(err)
 		}
 	}
 	a.wakeWaiters(ctx)

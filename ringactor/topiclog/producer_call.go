@@ -69,8 +69,8 @@ func (p *Producer) Produce(ctx context.Context, records ...Record) error {
 
 // partitionsOf checks all records before any is sent. It reads the topic's size once, so that equal keys stay together.
 func (p *Producer) partitionsOf(ctx context.Context, records []Record) (partitions []uint32, err error) {
-	if p.client.err != nil {
-		return nil, p.client.err
+	if err := p.client.ready(); err != nil {
+		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("%w: the events were not sent: %w", partition.ErrUnavailable, err)

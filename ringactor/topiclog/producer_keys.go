@@ -18,8 +18,8 @@ import (
 // It returns at once, so an actor may call it. Errors: [partition.ErrUnavailable] if this node doesn't know the topic. That
 // also happens for a moment after a call to create it, which [Producer.Produce] waits out.
 func (p *Producer) PartitionFor(key []byte) (uint32, error) {
-	if p.client.err != nil {
-		return 0, p.client.err
+	if err := p.client.ready(); err != nil {
+		return 0, err
 	}
 	count := p.partitionCount()
 	if count == 0 {

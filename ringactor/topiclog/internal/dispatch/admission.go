@@ -17,7 +17,10 @@ const directBytes = 96 << 10
 var errLinkFull = fmt.Errorf("%w: the link to its leader is too full to carry the events in time, so they weren't sent", partition.ErrBusy)
 
 // turn tells the sender that a partition may use the link to its leader.
-type turn struct{ name Name }
+type turn struct {
+	quiet
+	name Name
+}
 
 // admission is a queue's place at the gate. Appends wait there unsent, so their callers can still leave without doubt.
 type admission struct {

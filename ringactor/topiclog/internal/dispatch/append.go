@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
@@ -38,7 +39,7 @@ type Append struct {
 
 	flags atomic.Uint32
 	last  atomic.Pointer[error]
-	// fence is the sender's. The actor sets it before the flag exposed.
+	// fence is the dispatcher's. The actor sets it before the flag exposed.
 	fence *atomic.Uint64
 
 	// The rest belongs to the actor.
@@ -78,6 +79,9 @@ func (a *Append) Leave(cause error) error {
 	}
 	if mayHaveEffect {
 		a.fence.Add(1)
+	}
+	if errors.Is(cause, lifetime.ErrStopped) {
+		return a.Conclude(cause, mayHaveEffect)
 	}
 	return a.Conclude(TimeIsUp(cause, last), mayHaveEffect)
 }

@@ -10,7 +10,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -23,6 +22,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -46,12 +46,14 @@ const (
 // Pauses lie between the attempts at a request.
 var Pauses = backoff.Policy{Min: 5 * time.Millisecond, Max: 100 * time.Millisecond}
 
-// Dispatcher belongs to one actor system, and outlives its node, as the exchange does. It is safe for concurrent use.
+// Dispatcher belongs to one actor system, so that a client can go on with a later node. Its actor belongs to the running
+// node. It is safe for concurrent use.
 type Dispatcher struct {
-	// PID takes each [*Append]. Exchange and Manager are this node's.
-	PID, Exchange, Manager *actor.PID
-	Env                    actors.Env
-	View                   *topicview.View
+	// PID takes each [*Append], and Exchange is this node's. Both run once [Dispatcher.Start] has succeeded.
+	PID, Exchange *actor.PID
+	Life          *lifetime.Node
+	Env           actors.Env
+	View          *topicview.View
 	// Refusals counts the calls that have met a limit of a client or a producer.
 	Refusals  actors.Counter
 	Producers *ProducerHealth
@@ -60,6 +62,12 @@ type Dispatcher struct {
 	gate    *exchange.Gate
 	tickets atomic.Uint64
 	links   links
+	// runsIn is the last phase of Life in which the actors were started, or nil.
+	runsIn atomic.Pointer[uint64]
+	// fence counts the appends that have ended with unknown outcomes, and rises before their callers return. Requests carry
+	// it with the id, so that a leader can refuse such an append if the caller's next one has overtaken it.
+	fence atomic.Uint64
+	id    uint64
 }
 
 var (
@@ -70,8 +78,8 @@ var (
 // ExtensionID implements protoactor's extensions.Extension.
 func (*Dispatcher) ExtensionID() extensions.ExtensionID { return extensionID }
 
-// Of starts the dispatcher when it is first called for an actor system.
-func Of(as *actor.ActorSystem) (_ *Dispatcher, err error) {
+// Of returns the dispatcher of an actor system.
+func Of(as *actor.ActorSystem) (*Dispatcher, error) {
 	system, ok := actors.From(as)
 	if !ok {
 		return nil, fmt.Errorf("%w: logs are used through a node", partition.ErrInvalid)
@@ -81,23 +89,41 @@ func Of(as *actor.ActorSystem) (_ *Dispatcher, err error) {
 	if d, ok := as.Extensions.Get(extensionID).(*Dispatcher); ok {
 		return d, nil
 	}
-	d := &Dispatcher{Manager: as.NewLocalPID(actors.NameRing), Env: system.Env(), View: topicview.Of(as), system: as, links: links{byNode: map[uint64]link{}}}
-	d.gate = exchange.GateOf(as)
+	d := &Dispatcher{
+		PID: as.NewLocalPID(actorName), Exchange: as.NewLocalPID(exchange.Name), Life: lifetime.Of(as), Env: system.Env(), View: topicview.Of(as),
+		system: as, gate: exchange.GateOf(as), links: links{byNode: map[uint64]link{}},
+	}
 	d.Refusals = system.Metrics().Counter("rivven_topiclog_client_refusals_total", "Times that a client or a producer on this node had no room for a further append, event or reader.")
 	d.Producers = newProducerHealth(system.Metrics())
-	id := d.NewWriter()
-	d.tickets.Store(id >> 1)
-	if d.Exchange, err = exchange.Start(as); err == nil {
-		s := &sender{Dispatcher: d, id: id, queues: map[Name]*queue{}}
-		d.PID, err = as.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return s }, actors.Named(actorName),
-			actor.WithGuardian(actors.Supervise(actors.Supervision{MaxRestarts: math.MaxInt}))), actorName)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: the actors of the log's client can't be started: %w", partition.ErrUnavailable, err)
-	}
+	d.id = d.NewWriter()
+	d.tickets.Store(d.id >> 1)
 	as.Extensions.Register(d)
 	return d, nil
 }
+
+// Start makes sure that the node runs the exchange and the dispatcher's actor. It precedes each request, and costs
+// next to nothing if they do. Errors: [lifetime.ErrStopped], and one that names an actor of the app which is in the way.
+func (d *Dispatcher) Start() error {
+	phase := d.Life.Phase()
+	if last := d.runsIn.Load(); last != nil && *last == phase {
+		return nil
+	}
+	if _, err := exchange.Start(d.system); err != nil {
+		return err
+	}
+	s := &sender{Dispatcher: d, queues: map[Name]*queue{}}
+	switch _, err := d.Life.Spawn(actorName, func() actor.Actor { return s }); {
+	case errors.Is(err, actor.ErrNameExists):
+		return fmt.Errorf("%w: an actor of the app has the name %q, which the log's client needs: rename that actor", partition.ErrInvalid, actorName)
+	case err != nil:
+		return err
+	}
+	d.runsIn.Store(new(phase))
+	return nil
+}
+
+// Manager returns the running node's partition manager. A PID that was kept could still point to that of an earlier node.
+func (d *Dispatcher) Manager() *actor.PID { return d.system.NewLocalPID(actors.NameRing) }
 
 // NewWriter returns a random id.
 func (d *Dispatcher) NewWriter() uint64 {
@@ -216,6 +242,8 @@ func (d *Dispatcher) relays(r Route, to uint64) []uint64 {
 // AnswerOf returns the result of an attempt that was sent to a node. Without an answer, its outcome is unknown.
 func (d *Dispatcher) AnswerOf(node uint64, res any, err error) (*logpb.Answer, error) {
 	switch {
+	case errors.Is(err, lifetime.ErrStopped):
+		return nil, err
 	case errors.Is(err, actors.ErrDeadLetter) && !errors.Is(err, actors.ErrLost):
 		return nil, fmt.Errorf("%w: its leader's replica isn't running", partition.ErrNoLeader)
 	case err != nil:
@@ -251,7 +279,7 @@ func (r *Retry) Postpone(now time.Duration) time.Duration {
 func (r *Retry) SuspectView(d *Dispatcher, n Name) {
 	if now := d.Env.Boot(); now >= r.RefreshAt {
 		if r.RefreshAt != 0 {
-			d.system.Root.Send(d.Manager, &topicview.Refresh{Topic: n.Topic})
+			d.system.Root.Send(d.Manager(), &topicview.Refresh{Topic: n.Topic})
 		}
 		r.RefreshAt = now + RefreshAfter
 	}

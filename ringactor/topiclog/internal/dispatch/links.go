@@ -29,7 +29,16 @@ type link struct {
 	judgedAt        time.Duration
 }
 
-type probe struct{ node uint64 }
+type probe struct {
+	quiet
+	node uint64
+}
+
+func (l *links) forget() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.byNode)
+}
 
 // IsCut reports whether a node has not answered the last probe.
 func (d *Dispatcher) IsCut(node uint64) bool {
@@ -53,7 +62,7 @@ func (d *Dispatcher) doubt(node uint64) {
 	}
 	d.links.mu.Unlock()
 	if isDue {
-		d.system.Root.Send(d.PID, probe{node})
+		d.system.Root.Send(d.PID, probe{node: node})
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
@@ -101,6 +102,19 @@ func (q *queue) finish(ctx actor.Context, a *Append, err error) {
 	ctx.Send(a.caller, a)
 }
 
+// abandon ends all appends, because the node stops.
+func (q *queue) abandon(ctx actor.Context) {
+	q.leave(0)
+	for _, f := range q.flights {
+		for _, a := range f.appends {
+			a.doubtEpoch = f.route.Record.LeaderEpoch
+			q.finish(ctx, a, lifetime.ErrStopped)
+		}
+	}
+	q.flights = nil
+	q.sweep(ctx, func(*Append) error { return lifetime.ErrStopped })
+}
+
 // sweep ends the waiting appends whose callers have left, and those for which why returns an error.
 func (q *queue) sweep(ctx actor.Context, why func(*Append) error) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(a *Append) bool {
@@ -183,7 +197,7 @@ func (q *queue) dispatch(ctx actor.Context, now time.Duration) time.Duration {
 func (q *queue) refresh(ctx actor.Context) {
 	serial := q.serial
 	q.isAsking = true
-	actors.Ask(ctx, q.Manager, &topicview.Refresh{Topic: q.name.Topic}, AttemptTimeout, func(res any, _ error) {
+	actors.Ask(ctx, q.Manager(), &topicview.Refresh{Topic: q.name.Topic}, AttemptTimeout, func(res any, _ error) {
 		q.isAsking = false
 		if _, err := q.FindRefreshed(q.name, res); err != nil {
 			q.fail(ctx, err, serial)

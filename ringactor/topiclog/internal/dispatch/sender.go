@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"math"
-	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -24,16 +23,18 @@ type sender struct {
 	serial   uint64
 	// unanswered is the size of the appends in all flights.
 	unanswered int
-	// fence counts the appends that have ended with unknown outcomes, and rises before their callers return. Requests carry
-	// it with the id, so that a leader can refuse such an append if the caller's next one has overtaken it.
-	fence atomic.Uint64
-	id    uint64
 }
 
 type (
-	flush struct{}
-	tick  struct{}
+	flush struct{ quiet }
+	tick  struct{ quiet }
 )
+
+// quiet marks a message that may arrive after the actor has stopped with its node.
+type quiet struct{}
+
+// IgnoreDeadLetterLogging keeps the message out of protoactor's log.
+func (quiet) IgnoreDeadLetterLogging() {}
 
 // Receive handles one message.
 func (s *sender) Receive(ctx actor.Context) {
@@ -46,7 +47,7 @@ func (s *sender) Receive(ctx actor.Context) {
 		q := s.queues[m.Name]
 		if q == nil {
 			q = &queue{sender: s, name: m.Name}
-			q.ticket.Wake = func() { s.system.Root.Send(s.PID, turn{q.name}) }
+			q.ticket.Wake = func() { s.system.Root.Send(s.PID, turn{name: q.name}) }
 			s.queues[m.Name] = q
 			s.timers.Push(q)
 		}
@@ -58,11 +59,27 @@ func (s *sender) Receive(ctx actor.Context) {
 		}
 	case probe:
 		s.probe(ctx, m.node)
-	case tick, *actor.Started:
+	case *actor.Started:
+		s.links.forget() // nobody waits for the probes of an earlier node's actor
+		s.alarm.Stop()
+		s.flush(ctx)
+	case *actor.Stopping:
+		s.stop(ctx)
+	case tick:
 		s.alarm.Stop()
 		s.flush(ctx)
 	case flush:
 		s.flush(ctx)
+	}
+}
+
+// stop answers all callers. The appends that are still in the mailbox become dead letters, which tell their callers too.
+func (s *sender) stop(ctx actor.Context) {
+	s.alarm.Stop()
+	for s.timers.Len() > 0 {
+		q := s.timers.First()
+		s.timers.Remove(q)
+		q.abandon(ctx)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -17,6 +18,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
@@ -24,14 +27,15 @@ import (
 // Name is the id of the exchange on every node.
 const Name = "topiclog"
 
-// Start returns the exchange of an actor system, and starts it unless it runs. The actor is restarted whenever it fails,
-// and keeps only its replicas and its callers.
+var errNameTaken = fmt.Errorf("%w: an actor of the app has the name %q, which the logs need on every node that uses them: rename that actor", partition.ErrInvalid, Name)
+
+// Start returns the exchange of the node in an actor system, and starts it unless it runs. A node that uses no log
+// has none, and leaves the name to its app. The actor is restarted whenever it fails, and keeps only its replicas and its callers.
 func Start(system *actor.ActorSystem) (*actor.PID, error) {
 	e := &exchange{ports: map[partitionID]*Port{}, awaited: map[uint64]*actor.PID{}, view: topicview.Of(system), gate: GateOf(system)}
-	pid, err := system.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return e }, actors.Named(Name),
-		actor.WithGuardian(actors.Supervise(actors.Supervision{MaxRestarts: math.MaxInt}))), Name)
+	pid, err := lifetime.Of(system).Spawn(Name, func() actor.Actor { return e })
 	if errors.Is(err, actor.ErrNameExists) {
-		return system.NewLocalPID(Name), nil
+		return nil, errNameTaken
 	}
 	return pid, err
 }
@@ -74,11 +78,20 @@ type (
 	tick  struct{}
 )
 
+// IgnoreDeadLetterLogging keeps protoactor quiet while the node stops.
+func (flush) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps protoactor quiet while the node stops.
+func (tick) IgnoreDeadLetterLogging() {}
+
 // Receive handles one message.
 func (e *exchange) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		e.start(ctx)
+	case *actor.Stopping:
+		e.alarm.Stop()
+		e.queuedBytes.Set(0)
 	case *Attach:
 		e.node, e.ports[m.id()] = m.Node, m.Port
 	case *Detach:

@@ -128,6 +128,12 @@ type Forget struct {
 	CancelAt *actor.PID
 }
 
+// IgnoreDeadLetterLogging keeps protoactor quiet while the node stops.
+func (*Await) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps protoactor quiet while the node stops.
+func (*Forget) IgnoreDeadLetterLogging() {}
+
 // Caller is the sender of a request.
 type Caller struct {
 	PID *actor.PID

@@ -19,7 +19,8 @@ import (
 // The numbers of storage calls that run at once on a node. Each may block a thread, and each read holds a megabyte or two.
 const maxWriting, maxReading = 64, 16
 
-// node is what all replicas in one actor system share. It is safe for concurrent use.
+// node is what all replicas in one actor system share. It outlives their node, because a call of the storage may.
+// It is safe for concurrent use.
 type node struct {
 	exchange *actor.PID
 	gate     *exchange.Gate
@@ -58,17 +59,17 @@ var (
 // ExtensionID implements protoactor's extensions.Extension.
 func (*node) ExtensionID() extensions.ExtensionID { return extensionID }
 
-// nodeOf starts the exchange when it is first called in an actor system.
+// nodeOf also starts the exchange, unless it runs.
 func nodeOf(ctx actor.Context) (*node, error) {
+	pid, err := exchange.Start(ctx.ActorSystem())
+	if err != nil {
+		return nil, err
+	}
 	registering.Lock()
 	defer registering.Unlock()
 	system := actors.Of(ctx)
 	if n, ok := system.Extensions.Get(extensionID).(*node); ok {
 		return n, nil
-	}
-	pid, err := exchange.Start(ctx.ActorSystem())
-	if err != nil {
-		return nil, err
 	}
 	m := system.Metrics()
 	const waitingJobs = "Calls of the logs' storage that wait for their turn. A node runs 64 that write and 16 that read."
