@@ -20,7 +20,7 @@ import (
 // if the metadata has no leader. Errors match those of
 // package partition, such as [partition.ErrNotFound] and [partition.ErrInvalid]. A change that fails had no
 // effect, unless the error is [partition.ErrUnknownOutcome]. A change returns once it is committed, and the
-// moves and elections that it causes come later.
+// moves and elections that it causes come later. When the node stops, all calls end at once.
 type Client struct {
 	system *actor.ActorSystem
 	stale  bool
@@ -51,18 +51,27 @@ type Config struct {
 
 // Create creates a topic, which is tracked if a node declares replicas for its name. The partitions of a tracked
 // topic get leaders once their replicas have opened. Errors: [partition.ErrAlreadyExists], [partition.ErrNotEnoughNodes].
+// A program that needs a topic when it starts calls [Client.Ensure] instead.
 func (c *Client) Create(ctx context.Context, name string, cfg Config) error {
-	id, err := hex.DecodeString(cfg.Adopt)
-	if err != nil || len(id) != 0 && len(id) != metadata.TopicIDSize {
-		return invalid("the id to adopt is %.50q, want 32 hexadecimal digits", cfg.Adopt)
-	}
-	if err := cmp.Or(checkName(name), checkRange("the number of partitions", cfg.Partitions, 1, metadata.MaxPartitions), checkReplication(cfg.ReplicationFactor, cfg.MinInSync)); err != nil {
+	request, err := cfg.request(name)
+	if err != nil {
 		return err
 	}
-	return c.control(ctx, &partition.CreateTopic{
+	return c.control(ctx, request)
+}
+
+func (cfg Config) request(name string) (*partition.CreateTopic, error) {
+	id, err := hex.DecodeString(cfg.Adopt)
+	if err != nil || len(id) != 0 && len(id) != metadata.TopicIDSize {
+		return nil, invalid("the id to adopt is %.50q, want 32 hexadecimal digits", cfg.Adopt)
+	}
+	if err := cmp.Or(checkName(name), checkRange("the number of partitions", cfg.Partitions, 1, metadata.MaxPartitions), checkReplication(cfg.ReplicationFactor, cfg.MinInSync)); err != nil {
+		return nil, err
+	}
+	return &partition.CreateTopic{
 		Name: name, Partitions: uint32(cfg.Partitions), ReplicationFactor: uint32(cfg.ReplicationFactor),
 		MinIsr: uint32(cfg.MinInSync), UncleanElection: cfg.UncleanElection, Id: id, Adopt: len(id) > 0, Settings: cfg.Settings.request(),
-	})
+	}, nil
 }
 
 // Describe returns a topic.

@@ -1,11 +1,10 @@
 // Package topiclog replicates a log of events for each partition of a topic, as Kafka's brokers do. An app appends and
 // reads through any node, and needs no code about leaders, followers or watermarks.
 //
-// Give [Topics] to your nodes as a kind, create a topic, and use a [Client]:
+// Give [Topics] to your nodes as a kind, make sure that a topic exists, and use a [Client]:
 //
 //	n, err := node.Start(ctx, system, cfg, node.WithKinds(topiclog.Topics("*", topiclog.Files("events"))))
-//	err = n.WaitReady(ctx)
-//	err = n.Topics().Create(ctx, "orders", topic.Config{Partitions: 4})
+//	err = n.Topics().Ensure(ctx, "orders", topic.Config{Partitions: 4})
 //
 //	logs := topiclog.NewClient(n)
 //	cursor, err := logs.Append(ctx, "orders", 3, []byte("tea"))

@@ -23,7 +23,7 @@ func Example_consumer() {
 		return nil
 	})
 	order := func(ctx context.Context, n *node.Node) error {
-		if err := n.Topics().Create(ctx, "orders", topic.Config{Partitions: 4}); err != nil {
+		if err := n.Topics().Ensure(ctx, "orders", topic.Config{Partitions: 4}); err != nil {
 			return err
 		}
 		_, err := topiclog.NewClient(n).Append(ctx, "orders", 3, []byte("tea"), []byte("milk"))

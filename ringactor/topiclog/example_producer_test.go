@@ -11,7 +11,7 @@ import (
 
 func ExampleProducer() {
 	runOnNode(func(ctx context.Context, n *node.Node) error {
-		if err := n.Topics().Create(ctx, "orders", topic.Config{Partitions: 4}); err != nil {
+		if err := n.Topics().Ensure(ctx, "orders", topic.Config{Partitions: 4}); err != nil {
 			return err
 		}
 		producer, customer := topiclog.SharedProducer(n.System(), "orders"), []byte("abc")

@@ -14,7 +14,7 @@ import (
 )
 
 func writeAndRead(ctx context.Context, n *node.Node) error {
-	if err := n.Topics().Create(ctx, "orders", topic.Config{Partitions: 4}); err != nil {
+	if err := n.Topics().Ensure(ctx, "orders", topic.Config{Partitions: 4}); err != nil {
 		return err
 	}
 	logs := topiclog.NewClient(n)

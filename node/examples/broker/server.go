@@ -2,11 +2,13 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/cli"
@@ -33,8 +35,9 @@ func (s server) create(r *http.Request) ([]byte, error) {
 	if answer, err := s.count(r); !errors.Is(err, partition.ErrNotFound) {
 		return answer, err
 	}
-	err := s.Topics().Create(r.Context(), r.PathValue("topic"), topic.Config{Partitions: 1})
-	if err != nil && !errors.Is(err, partition.ErrAlreadyExists) {
+	ctx, cancel := context.WithTimeout(r.Context(), 5*time.Second) // Ensure would wait for missing nodes for ever
+	defer cancel()
+	if err := s.Topics().Ensure(ctx, r.PathValue("topic"), topic.Config{Partitions: 1}); err != nil {
 		return nil, err
 	}
 	return s.count(r)

@@ -3,13 +3,11 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -46,8 +44,7 @@ func button(ctx actor.Context) {
 }
 
 func serve(ctx context.Context, n *cli.Node) error {
-	err := n.Topics().Create(ctx, "clicks", topic.Config{Partitions: 16})
-	if err != nil && !errors.Is(err, partition.ErrAlreadyExists) {
+	if err := n.Topics().Ensure(ctx, "clicks", topic.Config{Partitions: 16}); err != nil {
 		return err
 	}
 	root := n.System().Root

@@ -54,7 +54,7 @@ type answer struct {
 func (s server) open(ctx context.Context, r request) (a answer, err error) {
 	_, a.end, err = s.logs.Bounds(ctx, r.topic, r.partition)
 	if errors.Is(err, partition.ErrNotFound) && r.partition == 0 {
-		if err = s.create(ctx, r.topic); err == nil || errors.Is(err, partition.ErrAlreadyExists) {
+		if err = s.create(ctx, r.topic); err == nil {
 			_, a.end, err = s.logs.Bounds(ctx, r.topic, r.partition)
 		}
 	}
@@ -62,9 +62,9 @@ func (s server) open(ctx context.Context, r request) (a answer, err error) {
 }
 
 func (s server) create(ctx context.Context, name string) error {
-	err := s.topics.Create(ctx, name, topic.Config{Partitions: 1, Settings: &topic.Settings{"log.compression": "s2"}})
+	err := s.topics.Ensure(ctx, name, topic.Config{Partitions: 1, Settings: &topic.Settings{"log.compression": "s2"}})
 	if errors.Is(err, partition.ErrInvalid) { // during an upgrade, some nodes don't know the setting yet
-		return s.topics.Create(ctx, name, topic.Config{Partitions: 1})
+		return s.topics.Ensure(ctx, name, topic.Config{Partitions: 1})
 	}
 	return err
 }

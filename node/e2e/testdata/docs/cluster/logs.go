@@ -1,11 +1,9 @@
 package page
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -17,7 +15,7 @@ import (
 func init() { validate(topics) }
 
 func _() error {
-	// insert: n.Topics().Create(
+	// insert: n.Topics().Ensure(
 	return nil
 }
 
