@@ -128,7 +128,7 @@ func (n *Node) Err() error { return n.node.Err() }
 // Fault returns why the replica takes no part in its group although the node runs, or nil. It doesn't block.
 // [Config.OnFault] reports each new fault. Having no leader is none: see [Node.Leader].
 //
-// [consensus.ErrHalted] shows about a second after the replica has halted, for example because Apply has panicked or
-// its files are damaged. A damaged replica is rebuilt from the leader, and then Fault returns nil again. [ErrRemoved]
-// shows once the node has learned of its removal, which takes up to 15 seconds if it can reach a member.
+// [consensus.ErrHalted] shows about a second after the replica has halted, for example because Apply has panicked. A
+// replica with damaged files is rebuilt from the leader, so it has this fault only while that takes more than a minute.
+// [ErrRemoved] shows once the node has learned of its removal, which takes up to 15 seconds if it can reach a member.
 func (n *Node) Fault() error { return n.replica.fault.Get() }

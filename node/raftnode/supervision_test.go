@@ -74,6 +74,38 @@ func TestHaltIsReported(t *testing.T) {
 	})
 }
 
+func TestDamageIsAFaultOnlyWithoutARebuild(t *testing.T) {
+	faults := make(chan error, 100)
+	simulate(t, Config{OnFault: func(err error) { faults <- err }}, func(w *world) {
+		h := w.members[2]
+		restartDamaged := func() {
+			w.allWork()
+			last := h.report().GetLastIndex()
+			w.RunFor(time.Second)
+			h.crash()
+			h.start()
+			w.RunUntil(func() bool { return h.replica.group.Store != nil }, patience) // a damaged disk wouldn't open
+			h.disk.DamageEntry(w.config.Group, last)
+		}
+		restartDamaged()
+		w.net.Isolate(h.machine.ID())
+		w.RunFor(55 * time.Second)
+		if status := h.report(); !status.GetDamaged() || h.Fault() != nil || len(faults) > 0 {
+			w.t.Fatalf("got the fault %v with %v, want damage and no fault yet", h.Fault(), status)
+		}
+		_ = h.reportsFault(faults, consensus.ErrHalted, 10*time.Second)
+		w.net.ClearFaults()
+		w.RunUntil(func() bool { return h.Fault() == nil }, 2*time.Minute)
+		w.must(h.Fault())
+
+		restartDamaged()
+		h.works()
+		if len(faults) > 0 {
+			w.t.Errorf("a replica that was rebuilt at once has reported %v", <-faults)
+		}
+	})
+}
+
 func TestRemovalIsReported(t *testing.T) {
 	for name, cfg := range map[string]Config{"alone": {}, "membership": withMembership()} {
 		t.Run(name, func(t *testing.T) {

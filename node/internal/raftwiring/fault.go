@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
@@ -11,14 +12,20 @@ import (
 // ErrRemoved is the fault of a replica that its group has removed.
 var ErrRemoved = errors.New("this node was removed from its group: to join again, start it with an empty data directory")
 
+// rebuildGrace is how long a damaged replica may wait for its rebuild before that counts as a fault. Otherwise a
+// supervisor that restarts the node at each fault would never let the rebuild finish.
+const rebuildGrace = time.Minute
+
 // Fault holds the reason why a node's replica takes no part in its group. The locator keeps it up to date. It is safe
 // for concurrent use.
 type Fault struct {
 	// Notify, if set, gets each new fault on a goroutine of its own, so that it may wait for the node to stop.
 	Notify func(error)
 
-	mu  sync.Mutex
-	err error
+	mu      sync.Mutex // guards the fields below
+	err     error
+	soundAt time.Duration // when the replica was last seen without damage, or first seen at all
+	seen    bool
 }
 
 // Get returns nil if the replica has no fault.
@@ -28,17 +35,21 @@ func (f *Fault) Get() error {
 	return f.err
 }
 
-// set takes the reason for which the replica has halted, or "".
-func (f *Fault) set(halted string, removed bool) {
+// update takes the replica's status at a time since boot.
+func (f *Fault) update(status *consensus.Status, removed bool, now time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !status.GetDamaged() || !f.seen {
+		f.soundAt, f.seen = now, true
+	}
+	awaitsRebuild := status.GetDamaged() && now-f.soundAt < rebuildGrace
 	var err error
 	switch {
-	case halted != "":
-		err = fmt.Errorf("%w: %s", consensus.ErrHalted, halted)
+	case status.GetHalted() != "" && !awaitsRebuild:
+		err = fmt.Errorf("%w: %s", consensus.ErrHalted, status.GetHalted())
 	case removed:
 		err = ErrRemoved
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	isNew := err != nil && (f.err == nil || f.err.Error() != err.Error())
 	f.err = err
 	if isNew && f.Notify != nil {

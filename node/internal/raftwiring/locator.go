@@ -102,7 +102,7 @@ func (l *locator) check(ctx actor.Context) {
 			l.newest = report{}
 		}
 		l.tellReplica(ctx)
-		l.fault.set(status.GetHalted(), l.removedAt() != 0)
+		l.fault.update(status, l.removedAt() != 0, env.Boot())
 		interval := searchInterval
 		if status.GetLeader() == nil && l.removedAt() == 0 {
 			interval = askTimeout
