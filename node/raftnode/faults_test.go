@@ -232,8 +232,16 @@ func TestOldDiskOfARunningNodeHalts(t *testing.T) {
 
 // TestRaftAlone takes a group through all these faults in a random order. Two of three seeds write meanwhile.
 func TestRaftAlone(t *testing.T) {
+	throughAllFaults(t, Config{})
+}
+
+func TestRaftWithMembership(t *testing.T) {
+	throughAllFaults(t, withMembership())
+}
+
+func throughAllFaults(t *testing.T, cfg Config) {
 	await.Medium(t)
-	simulate(t, Config{}, func(w *world) {
+	simulate(t, cfg, func(w *world) {
 		random := w.SeededRand("faults")
 		pick := func() *host { return w.members[random.IntN(len(w.members))] }
 		w.join()
@@ -297,6 +305,9 @@ func TestRaftAlone(t *testing.T) {
 			w.t.Logf("at %v: fault %d", w.Now(), i)
 			faults[i]()
 			w.allWork()
+			if cfg.Membership != nil {
+				w.ringOf(w.members...)
+			}
 		}
 	})
 }
