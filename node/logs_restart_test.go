@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -48,12 +49,20 @@ func TestLogClientGoesOnWithANewNode(t *testing.T) {
 		outcomes[event] = err
 	}
 	for round := range 4 {
-		n, err := node.Start(ctx, system, f.config(0), node.WithKinds(topiclog.Topics("*", topiclog.Files("events"))))
+		registry := prometheus.NewRegistry()
+		n, err := node.Start(ctx, system, f.config(0), node.WithMetrics(registry, registry), node.WithKinds(topiclog.Topics("*", topiclog.Files("events"))))
 		must(err)
 		defer func() { _ = n.Shutdown(ctx) }()
 		must(topics.Ensure(ctx, "orders", topic.Config{Partitions: 1, ReplicationFactor: 1}))
 		producer.Resume(0)
 		must(producer.Produce(ctx, topiclog.Record{Key: []byte("k"), Data: []byte("first")}))
+		for _, name := range []string{"rivven_topiclog_appended_bytes_total", "rivven_producer_failed_events_total"} {
+			families, err := registry.Gather()
+			must(err)
+			if !strings.Contains(fmt.Sprint(families), name) {
+				t.Errorf("node %d lacks the metric %s", round+1, name)
+			}
+		}
 		if round == 3 {
 			break
 		}

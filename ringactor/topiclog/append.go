@@ -98,7 +98,7 @@ func (c *Client) append(ctx context.Context, a *dispatch.Append, writer, sequenc
 	}
 	now := c.node.Env.Boot()
 	if !c.room.take(a.Name, size, now) {
-		c.node.Refusals.Add(1)
+		c.node.Meters().Refusals.Add(1)
 		return Cursor{}, a.Explain(fmt.Errorf("%w: this client has too many appends waiting, of at most %d MiB", partition.ErrBusy, maxAppending>>20))
 	}
 	defer func() { c.room.give(a.Name, size, now, err == nil) }()

@@ -173,7 +173,7 @@ func (p *Producer) add(name dispatch.Name, event []byte, done func(Cursor, error
 // enqueue copies an event into its lane's last batch, and returns that batch. The caller holds the lock.
 func (p *Producer) enqueue(name dispatch.Name, event []byte, done func(Cursor, error)) (*producedEvents, error) {
 	if p.refusal = p.client.ready(); p.refusal != nil {
-		p.client.node.Producers.Failed.Add(1)
+		p.client.node.Meters().Producers.Failed.Add(1)
 		return nil, p.refusal
 	}
 	l, size := p.lanes[name.Partition], len(event)+producedOverhead
@@ -183,11 +183,11 @@ func (p *Producer) enqueue(name dispatch.Name, event []byte, done func(Cursor, e
 	switch {
 	case l.failure != nil:
 		l.failedAt = p.client.node.Env.Boot()
-		p.client.node.Producers.Failed.Add(1)
+		p.client.node.Meters().Producers.Failed.Add(1)
 		_ = p.startActor() // only to report the stop
 		return nil, stoppedBy(l.failure)
 	case l.bytes > 3*(maxProducing-p.bytes-size): // so a partition that is down leaves room for the others
-		p.client.node.Refusals.Add(1)
+		p.client.node.Meters().Refusals.Add(1)
 		return nil, errProducerFull
 	}
 	if err := p.startActor(); err != nil {

@@ -31,6 +31,7 @@ const stopReportedFor = 5 * time.Minute
 // predecessor only while that is in flight. So each burst is a chain of its own, and a log may forget a quiet producer.
 type producerActor struct {
 	*Producer
+	health  *dispatch.ProducerHealth
 	waiters []*actor.PID
 	alarm   actors.Alarm
 	// seen is how many batches had been made when the alarm was set.
@@ -79,7 +80,8 @@ func (p *Producer) startActor() error {
 	if p.actor != nil {
 		return nil
 	}
-	a, name := &producerActor{Producer: p}, fmt.Sprintf("%s/producer-%x-%d", exchange.Name, p.writer, p.spawned)
+	a := &producerActor{Producer: p, health: p.client.node.Meters().Producers}
+	name := fmt.Sprintf("%s/producer-%x-%d", exchange.Name, p.writer, p.spawned)
 	p.spawned++
 	pid, err := p.client.node.Life.Spawn(name, func() actor.Actor { return a })
 	if err != nil {
@@ -161,7 +163,7 @@ func (a *producerActor) abandon(ctx actor.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.reported > 0 {
-		a.client.node.Producers.AddStopped(ctx, a.topic, -a.reported, nil)
+		a.health.AddStopped(ctx, a.topic, -a.reported, nil)
 	}
 	a.actor, a.due = nil, nil
 	a.wakeWaiters(ctx)
@@ -179,7 +181,7 @@ func (a *producerActor) reportStops(ctx actor.Context) {
 		}
 	}
 	if stopped > 0 || a.reported > 0 {
-		a.client.node.Producers.AddStopped(ctx, a.topic, stopped-a.reported, example)
+		a.health.AddStopped(ctx, a.topic, stopped-a.reported, example)
 		a.reported = stopped
 	}
 }
@@ -289,10 +291,10 @@ func (a *producerActor) take(ctx actor.Context, l *lane, failure error) (taken [
 
 // stop fails all batches of a lane. A later batch can have been stored only together with the first.
 func (a *producerActor) stop(ctx actor.Context, l *lane, failure error) {
-	health, failed := a.client.node.Producers, a.take(ctx, l, failure)
-	health.LogFailure(ctx, l.name, failure, l.failure != nil)
+	failed := a.take(ctx, l, failure)
+	a.health.LogFailure(ctx, l.name, failure, l.failure != nil)
 	for i, b := range failed {
-		health.Failed.Add(uint64(b.batch.Count))
+		a.health.Failed.Add(uint64(b.batch.Count))
 		err := failure
 		if b.append != nil {
 			_ = b.append.Leave(nil)

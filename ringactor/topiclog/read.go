@@ -69,7 +69,7 @@ func (c *Client) addReader(n dispatch.Name) error {
 	case c.err != nil:
 		return n.Explain(c.err)
 	case count > maxReaders:
-		c.node.Refusals.Add(1)
+		c.node.Meters().Refusals.Add(1)
 		return n.Explain(fmt.Errorf("%w: this client has %d readers", partition.ErrBusy, maxReaders))
 	}
 	return nil

@@ -27,7 +27,7 @@ var ErrStopped = fmt.Errorf("%w: the node has stopped", partition.ErrUnavailable
 // belongs to that node. It is safe for concurrent use.
 type Node struct {
 	system *actor.ActorSystem
-	// phase rises when a node stops, and when the next one starts. So it is odd in between. It changes only under mu.
+	// phase rises when a node starts or stops, and is odd from a stop until the next start. It changes only under mu.
 	phase atomic.Uint64
 
 	mu      sync.Mutex
@@ -74,9 +74,7 @@ func Begin(ctx actor.Context) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.Err() != nil {
-		n.phase.Add(1)
-	}
+	n.phase.Store(n.Phase()/2*2 + 2) // the next even number
 	return nil
 }
 
@@ -88,7 +86,7 @@ func (n *Node) Err() error {
 	return nil
 }
 
-// Phase returns a number that changes whenever a node stops, or a later one starts.
+// Phase returns a number that changes whenever a node starts or stops.
 func (n *Node) Phase() uint64 { return n.phase.Load() }
 
 // Spawn starts an actor in the node's supervision tree, unless it has already started one with that id which still

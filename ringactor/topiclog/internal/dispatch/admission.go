@@ -83,7 +83,7 @@ func (q *queue) refuseLate(ctx actor.Context, bytes int, now time.Duration) {
 		size := a.Batch.WireSize()
 		mayRefuse := ahead < bytes && !a.OnlyCall && a.doubtEpoch == 0
 		if mayRefuse && q.ticket.Misses(a.since, a.Deadline, q.delay(ahead+size, now)+q.delay(size, now), now) {
-			q.Refusals.Add(1)
+			q.Meters().Refusals.Add(1)
 			return errLinkFull
 		}
 		ahead += size

@@ -54,16 +54,15 @@ type Dispatcher struct {
 	Life          *lifetime.Node
 	Env           actors.Env
 	View          *topicview.View
-	// Refusals counts the calls that have met a limit of a client or a producer.
-	Refusals  actors.Counter
-	Producers *ProducerHealth
 
 	system  *actor.ActorSystem
 	gate    *exchange.Gate
 	tickets atomic.Uint64
 	links   links
-	// runsIn is the last phase of Life in which the actors were started, or nil.
-	runsIn atomic.Pointer[uint64]
+	// runsIn is the last phase of Life in which the actors were started, or nil. It and meters change under starting.
+	runsIn   atomic.Pointer[uint64]
+	meters   atomic.Pointer[Meters]
+	starting sync.Mutex
 	// fence counts the appends that have ended with unknown outcomes, and rises before their callers return. Requests carry
 	// it with the id, so that a leader can refuse such an append if the caller's next one has overtaken it.
 	fence atomic.Uint64
@@ -93,8 +92,7 @@ func Of(as *actor.ActorSystem) (*Dispatcher, error) {
 		PID: as.NewLocalPID(actorName), Exchange: as.NewLocalPID(exchange.Name), Life: lifetime.Of(as), Env: system.Env(), View: topicview.Of(as),
 		system: as, gate: exchange.GateOf(as), links: links{byNode: map[uint64]link{}},
 	}
-	d.Refusals = system.Metrics().Counter("rivven_topiclog_client_refusals_total", "Times that a client or a producer on this node had no room for a further append, event or reader.")
-	d.Producers = newProducerHealth(system.Metrics())
+	d.meters.Store(newMeters(system.Metrics()))
 	d.id = d.NewWriter()
 	d.tickets.Store(d.id >> 1)
 	as.Extensions.Register(d)
@@ -104,8 +102,13 @@ func Of(as *actor.ActorSystem) (*Dispatcher, error) {
 // Start makes sure that the node runs the exchange and the dispatcher's actor. It precedes each request, and costs
 // next to nothing if they do. Errors: [lifetime.ErrStopped], and one that names an actor of the app which is in the way.
 func (d *Dispatcher) Start() error {
+	if d.runs(d.Life.Phase()) {
+		return nil
+	}
+	d.starting.Lock()
+	defer d.starting.Unlock()
 	phase := d.Life.Phase()
-	if last := d.runsIn.Load(); last != nil && *last == phase {
+	if d.runs(phase) {
 		return nil
 	}
 	if _, err := exchange.Start(d.system); err != nil {
@@ -118,9 +121,32 @@ func (d *Dispatcher) Start() error {
 	case err != nil:
 		return err
 	}
+	d.meters.Store(newMeters(actors.Of(d.system.Root).Metrics()))
 	d.runsIn.Store(new(phase))
 	return nil
 }
+
+func (d *Dispatcher) runs(phase uint64) bool {
+	last := d.runsIn.Load()
+	return last != nil && *last == phase
+}
+
+// Meters tell the operators of one node about its clients. Each node may have another registry for its metrics.
+type Meters struct {
+	// Refusals counts the calls that have met a limit of a client or a producer.
+	Refusals  actors.Counter
+	Producers *ProducerHealth
+}
+
+func newMeters(m actors.Metrics) *Meters {
+	return &Meters{
+		Refusals:  m.Counter("rivven_topiclog_client_refusals_total", "Times that a client or a producer on this node had no room for a further append, event or reader."),
+		Producers: newProducerHealth(m),
+	}
+}
+
+// Meters returns those of the last node on which the actors were started.
+func (d *Dispatcher) Meters() *Meters { return d.meters.Load() }
 
 // Manager returns the running node's partition manager. A PID that was kept could still point to that of an earlier node.
 func (d *Dispatcher) Manager() *actor.PID { return d.system.NewLocalPID(actors.NameRing) }

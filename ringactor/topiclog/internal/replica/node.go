@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
@@ -19,9 +20,11 @@ import (
 // The numbers of storage calls that run at once on a node. Each may block a thread, and each read holds a megabyte or two.
 const maxWriting, maxReading = 64, 16
 
-// node is what all replicas in one actor system share. It outlives their node, because a call of the storage may.
-// It is safe for concurrent use.
+// node is what all replicas of a running node share. It is safe for concurrent use.
 type node struct {
+	*storages
+	// phase tells it apart from an earlier node in the same actor system.
+	phase    uint64
 	exchange *actor.PID
 	gate     *exchange.Gate
 	view     *topicview.View
@@ -37,17 +40,20 @@ type node struct {
 	tables                        writertable.Budget
 	lastingWriters, singleWriters actors.Gauge
 
+	appendedBytes, repeats, unknowns, refusals actors.Counter
+	damage, mendedBytes, scrubbedBytes         actors.Counter
+	logSyncs, journalSyncs, journalRefusals    actors.Counter
+	waiting                                    actors.Gauge
+}
+
+// storages passes from one node to the next in an actor system, because a call of a storage can outlive its node.
+type storages struct {
 	mu sync.Mutex
 	// inUse has the partitions whose storage an actor has open, or a job that has outlived its actor.
 	inUse map[topic.Key]bool
 	// damaged describes the damage of the logs that can't be mended in place.
 	damaged     map[topic.Key]error
 	lastWarning string
-
-	appendedBytes, repeats, unknowns, refusals actors.Counter
-	damage, mendedBytes, scrubbedBytes         actors.Counter
-	logSyncs, journalSyncs, journalRefusals    actors.Counter
-	waiting                                    actors.Gauge
 }
 
 var (
@@ -68,13 +74,17 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	registering.Lock()
 	defer registering.Unlock()
 	system := actors.Of(ctx)
-	if n, ok := system.Extensions.Get(extensionID).(*node); ok {
-		return n, nil
+	phase, kept := lifetime.Of(ctx.ActorSystem()).Phase(), &storages{inUse: map[topic.Key]bool{}, damaged: map[topic.Key]error{}}
+	if last, ok := system.Extensions.Get(extensionID).(*node); ok {
+		if last.phase == phase {
+			return last, nil
+		}
+		kept = last.storages
 	}
 	m := system.Metrics()
 	const waitingJobs = "Calls of the logs' storage that wait for their turn. A node runs 64 that write and 16 that read."
 	n := &node{
-		exchange: pid, view: topicview.Of(ctx.ActorSystem()), log: system.Log().Named("topiclog"), inUse: map[topic.Key]bool{}, damaged: map[topic.Key]error{},
+		storages: kept, phase: phase, exchange: pid, view: topicview.Of(ctx.ActorSystem()), log: system.Log().Named("topiclog"),
 		writing:       pool{free: maxWriting, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "write")},
 		reading:       pool{free: maxReading, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "read")},
 		appendedBytes: m.Counter("rivven_topiclog_appended_bytes_total", "Bytes of the events that this node has appended as a leader."),
