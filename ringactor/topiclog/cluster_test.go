@@ -80,7 +80,13 @@ func scripted(s testkit.Scenario, script func(c *cluster)) testkit.Scenario {
 	var c *cluster
 	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return countingDisk{c.Node(int(h.Node)).AppDisk(), c} })
 	s.For, s.Kinds = time.Millisecond, []ringactor.Kind{topiclog.Topics("*s", files), topiclog.Topics("own", ownStorage{files})}
-	s.Configure = func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" }
+	configure := s.Configure
+	s.Configure = func(id int, cfg *node.Config) {
+		cfg.Raft.Profile = ""
+		if configure != nil {
+			configure(id, cfg)
+		}
+	}
 	s.Setup = func(w *testkit.World) {
 		c = &cluster{World: w, clients: map[*node.Node]*topiclog.Client{}}
 		w.AwaitLeader(time.Minute)

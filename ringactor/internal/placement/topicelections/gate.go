@@ -60,13 +60,13 @@ func (c *Cluster) judge(moves []placement.ReplicaMove, copying []*metadata.Parti
 	}
 	g.findStarved(g.countPromises(copying))
 	for _, m := range moves {
-		if !isOptional(m) {
+		if !onlyEvensOut(m.Reason) {
 			g.pass(m)
 		}
 	}
-	g.shed()
+	g.shed(moves)
 	for _, m := range moves {
-		if isOptional(m) && g.diverted[partitionKey{m.Name, m.Index}] == nil {
+		if onlyEvensOut(m.Reason) && g.diverted[partitionKey{m.Name, m.Index}] == nil {
 			g.pass(m)
 		}
 	}
@@ -153,6 +153,9 @@ type newCopy struct {
 	from     uint64
 }
 
+// isRequired reports whether the copy is for a repair, a drain or a higher replication factor.
+func (c *newCopy) isRequired() bool { return c.mark > hotMark }
+
 // moveTo returns the move that makes only this copy.
 func (c *newCopy) moveTo(node uint64) placement.ReplicaMove {
 	m := placement.ReplicaMove{Name: c.p.Topic, Index: c.p.Partition, Reason: c.reason, Added: []uint64{node}}
@@ -166,8 +169,10 @@ func (c *newCopy) moveTo(node uint64) placement.ReplicaMove {
 
 func (g *gate) markFor(p *metadata.Partition, m placement.ReplicaMove) int64 {
 	switch {
-	case isOptional(m):
+	case onlyEvensOut(m.Reason):
 		return balanceMark
+	case isOptional(m):
+		return hotMark
 	case g.liveCopies(p) < int(g.State.Topic(p.Topic).MinIsr):
 		return rescueMark
 	}

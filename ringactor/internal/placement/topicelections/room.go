@@ -9,9 +9,9 @@ import (
 
 // These marks are percentages of the room that logs may use on a disk. A node pauses its copying at 95.
 const (
-	// balanceMark limits the moves that can as well be left undone. It lies far below hotMark, so that they never undo a shedding.
+	// balanceMark limits the moves that only even out counts. It lies far below hotMark, so that they never undo a shedding.
 	balanceMark = 70
-	// A disk above hotMark sheds replicas.
+	// A disk above hotMark sheds replicas. Spreading over zones and racks may fill a disk up to it.
 	hotMark = 85
 	// repairMark limits repairs, drains and higher replication factors, and rescueMark those of a partition that can't write.
 	repairMark = 90
@@ -30,6 +30,8 @@ type Disk struct {
 	sizes          map[partitionKey]int64 // of largest
 	// unlisted describes each of the other logs. It is unknown if there are none.
 	unlisted logSize
+	// inLogs adds up the listed and the other logs.
+	inLogs int64
 }
 
 // LogSize is the size of a node's copy of a partition.
@@ -51,11 +53,13 @@ func NewDisk(used, capacity int64, largest []LogSize, others int) *Disk {
 	rest := used
 	for _, l := range largest {
 		d.sizes[partitionKey{l.Topic, l.Partition}] = l.Bytes
+		d.inLogs += l.Bytes
 		rest -= l.Bytes
 	}
 	if others > 0 && len(largest) > 0 {
 		most := largest[len(largest)-1].Bytes
 		d.unlisted = logSize{known: true, likely: min(max(rest, 0)/int64(others), most), most: most}
+		d.inLogs += d.unlisted.likely * int64(others)
 	}
 	return d
 }

@@ -22,7 +22,7 @@ func (g *gate) targetFor(c *newCopy, wanted uint64) uint64 {
 	case onlyEvensOut(c.reason), c.size.known && c.p.Move == nil && g.fitsNowhere(c.size.most, c.mark):
 		return 0
 	}
-	lacksReplica := c.mark != balanceMark && !g.isSound(c.p, c.from)
+	lacksReplica := c.isRequired() && !g.isSound(c.p, c.from)
 	return g.search(c, g.crowding(c, wanted), lacksReplica)
 }
 
@@ -56,7 +56,7 @@ func (g *gate) search(c *newCopy, limit neighbours, mayCrowd bool) uint64 {
 		case !spreads && (!mayCrowd || len(good) > 0), !g.mayTake(c, node):
 		case spreads && !slices.Contains(g.Avoided, node):
 			good = append(good, node)
-		case c.mark != balanceMark:
+		case c.isRequired():
 			others = append(others, node)
 		}
 	}
