@@ -3,14 +3,24 @@ package topicelections
 import (
 	"cmp"
 	"slices"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // enoughChoices ends a search for a target. The better of two spreads the replicas well, and a large cluster isn't searched for each move.
 const enoughChoices = 2
 
+// fits reports whether a copy leaves the node's disk below its mark. A copy of unknown size fits anywhere, except for
+// the balance, which would otherwise move a new topic to the disks that it has just avoided.
 func (g *gate) fits(c *newCopy, node uint64) bool {
 	d := g.Rooms[node].diskFor(c.p.Topic)
-	return d == nil || !c.size.known || d.lack(g.promised[d]+d.yetToCopy(c.p, node, c.size.most), c.mark) == 0
+	if d == nil {
+		return true
+	}
+	if !c.size.known && (c.mark != balanceMark || slices.ContainsFunc(c.p.Copies, (*metadata.Copy).GetOwnProtocol)) {
+		return true
+	}
+	return d.lack(g.promised[d]+d.yetToCopy(c.p, node, c.size.most), c.mark) == 0
 }
 
 // targetFor returns the wanted node if it has room, or else another that serves the move's purpose, or 0. Only a
