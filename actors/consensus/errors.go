@@ -15,6 +15,9 @@ import (
 
 // The errors of a group's answers, for errors.Is. Each [Code] has one. [ErrUnknownOutcome], [ErrInvalid],
 // [ErrTooLarge], [ErrBusy] and [ErrOverBudget] also match the errors with their names in packages partition, ringactor and coord.
+//
+// A proposal that fails with [ErrShuttingDown] or [ErrHalted] had no effect. If a replica stops or halts after it has
+// appended the proposal, the error is [ErrUnknownOutcome].
 var (
 	ErrNotLeader      = errors.New("not the leader")
 	ErrDropped        = errors.New("proposal dropped, it had no effect")
