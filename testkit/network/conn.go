@@ -36,8 +36,12 @@ type stream struct {
 	class     actors.Class
 	out       transport.Outbox
 	scheduled bool
-	inFlight  int
 	lastAt    time.Duration // when what was sent last arrives; later data does not overtake it
+	window    window
+	// run has the frames that are being sent. So many of its bytes are unsent, and so many of all runs haven't arrived.
+	run               *packet
+	unsent, unarrived int
+	isWaking          bool // it goes on when the next acknowledgement is back
 }
 
 func (c *conn) ID() uint64           { return c.id }
@@ -96,7 +100,8 @@ type packet struct {
 	link    *link
 	deliver func(to *conn) // nil: frames of a stream
 	stream  *stream
-	frames  []byte // used again with the packet
+	size    int    // what it takes of the link and the window
+	frames  []byte // used again with the packet; of a run that travels in pieces, only the last has them
 }
 
 // maxPooledBytes bounds the buffers that are used again.
@@ -141,9 +146,9 @@ func (c *conn) send(p *packet) {
 	if p.stream != nil {
 		last = &p.stream.lastAt
 	}
-	n.sent += len(p.frames)
+	n.sent += p.size
 	if from != to {
-		d += p.link.queueing(len(p.frames), n.model, n.world.Now())
+		d += p.link.queueing(p.size, n.model, n.world.Now())
 	}
 	*last = max(n.world.Now()+d, *last)
 	n.world.Post(*last-n.world.Now(), p)
@@ -173,7 +178,7 @@ func (p *packet) arrive() {
 	case p.deliver != nil:
 		p.deliver(to)
 	default:
-		p.stream.arrived(len(p.frames))
+		p.stream.arrived(p.size)
 		if to.receiving != nil {
 			p.receive(to)
 			return
@@ -232,10 +237,12 @@ func (l *stream) Run() {
 	}
 }
 
-// window grows with a link that is long and wide, as QUIC's does.
-func (c *conn) window() int {
-	m := c.transport.network.model
-	return min(max(window, int(float64(m.Bandwidth)*2*m.Latency.Min.Seconds())), maxWindow)
+// shortestLatency draws no random number, so acknowledgements don't change the fate of other packets.
+func (c *conn) shortestLatency() time.Duration {
+	if c.endpoint() == c.peer.endpoint() {
+		return localLatency
+	}
+	return c.transport.network.model.Latency.Min + c.link().delay
 }
 
 // transmit encodes what waits, as long as the window is open.
@@ -245,14 +252,17 @@ func (l *stream) transmit() {
 		return
 	}
 	l.scheduled = false
-	for !c.gone && l.out != nil && l.inFlight < c.window() && l.transmitNext() {
+	n := c.transport.network
+	l.window.advance(n.world.Now(), windowLimit(c.link().bandwidthIn(n.model), 2*c.shortestLatency()))
+	for !c.gone && l.out != nil && !l.window.isFull() && l.transmitNext() {
 	}
+	l.awaitWindow()
 	c.tryFinish()
 }
 
-// transmitNext sends a datagram, or a run of frames, each behind its length. It returns false if none waits.
+// transmitNext sends a datagram, or a piece of a run of frames, each behind its length. It returns false if none waits.
 func (l *stream) transmitNext() bool {
-	c := l.conn
+	c, n := l.conn, l.conn.transport.network
 	if l.class == actors.Datagram {
 		b := l.out.Fill(nil)
 		if len(b) > 0 {
@@ -260,26 +270,46 @@ func (l *stream) transmitNext() bool {
 		}
 		return len(b) > 0
 	}
-	p := c.transport.network.takePacket()
-	p.frames = l.out.Fill(p.frames)
-	if len(p.frames) == 0 {
-		c.transport.network.freePacket(p)
+	if l.unsent == 0 {
+		l.run = n.takePacket()
+		l.run.frames = l.out.Fill(l.run.frames)
+		l.unsent = len(l.run.frames)
+	}
+	if l.unsent == 0 {
+		n.freePacket(l.run)
 		return false
 	}
-	l.inFlight += len(p.frames)
-	p.from, p.stream = c, l
+	p, size := l.run, l.window.take(l.unsent)
+	if size < l.unsent {
+		p = n.takePacket()
+	}
+	l.unsent -= size
+	l.unarrived += size
+	p.from, p.stream, p.size = c, l, size
 	c.send(p)
 	return true
 }
 
-// arrived frees the window that the data took.
+// arrived sends the acknowledgement on its way.
 func (l *stream) arrived(size int) {
-	full := l.inFlight >= l.conn.window()
-	l.inFlight -= size
-	if full {
-		l.conn.scheduleSend(l.class)
+	c := l.conn
+	l.unarrived -= size
+	l.window.acks = append(l.window.acks, ack{at: c.transport.network.world.Now() + c.peer.shortestLatency(), size: size})
+	l.awaitWindow()
+	c.tryFinish()
+}
+
+// awaitWindow makes an event of the next acknowledgement, if the stream is waiting for it.
+func (l *stream) awaitWindow() {
+	if l.isWaking || !l.window.isFull() || len(l.window.acks) == 0 {
+		return
 	}
-	l.conn.tryFinish()
+	w := l.conn.transport.network.world
+	l.isWaking = true
+	w.After(max(l.window.acks[0].at-w.Now(), 0), func() {
+		l.isWaking = false
+		l.conn.scheduleSend(l.class)
+	})
 }
 
 func (c *conn) frames(class actors.Class, b []byte) {
@@ -390,7 +420,7 @@ func (c *conn) tryFinish() {
 		return
 	}
 	for class := range c.streams {
-		if l := &c.streams[class]; l.scheduled || l.inFlight > 0 {
+		if l := &c.streams[class]; l.scheduled || l.unarrived > 0 || l.window.isFull() {
 			return
 		}
 	}

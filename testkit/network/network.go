@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"strconv"
 	"time"
@@ -50,6 +51,8 @@ type link struct {
 
 	delay time.Duration // see Degrade
 	loss  float64
+
+	bandwidth int // see Narrow
 }
 
 // New makes a network without nodes.
@@ -76,12 +79,15 @@ func (n *Network) SentBytes() int { return n.sent }
 
 // queueing is how long size bytes wait until the link has sent them and all before them.
 func (l *link) queueing(size int, m Model, now time.Duration) time.Duration {
-	if m.Bandwidth == 0 {
+	bandwidth := l.bandwidthIn(m)
+	if bandwidth == 0 {
 		return 0
 	}
-	l.busyUntil = max(l.busyUntil, now) + time.Duration(size)*time.Second/time.Duration(m.Bandwidth)
+	l.busyUntil = max(l.busyUntil, now) + time.Duration(size)*time.Second/time.Duration(bandwidth)
 	return l.busyUntil - now
 }
+
+func (l *link) bandwidthIn(m Model) int { return cmp.Or(l.bandwidth, m.Bandwidth) }
 
 // Model returns the model in force.
 func (n *Network) Model() Model { return n.model }
@@ -224,6 +230,15 @@ func (n *Network) Degrade(i int, delay time.Duration, loss float64) {
 	}
 }
 
+// Narrow gives the links from and to a node a bandwidth of their own, in bytes per second. 0 restores the model's, and
+// so does ClearFaults.
+func (n *Network) Narrow(i, bandwidth int) {
+	for other := 1; other <= len(n.endpoints); other++ {
+		n.link(i, other).bandwidth = bandwidth
+		n.link(other, i).bandwidth = bandwidth
+	}
+}
+
 // loses draws whether a packet is lost.
 func (l *link) loses(m Model) bool { return m.Loss+l.loss > 0 && l.rand.Float64() < m.Loss+l.loss }
 
@@ -276,7 +291,7 @@ func (n *Network) ClearFaults() {
 		for b := 1; b <= len(n.endpoints); b++ {
 			l := n.link(a, b)
 			l.cut, l.held, l.noDatagrams, l.noStreams, l.busyUntil = false, 0, 0, 0, 0
-			l.delay, l.loss = 0, 0
+			l.delay, l.loss, l.bandwidth = 0, 0, 0
 			l.heals++
 			n.release(l)
 		}

@@ -15,8 +15,6 @@ import (
 const (
 	handshakeTimeout = 5 * time.Second
 	idleTimeout      = 10 * time.Second // as QUIC's for connections with streams
-	// window is how many bytes of a stream may be in flight; the rest stays in the bounded queue of the session core.
-	window, maxWindow = 256 << 10, 6 << 20
 	// localLatency is how long a packet from a node to itself takes.
 	localLatency = 20 * time.Microsecond
 )
