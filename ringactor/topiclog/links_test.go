@@ -51,8 +51,7 @@ func TestFollowerThatHoldsUpAFullLinkLeaves(t *testing.T) {
 	}{
 		{"hung-disk", 5 * time.Second, func(l *fullLink) { l.Node(3).AppDisk().SetModel(testkit.AppDiskModel{Stalled: true}) }},
 		{"silent", 5 * time.Second, func(l *fullLink) { l.lose(l.Node(3), func(*logpb.Frame) bool { return true }) }},
-		// The window of a stream lets so long a link carry about 12 Mbit/s.
-		{"slow", 15 * time.Second, func(l *fullLink) { l.Net().Degrade(3, 200*time.Millisecond, 0) }},
+		{"slow", 15 * time.Second, func(l *fullLink) { l.Net().Narrow(3, 12e6/8) }},
 	} {
 		fullLink{mbit: 100, roundTrip: 2 * time.Millisecond}.test(t, fault.name, func(l *fullLink) {
 			l.createOnFirst("imports", 4, 3)
