@@ -14,32 +14,44 @@ import (
 // releasedPages are the pages to which the runbooks of a release send operators. If one moves, a
 // pointer stays behind. No released program prints the path of a page.
 var releasedPages = []string{
+	"docs/actors/changing-an-app.md",
+	"docs/actors/crashes.md",
 	"docs/backup.md",
 	"docs/budgets.md",
 	"docs/changing-an-app.md",
 	"docs/crashes.md",
 	"docs/disk-faults.md",
 	"docs/inspect.md",
+	"docs/operate/backup.md",
+	"docs/operate/budgets.md",
+	"docs/operate/inspect.md",
+	"docs/operate/logs.md",
+	"docs/operate/overload.md",
+	"docs/operate/partitions.md",
+	"docs/operate/recovery.md",
 	"docs/overload.md",
 	"docs/partitions.md",
+	"docs/reference/recovery-rules.md",
 	"docs/repair.md",
 	"docs/slow-nodes.md",
 	"docs/workflow-failures.md",
+	"docs/workflows/failures.md",
 }
 
 // releasedAlerts link to the sections of these names in the runbooks of the main branch.
 const releasedAlerts = `
 RivvenActivitiesFailing RivvenActivitiesWaiting RivvenActorsFailing RivvenAppCrashes RivvenBackupDamaged
 RivvenBackupFailing RivvenBackupSkew RivvenBudgetRunningOut RivvenCertificateExpires RivvenCommitsSlow
-RivvenDeadLetters RivvenDiskFull RivvenDiskSlow RivvenGroupsLeaderless RivvenGroupsUnderReplicated RivvenGrowthRefused
-RivvenHandlerBlocked RivvenHealthUnknown RivvenIndexFailing RivvenKeysLocked RivvenKindUnserved RivvenLeaderUnstable
-RivvenMessagesDropped RivvenMessagesFailing RivvenMoveStuck RivvenNoLeader RivvenNodeDown RivvenNodeIsolated
-RivvenNodeSlow RivvenOrdinaryActorsFailing RivvenOutboxStuck RivvenOverloaded RivvenPartitionsLost
-RivvenPartitionsStuck RivvenProgramsConflict RivvenQueriesFailing RivvenQueuesFull RivvenRemindersFailing
-RivvenReplicaHalted RivvenRequestsFailing RivvenRunsFailing RivvenSnapshotsFailing RivvenSplitStuck RivvenStateDiffers
-RivvenTopicActorFailing RivvenTopicBelowMinimum RivvenTopicOffline RivvenTopicReplicaBehind RivvenTopicUndeclared
-RivvenTransactionInDoubt RivvenTransactionsTorn RivvenUniqueDuplicates RivvenUniqueMissing RivvenUniqueStale
-RivvenVersionsDiffer RivvenVotersMissing RivvenWipeOverdue
+RivvenConsumerStuck RivvenDeadLetters RivvenDiskFull RivvenDiskSlow RivvenGroupsLeaderless RivvenGroupsUnderReplicated
+RivvenGrowthRefused RivvenHandlerBlocked RivvenHealthUnknown RivvenIndexFailing RivvenKeysLocked RivvenKindUnserved
+RivvenLeaderUnstable RivvenMessagesDropped RivvenMessagesFailing RivvenMoveLacksRoom RivvenMoveStuck RivvenNoLeader
+RivvenNodeDown RivvenNodeIsolated RivvenNodeSlow RivvenOrdinaryActorsFailing RivvenOutboxStuck RivvenOverloaded
+RivvenPartitionsLost RivvenPartitionsStuck RivvenProducerStopped RivvenProgramsConflict RivvenQueriesFailing
+RivvenQueuesFull RivvenRemindersFailing RivvenReplicaHalted RivvenRequestsFailing RivvenRunsFailing
+RivvenSnapshotsFailing RivvenSplitStuck RivvenStateDiffers RivvenTopicActorFailing RivvenTopicBelowMinimum
+RivvenTopicCopyDamaged RivvenTopicDiskLow RivvenTopicEventsLost RivvenTopicExpiryWaits RivvenTopicOffline
+RivvenTopicReplicaBehind RivvenTopicRetentionOff RivvenTopicUndeclared RivvenTransactionInDoubt RivvenTransactionsTorn
+RivvenUniqueDuplicates RivvenUniqueMissing RivvenUniqueStale RivvenVersionsDiffer RivvenVotersMissing RivvenWipeOverdue
 `
 
 // checkPaths checks that the paths which releases have given to their users still lead somewhere, and
