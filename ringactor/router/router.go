@@ -206,6 +206,7 @@ func (r *router) accept(ctx actor.Context, q *request) {
 		return
 	}
 	r.usage.add(q)
+	r.reportUsage()
 	r.byClass[q.class].add(q)
 	q.route.usage.add(q)
 	r.deadlines.add(ctx, q)
@@ -242,6 +243,7 @@ func (r *router) finish(ctx actor.Context, q *request, answer proto.Message) {
 func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, now time.Duration) {
 	r.deadlines.queue.Remove(q)
 	r.usage.remove(q)
+	r.reportUsage()
 	r.byClass[q.class].remove(q)
 	q.route.usage.remove(q)
 	if q.ofRuntime == nil {
@@ -294,6 +296,9 @@ func (r *router) sendChanged(ctx actor.Context) {
 		p.changed = false
 		p.send(ctx)
 	}
+}
+
+func (r *router) reportUsage() {
 	r.metrics.waiting.Set(float64(r.usage.Requests))
 	r.metrics.waitingBytes.Set(float64(r.usage.Bytes))
 }
