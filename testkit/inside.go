@@ -26,6 +26,7 @@ func init() {
 	inside.SplitStep = func(e Event) string { return string(splitStep(e)) }
 	inside.CommandOf = commandOf
 	inside.NoteCrashes = func(s any) { s.(*Scenario).notesCrashes = true }
+	inside.EndAtRest = func(s any) { s.(*Scenario).endsAtRest = true }
 }
 
 // insideWorld implements [inside.World].
@@ -224,7 +225,7 @@ func (s insideScenario) MayBeDistant() bool {
 func (s insideScenario) VaryDistance(r *rand.Rand) { varyDistance(r, s.Scenario) }
 
 func (s insideScenario) Replace(with any) {
-	nearby := s.nearby
+	nearby, endsAtRest := s.nearby, s.endsAtRest
 	*s.Scenario = with.(Scenario)
-	s.nearby = nearby
+	s.nearby, s.endsAtRest = nearby, endsAtRest
 }

@@ -32,6 +32,7 @@ type Node struct {
 	nodeID       int         // that its certificates name; another node's for a clone
 	certificate  int         // counts its certificates
 	running      *node.Node
+	meters       *meters         // of its present process; nil unless the scenario ends at rest
 	raft         *raftProcess    // takes the place of running in a MachineScenario
 	knownMembers *memoryFile     // of raft
 	files        snapshots.Files // as they were last opened
@@ -135,7 +136,7 @@ func (n *Node) start() {
 		}),
 		node.WithTransport(n.endpoint.Transport()),
 		node.WithCertificates(n.certificates(cfg.Name)),
-		node.WithInstruments(actors.NoMetrics),
+		node.WithInstruments(n.newInstruments()),
 		node.WithLimits(w.scenario.Limits),
 		node.WithKinds(kinds...),
 	}

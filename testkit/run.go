@@ -322,6 +322,9 @@ func (w *World) run() {
 	if w.backups != nil && w.scenario.Workload.Restore && w.Failure() == nil && !w.Stopped() {
 		w.backups.restore()
 	}
+	if w.scenario.endsAtRest && w.Failure() == nil {
+		w.checks.checkRest()
+	}
 	if w.Stopped() {
 		w.Fail("stopped", "as -testkit.stop asks for")
 	}

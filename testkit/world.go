@@ -100,6 +100,7 @@ type Scenario struct {
 	machine      *Machine         // nil unless MachineScenario has made it
 	deploysLast  bool             // the saved plan of an App lacks the rollout
 	notesCrashes bool             // the nodes have crash notes, and so set work aside
+	endsAtRest   bool             // see checks.checkRest
 	basic        bool             // a saved plan rules out an extended world
 	extended     bool             // see savedPlan.Extended
 	noRewinds    bool             // a saved plan rules out rewinds

@@ -54,6 +54,8 @@ type task struct {
 	ctx    *taskContext
 	timer  *Timer       // of the timeout; nil for none
 	futile atomic.Int64 // calls with a context that had ended, since the last wait
+	// isBrief means that an actor has started the task, so its context ends when its work returns.
+	isBrief bool
 
 	// Outside of bubbles:
 	goroutine  atomic.Uint64
@@ -128,6 +130,7 @@ func (e *env) start(t *task, timeout time.Duration, work func(context.Context), 
 	h, w := e.host, e.host.world
 	w.tasks.count++
 	t.number = w.tasks.count
+	t.isBrief = brief
 	w.tasks.open[t.number] = t
 	if timeout != 0 {
 		expire := func() { t.endContext(context.DeadlineExceeded) }

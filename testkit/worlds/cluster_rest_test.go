@@ -12,7 +12,7 @@ import (
 // TestClusterThatRests runs five nodes with little load through random faults: the group quiesces between two requests, so most faults meet it
 // quiesced.
 func TestClusterThatRests(t *testing.T) {
-	testkit.Run(t, testkit.Scenario{
+	testkit.Run(t, endingAtRest(testkit.Scenario{
 		Nodes: 5, For: 30 * time.Second, Chaos: testkit.Mixed,
 		Net: testkit.NetModel{
 			Latency: testkit.Dist{Min: 200 * time.Microsecond, Tail: 300 * time.Microsecond, Max: 30 * time.Millisecond},
@@ -37,5 +37,5 @@ func TestClusterThatRests(t *testing.T) {
 			w.Eventually("all members see each other", 60*time.Second, testkit.AllSeeEachOther)
 			w.Eventually("all replicas agree", 20*time.Second, testkit.SameIndexes)
 		},
-	})
+	}))
 }

@@ -14,13 +14,20 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
 var metaActor = actors.RaftName(actors.GroupMeta)
 
 // TestCluster runs another cluster with every seed: its size, limits, load and faults are drawn. Behind the faults everybody is back and agrees, the
 // cluster goes on, and what clients were told is linearizable.
-func TestCluster(t *testing.T) { testkit.Run(t, randomCluster()) }
+func TestCluster(t *testing.T) { testkit.Run(t, endingAtRest(randomCluster())) }
+
+// endingAtRest lets each seed check at its end that no queue, counter or timer has leaked.
+func endingAtRest(s testkit.Scenario) testkit.Scenario {
+	inside.EndAtRest(&s)
+	return s
+}
 
 func randomCluster() testkit.Scenario {
 	return testkit.Scenario{

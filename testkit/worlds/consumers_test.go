@@ -48,7 +48,7 @@ func TestConsumers(t *testing.T) {
 		}
 		return []ringactor.Kind{consumer.New("audit", "events", cw.handle, consumer.PageBytes(64)), consumer.New("relay", "events", cw.relay, consumer.Timeout(5*time.Second))}
 	}
-	testkit.Run(t, s)
+	testkit.Run(t, endingAtRest(s))
 }
 
 const (

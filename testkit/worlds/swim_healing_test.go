@@ -32,12 +32,12 @@ func TestHealing(t *testing.T) {
 		t.Logf("%d seeds, %v; the slowest agreed %v after the last fault, seed %d", count, faults, slowest, slowestSeed)
 	})
 	t.Run("whole nodes", func(t *testing.T) {
-		testkit.Run(t, testkit.Scenario{
+		testkit.Run(t, endingAtRest(testkit.Scenario{
 			Nodes: 5, For: 60 * time.Second, Chaos: testkit.Mixed, Net: lossy,
 			Setup: func(w *testkit.World) {
 				w.Eventually("all members see each other", 60*time.Second, testkit.AllSeeEachOther)
 			},
-		})
+		}))
 	})
 }
 
@@ -56,7 +56,31 @@ func healed(t *testing.T, seed uint64, faults map[string]int) (time.Duration, ui
 		w.run(time.Duration(c.r.Int64N(int64([]time.Duration{2, 20, 20, 120}[c.r.IntN(4)] * time.Second))))
 	}
 	c.end()
-	return w.await(time.Minute, "all views agree", w.apart), w.hash
+	took := w.await(time.Minute, "all views agree", w.apart)
+	w.await(2*time.Minute, "the members come to rest", w.unrest)
+	return took, w.hash
+}
+
+// unrest runs the world for a while, and says what a member has done meanwhile beside its routine, or still has to do.
+func (w *swimWorld) unrest() string {
+	troubles := func(s swim.Stats) [6]uint64 {
+		return [...]uint64{s.ProbesMissed, s.Relays, s.Suspicions, s.Refutations, s.Failures, s.Conflicts}
+	}
+	up := w.up()
+	if len(up) < 2 { // it keeps its news until it has somebody to tell
+		return ""
+	}
+	var before []swim.Stats
+	for _, m := range up {
+		before = append(before, m.core.Stats())
+	}
+	w.run(10 * time.Second)
+	for i, m := range up {
+		if s := m.core.Stats(); s.Queued > 0 || s.Awareness > 0 || s.Isolated || troubles(s) != troubles(before[i]) {
+			return fmt.Sprintf("%d has gone from %+v to %+v", m.record.ID, before[i], s)
+		}
+	}
+	return ""
 }
 
 // swimChaos draws faults; one replaces the one before of the same kind.

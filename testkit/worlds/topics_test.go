@@ -26,15 +26,15 @@ import (
 // others watch each disk, may go on with a restore of old metadata under load, and end with drills for rare faults.
 // Some seeds are of type unequalDisks instead.
 func TestTopics(t *testing.T) {
-	testkit.Run(t, testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) {
+	testkit.Run(t, endingAtRest(testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) {
 		varyTopics(r, s, true)
 		drawUnequalDisks(r, s)
-	}})
+	}}))
 }
 
 // TestOwnProtocol is a small TestTopics for the example broker, which replicates its data by itself.
 func TestOwnProtocol(t *testing.T) {
-	testkit.Run(t, testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) { varyTopics(r, s, false) }})
+	testkit.Run(t, endingAtRest(testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) { varyTopics(r, s, false) }}))
 }
 
 // topicWorld is one seed of TestTopics.

@@ -126,4 +126,7 @@ var (
 	CommandOf func(message any) proto.Message
 	// NoteCrashes makes the nodes of a *testkit.Scenario set work aside that keeps ending their processes.
 	NoteCrashes func(scenario any)
+	// EndAtRest makes each seed of a *testkit.Scenario check at its end that no queue, counter or timer is left at work.
+	// The scenario's own tasks must have stopped asking by then.
+	EndAtRest func(scenario any)
 )
