@@ -34,8 +34,6 @@ type cluster struct {
 	syncs, writtenBytes int
 	// syncDelay makes the syncs of some files slower, unless it is nil.
 	syncDelay func(name string) time.Duration
-	// beforeSync may delay or fail a sync, unless it is nil.
-	beforeSync func(ctx context.Context, disk *testkit.AppDisk, name string) error
 	// journals has an entry for each disk whose logs may share their syncs.
 	journals map[*testkit.AppDisk]*atomic.Value
 }
@@ -60,11 +58,6 @@ func (d countingDisk) Sync(ctx context.Context, name string) error {
 	d.c.syncs++
 	if d.c.syncDelay != nil {
 		_ = testkit.Sleep(ctx, d.c.syncDelay(name))
-	}
-	if d.c.beforeSync != nil {
-		if err := d.c.beforeSync(ctx, d.AppDisk, name); err != nil {
-			return err
-		}
 	}
 	return d.AppDisk.Sync(ctx, name)
 }

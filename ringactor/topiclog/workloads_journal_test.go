@@ -22,7 +22,7 @@ func init() {
 	})
 }
 
-// JournalSlot needs another call of giveJournals before nodes restart.
+// JournalSlot is only for clusters whose nodes never restart.
 func (d countingDisk) JournalSlot() *atomic.Value { return d.c.journals[d.AppDisk] }
 
 func (d countingDisk) AwaitJournal(ctx context.Context, holds func() bool) (err error) {
@@ -34,7 +34,10 @@ func (d countingDisk) AwaitJournal(ctx context.Context, holds func() bool) (err 
 
 // appendWithJournals gives each partition a caller, on disks with slow syncs. It returns what an append costs a replica.
 func (c *cluster) appendWithJournals(sheet *workloads.Sheet, partitions, size int) (syncs, bytes float64) {
-	c.giveJournals()
+	c.journals = map[*testkit.AppDisk]*atomic.Value{}
+	for _, n := range c.Nodes() {
+		c.journals[n.AppDisk()] = new(atomic.Value)
+	}
 	c.create("orders", topic.Config{Partitions: partitions})
 	c.warmProducer(c.Node(1), uint32(partitions))
 	c.syncDelay = func(string) time.Duration { return 4 * time.Millisecond }

@@ -78,6 +78,9 @@ func packageOf(hunt string) string {
 	return "./" + path.Join("testkit", cmp.Or(folder, "worlds"))
 }
 
+// usesKit is false for a test in an internal package, which the kit itself may import. Such a hunt has no seeds.
+func usesKit(hunt string) bool { return !strings.Contains(hunt, "/internal/") }
+
 func TestEveryHuntExists(t *testing.T) {
 	sources := map[string][]byte{} // of the tests, by package
 	for _, m := range readAll(t) {

@@ -48,6 +48,9 @@ var randomHunts = []string{"random", "calls", "bank", "splits", "checkpoints", "
 // brokenInvariant finds the invariant and the message of a test that saves no plan, such as a row of TestWorkloads.
 var brokenInvariant = regexp.MustCompile(`: seed 1: (.+?) at step \d+, t=\S+ (.*)`)
 
+// failedCheck finds the first message of a test that doesn't use the kit.
+var failedCheck = regexp.MustCompile(`_test\.go:\d+: (.*)`)
+
 // found is how a hunt ended.
 type found struct {
 	Invariant string            `json:"invariant"`
@@ -273,8 +276,11 @@ func huntFolder(t *testing.T, hunt string) string {
 func runBatch(t *testing.T, binary, active, hunt string, first, seeds int) (f found) {
 	t.Helper()
 	dir := huntFolder(t, hunt)
-	cmd := exec.CommandContext(t.Context(), binary, "-test.run", "^"+strings.ReplaceAll(testOf(hunt), "/", "$/^")+"$", "-test.v", "-test.timeout", "55m", //nolint:gosec // a binary that was just built
-		"-test.parallel=1", "-testkit.seed="+strconv.Itoa(first), "-testkit.seeds="+strconv.Itoa(seeds), "-testkit.shrink=false", "-testkit.report=seeds")
+	args := []string{"-test.run", "^" + strings.ReplaceAll(testOf(hunt), "/", "$/^") + "$", "-test.v", "-test.timeout", "55m", "-test.parallel=1"}
+	if usesKit(hunt) {
+		args = append(args, "-testkit.seed="+strconv.Itoa(first), "-testkit.seeds="+strconv.Itoa(seeds), "-testkit.shrink=false", "-testkit.report=seeds")
+	}
+	cmd := exec.CommandContext(t.Context(), binary, args...) //nolint:gosec // a binary that was just built
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), mutants.Variable+"="+active)
 	out, err := cmd.CombinedOutput()
 	f.took, f.traces = cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), readTraces(t, filepath.Join(dir, "seeds"))
@@ -294,6 +300,12 @@ func runBatch(t *testing.T, binary, active, hunt string, first, seeds int) (f fo
 	if m := brokenInvariant.FindSubmatch(out); m != nil && len(plans) == 0 {
 		f.Invariant = string(m[1])
 		f.Message = string(m[2])
+		f.Seed = 1
+		return f
+	}
+	if m := failedCheck.FindSubmatch(out); m != nil && !usesKit(hunt) {
+		f.Invariant = "the test holds"
+		f.Message = string(m[1])
 		f.Seed = 1
 		return f
 	}
