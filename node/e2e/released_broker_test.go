@@ -27,9 +27,9 @@ const (
 	recordedTopic = "orders"
 	// The lines take more than a follower fetches at a time. The first half is written before the move or the backup.
 	recordedLines, recordedLineBytes = 48, 64 << 10
-	// recordedPort and the six ports after it are those of recorded clusters, whose nodes have stored each other's
+	// Each of these ports and the six after it are those of recorded clusters, whose nodes have stored each other's
 	// addresses. freePorts returns none of them.
-	recordedPort = 10_900
+	recordedBrokerPort, recordedJournalPort = 10_900, 10_910
 )
 
 // halfCopied kills a new replica after its first fetch, of which its leader never learns.
@@ -93,18 +93,26 @@ type recordedBroker struct{ brokerRun }
 func newRecordedBroker(t *testing.T, program string) *recordedBroker {
 	t.Helper()
 	b := &recordedBroker{brokerRun{example: newExampleOf(t, program)}}
-	b.until("no other test has the recorded ports", patience, func(context.Context) error {
-		lock, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", recordedPort))
-		if err == nil {
-			t.Cleanup(func() { _ = lock.Close() })
-		}
-		return err
-	})
+	b.useRecordedPorts(recordedBrokerPort)
 	for _, m := range b.members {
-		m.main, m.gossip = recordedPort+m.id, recordedPort+3+m.id
 		m.peers = []string{b.members[0].address()}
 	}
 	return b
+}
+
+// useRecordedPorts gives three nodes the ports after the first, which serves as a lock until the test ends.
+func (c *cluster) useRecordedPorts(first int) {
+	c.t.Helper()
+	c.until("no other test has the recorded ports", patience, func(context.Context) error {
+		lock, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", first))
+		if err == nil {
+			c.t.Cleanup(func() { _ = lock.Close() })
+		}
+		return err
+	})
+	for _, m := range c.members {
+		m.main, m.gossip = first+m.id, first+3+m.id
+	}
 }
 
 func openRecordedBroker(t *testing.T, r release, folder string) *recordedBroker {

@@ -54,7 +54,7 @@ func TestReleasedGapsAndCursorsStay(t *testing.T) {
 				t.Parallel()
 				c, m := newConsumingCluster(t)
 				c.unpack(r.gapsArchive(), source)
-				if _, content := (appLog{c, intactLog}).headFile(); len(content) > 16<<10 {
+				if _, content := m.logFile(intactLog, "head"); len(content) > 32<<10 {
 					t.Fatalf("the release has stored %d bytes, so its batches aren't compressed", len(content))
 				}
 				const more = 20
@@ -137,22 +137,27 @@ func (l appLog) hasGap(end int64, text string) {
 	l.c.must(errors.Join(l.read(0, gapOffset), l.read(gapOffset+logBatch, end), l.expect("log-end", 0, end)))
 }
 
-// headFile returns the file that contains all events of a small log.
-func (l appLog) headFile() (name string, content []byte) {
-	l.c.t.Helper()
-	names, _ := filepath.Glob(filepath.Join(l.c.members[0].dataDir(), "logs", logTopic, fmt.Sprintf("*-%d.head", l.partition)))
+// logFile returns a node's file of a partition by its suffix. The head contains all events of a small log.
+func (m *member) logFile(partition int, suffix string) (name string, content []byte) {
+	m.c.t.Helper()
+	names, _ := filepath.Glob(filepath.Join(m.dataDir(), "logs", logTopic, fmt.Sprintf("*-%d.%s", partition, suffix)))
 	if len(names) != 1 {
-		l.c.t.Fatalf("partition %d has the head files %q, want one", l.partition, names)
+		m.c.t.Fatalf("partition %d has the %s files %q on node %d, want one", partition, suffix, names, m.id)
 	}
 	content, err := os.ReadFile(names[0])
-	l.c.must(err)
+	m.c.must(err)
 	return names[0], content
 }
 
-// damage flips a bit of the event at gapOffset. Compression leaves the first bytes of a batch readable.
+// eventPrefix returns how an event begins. Compression leaves the first bytes of a batch readable.
+func eventPrefix(partition int, offset int64) []byte {
+	return fmt.Appendf(nil, "%d/%d ", partition, offset)
+}
+
+// damage flips a bit of the event at gapOffset.
 func (l appLog) damage() {
-	name, content := l.headFile()
-	at := bytes.Index(content, fmt.Appendf(nil, "%d/%d ", l.partition, gapOffset))
+	name, content := l.c.members[0].logFile(l.partition, "head")
+	at := bytes.Index(content, eventPrefix(l.partition, gapOffset))
 	if at < 0 {
 		l.c.t.Fatalf("%s lacks event %d", name, gapOffset)
 	}

@@ -41,6 +41,7 @@ var releases = []release{
 	{commit: "40a49b5", level: 6, kills: killPointsOf40a49b5},
 	{commit: "8e39378", level: 7, kills: killPointsOf8e39378},
 	{commit: "6618878", level: 8, kills: killPointsOf8e39378}, // those functions haven't moved
+	{commit: "03f3ce3", level: 9, kills: killPointsOf8e39378},
 }
 
 func (r release) hasSagas() bool  { return r.level >= 4 }
@@ -54,6 +55,9 @@ func (r release) hasLogs() bool     { return r.level >= 7 }
 
 // hasLogsVersion2 reports whether the release has compression, gaps, the stamps of trimmed events, and consumers.
 func (r release) hasLogsVersion2() bool { return r.level >= 8 }
+
+// hasJournal reports whether the release's logs share a journal, keep tables of writers, and remember their elections.
+func (r release) hasJournal() bool { return r.level >= 9 }
 
 // enableParts lets the app run internal/app/sagas.go and topics.go, if the release is tested with them.
 func (c *appCluster) enableParts(r release) {
@@ -199,23 +203,30 @@ func (c *cluster) extract(archive fs.FS, folder, to string) {
 // newRecordedCluster returns one node whose certificate is valid now and at recordedAt.
 func newRecordedCluster(t *testing.T) (*appCluster, *member) {
 	t.Helper()
+	c := newRecordedNodes(t, 1)
+	return c, c.members[0]
+}
+
+func newRecordedNodes(t *testing.T, count int) *appCluster {
+	t.Helper()
 	const year = 365 * 24 * time.Hour
-	c := newAppCluster(t, 1)
+	c := newAppCluster(t, count)
 	ca, err := certs.NewCA("rivven", recordedAt.Add(-year), 100*year)
 	if err != nil {
 		t.Fatal(err)
 	}
-	certificate, err := ca.IssueNode(1, recordedAt.Add(-year), 99*year, "127.0.0.1")
-	if err != nil {
-		t.Fatal(err)
+	for _, m := range c.members {
+		certificate, err := ca.IssueNode(uint64(m.id), recordedAt.Add(-year), 99*year, "127.0.0.1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.environment = []string{fmt.Sprint("RIVVEN_NODE_NAME=node", m.id)}
+		writeCertificate(t, filepath.Join(m.dataDir(), "tls"), ca, certificate)
 	}
-	m := c.members[0]
-	m.environment = []string{"RIVVEN_NODE_NAME=node1"}
-	writeCertificate(t, filepath.Join(m.dataDir(), "tls"), ca, certificate)
-	return c, m
+	return c
 }
 
-// startAfter starts the only node with its clock at this time after recordedAt.
+// startAfter starts all nodes with their clocks at this time after recordedAt.
 func (c *appCluster) startAfter(d time.Duration) {
 	c.t.Helper()
 	c.flags = append(c.flags, "-clock", fmt.Sprint(recordedAt.Add(d).Unix())) // the last one counts

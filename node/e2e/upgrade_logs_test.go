@@ -4,14 +4,13 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -43,6 +42,14 @@ func upgradeLogsFrom(t *testing.T, last release) {
 	c.createLogs(len(c.members), settings)
 	load := c.startLogLoad()
 	load.goesOn()
+	c.programs = next
+	out, err := c.try(c.members[0], "topics", "trim", logTopic, "--all", "--dry-run") // an early release refuses it
+	if err != nil && !strings.Contains(string(out), "nothing was removed") {
+		t.Errorf("a dry run on the release ends with %v:\n%s", err, out)
+	}
+	for _, log := range load.logs {
+		c.must(log.expect("log-start", 0, 0))
+	}
 	restart := func(m *member, with programs, stop func(*member)) {
 		t.Helper()
 		stop(m)
@@ -157,15 +164,7 @@ func (l *logLoad) trim() {
 func (l *logLoad) rotateLeaders() {
 	l.c.t.Helper()
 	l.rotations++
-	for partition := range l.logs {
-		leader := uint64((partition+l.rotations)%len(l.logs) + 1)
-		l.c.until(fmt.Sprint("node ", leader, " leads partition ", partition), patience, func(ctx context.Context) error {
-			topic, err := l.c.api.Topic(ctx, logTopic)
-			if err != nil || topic.Partitions[partition].Leader == leader {
-				return err
-			}
-			return errors.Join(fmt.Errorf("the partition is %+v", topic.Partitions[partition]),
-				l.c.api.ElectLeader(ctx, logTopic, uint32(partition), client.ElectLeader{Node: leader}))
-		})
+	for partition, log := range l.logs {
+		log.isLedBy(uint64((partition+l.rotations)%len(l.logs) + 1))
 	}
 }

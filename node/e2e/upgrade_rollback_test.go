@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -31,12 +30,6 @@ func TestUpgradeKeepsAWayBack(t *testing.T) {
 	c.command(first, "backup", "save", "before-upgrade.backup")
 
 	c.programs = next
-	out, err := c.try(first, "topics", "trim", logTopic, "--all", "--dry-run")
-	if !strings.Contains(string(out), "nothing was removed") {
-		t.Errorf("a dry run on the last release ends with %v:\n%s", err, out)
-	}
-	c.must(log.has(0, end))
-
 	for _, m := range c.members {
 		c.must(log.append(end, end+10))
 		end += 10
