@@ -48,6 +48,7 @@ jobs:
           - hunts scenarios kit
           - docs examples networks processes
           - upgrade_data upgrades
+          - drawn
           - deploy install lint_versus versus
           - race_ring race_node replay
     steps:

@@ -34,6 +34,7 @@ var exempt = []string{
 	"ringactor/internal/durable/fronts/gateway/**", "ringactor/internal/durable/fronts/kindadmin/**", "internal/web/sse/**", "internal/web/incoming/**", "internal/web/connlimit/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
 	"ringactor/workflow/internal/journal/build.go",                                // simulations don't use the build
 	"ringactor/typed_schema.go",                                                   // a helper for tests, which keeps a file
+	"testkit/internal/drawn/driver/main.go",                                       // reads its arguments and prints the result
 	"testkit/await/**",                                                            // tests of goroutines wait with it
 	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file*.go", // the door to goroutines of app actors; their wall clock is the bubble's
 	"node/examples/broker/eventlog/disk.go", "node/examples/broker/eventlog/folders.go", // behind eventlog.Disk
