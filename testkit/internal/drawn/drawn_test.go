@@ -70,7 +70,7 @@ func compare(t *testing.T, seed uint64, versions []version) {
 		found := map[Sort]string{}
 		for i, earlier := range results[:last] {
 			for sort := range earlier.Figures {
-				if how := howWorse(mix, sort, results[last], earlier); how != "" && (take == 0 || worse[sort] != "") {
+				if how := howWorse(mix, sort, results[last].Figures[sort], earlier.Figures[sort]); how != "" && (take == 0 || worse[sort] != "") {
 					found[sort] = fmt.Sprintf("than on %s: %s", versions[i].name, how)
 				}
 			}

@@ -1,41 +1,97 @@
+//go:build long
+
 package drawn
 
 import (
 	"fmt"
+	"slices"
+	"testing"
 	"time"
 )
 
 // howWorse says how a sort fares clearly worse now than before, or returns "" if it doesn't. It does if
-//   - a fifth less is served,
+//   - a fifth less is served, or no longer all,
 //   - its median or its slow time has more than doubled, unless a tenth more is served, or
 //   - its repeats have more than doubled.
 //
-// Times get 10 ms on top, and counts a twentieth of what was offered.
-func howWorse(mix Mix, sort Sort, now, before Result) string {
-	n, b := now.Figures[sort], before.Figures[sort]
-	few := max(b.Offered/20, 1)
-	slack := 10*time.Millisecond + allowedWait(mix, sort)
-	switch {
+// Differences of 10 ms, or of a twentieth of what was offered, don't count.
+func howWorse(mix Mix, sort Sort, now, before Figures) string {
+	few := max(before.Offered/20, 1)
 	// Readers and consumers are offered less if the writers have fared worse, which isn't their loss.
-	case n.Served < b.Served*4/5 && n.Served < b.Served-few && n.share() < b.share()*4/5:
-		return fmt.Sprintf("%d of %d served instead of %d of %d", n.Served, n.Offered, b.Served, b.Offered)
-	case b.Served == b.Offered && n.Served < min(n.Offered, b.Served)-few:
-		return fmt.Sprintf("%d of %d served instead of all %d", n.Served, n.Offered, b.Served)
-	case n.Repeated > 2*b.Repeated+few:
-		return fmt.Sprintf("%d repeats instead of %d", n.Repeated, b.Repeated)
-	case n.Served > b.Served*11/10 || b.Served == 0: // the times are those of other calls
+	missing := min(before.Served, int(before.share()*float64(now.Offered))) - now.Served
+	var own time.Duration
+	if sort == OfConsumer { // it only seems quicker than its function if acknowledgements are late
+		own = mix.Consumer.PerCall
+	}
+	limit := func(d time.Duration) time.Duration { return 2*max(d, own) + 10*ms }
+	switch {
+	case missing > few && (missing > before.Served/5 || before.Served == before.Offered):
+		return fmt.Sprintf("%d of %d served instead of %d of %d", now.Served, now.Offered, before.Served, before.Offered)
+	case now.Repeated > 2*before.Repeated+few:
+		return fmt.Sprintf("%d repeats instead of %d", now.Repeated, before.Repeated)
+	case now.Served > before.Served*11/10: // the times are those of other calls
 		return ""
-	case n.Median > 2*b.Median+slack:
-		return fmt.Sprintf("a median of %v instead of %v", n.Median.Round(ms), b.Median.Round(ms))
-	case n.Slow > 2*b.Slow+slack:
-		return fmt.Sprintf("a 90th percentile of %v instead of %v", n.Slow.Round(ms), b.Slow.Round(ms))
+	case now.Median > limit(before.Median)+batchWait(mix, sort):
+		return fmt.Sprintf("a median of %v instead of %v", now.Median.Round(ms), before.Median.Round(ms))
+	case now.Slow > limit(before.Slow)+batchWait(mix, sort)+handoverWait(mix, sort):
+		return fmt.Sprintf("a 90th percentile of %v instead of %v", now.Slow.Round(ms), before.Slow.Round(ms))
 	}
 	return ""
 }
 
 func (f Figures) share() float64 { return float64(f.Served) / float64(max(f.Offered, 1)) }
 
-// allowedWait is the price of the promises that the notes on upgrading name.
-func allowedWait(mix Mix, sort Sort) time.Duration {
-	return 0
+// Each allowance below is the price of a promise, and a note on upgrading names it.
+
+// batchWait allows for a producer's small batches, which wait for the earlier ones: to the leader and on to the followers.
+func batchWait(mix Mix, sort Sort) time.Duration {
+	if sort != OfProducer || mix.Producer.Events*mix.Producer.Size >= 64<<10 {
+		return 0
+	}
+	return 2 * (mix.Links.RoundTrip + mix.Links.Detour)
+}
+
+// handoverWait allows for a handover, which waits up to four seconds for the running call.
+func handoverWait(mix Mix, sort Sort) time.Duration {
+	if sort != OfConsumer || !slices.ContainsFunc(mix.Hiccups, func(h Hiccup) bool { return h.Trouble == Election || h.Trouble == Restart }) {
+		return 0
+	}
+	return min(4*second, 5*(mix.Consumer.PerCall+100*mix.Consumer.PerEvent))
+}
+
+func TestWhatIsClearlyWorse(t *testing.T) {
+	all := Figures{Offered: 100, Served: 100, Median: 100 * ms, Slow: 200 * ms}
+	half := Figures{Offered: 100, Served: 50, Median: 100 * ms, Slow: 200 * ms}
+	plain := Mix{Links: Links{RoundTrip: 80 * ms}, Producer: &Writer{Events: 1, Size: 64 << 10}, Consumer: &Consumer{PerCall: 100 * ms}}
+	smallBatches, handover := plain, plain
+	smallBatches.Producer = &Writer{Events: 1, Size: 100}
+	handover.Hiccups = []Hiccup{{Trouble: Election}}
+	for _, c := range []struct {
+		name        string
+		mix         Mix
+		sort        Sort
+		now, before Figures
+		isWorse     bool
+	}{
+		{"the same", plain, OfAppenders, all, all, false},
+		{"a few fail", plain, OfAppenders, Figures{Offered: 100, Served: 95}, all, false},
+		{"more than a few fail", plain, OfAppenders, Figures{Offered: 100, Served: 94}, all, true},
+		{"a fifth less", plain, OfAppenders, Figures{Offered: 100, Served: 40}, half, false},
+		{"over a fifth less", plain, OfAppenders, Figures{Offered: 100, Served: 39}, half, true},
+		{"less to read", plain, OfReaders, Figures{Offered: 50, Served: 50}, all, false},
+		{"more to read", plain, OfReaders, Figures{Offered: 200, Served: 100}, all, false},
+		{"twice as slow", plain, OfQuiet, Figures{Offered: 100, Served: 100, Median: 210 * ms, Slow: 410 * ms}, all, false},
+		{"a higher median", plain, OfQuiet, Figures{Offered: 100, Served: 100, Median: 211 * ms}, all, true},
+		{"a longer tail", plain, OfQuiet, Figures{Offered: 100, Served: 100, Slow: 411 * ms}, all, true},
+		{"slower, but more", plain, OfAppenders, Figures{Offered: 100, Served: 60, Median: second}, half, false},
+		{"repeats", plain, OfConsumer, Figures{Offered: 100, Served: 100, Repeated: 6}, all, true},
+		{"small batches wait", smallBatches, OfProducer, Figures{Offered: 100, Served: 100, Median: 300 * ms}, all, false},
+		{"large batches don't", plain, OfProducer, Figures{Offered: 100, Served: 100, Median: 300 * ms}, all, true},
+		{"a handover waits", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 800 * ms}, all, false},
+		{"but only for the call", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: second}, all, true},
+	} {
+		if how := howWorse(c.mix, c.sort, c.now, c.before); (how != "") != c.isWorse {
+			t.Errorf("%s: got %q, want worse to be %t", c.name, how, c.isWorse)
+		}
+	}
 }
