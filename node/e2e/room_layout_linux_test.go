@@ -100,7 +100,9 @@ func TestZonesRecoverOnNearlyFullDisks(t *testing.T) {
 
 func TestUndrainRecoversOnNearlyFullDisks(t *testing.T) {
 	withFilledDisks(t, 4, 1, 12, 79, func(o *operatedLog) {
-		o.operate("members drain 4")
+		if _, err := o.try(o.members[0], "members", "drain", "4"); err == nil {
+			t.Fatal("the other nodes have taken all replicas")
+		}
 		o.awaitFewerReplicas(o.members[3], 3)
 		o.operate("members undrain 4")
 		o.awaitEvenLayout(1)
