@@ -161,3 +161,9 @@ const (
 	// LogJournal lets the small writes of logs rely on a journal, which older versions wouldn't replay.
 	LogJournal = 9
 )
+
+// Level 10.
+const (
+	// JournalMagic gives the state of a log that relies on the journal a format of its own, which older versions refuse.
+	JournalMagic = 10
+)

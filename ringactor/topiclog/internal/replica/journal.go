@@ -26,6 +26,8 @@ type journalUse struct {
 	// idleAt is when the log will have been idle for journalIdle.
 	idleAt time.Duration
 	isDue  atomic.Bool
+	// hasLevel says whether the cluster allows version 3 of a log's state. Jobs read it.
+	hasLevel atomic.Bool
 }
 
 func (u *journalUse) start(ctx actor.Context, r *replica) {
@@ -36,9 +38,11 @@ func (u *journalUse) start(ctx actor.Context, r *replica) {
 
 // owner returns nil unless the next job may use the journal. The only copy in sync doesn't, because no other could make up for its loss.
 func (u *journalUse) owner(now time.Duration) segments.JournalOwner {
-	if now >= u.idleAt || u.r.node.view.Table().Level < featurelevel.LogJournal {
+	level := u.r.node.view.Table().Level
+	if now >= u.idleAt || level < featurelevel.LogJournal {
 		return nil
 	}
+	u.hasLevel.Store(level >= featurelevel.JournalMagic)
 	if _, p := u.r.records(); len(p.GetIsr()) < 2 {
 		return nil
 	}
@@ -78,6 +82,9 @@ func (u *journalUse) OnDue() {
 	u.isDue.Store(true)
 	u.root.Send(u.self, tick{})
 }
+
+// AllowsVersion3 implements segments.JournalOwner.
+func (u *journalUse) AllowsVersion3() bool { return u.hasLevel.Load() }
 
 // OnCommit implements segments.JournalOwner.
 func (u *journalUse) OnCommit() { u.r.node.journalSyncs.Add(1) }

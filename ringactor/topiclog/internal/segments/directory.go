@@ -172,7 +172,7 @@ func isSystemFolder(e fs.DirEntry) bool {
 	return e.Name() == "lost+found" || strings.HasPrefix(e.Name(), ".") || strings.ContainsAny(e.Name(), " $")
 }
 
-// directories has those that are in use, by their roots. It belongs to the process and not to a store, because
+// directories has those that are in use, by their roots without links. It belongs to the process and not to a store, because
 // a node that is restarted within the process may come with a new store, while a call of the old one still hangs.
 var directories = struct {
 	sync.Mutex
@@ -182,7 +182,8 @@ var directories = struct {
 // directory is what the open logs of one node share.
 type directory struct {
 	location
-	users int // guarded by directories
+	key   string // in directories
+	users int    // guarded by directories
 	calls chan struct{}
 
 	setup sync.Mutex
@@ -200,17 +201,29 @@ type directory struct {
 	shared   *journal
 }
 
+// withoutLinks resolves the links in the part of a path that exists. Two paths to one directory must share its journal.
+func withoutLinks(name string) string {
+	if resolved, err := filepath.EvalSymlinks(name); err == nil {
+		return resolved
+	}
+	if parent := filepath.Dir(name); parent != name {
+		return filepath.Join(withoutLinks(parent), filepath.Base(name))
+	}
+	return name
+}
+
 func (l location) acquire() (*directory, error) {
+	key := withoutLinks(l.root)
 	directories.Lock()
 	defer directories.Unlock()
-	d := directories.byRoot[l.root]
+	d := directories.byRoot[key]
 	if d == nil {
 		maxOpen := max(4, filesystem.ShareDescriptors().Segments/2)
 		d = &directory{
-			location: l, maxOpen: maxOpen, calls: make(chan struct{}, min(maxCalls, maxOpen/2)),
+			location: l, key: key, maxOpen: maxOpen, calls: make(chan struct{}, min(maxCalls, maxOpen/2)),
 			sessions: map[string]*session{}, durable: map[string]bool{},
 		}
-		directories.byRoot[l.root] = d
+		directories.byRoot[key] = d
 	}
 	if d.dataDir != l.dataDir {
 		return nil, fmt.Errorf("%s has the logs of the node in %s: give each cluster a directory of its own", l.root, d.dataDir)
@@ -223,7 +236,7 @@ func (d *directory) release() {
 	directories.Lock()
 	defer directories.Unlock()
 	if d.users--; d.users == 0 {
-		delete(directories.byRoot, d.root)
+		delete(directories.byRoot, d.key)
 		if d.lock != nil {
 			_ = d.lock.Close() // nothing was written to it
 		}

@@ -161,6 +161,31 @@ func TestStopDuringAWriteLeavesNoJournal(t *testing.T) {
 	})
 }
 
+func TestLinksToOneDirectoryShareItsJournal(t *testing.T) {
+	host, disk := topic.Host{Node: 1, DataDir: t.TempDir()}, t.TempDir()
+	var logs []*log
+	for i, name := range []string{"orders", "clicks"} {
+		if err := os.Symlink(disk, filepath.Join(host.DataDir, name)); err != nil {
+			t.Skipf("this system doesn't let us make links: %v", err)
+		}
+		s := InDirectory(name).(*store)
+		s.journal.crowd = 1
+		l := openAt(t, s, host, uint32(i), topic.ID(i+1))
+		l.AllowVersion2()
+		l.UseJournal(new(tally))
+		fill(t, l, 5, 1, 20)
+		logs = append(logs, l)
+	}
+	crashed := topic.Host{Node: 1, DataDir: t.TempDir()}
+	must(t, os.CopyFS(filepath.Join(crashed.DataDir, "events"), os.DirFS(disk)))
+	for i, before := range logs {
+		l := openAt(t, InDirectory("events"), crashed, uint32(i), 9)
+		if !before.state.journaled || before.sharing.journal != logs[0].sharing.journal || l.ID() != before.ID() || intactRanges(t, l) != "0-5" {
+			t.Errorf("log %d has id %d with %s; it relied on a journal: %t", i, l.ID(), intactRanges(t, l), before.state.journaled)
+		}
+	}
+}
+
 func TestIdleLogIsSealed(t *testing.T) {
 	host := topic.Host{Node: 1, DataDir: t.TempDir()}
 	synctest.Test(t, func(t *testing.T) {

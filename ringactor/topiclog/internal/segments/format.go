@@ -13,6 +13,7 @@ import (
 const (
 	headMagic      = "RVTLOG01"
 	headMagic2     = "RVTLOG02"
+	headMagic3     = "RVTLOG03"
 	segmentMagic   = "RVTSEG01"
 	writersMagic   = "RVTWRT01"
 	landmarksMagic = "RVTMRK01"
@@ -75,6 +76,9 @@ type state struct {
 	memo extent
 	// journaled means that the last segment may lack synced frames until the journal has been replayed.
 	journaled bool
+	// isVersion3 gives a journaled state a magic that older releases refuse. Version 0.8 would overlook the flag, and
+	// take the log for whole without its last events. The fields are those of version 2.
+	isVersion3 bool
 	landmarks
 }
 
@@ -124,7 +128,11 @@ func (s *state) encode() []byte {
 		return encodeRecord(headMagic, fields...)
 	}
 	fields = append(fields, s.saves, s.safe, uint64(s.memo.at), uint64(s.memo.size), uint64(s.memo.sum))
-	return s.appendLandmarks(encodeRecord(headMagic2, fields...))
+	magic := headMagic2
+	if s.isVersion3 {
+		magic = headMagic3
+	}
+	return s.appendLandmarks(encodeRecord(magic, fields...))
 }
 
 func decodeCursor(f []uint64) cursor {
@@ -133,14 +141,15 @@ func decodeCursor(f []uint64) cursor {
 
 func decodeState(data []byte) (s state, ok bool) {
 	var f [21]uint64
-	if !decodeRecord(data, headMagic, f[:16]) && !decodeRecord(data, headMagic2, f[:]) {
+	isVersion3 := decodeRecord(data, headMagic3, f[:])
+	if !isVersion3 && !decodeRecord(data, headMagic, f[:16]) && !decodeRecord(data, headMagic2, f[:]) {
 		return s, false
 	}
 	s = state{
 		id: topic.ID(f[0]), salt: f[1], low: f[2], first: f[3], last: f[4], high: f[5], base: int64(f[6]),
 		start: decodeCursor(f[7:]), check: decodeCursor(f[10:]), synced: int64(f[13]), run: uint32(f[14]),
 		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0, journaled: f[15]&flagJournaled != 0,
-		saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
+		isVersion3: isVersion3, saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
 	}
 	if s.isVersion2() {
 		s.landmarks = decodeLandmarks(data)

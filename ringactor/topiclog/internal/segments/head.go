@@ -63,9 +63,9 @@ func (l *log) load(ctx context.Context) (s state, _ headCondition, _ error) {
 		return newer, headUnsettled, nil
 	case hasOlder:
 		return older, headUnsettled, nil
-	case magic != "" && magic != headMagic && magic != headMagic2:
+	case magic != "" && magic != headMagic && magic != headMagic2 && magic != headMagic3:
 		return s, 0, fmt.Errorf("%s has the format %s, and this program knows only those up to %s: run the newer version that has written it",
-			l.volume.describe(l.head), magic, headMagic2)
+			l.volume.describe(l.head), magic, headMagic3)
 	case string(data[:len(brokerMagic)]) == brokerMagic:
 		return s, 0, brokersFile(l.volume.describe(l.head))
 	case errors.Is(headErr, fs.ErrNotExist):
@@ -137,6 +137,7 @@ func (l *log) save(ctx context.Context) error {
 		return err
 	}
 	l.state.journaled = false
+	l.state.isVersion3 = false
 	if l.state.isVersion2() {
 		l.state.saves++
 	}

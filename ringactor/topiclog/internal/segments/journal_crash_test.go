@@ -46,7 +46,12 @@ func (d *testDisk) fork(seed int) *testDisk {
 	return c
 }
 
-type tally struct{ reminders, commits, refusals atomic.Int64 }
+type tally struct {
+	reminders, commits, refusals atomic.Int64
+	atLevel9                     atomic.Bool
+}
+
+func (o *tally) AllowsVersion3() bool { return !o.atLevel9.Load() }
 
 func (o *tally) OnDue()          { o.reminders.Add(1) }
 func (o *tally) OnCommit()       { o.commits.Add(1) }

@@ -35,10 +35,14 @@ func openShared(t testing.TB, s storage.Storage, host topic.Host, count int, fir
 }
 
 // journaledDisk has lost its power. Logs 0 and 1 have four events, of which only the first is in their files. Log 2 was cut back to two, and has left it.
-func journaledDisk(t testing.TB) *testDisk {
-	d := newTestDisk(lost, 0)
-	logs := openShared(t, d.boot(), topic.Host{}, 3, 1, &tally{})
-	for range 4 {
+func journaledDisk(t testing.TB) *testDisk { return journaledDiskAfter(t, 0) }
+
+// journaledDiskAfter is a journaledDisk whose first rounds of events were written at feature level 9.
+func journaledDiskAfter(t testing.TB, oldRounds int) *testDisk {
+	d, owner := newTestDisk(lost, 0), &tally{}
+	logs := openShared(t, d.boot(), topic.Host{}, 3, 1, owner)
+	for round := range 4 {
+		owner.atLevel9.Store(round < oldRounds)
 		for _, l := range logs {
 			fill(t, l, 1, 1, 20)
 		}
@@ -60,9 +64,14 @@ func describeLogs(t testing.TB, s storage.Storage, host topic.Host) string {
 }
 
 func TestGoldenJournalIsReplayed(t *testing.T) {
-	golden := filepath.Join("testdata", journalMagic)
+	checkGoldenJournal(t, journalMagic, journaledDiskAfter(t, 4))
+	checkGoldenJournal(t, headMagic3, journaledDisk(t)) // node/e2e gives this one to older releases
+}
+
+func checkGoldenJournal(t *testing.T, magic string, d *testDisk) {
+	golden := filepath.Join("testdata", magic)
 	_, missing := os.Stat(golden)
-	for name, f := range journaledDisk(t).files {
+	for name, f := range d.files {
 		if name = filepath.Join(golden, name); *record && missing != nil {
 			must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, f.visible, 0o644)))
 		}
@@ -74,6 +83,27 @@ func TestGoldenJournalIsReplayed(t *testing.T) {
 	must(t, os.CopyFS(filepath.Join(host.DataDir, "events"), os.DirFS(golden)))
 	if got := describeLogs(t, InDirectory("events"), host); got != wholeLogs {
 		t.Errorf("got %s, want %s", got, wholeLogs)
+	}
+}
+
+// The level may rise while logs rely on the journal.
+func TestOnlyLogsThatRelyOnTheJournalHaveVersion3(t *testing.T) {
+	for oldRounds := range 4 {
+		d := journaledDiskAfter(t, oldRounds)
+		version3 := func() (heads int) {
+			for name, f := range d.files {
+				if strings.HasSuffix(name, headSuffix) && bytes.HasPrefix(f.visible, []byte(headMagic3)) {
+					heads++
+				}
+			}
+			return heads
+		}
+		if got := version3(); got != 2 {
+			t.Errorf("after %d rounds at level 9, %d heads have version 3, want 2", oldRounds, got)
+		}
+		if got := describeLogs(t, d.boot(), topic.Host{}); got != wholeLogs || version3() != 0 {
+			t.Errorf("after %d rounds at level 9, the replay gives %s, and leaves %d heads of version 3", oldRounds, got, version3())
+		}
 	}
 }
 

@@ -1,0 +1,44 @@
+//go:build long && unix
+
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// crashedLogs is what the present code leaves of three logs in a power failure. Most of their events are only in the journal.
+// TestGoldenJournalIsReplayed fails when the code writes something else, and this path must then follow the new format.
+const crashedLogs = "ringactor/topiclog/internal/segments/testdata/RVTLOG03"
+
+// An operator may go back to an older release after a crash. It must open each log whole, or refuse it and leave it as it is.
+func TestUpgradeKeepsCrashedLogsWholeOrRefusesThem(t *testing.T) {
+	t.Parallel()
+	whole := []string{"ends at 4", "ends at 4", "ends at 2"}
+	openWith := func(t *testing.T, tree, program, dataDir string) []string {
+		return strings.Split(strings.TrimSpace(string(goIn(t, tree, "run", program, dataDir))), "\n")
+	}
+	for _, r := range releases {
+		if !r.hasLogs() {
+			continue
+		}
+		t.Run(r.commit, func(t *testing.T) {
+			r.skipUnlessChosen(t)
+			root, tree, dataDir := repositoryRoot(t), r.checkOut(t), t.TempDir()
+			writeFile(t, filepath.Join(tree, "openlogs", "main.go"), []byte(textOf(t, filepath.Join("testdata", "openlogs", "main.go"))))
+			if err := os.CopyFS(filepath.Join(dataDir, "events"), os.DirFS(filepath.Join(root, crashedLogs))); err != nil {
+				t.Fatal(err)
+			}
+			got := openWith(t, tree, "./openlogs", dataDir)
+			if !slices.EqualFunc(got, whole, func(got, want string) bool { return got == want || strings.Contains(got, "run the newer version") }) {
+				t.Errorf("the release says %q, want %q or refusals", got, whole)
+			}
+			if got := openWith(t, root, "./node/e2e/testdata/openlogs", dataDir); !slices.Equal(got, whole) {
+				t.Errorf("afterwards this version says %q, want %q", got, whole)
+			}
+		})
+	}
+}
