@@ -15,18 +15,9 @@
 // [Props] does the same for apps with a supervisor of their own. [StartRaft] and [StartSwim] run a single Raft group or the membership alone.
 // The packages raftnode and swimnode do that without the admin API, and make smaller programs.
 //
-// The actors of a node, whose ids begin with "cluster$":
-//
-//	node                           the root actor: starts and supervises the others
-//	├── store, snapshots, ticks    log, snapshot files and timer of all Raft groups
-//	├── bootstrap                  forms or joins a cluster (package bootstrap)
-//	├── swim                       membership
-//	├── raft/meta                  the metadata group, and autopilot for its voters
-//	├── events                     record what happens, for the admin API (package events)
-//	├── ring                       partition manager, with a server for each partition of a kind
-//	├── groups                     Raft groups of kinds
-//	└── router                     requests to keys of kinds
-//	remote                         connections to other nodes
+// A root actor supervises the others. The main ones are swim for the membership, raft/meta for the metadata, ring for the
+// partition manager, and store, which writes the logs of all Raft groups to bbolt. The remote runs beside the root.
+// docs/how-it-works.md shows the whole tree.
 //
 // An actor that fails is restarted with exponential backoff. If that doesn't help, the node stops: [Node.Done] is closed and [Node.Err]
 // returns the reason. The package never ends the process.

@@ -18,5 +18,5 @@
 //     must have its node id and directory id.
 //   - The actor is deterministic and never blocks: time, timers and randomness come from actors.Env.
 //
-// Limits: 64 known peers, 1024 subscribers, 64 pending replies to Leave, and those of swim.Config.
+// Limits: 64 known peers, 131,072 subscribers, 64 pending replies to Leave, and those of swim.Config.
 package swimactor
