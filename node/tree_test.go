@@ -46,7 +46,12 @@ func TestManualShowsTheActorsOfARunningNode(t *testing.T) {
 	slices.Sort(drawn)
 
 	f := newFleet(t, 1)
-	n := f.start(0)
+	cfg := f.config(0)
+	cfg.Raft.TargetVoters = 0 // the default, which has an autopilot
+	n, err := f.tryStart(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
 	f.ready(n)
 	until(t, "the picture fits", 20*time.Second, func() error {
 		if running := topActors(n); !slices.Equal(running, drawn) {
