@@ -17,7 +17,7 @@ import (
 
 // topActors returns the node's root actor, its children and the actors beside it, without the prefix of their ids.
 func topActors(n *node.Node) []string {
-	name := regexp.MustCompile(`^` + regexp.QuoteMeta(actors.ReservedPrefix) + `(?:node/)?(raft/[a-z]+|[a-z-]+)`)
+	name := regexp.MustCompile(`^` + regexp.QuoteMeta(actors.ReservedPrefix) + `(?:node/)?(raft/meta(?:/autopilot)?|[a-z-]+)`)
 	found := map[string]bool{}
 	for _, ids := range n.System().ProcessRegistry.LocalPIDs.LocalPIDs {
 		for _, id := range ids.Keys() {
@@ -46,12 +46,7 @@ func TestManualShowsTheActorsOfARunningNode(t *testing.T) {
 	slices.Sort(drawn)
 
 	f := newFleet(t, 1)
-	cfg := f.config(0)
-	cfg.Raft.TargetVoters = 0 // the default, which has an autopilot
-	n, err := f.tryStart(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := f.start(0)
 	f.ready(n)
 	until(t, "the picture fits", 20*time.Second, func() error {
 		if running := topActors(n); !slices.Equal(running, drawn) {
