@@ -50,8 +50,8 @@ const (
 	drainReserve = 5 * time.Second
 	// stopReserve is the part of the timeout that is kept for stopping the actors and closing the storage.
 	stopReserve = 2 * time.Second
-	// consumersTimeout is enough for consumers to end their calls and store their cursors.
-	consumersTimeout = 8 * time.Second
+	// consumersReserve is enough for consumers to end their calls and store their cursors, unless they ask for longer handovers.
+	consumersReserve = 8 * time.Second
 	// attemptsInterval is the time between two looks at the activities.
 	attemptsInterval = 100 * time.Millisecond
 	// transferInterval is the time after which a node that waits for activities gives away the groups that it has got back.
@@ -132,7 +132,7 @@ func (d *drainer) finishAttempts(ctx actor.Context) {
 		return
 	}
 	env := actors.EnvOf(ctx)
-	if env.Boot() >= d.attemptsUntil-consumersTimeout { // activities must not use up the consumers' time
+	if env.Boot() >= d.attemptsUntil-consumersReserve { // activities must not use up the consumers' time
 		for _, agent := range d.consumers() {
 			ctx.Send(agent, &router.Drain{})
 		}
@@ -171,7 +171,7 @@ func (d *drainer) consumers() (agents []*actor.PID) {
 func (d *drainer) finishConsumers(ctx actor.Context) {
 	left := max(d.attemptsUntil-actors.EnvOf(ctx).Boot(), attemptsInterval)
 	fanout.Each(d.consumers(), math.MaxInt, func(agent *actor.PID, done func()) {
-		actors.Ask(ctx, agent, &router.Drain{}, min(left, consumersTimeout), func(any, error) { done() })
+		actors.Ask(ctx, agent, &router.Drain{}, left, func(any, error) { done() })
 	}, func() { d.drainRouter(ctx) })
 }
 

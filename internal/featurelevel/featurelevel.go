@@ -166,4 +166,6 @@ const (
 const (
 	// JournalMagic gives the state of a log that relies on the journal a format of its own, which older versions refuse.
 	JournalMagic = 10
+	// ConditionalClaims lets a consumer claim a partition only if no other node has claimed it since it looked.
+	ConditionalClaims = 10
 )

@@ -3,6 +3,7 @@ package topiclog_test
 import (
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"time"
@@ -23,12 +24,22 @@ func init() {
 	mailer{perEvent: 50 * ms}.add("consumer-slow-events-under-load", backlogUnderLoad)
 	mailer{perEvent: 50 * ms, options: []consumer.Option{consumer.Timeout(500 * ms)}}.add("consumer-short-timeout", backlogOf(500, 27*time.Second))
 	mailer{perCall: 3 * time.Second}.add("consumer-slow-calls", backlogOf(50_000, 40*time.Second))
+	mailer{perCall: 3 * time.Second, options: []consumer.Option{consumer.FullPages()}}.add("consumer-full-pages", backlogOf(50_000, 7*time.Second))
 	mailer{}.add("consumer-quick-calls", backlogOf(200_000, time.Second))
+
+	mailer{perCall: 500 * ms, varies: true}.add("consumer-uneven-uploads", steadyLoad(1000, 300))
+	mailer{perCall: 2 * time.Second, varies: true}.add("consumer-uneven-slow-uploads", steadyLoad(100, 300))
+	mailer{perCall: 500 * ms, varies: true}.add("consumer-uneven-uploads-burst", burstAfterTrickle)
+	mailer{perCall: 2 * time.Second, perEvent: 10 * ms}.add("consumer-slow-calls-and-events", steadyLoad(70, 300))
+	mailer{perEvent: 20 * ms, varies: true}.add("consumer-uneven-events", backlogOf(5000, 320*time.Second))
+	mailer{perEvent: 20 * ms, varies: true, partitions: 6}.add("consumer-uneven-events-rolling-restart", rollingRestart)
 
 	mailer{perEvent: 50 * ms}.add("consumer-elections", threeElections)
 	mailer{perEvent: 50 * ms, ignoresContext: true}.add("consumer-elections-ignored-context", threeElections)
 	mailer{perEvent: 1900 * ms, partitions: 6}.add("consumer-rolling-restart", rollingRestart)
 	mailer{perEvent: 50 * ms, partitions: 6, options: rarely}.add("consumer-rolling-restart-rare-commits", rollingRestart)
+	patient := []consumer.Option{consumer.Handover(15 * time.Second), consumer.PageBytes(1)}
+	mailer{perEvent: 14 * time.Second, partitions: 3, options: patient}.add("consumer-long-handovers", longHandovers)
 	mailer{perEvent: 50 * ms, mayRepeat: 40}.add("consumer-kill", killedConsumer)
 
 	mailer{partitions: 16}.add("consumer-trickle", trickleWithEntries(1000))
@@ -40,13 +51,15 @@ func init() {
 // mailer is a consumer of "orders" whose effects take time. It counts those that are repeated.
 type mailer struct {
 	perCall, perEvent time.Duration
+	varies            bool // each call takes one to five times as long
 	ignoresContext    bool
 	options           []consumer.Option
 	partitions, nodes int
 	mayRepeat         int
 
 	*cluster
-	sheet *workloads.Sheet
+	sheet  *workloads.Sheet
+	random *rand.Rand
 	// These three have an element for each partition.
 	appendedAt [][]time.Duration
 	next       []uint64
@@ -54,6 +67,7 @@ type mailer struct {
 
 	isHeld                                  bool // calls wait while it is set
 	waiting, repeats, overlaps, largestPage int
+	cancelled                               int // calls whose context ended while they ran
 }
 
 func (m mailer) add(name string, script func(*mailer)) {
@@ -70,6 +84,7 @@ func (m *mailer) find(script func(*mailer)) error {
 	}
 	return testkit.Find(scripted(testkit.Scenario{Nodes: m.nodes, KindsOf: kinds}, func(c *cluster) {
 		m.cluster = c
+		m.random = rand.New(rand.NewPCG(1, 2))
 		m.partitions = cmp.Or(m.partitions, 1)
 		m.appendedAt = make([][]time.Duration, m.partitions)
 		m.next = make([]uint64, m.partitions)
@@ -87,18 +102,27 @@ func (m *mailer) handle(ctx context.Context, _ ringactor.Node, page topiclog.Pag
 	p := page.Partition
 	m.overlaps += m.running[p]
 	m.running[p]++
-	defer func() { m.running[p]-- }()
+	defer func() {
+		m.running[p]--
+		if ctx.Err() != nil {
+			m.cancelled++
+		}
+	}()
 	m.largestPage = max(m.largestPage, len(page.Events))
 	if m.ignoresContext {
 		ctx = context.WithoutCancel(ctx)
 	}
 	for m.isHeld && work(ctx, 10*time.Millisecond) == nil {
 	}
-	if err := work(ctx, m.perCall); err != nil {
+	percent := time.Duration(100)
+	if m.varies {
+		percent += time.Duration(m.random.IntN(401))
+	}
+	if err := work(ctx, m.perCall*percent/100); err != nil {
 		return err
 	}
 	for _, event := range page.Events {
-		if err := work(ctx, m.perEvent); err != nil {
+		if err := work(ctx, m.perEvent*percent/100); err != nil {
 			return err
 		}
 		if event.Offset < m.next[p] {
@@ -155,6 +179,26 @@ func backlogUnderLoad(m *mailer) {
 	m.catchesUp(time.Second)
 }
 
+// steadyLoad appends at a rate that the consumer can only keep up with in large pages.
+func steadyLoad(perSecond, seconds int) func(*mailer) {
+	return func(m *mailer) {
+		for range 2 * seconds {
+			m.order(0, perSecond/2, 16)
+			m.sleep(500 * time.Millisecond)
+		}
+		m.catchesUp(20 * time.Second)
+	}
+}
+
+// burstAfterTrickle first gives the consumer no chance to try larger pages.
+func burstAfterTrickle(m *mailer) {
+	for range 40 {
+		m.order(0, 1, 16)
+		m.sleep(3 * time.Second)
+	}
+	backlogOf(20_000, 30*time.Second)(m)
+}
+
 func threeElections(m *mailer) {
 	m.order(0, 400, 16)
 	for range 3 {
@@ -175,7 +219,22 @@ func rollingRestart(m *mailer) {
 		m.restart(n)
 		m.awaitInSync("orders", time.Minute)
 	}
+	m.catchesUp(3 * time.Minute)
+}
+
+// longHandovers moves a partition and stops a node, each soon after a call has begun.
+func longHandovers(m *mailer) {
+	for p := range m.partitions {
+		m.order(p, 4, 16)
+	}
+	m.sleep(time.Second)
+	m.elect("orders", m.follower("orders"))
+	m.sleep(14 * time.Second)
+	n := m.leader("orders")
+	m.now(func() { n.Leave(30 * time.Second) })
+	m.await("the node stops", 20*time.Second, func() bool { return !n.Up() })
 	m.catchesUp(time.Minute)
+	m.check(m.cancelled == 0, "%d calls were cancelled", m.cancelled)
 }
 
 // killedConsumer is the opposite of a planned move: the successor has nobody to wait for.

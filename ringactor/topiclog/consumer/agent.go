@@ -257,7 +257,7 @@ func (a *agent) isMine(p *metadata.Partition) bool {
 func (a *agent) place(p *metadata.Partition) {
 	switch w, isMine := a.workers[p.Partition], a.isMine(p); {
 	case w == nil && isMine:
-		w = &worker{agent: a, partition: p.Partition, key: keyOf(a.topic, p.Partition), leader: p.Leader, pace: newPace(a.timeout)}
+		w = &worker{agent: a, partition: p.Partition, key: keyOf(a.topic, p.Partition), leader: p.Leader, pace: newPace(a.handover, a.timeout)}
 		a.workers[p.Partition] = w
 		w.takeOver()
 	case w == nil:

@@ -28,11 +28,12 @@ const KindPrefix = "rivven-consumer-"
 
 // Func handles the next events of one partition. The page has at least one. Calls for different partitions run concurrently.
 //
-// A page has about as many events as the function handles in a second, or more if most of its time is a fixed cost of each
-// call. Events that come again may be in pages with other boundaries.
+// Pages begin with one event, and grow until a call takes almost a second. If a larger page takes little longer than a single
+// event, they grow until a call takes five times as long as that. See also [FullPages]. Events that come again may be in pages
+// with other boundaries.
 //
-// ctx ends after the [Timeout], and when the cursor is reset. When the partition moves or the node stops, the call has four
-// more seconds until ctx ends. The successor waits for it, but only for two seconds after that.
+// ctx ends after the [Timeout], and when the cursor is reset. When the partition moves or the node stops, ctx ends after
+// the [Handover]. The successor waits for it, but only for two seconds after that.
 // A node that is paused or cut off learns of a move late, so its call may overlap with those of its successor.
 type Func func(ctx context.Context, n ringactor.Node, page topiclog.Page) error
 
@@ -55,7 +56,10 @@ func Failures(ctx context.Context) int {
 //
 // The cursors have three replicas. For another number, call With([ringactor.Replicas]) on the result.
 func New(name, topic string, handle Func, options ...Option) ringactor.Kind {
-	c := &config{name: name, topic: topic, handle: handle, cursors: cursorsOf(name), pageBytes: storage.MaxBytes, timeout: time.Minute}
+	c := &config{
+		name: name, topic: topic, handle: handle, cursors: cursorsOf(name),
+		pageBytes: storage.MaxBytes, timeout: time.Minute, handover: defaultHandover,
+	}
 	for _, option := range options {
 		option.apply(c)
 	}
@@ -68,11 +72,13 @@ type config struct {
 	handle      Func
 	cursors     ringactor.Kind
 
-	start       Target
-	skipsLost   bool
-	pageBytes   int
-	timeout     time.Duration
-	commitEvery time.Duration
+	start        Target
+	skipsLost    bool
+	hasFullPages bool
+	pageBytes    int
+	timeout      time.Duration
+	handover     time.Duration
+	commitEvery  time.Duration
 }
 
 func (c *config) check() error {
@@ -85,6 +91,8 @@ func (c *config) check() error {
 		return fmt.Errorf("the consumer commits every %v, want 0 or more", c.commitEvery)
 	case c.timeout <= 0:
 		return fmt.Errorf("the consumer's timeout is %v, want a positive one", c.timeout)
+	case c.handover <= 0:
+		return fmt.Errorf("the consumer's time for a handover is %v, want a positive one", c.handover)
 	}
 	return errors.Join(checkName(c.name), metadata.ValidTopicName(c.topic))
 }
@@ -112,6 +120,14 @@ func SkipLost() Option { return Option{func(c *config) { c.skipsLost = true }} }
 
 // PageBytes limits the size of a page, which always has room for one event. The default and the maximum is 1 MiB.
 func PageBytes(n int) Option { return Option{func(c *config) { c.pageBytes = n }} }
+
+// FullPages gives each call all events that have been fetched, up to [PageBytes], however long calls take. It suits a function
+// whose time hardly depends on the size of its page. Pages that keep failing still get smaller.
+func FullPages() Option { return Option{func(c *config) { c.hasFullPages = true }} }
+
+// Handover sets how long a running call may go on when its partition moves or its node stops. The default is four seconds, and
+// a shorter time also makes pages smaller. A node that stops waits no longer than the timeout of its shutdown allows.
+func Handover(d time.Duration) Option { return Option{func(c *config) { c.handover = d }} }
 
 // CommitEvery stores the cursors at an interval, such as a second, which saves most writes if events arrive one by one. A
 // partition pauses while its commit is overdue, so a crash repeats the calls of up to two intervals, and one more. Planned moves and

@@ -41,6 +41,9 @@ func apply(r *cursorpb.Record, message proto.Message) (proto.Message, error) {
 			r.Subscription = m
 		}
 	case *cursorpb.Claim:
+		if m.Replaces != nil && *m.Replaces != r.Token { // two nodes have seen the same release, and the other one is at work
+			return nil, errRevoked
+		}
 		r.Token, r.Sequence = m.Token, 0
 	case *cursorpb.Commit:
 		if m.Token != r.Token {

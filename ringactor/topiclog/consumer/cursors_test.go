@@ -32,6 +32,10 @@ func TestOnlyTheLatestClaimMovesTheCursor(t *testing.T) {
 		{commit("b", 1, "25"), nil, "25", "a"},
 		{&cursorpb.Move{Cursor: "5"}, nil, "5", "b"},
 		{commit("b", 2, "40"), errRevoked, "5", "b"},
+		{&cursorpb.Claim{Token: "c", Replaces: new("")}, nil, "5", "b"},
+		{&cursorpb.Claim{Token: "d", Replaces: new("")}, errRevoked, "5", "b"},
+		{commit("c", 1, "6"), nil, "6", "b"},
+		{&cursorpb.Claim{Token: "d", Replaces: new("c")}, nil, "6", "c"},
 	} {
 		_, err := request(t.Context(), h, k, "orders/0", step.message)
 		all, _ := readAll(t.Context(), h, k)
@@ -58,7 +62,7 @@ func TestNodesRefuseInvalidConsumers(t *testing.T) {
 	for want, k := range map[string]ringactor.Kind{
 		"no name": New("", "orders", handle), "1 to 48": New(strings.Repeat("x", 49), "orders", handle), "topic": New("a", "or/ders", handle),
 		"no function": New("a", "orders", nil), "0 bytes": New("a", "orders", handle, PageBytes(0)), "timeout": New("a", "orders", handle, Timeout(0)),
-		"commits every": New("a", "orders", handle, CommitEvery(-1)),
+		"commits every": New("a", "orders", handle, CommitEvery(-1)), "handover": New("a", "orders", handle, Handover(0)),
 	} {
 		cfg := ringactor.Config{NodeID: 1, Kinds: []ringactor.Kind{k}}
 		cfg.EnsureDefaults()

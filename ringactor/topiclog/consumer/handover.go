@@ -18,12 +18,10 @@ import (
 // This only avoids repeats: a claim is safe at any time.
 
 const (
-	// finishGrace is how long a call may go on after its partition has moved, before its context ends.
-	finishGrace = 4 * time.Second
+	// defaultHandover is how long a call may go on after its partition has moved, before its context ends.
+	defaultHandover = 4 * time.Second
 	// releaseTimeout limits the last commit, which has no majority if all nodes stop.
 	releaseTimeout = 2 * time.Second
-	// successorPatience is how long a worker waits for the release of a claim.
-	successorPatience = finishGrace + cancelGrace + releaseTimeout
 )
 
 // These two are a stored format.
@@ -65,10 +63,10 @@ func (w *worker) awaitRelease(since time.Duration) {
 			switch waited := w.env.Boot() - since; {
 			case err != nil:
 				w.after(&w.step, w.failStore(err), w.confirm)
-			case waited < successorPatience && w.isHeldElsewhere(r):
+			case waited-cancelGrace-releaseTimeout < w.handover && w.isHeldElsewhere(r):
 				w.after(&w.step, min(10*time.Millisecond+waited/4, retryPause), func() { w.awaitRelease(since) })
 			default:
-				w.claim()
+				w.claim(r.Token)
 			}
 		}
 	})
@@ -85,7 +83,7 @@ func (w *worker) leave() {
 		w.after(&w.deadline, releaseTimeout, w.handOver)
 	case handling:
 		w.commitDeferred()
-		w.after(&w.deadline, finishGrace, func() {
+		w.after(&w.deadline, w.handover, func() {
 			w.step.interrupt()
 			w.after(&w.deadline, cancelGrace, w.handOver)
 		})

@@ -1,85 +1,77 @@
 package consumer
 
 import (
+	"math"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 const (
-	// callTime is how long a call of the app's function should take.
-	callTime = time.Second
-	// From one call to the next, a page grows at most by maxGrowth. If it only fits thanks to the estimate of the fixed
-	// cost, which may be wrong, it grows at most by maxGuessedGrowth.
-	maxGrowth, maxGuessedGrowth = 64, 4
-	// maxProbeGap limits the calls with a single event between two attempts with a pair.
-	maxProbeGap = 256
+	// spread is the factor by which the times of equal calls may differ.
+	spread = 5
+	// maxGrowth limits how much larger a page is than the one before.
+	maxGrowth = 64
+	// timingInterval is how many full pages of a steady size come between two calls with a single event.
+	timingInterval = 8
+	// pairCycle is the number of calls after which the attempts with two events become frequent again.
+	pairCycle = 128
 )
 
-// pace decides how many events a call gets. Pages that are too large time out and repeat their effects. Pages that are too
-// small starve a function that has a high fixed cost, such as an upload. So pace takes the time for a single event as the fixed
-// cost, and lets a call take half as long again if that is more than callTime.
+// pace decides how many events a call gets. A call should be so short that it fits into a handover and into its timeout
+// even if it is slow. But that would starve a function whose calls are slow whatever their size, such as an upload. So a
+// page that has taken little longer than a single event may grow until it takes five times as long.
 type pace struct {
-	timeout time.Duration
-	limit   int
-	// fixed is at least the fixed cost of a call, or 0 if that isn't known.
-	fixed time.Duration
-	// wasExcused means that the last call took a little too long. Shrinking for each such call would let jitter wear the pages down.
-	wasExcused bool
-	// Only a call with two events can tell a slow event from a slow call. untilProbe counts down the calls before the next
-	// such probe, and probeGap grows with each probe that took too long.
-	untilProbe, probeGap int
+	usual, timeout time.Duration
+	limit          int
+	// single is the running mean of the calls with one event.
+	single time.Duration
+	// steady counts the full pages since a single event was last timed, and alone counts the calls with a limit of one.
+	steady, alone int
 }
 
-func newPace(timeout time.Duration) pace { return pace{timeout: timeout, limit: 1} }
+func newPace(handover, timeout time.Duration) pace {
+	return pace{usual: min(defaultHandover, handover, timeout) / spread, timeout: timeout, limit: 1}
+}
 
-func (p *pace) target() time.Duration {
-	target := max(callTime, p.fixed+p.fixed/2)
-	if p.fixed < p.timeout {
-		target = min(target, p.fixed+(p.timeout-p.fixed)/4)
+// next returns the most events that the next call gets.
+func (p *pace) next() int {
+	if p.steady >= timingInterval {
+		return 1
 	}
-	return target
+	return p.limit
 }
 
 // observe learns from a successful call.
 func (p *pace) observe(count int, took time.Duration) {
-	switch {
-	case count == 1:
-		p.fixed = took
-	case took < p.fixed/2: // the function has changed, as after a cold start
-		p.fixed = 0
-	default:
-		p.fixed = min(p.fixed, took)
+	if p.single == 0 || count == 2 && took < p.single/spread { // the first call may have been a cold start
+		p.single = took
 	}
-	target := p.target()
-	fitting := min(scale(count, took, target), max(p.limit, count*maxGrowth))
-	p.wasExcused = !p.wasExcused && took > target && took < 2*target && count > 2
-	switch {
-	case p.wasExcused:
-		p.limit = count
-	case took > target:
-		p.shrink(fitting)
-	case count > 1:
-		guess := 1 + scale(count-1, took-p.fixed, target-p.fixed)
-		p.limit = max(fitting, min(guess, max(p.limit, count*maxGuessedGrowth)))
-		p.untilProbe, p.probeGap = 0, 0
-	case p.untilProbe > 0:
+	if count == 1 {
+		p.single = (p.single + took) / 2
+		p.steady = 0
+		if p.limit > 1 { // this call says nothing about larger pages
+			return
+		}
+	}
+	target, round := p.usual, math.Floor
+	// The root lies halfway between a cost for each call and a cost for each event, so chance rarely crosses it.
+	if count > 1 && float64(took) < float64(p.single)*math.Sqrt(float64(count)) {
+		target = max(target, min(p.single*time.Duration(min(count, spread)), p.single/2+p.timeout/2))
+		round = math.Ceil
+		p.alone = 0
+	}
+	fitting := int(min(round(float64(count)*float64(target)/float64(max(took, 1))), float64(count*maxGrowth), storage.MaxEvents))
+	if count == p.limit && fitting < 2*count {
+		p.steady++
+	}
+	if took > target || fitting > p.limit {
 		p.limit = max(fitting, 1)
-		p.untilProbe--
-	default:
-		p.limit = max(fitting, 2)
 	}
-}
-
-func (p *pace) shrink(limit int) {
-	p.limit = max(limit, 1)
-	if p.limit == 1 {
-		p.untilProbe = p.probeGap
-		p.probeGap = min(4*p.probeGap+4, maxProbeGap)
+	if count == 1 && p.limit == 1 { // only a pair tells a slow call from a slow event, so calls 1, 2, 4, 8 and so on are followed by one
+		p.alone = p.alone%pairCycle + 1
+		if p.alone&(p.alone-1) == 0 {
+			p.limit = 2
+		}
 	}
-}
-
-// scale returns how many events fit into a time, if count of them took another.
-func scale(count int, took, available time.Duration) int {
-	return int(min(float64(count)*float64(available)/float64(max(took, 1)), storage.MaxEvents))
 }

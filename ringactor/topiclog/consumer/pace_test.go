@@ -11,30 +11,43 @@ import (
 
 func TestPagesAreSizedByTime(t *testing.T) {
 	const ms, s = time.Millisecond, time.Second
-	type cost struct{ call, jitter, event time.Duration }
+	type cost struct{ call, event time.Duration }
 	for name, c := range map[string]struct {
-		first, later cost // of the first call, and of the others
-		least, most  int  // the mean size of pages 20 to 99
+		first, later cost // of calls 0 to firstCalls, and of the others
+		firstCalls   int
+		varies       bool // each call takes one to five times as long
+		least, most  int  // the mean size of pages 100 to 299
 	}{
-		"quick":               {cost{}, cost{}, 65536, 65537},
-		"slow events":         {cost{event: 50 * ms}, cost{event: 50 * ms}, 19, 20},
-		"very slow events":    {cost{event: 5 * s}, cost{event: 5 * s}, 1, 1},
-		"cold start":          {cost{call: 10 * s}, cost{event: 50 * ms}, 19, 20},
-		"calls of one second": {cost{call: 990 * ms}, cost{call: 990 * ms}, 65536, 65537},
-		"near the timeout":    {cost{call: 50 * s}, cost{call: 50 * s, event: ms}, 2000, 3000},
-		"calls become slow":   {cost{}, cost{call: 3 * s}, 65536, 65537},
-		"uneven calls":        {cost{call: s}, cost{call: s, jitter: 2 * s}, 1000, 65537},
+		"quick":                   {least: 55_000, most: 65_536},
+		"slow events":             {later: cost{event: 50 * ms}, least: 14, most: 16},
+		"uneven events":           {later: cost{event: 20 * ms}, varies: true, least: 10, most: 20},
+		"very slow events":        {later: cost{event: 5 * s}, least: 1, most: 1},
+		"very slow uneven events": {later: cost{event: s}, varies: true, least: 1, most: 2},
+		"cold start":              {first: cost{call: 10 * s}, firstCalls: 1, later: cost{event: 50 * ms}, least: 14, most: 16},
+		"calls of one second":     {later: cost{call: s}, least: 55_000, most: 65_536},
+		"near the timeout":        {later: cost{call: 50 * s, event: ms}, least: 4000, most: 5000},
+		"calls become slow":       {firstCalls: 50, later: cost{call: 3 * s}, least: 55_000, most: 65_536},
+		"events become slow":      {first: cost{call: 3 * s}, firstCalls: 50, later: cost{event: 50 * ms}, least: 14, most: 16},
+		"uneven calls":            {later: cost{call: 500 * ms}, varies: true, least: 55_000, most: 65_536},
+		"uneven slow calls":       {later: cost{call: 5 * s}, varies: true, least: 55_000, most: 65_536},
 	} {
-		for seed := range uint64(20) {
-			p, random, now, total := newPace(time.Minute), rand.New(rand.NewPCG(seed, 0)), c.first, 0
-			for i := range 100 {
-				if i >= 20 {
-					total += p.limit
+		for seed := range uint64(50) {
+			p, random, total := newPace(defaultHandover, time.Minute), rand.New(rand.NewPCG(seed, 0)), 0
+			for i := range 300 {
+				count, now := p.next(), c.later
+				if i < c.firstCalls {
+					now = c.first
 				}
-				p.observe(p.limit, now.call+time.Duration(random.Float64()*float64(now.jitter))+time.Duration(p.limit)*now.event)
-				now = c.later
+				if i >= 100 {
+					total += count
+				}
+				took := now.call + time.Duration(count)*now.event
+				if c.varies {
+					took += time.Duration(4 * random.Float64() * float64(took))
+				}
+				p.observe(count, took)
 			}
-			if mean := total / 80; mean < c.least || mean > c.most {
+			if mean := total / 200; mean < c.least || mean > c.most {
 				t.Errorf("%s, seed %d: pages have %d events, want %d to %d", name, seed, mean, c.least, c.most)
 			}
 		}

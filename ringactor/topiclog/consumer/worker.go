@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -100,11 +101,15 @@ func (w *worker) dropEvents() {
 	w.lastEvent = nil
 }
 
-func (w *worker) claim() {
+// claim takes the partition from the worker whose token it has seen.
+func (w *worker) claim(seen string) {
 	w.phase = claiming
-	token := w.newToken()
+	m := &cursorpb.Claim{Token: w.newToken()}
+	if w.view.Table().Level >= featurelevel.ConditionalClaims {
+		m.Replaces = &seen
+	}
 	w.run(&w.step, 0, func(ctx context.Context) func() {
-		r, at, err := w.takeCursor(ctx, token)
+		r, at, err := w.takeCursor(ctx, m)
 		if errors.Is(err, errRevoked) {
 			return w.onRevoked
 		}
@@ -118,15 +123,15 @@ func (w *worker) claim() {
 			if w.storeFailures = (streak{}); !w.progress.Failing {
 				w.pageFailures = streak{}
 			}
-			w.token, w.lastRevoked, w.lag = token, "", 0
+			w.token, w.lastRevoked, w.lag = m.Token, "", 0
 			w.proceed()
 		}
 	})
 }
 
 // takeCursor runs in a task. It stores where a new consumer begins, so that no successor chooses a later place.
-func (w *worker) takeCursor(ctx context.Context, token string) (r *cursorpb.Record, at topiclog.Cursor, err error) {
-	if r, err = request(ctx, w, w.cursors, w.key, &cursorpb.Claim{Token: token}); err != nil {
+func (w *worker) takeCursor(ctx context.Context, claim *cursorpb.Claim) (r *cursorpb.Record, at topiclog.Cursor, err error) {
+	if r, err = request(ctx, w, w.cursors, w.key, claim); err != nil {
 		return nil, at, err
 	}
 	if text := r.Progress.GetCursor(); text != "" {
@@ -138,7 +143,7 @@ func (w *worker) takeCursor(ctx context.Context, token string) (r *cursorpb.Reco
 		start = w.start
 	}
 	if at, err = locate(ctx, w.logs, w.topic, w.partition, start); err == nil {
-		r, err = request(ctx, w, w.cursors, w.key, &cursorpb.Commit{Token: token, Sequence: 1, Progress: &cursorpb.Progress{Cursor: at.String()}})
+		r, err = request(ctx, w, w.cursors, w.key, &cursorpb.Commit{Token: claim.Token, Sequence: 1, Progress: &cursorpb.Progress{Cursor: at.String()}})
 	}
 	return r, at, err
 }
@@ -243,7 +248,10 @@ func (w *worker) onPage(page topiclog.Page, err error) {
 }
 
 func (w *worker) beginCall() {
-	limit, failures := w.pace.limit, w.eventFailures
+	limit, failures := w.pace.next(), w.eventFailures
+	if w.hasFullPages {
+		limit = storage.MaxEvents
+	}
 	if w.maxEvents > 0 {
 		limit = min(limit, w.maxEvents)
 	}
@@ -296,7 +304,7 @@ func (w *worker) onHandled(page topiclog.Page, err error) {
 		return
 	}
 	if took >= w.timeout/2 { // nothing tells how long the whole page would have taken
-		w.pace.shrink(1)
+		w.pace.limit = 1
 	}
 	if count == 1 {
 		w.eventFailures++

@@ -253,8 +253,10 @@ func (x *Progress) GetSkipped() uint64 {
 
 // Claim gives a partition to a worker.
 type Claim struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Token string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	// If it is set, the claim is refused unless the partition still has this token.
+	Replaces      *string `protobuf:"bytes,2,opt,name=replaces,proto3,oneof" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -292,6 +294,13 @@ func (*Claim) Descriptor() ([]byte, []int) {
 func (x *Claim) GetToken() string {
 	if x != nil {
 		return x.Token
+	}
+	return ""
+}
+
+func (x *Claim) GetReplaces() string {
+	if x != nil && x.Replaces != nil {
+		return *x.Replaces
 	}
 	return ""
 }
@@ -505,9 +514,11 @@ const file_ringactor_topiclog_consumer_internal_cursorpb_cursor_proto_rawDesc = 
 	"\berror_ms\x18\x03 \x01(\x03R\aerrorMs\x12\x18\n" +
 	"\afailing\x18\x04 \x01(\bR\afailing\x12\x12\n" +
 	"\x04lost\x18\x05 \x01(\bR\x04lost\x12\x18\n" +
-	"\askipped\x18\x06 \x01(\x04R\askipped\"\x1d\n" +
+	"\askipped\x18\x06 \x01(\x04R\askipped\"K\n" +
 	"\x05Claim\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token\"t\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1f\n" +
+	"\breplaces\x18\x02 \x01(\tH\x00R\breplaces\x88\x01\x01B\v\n" +
+	"\t_replaces\"t\n" +
 	"\x06Commit\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x128\n" +
@@ -557,6 +568,7 @@ func file_ringactor_topiclog_consumer_internal_cursorpb_cursor_proto_init() {
 	if File_ringactor_topiclog_consumer_internal_cursorpb_cursor_proto != nil {
 		return
 	}
+	file_ringactor_topiclog_consumer_internal_cursorpb_cursor_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
