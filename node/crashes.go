@@ -24,9 +24,9 @@ import (
 // tagCrashes is the tag of a member that has the announcement of its crashes.Guard.
 const tagCrashes = "crash-notes"
 
-// WithAppPaused starts a node that runs none of its kinds' code: no handlers, activities, actors or state machines.
-// It keeps its replicas of durable kinds, and answers operators. Requests to the keys that it leads fail with
-// ErrUnavailable, and messages, reminders and activities wait.
+// WithAppPaused starts a node that runs none of its kinds' code: no handlers, activities, actors, consumers or state
+// machines. It keeps its replicas of durable kinds and of logs in topiclog.Files, and answers operators. Requests to the keys
+// that it leads fail with ErrUnavailable, and messages, reminders and activities wait.
 func WithAppPaused() Option { return func(o *options) { o.paused = true } }
 
 // crashMonitor connects the node's crashes.Guard with time, the membership and the status.

@@ -41,5 +41,15 @@ func AsWorkflow(w settings.Workflow) KindOption {
 // AsConsumer is for package consumer, and apps don't need it. Each node with the kind runs the agent, or refuses to start
 // if check fails.
 func AsConsumer(agent *actor.Props, check func() error) KindOption {
-	return func(k *Kind) { k.agent, k.settings.Checks = agent, append(slices.Clip(k.settings.Checks), check) }
+	return func(k *Kind) {
+		k.agent, k.settings.IsBuiltIn = agent, true
+		k.settings.Checks = append(slices.Clip(k.settings.Checks), check)
+	}
+}
+
+// AsBuiltInLog is for package topiclog, and apps don't need it. It marks a result of [Topics] whose replicas run while
+// the app is paused, because they contain no code of the app.
+func AsBuiltInLog(topics Kind) Kind {
+	topics.replicas.IsBuiltIn = true
+	return topics
 }

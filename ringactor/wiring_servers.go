@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/leader"
@@ -98,7 +99,7 @@ func (s *nodeServers) Start(ctx actor.Context) {
 		ctx.Spawn(limiter.AgentProps(s.nodeID, s.cluster.Attempts.Permits.Of(l)))
 	}
 	for _, k := range s.kinds {
-		if k.agent != nil {
+		if k.agent != nil && !crashes.Of(ctx.ActorSystem()).Paused() {
 			_, _ = ctx.SpawnNamed(k.agent, k.Name) // kinds have unique names, by which a draining node finds the agents
 		}
 	}

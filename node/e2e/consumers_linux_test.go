@@ -96,6 +96,62 @@ func TestOperatorGetsAConsumerPastAPoisonousEvent(t *testing.T) {
 	o.awaitBilled(o.members[0], 3)
 }
 
+// TestOperatorGetsAConsumerPastACrashingEvent follows docs/cluster/consumers.md.
+func TestOperatorGetsAConsumerPastACrashingEvent(t *testing.T) {
+	o := startBilling(t, 1, "--billing")
+	startAll := func(flags ...string) {
+		o.flags = flags
+		for _, m := range o.members {
+			m.kill()
+			o.run(m)
+		}
+		o.wait(o.members[0], 3)
+	}
+	shows := func(command, want string) {
+		o.until(command, patience, func(context.Context) error {
+			if out, _ := o.try(o.members[0], strings.Fields(command)...); !strings.Contains(string(out), want) {
+				return fmt.Errorf("want %q in:\n%s", want, out)
+			}
+			return nil
+		})
+	}
+	o.awaitBilled(o.members[0], 0)
+	startAll() // without the consumer, so that the append gets its answer
+	o.awaitInSync("orders", 3)
+	if _, err := o.request(http.MethodPost, "orders", 0, []byte("tea\ncrash\nmilk\n")); err != nil {
+		t.Fatal(err)
+	}
+	o.flags = []string{"--billing"}
+	for _, m := range o.members {
+		m.kill()
+		o.run(m)
+	}
+	crashes := 0
+	o.until("the event crashes one process after the other", patience, func(context.Context) error {
+		for _, m := range o.members {
+			select {
+			case <-m.ended:
+				crashes++
+				o.run(m)
+			default:
+			}
+		}
+		if crashes < 3 {
+			return fmt.Errorf("%d crashes", crashes)
+		}
+		return nil
+	})
+
+	startAll("--billing", "--pause-app")
+	shows("consumers describe billing", "orders")
+	shows("consumers reset billing --to end --dry-run", "     3\n")
+	shows("consumers reset billing 0 --to 2", "     2\n")
+	shows("consumers list", "billing   orders  1 ") // the consumer doesn't run
+
+	startAll("--billing")
+	o.awaitBilled(o.members[0], 3)
+}
+
 // TestIdleConsumerCost logs the processor time of three nodes with 1,000 idle partitions.
 func TestIdleConsumerCost(t *testing.T) {
 	await.Long(t)

@@ -26,6 +26,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -34,7 +35,11 @@ import (
 //
 // A log keeps its events for ever, unless its topic has the settings log.max_age or log.max_bytes, or you call [Client.Trim].
 func Topics(pattern string, s storage.Storage) ringactor.Kind {
-	return ringactor.Topics(pattern, func(r topic.Replica) *actor.Props { return Props(r, s) }, s.List)
+	kind := ringactor.Topics(pattern, func(r topic.Replica) *actor.Props { return Props(r, s) }, s.List)
+	if segments.IsStore(s) {
+		return ringactor.AsBuiltInLog(kind)
+	}
+	return kind
 }
 
 // Props returns the actor that [Topics] runs for a replica. You need it only to add middleware, and then

@@ -173,7 +173,7 @@ func (r *replicas) unknownOfDeletedTopics(s *pass) (found []*replica) {
 
 // verify checks, for tests, that a look at every replica finds nothing that the agenda has missed.
 func (r *replicas) verify(ctx actor.Context, last *pass) error {
-	if len(r.cfg.Declarations) == 0 || r.cfg.Paused || !r.inventory.complete || len(r.agenda.changed) > 0 {
+	if !r.inventory.complete || len(r.agenda.changed) > 0 {
 		return nil
 	}
 	for p := range last.State.Partitions() {

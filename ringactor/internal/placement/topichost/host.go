@@ -26,6 +26,8 @@ type Declaration struct {
 	Pattern string
 	Props   func(topic.Replica) *actor.Props
 	Stored  func(context.Context, topic.Host) ([]topic.Key, error)
+	// IsBuiltIn means that Props and Stored contain no code of the app.
+	IsBuiltIn bool
 }
 
 // Config configures a host.
@@ -41,6 +43,9 @@ type Config struct {
 	// Sequence is the counter that orders the reports about this node's replicas. It lasts as long as the node's process.
 	Sequence *atomic.Uint64
 }
+
+// runs reports whether the host may call the functions of a declaration.
+func (c *Config) runs(d Declaration) bool { return !c.Paused || d.IsBuiltIn }
 
 // Table gives the host the metadata. The first Table must contain all that was committed before the host started, or a
 // replica could follow a leader that it has already fenced.

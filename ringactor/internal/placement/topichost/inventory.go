@@ -58,6 +58,9 @@ func (i *inventory) refresh(ctx actor.Context, s *pass, cfg *Config) {
 		defer root.Send(self, answer)
 		var failures []error
 		for _, d := range cfg.Declarations {
+			if !cfg.runs(d) {
+				continue
+			}
 			keys, err := d.Stored(room.WithSystem(ctx, root.ActorSystem()), cfg.Host)
 			answer.keys, failures = append(answer.keys, keys...), append(failures, err)
 		}

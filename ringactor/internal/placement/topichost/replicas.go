@@ -88,8 +88,10 @@ func newReplicas(cfg *Config, sys *actors.System) *replicas {
 	}
 }
 
+// declaration returns nil if this node runs no replicas of a topic.
 func (r *replicas) declaration(name string) *Declaration {
-	if i := slices.IndexFunc(r.cfg.Declarations, func(d Declaration) bool { return metadata.MatchTopic(d.Pattern, name) }); i >= 0 {
+	i := slices.IndexFunc(r.cfg.Declarations, func(d Declaration) bool { return metadata.MatchTopic(d.Pattern, name) })
+	if i >= 0 && r.cfg.runs(r.cfg.Declarations[i]) {
 		return &r.cfg.Declarations[i]
 	}
 	return nil
@@ -145,7 +147,7 @@ func (r *replicas) onListed(m *listed) {
 
 // tend gives the replicas on the agenda the actors and the roles that the metadata wants, and collects their reports.
 func (r *replicas) tend(ctx actor.Context, s *pass) {
-	if len(r.cfg.Declarations) == 0 || r.cfg.Paused {
+	if !slices.ContainsFunc(r.cfg.Declarations, r.cfg.runs) {
 		return
 	}
 	if !r.inventory.complete {

@@ -100,6 +100,12 @@ func newStore(o options, v func(topic.Host) (volume, error)) *store {
 	return &store{options: o, volume: v, cache: placeCache{size: o.places}, seen: map[hostedKey]bool{}}
 }
 
+// IsStore reports whether a storage comes from this package, and isn't wrapped by an app.
+func IsStore(s storage.Storage) bool {
+	_, ok := s.(*store)
+	return ok
+}
+
 // List implements [storage.Storage].
 func (s *store) List(ctx context.Context, host topic.Host) ([]topic.Key, error) {
 	v, err := s.volume(host)

@@ -25,9 +25,9 @@ func (p *Partition) Gate(tx *store.Tx, share *keymap.Share) gate.Gate {
 	return gate.Gate{Tx: tx, Share: share, StandIn: p.Settings.StandIn, AppPaused: p.AppPaused && p.hasAppCode()}
 }
 
-// hasAppCode is false for the hidden kind of unique values, whose handler is the runtime's own. Operators need
-// it to delete keys while the app is paused.
-func (p *Partition) hasAppCode() bool { return p.Group.Kind != unique.Kind }
+// hasAppCode is false for the kinds of unique values and of consumers' cursors, whose handlers are the runtime's own.
+// Operators need them to delete keys and to reset consumers while the app is paused.
+func (p *Partition) hasAppCode() bool { return p.Group.Kind != unique.Kind && !p.Settings.IsBuiltIn }
 
 // Gate returns the gate, which says whether a key has moved, is paused or is locked, as of the batch's changes so far.
 func (b *builder) Gate() gate.Gate { return b.p.Gate(b.tx, b.base.Share) }
