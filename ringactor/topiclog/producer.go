@@ -279,6 +279,9 @@ func (p *Producer) await(ctx context.Context, question actor.IgnoreDeadLetterLog
 
 // Resume lets a partition take events again after a failure. By calling it you accept that the events which have failed
 // are missing before the next one, or perhaps stored if their outcome was unknown.
+//
+// Call it when an event is refused with [ErrProducerStopped], and not only when you are told of a failure. The actor that
+// sent the failed event may have stopped or moved since, and then nobody is told.
 func (p *Producer) Resume(partition uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -3,6 +3,7 @@ package worlds_test
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -14,19 +15,42 @@ import (
 // These are the examples of docs/cluster/consumers.md.
 
 var invoicing = consumer.New("invoicing", "orders", func(ctx context.Context, n ringactor.Node, page topiclog.Page) error {
-	var invoices []topiclog.Record
+	var invoices, dead []topiclog.Record
+	inARow := 0
 	for _, event := range page.Events {
-		customer, invoice, err := makeInvoice(ctx, event.Data)
-		if err != nil && consumer.Failures(ctx) >= 3 { // the event is then alone in its page
-			return topiclog.SharedProducer(n.System(), "dead-orders").Produce(ctx, topiclog.Record{Data: event.Data})
-		}
+		invoice, err := tryInvoice(ctx, event.Data)
 		if err != nil {
+			invoice, err = tryInvoice(ctx, event.Data)
+		}
+		if err == nil {
+			invoices = append(invoices, invoice)
+			inARow = 0
+			continue
+		}
+		inARow++
+		if inARow == min(3, len(page.Events)) && consumer.Failures(ctx) < 3 { // this may be an outage, so pause
 			return err
 		}
-		invoices = append(invoices, topiclog.Record{Key: customer, Data: invoice})
+		dead = append(dead, topiclog.Record{Data: event.Data})
 	}
-	return topiclog.SharedProducer(n.System(), "invoices").Produce(ctx, invoices...)
+	if err := topiclog.SharedProducer(n.System(), "invoices").Produce(ctx, invoices...); err != nil {
+		return err
+	}
+	return topiclog.SharedProducer(n.System(), "dead-orders").Produce(ctx, dead...)
 })
+
+// tryInvoice turns a timeout and a panic into errors, and leaves time to store the order.
+func tryInvoice(ctx context.Context, order []byte) (invoice topiclog.Record, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
+	defer cancel()
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("panic: %v", reason)
+		}
+	}()
+	invoice.Key, invoice.Data, err = makeInvoice(ctx, order)
+	return invoice, err
+}
 
 var (
 	teaOrders  = ringactor.Define[bool]("order")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -23,14 +24,22 @@ import (
 type teaShop struct {
 	*testkit.World
 	kinds []ringactor.Kind // for the nodes that start from now on
+	// hasTimeouts makes context.WithTimeout use virtual time, which slows the simulation down.
+	hasTimeouts bool
 }
 
 func runTeaShop(t *testing.T, kinds []ringactor.Kind, script func(s *teaShop)) {
 	t.Helper()
-	s := &teaShop{kinds: kinds}
+	(&teaShop{kinds: kinds}).run(t, script)
+}
+
+func (s *teaShop) run(t *testing.T, script func(s *teaShop)) {
+	t.Helper()
+	kinds := s.kinds
 	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return s.Node(int(h.Node)).AppDisk() })
 	testkit.Run(t, testkit.Scenario{
 		For:       time.Millisecond,
+		Bubble:    s.hasTimeouts,
 		Kinds:     []ringactor.Kind{topiclog.Topics("*", files)},
 		KindsOf:   func(int) []ringactor.Kind { return s.kinds },
 		Configure: func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" },
@@ -166,9 +175,18 @@ func TestProducerLogsThatItHasStopped(t *testing.T) {
 	})
 }
 
-func makeInvoice(_ context.Context, order []byte) (customer, invoice []byte, _ error) {
-	if string(order) == "poison" {
-		return nil, nil, errors.New("we don't sell poison")
+// isInvoiceServiceDown lets makeInvoice fail for all orders.
+var isInvoiceServiceDown bool
+
+func makeInvoice(ctx context.Context, order []byte) (customer, invoice []byte, _ error) {
+	switch {
+	case isInvoiceServiceDown, string(order) == "poison":
+		return nil, nil, errors.New("we can't sell that")
+	case string(order) == "panic":
+		panic("we can't sell that")
+	case string(order) == "hang":
+		<-ctx.Done()
+		return nil, nil, ctx.Err()
 	}
 	return []byte("ann"), order, nil
 }
@@ -183,14 +201,67 @@ func TestOnlyTheFailingOrderBecomesADeadLetter(t *testing.T) {
 		s.RunFor(time.Minute)
 		s.create("invoices")
 		s.RunFor(time.Minute)
-		expect := func(name string, want ...string) {
-			s.do("a topic is read", func(ctx context.Context, n *node.Node) error {
-				got, err := fetchAll(ctx, topiclog.NewClient(n), name, 0)
-				s.Require("each order has arrived once", slices.Equal(got, want), "%s has %q; error %v", name, got, err)
-				return nil
+		s.expectEvents("dead-orders", []string{"poison", "poison"})
+		s.expectEvents("invoices", append(slices.Repeat([]string{"tea"}, 20), slices.Repeat([]string{"milk"}, 20)...))
+	})
+}
+
+func (s *teaShop) expectEvents(name string, want []string) {
+	s.do("a topic is read", func(ctx context.Context, n *node.Node) error {
+		got, err := fetchAll(ctx, topiclog.NewClient(n), name, 0)
+		s.Require("each order has arrived once", slices.Equal(got, want), "%s has %d events, want %d; error %v", name, len(got), len(want), err)
+		return nil
+	})
+}
+
+// One order in a hundred is bad, at 100 orders a second for two minutes.
+func TestDeadLettersDoNotHoldUpTheirPartition(t *testing.T) {
+	await.Long(t)
+	for _, bad := range []string{"poison", "panic", "hang"} {
+		t.Run(bad, func(t *testing.T) {
+			shop := &teaShop{kinds: []ringactor.Kind{invoicing}, hasTimeouts: bad == "hang"}
+			shop.run(t, func(s *teaShop) {
+				s.create("dead-orders")
+				s.create("invoices")
+				orders := map[bool][]string{}
+				s.Node(1).Go("customers", func(ctx context.Context, n *node.Node) error {
+					random, p := rand.New(rand.NewPCG(1, 2)), topiclog.SharedProducer(n.System(), "orders")
+					for i := range 12_000 {
+						order := fmt.Sprint("tea ", i)
+						if random.IntN(100) == 0 {
+							order = bad
+						}
+						orders[order == bad] = append(orders[order == bad], order)
+						if err := p.Send(0, []byte(order), nil); err != nil {
+							return err
+						}
+						if i%10 == 9 {
+							_ = testkit.Sleep(ctx, 100*time.Millisecond)
+						}
+					}
+					return nil
+				})
+				s.RunFor(130 * time.Second)
+				s.expectEvents("invoices", orders[false])
+				s.expectEvents("dead-orders", orders[true])
 			})
-		}
-		expect("dead-orders", "poison", "poison")
-		expect("invoices", append(slices.Repeat([]string{"tea"}, 20), slices.Repeat([]string{"milk"}, 20)...)...)
+		})
+	}
+}
+
+func TestShortOutageCausesNoDeadLetters(t *testing.T) {
+	await.Medium(t)
+	runTeaShop(t, []ringactor.Kind{invoicing}, func(s *teaShop) {
+		s.create("dead-orders")
+		s.create("invoices")
+		s.order(100, "tea")
+		s.RunFor(time.Second)
+		isInvoiceServiceDown = true
+		s.order(100, "tea")
+		s.RunFor(2 * time.Second)
+		isInvoiceServiceDown = false
+		s.RunFor(10 * time.Second)
+		s.expectEvents("invoices", slices.Repeat([]string{"tea"}, 200))
+		s.expectEvents("dead-orders", nil)
 	})
 }

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -30,6 +31,11 @@ func button(ctx actor.Context) {
 	case click:
 		number, err := clicks.PartitionFor([]byte(m.user))
 		if err == nil {
+			err = clicks.Send(number, []byte(m.user), topiclog.Notify(ctx, number))
+		}
+		if errors.Is(err, topiclog.ErrProducerStopped) { // the actor whose click has failed may be gone
+			fmt.Println("an earlier click may be missing:", err)
+			clicks.Resume(number)
 			err = clicks.Send(number, []byte(m.user), topiclog.Notify(ctx, number))
 		}
 		if err != nil {
