@@ -33,7 +33,7 @@ func howWorse(mix Mix, sort Sort, now, before Figures) string {
 		return ""
 	case now.Median > limit(before.Median)+batchWait(mix, sort):
 		return fmt.Sprintf("a median of %v instead of %v", now.Median.Round(ms), before.Median.Round(ms))
-	case now.Slow > limit(before.Slow)+batchWait(mix, sort)+handoverWait(mix, sort):
+	case now.Slow > limit(before.Slow)+batchWait(mix, sort)+handoverWait(mix, sort)+firstPagesWait(mix, sort):
 		return fmt.Sprintf("a 90th percentile of %v instead of %v", now.Slow.Round(ms), before.Slow.Round(ms))
 	}
 	return ""
@@ -57,6 +57,15 @@ func handoverWait(mix Mix, sort Sort) time.Duration {
 		return 0
 	}
 	return min(4*second, 5*(mix.Consumer.PerCall+100*mix.Consumer.PerEvent))
+}
+
+// firstPagesWait allows for pages that begin with one event, so that a slow function never times out. A function with a
+// fixed cost then needs some more calls for its first events.
+func firstPagesWait(mix Mix, sort Sort) time.Duration {
+	if sort != OfConsumer {
+		return 0
+	}
+	return 5 * mix.Consumer.PerCall
 }
 
 func TestWhatIsClearlyWorse(t *testing.T) {
@@ -87,8 +96,10 @@ func TestWhatIsClearlyWorse(t *testing.T) {
 		{"repeats", plain, OfConsumer, Figures{Offered: 100, Served: 100, Repeated: 6}, all, true},
 		{"small batches wait", smallBatches, OfProducer, Figures{Offered: 100, Served: 100, Median: 300 * ms}, all, false},
 		{"large batches don't", plain, OfProducer, Figures{Offered: 100, Served: 100, Median: 300 * ms}, all, true},
-		{"a handover waits", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 800 * ms}, all, false},
-		{"but only for the call", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: second}, all, true},
+		{"a handover waits", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 1400 * ms}, all, false},
+		{"but only for the call", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 1500 * ms}, all, true},
+		{"the first pages are small", plain, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 900 * ms}, all, false},
+		{"but not the later ones", plain, OfConsumer, Figures{Offered: 100, Served: 100, Median: 300 * ms}, all, true},
 	} {
 		if how := howWorse(c.mix, c.sort, c.now, c.before); (how != "") != c.isWorse {
 			t.Errorf("%s: got %q, want worse to be %t", c.name, how, c.isWorse)
