@@ -80,18 +80,19 @@ func (ch *checks) lookForWork() map[string]string {
 			key := fmt.Sprintf("node %d: %s", n.ID(), what)
 			found[key] = key + fmt.Sprintf(format, value)
 		}
-		for name, value := range n.meters.read(n.meters.gauges) {
-			if value != 0 && gaugesOfWork.MatchString(name) {
-				note(name, " stays at %v", value)
+		gauges, counters, pending := n.meters.read(n.meters.gauges), n.meters.read(n.meters.counters), n.host.Pending()
+		for _, name := range slices.Sorted(maps.Keys(gauges)) {
+			if gauges[name] != 0 && gaugesOfWork.MatchString(name) {
+				note(name, " stays at %v", gauges[name])
 			}
 		}
-		for name, value := range n.meters.read(n.meters.counters) {
-			if value != before[n][name] && countersOfWork.MatchString(name) {
-				note(name, " keeps rising, lately by %v", value-before[n][name])
+		for _, name := range slices.Sorted(maps.Keys(counters)) {
+			if rise := counters[name] - before[n][name]; rise != 0 && countersOfWork.MatchString(name) {
+				note(name, " keeps rising, lately by %v", rise)
 			}
 		}
-		for what, count := range n.host.Pending() {
-			if count > 1 && count > pendingLimitOf(what) {
+		for _, what := range slices.Sorted(maps.Keys(pending)) {
+			if count := pending[what]; count > 1 && count > pendingLimitOf(what) {
 				note(what, ": there are %d", count)
 			}
 		}
