@@ -39,8 +39,8 @@ var (
 //
 // Append repeats its request if the answer is lost, and the leader recognizes such a repeat. Only after
 // [partition.ErrUnknownOutcome] may the events be stored although the call has failed. [partition.ErrBusy] comes at once if
-// too many appends are waiting, so pause before you try again. It also comes if a full link can't carry the events
-// before the deadline. If the disks are full, it is [partition.ErrOverBudget].
+// too many appends are waiting, so pause before you try again. It also comes once the events have waited for
+// a full link or a slow disk for most of their time. If the disks are full, it is [partition.ErrOverBudget].
 //
 // Events with an unknown outcome are never stored after those of a call that this client begins once Append has returned.
 func (c *Client) Append(ctx context.Context, topic string, partition uint32, events ...[]byte) (Cursor, error) {

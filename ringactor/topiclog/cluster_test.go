@@ -34,6 +34,9 @@ type cluster struct {
 	syncs, writtenBytes int
 	// syncDelay makes the syncs of some files slower, unless it is nil.
 	syncDelay func(name string) time.Duration
+	// diskTime does the same by the bytes that a disk has been given since its last sync, which unsynced counts.
+	diskTime func(disk *testkit.AppDisk, bytes int) time.Duration
+	unsynced map[*testkit.AppDisk]int
 	// journals has an entry for each disk whose logs may share their syncs.
 	journals map[*testkit.AppDisk]*atomic.Value
 }
@@ -51,6 +54,9 @@ func (d countingDisk) Read(ctx context.Context, name string, offset int64, lengt
 
 func (d countingDisk) Write(ctx context.Context, name string, offset int64, data []byte) error {
 	d.c.writtenBytes += len(data)
+	if d.c.diskTime != nil {
+		d.c.unsynced[d.AppDisk] += len(data)
+	}
 	return d.AppDisk.Write(ctx, name, offset, data)
 }
 
@@ -58,6 +64,10 @@ func (d countingDisk) Sync(ctx context.Context, name string) error {
 	d.c.syncs++
 	if d.c.syncDelay != nil {
 		_ = testkit.Sleep(ctx, d.c.syncDelay(name))
+	}
+	if bytes := d.c.unsynced[d.AppDisk]; d.c.diskTime != nil {
+		delete(d.c.unsynced, d.AppDisk)
+		_ = testkit.Sleep(ctx, d.c.diskTime(d.AppDisk, bytes))
 	}
 	return d.AppDisk.Sync(ctx, name)
 }
@@ -88,7 +98,7 @@ func scripted(s testkit.Scenario, script func(c *cluster)) testkit.Scenario {
 		}
 	}
 	s.Setup = func(w *testkit.World) {
-		c = &cluster{World: w, clients: map[*node.Node]*topiclog.Client{}}
+		c = &cluster{World: w, clients: map[*node.Node]*topiclog.Client{}, unsynced: map[*testkit.AppDisk]int{}}
 		w.AwaitLeader(time.Minute)
 		w.RunFor(5 * time.Second)
 		running := errors.New("it is still running")

@@ -14,7 +14,7 @@ import (
 // While less than directBytes are unanswered, requests skip the exchange. That is less than a link's first window.
 const directBytes = 96 << 10
 
-var errLinkFull = fmt.Errorf("%w: the link to its leader is too full to carry the events in time, so they weren't sent", partition.ErrBusy)
+var errLinkFull = fmt.Errorf("%w: the link to its leader has been full for most of its time, so the events weren't sent", partition.ErrBusy)
 
 // turn tells the sender that a partition may use the link to its leader.
 type turn struct {
@@ -28,8 +28,9 @@ type admission struct {
 	// ways is empty if the requests don't take the link to the leader.
 	ways     []schedule.Way
 	isAtGate bool
-	// heldSince is since when the gate has given no room. reviewAt is when to compare the appends with their deadlines again.
-	heldSince, reviewAt time.Duration
+	// heldSince is since when the gate has given no room.
+	heldSince time.Duration
+	patience  schedule.Patience
 }
 
 // enter returns how many bytes may be sent now. Unless that is 0, leave must follow.
@@ -52,11 +53,11 @@ func (q *queue) enter(ctx actor.Context, r Route, now time.Duration) (room int) 
 	if room == 0 && now-q.heldSince >= watchInterval {
 		q.doubt(leader)
 	}
-	if now >= q.reviewAt {
-		q.reviewAt = now + schedule.ReviewPause
-		q.refuseLate(ctx, math.MaxInt, now)
-	} else if room > 0 {
-		q.refuseLate(ctx, room, now)
+	if q.isAtGate {
+		q.refuseLate(ctx, now)
+	}
+	if room > 0 {
+		q.patience.Moved()
 	}
 	return room
 }
@@ -68,25 +69,17 @@ func (q *queue) leave(used int) {
 	}
 }
 
-func (q *queue) delay(bytes int, now time.Duration) time.Duration {
-	return q.gate.Delay(q.ticket.Topic, q.ways, bytes, now)
-}
-
-// refuseLate refuses those of the first waiting bytes that would miss their deadlines, if the way on to the followers is
-// as slow as this one. A producer just waits, and so does an append whose outcome is in doubt.
-func (q *queue) refuseLate(ctx actor.Context, bytes int, now time.Duration) {
-	if q.delay(0, now) == 0 {
+// refuseLate refuses the appends that have waited for too long, unless the link is silent rather than full. A producer
+// just waits, and so does an append whose outcome is in doubt.
+func (q *queue) refuseLate(ctx actor.Context, now time.Duration) {
+	if link, _ := q.gate.State(q.ways[0], q.ticket.Topic); link.Silence(now) > schedule.SilentAfter {
 		return
 	}
-	ahead := 0
 	q.sweep(ctx, func(a *Append) error {
-		size := a.Batch.WireSize()
-		mayRefuse := ahead < bytes && !a.OnlyCall && a.doubtEpoch == 0
-		if mayRefuse && q.ticket.Misses(a.since, a.Deadline, q.delay(ahead+size, now)+q.delay(size, now), now) {
-			q.Meters().Refusals.Add(1)
-			return errLinkFull
+		if a.OnlyCall || a.doubtEpoch != 0 || !q.patience.Refuses(a.since, a.Deadline, now) {
+			return nil
 		}
-		ahead += size
-		return nil
+		q.Meters().Refusals.Add(1)
+		return errLinkFull
 	})
 }

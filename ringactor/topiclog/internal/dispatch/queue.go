@@ -18,6 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
 )
 
 const (
@@ -259,7 +260,7 @@ func (q *queue) send(ctx actor.Context, r Route, now time.Duration) (wakeAt time
 	for left := true; left; {
 		room := q.enter(ctx, r, now)
 		if room == 0 {
-			return min(wakeAt, q.reviewAt)
+			return min(wakeAt, now+schedule.ReviewPause)
 		}
 		used := q.sendReady(ctx, r, room, now)
 		q.leave(used)
@@ -300,13 +301,10 @@ func (q *queue) sendGroup(ctx actor.Context, r Route, group []*Append, fence uin
 	var left time.Duration
 	messages, request := make([]logpb.Append, len(group)), &logpb.Request{Dispatcher: q.id, Fence: fence}
 	f := &flight{route: r, appends: group}
-	for _, a := range group {
-		f.size += a.Batch.WireSize()
-	}
-	arrivesAt := now + q.delay(f.size, now)
 	for i, a := range group {
+		f.size += a.Batch.WireSize()
 		a.attempt(&messages[i], r, q.end, now)
-		messages[i].TimeoutMs = uint32(min(max(a.Deadline-arrivesAt, time.Millisecond), time.Hour).Milliseconds())
+		messages[i].TimeoutMs = uint32(min(max(a.Deadline-now, time.Millisecond), time.Hour).Milliseconds())
 		a.isEarly, left = a.Follows != nil && q.stamps[stamp{a.Batch.Writer, *a.Follows}] > 0, max(left, a.Deadline-now)
 	}
 	if len(group) == 1 {
@@ -330,7 +328,7 @@ func (q *queue) launch(ctx actor.Context, f *flight, request *logpb.Request, lim
 	mustQueue := q.unanswered >= directBytes || slices.ContainsFunc(q.flights, func(f *flight) bool { return f.isScheduled })
 	f.isScheduled = mustQueue && f.via != f.route.Table.Node && f.size > 0
 	if f.isScheduled {
-		message = q.gate.NewSubmit(request, exchange.Peer{Node: f.via, Address: to.Address}, q.Env.Boot())
+		message = q.gate.NewSubmit(request, exchange.Peer{Node: f.via, Address: to.Address})
 		to = q.Exchange
 	}
 	actors.Ask(ctx, to, message, limit, func(res any, err error) {

@@ -74,7 +74,7 @@ func (l *link) send(ctx actor.Context, now time.Duration) {
 		}
 		m, size := piece.Of, piece.To-piece.From
 		if piece.IsLate {
-			l.drop(ctx, m, now)
+			l.drop(ctx, m)
 			continue
 		}
 		if m.Lane != b.lane || size < m.Size {
@@ -96,7 +96,7 @@ func (l *link) send(ctx actor.Context, now time.Duration) {
 		if m.Content.request == nil {
 			l.exchange.sentBytes[m.Lane].Add(uint64(size))
 		}
-		l.dequeue(m, size, now)
+		l.dequeue(m, size)
 		if m.Unsent() == 0 {
 			l.forget(m)
 		}
@@ -200,16 +200,16 @@ func (l *link) post(ctx actor.Context, lane Lane, frame *logpb.Frame, sender *ac
 }
 
 // dequeue tells the gate that bytes of a message no longer wait. Replies don't pass the gate.
-func (l *link) dequeue(m *message, bytes int, now time.Duration) {
+func (l *link) dequeue(m *message, bytes int) {
 	if g := l.exchange.gate; m.Content.reply == nil {
-		g.change(func() { g.gate.Dequeue(schedule.Way{Node: l.Node, Lane: m.Lane}, m.Topic, bytes, now) })
+		g.change(func() { g.gate.Dequeue(schedule.Way{Node: l.Node, Lane: m.Lane}, m.Topic, bytes) })
 	}
 }
 
 // drop gives up a message that hasn't left completely.
-func (l *link) drop(ctx actor.Context, m *message, now time.Duration) {
+func (l *link) drop(ctx actor.Context, m *message) {
 	l.scheduler.Remove(m)
-	l.dequeue(m, m.Unsent(), now)
+	l.dequeue(m, m.Unsent())
 	l.reportLoss(ctx, m.Content.origin)
 	l.forget(m)
 }

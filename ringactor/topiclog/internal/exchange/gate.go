@@ -69,18 +69,11 @@ func (g *Gate) Leave(t *schedule.Ticket, ways []schedule.Way, used int) {
 	g.change(func() { g.gate.Leave(t, used) }, ways...)
 }
 
-// Delay estimates how long further bytes would take, or returns 0 if no way is full.
-func (g *Gate) Delay(topic string, ways []schedule.Way, bytes int, now time.Duration) time.Duration {
+// State returns the state of a way, and whether a topic is waiting for it.
+func (g *Gate) State(way schedule.Way, topic string) (path schedule.Path, hasQueue bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.gate.Delay(topic, ways, bytes, now)
-}
-
-// State describes the way to a follower.
-func (g *Gate) State(node uint64, topic string, now time.Duration) schedule.State {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.gate.State(schedule.Way{Node: node, Lane: Live}, topic, now)
+	return g.gate.State(way, topic)
 }
 
 // Delivery is a note for a [Send]. It lets the leader tell the time in its own queue from the follower's lag.
@@ -94,9 +87,9 @@ type Delivery struct {
 func (d *Delivery) ArrivedAt() time.Duration { return time.Duration(d.arrivedAt.Load()) }
 
 // NewDelivery counts a note as queued, so the caller must send it.
-func (g *Gate) NewDelivery(note *logpb.Note, node uint64, lane Lane, now time.Duration) *Delivery {
+func (g *Gate) NewDelivery(note *logpb.Note, node uint64, lane Lane) *Delivery {
 	d := &Delivery{note: note, Size: note.SizeVT()}
-	g.change(func() { g.gate.Queue(schedule.Way{Node: node, Lane: lane}, note.TopicId, d.Size, now) })
+	g.change(func() { g.gate.Queue(schedule.Way{Node: node, Lane: lane}, note.TopicId, d.Size) })
 	return d
 }
 
@@ -111,8 +104,8 @@ type Submit struct {
 func (*Submit) IgnoreDeadLetterLogging() {}
 
 // NewSubmit counts a request as queued, so the caller must send it.
-func (g *Gate) NewSubmit(request *logpb.Request, to Peer, now time.Duration) *Submit {
+func (g *Gate) NewSubmit(request *logpb.Request, to Peer) *Submit {
 	m := &Submit{to: to, request: request, size: request.SizeVT()}
-	g.change(func() { g.gate.Queue(schedule.Way{Node: to.Node, Lane: calls}, request.TopicId, m.size, now) })
+	g.change(func() { g.gate.Queue(schedule.Way{Node: to.Node, Lane: calls}, request.TopicId, m.size) })
 	return m
 }

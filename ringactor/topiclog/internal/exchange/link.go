@@ -109,7 +109,9 @@ func (l *link) informGate(lane Lane, now time.Duration) {
 		out.owedSince = now
 	}
 	g, way := l.exchange.gate, schedule.Way{Node: l.Node, Lane: lane}
-	g.change(func() { g.gate.Observe(way, l.scheduler.Path(), out.owedSince) }, way)
+	path := l.scheduler.Path()
+	path.OwedSince = out.owedSince
+	g.change(func() { g.gate.Observe(way, path) }, way)
 }
 
 // grant lets replicas read ahead of the window, the urgent ones first.
@@ -141,7 +143,7 @@ func (l *link) probe(ctx actor.Context, lane Lane, now time.Duration) time.Durat
 	case now < out.probeAt:
 		return out.probeAt
 	case now-out.heardAt > giveUpAfter:
-		l.lose(ctx, lane, len(out.flights), now)
+		l.lose(ctx, lane, len(out.flights))
 		out.held, out.probeAt = 0, 0
 		return now // small notes may fit now
 	default:
@@ -159,7 +161,7 @@ func (l *link) onReceipt(ctx actor.Context, lane Lane, r *logpb.Receipt, peerTim
 	out := &l.out[lane]
 	out.heardAt, out.held = now, int(min(r.Held, maxUnstored))
 	if lost := out.flightsBefore(r.IntactFrom); lost > 0 {
-		l.lose(ctx, lane, lost, now)
+		l.lose(ctx, lane, lost)
 		out.owedSince = now
 	}
 	arrived := out.flightsBefore(r.Through + 1)
@@ -202,7 +204,7 @@ func (o *outgoing) land(count int) {
 
 // lose gives up the first flights of a lane, and the messages that have left in part. It also drops the queued notes,
 // since many of them would no longer fit the peer's logs.
-func (l *link) lose(ctx actor.Context, lane Lane, flights int, now time.Duration) {
+func (l *link) lose(ctx actor.Context, lane Lane, flights int) {
 	l.losses++
 	l.exchange.losses.Add(1)
 	out := &l.out[lane]
@@ -215,7 +217,7 @@ func (l *link) lose(ctx actor.Context, lane Lane, flights int, now time.Duration
 	out.land(flights)
 	for _, m := range l.scheduler.Messages(lane) {
 		if lane != calls || m.Unsent() < m.Size {
-			l.drop(ctx, m, now)
+			l.drop(ctx, m)
 		}
 	}
 }

@@ -39,6 +39,6 @@ func (e *exchange) cancel(ctx actor.Context, ticket uint64) {
 	delete(e.replies, ticket)
 	r.message.Content.readers--
 	if r.message.Content.readers == 0 {
-		r.link.drop(ctx, r.message, e.env.Boot())
+		r.link.drop(ctx, r.message)
 	}
 }

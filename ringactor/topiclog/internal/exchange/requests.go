@@ -28,8 +28,8 @@ func timeoutOf(m *logpb.Request) time.Duration {
 
 // submit queues a request of this node's dispatcher.
 func (l *link) submit(ctx actor.Context, s *Submit) {
-	if now := l.exchange.env.Boot(); l.scheduler.Queued(calls)+s.size > 2*maxQueued { // requests for a relay don't wait at the gate
-		l.dequeue(&message{Lane: calls, Topic: s.request.TopicId}, s.size, now)
+	if l.scheduler.Queued(calls)+s.size > 2*maxQueued { // requests for a relay don't wait at the gate
+		l.dequeue(&message{Lane: calls, Topic: s.request.TopicId}, s.size)
 		ctx.Respond(&partition.Failed{Code: partition.CodeBusy, Message: "too many appends are waiting for the link"})
 		return
 	}

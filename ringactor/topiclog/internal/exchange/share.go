@@ -60,7 +60,7 @@ func (s *share) send(ctx actor.Context, m *Send) {
 	}
 	l.scheduler.Add(&message{Content: p, Lane: m.Lane, Topic: m.Key.TopicID, Partition: m.Key.Partition, Size: m.Note.Size})
 	if l.scheduler.Queued(m.Lane) > maxQueued {
-		l.lose(ctx, m.Lane, 0, l.exchange.env.Boot())
+		l.lose(ctx, m.Lane, 0)
 	}
 }
 
@@ -68,7 +68,7 @@ func (s *share) withdraw(ctx actor.Context) {
 	for _, m := range s.link.scheduler.Messages(Bulk) {
 		if m.Content.share == s {
 			m.Content.share = nil // the replica needn't hear of this loss
-			s.link.drop(ctx, m, s.link.exchange.env.Boot())
+			s.link.drop(ctx, m)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // admission is the part of a leader that lets appends wait until the links to the required followers can carry them soon.
-// Until an append has its offsets it can be refused without effect, so an overloaded link carries only what is still awaited.
+// Until an append has its offsets it can be refused without effect, so overloaded links and disks take only what is still awaited.
 type admission struct {
 	l      *leader
 	ticket schedule.Ticket
@@ -21,6 +21,7 @@ type admission struct {
 	// isWaiting means that the ticket is at the gate. reviewAt is when to compare the appends with their deadlines again.
 	isWaiting bool
 	reviewAt  time.Duration
+	patience  schedule.Patience
 }
 
 func (a *admission) start(ctx actor.Context, l *leader) {
@@ -43,7 +44,8 @@ func (a *admission) enter(ctx actor.Context) (room int) {
 			a.ways = append(a.ways, schedule.Way{Node: p.Node, Lane: schedule.Live})
 		}
 	}
-	if l.writes.uncommittedBytes >= maxUncommitted { // it couldn't use a turn
+	// While disks that it needs are slow, further appends wait here instead of there.
+	if bytes := l.writes.uncommittedBytes; bytes >= maxUncommitted || bytes > 0 && !l.feeds.haveMinimumWithin(diskBehind/2) {
 		a.leave(0)
 		return 0
 	}
@@ -53,6 +55,7 @@ func (a *admission) enter(ctx actor.Context) (room int) {
 		return 0
 	}
 	a.refuseLate(ctx, min(room, orderBytes), now)
+	a.patience.Moved()
 	return room
 }
 
@@ -65,36 +68,26 @@ func (a *admission) leave(used int) {
 
 // advance returns when it has to be called again.
 func (a *admission) advance(ctx actor.Context, now time.Duration) time.Duration {
-	if a.isWaiting && now >= a.reviewAt {
+	if len(a.l.writes.queued) > 0 && now >= a.reviewAt {
 		a.reviewAt = now + schedule.ReviewPause
 		a.refuseLate(ctx, math.MaxInt, now)
 	}
 	if len(a.l.writes.queued) == 0 {
 		a.leave(0)
-	}
-	if !a.isWaiting {
 		return never
 	}
 	return a.reviewAt
 }
 
-// refuseLate refuses those of the first bytes in the queue that would miss their deadlines. It spares an append that
+// refuseLate refuses those of the first bytes in the queue that have waited for too long. It spares an append that
 // may be stored already, of which "busy" wouldn't be true.
 func (a *admission) refuseLate(ctx actor.Context, bytes int, now time.Duration) {
-	ws, gate := &a.l.writes, a.l.node.gate
-	if gate.Delay(a.ticket.Topic, a.ways, 0, now) == 0 {
-		return
-	}
-	ahead := 0
-	for _, w := range ws.queued {
-		if ahead >= bytes {
-			break
-		}
-		delay := gate.Delay(a.ticket.Topic, a.ways, ahead+w.Batch.WireSize(), now)
-		if !ws.mayBeRepeat(w) && a.ticket.Misses(w.since, w.deadline, delay, now) {
-			ws.answer(ctx, w, a.l.node.busy("the links to its replicas are too full to carry the events in time, so nothing was stored"))
+	ws := &a.l.writes
+	for i := 0; i < len(ws.queued) && bytes > 0; i++ {
+		if w := ws.queued[i]; !ws.mayBeRepeat(w) && a.patience.Refuses(w.since, w.deadline, now) {
+			ws.answer(ctx, w, a.l.node.busy("the links or the disks of its replicas have been busy for most of its time, so nothing was stored"))
 		} else {
-			ahead += w.Batch.WireSize()
+			bytes -= w.Batch.WireSize()
 		}
 	}
 	ws.queued = slices.DeleteFunc(ws.queued, isAnswered)

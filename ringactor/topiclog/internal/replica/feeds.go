@@ -40,7 +40,7 @@ type feed struct {
 	// toldSafe is the highest safe offset that was sent. startDueAt is when it must have moved its start, or 0.
 	toldSafe   uint64
 	startDueAt time.Duration
-	// Its link was found much slower than another follower's at each look from slowSince to slowAt.
+	// It was found much slower than another follower at each look from slowSince to slowAt.
 	slowSince, slowAt time.Duration
 
 	want        *exchange.Want // nil unless it stands in the exchange's line
@@ -149,7 +149,7 @@ func (fs *feeds) onReport(ctx actor.Context, node uint64, report *logpb.Report) 
 	if report.Start.Position() != f.start {
 		f.startDueAt = 0
 	}
-	f.update(report)
+	f.update(report, l.env.Boot())
 	f.probe, f.damaged = report.Probe, report.Damaged
 	l.onSynced(f.Peer, f.end)
 	if report.Restarts >= f.round {
@@ -254,5 +254,5 @@ func (fs *feeds) order(f *feed, lane exchange.Lane, batches []*logpb.Batch) *exc
 }
 
 func (fs *feeds) deliveryFor(f *feed, lane exchange.Lane, order *logpb.Order) *exchange.Delivery {
-	return fs.l.node.gate.NewDelivery(fs.noteFor(f, order), f.Node, lane, fs.l.env.Boot())
+	return fs.l.node.gate.NewDelivery(fs.noteFor(f, order), f.Node, lane)
 }

@@ -13,8 +13,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
-// A follower's link is much slower than another if it carries less by this factor.
-const muchSlower = 4
+const (
+	// A follower is much slower than the others if its link or its disk is slower by this factor.
+	muchSlower = 4
+	// A disk is behind if batches wait there for longer than a follower may take to rejoin the in-sync set.
+	diskBehind = maxLag / 4
+)
 
 // gatekeeper is the topic.Replica that the watermark sees. The watermark judges a follower only by the end of its log,
 // and the gatekeeper adds the other reasons to go on without it, or to wait for it.
@@ -39,15 +43,14 @@ func (g gatekeeper) Lagging(p topic.Peer) error {
 	return g.Replica.Lagging(p)
 }
 
-func (fs *feeds) linkTo(f *feed, now time.Duration) schedule.State {
-	return fs.l.node.gate.State(f.Node, fs.l.port.Key.TopicID, now)
+func (fs *feeds) linkTo(f *feed) (link schedule.Path, hasQueue bool) {
+	return fs.l.node.gate.State(schedule.Way{Node: f.Node, Lane: schedule.Live}, fs.l.port.Key.TopicID)
 }
 
 // confirmsWhatItGets reports whether a follower is behind only because its batches have waited for a full link.
 func (fs *feeds) confirmsWhatItGets(f *feed) bool {
 	now := fs.l.env.Boot()
-	link := fs.linkTo(f, now)
-	if f.state != copying || link.Silence > schedule.SilentAfter {
+	if link, _ := fs.linkTo(f); f.state != copying || link.Silence(now) > schedule.SilentAfter {
 		return false
 	}
 	if len(f.inflight) == 0 {
@@ -57,8 +60,8 @@ func (fs *feeds) confirmsWhatItGets(f *feed) bool {
 	return f.lane == schedule.Live && (arrivedAt == 0 || now-arrivedAt < maxLag)
 }
 
-// holdsUpAppends reports whether a required follower's link has been silent, or much slower than another's, for maxLag.
-// The watermark can't see that, because appends wait for the link before they get their offsets.
+// holdsUpAppends reports whether a required follower has been silent, or much slower than another, for maxLag.
+// The watermark can't see that, because appends wait for the follower before they get their offsets.
 func (fs *feeds) holdsUpAppends(f *feed) bool {
 	l := fs.l
 	required, _ := l.Required()
@@ -66,21 +69,43 @@ func (fs *feeds) holdsUpAppends(f *feed) bool {
 		return false
 	}
 	now := l.env.Boot()
-	link := fs.linkTo(f, now)
-	if placed := l.writes.placed; link.Silence > maxLag && len(placed) > 0 && now-placed[0].since > maxLag {
+	link, hasQueue := fs.linkTo(f)
+	if placed := l.writes.placed; link.Silence(now) > maxLag && len(placed) > 0 && now-placed[0].since > maxLag {
 		return true
 	}
-	isSlow := link.HasQueue && link.Speed > 0 && slices.ContainsFunc(fs.all, func(other *feed) bool {
-		return slices.Contains(required, other.Peer) && fs.linkTo(other, now).Speed/muchSlower > link.Speed
-	})
-	if !isSlow || now-f.slowAt > maxWait {
+	isLinkFull := hasQueue && link.Speed > 0 && now-link.GrewAt > time.Second // until then, our own window held it back
+	since := now
+	switch quick := f.atDisk / muchSlower; {
+	case f.atDisk > diskBehind && len(f.inflight) > 0 && l.atDisk <= quick && fs.haveMinimumWithin(quick):
+		since -= f.atDisk
+	case isLinkFull && fs.hasLinkQuickerThan(link.Speed*muchSlower):
+	default:
 		f.slowSince = 0
-	}
-	if !isSlow {
 		return false
 	}
-	f.slowSince, f.slowAt = cmp.Or(f.slowSince, now), now
+	if f.slowSince == 0 || now-f.slowAt > maxWait {
+		f.slowSince = since
+	}
+	f.slowAt = now
 	return now-f.slowSince > maxLag
+}
+
+func (fs *feeds) hasLinkQuickerThan(speed schedule.Rate) bool {
+	return slices.ContainsFunc(fs.all, func(f *feed) bool {
+		link, _ := fs.linkTo(f)
+		return link.Speed > speed && fs.isRequired(f)
+	})
+}
+
+// haveMinimumWithin reports whether the followers whose disks took at most so long are enough for the minimum.
+func (fs *feeds) haveMinimumWithin(atDisk time.Duration) bool {
+	count := 1
+	for _, f := range fs.all {
+		if f.atDisk <= atDisk && fs.isRequired(f) {
+			count++
+		}
+	}
+	return count >= fs.l.minimum
 }
 
 // isUnwanted reports whether a follower holds up trims, or whether appends would fill its disk although the partition

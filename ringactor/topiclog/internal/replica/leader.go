@@ -43,6 +43,8 @@ type leader struct {
 	// unstored has batches that were sent to the followers, but for which the disk had no room. They are tried again at storeAt.
 	unstored []*logpb.Batch
 	storeAt  time.Duration
+	// atDisk is how long its own disk took for the last batches.
+	atDisk time.Duration
 
 	// movedAt is when the watermark last rose or had nothing to wait for. lookAt is when to look at it again, and
 	// watchUntil how long to go on with that for the sake of followers outside the in-sync set.
@@ -226,11 +228,12 @@ func (l *leader) append(ctx actor.Context, batches []*logpb.Batch) *job {
 }
 
 func (l *leader) store(batches []*logpb.Batch, granted int) *job {
+	began := l.env.Boot()
 	return &job{
 		pool: &l.node.writing, granted: granted,
 		work: func(ctx context.Context, log packedLog) error { return appendAndSync(ctx, log, batches) },
 		then: func(actor.Context) {
-			l.unstored = nil
+			l.unstored, l.atDisk = nil, l.env.Boot()-began
 			l.onSynced(l.Self(), l.disk.end)
 		},
 		full: func(ctx actor.Context) {

@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
@@ -34,6 +36,8 @@ type progress struct {
 	inflight      []inflightOrder
 	inflightBytes int
 	lane          exchange.Lane
+	// atDisk is how long the last batches that it has reported took from their arrival.
+	atDisk time.Duration
 }
 
 type inflightOrder struct {
@@ -51,6 +55,7 @@ const (
 
 func (p *progress) beginRound(state progressState, round uint64) {
 	p.state, p.round, p.toldStart, p.inflight, p.inflightBytes = state, round, topic.Position{}, nil, 0
+	p.atDisk = 0
 }
 
 // becomeUnknown is for a follower that has opened its copy again, which may have become shorter.
@@ -74,11 +79,14 @@ func (p *progress) trusts(r *logpb.Report) bool {
 }
 
 // update takes a report that is trusted.
-func (p *progress) update(r *logpb.Report) {
+func (p *progress) update(r *logpb.Report, now time.Duration) {
 	p.instance, p.start, p.end = r.Instance, r.Start.Position(), r.End.Position()
 	done := 0
 	for ; done < len(p.inflight) && storage.Compare(p.inflight[done].end, p.end) <= 0; done++ {
 		p.inflightBytes -= p.inflight[done].note.Size
+	}
+	if done > 0 {
+		p.atDisk = now - cmp.Or(p.inflight[0].note.ArrivedAt(), now)
 	}
 	p.inflight = slices.Delete(p.inflight, 0, done)
 }

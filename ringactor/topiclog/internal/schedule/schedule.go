@@ -5,6 +5,7 @@
 package schedule
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -110,8 +111,6 @@ type Scheduler[T any] struct {
 	window  window
 	meter   meter
 	wayBack wayBack
-	// roundTrip is a moving average that includes all queues.
-	roundTrip time.Duration
 	// delivered counts the bytes that have arrived, and timed the timed frames in flight.
 	delivered int64
 	timed     int
@@ -189,13 +188,14 @@ func (s *Scheduler[T]) presume(now time.Duration) {
 	s.presumed = 0
 	if !w.isDraining && s.timed > 0 {
 		d := min(max(now-s.knownAt, 0), w.allowed()+maxWayBack)
-		rate := min(rateOf(w.size, w.allowed()), s.meter.rate()) // nothing is presumed of a link that hasn't been measured
+		rate := min(w.rate(), s.meter.rate()) // nothing is presumed of a link that hasn't been measured
 		s.presumed = min(rate.bytesIn(d), s.flying[Live]+s.flying[Calls]+s.flying[Bulk])
 	}
 }
 
 // Next returns what to send now, if anything. Report each frame with [Scheduler.Sent].
 func (s *Scheduler[T]) Next(now time.Duration) (_ Piece[T], ok bool) {
+	s.window.forget(now)
 	s.presume(now)
 	var topic *flow[T]
 	class := 0
@@ -284,7 +284,7 @@ func (s *Scheduler[T]) isLate(m *Message[T], now time.Duration) bool {
 		return false
 	}
 	if speed := s.meter.rate(); speed > 0 && m.sent == 0 && s.queued[m.Lane] > m.Size {
-		now += max(speed, rateOf(s.window.size, s.window.allowed())).timeFor(m.Size + s.flying[Live] + s.flying[Calls])
+		now += max(speed, s.window.rate()).timeFor(m.Size + s.flying[Live] + s.flying[Calls])
 	}
 	return now >= m.Deadline
 }
@@ -330,9 +330,6 @@ func (s *Scheduler[T]) Lost(f Flight) {
 func (s *Scheduler[T]) Arrived(f Flight, peerTime, now time.Duration) {
 	s.Lost(f)
 	s.delivered += int64(f.Size)
-	if f.IsTimed {
-		s.roundTrip += (min(now-f.SentAt, SilentAfter) - s.roundTrip) / 16
-	}
 	if peerTime != 0 {
 		delay := s.wayBack.delay(peerTime, now)
 		if delay > now-f.SentAt { // a clock has jumped
@@ -344,9 +341,10 @@ func (s *Scheduler[T]) Arrived(f Flight, peerTime, now time.Duration) {
 	if !f.IsTimed {
 		return
 	}
-	s.window.measure(f, int(min(s.delivered-f.delivered, 2*maxWindow)), now)
+	gap := now - max(s.knownAt, f.SentAt+s.window.base)
+	s.window.measure(f, int(min(s.delivered-f.delivered, 2*maxWindow)), gap, now)
 	if s.flying[Live]+s.flying[Calls] > 0 || f.lane != Bulk { // on its own, Bulk may show only the operator's limit
-		s.meter.add(f.Size, now-max(s.knownAt, f.SentAt+s.window.base))
+		s.meter.add(f.Size, gap)
 	}
 	s.knownAt = now
 }
@@ -358,14 +356,26 @@ func (s *Scheduler[T]) ForgetPath() {
 	s.wayBack = wayBack{}
 }
 
-// Path is what has been measured of a link.
+// Path is the state of a link.
 type Path struct {
-	Window int
-	// RoundTrip is the recent average.
-	RoundTrip time.Duration
-	// Speed is what the link could carry for all senders together.
-	Speed Rate
+	// Backlog is what the window lets through in a tenth of a second.
+	Window, Backlog int
+	// Speed is what the link could carry for all senders together. GrewAt is when the window last proved too small for it.
+	Speed  Rate
+	GrewAt time.Duration
+
+	// OwedSince is since when the peer has owed a receipt without giving one, or 0. The exchange adds it.
+	OwedSince time.Duration
 }
 
+// Silence returns how long the peer has owed a receipt.
+func (p Path) Silence(now time.Duration) time.Duration { return now - cmp.Or(p.OwedSince, now) }
+
 // Path returns the present measurements.
-func (s *Scheduler[T]) Path() Path { return Path{s.window.size, s.roundTrip, s.meter.rate()} }
+func (s *Scheduler[T]) Path() Path {
+	p := Path{Window: s.window.size, Speed: s.meter.rate(), GrewAt: s.window.grewAt}
+	if s.window.base != 0 {
+		p.Backlog = s.window.rate().bytesIn(100 * time.Millisecond)
+	}
+	return p
+}

@@ -3,6 +3,7 @@ package schedule
 import (
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,7 +28,8 @@ func TestTranscripts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := &story{t: t, now: time.Minute, tickets: map[string]*Ticket{}}
+			s := &story{t: t, now: time.Minute, tickets: map[string]*Ticket{}, random: rand.New(rand.NewPCG(1, 1))}
+			s.gate.Observe(Way{Node: 2}, Path{Window: 256 << 10})
 			paragraphs := strings.Split(strings.TrimSpace(strings.ReplaceAll(string(text), "\r", "")), "\n\n")
 			for i, want := range paragraphs {
 				commands, _, _ := strings.Cut(want, "\n----")
@@ -60,14 +62,18 @@ type story struct {
 	ends    [2]end
 	senders []*sender
 
-	gate    Gate
-	tickets map[string]*Ticket
+	gate     Gate
+	tickets  map[string]*Ticket
+	patience Patience
+	random   *rand.Rand
 }
 
 type end struct {
 	*Scheduler[*sender]
 	busyUntil        time.Duration
 	frames, receipts []frame
+	// Its process runs from awakeAt for run, and then pauses.
+	pause, run, awakeAt time.Duration
 }
 
 type frame struct {
@@ -77,11 +83,11 @@ type frame struct {
 }
 
 type sender struct {
-	name    string
-	floods  bool
-	since   time.Duration
-	pattern Message[*sender]
-	arrived int
+	name             string
+	floods, isSilent bool
+	since            time.Duration
+	pattern          Message[*sender]
+	arrived          int
 }
 
 func (s *story) say(format string, args ...any) { s.out = append(s.out, fmt.Sprintf(format, args...)) }
@@ -123,16 +129,28 @@ func (s *story) do(words []string) {
 		s.append(words[1], words[2], ways, number(3)<<10)
 	case "carry": // TOPIC SIZE TIME
 		s.now += ms(3)
-		s.gate.Dequeue(ways[0], words[1], number(2)<<10, s.now)
+		s.gate.Dequeue(ways[0], words[1], number(2)<<10)
 		for _, t := range s.gate.Call(ways[0]) {
 			t.Wake()
 		}
 	case "silence": // TIME
-		s.gate.Observe(ways[0], Path{}, s.now)
+		s.gate.Observe(ways[0], Path{OwedSince: s.now})
 		s.now += ms(1)
-	case "judge": // TOPIC SIZE TIMEOUT
-		delay := s.gate.Delay(words[1], ways, number(2)<<10, s.now)
-		s.say("delay %d ms, refused: %v", delay.Milliseconds(), new(Ticket).Misses(s.now, s.now+ms(3), delay, s.now))
+	case "wait": // TIME
+		s.now += ms(1)
+	case "move":
+		s.patience.Moved()
+	case "judge": // WAITED TIMEOUT
+		s.say("after %s of %s ms, refused: %v", words[1], words[2], s.patience.Refuses(s.now-ms(1), s.now-ms(1)+ms(2), s.now))
+	case "throttle": // END PAUSE RUN; the pauses vary fivefold around PAUSE
+		s.ends[number(1)].pause, s.ends[number(1)].run = ms(2), ms(3)
+	case "stop":
+		for _, from := range s.senders {
+			from.floods = false
+			from.isSilent = true
+		}
+	case "window":
+		s.say("the window has %d KiB", s.ends[0].Path().Window>>10)
 	default:
 		s.t.Fatalf("unknown command %q", words[0])
 	}
@@ -147,7 +165,7 @@ func (s *story) append(topic, partition string, ways []Way, size int) {
 		s.say("%s waits", name)
 		return
 	}
-	s.gate.Queue(ways[0], topic, size, s.now)
+	s.gate.Queue(ways[0], topic, size)
 	s.gate.Leave(s.tickets[name], size)
 	s.say("%s is admitted", name)
 }
@@ -169,17 +187,27 @@ func (s *story) run(d time.Duration) {
 	s.say("the link's median queue is %d ms", queues[len(queues)/2].Milliseconds())
 }
 
+func (s *story) isAwake(e *end) bool {
+	if e.pause > 0 && s.now >= e.awakeAt+e.run {
+		e.awakeAt = s.now + e.pause/3 + time.Duration(s.random.Int64N(int64(e.pause*4/3)))
+	}
+	return s.now >= e.awakeAt
+}
+
 // step moves one direction on. Its receipts wait in the queue of the other.
 func (s *story) step(e, peer *end) {
-	for ; len(e.frames) > 0 && e.frames[0].at <= s.now; e.frames = e.frames[1:] {
+	for ; s.isAwake(peer) && len(e.frames) > 0 && e.frames[0].at <= s.now; e.frames = e.frames[1:] {
 		f := e.frames[0]
 		from := f.piece.Of.Content
 		from.arrived += f.Size
-		if !from.floods && f.piece.To == f.piece.Of.Size {
+		if !from.floods && !from.isSilent && f.piece.To == f.piece.Of.Size {
 			s.say("%s arrives after %d ms", from.name, (s.now - from.since).Milliseconds())
 		}
 		f.at, f.peerTime = max(s.now, peer.busyUntil)+s.delay, s.now+time.Hour
 		e.receipts = append(e.receipts, f)
+	}
+	if !s.isAwake(e) {
+		return
 	}
 	for ; len(e.receipts) > 0 && e.receipts[0].at <= s.now; e.receipts = e.receipts[1:] {
 		e.Arrived(e.receipts[0].Flight, e.receipts[0].peerTime, s.now)

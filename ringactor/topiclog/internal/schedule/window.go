@@ -22,7 +22,8 @@ const (
 // A window that yields to every delay starves beside traffic that doesn't. So after it has lost a quarter, it lets its own
 // frames drain, and takes the delay that remains as the new base.
 type window struct {
-	size int
+	// largest is the largest size since the last quiet spell.
+	size, largest int
 	// base is the shortest round trip since the last drain, or 0. peak is the largest size since then.
 	base       time.Duration
 	peak       int
@@ -31,10 +32,23 @@ type window struct {
 	// All frames since slowSince were slow, unless it is 0. best is the largest size that one of them has justified.
 	slowSince time.Duration
 	best      int
+	// The receipts have stood still for stall, up to stalledAt.
+	stall, stalledAt time.Duration
+	// queuedAt is when a frame was last delayed, and grewAt when the size last proved much too small.
+	queuedAt, grewAt time.Duration
 }
 
 // allowed returns the round trip that a full window should have.
 func (w *window) allowed() time.Duration { return w.base + w.base/4 + queueTarget }
+
+func (w *window) rate() Rate { return rateOf(w.size, w.allowed()) }
+
+// forget ends a window's caution once no frame has queued for a while, because the link may be as quick as ever again.
+func (w *window) forget(now time.Duration) {
+	if now-w.queuedAt > SilentAfter {
+		*w = window{size: max(w.size, w.largest/2, firstWindow), base: w.base, queuedAt: now, grewAt: w.grewAt}
+	}
+}
 
 func (w *window) limit() int {
 	if w.isDraining {
@@ -43,29 +57,41 @@ func (w *window) limit() int {
 	return w.size
 }
 
-// measure takes the round trip of a frame, during which so many bytes were delivered.
-func (w *window) measure(f Flight, delivered int, now time.Duration) {
+// measure takes the round trip of a frame, during which so many bytes were delivered. Its receipt has ended a gap.
+//
+// A queue delivers steadily, while a process that waits for a processor delivers nothing. So the longest stall of the
+// receipts during a round trip doesn't count.
+func (w *window) measure(f Flight, delivered int, gap, now time.Duration) {
 	took := max(now-f.SentAt, 1)
 	if w.isDraining && f.isAlone {
-		*w = window{size: w.size, drainedAt: now}
+		*w = window{size: w.size, largest: w.largest, drainedAt: now, queuedAt: now}
 	}
 	if w.base == 0 || took < w.base {
 		w.base = took
 	}
+	if stall := gap - w.rate().timeFor(f.Size); stall > w.stall || w.stalledAt <= f.SentAt {
+		w.stall, w.stalledAt = min(max(stall, 0), took-w.base), now
+	}
+	queued := max(took-w.stall, w.base)
 	fits := 2 * int64(delivered)
 	if hasQueued := took-w.base > (w.allowed()-w.base)/4; hasQueued {
-		fits = min(fits, int64(delivered)*int64(w.allowed())/int64(took))
+		fits = min(fits, int64(delivered)*int64(w.allowed())/int64(queued))
+		w.queuedAt = now
 	}
 	justified := int(min(max(fits, minWindow), maxWindow))
 	step := justified - w.size
+	if step > w.size/8 {
+		w.grewAt = now
+	}
 	if w.drainedAt != 0 { // others use the link too, and a leap would make them drain in turn
 		step = min(step, f.Size/4)
 	}
 	w.size += max(step, 0)
 	w.peak = max(w.peak, w.size)
+	w.largest = max(w.largest, w.size)
 	w.best = max(w.best, justified)
 	switch {
-	case took <= w.allowed():
+	case queued <= w.allowed(), delivered < w.size/2: // a window that isn't full has caused no queue
 		w.slowSince = 0
 	case w.slowSince == 0:
 		w.slowSince, w.best = now, justified
