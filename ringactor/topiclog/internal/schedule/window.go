@@ -60,7 +60,7 @@ func (w *window) limit() int {
 // measure takes the round trip of a frame, during which so many bytes were delivered. Its receipt has ended a gap.
 //
 // A queue delivers steadily, while a process that waits for a processor delivers nothing. So the longest stall of the
-// receipts during a round trip doesn't count.
+// receipts during a round trip doesn't count, unless it is as short as those that a queue causes.
 func (w *window) measure(f Flight, delivered int, gap, now time.Duration) {
 	took := max(now-f.SentAt, 1)
 	if w.isDraining && f.isAlone {
@@ -69,8 +69,11 @@ func (w *window) measure(f Flight, delivered int, gap, now time.Duration) {
 	if w.base == 0 || took < w.base {
 		w.base = took
 	}
-	if stall := gap - w.rate().timeFor(f.Size); stall > w.stall || w.stalledAt <= f.SentAt {
-		w.stall, w.stalledAt = min(max(stall, 0), took-w.base), now
+	if w.stalledAt <= f.SentAt {
+		w.stall = 0
+	}
+	if stall := min(gap-w.rate().timeFor(f.Size), took-w.base); stall > max(w.stall, 2*queueTarget) {
+		w.stall, w.stalledAt = stall, now
 	}
 	queued := max(took-w.stall, w.base)
 	fits := 2 * int64(delivered)
@@ -80,7 +83,7 @@ func (w *window) measure(f Flight, delivered int, gap, now time.Duration) {
 	}
 	justified := int(min(max(fits, minWindow), maxWindow))
 	step := justified - w.size
-	if step > w.size/8 {
+	if step > w.size/2 {
 		w.grewAt = now
 	}
 	if w.drainedAt != 0 { // others use the link too, and a leap would make them drain in turn
