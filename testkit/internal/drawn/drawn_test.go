@@ -70,7 +70,10 @@ func compare(t *testing.T, seed uint64, versions []version) {
 		found := map[Sort]string{}
 		for i, earlier := range results[:last] {
 			for sort := range earlier.Figures {
-				if how := howWorse(mix, sort, results[last].Figures[sort], earlier.Figures[sort]); how != "" && (take == 0 || worse[sort] != "") {
+				if take > 0 && worse[sort] == "" || isRightlyLeftBehind(sort, results[last], earlier) {
+					continue
+				}
+				if how := howWorse(mix, sort, results[last].Figures[sort], earlier.Figures[sort]); how != "" {
 					found[sort] = fmt.Sprintf("than on %s: %s", versions[i].name, how)
 				}
 			}

@@ -68,6 +68,14 @@ func firstPagesWait(mix Mix, sort Sort) time.Duration {
 	return 5 * mix.Consumer.PerCall
 }
 
+// isRightlyLeftBehind allows for a follower that leaves its in-sync set because it is much slower than the others. It
+// was, if the writers get more than twice as much as they did with it.
+func isRightlyLeftBehind(sort Sort, now, before Result) bool {
+	return sort == OfFollowers && slices.ContainsFunc([]Sort{OfAppenders, OfProducer}, func(writers Sort) bool {
+		return now.Figures[writers].Served > 2*before.Figures[writers].Served
+	})
+}
+
 func TestWhatIsClearlyWorse(t *testing.T) {
 	all := Figures{Offered: 100, Served: 100, Median: 100 * ms, Slow: 200 * ms}
 	half := Figures{Offered: 100, Served: 50, Median: 100 * ms, Slow: 200 * ms}
