@@ -25,10 +25,12 @@ func howWorse(mix Mix, sort Sort, now, before Figures) string {
 	}
 	limit := func(d time.Duration) time.Duration { return 2*max(d, own) + 10*ms }
 	switch {
-	case missing > few && (missing > before.Served/5 || before.Served == before.Offered):
-		return fmt.Sprintf("%d of %d served instead of %d of %d", now.Served, now.Offered, before.Served, before.Offered)
 	case now.Repeated > 2*before.Repeated+few:
 		return fmt.Sprintf("%d repeats instead of %d", now.Repeated, before.Repeated)
+	case needsFullPages(mix, sort, before) && missing <= before.Served/4:
+		return ""
+	case missing > few && (missing > before.Served/5 || before.Served == before.Offered):
+		return fmt.Sprintf("%d of %d served instead of %d of %d", now.Served, now.Offered, before.Served, before.Offered)
 	case now.Served > before.Served*11/10: // the times are those of other calls
 		return ""
 	case now.Median > limit(before.Median)+batchWait(mix, sort):
@@ -68,6 +70,16 @@ func firstPagesWait(mix Mix, sort Sort) time.Duration {
 	return 5 * mix.Consumer.PerCall
 }
 
+// needsFullPages allows for the bound on a call's time, which keeps handovers short. With it, a function that has a high
+// fixed cost and a cost for each event loses a fifth of its rate, besides its first pages. That shows only if the
+// events alone keep it busy for two thirds of the time.
+func needsFullPages(mix Mix, sort Sort, f Figures) bool {
+	if sort != OfConsumer || mix.Consumer.PerCall < 500*ms {
+		return false
+	}
+	return time.Duration(f.Offered/mix.Topic.Partitions)*mix.Consumer.PerEvent > mix.Lasts*2/3
+}
+
 // isRightlyLeftBehind allows for a follower that leaves its in-sync set because it is much slower than the others. It
 // was, if the writers get more than twice as much as they did with it.
 func isRightlyLeftBehind(sort Sort, now, before Result) bool {
@@ -83,6 +95,7 @@ func TestWhatIsClearlyWorse(t *testing.T) {
 	smallBatches, handover := plain, plain
 	smallBatches.Producer = &Writer{Events: 1, Size: 100}
 	handover.Hiccups = []Hiccup{{Trouble: Election}}
+	busy := Mix{Lasts: 10 * second, Topic: Topic{Partitions: 1}, Consumer: &Consumer{PerCall: second, PerEvent: 70 * ms}}
 	for _, c := range []struct {
 		name        string
 		mix         Mix
@@ -108,6 +121,8 @@ func TestWhatIsClearlyWorse(t *testing.T) {
 		{"but only for the call", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 1500 * ms}, all, true},
 		{"the first pages are small", plain, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 900 * ms}, all, false},
 		{"but not the later ones", plain, OfConsumer, Figures{Offered: 100, Served: 100, Median: 300 * ms}, all, true},
+		{"a busy function loses a fifth", busy, OfConsumer, Figures{Offered: 100, Served: 75}, all, false},
+		{"but no more", busy, OfConsumer, Figures{Offered: 100, Served: 74}, all, true},
 	} {
 		if how := howWorse(c.mix, c.sort, c.now, c.before); (how != "") != c.isWorse {
 			t.Errorf("%s: got %q, want worse to be %t", c.name, how, c.isWorse)
