@@ -44,6 +44,8 @@ func (r *run) hiccup(h drawn.Hiccup) {
 	case drawn.NarrowLinks:
 		links.Rate = max(links.Rate/50, 100e3)
 		r.changeLinks(links, h.For)
+		// A real queue drains at once when its link is wide again. The simulated one would go on dropping datagrams.
+		r.After(h.For, r.resetLinks)
 	case drawn.LongLinks:
 		links.RoundTrip += 300 * time.Millisecond
 		r.changeLinks(links, h.For)
@@ -68,6 +70,11 @@ func (r *run) hiccup(h drawn.Hiccup) {
 		n.Leave(30 * time.Second)
 		r.restartOnceDown(n, h.For)
 	}
+}
+
+func (r *run) resetLinks() {
+	r.Net().ClearFaults()
+	r.Net().Degrade(drawn.Nodes, r.mix.Links.Detour/2, 0)
 }
 
 func (r *run) changeLinks(links drawn.Links, lasts time.Duration) {
