@@ -105,18 +105,19 @@ func (d *drawing) unevenMachines() {
 
 // bulkImport is rare, because it is costly: only real rates reach the limits that the product has in megabytes.
 func (d *drawing) bulkImport() {
-	rate, until := d.between(13e6, 18e6), d.duration(15*second, 18*second)
+	rate, until := d.between(15e6, 18e6), d.duration(16*second, 19*second)
 	d.Lasts = until + second
 	d.Topic = Topic{Partitions: oneOf(d.Rand, 4, 6), Replicas: Nodes}
 	d.Links = Links{RoundTrip: oneOf(d.Rand, ms/2, 2*ms), Rate: 125e6}
-	if d.chance(0.7) {
-		d.Disks[Nodes-1] = Disk{Rate: int(rate * d.between(0.4, 0.6)), IsInOrder: d.chance(0.6), IsTooSlow: true}
-	} else {
-		d.pauses(100*ms, oneOf(d.Rand, 50*ms, 70*ms))
+	if d.chance(0.6) {
+		d.Disks[Nodes-1] = Disk{Rate: int(rate * d.between(0.42, 0.5)), IsInOrder: d.chance(0.6), IsTooSlow: true}
+	} else { // the leader and a follower rarely run at the same time
+		pause := oneOf(d.Rand, 60*ms, 70*ms)
+		d.Pauses = []Pauses{{Node: 1, For: pause, Every: 100 * ms}, {Node: 2, From: d.duration(40*ms, 60*ms), For: pause, Every: 100 * ms}}
 	}
 	size := int(d.between(300e3, maxAppend))
-	d.Appenders = &Writer{Node: 1, Until: until, Calls: int(rate*until.Seconds()) / size, Events: 1, Size: size, Timeout: oneOf(d.Rand, 5*second, 30*second)}
-	d.quiet(oneOf(d.Rand, 0, until*2/3), until)
+	d.Appenders = &Writer{Node: 1, Until: until, Calls: int(rate*until.Seconds()) / size, Events: 1, Size: size, Timeout: oneOf(d.Rand, 10*second, 30*second)}
+	d.quiet(until*2/3, until) // once the cluster has had time to react
 }
 
 // burstAfterIdleness writes for a while, often up to a hiccup, then rests, and then sends a burst that the links could carry in time.
