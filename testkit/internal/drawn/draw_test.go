@@ -112,7 +112,9 @@ func (d *drawing) bulkImport() {
 	if d.chance(0.6) {
 		d.Disks[Nodes-1] = Disk{Rate: int(rate * d.between(0.42, 0.5)), IsInOrder: d.chance(0.6), IsTooSlow: true}
 	} else { // the leader and a follower rarely run at the same time
-		pause := oneOf(d.Rand, 60*ms, 70*ms)
+		// QUIC's window grows with the round trips that pauses cause. The simulated one grows only with the link.
+		d.Links = Links{RoundTrip: 2 * ms, Rate: 2e9}
+		pause := oneOf(d.Rand, 70*ms, 80*ms)
 		d.Pauses = []Pauses{{Node: 1, For: pause, Every: 100 * ms}, {Node: 2, From: d.duration(40*ms, 60*ms), For: pause, Every: 100 * ms}}
 	}
 	size := int(d.between(300e3, maxAppend))
