@@ -40,7 +40,7 @@ func TestSystemHasOneRemoteAndOneAddress(t *testing.T) {
 		}
 	}
 	a := startPlain(t)
-	refused(a.ActorSystem, "shut that down first")
+	refused(a.ActorSystem, "shut the first one down")
 	if GetRemote(a.ActorSystem) != a.remote {
 		t.Error("a remote that was refused has replaced the running one")
 	}
