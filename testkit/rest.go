@@ -24,6 +24,9 @@ var (
 	countersOfWork = regexp.MustCompile(`^\w+_(failures|errors|refused|refusals|busy|dropped|overflows|stale|dead_letters|` +
 		`retries|resent|repeats|redirects|reconnects|relays|suspicions|refutations|differing|` +
 		`proposals|changes|transfers|moves|reports|steps|snapshots|checkpoints|store_bytes|mended|topiclog_syncs)_`)
+	// countsAbsentMember rightly goes on. The former replica of a wiped node stays a member until the autopilot or an operator
+	// removes it, and that node refuses the leader's heartbeats to it.
+	countsAbsentMember = regexp.MustCompile(`^rivven_raft_messages_refused_total .*reason other_replica`)
 )
 
 // pendingLimits lists the actors that rightly have several timers with the same type of message, or several tasks.
@@ -87,7 +90,7 @@ func (ch *checks) lookForWork() map[string]string {
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(counters)) {
-			if rise := counters[name] - before[n][name]; rise != 0 && countersOfWork.MatchString(name) {
+			if rise := counters[name] - before[n][name]; rise != 0 && countersOfWork.MatchString(name) && !countsAbsentMember.MatchString(name) {
 				note(name, " keeps rising, lately by %v", rise)
 			}
 		}
