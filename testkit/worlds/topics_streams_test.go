@@ -224,7 +224,7 @@ func (s *streams) seeEvent(log *stream, e topiclog.Event) {
 }
 
 func (s *streams) onAppended(b *sentBatch, at topiclog.Cursor, err error, further ...error) {
-	if errors.Is(err, partition.ErrBusy) && strings.Contains(err.Error(), "too full to carry") {
+	if errors.Is(err, partition.ErrBusy) && strings.Contains(err.Error(), "for most of its time") {
 		s.w.Count("append refused for a full link")
 		return
 	}
