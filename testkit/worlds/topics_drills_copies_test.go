@@ -133,7 +133,8 @@ func (d drill) acceptLoss(unclean bool) {
 			return c.Elect(d.ctx, d.key.Topic, d.key.Partition, topic.Election{AcceptLoss: true})
 		})
 	}
-	d.expect("topics: a partition goes on after an accepted loss", d.within(time.Minute, func() bool { return d.p().Leader != 0 }))
+	// With a second for each call of its disk, the best copy's node may need over a minute to replay the journal into all its logs.
+	d.expect("topics: a partition goes on after an accepted loss", d.within(2*time.Minute, func() bool { return d.p().Leader != 0 }))
 	d.w.Count("loss accepted")
 	d.mend()
 }
