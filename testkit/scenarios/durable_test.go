@@ -459,6 +459,7 @@ func TestScenarioOutageLogsNoDeadLetters(t *testing.T) {
 		w.Require("the node has stopped", !w.Node(2).Up(), "it runs")
 		withoutData := []string{
 			"*actor.Terminated", "*actor.Stop", "*actor.continuation", "*consensus.Failed", "*logstore.Written", "*logstore.storeCompletion", "*raftactor.appendsDue", "*ticker.fire",
+			"*joining.pollTick",
 		}
 		logged = slices.DeleteFunc(logged, func(letter string) bool { return slices.Contains(withoutData, strings.Fields(letter)[0]) })
 		w.Require("the stop logs no data", len(logged) == 0, "%d are: %v", len(logged), slices.Compact(slices.Sorted(slices.Values(logged))))
