@@ -66,7 +66,7 @@ func (n *Node) KeyOwner(key string) (*membership.Member, error) {
 	return n.replica.member.Ring.KeyOwner(key)
 }
 
-// swimConfig reads the node's identity anew, because forming or joining the group changes it.
+// swimConfig reads the node's identity again, because forming or joining the group changes it.
 func (r *replica) swimConfig() swimactor.Config {
 	g, self := &r.group, *r.self
 	id := g.Store.Identity()

@@ -145,7 +145,7 @@ func newMeters(m actors.Metrics) *Meters {
 	}
 }
 
-// Meters returns those of the last node on which the actors were started.
+// Meters returns the metrics of the last node on which the actors were started.
 func (d *Dispatcher) Meters() *Meters { return d.meters.Load() }
 
 // Manager returns the running node's partition manager. A PID that was kept could still point to that of an earlier node.

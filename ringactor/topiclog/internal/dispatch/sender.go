@@ -60,7 +60,7 @@ func (s *sender) Receive(ctx actor.Context) {
 	case probe:
 		s.probe(ctx, m.node)
 	case *actor.Started:
-		s.links.forget() // nobody waits for the probes of an earlier node's actor
+		s.links.forget() // the answers to an earlier node's probes will never arrive
 		s.alarm.Stop()
 		s.flush(ctx)
 	case *actor.Stopping:

@@ -77,7 +77,7 @@ type state struct {
 	// journaled means that the last segment may lack synced frames until the journal has been replayed.
 	journaled bool
 	// isVersion3 gives a journaled state a magic that older releases refuse. Version 0.8 would overlook the flag, and
-	// take the log for whole without its last events. The fields are those of version 2.
+	// take the log for whole without its last events. It has the same fields as version 2.
 	isVersion3 bool
 	landmarks
 }
