@@ -24,6 +24,11 @@ type buffer struct {
 
 func (b *buffer) isEmpty() bool { return len(b.rest.Events) == 0 }
 
+// fills reports whether the events will probably fill a page.
+func (b *buffer) fills(maxEvents, maxBytes int) bool {
+	return len(b.rest.Events) >= min(maxEvents, maxBytes/max(b.meanBytes, 1))
+}
+
 func (b *buffer) clear() { b.rest = topiclog.Page{} }
 
 // fetchBytes returns how much data will probably fit into a share of the budget.

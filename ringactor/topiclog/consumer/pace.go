@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// spread is the factor by which the times of equal calls may differ.
-	spread = 5
+	// The times of equal calls may differ by the factor spread. A page may take stretch times as long as a single event.
+	spread, stretch = 5, 8
 	// maxGrowth limits how much larger a page is than the one before.
 	maxGrowth = 64
 	// timingInterval is how many full pages of a steady size come between two calls with a single event.
@@ -20,12 +20,12 @@ const (
 
 // pace decides how many events a call gets. A call should be so short that it fits into a handover and into its timeout
 // even if it is slow. But that would starve a function whose calls are slow whatever their size, such as an upload. So a
-// page that has taken little longer than a single event may grow until it takes five times as long.
+// page that has taken little longer than a single event may grow until it takes eight times as long.
 type pace struct {
 	usual, timeout time.Duration
 	limit          int
-	// single is the running mean of the calls with one event.
-	single time.Duration
+	// single is the running mean of the calls with one event, and last is the time of the last call.
+	single, last time.Duration
 	// steady counts the full pages since a single event was last timed, and alone counts the calls with a limit of one.
 	steady, alone int
 }
@@ -54,24 +54,30 @@ func (p *pace) observe(count int, took time.Duration) {
 			return
 		}
 	}
-	target, round := p.usual, math.Floor
-	// The root lies halfway between a cost for each call and a cost for each event, so chance rarely crosses it.
-	if count > 1 && float64(took) < float64(p.single)*math.Sqrt(float64(count)) {
-		target = max(target, min(p.single*time.Duration(min(count, spread)), p.single/2+p.timeout/2))
-		round = math.Ceil
-		p.alone = 0
-	}
-	fitting := int(min(round(float64(count)*float64(target)/float64(max(took, 1))), float64(count*maxGrowth), storage.MaxEvents))
+	fitting := p.fitting(count, took)
 	if count == p.limit && fitting < 2*count {
 		p.steady++
 	}
-	if took > target || fitting > p.limit {
-		p.limit = max(fitting, 1)
+	if fitting < count {
+		p.limit = fitting
+	} else if count > 1 || fitting > 1 { // one quick call may be chance, so the slower of two counts
+		p.limit, p.alone = max(p.limit, p.fitting(count, max(took, p.last))), 0
 	}
+	p.last = took
 	if count == 1 && p.limit == 1 { // only a pair tells a slow call from a slow event, so calls 1, 2, 4, 8 and so on are followed by one
 		p.alone = p.alone%pairCycle + 1
 		if p.alone&(p.alone-1) == 0 {
 			p.limit = 2
 		}
 	}
+}
+
+// fitting returns how many events may follow a call. Beyond the usual time, the size depends on how much quicker the call was
+// than its events would have been one by one. The power is high enough to use most of that gain, and too low for chance to go far.
+func (p *pace) fitting(count int, took time.Duration) int {
+	n := float64(count)
+	within := func(d time.Duration) float64 { return n * float64(d) / float64(max(took, 1)) }
+	longest := min(stretch*p.single, p.single+(p.timeout-p.single)/5*2)
+	worthwhile := min(math.Round(math.Pow(within(p.single), 2.5)), n*n, math.Ceil(within(longest)))
+	return int(min(max(within(p.usual), worthwhile, 1), n*maxGrowth, storage.MaxEvents))
 }

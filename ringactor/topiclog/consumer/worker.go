@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -31,6 +32,8 @@ const (
 	maxErrorRunes = 500
 	// cancelGrace is how long a worker waits for the app's function after it has ended the context.
 	cancelGrace = 2 * time.Second
+	// slowCall is too long to spend on the few events that are left in the buffer. They are fetched again, with later ones.
+	slowCall = 100 * time.Millisecond
 )
 
 type phase uint8
@@ -247,15 +250,17 @@ func (w *worker) onPage(page topiclog.Page, err error) {
 	w.proceed()
 }
 
-func (w *worker) beginCall() {
-	limit, failures := w.pace.next(), w.eventFailures
+// nextLimit returns the most events that the next call gets.
+func (w *worker) nextLimit() int {
+	limit := w.pace.next()
 	if w.hasFullPages {
 		limit = storage.MaxEvents
 	}
-	if w.maxEvents > 0 {
-		limit = min(limit, w.maxEvents)
-	}
-	page := w.takePage(limit)
+	return min(limit, cmp.Or(w.maxEvents, limit))
+}
+
+func (w *worker) beginCall() {
+	page, failures := w.takePage(w.nextLimit()), w.eventFailures
 	w.phase, w.calledAt, w.isOverdue = handling, w.env.Boot(), false
 	w.calls.Add(1)
 	w.run(&w.step, w.timeout, func(ctx context.Context) func() {
@@ -295,6 +300,9 @@ func (w *worker) onHandled(page topiclog.Page, err error) {
 		w.pace.observe(count, took)
 		if w.maxEvents *= 2; w.maxEvents > storage.MaxEvents {
 			w.maxEvents = 0
+		}
+		if took >= slowCall && !w.buffer.fills(w.nextLimit(), w.pageBytes) {
+			w.buffer.clear()
 		}
 		w.moveTo(page.Next)
 		return

@@ -15,27 +15,27 @@ import (
 //   - its repeats have more than doubled.
 //
 // Differences of 10 ms, or of a twentieth of what was offered, don't count.
-func howWorse(mix Mix, sort Sort, now, before Figures) string {
+func howWorse(mix Mix, sort Sort, now, before Figures, release string) string {
 	few := max(before.Offered/20, 1)
 	// Readers and consumers are offered less if the writers have fared worse, which isn't their loss.
 	missing := min(before.Served, int(before.share()*float64(now.Offered))) - now.Served
+	behind := firstPagesWait(mix, sort, release)
+	missing -= int(float64(before.Served) * float64(behind) / float64(mix.Lasts+1))
 	var own time.Duration
 	if sort == OfConsumer { // it only seems quicker than its function if acknowledgements are late
 		own = mix.Consumer.PerCall
 	}
-	limit := func(d time.Duration) time.Duration { return 2*max(d, own) + 10*ms }
+	limit := func(d time.Duration) time.Duration { return 2*max(d, own) + 10*ms + behind }
 	switch {
 	case now.Repeated > 2*before.Repeated+few:
 		return fmt.Sprintf("%d repeats instead of %d", now.Repeated, before.Repeated)
-	case needsFullPages(mix, sort, before) && missing <= before.Served/4:
-		return ""
 	case missing > few && (missing > before.Served/5 || before.Served == before.Offered):
 		return fmt.Sprintf("%d of %d served instead of %d of %d", now.Served, now.Offered, before.Served, before.Offered)
 	case now.Served > before.Served*11/10: // the times are those of other calls
 		return ""
 	case now.Median > limit(before.Median)+batchWait(mix, sort):
 		return fmt.Sprintf("a median of %v instead of %v", now.Median.Round(ms), before.Median.Round(ms))
-	case now.Slow > limit(before.Slow)+batchWait(mix, sort)+handoverWait(mix, sort)+firstPagesWait(mix, sort):
+	case now.Slow > limit(before.Slow)+batchWait(mix, sort)+handoverWait(mix, sort):
 		return fmt.Sprintf("a 90th percentile of %v instead of %v", now.Slow.Round(ms), before.Slow.Round(ms))
 	}
 	return ""
@@ -55,29 +55,35 @@ func batchWait(mix Mix, sort Sort) time.Duration {
 
 // handoverWait allows for a handover, which waits up to four seconds for the running call.
 func handoverWait(mix Mix, sort Sort) time.Duration {
-	if sort != OfConsumer || !slices.ContainsFunc(mix.Hiccups, func(h Hiccup) bool { return h.Trouble == Election || h.Trouble == Restart }) {
+	if sort != OfConsumer || !slices.ContainsFunc(mix.Hiccups, isMove) {
 		return 0
 	}
 	return min(4*second, 5*(mix.Consumer.PerCall+100*mix.Consumer.PerEvent))
 }
 
-// firstPagesWait allows for pages that begin with one event, so that a slow function never times out. A function with a
-// fixed cost then needs some more calls for its first events.
-func firstPagesWait(mix Mix, sort Sort) time.Duration {
-	if sort != OfConsumer {
+func isMove(h Hiccup) bool { return h.Trouble == Election || h.Trouble == Restart }
+
+// firstPagesWait allows for pages that begin with one event, so that a slow function never times out. Only 0.8 lacks that
+// promise. It returns how far a function with a fixed cost may fall behind: six or nine calls for the start and for each
+// move, and the part of a slow spell that these calls may lose.
+func firstPagesWait(mix Mix, sort Sort, release string) time.Duration {
+	if sort != OfConsumer || release != "0.8" {
 		return 0
 	}
-	return 5 * mix.Consumer.PerCall
-}
-
-// needsFullPages allows for the bound on a call's time, which keeps handovers short. With it, a function that has a high
-// fixed cost and a cost for each event loses a fifth of its rate, besides its first pages. That shows only if the
-// events alone keep it busy for two thirds of the time.
-func needsFullPages(mix Mix, sort Sort, f Figures) bool {
-	if sort != OfConsumer || mix.Consumer.PerCall < 500*ms {
-		return false
+	ramp := 6 * mix.Consumer.PerCall
+	if mix.Consumer.Timeout < 20*mix.Consumer.PerCall { // pages grow only by what the timeout has room for
+		ramp = 9 * mix.Consumer.PerCall
 	}
-	return time.Duration(f.Offered/mix.Topic.Partitions)*mix.Consumer.PerEvent > mix.Lasts*2/3
+	wait := ramp
+	for _, h := range mix.Hiccups {
+		if isMove(h) {
+			wait += ramp
+		}
+	}
+	if mix.Consumer.Variation == SlowSpell {
+		wait += min(4*ramp, mix.Lasts/6)
+	}
+	return wait
 }
 
 // isRightlyLeftBehind allows for a follower that leaves its in-sync set because it is much slower than the others. It
@@ -91,11 +97,11 @@ func isRightlyLeftBehind(sort Sort, now, before Result) bool {
 func TestWhatIsClearlyWorse(t *testing.T) {
 	all := Figures{Offered: 100, Served: 100, Median: 100 * ms, Slow: 200 * ms}
 	half := Figures{Offered: 100, Served: 50, Median: 100 * ms, Slow: 200 * ms}
-	plain := Mix{Links: Links{RoundTrip: 80 * ms}, Producer: &Writer{Events: 1, Size: 64 << 10}, Consumer: &Consumer{PerCall: 100 * ms}}
+	plain := Mix{Lasts: time.Minute, Links: Links{RoundTrip: 80 * ms}, Producer: &Writer{Events: 1, Size: 64 << 10}, Consumer: &Consumer{PerCall: 100 * ms, Timeout: time.Minute}}
 	smallBatches, handover := plain, plain
 	smallBatches.Producer = &Writer{Events: 1, Size: 100}
 	handover.Hiccups = []Hiccup{{Trouble: Election}}
-	busy := Mix{Lasts: 10 * second, Topic: Topic{Partitions: 1}, Consumer: &Consumer{PerCall: second, PerEvent: 70 * ms}}
+	upload := Mix{Lasts: time.Minute, Consumer: &Consumer{PerCall: second, Timeout: time.Minute}}
 	for _, c := range []struct {
 		name        string
 		mix         Mix
@@ -117,15 +123,17 @@ func TestWhatIsClearlyWorse(t *testing.T) {
 		{"repeats", plain, OfConsumer, Figures{Offered: 100, Served: 100, Repeated: 6}, all, true},
 		{"small batches wait", smallBatches, OfProducer, Figures{Offered: 100, Served: 100, Median: 300 * ms}, all, false},
 		{"large batches don't", plain, OfProducer, Figures{Offered: 100, Served: 100, Median: 300 * ms}, all, true},
-		{"a handover waits", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 1400 * ms}, all, false},
-		{"but only for the call", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 1500 * ms}, all, true},
-		{"the first pages are small", plain, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 900 * ms}, all, false},
-		{"but not the later ones", plain, OfConsumer, Figures{Offered: 100, Served: 100, Median: 300 * ms}, all, true},
-		{"a busy function loses a fifth", busy, OfConsumer, Figures{Offered: 100, Served: 75}, all, false},
-		{"but no more", busy, OfConsumer, Figures{Offered: 100, Served: 74}, all, true},
+		{"a handover waits", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 2100 * ms}, all, false},
+		{"but only for the call", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 2200 * ms}, all, true},
+		{"the first pages are small", upload, OfConsumer, Figures{Offered: 100, Served: 86, Median: 8 * second, Slow: 8 * second}, all, false},
+		{"but cost no more time", upload, OfConsumer, Figures{Offered: 100, Served: 100, Median: 9 * second}, all, true},
+		{"and no more events", upload, OfConsumer, Figures{Offered: 100, Served: 84}, all, true},
 	} {
-		if how := howWorse(c.mix, c.sort, c.now, c.before); (how != "") != c.isWorse {
+		if how := howWorse(c.mix, c.sort, c.now, c.before, "0.8"); (how != "") != c.isWorse {
 			t.Errorf("%s: got %q, want worse to be %t", c.name, how, c.isWorse)
 		}
+	}
+	if howWorse(upload, OfConsumer, Figures{Offered: 100, Served: 100, Median: 3 * second}, all, "0.9") == "" {
+		t.Error("small first pages excuse a delay against a release that has them too")
 	}
 }
