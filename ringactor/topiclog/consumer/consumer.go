@@ -29,7 +29,7 @@ const KindPrefix = "rivven-consumer-"
 // Func handles the next events of one partition. The page has at least one. Calls for different partitions run concurrently.
 //
 // Pages begin with one event, and grow until a call takes almost a second. If a larger page takes little longer than a single
-// event, they grow until a call takes eight times as long as that. See also [FullPages]. Events that come again may be in pages
+// event, they grow until a call takes six times as long as that. See also [FullPages]. Events that come again may be in pages
 // with other boundaries.
 //
 // ctx ends after the [Timeout], and when the cursor is reset. When the partition moves or the node stops, ctx ends after

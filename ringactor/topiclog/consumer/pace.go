@@ -9,7 +9,7 @@ import (
 
 const (
 	// The times of equal calls may differ by the factor spread. A page may take stretch times as long as a single event.
-	spread, stretch = 5, 8
+	spread, stretch = 5, 6
 	// maxGrowth limits how much larger a page is than the one before.
 	maxGrowth = 64
 	// timingInterval is how many full pages of a steady size come between two calls with a single event.
@@ -20,7 +20,7 @@ const (
 
 // pace decides how many events a call gets. A call should be so short that it fits into a handover and into its timeout
 // even if it is slow. But that would starve a function whose calls are slow whatever their size, such as an upload. So a
-// page that has taken little longer than a single event may grow until it takes eight times as long.
+// page that has taken little longer than a single event may grow until it takes six times as long.
 type pace struct {
 	usual, timeout time.Duration
 	limit          int
@@ -78,6 +78,8 @@ func (p *pace) fitting(count int, took time.Duration) int {
 	n := float64(count)
 	within := func(d time.Duration) float64 { return n * float64(d) / float64(max(took, 1)) }
 	longest := min(stretch*p.single, p.single+(p.timeout-p.single)/5*2)
-	worthwhile := min(math.Round(math.Pow(within(p.single), 2.5)), n*n, math.Ceil(within(longest)))
+	// Near the time of a single event a page may grow faster. Its events are charged twice the difference, or a quarter of the call.
+	room := max(within(longest), n*float64(longest-p.single)/float64(max(2*(took-p.single).Abs(), took/4, 1)))
+	worthwhile := min(math.Round(math.Pow(within(p.single), 2.5)), n*n, math.Ceil(room))
 	return int(min(max(within(p.usual), worthwhile, 1), n*maxGrowth, storage.MaxEvents))
 }

@@ -64,16 +64,13 @@ func handoverWait(mix Mix, sort Sort) time.Duration {
 func isMove(h Hiccup) bool { return h.Trouble == Election || h.Trouble == Restart }
 
 // firstPagesWait allows for pages that begin with one event, so that a slow function never times out. Only 0.8 lacks that
-// promise. It returns how far a function with a fixed cost may fall behind: six or nine calls for the start and for each
-// move, and the part of a slow spell that these calls may lose.
+// promise. It returns how far a function with a fixed cost may fall behind: six calls for the start and for each move, and
+// the part of a slow spell that these calls may lose.
 func firstPagesWait(mix Mix, sort Sort, release string) time.Duration {
 	if sort != OfConsumer || release != "0.8" {
 		return 0
 	}
 	ramp := 6 * mix.Consumer.PerCall
-	if mix.Consumer.Timeout < 20*mix.Consumer.PerCall { // pages grow only by what the timeout has room for
-		ramp = 9 * mix.Consumer.PerCall
-	}
 	wait := ramp
 	for _, h := range mix.Hiccups {
 		if isMove(h) {
@@ -97,11 +94,11 @@ func isRightlyLeftBehind(sort Sort, now, before Result) bool {
 func TestWhatIsClearlyWorse(t *testing.T) {
 	all := Figures{Offered: 100, Served: 100, Median: 100 * ms, Slow: 200 * ms}
 	half := Figures{Offered: 100, Served: 50, Median: 100 * ms, Slow: 200 * ms}
-	plain := Mix{Lasts: time.Minute, Links: Links{RoundTrip: 80 * ms}, Producer: &Writer{Events: 1, Size: 64 << 10}, Consumer: &Consumer{PerCall: 100 * ms, Timeout: time.Minute}}
+	plain := Mix{Lasts: time.Minute, Links: Links{RoundTrip: 80 * ms}, Producer: &Writer{Events: 1, Size: 64 << 10}, Consumer: &Consumer{PerCall: 100 * ms}}
 	smallBatches, handover := plain, plain
 	smallBatches.Producer = &Writer{Events: 1, Size: 100}
 	handover.Hiccups = []Hiccup{{Trouble: Election}}
-	upload := Mix{Lasts: time.Minute, Consumer: &Consumer{PerCall: second, Timeout: time.Minute}}
+	upload := Mix{Lasts: time.Minute, Consumer: &Consumer{PerCall: second}}
 	for _, c := range []struct {
 		name        string
 		mix         Mix
