@@ -46,10 +46,10 @@ func (t table) markdown(rows []runner.Row) string {
 	}
 	text := markdownRow(head) + strings.Repeat("|---", len(head)) + "|\n"
 	for _, l := range t.lines {
-		cells, delays := []string{l.title, "`" + l.name + "`"}, []string{l.delays, ""}
+		cells, delays, syncs := []string{l.title, "`" + l.name + "`"}, []string{l.delays, ""}, []string{l.syncs, ""}
 		own, _ := find(rows, l, t.columns[0])
 		for i, c := range t.columns {
-			cell, delay := "", ""
+			cell, delay, synced := "", "", ""
 			r, ok := find(rows, l, c)
 			if ok {
 				cell = number(r.Value, 3) + unit(r.Unit)
@@ -60,14 +60,15 @@ func (t table) markdown(rows []runner.Row) string {
 			if r.P50 != nil && r.P99 != nil {
 				delay = number(*r.P50, 2) + " and " + number(*r.P99, 2) + " ms"
 			}
-			cells, delays = append(cells, cell), append(delays, delay)
+			if r.Syncs > 0 {
+				synced = number(r.Syncs, 3)
+			}
+			cells, delays, syncs = append(cells, cell), append(delays, delay), append(syncs, synced)
 		}
 		if text += markdownRow(cells); l.delays != "" {
 			text += markdownRow(delays)
 		}
 		if l.syncs != "" && own.Syncs > 0 {
-			syncs := make([]string, len(head))
-			syncs[0], syncs[2] = l.syncs, number(own.Syncs, 3)
 			text += markdownRow(syncs)
 		}
 	}

@@ -18,9 +18,14 @@ import (
 // steadyRate is in events a second.
 const steadyRate = 2000
 
+// With a retention, events expire after maxAge. A round lasts as long as the pause between two trims of a log, so that it
+// contains one trim of each.
+const maxAge, trimPause = 8 * time.Second, 5 * time.Second
+
 // keyedAims compares our figures with those of JetStream.
 var keyedAims = map[string]runner.Limit{
-	"keyed/16": {AtLeast: 2.5}, "keyed/256": {AtLeast: 2}, "keyed/16/steady": {AtMost: 1}, "keyed/256/steady": {AtMost: 1.5},
+	"keyed/16": {AtLeast: 2.5}, "keyed/256": {AtLeast: 2}, "keyed/256/16k": {AtLeast: 2.3},
+	"keyed/16/steady": {AtMost: 1}, "keyed/256/steady": {AtMost: 1.5},
 }
 
 func (t traffic) keyedName() string {
@@ -28,8 +33,14 @@ func (t traffic) keyedName() string {
 	if t.Steady {
 		name += "/steady"
 	}
+	if t.Deep {
+		name += "/16k"
+	}
 	if t.CommitEvery == 0 {
 		name += "/default"
+	}
+	if t.Retention {
+		name += "/retention"
 	}
 	return name
 }
@@ -43,6 +54,10 @@ func (b *bench) keyedCases() (cases []runner.Case) {
 			}
 		}
 	}
+	for _, t := range []traffic{{Partitions: 16, Deep: true}, {Partitions: 256, Deep: true}, {Partitions: 256, Deep: true, Retention: true}, {Partitions: 256, Steady: true, Retention: true}} {
+		t.Keyed, t.JSON, t.Callers, t.Batch, t.CommitEvery = true, true, 1, 1, time.Second
+		cases = append(cases, b.keyedCase(t))
+	}
 	return cases
 }
 
@@ -51,6 +66,9 @@ func (b *bench) keyedCase(t traffic) runner.Case {
 	c := runner.Case{Name: t.name(), Unit: "1/s", Measure: runner.Each(measure, rivven, natsSystem, natsBatched), Slow: true}
 	if t.Steady {
 		c.Unit = "ms"
+	}
+	if t.Retention {
+		c.Measure = runner.Each(measure, rivven, expiring)
 	}
 	if aim, ok := keyedAims[c.Name]; ok {
 		for _, aim.Against = range []string{natsSystem, natsBatched} {
@@ -64,10 +82,16 @@ func (b *bench) keyedCase(t traffic) runner.Case {
 func (d *deployment) keyedRound(r runner.Round, t traffic) (result, error) {
 	warmUp := r
 	warmUp.For /= 2
+	if t.Retention {
+		r.For = trimPause
+	}
+	if r.System == expiring { // all its events have expired since its last round
+		warmUp.For = maxAge
+	}
 	if _, err := d.round(warmUp, t); err != nil {
 		return result{}, err
 	}
-	if r.System != rivven {
+	if r.System != rivven && r.System != expiring {
 		return d.round(r, t)
 	}
 	before, err := d.syncs()
@@ -145,7 +169,7 @@ func (k *keyedLoad) measure(ctx context.Context, w runner.Window) (result, error
 func (k *keyedLoad) produce(ctx context.Context, length time.Duration) (journeys []journey, _ error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	pending := make(chan struct{}, maxPending)
+	pending := make(chan struct{}, k.pending())
 	takeSlot := func() error {
 		select {
 		case pending <- struct{}{}:
@@ -186,7 +210,7 @@ func (k *keyedLoad) produce(ctx context.Context, length time.Duration) (journeys
 			return nil, err
 		}
 	}
-	for range maxPending {
+	for range k.pending() {
 		if err := takeSlot(); err != nil {
 			return nil, err
 		}

@@ -24,7 +24,7 @@ func (j job) arrivalsFile() string { return filepath.Join(j.Dir, "arrivals") }
 // corpus contains so many different events that a batch never has one twice, which would flatter its compression.
 type corpus []byte
 
-func newCorpus() corpus { return orders(2 * maxPending) }
+func newCorpus() corpus { return orders(2 * deepPending) }
 
 // body returns what follows an id in its event.
 func (c corpus) body(id uint64) []byte { return c[id*eventBytes%uint64(len(c)):][idBytes:eventBytes] }

@@ -45,7 +45,7 @@ func startNATS(ctx context.Context, j job) (broker, error) {
 			return nil, err
 		}
 	}
-	if j.Traffic != nil && j.Traffic.Local { // or any replica might answer a get, across TLS
+	if j.Traffic != nil { // or any replica might answer a get, which would cost JetStream a needless hop
 		options.Cluster.Permissions = &server.RoutePermissions{Export: &server.SubjectPermission{Deny: []string{"$JS.API.DIRECT.GET.>"}}}
 	}
 	s, err := server.NewServer(options)

@@ -99,7 +99,7 @@ func (c *natsClient) dial(j job, id int) error {
 	if err != nil {
 		return err
 	}
-	streams, err := jetstream.New(connection)
+	streams, err := jetstream.New(connection, jetstream.WithPublishAsyncMaxPending(2*deepPending)) // the callers keep their own limit
 	c.servers = append(c.servers, streams)
 	return err
 }

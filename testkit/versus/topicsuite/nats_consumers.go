@@ -65,7 +65,7 @@ func (b *natsBroker) runLedConsumers(ctx context.Context, j job) {
 func startConsumer(pull jetstream.Consumer, j job) error {
 	handler, ahead := batchHandlerOfNATS, j.Traffic.natsPage()
 	if j.Traffic.Keyed {
-		handler, ahead = keyedHandlerOfNATS, maxPending
+		handler, ahead = keyedHandlerOfNATS, j.Traffic.pending()
 	}
 	handle := handler(j)
 	_, err := pull.Consume(func(m jetstream.Msg) {

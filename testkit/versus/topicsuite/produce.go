@@ -19,6 +19,9 @@ import (
 // maxPending is the number of events that a producer may have without an answer. It is the default of JetStream's client.
 const maxPending = 4000
 
+// deepPending replaces it in the cases that end in /16k. With many partitions, fewer events leave hardly any for a batch.
+const deepPending = 16_000
+
 // asyncClient can send events without waiting for their answers.
 type asyncClient interface {
 	// producer calls done with the answers, in the order of each partition, until ctx ends.
@@ -77,7 +80,7 @@ func (c *natsClient) producer(ctx context.Context, done func(place, error)) (sen
 	if c.batches {
 		return c.batchProducer(ctx, done)
 	}
-	futures := make(chan jetstream.PubAckFuture, maxPending)
+	futures := make(chan jetstream.PubAckFuture, deepPending)
 	context.AfterFunc(ctx, func() { close(futures) })
 	go func() {
 		for future := range futures {

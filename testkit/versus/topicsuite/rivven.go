@@ -60,6 +60,9 @@ func startNode(ctx context.Context, j job, kinds ...ringactor.Kind) (*rivvenBrok
 	if j.Traffic != nil && j.Traffic.JSON {
 		b.settings = &topic.Settings{"log.compression": "s2"}
 	}
+	if j.System == expiring {
+		(*b.settings)["log.max_age"] = maxAge.String()
+	}
 	for i := range j.Partitions / b.partitions {
 		b.topics = append(b.topics, fmt.Sprint("events", i))
 	}

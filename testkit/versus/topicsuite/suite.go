@@ -25,6 +25,7 @@ import (
 const (
 	rivven, example, natsSystem = "rivven", "broker", "nats"
 	natsCompressed, natsBatched = "nats-s2", "nats-batch"
+	expiring                    = "rivven-retention"
 
 	servers      = 3
 	producers    = 64
@@ -39,11 +40,12 @@ func Suite() runner.Suite {
 	s := runner.Suite{Name: "topic", Process: runner.Jobs(serve), Close: b.close, QuickFor: 500 * time.Millisecond, Systems: []runner.System{
 		{Name: rivven, Settings: "the default settings: 3 replicas, a minimum of 2, synced on all that are in sync, mutual TLS; topics of up to 100 partitions, but one for keyed events; " +
 			"topiclog with its files; log.compression=s2 for JSON"},
+		{Name: expiring, Settings: "the same with log.max_age=8s, only for the cases of the retention"},
 		{Name: example, Settings: "node/examples/broker with the same settings, only for append and read; its callers keep less than its limit of 16 MiB in flight"},
 		{Name: natsSystem, Modules: []string{"github.com/nats-io/nats-server/v2", "github.com/nats-io/nats.go"},
 			Settings: "a stream on files with 3 replicas; SyncAlways; default timers; " +
 				"append and read: mutual TLS on all connections, a subject for each partition, a batch as one message, no message ids, " +
-				"a connection to the stream's leader, and direct gets of up to 1 MiB; " +
+				"a connection to the stream's leader, and direct gets of up to 1 MiB, which only that server answers; " +
 				"the other cases: no TLS, and a publish is repeated after 250 ms without an answer"},
 		{Name: natsCompressed, Settings: "the same, only for JSON, with callers that compress each message with S2"},
 		{Name: natsBatched, Settings: "as nats, only for keyed events, with fast batch publishing in place of PublishAsync"},

@@ -29,6 +29,18 @@ type traffic struct {
 	Keyed, Steady bool
 	// CommitEvery is how often that consumer stores its progress. 0 means after each page.
 	CommitEvery time.Duration
+	// Deep lets the producer of keyed events have deepPending of them without an answer.
+	Deep bool
+	// Retention compares our logs with and without a retention that has reached its limit.
+	Retention bool
+}
+
+// pending returns how many events a producer may have without an answer.
+func (t traffic) pending() int {
+	if t.Deep {
+		return deepPending
+	}
+	return maxPending
 }
 
 func (t traffic) consumesInServers() bool { return t.Keyed || t.Consumes && !t.Remote }
@@ -141,8 +153,11 @@ func (b *bench) measure(ctx context.Context, r runner.Round, t traffic) (sample 
 		}
 	}
 	run := d.round
-	if t.Keyed {
+	switch {
+	case t.Keyed:
 		run = d.keyedRound
+	case t.Partitions >= 1000 && !t.Reads:
+		run = d.warmRound
 	}
 	var res result
 	memory := runner.WatchMemory(d.ids(), func() { res, err = run(r, t) })
@@ -158,6 +173,16 @@ type result struct {
 	Case string
 	// Events is the number of keyed events.
 	Events int
+}
+
+// warmRound first lets each of many partitions take some writes. Our logs begin to share their syncs only after those.
+func (d *deployment) warmRound(r runner.Round, t traffic) (result, error) {
+	warmUp := r
+	warmUp.For *= 2
+	if _, err := d.round(warmUp, t); err != nil {
+		return result{}, err
+	}
+	return d.round(r, t)
 }
 
 func (d *deployment) round(r runner.Round, t traffic) (res result, _ error) {
