@@ -46,6 +46,28 @@ func TestFetchReadsEachByteAboutOnce(t *testing.T) {
 	}
 }
 
+// Large pages are slow on any link, so their time must not be the reason to keep them.
+func TestPagesStaySmallOnAShortLink(t *testing.T) {
+	await.Medium(t)
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", topic.Config{Partitions: 1, ReplicationFactor: 1})
+		c.fill(c.leader("orders"), "orders", 1, 96)
+		c.setLinks(240e6, 100*time.Microsecond)
+		var pages []int // in KiB
+		var last time.Duration
+		for event, err := range c.logs(c.outsider("orders")).Read(c.ctx, "orders", 0, fromStart) {
+			if c.must(err); c.Now() > last {
+				pages = append(pages, 0)
+			}
+			last = c.Now()
+			if pages[len(pages)-1]++; err != nil || event.Behind == 0 {
+				break
+			}
+		}
+		c.check(len(pages) > 3 && slices.Max(pages[3:]) <= 1024, "the pages have %v KiB", pages)
+	})
+}
+
 func TestSeekFindsATimeWithFewReads(t *testing.T) {
 	for _, name := range []string{"orders", "own"} {
 		simulate(t, testkit.Scenario{}, func(c *cluster) {

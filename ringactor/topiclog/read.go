@@ -110,7 +110,7 @@ func (c *Client) read(ctx context.Context, n dispatch.Name, at Cursor, yield fun
 		f := &fetch{call: c.newCall(n, timeout), from: at, maxBytes: maxBytes, loan: &borrowed, waitUntil: math.MaxInt64, needsLeader: keptBack != nil, spare: spare}
 		began := c.node.Env.Boot()
 		page, err := f.run(ctx)
-		maxBytes = nextPageSize(f.size, c.node.Env.Boot()-began)
+		maxBytes = f.nextPageSize(c.node.Env.Boot() - began)
 		switch last := len(page.Events) - 1; {
 		case errors.Is(err, partition.ErrUnavailable) && keptBack != nil:
 			page.Events = keptBack
@@ -141,15 +141,19 @@ func (c *Client) read(ctx context.Context, n dispatch.Name, at Cursor, yield fun
 	}
 }
 
-// nextPageSize returns what to ask for after a page of some size. A reader gets one page in each round trip, so on a long,
-// wide link it needs larger pages to keep up. On a short or a narrow link they would only cost memory.
-func nextPageSize(last int, took time.Duration) int {
-	const longTrip, pageTime = 25 * time.Millisecond, 250 * time.Millisecond
-	if took < longTrip {
+// nextPageSize returns what to ask for after this page. A reader gets one page in each round trip, so on a long,
+// wide link it needs larger pages to keep up. On a short or a narrow link they would only cost memory and time.
+func (f *fetch) nextPageSize(took time.Duration) int {
+	const shortTrip, slowPage, pageTime = 10 * time.Millisecond, 25 * time.Millisecond, 250 * time.Millisecond
+	if took < slowPage {
 		return storage.MaxBytes
 	}
-	fits := int64(last) * int64(pageTime) / int64(took)
-	return int(min(max(fits, storage.MaxBytes), logpb.MaxPage))
+	fits := int64(f.size) * int64(pageTime) / int64(took)
+	// Large pages are slow on any link, so their time alone would keep them large after one hiccup.
+	if fits <= storage.MaxBytes || f.node.IsNear(f.route.Record.Leader, shortTrip) {
+		return storage.MaxBytes
+	}
+	return int(min(fits, logpb.MaxPage))
 }
 
 // fetch gets one page, from the leader if it can.

@@ -27,6 +27,8 @@ type links struct {
 type link struct {
 	isCut, isProbed bool
 	judgedAt        time.Duration
+	// roundTrip is how long the last probe took.
+	roundTrip time.Duration
 }
 
 type probe struct {
@@ -51,6 +53,15 @@ func (d *Dispatcher) IsCut(node uint64) bool {
 	return l.isCut && d.Env.Boot()-l.judgedAt < verdictLife
 }
 
+// IsNear reports whether a node has answered its last probe within a time. It also asks for another probe.
+func (d *Dispatcher) IsNear(node uint64, within time.Duration) bool {
+	d.doubt(node)
+	d.links.mu.Lock()
+	defer d.links.mu.Unlock()
+	l := d.links.byNode[node]
+	return node == d.View.Table().Node || l.judgedAt > 0 && !l.isCut && l.roundTrip < within
+}
+
 // doubt probes the link to a node, unless that has just been done.
 func (d *Dispatcher) doubt(node uint64) {
 	d.links.mu.Lock()
@@ -68,9 +79,10 @@ func (d *Dispatcher) doubt(node uint64) {
 
 func (d *Dispatcher) probe(ctx actor.Context, node uint64) {
 	to := actor.NewPID(d.View.Table().State.Node(node).GetAddress(), exchange.Name)
+	sentAt := d.Env.Boot()
 	actors.AskClass(actors.Control, ctx, to, &logpb.Request{}, probeTimeout, func(_ any, err error) {
 		d.links.mu.Lock()
 		defer d.links.mu.Unlock()
-		d.links.byNode[node] = link{isCut: err != nil, judgedAt: d.Env.Boot()}
+		d.links.byNode[node] = link{isCut: err != nil, judgedAt: d.Env.Boot(), roundTrip: d.Env.Boot() - sentAt}
 	})
 }
