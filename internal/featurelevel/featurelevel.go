@@ -168,4 +168,6 @@ const (
 	JournalMagic = 10
 	// ConditionalClaims lets a consumer claim a partition only if no other node has claimed it since it looked.
 	ConditionalClaims = 10
+	// LingeringTrims lets a log note a small trim in its state or in the journal, and remove the batches later.
+	LingeringTrims = 10
 )

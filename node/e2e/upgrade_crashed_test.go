@@ -10,9 +10,11 @@ import (
 	"testing"
 )
 
-// crashedLogs is what the present code leaves of three logs in a power failure. Most of their events are only in the journal.
-// TestGoldenJournalIsReplayed fails when the code writes something else, and this path must then follow the new format.
-const crashedLogs = "ringactor/topiclog/internal/segments/testdata/RVTLOG03"
+// crashedLogs has what the present code leaves of three logs in a power failure, without and with trims that linger. Most of their events
+// are only in the journal. The golden tests of that package fail when the code writes something else, and the new format must then be added here.
+const crashedLogs = "ringactor/topiclog/internal/segments/testdata"
+
+var crashedFormats = []string{"RVTLOG03", "RVTLOG04"}
 
 // An operator may go back to an older release after a crash. It must open each log whole, or refuse it and leave it as it is.
 func TestUpgradeKeepsCrashedLogsWholeOrRefusesThem(t *testing.T) {
@@ -27,17 +29,20 @@ func TestUpgradeKeepsCrashedLogsWholeOrRefusesThem(t *testing.T) {
 		}
 		t.Run(r.commit, func(t *testing.T) {
 			r.skipUnlessChosen(t)
-			root, tree, dataDir := repositoryRoot(t), r.checkOut(t), t.TempDir()
+			root, tree := repositoryRoot(t), r.checkOut(t)
 			writeFile(t, filepath.Join(tree, "openlogs", "main.go"), []byte(textOf(t, filepath.Join("testdata", "openlogs", "main.go"))))
-			if err := os.CopyFS(filepath.Join(dataDir, "events"), os.DirFS(filepath.Join(root, crashedLogs))); err != nil {
-				t.Fatal(err)
-			}
-			got := openWith(t, tree, "./openlogs", dataDir)
-			if !slices.EqualFunc(got, whole, func(got, want string) bool { return got == want || strings.Contains(got, "run the newer version") }) {
-				t.Errorf("the release says %q, want %q or refusals", got, whole)
-			}
-			if got := openWith(t, root, "./node/e2e/testdata/openlogs", dataDir); !slices.Equal(got, whole) {
-				t.Errorf("afterwards this version says %q, want %q", got, whole)
+			for _, format := range crashedFormats {
+				dataDir := t.TempDir()
+				if err := os.CopyFS(filepath.Join(dataDir, "events"), os.DirFS(filepath.Join(root, crashedLogs, format))); err != nil {
+					t.Fatal(err)
+				}
+				got := openWith(t, tree, "./openlogs", dataDir)
+				if !slices.EqualFunc(got, whole, func(got, want string) bool { return got == want || strings.Contains(got, "run the newer version") }) {
+					t.Errorf("%s: the release says %q, want %q or refusals", format, got, whole)
+				}
+				if got := openWith(t, root, "./node/e2e/testdata/openlogs", dataDir); !slices.Equal(got, whole) {
+					t.Errorf("%s: afterwards this version says %q, want %q", format, got, whole)
+				}
 			}
 		})
 	}

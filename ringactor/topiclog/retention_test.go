@@ -138,3 +138,24 @@ func TestTimesFromAWrongClockDoNotBlockExpiry(t *testing.T) {
 		c.check(!isReported(), "the finding has outlasted the event")
 	})
 }
+
+func TestTrimmedEventsLeaveTheFilesWithinFiveMinutes(t *testing.T) {
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", topic.Config{Partitions: 1})
+		n := c.Node(1)
+		event := strings.Repeat("a secret", 200) // enough for a copy, since these disks have no holes
+		first := c.append(n, "orders", event)
+		end := c.expect(n, "orders", first, event)
+		_, err := c.logs(n).Trim(c.ctx, "orders", 0, end)
+		c.must(err)
+		c.restart(c.Nodes()...)
+		c.awaitInSync("orders", time.Minute)
+		c.expectLost(n, "orders", first, 1)
+		c.sleep(5 * time.Minute)
+		for _, n := range c.Nodes() {
+			for _, name := range n.AppDisk().Names() {
+				c.check(!strings.Contains(string(n.AppDisk().Content(name)), "a secret"), "%s on node %d still has the event", name, n.ID())
+			}
+		}
+	})
+}

@@ -20,6 +20,14 @@ func init() {
 		_, bytes := c.appendWithJournals(sheet, 4, size)
 		c.check(bytes < 1.1*size, "a replica writes %.0f bytes for each append", bytes)
 	})
+	addWorkload("journal-with-a-retention", testkit.Scenario{}, func(c *cluster, sheet *workloads.Sheet) {
+		c.useJournals()
+		without := c.appendSteadily(sheet, "orders", nil)
+		with := c.appendSteadily(sheet, "clicks", &topic.Settings{"log.max_age": "2s"})
+		start, _, err := c.logs(c.Node(1)).Bounds(c.ctx, "clicks", 0)
+		c.check(err == nil && start.Offset > 20, "the log starts at %v; error %v", start, err)
+		c.check(with < 1.3*without, "a retention raises the syncs from %.0f to %.0f", without, with)
+	})
 }
 
 // JournalSlot is only for clusters whose nodes never restart.
@@ -32,12 +40,43 @@ func (d countingDisk) AwaitJournal(ctx context.Context, holds func() bool) (err 
 	return err
 }
 
-// appendWithJournals gives each partition a caller, on disks with slow syncs. It returns what an append costs a replica.
-func (c *cluster) appendWithJournals(sheet *workloads.Sheet, partitions, size int) (syncs, bytes float64) {
+func (c *cluster) useJournals() {
 	c.journals = map[*testkit.AppDisk]*atomic.Value{}
 	for _, n := range c.Nodes() {
 		c.journals[n.AppDisk()] = new(atomic.Value)
 	}
+}
+
+// appendSteadily gives each partition of a new topic two small appends a second. It returns the syncs after a warm-up.
+func (c *cluster) appendSteadily(sheet *workloads.Sheet, name string, settings *topic.Settings) (syncs float64) {
+	const partitions = 6
+	c.create(name, topic.Config{Partitions: partitions, Settings: settings})
+	c.syncDelay = func(string) time.Duration { return 4 * time.Millisecond }
+	for round := range 40 {
+		if round == 10 {
+			c.syncs = 0
+		}
+		var callers []func()
+		for p := range uint32(partitions) {
+			callers = append(callers, c.repeatFor(time.Millisecond, sheet.Callers(name), func(ctx context.Context) error {
+				_, err := c.logs(c.Node(1)).Append(ctx, name, p, []byte("tea"))
+				return err
+			}))
+		}
+		for _, await := range callers {
+			await()
+		}
+		c.sleep(500 * time.Millisecond)
+	}
+	syncs = float64(c.syncs)
+	sheet.Cost("syncs for "+name, syncs)
+	c.sleep(15 * time.Second) // the logs leave the journal
+	return syncs
+}
+
+// appendWithJournals gives each partition a caller, on disks with slow syncs. It returns what an append costs a replica.
+func (c *cluster) appendWithJournals(sheet *workloads.Sheet, partitions, size int) (syncs, bytes float64) {
+	c.useJournals()
 	c.create("orders", topic.Config{Partitions: partitions})
 	c.warmProducer(c.Node(1), uint32(partitions))
 	c.syncDelay = func(string) time.Duration { return 4 * time.Millisecond }

@@ -97,7 +97,9 @@ func (e *exchange) Receive(ctx actor.Context) {
 	case *Detach:
 		e.detach(ctx, m.Port)
 	case *Tell:
-		e.share(ctx, m.Port, m.To).tell(m.Note)
+		s := e.share(ctx, m.Port, m.To)
+		s.release(m.Released)
+		s.tell(m.Note)
 	case *Send:
 		e.share(ctx, m.Port, m.To).send(ctx, m)
 	case *Withdraw:

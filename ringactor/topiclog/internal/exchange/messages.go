@@ -56,7 +56,12 @@ type Tell struct {
 	*Port
 	To   Peer
 	Note *logpb.Note
+	// Released saves a follower a separate [Released] for the batches that its report covers.
+	Released Held
 }
+
+// Held counts the bytes of received batches, for each lane.
+type Held [lanes]int
 
 // Send sends a note with batches, and gives back the bytes of a [Granted]. It may do only one of the two.
 type Send struct {
@@ -105,7 +110,7 @@ type Received struct {
 type Released struct {
 	*Port
 	From Peer
-	Held [lanes]int
+	Held Held
 }
 
 // Lost tells a replica that a note to a node may not have arrived. If Node is 0, the exchange has restarted, and

@@ -35,6 +35,8 @@ type follower struct {
 	// waiting has the orders that are not carried out yet. The running job works on the first taken of them.
 	waiting []*exchange.Received
 	taken   int
+	// stored counts the batches of the orders that were carried out since the last report.
+	stored exchange.Held
 	// These are the fields of the report with their names.
 	restarts, probe uint64
 	room            logpb.Room
@@ -115,7 +117,12 @@ func (f *follower) advance(ctx actor.Context, now time.Duration) time.Duration {
 	return min(later(f.roomAt, now), later(f.resumeAt, now))
 }
 
-func (f *follower) end(ctx actor.Context) { f.release(ctx, f.waiting...) }
+func (f *follower) end(ctx actor.Context) {
+	f.release(ctx, f.waiting...)
+	if f.stored != (exchange.Held{}) {
+		ctx.Send(f.node.exchange, &exchange.Released{Port: f.port, From: f.peer(f.Leader.Node), Held: f.stored})
+	}
+}
 
 func (f *follower) nextJob(ctx actor.Context) *job {
 	if f.last != nil || f.resumeAt != 0 && f.env.Boot() < f.resumeAt {
@@ -129,6 +136,9 @@ func (f *follower) nextJob(ctx actor.Context) *job {
 	}
 	f.owesReport = true
 	j.pool = &f.node.writing
+	if j.granted > 0 {
+		j.pool = f.poolForAppend(j.granted)
+	}
 	j.then = f.finishOrders
 	j.damaged = f.onDamage
 	j.full = func(ctx actor.Context) {
@@ -157,14 +167,14 @@ func (f *follower) onDamage(ctx actor.Context, gap *logpb.Gap) {
 	}}
 }
 
-func (f *follower) finishOrders(ctx actor.Context) {
+func (f *follower) finishOrders(actor.Context) {
 	for _, m := range f.waiting[:f.taken] {
 		if order := m.Note.Order; order.Asks || lacksBatches(order, f.disk.end) {
 			f.restarts = max(f.restarts, order.Round)
 		}
+		f.stored[m.Lane] += m.Held
 		f.owesReport = true
 	}
-	f.release(ctx, f.waiting[:f.taken]...)
 	f.waiting, f.taken = slices.Delete(f.waiting, 0, f.taken), 0
 }
 
@@ -182,7 +192,8 @@ func (f *follower) report(ctx actor.Context) {
 		Id: uint64(f.Self().ID), Instance: f.instance, Start: logpb.MarkOf(f.disk.start), End: logpb.MarkOf(f.disk.end),
 		Restarts: f.restarts, Probe: f.probe, Room: f.room, Damaged: f.damaged,
 	}
-	ctx.Send(f.node.exchange, &exchange.Tell{Port: f.port, To: f.peer(f.Leader.Node), Note: note})
+	ctx.Send(f.node.exchange, &exchange.Tell{Port: f.port, To: f.peer(f.Leader.Node), Note: note, Released: f.stored})
+	f.stored = exchange.Held{}
 }
 
 // takeOrders takes as many orders as one job can carry out, and returns that job, or nil if they need none.

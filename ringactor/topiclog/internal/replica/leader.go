@@ -230,7 +230,7 @@ func (l *leader) append(ctx actor.Context, batches []*logpb.Batch) *job {
 func (l *leader) store(batches []*logpb.Batch, granted int) *job {
 	began := l.env.Boot()
 	return &job{
-		pool: &l.node.writing, granted: granted,
+		pool: l.poolForAppend(granted), granted: granted,
 		work: func(ctx context.Context, log packedLog) error { return appendAndSync(ctx, log, batches) },
 		then: func(actor.Context) {
 			l.unstored, l.atDisk = nil, l.env.Boot()-began

@@ -20,6 +20,9 @@ import (
 // The numbers of storage calls that run at once on a node. Each may block a thread, and each read holds a megabyte or two.
 const maxWriting, maxReading = 64, 16
 
+// maxSharing limits the small appends that wait for the journal's next sync. Only one of them blocks a thread for that.
+const maxSharing = 1024
+
 // node is what all replicas of a running node share. It is safe for concurrent use.
 type node struct {
 	*storages
@@ -30,7 +33,7 @@ type node struct {
 	view     *topicview.View
 	log      *zap.Logger
 
-	writing, reading pool
+	writing, sharing, reading pool
 	// waitingBytes is the size of all appends that wait for their answers, and writers that of the leaders' caches of sequences.
 	waitingBytes, writers atomic.Int64
 	scrubs                scrubLine
@@ -82,10 +85,11 @@ func nodeOf(ctx actor.Context) (*node, error) {
 		kept = last.storages
 	}
 	m := system.Metrics()
-	const waitingJobs = "Calls of the logs' storage that wait for their turn. A node runs 64 that write and 16 that read."
+	const waitingJobs = "Calls of the logs' storage that wait for their turn. A node runs 64 that write, 1,024 that share a sync, and 16 that read."
 	n := &node{
 		storages: kept, phase: phase, exchange: pid, view: topicview.Of(ctx.ActorSystem()), log: system.Log().Named("topiclog"),
 		writing:       pool{free: maxWriting, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "write")},
+		sharing:       pool{free: maxSharing, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "share")},
 		reading:       pool{free: maxReading, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "read")},
 		appendedBytes: m.Counter("rivven_topiclog_appended_bytes_total", "Bytes of the events that this node has appended as a leader."),
 		repeats:       m.Counter("rivven_topiclog_repeats_total", "Appends that were recognized as repeats, and not stored again."),

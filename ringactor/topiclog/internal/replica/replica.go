@@ -68,6 +68,7 @@ type replica struct {
 
 	tableRepair tableRepair
 	journal     journalUse
+	lingering   lingering
 }
 
 // part is anything that has work for the storage.
@@ -162,6 +163,7 @@ func (r *replica) start(ctx actor.Context) {
 	r.disk.node, r.disk.key = r.node, r.Key()
 	r.reads.r, r.mending.r, r.scrub.r, r.health.r = r, r, r, r
 	r.tableRepair.r = r
+	r.lingering.r = r
 	r.journal.start(ctx, r)
 	r.reads.restart(ctx)
 	ctx.Send(r.node.exchange, &exchange.Attach{Port: r.port, Node: r.Host().Node})
@@ -295,6 +297,7 @@ func (r *replica) advance(ctx actor.Context) {
 		if j := r.nextJob(ctx); j != nil {
 			j.safe, j.hasLevel = r.safe, r.hasLevel()
 			j.keepsWriters, j.writers = r.keepsWriters(), r.disk.Writers.Count
+			j.mayLinger = r.disk.isFiles && r.node.view.Table().Level >= featurelevel.LingeringTrims
 			j.journal = r.journal.owner(r.env.Boot())
 			r.disk.begin(ctx, j)
 		}
@@ -306,7 +309,7 @@ func (r *replica) advance(ctx actor.Context) {
 		r.assertOffsets(ctx)
 		_, mendAt := r.mending.due()
 		wakeAt = min(wakeAt, r.reads.advance(ctx, now), r.health.publish(ctx, now), later(mendAt, now), later(r.scrub.dueAt(), now))
-		wakeAt = min(wakeAt, later(r.tableRepair.retryAt, now), later(r.journal.leavesAt(), now))
+		wakeAt = min(wakeAt, later(r.tableRepair.retryAt, now), later(r.journal.leavesAt(), now), later(r.lingering.removeAt, now))
 	}
 	if wakeAt = min(wakeAt, r.disk.stallsAt()); wakeAt != never {
 		r.alarm.Set(ctx, wakeAt, tick{})
@@ -320,11 +323,20 @@ func (r *replica) nextJob(ctx actor.Context) *job {
 	case !r.disk.isOpen:
 		return nil
 	}
-	j := nextInTurn(ctx, &r.turn, r.role, &r.reads, &r.mending, &r.scrub, &r.tableRepair, &r.journal)
+	j := nextInTurn(ctx, &r.turn, r.role, &r.reads, &r.mending, &r.scrub, &r.tableRepair, &r.journal, &r.lingering)
 	if j != nil {
 		j.ofRole = r.turn == 0
 	}
 	return j
+}
+
+// poolForAppend lets a small append to a member of the journal wait for the shared sync without taking the slot of a
+// write that has a sync of its own. Otherwise those slots would limit how many logs can share a sync.
+func (r *replica) poolForAppend(bytes int) *pool {
+	if r.disk.Journaled && bytes <= segments.SmallWrite {
+		return &r.node.sharing
+	}
+	return &r.node.writing
 }
 
 // saveSafe returns a job that only lets the log note the safe offset, or nil if it has that.
@@ -404,6 +416,7 @@ func (r *replica) onJobEnd(ctx actor.Context, j *job) {
 		r.mending.onGaps(before.Gaps)
 	}
 	r.journal.onStatus(before)
+	r.lingering.onStatus()
 	if r.disk.SetAside != nil {
 		r.node.warn("a file of a log was set aside", r.Key().String(), r.disk.SetAside)
 	}

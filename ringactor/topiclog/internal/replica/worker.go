@@ -44,6 +44,8 @@ type job struct {
 	// keepsWriters means that the log has a table of writers, of so many before the job.
 	keepsWriters bool
 	writers      writertable.Count
+	// mayLinger means that trimmed batches may stay in the files for a while.
+	mayLinger bool
 	// journal is nil unless the log may use the journal.
 	journal segments.JournalOwner
 
@@ -131,6 +133,9 @@ func (w *worker) run(ctx context.Context, j *job) error {
 	if j.keepsWriters && w.log != nil {
 		w.log.KeepLandmarks() // they need the same feature level
 		w.log.KeepWriters(w.node.tables.Limit(j.writers))
+	}
+	if files, ok := w.log.(segments.Log); ok && j.mayLinger {
+		files.AllowLingering()
 	}
 	if w.log != nil {
 		w.log.UseJournal(j.journal)

@@ -28,6 +28,10 @@ type Log interface {
 	AllowVersion2()
 	// KeepLandmarks lets the log store where its epochs have ended.
 	KeepLandmarks()
+	// AllowLingering lets TruncateStart leave a few trimmed batches in the files, which saves most of its syncs.
+	AllowLingering()
+	// RemoveLingering removes those batches.
+	RemoveLingering(ctx context.Context) error
 	// UseJournal lets Sync use the journal of the log's folder. After a call with nil, Settle ends the log's reliance on it.
 	UseJournal(owner JournalOwner)
 	// Settle notes that the events below an offset are safe, saves the gaps that were found, and describes the log.
@@ -96,6 +100,8 @@ type Status struct {
 	SetAside error
 	// Journaled means that the log relies on the journal. LostJournal is set once if that has cost the log its end.
 	Journaled, LostJournal bool
+	// Lingers means that trimmed batches are still in the files.
+	Lingers bool
 	// Syncs counts those of the log's own files since the last status.
 	Syncs uint64
 }
@@ -143,14 +149,17 @@ func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) 
 			}
 			l.unsealed = l.unsealed || l.state.isVersion2()
 		}
-		if l.oldestMs == 0 && l.tail.end.Offset > l.state.start.end.Offset {
-			b, err := l.searchTime(ctx, l.state.start, time.Time{})
+		if err := l.settleLingering(ctx); err != nil {
+			return err
+		}
+		if l.oldestMs == 0 && l.tail.end.Offset > l.start().end.Offset {
+			b, err := l.searchTime(ctx, l.start(), time.Time{})
 			if err != nil {
 				return err
 			}
 			l.oldestMs = b.next.time
 		}
-		status = Status{Bytes: l.liveBytes(), OldestMs: l.oldestMs, Safe: l.state.safe, Gaps: l.gaps}
+		status = Status{Bytes: l.tail.pos - l.start().pos, OldestMs: l.oldestMs, Safe: l.state.safe, Gaps: l.gaps, Lingers: l.state.lingers()}
 		for _, g := range l.gaps {
 			status.Bytes -= g.To.Pos - g.From.Pos
 		}

@@ -45,11 +45,11 @@ const (
 // InDirectory returns a storage in real files.
 func InDirectory(dir string) storage.Storage {
 	o := options{
-		segmentBytes: 64 << 20, checkpointBytes: 4 << 20, snapshotBytes: 4 << 20, slackBytes: 64 << 10, places: 32 << 10,
+		segmentBytes: 64 << 20, checkpointBytes: 4 << 20, snapshotBytes: 4 << 20, slackBytes: 64 << 10, lingerBytes: 4 << 20, places: 32 << 10,
 		salt:  func(topic.ID) uint64 { return rand.Uint64() | 1 }, // a producer can't guess it, and so can't forge a frame
 		later: func(f func()) { time.AfterFunc(sealDelay, f) },
 
-		journal: journalOptions{size: 32 << 20, block: blockSize, smallWrite: 32 << 10, crowd: 3, streak: 3, lonely: 64, backoff: 10_000},
+		journal: journalOptions{size: 32 << 20, block: blockSize, smallWrite: SmallWrite, crowd: 3, joinAt: 5, maxCredit: 32, often: 8, backoff: 10_000},
 	}
 	return newStore(o, func(host topic.Host) (volume, error) { return newLocation(dir, host) })
 }

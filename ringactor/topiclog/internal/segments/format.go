@@ -14,6 +14,7 @@ const (
 	headMagic      = "RVTLOG01"
 	headMagic2     = "RVTLOG02"
 	headMagic3     = "RVTLOG03"
+	headMagic4     = "RVTLOG04"
 	segmentMagic   = "RVTSEG01"
 	writersMagic   = "RVTWRT01"
 	landmarksMagic = "RVTMRK01"
@@ -22,7 +23,7 @@ const (
 	slotSize          = 512
 	headSize          = 2 * slotSize
 	stateSize2        = 8 + 21*8 + 4
-	landmarksBodyAt   = stateSize2 + 8 + 2
+	stateSize4        = stateSize2 + 3*8
 	segmentHeaderSize = 8 + 5*8 + 4
 	writersHeaderSize = 8 + 3*8 + 4
 	frameHeaderSize   = 72
@@ -79,6 +80,9 @@ type state struct {
 	// isVersion3 gives a journaled state a magic that older releases refuse. Version 0.8 would overlook the flag, and
 	// take the log for whole without its last events. It has the same fields as version 2.
 	isVersion3 bool
+	// trimmed is zero unless the log was trimmed beyond start, and the frames in between still linger in the files.
+	// Such a state has version 4.
+	trimmed cursor
 	landmarks
 }
 
@@ -129,20 +133,31 @@ func (s *state) encode() []byte {
 	}
 	fields = append(fields, s.saves, s.safe, uint64(s.memo.at), uint64(s.memo.size), uint64(s.memo.sum))
 	magic := headMagic2
-	if s.isVersion3 {
+	switch {
+	case s.lingers():
+		magic = headMagic4
+		fields = append(fields, s.trimmed.fields()...)
+	case s.isVersion3:
 		magic = headMagic3
 	}
 	return s.appendLandmarks(encodeRecord(magic, fields...))
 }
+
+func (c cursor) fields() []uint64 { return []uint64{uint64(c.pos), c.end.Epoch, c.end.Offset} }
 
 func decodeCursor(f []uint64) cursor {
 	return cursor{int64(f[0]), topic.Position{Epoch: f[1], Offset: f[2]}}
 }
 
 func decodeState(data []byte) (s state, ok bool) {
-	var f [21]uint64
-	isVersion3 := decodeRecord(data, headMagic3, f[:])
-	if !isVersion3 && !decodeRecord(data, headMagic, f[:16]) && !decodeRecord(data, headMagic2, f[:]) {
+	var f [24]uint64
+	isVersion3, size := false, stateSize2
+	switch {
+	case decodeRecord(data, headMagic4, f[:]):
+		isVersion3, size = f[15]&flagJournaled != 0, stateSize4
+	case decodeRecord(data, headMagic3, f[:21]):
+		isVersion3 = true
+	case !decodeRecord(data, headMagic, f[:16]) && !decodeRecord(data, headMagic2, f[:21]):
 		return s, false
 	}
 	s = state{
@@ -150,9 +165,13 @@ func decodeState(data []byte) (s state, ok bool) {
 		start: decodeCursor(f[7:]), check: decodeCursor(f[10:]), synced: int64(f[13]), run: uint32(f[14]),
 		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0, journaled: f[15]&flagJournaled != 0,
 		isVersion3: isVersion3, saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
+		trimmed: decodeCursor(f[21:]),
 	}
 	if s.isVersion2() {
-		s.landmarks = decodeLandmarks(data)
+		s.landmarks = decodeLandmarks(data, size)
+	}
+	if size == stateSize4 && (!s.isVersion2() || s.trimmed.pos <= s.start.pos || s.trimmed.pos > s.synced) {
+		return s, false
 	}
 	return s, s.low <= s.high && s.first <= s.last && s.last <= s.high && f[18] <= 4*maxMemo && f[19] <= maxMemo &&
 		0 <= s.base && s.base <= s.start.pos && s.start.pos <= s.synced && s.check.pos <= s.synced

@@ -136,7 +136,7 @@ func TestOtherFormatsAreRefusedAndKept(t *testing.T) {
 	for _, tc := range []struct{ name, content, want string }{
 		{brokers, brokerMagic + "12345678", brokers + " is a log of the example broker (format events1)"},
 		{testHead, brokerMagic + "12345678", "example broker"},
-		{testHead, "RVTLOG04 and more", testHead + " has the format RVTLOG04"},
+		{testHead, "RVTLOG05 and more", testHead + " has the format RVTLOG05"},
 	} {
 		d := newTestDisk(lost, 0)
 		d.put(tc.name, []byte(tc.content))

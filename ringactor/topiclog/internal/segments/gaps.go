@@ -163,6 +163,7 @@ func (l *log) onNewBounds() {
 	l.pass.last = cursor{}
 	l.served = nil
 	l.cutLandmarks()
+	l.cutLingering()
 }
 
 // Accept implements [Log].

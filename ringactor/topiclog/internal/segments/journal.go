@@ -19,6 +19,9 @@ const (
 	unpinned = -1
 )
 
+// SmallWrite is the size up to which writes to real files may use the journal.
+const SmallWrite = 32 << 10
+
 // ErrJournalBusy means that the journal takes no records for now, although nothing is wrong with the disk.
 var ErrJournalBusy = errors.New("the journal has no room")
 
@@ -27,8 +30,14 @@ type journalOptions struct {
 	size, block int64
 	// smallWrite is the most that one record contains.
 	smallWrite int
-	// A log joins when streak of its syncs were each one of crowd at a time, and leaves after lonely syncs without any other log's.
-	crowd, streak, lonely int
+	// crowd is how many logs have to sync at the same time before sharing saves a sync.
+	crowd int
+	// A log counts the writes for which the journal pays, minus those for which it doesn't. It joins when that credit
+	// reaches joinAt, which raises the credit to maxCredit, and it leaves when the credit is used up.
+	joinAt, maxCredit int
+	// A write counts as paying only if the log has written before within one part in often of the ring. Each member
+	// syncs its own segment every half ring, so a log that writes more rarely would only add a record to that sync.
+	often int64
 	// backoff is how many requests for a journal are ignored after a failure.
 	backoff int
 }
@@ -66,9 +75,10 @@ type journal struct {
 	journalOptions
 	scheduler
 	volume volume
-	// syncing counts the logs that are syncing a small write in either way, and latest is the last that has begun to.
+	// syncing counts the logs that are syncing a small write, with the journal or without it.
 	syncing atomic.Int32
-	latest  atomic.Pointer[log]
+	// offered is how far the ring would have advanced if all small writes had used it. ring is the size of the last ring.
+	offered, ring atomic.Int64
 
 	mu      sync.Mutex // guards the fields below and the members' pins, and is never held during I/O
 	phase   journalPhase
@@ -118,6 +128,7 @@ type commit struct {
 func newJournal(o journalOptions, s scheduler, v volume) *journal {
 	j := &journal{journalOptions: o, scheduler: s, volume: v, logs: map[string]*log{}, turn: s.newLatch()}
 	j.turn.open()
+	j.ring.Store(o.size)
 	return j
 }
 
@@ -203,6 +214,7 @@ func (j *journal) create(ctx context.Context, disk *room.Disk, h journalHeader) 
 		return fmt.Errorf("create %s: %w", j.volume.describe(journalName), err)
 	}
 	j.header = h
+	j.ring.Store(h.size)
 	j.head, j.number = 0, 0
 	j.locked(func() { j.phase = journalActive })
 	return nil
@@ -249,8 +261,8 @@ func (j *journal) writeDurably(ctx context.Context, offset int64, data []byte) e
 	return j.file.Sync(ctx, journalName)
 }
 
-// store makes a member's record durable. The first caller of each commit writes it for all.
-func (j *journal) store(ctx context.Context, m *member, r *journalRecord) error {
+// store makes a member's record durable, and its trim unless that is zero. The first caller of each commit writes it for all.
+func (j *journal) store(ctx context.Context, m *member, r *journalRecord, trimmed cursor) error {
 	j.mu.Lock()
 	owner := m.owner
 	if j.phase != journalActive || owner == nil {
@@ -265,6 +277,9 @@ func (j *journal) store(ctx context.Context, m *member, r *journalRecord) error 
 	}
 	c := j.next
 	*c.data = r.appendTo(*c.data)
+	if trimmed != (cursor{}) {
+		*c.data = r.appendTrim(*c.data, trimmed)
+	}
 	if r.isBase {
 		c.bases = append(c.bases, m)
 	}

@@ -95,6 +95,7 @@ func (r *crashRun) open(i int) error {
 	}
 	l := opened.(*log)
 	l.AllowVersion2()
+	l.AllowLingering()
 	l.UseJournal(r.owner)
 	left := r.disk.left
 	r.disk.left = -1
@@ -133,6 +134,7 @@ func (r *crashRun) restart() {
 	r.disk.crash()
 	r.store = r.disk.boot()
 	r.store.journal.size = 2 << 10
+	r.store.lingerBytes = 1500 // some trims linger, and others remove their frames
 }
 
 func (r *crashRun) change(step int, random *rand.Rand, i int) error {
@@ -142,7 +144,9 @@ func (r *crashRun) change(step int, random *rand.Rand, i int) error {
 	case step%11 == 10 && count > 2:
 		p.events = p.events[:count-2]
 		return l.TruncateEnd(ctx, topic.Position{Epoch: 1, Offset: p.start + uint64(count-2)})
-	case step%17 == 16 && count > 1:
+	case step%23 == 22:
+		return l.RemoveLingering(ctx)
+	case step%7 == 6 && count > 1:
 		p.events = p.events[count/2:]
 		p.start += uint64(count / 2)
 		return l.TruncateStart(ctx, topic.Position{Epoch: 1, Offset: p.start})

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"math"
 	"slices"
+	"strings"
 )
 
 // The stored format of the journal. No topic's folder begins with a dot.
@@ -13,6 +14,8 @@ const (
 	journalName  = ".journal"
 	journalMagic = "RVTJRN01"
 	commitMagic  = "RVTCMT01"
+	// A trim follows its log's record as a record of its own. Its prefix names no log, so older releases pass over it.
+	trimMagic, trimSuffix = "RVTTRM01", "trim"
 
 	journalHeaderSize = 8 + 3*8 + 4
 	commitHeaderSize  = 8 + 4*8 + 4
@@ -56,6 +59,12 @@ type journalRecord struct {
 	// isBase means that the segment is synced up to pos, so that earlier records aren't needed.
 	isBase bool
 	frames []byte
+}
+
+// appendTrim follows a record with the place up to which its log is trimmed.
+func (r *journalRecord) appendTrim(data []byte, to cursor) []byte {
+	trim := journalRecord{prefix: r.prefix + trimSuffix, frames: encodeRecord(trimMagic, to.fields()...)}
+	return trim.appendTo(data)
 }
 
 func (r *journalRecord) appendTo(data []byte) []byte {
@@ -123,6 +132,8 @@ type backlog struct {
 	records []journalRecord
 	// isComplete means that it has a base record, and that no commit has been lost since.
 	isComplete bool
+	// trimmed is the latest trim among the records, or zero.
+	trimmed cursor
 }
 
 // decodeBacklogs sorts the records by their logs. A commit is written only after its predecessor was synced, so only the last
@@ -139,7 +150,14 @@ func (h journalHeader) decodeBacklogs(ring []byte, hasEnd bool) map[string]*back
 	backlogs := map[string]*backlog{}
 	for i, c := range commits {
 		for _, r := range c.records {
-			b := backlogs[r.prefix]
+			prefix, isTrim := strings.CutSuffix(r.prefix, trimSuffix)
+			b := backlogs[prefix]
+			if isTrim {
+				if f := make([]uint64, 3); b != nil && decodeRecord(r.frames, trimMagic, f) {
+					b.trimmed = decodeCursor(f)
+				}
+				continue
+			}
 			if b == nil || r.isBase || r.salt != b.records[0].salt || r.saves != b.records[0].saves {
 				b = &backlog{isComplete: r.isBase && i >= unbroken}
 				backlogs[r.prefix] = b

@@ -25,8 +25,9 @@ type sharing struct {
 	frames []byte
 	// dirty names the segment if some of its frames are durable only in the journal.
 	dirty string
-	// streak and lonely count towards the options of these names.
-	streak, lonely int
+	// credit decides on the membership, as journalOptions describes. offeredAt is the journal's count at the log's last small write.
+	credit    int
+	offeredAt int64
 	// wasLost means that the log has lost its end with the journal, until Settle has reported that.
 	wasLost bool
 }
@@ -38,7 +39,7 @@ func (l *log) UseJournal(owner JournalOwner) {
 		s.owner = owner
 	}
 	if owner == nil {
-		s.streak = 0
+		s.credit = 0
 	}
 }
 
@@ -59,7 +60,7 @@ func (l *log) syncShared(ctx context.Context) error {
 	}
 	crowd := s.journal.syncing.Add(1)
 	defer s.journal.syncing.Add(-1)
-	if !l.wantsJournal(int(crowd)) || !l.storeRecord(ctx) {
+	if !s.wantsJournal(int(crowd)) || !l.storeRecord(ctx) {
 		return l.leaveJournal(ctx)
 	}
 	s.dirty = l.active().name
@@ -86,19 +87,22 @@ func (l *log) markReliance(ctx context.Context) error {
 	return l.writeSlots(ctx)
 }
 
-// wantsJournal changes its mind slowly, because joining and leaving cost five syncs together.
-func (l *log) wantsJournal(crowd int) bool {
-	s, j := &l.sharing, l.sharing.journal
-	s.lonely++
-	if j.latest.Swap(l) != l {
-		s.lonely = 0
-	}
-	if crowd >= j.crowd {
-		s.streak = min(s.streak+1, j.streak)
+// wantsJournal counts a small write. It changes its mind slowly, because joining and leaving cost five syncs together.
+func (s *sharing) wantsJournal(crowd int) bool {
+	j := s.journal
+	offered := j.offered.Add(int64(len(s.frames)) + j.block/int64(j.crowd)) // commits are padded to whole blocks
+	isOften := (offered-s.offeredAt)*j.often <= j.ring.Load()
+	s.offeredAt = offered
+	if crowd >= j.crowd && isOften {
+		s.credit = min(s.credit+1, j.maxCredit)
 	} else {
-		s.streak = max(s.streak-1, 0)
+		s.credit = max(s.credit-1, 0)
 	}
-	return s.lonely < j.lonely && (s.member != nil || s.streak == j.streak)
+	if s.member == nil && s.credit >= j.joinAt {
+		s.credit = j.maxCredit
+		return true
+	}
+	return s.member != nil && s.credit > 0
 }
 
 // storeRecord reports whether the journal has the frames since the last sync.
@@ -117,9 +121,13 @@ func (l *log) storeRecord(ctx context.Context) bool {
 		s.member = m
 		r.saves++ // for the save that sets the flag
 	}
-	err := s.journal.store(ctx, s.member, &r)
+	var trimmed cursor
+	if r.isBase || len(r.frames) == 0 { // a replay begins at the base record, and a trim comes without frames
+		trimmed = l.state.trimmed
+	}
+	err := s.journal.store(ctx, s.member, &r, trimmed)
 	if err != nil {
-		s.streak = 0
+		s.credit = 0
 		s.owner.OnRefusal(err)
 	}
 	return err == nil
@@ -170,6 +178,5 @@ func (s *sharing) release(ctx context.Context) {
 	if s.member != nil {
 		s.journal.release(ctx, s.member)
 		s.member = nil
-		s.streak = 0
 	}
 }

@@ -142,6 +142,9 @@ func (l *log) applyBacklog(ctx context.Context, b *backlog) error {
 	}
 	last := b.records[len(b.records)-1]
 	l.state.synced = max(s.synced, last.pos+int64(len(last.frames)))
+	if b.trimmed.pos > l.start().pos && b.trimmed.pos <= l.state.synced {
+		l.state.trimmed = b.trimmed
+	}
 	if err := l.save(ctx); err != nil {
 		return err
 	}

@@ -64,11 +64,11 @@ func describeLogs(t testing.TB, s storage.Storage, host topic.Host) string {
 }
 
 func TestGoldenJournalIsReplayed(t *testing.T) {
-	checkGoldenJournal(t, journalMagic, journaledDiskAfter(t, 4))
-	checkGoldenJournal(t, headMagic3, journaledDisk(t)) // node/e2e gives this one to older releases
+	checkGoldenJournal(t, journalMagic, journaledDiskAfter(t, 4), wholeLogs)
+	checkGoldenJournal(t, headMagic3, journaledDisk(t), wholeLogs) // node/e2e gives this one to older releases
 }
 
-func checkGoldenJournal(t *testing.T, magic string, d *testDisk) {
+func checkGoldenJournal(t *testing.T, magic string, d *testDisk, wantLogs string) {
 	golden := filepath.Join("testdata", magic)
 	_, missing := os.Stat(golden)
 	for name, f := range d.files {
@@ -81,8 +81,8 @@ func checkGoldenJournal(t *testing.T, magic string, d *testDisk) {
 	}
 	host := topic.Host{Node: 1, DataDir: t.TempDir()}
 	must(t, os.CopyFS(filepath.Join(host.DataDir, "events"), os.DirFS(golden)))
-	if got := describeLogs(t, InDirectory("events"), host); got != wholeLogs {
-		t.Errorf("got %s, want %s", got, wholeLogs)
+	if got := describeLogs(t, InDirectory("events"), host); got != wantLogs {
+		t.Errorf("got %s, want %s", got, wantLogs)
 	}
 }
 
@@ -268,7 +268,7 @@ func TestOnlySmallWritesOfManyLogsShareSyncs(t *testing.T) {
 		if run(16, 5, 64<<10); j.head-head > 16*blockSize {
 			t.Errorf("large writes have added %d bytes to the journal", j.head-head)
 		}
-		run(1, 70, 100)
+		run(1, 40, 100)
 		if all, shared := run(1, 20, 100); all != 20 || shared != 0 {
 			t.Errorf("20 writes of a log that is alone again take %d syncs, %d of them shared", all, shared)
 		}
@@ -279,6 +279,58 @@ func TestOnlySmallWritesOfManyLogsShareSyncs(t *testing.T) {
 			t.Errorf("after a clean stop, the journal exists: %v; directories in use: %d", found, len(directories.byRoot))
 		}
 	})
+}
+
+// As many callers as there are logs for a turn of the ring would gain nothing from it, and rarely written logs even less.
+func TestJournalAddsNoSyncs(t *testing.T) {
+	await.Medium(t)
+	for name, c := range map[string]struct {
+		logs, callers, size int
+		atMost              float64 // syncs for a write
+	}{
+		"each log writes once in half a ring": {logs: 128, callers: 8, size: 6 << 10, atMost: 1},
+		"two callers":                         {logs: 128, callers: 2, size: 100, atMost: 1},
+		"small writes":                        {logs: 128, callers: 32, size: 100, atMost: 0.2},
+	} {
+		host := topic.Host{Node: 1, DataDir: t.TempDir()}
+		synctest.Test(t, func(t *testing.T) {
+			s := InDirectory("events").(*store)
+			s.journal.size = 2 << 20
+			s.later = func(func()) {}
+			logs := openShared(t, s, host, c.logs, 1, &tally{})
+			var syncs atomic.Int64
+			defer filesystem.Intercept(func(op, _ string) error {
+				if op == "sync" {
+					syncs.Add(1)
+					<-time.After(time.Millisecond)
+				}
+				return nil
+			})()
+			run := func(rounds int) float64 {
+				var callers sync.WaitGroup
+				for first := range c.callers {
+					callers.Go(func() {
+						for i := first; i < rounds*c.logs; i += c.callers {
+							l := logs[i%c.logs]
+							fill(t, l, 1, 1, c.size)
+							_, err := l.Settle(t.Context(), 0)
+							must(t, err)
+						}
+					})
+				}
+				callers.Wait()
+				return float64(syncs.Swap(0)) / float64(rounds*c.logs)
+			}
+			run(2) // the first write creates files
+			joining := run(8)
+			if got := run(8); got > c.atMost || c.atMost == 1 && joining > 1 {
+				t.Errorf("%s: a write takes %.2f syncs at first and then %.2f, want at most %v", name, joining, got, c.atMost)
+			}
+			for _, l := range logs {
+				must(t, l.Close())
+			}
+		})
+	}
 }
 
 func TestDeletedFilesAreNoticedWithAJournal(t *testing.T) {

@@ -11,6 +11,9 @@ import (
 // maxEpochEnds limits the elections that a log remembers. If their numbers are huge, a slot has room for fewer.
 const maxEpochEnds = 24
 
+// landmarksHeaderSize covers their magic and their length.
+const landmarksHeaderSize = 8 + 2
+
 // landmarks are places that a log is sure of, even if the frames around them are lost. Without them, a gap that spans an
 // election would hide which of a former leader's batches belong to the log, so that copy couldn't fill it.
 //
@@ -78,8 +81,8 @@ func (l *log) cutLandmarks() {
 }
 
 // landmarksSum also covers the state, so that a torn write can't pair it with older landmarks.
-func landmarksSum(slot []byte) uint32 {
-	return crc32.Update(le.Uint32(slot[stateSize2-4:]), castagnoli, slot[stateSize2:])
+func landmarksSum(slot []byte, stateSize int) uint32 {
+	return crc32.Update(le.Uint32(slot[stateSize-4:]), castagnoli, slot[stateSize:])
 }
 
 // appendLandmarks adds the synced landmarks to an encoded state of version 2, the latest first.
@@ -87,32 +90,33 @@ func (s *state) appendLandmarks(slot []byte) []byte {
 	if !s.areStored {
 		return slot
 	}
-	body := []byte{0}
+	body, stateSize := []byte{0}, len(slot)
 	if s.isStartExact {
 		body[0] = 1
 	}
 	for _, c := range slices.Backward(s.epochEnds) {
 		longer := body
-		for _, field := range []uint64{uint64(c.pos), c.end.Epoch, c.end.Offset} {
+		for _, field := range c.fields() {
 			longer = binary.AppendUvarint(longer, field)
 		}
-		if c.pos < s.synced && landmarksBodyAt+len(longer)+4 <= slotSize {
+		if c.pos < s.synced && stateSize+landmarksHeaderSize+len(longer)+4 <= slotSize {
 			body = longer
 		}
 	}
 	slot = append(slot, landmarksMagic...)
 	slot = le.AppendUint16(slot, uint16(len(body)))
 	slot = append(slot, body...)
-	return le.AppendUint32(slot, landmarksSum(slot))
+	return le.AppendUint32(slot, landmarksSum(slot, stateSize))
 }
 
 // decodeLandmarks returns none unless they are intact.
-func decodeLandmarks(slot []byte) landmarks {
-	if len(slot) < landmarksBodyAt || string(slot[stateSize2:][:len(landmarksMagic)]) != landmarksMagic {
+func decodeLandmarks(slot []byte, stateSize int) landmarks {
+	landmarksBodyAt := stateSize + landmarksHeaderSize
+	if len(slot) < landmarksBodyAt || string(slot[stateSize:][:len(landmarksMagic)]) != landmarksMagic {
 		return landmarks{}
 	}
 	end := landmarksBodyAt + int(le.Uint16(slot[landmarksBodyAt-2:]))
-	if end == landmarksBodyAt || end+4 > len(slot) || le.Uint32(slot[end:]) != landmarksSum(slot[:end]) {
+	if end == landmarksBodyAt || end+4 > len(slot) || le.Uint32(slot[end:]) != landmarksSum(slot[:end], stateSize) {
 		return landmarks{}
 	}
 	m := landmarks{areStored: true, isStartExact: slot[landmarksBodyAt] == 1}

@@ -118,10 +118,11 @@ func TestGoldenLandmarks(t *testing.T) {
 func FuzzLandmarks(f *testing.F) {
 	s := goldenLandmarks()
 	golden := s.encode()
+	const landmarksBodyAt = stateSize2 + landmarksHeaderSize
 	f.Add(golden[landmarksBodyAt-2 : len(golden)-4])
 	f.Fuzz(func(t *testing.T, data []byte) {
 		slot := slices.Concat(golden[:landmarksBodyAt-2], data)
-		got, ok := decodeState(le.AppendUint32(slot, landmarksSum(slot)))
+		got, ok := decodeState(le.AppendUint32(slot, landmarksSum(slot, stateSize2)))
 		if size := len(got.encode()); !ok || size > slotSize {
 			t.Errorf("the state is lost, or takes %d bytes", size)
 		}

@@ -49,9 +49,9 @@ type log struct {
 	// err ends the log's use. What the files show after a failed change may not be what the disk has.
 	err error
 
-	mayUpgrade bool
-	room       *room.Disk
-	onClosed   func() // nil until Attach
+	mayUpgrade, allowsLingering bool
+	room                        *room.Disk
+	onClosed                    func() // nil until Attach
 	// gaps has those that were found, in order. A change replaces the slice, and sets gapsChanged until it is saved.
 	gaps        []*logpb.Gap
 	gapsChanged bool
@@ -116,7 +116,7 @@ func (l *log) change(ctx context.Context, method func() error) error {
 func (l *log) ID() topic.ID { return l.state.id }
 
 // Bounds implements [storage.Log].
-func (l *log) Bounds() (start, end topic.Position) { return l.state.start.end, l.tail.end }
+func (l *log) Bounds() (start, end topic.Position) { return l.start().end, l.tail.end }
 
 // Append implements [storage.Log].
 func (l *log) Append(ctx context.Context, batches []storage.Batch) error {

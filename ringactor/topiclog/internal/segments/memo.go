@@ -82,7 +82,10 @@ func (l *log) saveGaps(ctx context.Context) error {
 
 // Stamps implements [Log].
 func (l *log) Stamps(ctx context.Context) (stamps *logpb.Stamps, _ error) {
-	err := l.use(func() error {
+	err := l.change(ctx, func() error {
+		if err := l.removeLingering(ctx); err != nil { // that adds their stamps to the memo
+			return err
+		}
 		memo, err := l.readMemo(ctx)
 		stamps = memo.Stamps
 		return err

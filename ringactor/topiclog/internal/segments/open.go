@@ -70,6 +70,7 @@ func (l *log) recover(ctx context.Context, newID topic.ID, inDoubt bool) error {
 	}
 	if isStale { // the log may have been truncated since
 		l.state.epochEnds = nil
+		l.state.trimmed = cursor{}
 	}
 	from := l.active().from
 	if l.state.start.pos >= from.pos {

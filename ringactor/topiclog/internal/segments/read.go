@@ -68,7 +68,7 @@ func (l *log) readUntil(ctx context.Context, offset uint64, maxBytes int, isWant
 
 // locate returns the pos of the first frame that a Read returns, or of a gap that may contain that frame.
 func (l *log) locate(ctx context.Context, offset uint64) (int64, error) {
-	start := l.state.start
+	start := l.start()
 	if offset < start.end.Offset || offset > l.tail.end.Offset {
 		return 0, fmt.Errorf("offset %d isn't in the log, which has %d to %d", offset, start.end.Offset, l.tail.end.Offset)
 	}
@@ -118,7 +118,7 @@ func (l *log) read(ctx context.Context, pos int64, maxBytes int) (batches []*log
 		if !ok {
 			break
 		}
-		if data, pos = data[f.size():], f.after().pos; storage.Compare(f.end(), l.state.start.end) <= 0 {
+		if data, pos = data[f.size():], f.after().pos; storage.Compare(f.end(), l.start().end) <= 0 {
 			continue // see placeAfter
 		}
 		if batches, size = append(batches, b), size+f.eventBytes(); f.count > 0 {
@@ -165,7 +165,7 @@ func (l *log) EpochEnd(ctx context.Context, epoch uint64) (end topic.Position, _
 		if end = l.tail.end; epoch >= end.Epoch {
 			return nil
 		}
-		if end = l.state.start.end; epoch < end.Epoch {
+		if end = l.start().end; epoch < end.Epoch {
 			return nil
 		}
 		b, err := l.searchEnd(ctx, func(p topic.Position) bool { return p.Epoch > epoch })
@@ -182,8 +182,8 @@ func (l *log) EpochEnd(ctx context.Context, epoch uint64) (end topic.Position, _
 // Expired implements [storage.Expirer]. It is exact to the batch, and counts the bytes of whole frames.
 func (l *log) Expired(ctx context.Context, before time.Time, keepBytes int64) (offset uint64, next time.Time, _ error) {
 	err := l.use(func() error {
-		from := l.state.start
-		if keepBytes > 0 && l.liveBytes() > keepBytes {
+		from := l.start()
+		if keepBytes > 0 && l.tail.pos-from.pos > keepBytes {
 			b, err := l.searchPos(ctx, l.tail.pos-keepBytes)
 			if err != nil {
 				return err
@@ -202,7 +202,7 @@ func (l *log) Expired(ctx context.Context, before time.Time, keepBytes int64) (o
 // FindTime implements [Log].
 func (l *log) FindTime(ctx context.Context, t time.Time) (at topic.Position, _ error) {
 	err := l.use(func() error {
-		b, err := l.searchTime(ctx, l.state.start, t)
+		b, err := l.searchTime(ctx, l.start(), t)
 		at = b.before.end
 		return err
 	})

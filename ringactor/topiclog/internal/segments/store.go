@@ -70,6 +70,8 @@ type options struct {
 	snapshotBytes int64
 	// slackBytes of removed batches may stay on the disk however small the log is.
 	slackBytes int64
+	// lingerBytes of trimmed batches may wait for their removal, if the disk has plenty of room.
+	lingerBytes int64
 	// places is the size of the cache of that name.
 	places int
 	// salt returns the salt of a new log.

@@ -90,7 +90,7 @@ func (l *log) GiveUpEnd(ctx context.Context, gap *logpb.Gap, newID topic.ID) err
 // StartFor implements [Log].
 func (l *log) StartFor(ctx context.Context, offset uint64) (start topic.Position, _ error) {
 	err := l.use(func() error {
-		for start = l.state.start.end; offset > start.Offset; {
+		for start = l.start().end; offset > start.Offset; {
 			b, err := l.searchOffset(ctx, offset)
 			switch {
 			case err != nil:
@@ -118,6 +118,7 @@ func (l *log) reset(ctx context.Context, start topic.Position) error {
 	l.segments, l.tail, l.beforeTail, l.token = []segment{l.headSegment()}, at, at, l.store.cache.newToken()
 	s.safe = start.Offset
 	s.landmarks = landmarks{areStored: s.areStored}
+	s.trimmed = cursor{}
 	l.standIn = standIn{}
 	l.onNewBounds()
 	return l.commit(ctx)
@@ -126,34 +127,51 @@ func (l *log) reset(ctx context.Context, start topic.Position) error {
 // TruncateStart implements [storage.Log].
 func (l *log) TruncateStart(ctx context.Context, start topic.Position) error {
 	return l.change(ctx, func() error {
-		if storage.Compare(start, l.state.start.end) <= 0 {
+		if storage.Compare(start, l.start().end) <= 0 {
 			return nil
 		}
-		b, err := l.searchAfter(ctx, start)
-		at := cursor{b.before.pos, start}
-		switch {
-		case err != nil:
-			return err
-		case b.before.end == start:
-		case !b.hasGap() || start.Offset > b.next.offset:
-			return fmt.Errorf("no batch ends at %+v", start)
-		case b.next.offset == start.Offset: // otherwise the new start lies amid the damage
-			at.pos = b.next.pos
-		}
-		if err := l.sync(ctx); err != nil {
+		at, isExact, err := l.placeOfStart(ctx, start)
+		if err != nil {
 			return err
 		}
-		if err := l.loadWriters(ctx); err != nil {
-			return err
+		if isExact && l.mayLinger(at) {
+			return l.noteTrim(ctx, at)
 		}
-		if err := l.saveWriters(ctx, start); err != nil {
-			return err
-		}
-		if err := l.removeBefore(ctx, at, b.before.end == start); err != nil || l.writers.table == nil {
-			return err
-		}
-		return l.replayRemoved(ctx, l.writers.table)
+		return l.trim(ctx, at, isExact)
 	})
+}
+
+// placeOfStart finds where a batch ends. The place isn't exact if it lies in a gap.
+func (l *log) placeOfStart(ctx context.Context, start topic.Position) (at cursor, isExact bool, _ error) {
+	b, err := l.searchAfter(ctx, start)
+	at = cursor{b.before.pos, start}
+	switch {
+	case err != nil:
+		return at, false, err
+	case b.before.end == start:
+	case !b.hasGap() || start.Offset > b.next.offset:
+		return at, false, fmt.Errorf("no batch ends at %+v", start)
+	case b.next.offset == start.Offset: // otherwise the new start lies amid the damage
+		at.pos = b.next.pos
+	}
+	return at, b.before.end == start, nil
+}
+
+// trim removes the frames before a place from the files, once the table of writers can do without them.
+func (l *log) trim(ctx context.Context, at cursor, isExact bool) error {
+	if err := l.sync(ctx); err != nil {
+		return err
+	}
+	if err := l.loadWriters(ctx); err != nil {
+		return err
+	}
+	if err := l.saveWriters(ctx, at.end); err != nil {
+		return err
+	}
+	if err := l.removeBefore(ctx, at, isExact); err != nil || l.writers.table == nil {
+		return err
+	}
+	return l.replayRemoved(ctx, l.writers.table)
 }
 
 // removeBefore removes the frames before a synced place, and keeps their last stamps in the memo.
