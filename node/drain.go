@@ -27,7 +27,7 @@ import (
 
 // Drain tells the root actor to stop the node in an orderly way:
 //
-//  1. /readyz reports the node as draining. The admin API refuses new requests and finishes the running ones.
+//  1. /readyz reports the node as draining. The admin API refuses new requests and finishes the running ones, and Kafka's clients are sent to other nodes.
 //     Ordinary actors and singletons have two seconds to finish, and are handed over.
 //  2. Other replicas take over the leadership of every Raft group that this node leads. Its running activities
 //     have until five seconds before Timeout to finish. Its consumers finish their calls and store their
@@ -103,12 +103,12 @@ func (d *drainer) begin(ctx actor.Context, timeout time.Duration) {
 	if d.root.history != nil { // before the streams end
 		d.root.history.Record(client.Event{Type: client.EventNodeUnready, Node: d.root.node.cfg.ID, Reason: "it is about to stop", Message: "this node is about to stop"})
 	}
-	if d.root.http == nil {
+	if d.root.http == nil && d.root.kafka == nil {
 		d.finishRequests(ctx)
 		return
 	}
 	self, system := ctx.Self(), ctx.ActorSystem()
-	d.root.http.drain(func() { system.Root.Send(self, &requestsDone{}) })
+	d.root.drainClients(func() { system.Root.Send(self, &requestsDone{}) })
 }
 
 // finishRequests first stops the ordinary actors, which may still need to send requests.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -25,7 +26,6 @@ import (
 // httpServers are the node's HTTP listeners: the admin API, and optionally a second one for health and metrics only.
 type httpServers struct {
 	server  *admin.Server
-	audit   *access.Audit // may be nil
 	log     *zap.Logger
 	metrics actors.Metrics
 }
@@ -41,10 +41,6 @@ func (r *root) startHTTPServers(actor.Context) error {
 		}
 		return nil
 	}
-	tokens, audit, err := openAccess(n)
-	if err != nil {
-		return err
-	}
 	r.history = events.NewHistory(n.system.Env(), n.system.Metrics())
 	server, err := admin.New(admin.Config{
 		System: n.system.ActorSystem,
@@ -57,12 +53,12 @@ func (r *root) startHTTPServers(actor.Context) error {
 		Health:   admin.Health{Live: health{n}.checkLive, Ready: health{n}.readyConditions, LostQuorum: health{n}.lostQuorum, Local: health{n}.localState},
 		KeyOwner: n.KeyOwner, History: r.history, Kinds: n.opts.kinds, Coordination: n.coordination(),
 		Program: admin.Program{LogLevel: n.opts.logLevel, RecentLog: n.opts.recentLog, Settings: n.settings, DataDir: n.cfg.DataDir},
-		Gather:  n.opts.gatherer, Store: n.Store(), Tokens: tokens, Audit: audit, Renewer: r.renewer(), Tracing: n.opts.tracing, Log: n.system.Log().Named("admin"),
+		Gather:  n.opts.gatherer, Store: n.Store(), Tokens: r.tokens, Audit: r.audit, Renewer: r.renewer(), Tracing: n.opts.tracing, Log: n.system.Log().Named("admin"),
 	})
 	if err != nil {
 		return err
 	}
-	r.http = &httpServers{server: server, audit: audit, log: r.log, metrics: n.system.Metrics()}
+	r.http = &httpServers{server: server, log: r.log, metrics: n.system.Metrics()}
 	if devhost.Of(n.System()) != nil { // the command dev listens, and passes the requests on
 		r.publish(func(f *nodeState) { f.adminAddress = cfg.Bind })
 	} else if cfg.Bind != config.AdminOff {
@@ -101,32 +97,47 @@ func (d *httpServers) serve(bind string, secure *tls.Config, serve func(net.List
 	return address, nil
 }
 
-// openAccess reads the tokens and opens the audit stream, as far as they are configured.
-func openAccess(n *Node) (tokens *access.Tokens, audit *access.Audit, err error) {
+// openAccess reads the tokens and opens the audit stream, as far as they are configured and a server needs them.
+func (r *root) openAccess(actor.Context) (err error) {
+	n := r.node
 	cfg, log := n.cfg.Admin, n.system.Log().Named("admin")
+	if cfg.Bind == config.AdminOff && cfg.HealthBind == "" && n.cfg.Kafka.Bind == "" {
+		return nil
+	}
 	if cfg.TokenFile != "" {
-		if tokens, err = access.OpenTokens(cfg.TokenFile, log); err != nil {
-			return nil, nil, fmt.Errorf("admin.token_file: %w", err)
+		if r.tokens, err = access.OpenTokens(cfg.TokenFile, log); err != nil {
+			return fmt.Errorf("admin.token_file: %w", err)
 		}
 	}
 	if cfg.AuditFile != "" {
-		if audit, err = access.OpenAudit(cfg.AuditFile, log, n.system.Metrics()); err != nil {
-			return nil, nil, fmt.Errorf("admin.audit_file: %w", err)
+		if r.audit, err = access.OpenAudit(cfg.AuditFile, log, n.system.Metrics()); err != nil {
+			return fmt.Errorf("admin.audit_file: %w", err)
 		}
 	}
-	return tokens, audit, nil
+	return nil
 }
 
-// drain refuses new requests. It calls then on another goroutine once all running requests are answered, or after requestsTimeout.
-func (d *httpServers) drain(then func()) {
+// drainClients lets the admin API and Kafka's server finish their requests, and then calls then on another goroutine.
+func (r *root) drainClients(then func()) {
+	http, kafka := r.http, r.kafka
 	go func() {
 		defer then()
-		ctx, cancel := context.WithTimeout(context.Background(), requestsTimeout)
-		defer cancel()
-		if err := d.server.Drain(ctx); err != nil {
-			d.log.Warn("admin requests aborted", zap.Error(err))
+		var all sync.WaitGroup
+		all.Go(func() { drainKafka(kafka) })
+		if http != nil {
+			all.Go(http.drain)
 		}
+		all.Wait()
 	}()
+}
+
+// drain refuses new requests. It returns once all running requests are answered, or after requestsTimeout.
+func (d *httpServers) drain() {
+	ctx, cancel := context.WithTimeout(context.Background(), requestsTimeout)
+	defer cancel()
+	if err := d.server.Drain(ctx); err != nil {
+		d.log.Warn("admin requests aborted", zap.Error(err))
+	}
 }
 
 func (d *httpServers) close() {
@@ -135,7 +146,6 @@ func (d *httpServers) close() {
 	if err := d.server.Shutdown(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		d.log.Warn("http server did not close", zap.Error(err))
 	}
-	d.audit.Flush()
 }
 
 // adminTLS returns the TLS configuration of the admin API, which uses the node's certificate. It returns nil for a loopback address, where the

@@ -59,6 +59,7 @@ type nodeState struct {
 	gossipAddress string
 	adminAddress  string
 	healthAddress string
+	kafkaAddress  string
 	clusterID     string
 	peers         []raftactor.Peer
 	draining      bool
@@ -141,6 +142,9 @@ func newPlan(cfg Config, opts []Option) (*plan, error) {
 	}
 	for _, opt := range opts {
 		opt(&p.opts)
+	}
+	if err := p.opts.addKafka(cfg); err != nil {
+		return nil, err
 	}
 	if err := p.opts.check(cfg); err != nil {
 		return nil, err

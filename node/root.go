@@ -14,9 +14,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/process/closing"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
+	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
@@ -37,7 +39,10 @@ type root struct {
 	remote           *remote.Remote
 	certificates     *certs.Source
 	http             *httpServers
-	history          *events.History // for the admin API; nil without it
+	kafka            kafkalink.Server // nil unless it is configured
+	tokens           *access.Tokens   // nil unless clients need one
+	audit            *access.Audit    // may be nil
+	history          *events.History  // for the admin API; nil without it
 	members          membership.View
 	generations      *bootstrap.Generations // generations of the peers' data directories
 	refusals         *eventstream.Subscription
@@ -144,7 +149,7 @@ func (r *root) start(ctx actor.Context) {
 
 // open starts the remote before any other actor, because the remote sets the system's address, which protoactor reads without a lock.
 func (r *root) open(ctx actor.Context) error {
-	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, lifetime.Begin, r.spawnSurvey, r.openCrashNotes, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.startHTTPServers} {
+	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, lifetime.Begin, r.spawnSurvey, r.openCrashNotes, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.openAccess, r.startHTTPServers, r.startKafka} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -250,9 +255,13 @@ func (r *root) close() {
 	if r.node.system == nil || isClosed(r.node.done) { // it has never started, or is closed
 		return
 	}
+	if r.kafka != nil {
+		r.kafka.Close()
+	}
 	if r.http != nil {
 		r.http.close()
 	}
+	r.audit.Flush()
 	if r.remote != nil {
 		r.remote.Shutdown(false) // it was drained before, or there is no time to drain it
 	}

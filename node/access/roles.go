@@ -9,7 +9,7 @@ import (
 )
 
 // Role says what a principal may do. It is one of the constants, a result of [Role.With], such
-// as "caller+states:cart,order", or one of [KeyRole], such as "keys:jobs/".
+// as "caller+states:cart,order", one of [KeyRole], such as "keys:jobs/", or one of [KafkaRole].
 type Role string
 
 // The roles. ReadOnly allows requests that change nothing and return no secrets; Admin allows all
@@ -87,6 +87,9 @@ func (r Role) split() (base Role, states bool, kinds []string) {
 }
 
 func (r Role) check() error {
+	if lists, isKafka := strings.CutPrefix(string(r), kafkaRole); isKafka {
+		return checkKafka(lists)
+	}
 	if _, limited, err := r.parseKeys(); limited {
 		return err
 	}

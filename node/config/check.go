@@ -72,6 +72,8 @@ func (c Config) faults() []checkFault {
 	c.checkIdentity(&k)
 	c.checkAddresses(&k)
 	c.checkRaft(&k)
+	c.checkLogs(&k)
+	c.checkKafka(&k)
 	c.Budget.check(&k)
 	c.Backup.check(&k)
 	c.checkGossip(&k)

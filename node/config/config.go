@@ -75,6 +75,8 @@ type Config struct {
 	Admin        Admin
 	Backup       Backup
 	Log          Log
+	Logs         Logs
+	Kafka        Kafka
 
 	unknownVariables []string // warnings of Load; they never change afterwards
 }

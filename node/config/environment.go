@@ -51,13 +51,14 @@ func (p *parser) environment(environ []string) {
 }
 
 // unknownVariable refuses a misspelled variable, and one without which the node would form a cluster
-// of its own. Others may belong to an app or a script, and cause a warning.
+// of its own. Others may belong to an app or a script, and cause a warning. So does RIVVEN_LOG_DIR, which
+// scripts could use before logs.dir existed.
 func (p *parser) unknownVariable(name, value string, known []string) {
 	upper := strings.ToUpper(name)
 	near := closest(upper, known)
 	alone := len(p.cfg.Peers)+len(p.cfg.Gossip.KnownPeers) == 0
 	switch {
-	case near != "" && editDistance(name, near) <= 2 && variableName.MatchString(name):
+	case near != "" && near != envName("logs.dir") && editDistance(name, near) <= 2 && variableName.MatchString(name):
 		p.envFault("", name, "unknown variable; did you mean %s?", near)
 	case value == "":
 	case alone && peersVariable.MatchString(upper):

@@ -73,6 +73,13 @@ var settings = []setting{
 	{"admin.token_file", func(c *Config) any { return &c.Admin.TokenFile }, "The file with the tokens that requests to the admin API must carry, one per line: ROLE NAME TOKEN. The roles are\nadmin and read-only; \"rivven-node access create\" makes such lines. The file is read again when it changes.", "/etc/rivven/tokens"},
 	{"admin.audit_file", func(c *Config) any { return &c.Admin.AuditFile }, "The file that records who changed what through the admin API, and refused requests, as JSON lines; or \"stderr\".", "/var/log/rivven/audit.jsonl"},
 
+	{"logs.topics", func(c *Config) any { return &c.Logs.Topics }, "The pattern of the topics whose events this node stores. Default: none, but \"*\" if kafka.bind_address\nis set and the program declares no topics itself.", "\"*\""},
+	{"logs.dir", func(c *Config) any { return &c.Logs.Dir }, "The folder of those events. A relative path begins in data_dir. Default: events.", "/mnt/events"},
+
+	{"kafka.bind_address", func(c *Config) any { return &c.Kafka.Bind }, "Where the node listens for Kafka's clients. Addresses other than loopback use TLS, and require\nadmin.token_file. Default: nowhere.", "\"127.0.0.1:9092\""},
+	{"kafka.advertise_address", func(c *Config) any { return &c.Kafka.Advertise }, "The address that clients are told to use: this node's, or one that all nodes share.\nDefault: the host of kafka.bind_address, or else of advertise_address, with the port of kafka.bind_address.", "\"node1:9092\""},
+	{"kafka.create_partitions", func(c *Config) any { return &c.Kafka.CreatePartitions }, "If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.", "6"},
+
 	{"backup.to", func(c *Config) any { return &c.Backup.To }, "Where the cluster writes its restore points: a directory, or\ns3://BUCKET/PREFIX?endpoint=URL&region=NAME&addressing=host&credentials=instance, with any of these options. Default: nowhere.", "s3://backups/prod"},
 	{"backup.every", func(c *Config) any { return (*period)(&c.Backup.Every) }, "The time between two restore points. Default: 5m.", "1m"},
 	{"backup.keep", func(c *Config) any { return (*period)(&c.Backup.Keep) }, "How far back the restore points reach. Default: 168h.", "720h"},

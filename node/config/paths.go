@@ -32,6 +32,7 @@ func (c Config) oddPaths() []oddPath {
 		{"tls.key", c.TLS.Key},
 		{"admin.token_file", c.Admin.TokenFile},
 		{"admin.audit_file", c.Admin.AuditFile},
+		{"logs.dir", c.Logs.Dir},
 		{"backup.to", destination.Directory},
 	} {
 		own := strings.TrimPrefix(p.path, filepath.Join(c.DataDir, "tls")) // data_dir is reported once

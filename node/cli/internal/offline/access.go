@@ -18,12 +18,12 @@ import (
 )
 
 func (a program) access() *cobra.Command {
-	return command.Group("access", "Make tokens for the admin API", a.accessCreate())
+	return command.Group("access", "Make tokens for the admin API and for Kafka's clients", a.accessCreate())
 }
 
 func (a program) accessCreate() *cobra.Command {
 	var readOnly, readStates bool
-	var kinds, prefixes []string
+	var kinds, prefixes, produce, consume, groups []string
 	var file string
 	c := &cobra.Command{
 		Use: "create NAME", Short: "Make a token for a user or a program", Args: cobra.ExactArgs(1),
@@ -31,19 +31,29 @@ func (a program) accessCreate() *cobra.Command {
 nodes (admin.token_file). The nodes read the file again when it changes. To
 revoke the token, remove its line.
 
-The token allows everything, unless it has --read-only, --kinds or --prefix.
+The token allows everything, unless one of the following flags limits it.
 
 With --kinds it sends the messages and follows the events that these kinds
 expose, and can do nothing else. With --read-only it only follows their events.
 
 With --prefix it uses the configuration keys and locks whose names begin with
 the prefix, and the leases that were granted to NAME, and can do nothing else.
-With --read-only it only reads and watches these keys and locks.`,
+With --read-only it only reads and watches these keys and locks.
+
+With --produce, or with --consume and --groups, it is the password of a Kafka
+client that uses the topics and groups with these prefixes, and can do nothing
+else. The prefix "*" stands for all names.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := access.CheckName(args[0]); err != nil {
 				return command.Usage("%w", err)
 			}
 			role, err := roleOf(readOnly, readStates, kinds, prefixes)
+			if len(produce)+len(consume)+len(groups) > 0 && err == nil {
+				if role != access.Admin {
+					return command.Usage("--produce, --consume and --groups can't be combined with other limits: make two tokens")
+				}
+				role, err = access.KafkaRole(produce, consume, groups)
+			}
 			if err != nil {
 				return command.Usage("%w", err)
 			}
@@ -72,6 +82,9 @@ With --read-only it only reads and watches these keys and locks.`,
 	c.Flags().BoolVar(&readOnly, "read-only", false, "allow only requests that change nothing")
 	c.Flags().StringArrayVar(&kinds, "kinds", nil, "limit the token to these `kinds`, separated by commas")
 	c.Flags().StringArrayVar(&prefixes, "prefix", nil, "limit the token to keys and locks with this `prefix`;\nmay be repeated")
+	c.Flags().StringArrayVar(&produce, "produce", nil, "let a Kafka client write to the topics with this `prefix`;\nmay be repeated")
+	c.Flags().StringArrayVar(&consume, "consume", nil, "let a Kafka client read the topics with this `prefix`;\nmay be repeated")
+	c.Flags().StringArrayVar(&groups, "groups", nil, "with --consume: the `prefix` of its consumer groups;\nmay be repeated")
 	c.Flags().BoolVar(&readStates, "read-states", false, "with --read-only or --kinds: also allow reading the\nkeys, states and events of kinds")
 	c.Flags().StringVar(&file, "file", "", "token file to add the hash to; then the output is only\nthe token")
 	return c

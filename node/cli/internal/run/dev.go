@@ -27,6 +27,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/otlp"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -54,6 +55,7 @@ type devOptions struct {
 	topic      string // "": none
 	partitions uint32
 	verbose    bool
+	kafka      bool
 }
 
 func (a program) devCluster() *cobra.Command {
@@ -96,6 +98,9 @@ longer than --exit-after and 15 s.`,
 	f.DurationVar(&o.exitAfter, "exit-after", 0, "stop after that long; 0: run until interrupted")
 	f.Uint32Var(&o.partitions, "partitions", 6, "partitions of the demo topic")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "log to the standard error instead of node.log in each node's directory")
+	if kafkalink.Linked != nil && (a.app.Flags == nil || a.app.Flags.Lookup("kafka") == nil) {
+		f.BoolVar(&o.kafka, "kafka", false, "store the events of all topics, and serve Kafka's clients at 127.0.0.1:9092")
+	}
 	a.devAppFlags(c, &o)
 	c.Long += devBreakHelp
 	c.AddCommand(ask.DevCommands(a.Program)...)
@@ -122,7 +127,7 @@ func (a program) dev(ctx context.Context, o devOptions) (err error) {
 		ctx, cancel = context.WithDeadline(ctx, began.Add(o.exitAfter))
 		defer cancel()
 	}
-	if !a.app.empty() {
+	if !a.app.empty() || o.kafka {
 		return c.runApp(ctx, a)
 	}
 	c.open()
@@ -174,7 +179,7 @@ func (a program) startCluster(ctx context.Context, o devOptions) (started *clust
 	if c.terminal, err = newLogger(config.Log{Level: "info", Format: "console"}, a.Err); err != nil {
 		return nil, err
 	}
-	if a.app.empty() {
+	if a.app.empty() && !o.kafka {
 		c.app.Kinds, c.notices = []ringactor.Kind{visits}, io.Discard // its table shows which nodes are down
 	} else if c.traces, err = otlp.FromEnvironment(a.app.Name, os.Getenv, c.terminal.Logger); err != nil {
 		return nil, command.Usage("%w", err)
@@ -209,6 +214,12 @@ func (c *cluster) prepareNodes() error {
 	listeners, err := listenFrom(c.options.adminPort, c.options.nodes)
 	if err != nil {
 		return err
+	}
+	if c.options.kafka {
+		if err := c.options.addKafka(configs); err != nil {
+			closeListeners(listeners)
+			return err
+		}
 	}
 	for i, cfg := range configs {
 		cfg.Admin.Bind = listeners[i].Addr().String()

@@ -100,6 +100,9 @@ func (c *cluster) addresses() string {
 // addresses returns the end of the line that names a node.
 func (g *generation) addresses() string {
 	console := "  console: http://" + g.AdminAddress()
+	if kafka := g.KafkaAddress(); kafka != "" {
+		console = "  kafka: " + kafka + console
+	}
 	if g.Listener == nil {
 		return console
 	}
