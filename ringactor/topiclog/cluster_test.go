@@ -37,6 +37,8 @@ type cluster struct {
 	// diskTime does the same by the bytes that a disk has been given since its last sync, which unsynced counts.
 	diskTime func(disk *testkit.AppDisk, bytes int) time.Duration
 	unsynced map[*testkit.AppDisk]int
+	// ownSyncTime delays each sync of the topic "own" once, however many files it takes.
+	ownSyncTime *time.Duration
 	// journals has an entry for each disk whose logs may share their syncs.
 	journals map[*testkit.AppDisk]*atomic.Value
 }
@@ -73,11 +75,26 @@ func (d countingDisk) Sync(ctx context.Context, name string) error {
 }
 
 // ownStorage hides all that the files can do beyond storage.Log.
-type ownStorage struct{ storage.Storage }
+type ownStorage struct {
+	storage.Storage
+	syncTime *time.Duration
+}
+
+type ownLog struct {
+	storage.Log
+	syncTime *time.Duration
+}
+
+func (l ownLog) Sync(ctx context.Context) error {
+	if *l.syncTime > 0 {
+		_ = testkit.Sleep(ctx, *l.syncTime)
+	}
+	return l.Log.Sync(ctx)
+}
 
 func (s ownStorage) Open(ctx context.Context, h topic.Host, key topic.Key, newID topic.ID) (storage.Log, error) {
 	log, err := s.Storage.Open(ctx, h, key, newID)
-	return struct{ storage.Log }{log}, err
+	return ownLog{log, s.syncTime}, err
 }
 
 func simulate(t *testing.T, s testkit.Scenario, script func(c *cluster)) {
@@ -88,8 +105,9 @@ func simulate(t *testing.T, s testkit.Scenario, script func(c *cluster)) {
 // scripted completes a scenario, so that it starts a cluster and runs the script.
 func scripted(s testkit.Scenario, script func(c *cluster)) testkit.Scenario {
 	var c *cluster
+	syncTime := new(time.Duration)
 	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return countingDisk{c.Node(int(h.Node)).AppDisk(), c} })
-	s.For, s.Kinds = time.Millisecond, []ringactor.Kind{topiclog.Topics("*s", files), topiclog.Topics("own", ownStorage{files})}
+	s.For, s.Kinds = time.Millisecond, []ringactor.Kind{topiclog.Topics("*s", files), topiclog.Topics("own", ownStorage{files, syncTime})}
 	configure := s.Configure
 	s.Configure = func(id int, cfg *node.Config) {
 		cfg.Raft.Profile = ""
@@ -98,7 +116,7 @@ func scripted(s testkit.Scenario, script func(c *cluster)) testkit.Scenario {
 		}
 	}
 	s.Setup = func(w *testkit.World) {
-		c = &cluster{World: w, clients: map[*node.Node]*topiclog.Client{}, unsynced: map[*testkit.AppDisk]int{}}
+		c = &cluster{World: w, ownSyncTime: syncTime, clients: map[*node.Node]*topiclog.Client{}, unsynced: map[*testkit.AppDisk]int{}}
 		w.AwaitLeader(time.Minute)
 		w.RunFor(5 * time.Second)
 		running := errors.New("it is still running")

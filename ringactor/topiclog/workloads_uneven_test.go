@@ -1,6 +1,7 @@
 package topiclog_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,11 +26,13 @@ func init() {
 	add("all-disks-too-slow", fullLink{mbit: 1000, roundTrip: ms, lasts: 30 * s}, func(l *fullLink) { l.disksTooSlow(l.Nodes()...) })
 	add("followers-too-slow", fullLink{mbit: 1000, roundTrip: ms, lasts: 30 * s}, func(l *fullLink) { l.disksTooSlow(l.Nodes()[1:]...) })
 	add("disks-pause", fullLink{mbit: 1000, roundTrip: ms, lasts: 15 * s}, (*fullLink).disksPause)
+	add("slow-syncs", fullLink{mbit: 1000, roundTrip: ms, lasts: 6 * s}, (*fullLink).slowSyncs)
 }
 
-// offer is a load of single appends to "imports", whose callers don't wait for each other.
+// offer is a load of single appends, whose callers don't wait for each other.
 type offer struct {
 	from             *testkit.Node
+	topic            string // "imports" by default
 	partitions, size int
 	count            int
 	during, timeout  time.Duration
@@ -44,7 +47,7 @@ func (l *fullLink) offer(callers *workloads.Callers, o offer) (t endings) {
 	for i := range o.count {
 		began := l.Now()
 		l.within(o.from, o.timeout, func(ctx context.Context, _ func()) {
-			_, err := l.logs(o.from).Append(ctx, "imports", uint32(i%o.partitions), event)
+			_, err := l.logs(o.from).Append(ctx, cmp.Or(o.topic, "imports"), uint32(i%o.partitions), event)
 			callers.Add(err, began, l.Now())
 			ended++
 			switch {
@@ -152,6 +155,13 @@ func (l *fullLink) disksTooSlow(nodes ...*testkit.Node) {
 	o := offer{from: l.Node(1), partitions: 6, size: 250_000, count: 12 * int(l.lasts.Seconds()), during: l.lasts, timeout: 2 * time.Second}
 	t := l.offer(l.callers("callers"), o)
 	l.check(t.acknowledged >= o.count*2/3*8/10 && t.acknowledged >= 4*t.unknown, "%d appends have ended as %+v", o.count, t)
+}
+
+// slowSyncs has disks that take a quarter of a second for any write, so only large writes keep up with 3 MB/s.
+func (l *fullLink) slowSyncs() {
+	l.createOnFirst("own", 1, 3)
+	*l.ownSyncTime = 250 * time.Millisecond
+	l.offerWithoutFailure(offer{from: l.Node(1), topic: "own", partitions: 1, size: 50_000, count: 60 * int(l.lasts.Seconds()), during: l.lasts, timeout: 5 * time.Second})
 }
 
 // disksPause is the opposite: the disks are quick, but now and then they all stand still for up to 1.4 of the callers' 2 s.

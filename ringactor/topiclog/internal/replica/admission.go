@@ -12,10 +12,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
 )
 
-// After a write that took longer than slowWrite, the next takes only slowWriteBytes. All its appends wait for its end, as
-// do the readers, so on a slow disk each write would otherwise be larger and later than the one before.
-const slowWrite, slowWriteBytes = 200 * time.Millisecond, 256 << 10
-
 // admission is the part of a leader that lets appends wait until the links to the required followers can carry them soon.
 // Until an append has its offsets it can be refused without effect, so overloaded links and disks take only what is still awaited.
 type admission struct {
@@ -57,9 +53,6 @@ func (a *admission) enter(ctx actor.Context) (room int) {
 	if room == 0 {
 		a.isWaiting = true
 		return 0
-	}
-	if l.atDisk > slowWrite {
-		room = min(room, slowWriteBytes)
 	}
 	a.refuseLate(ctx, min(room, orderBytes), now)
 	a.patience.Moved()
