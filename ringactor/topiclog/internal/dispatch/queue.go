@@ -65,6 +65,7 @@ type flight struct {
 	via     uint64
 	appends []*Append
 	size    int
+	sentAt  time.Duration
 	watchAt time.Duration
 	// isScheduled means that it goes through the exchange, where later requests must not overtake it.
 	isScheduled bool
@@ -300,7 +301,7 @@ func (q *queue) sendReady(ctx actor.Context, r Route, room int, now time.Duratio
 func (q *queue) sendGroup(ctx actor.Context, r Route, group []*Append, fence uint64, now time.Duration) {
 	var left time.Duration
 	messages, request := make([]logpb.Append, len(group)), &logpb.Request{Dispatcher: q.id, Fence: fence}
-	f := &flight{route: r, appends: group}
+	f := &flight{route: r, appends: group, sentAt: now}
 	for i, a := range group {
 		f.size += a.Batch.WireSize()
 		a.attempt(&messages[i], r, q.end, now)
@@ -354,6 +355,7 @@ func (q *queue) land(ctx actor.Context, f *flight, answer *logpb.Answer, err err
 		}
 	}
 	for i, a := range f.appends {
+		q.patience.Ended(a.since, f.sentAt, now)
 		failure := err
 		if err == nil {
 			a.At, failure = outcomeOf(answer, i, len(f.appends))

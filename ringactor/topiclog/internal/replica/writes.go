@@ -255,7 +255,7 @@ func (ws *writes) nextJob(ctx actor.Context) *job {
 
 // acknowledge answers the appends below the watermark, and returns the batches that it has just passed.
 func (ws *writes) acknowledge(ctx actor.Context) (passed []*logpb.Batch) {
-	l := ws.l
+	l, now := ws.l, ws.l.env.Boot()
 	for _, w := range ws.placed {
 		if !l.known || w.stored.End().Offset > l.high {
 			continue
@@ -263,6 +263,7 @@ func (ws *writes) acknowledge(ctx actor.Context) (passed []*logpb.Batch) {
 		if !w.isRepeat && l.reads.parked.Len() > 0 {
 			passed = append(passed, w.stored)
 		}
+		l.admission.patience.Ended(w.since, w.placedAt, now)
 		ws.answer(ctx, w, nil)
 	}
 	ws.placed = slices.DeleteFunc(ws.placed, isAnswered)

@@ -61,9 +61,10 @@ func (g *Gate) way(key Way) *way {
 	return g.ways[key]
 }
 
-// limit is how much a topic may queue. It may always queue one append.
+// limit is how much a topic may queue: its share of a tenth of a second, or a small window. It may always queue one append.
 func (w *way) limit() int {
-	return max(w.path.Backlog/max(len(w.crowded), 1), cmp.Or(w.path.Window, firstWindow))
+	window := min(cmp.Or(w.path.Window, firstWindow), 2*firstWindow)
+	return max(w.path.Speed.bytesIn(100*time.Millisecond)/max(len(w.crowded), 1), window)
 }
 
 func (a *account) closeIfEmpty() {

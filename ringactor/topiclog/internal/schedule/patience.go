@@ -7,15 +7,26 @@ const ReviewPause = 100 * time.Millisecond
 
 // Patience says how long the appends of one queue may wait, whatever they wait for. The zero value is ready for use.
 //
-// An append keeps a quarter of its time, up to a second, for being stored and answered. If refusals go on although the
-// queue moves, it keeps three times as much. Otherwise a lasting overload would admit every append at its last moment.
+// An append keeps a quarter of its time, up to a second, for being stored and answered. It keeps up to three times as much
+// if an earlier one has needed that, or if refusals go on although the queue moves. Otherwise a lasting overload would
+// admit every append at its last moment.
 type Patience struct {
 	refusedAt              time.Duration
 	hasMoved, isOverloaded bool
+	// last is the latest append that has waited and then ended.
+	last struct{ since, leftAt, endedAt time.Duration }
 }
 
 // Moved notes that an append has left the queue to be stored.
 func (p *Patience) Moved() { p.hasMoved = true }
+
+// Ended notes an append that came at a time, and left the queue at another. One that hasn't waited says nothing about a
+// full link: if it was slow, it has met a hiccup.
+func (p *Patience) Ended(since, leftAt, now time.Duration) {
+	if leftAt-since > ReviewPause {
+		p.last.since, p.last.leftAt, p.last.endedAt = since, leftAt, now
+	}
+}
 
 // Refuses reports whether an append that came at a time has waited for too long.
 func (p *Patience) Refuses(since, deadline, now time.Duration) bool {
@@ -24,10 +35,12 @@ func (p *Patience) Refuses(since, deadline, now time.Duration) bool {
 	goesOn := p.refusedAt != 0 && now-p.refusedAt < 2*timeout
 	if goesOn && p.isOverloaded {
 		margin *= 3
+	} else if last := p.last; now-last.endedAt < timeout && since-last.since > ReviewPause { // the rest of a burst gets its chance
+		margin = min(max((last.endedAt-last.leftAt)*3/2, margin), 3*margin)
 	}
 	if now == since || now+margin <= deadline {
 		return false
 	}
-	*p = Patience{refusedAt: now, isOverloaded: goesOn && (p.isOverloaded || p.hasMoved)}
+	p.refusedAt, p.hasMoved, p.isOverloaded = now, false, goesOn && (p.isOverloaded || p.hasMoved)
 	return true
 }

@@ -171,6 +171,8 @@ func (s *Scheduler[T]) Messages(lane Lane) (open []*Message[T]) {
 	return slices.DeleteFunc(open, func(m *Message[T]) bool { return m.Lane != lane })
 }
 
+func (s *Scheduler[T]) inFlight() int { return s.flying[Live] + s.flying[Calls] + s.flying[Bulk] }
+
 // room returns how much of the window is free for a lane. Bulk frames may be waiting for an operator's limit instead of
 // the link, so they take at most a third of the window from the others.
 func (s *Scheduler[T]) room(isBulk bool) int {
@@ -189,7 +191,7 @@ func (s *Scheduler[T]) presume(now time.Duration) {
 	if !w.isDraining && s.timed > 0 {
 		d := min(max(now-s.knownAt, 0), w.allowed()+maxWayBack)
 		rate := min(w.rate(), s.meter.rate()) // nothing is presumed of a link that hasn't been measured
-		s.presumed = min(rate.bytesIn(d), s.flying[Live]+s.flying[Calls]+s.flying[Bulk])
+		s.presumed = min(rate.bytesIn(d), s.inFlight())
 	}
 }
 
@@ -314,7 +316,7 @@ func (s *Scheduler[T]) Sent(lane Lane, size int, now time.Duration) Flight {
 // and a receipt for each batch would only cost processor time.
 func (s *Scheduler[T]) isFastAndIdle() bool {
 	const fast, few = 20 << 20, firstWindow * 3 / 4
-	return s.meter.rate() >= fast && s.window.limit() >= firstWindow && s.flying[Live]+s.flying[Calls]+s.flying[Bulk] <= few
+	return s.meter.rate() >= fast && s.window.limit() >= firstWindow && s.inFlight() <= few
 }
 
 // Lost takes a frame out of the window.
@@ -336,13 +338,13 @@ func (s *Scheduler[T]) Arrived(f Flight, peerTime, now time.Duration) {
 			s.wayBack = wayBack{}
 			delay = 0
 		}
-		now -= min(delay, s.window.allowed()+maxWayBack)
+		now -= min(delay, s.window.allowed()+2*maxWayBack)
 	}
 	if !f.IsTimed {
 		return
 	}
 	gap := now - max(s.knownAt, f.SentAt+s.window.base)
-	s.window.measure(f, int(min(s.delivered-f.delivered, 2*maxWindow)), gap, now)
+	s.window.measure(f, int(min(s.delivered-f.delivered, 2*maxWindow)), f.Size+s.inFlight(), gap, now)
 	if s.flying[Live]+s.flying[Calls] > 0 || f.lane != Bulk { // on its own, Bulk may show only the operator's limit
 		s.meter.add(f.Size, gap)
 	}
@@ -358,8 +360,7 @@ func (s *Scheduler[T]) ForgetPath() {
 
 // Path is the state of a link.
 type Path struct {
-	// Backlog is what the window lets through in a tenth of a second.
-	Window, Backlog int
+	Window int
 	// Speed is what the link could carry for all senders together. GrewAt is when the window last proved too small for it.
 	Speed  Rate
 	GrewAt time.Duration
@@ -373,9 +374,5 @@ func (p Path) Silence(now time.Duration) time.Duration { return now - cmp.Or(p.O
 
 // Path returns the present measurements.
 func (s *Scheduler[T]) Path() Path {
-	p := Path{Window: s.window.size, Speed: s.meter.rate(), GrewAt: s.window.grewAt}
-	if s.window.base != 0 {
-		p.Backlog = s.window.rate().bytesIn(100 * time.Millisecond)
-	}
-	return p
+	return Path{Window: s.window.size, Speed: s.meter.rate(), GrewAt: s.window.grewAt}
 }

@@ -140,6 +140,8 @@ func (s *story) do(words []string) {
 		s.now += ms(1)
 	case "move":
 		s.patience.Moved()
+	case "end": // WAITED TOOK
+		s.patience.Ended(s.now-ms(2)-ms(1), s.now-ms(2), s.now)
 	case "judge": // WAITED TIMEOUT
 		s.say("after %s of %s ms, refused: %v", words[1], words[2], s.patience.Refuses(s.now-ms(1), s.now-ms(1)+ms(2), s.now))
 	case "throttle": // END PAUSE RUN; the pauses vary fivefold around PAUSE

@@ -10,7 +10,8 @@ const (
 	queueTarget = 10 * time.Millisecond
 	// A queue delays every frame. A busy processor delays only some, so the window shrinks only after so long without a quick one.
 	crowdedFor = 200 * time.Millisecond
-	// Receipts are believed to queue for up to maxWayBack more than a round trip. That bounds the harm of a wrong clock or a silent peer.
+	// Receipts are presumed to queue for up to maxWayBack more than a round trip, and believed if they report twice that.
+	// That bounds the harm of a silent peer or a wrong clock.
 	maxWayBack = 100 * time.Millisecond
 	// While even the smallest window seems too large, the base is measured again at this interval.
 	rebasePause = 2 * time.Second
@@ -46,7 +47,7 @@ func (w *window) rate() Rate { return rateOf(w.size, w.allowed()) }
 // forget ends a window's caution once no frame has queued for a while, because the link may be as quick as ever again.
 func (w *window) forget(now time.Duration) {
 	if now-w.queuedAt > SilentAfter {
-		*w = window{size: max(w.size, w.largest/2, firstWindow), base: w.base, queuedAt: now, grewAt: w.grewAt}
+		*w = window{size: max(w.size, w.largest*3/4, firstWindow), base: w.base, queuedAt: now, grewAt: w.grewAt}
 	}
 }
 
@@ -57,11 +58,12 @@ func (w *window) limit() int {
 	return w.size
 }
 
-// measure takes the round trip of a frame, during which so many bytes were delivered. Its receipt has ended a gap.
+// measure takes the round trip of a frame, during which so many bytes were delivered. Its receipt has ended a gap,
+// and has found so many bytes in flight.
 //
 // A queue delivers steadily, while a process that waits for a processor delivers nothing. So the longest stall of the
 // receipts during a round trip doesn't count, unless it is as short as those that a queue causes.
-func (w *window) measure(f Flight, delivered int, gap, now time.Duration) {
+func (w *window) measure(f Flight, delivered, flying int, gap, now time.Duration) {
 	took := max(now-f.SentAt, 1)
 	if w.isDraining && f.isAlone {
 		*w = window{size: w.size, largest: w.largest, drainedAt: now, queuedAt: now}
@@ -94,7 +96,7 @@ func (w *window) measure(f Flight, delivered int, gap, now time.Duration) {
 	w.largest = max(w.largest, w.size)
 	w.best = max(w.best, justified)
 	switch {
-	case queued <= w.allowed(), delivered < w.size/2: // a window that isn't full has caused no queue
+	case queued <= w.allowed(), max(delivered, flying) < w.size/2: // a window that isn't full has caused no queue
 		w.slowSince = 0
 	case w.slowSince == 0:
 		w.slowSince, w.best = now, justified
