@@ -73,7 +73,7 @@ func compare(t *testing.T, seed uint64, versions []version) {
 				if take > 0 && worse[sort] == "" || isRightlyLeftBehind(sort, results[last], earlier) {
 					continue
 				}
-				if how := howWorse(mix, sort, results[last].Figures[sort], earlier.Figures[sort], versions[i].name); how != "" {
+				if how := howWorse(mix, sort, withHeadStart(sort, results[last], earlier), earlier.Figures[sort], versions[i].name); how != "" {
 					found[sort] = fmt.Sprintf("than on %s: %s", versions[i].name, how)
 				}
 			}

@@ -43,6 +43,22 @@ func howWorse(mix Mix, sort Sort, now, before Figures, release string) string {
 
 func (f Figures) share() float64 { return float64(f.Served) / float64(max(f.Offered, 1)) }
 
+// withHeadStart returns a sort's figures. The times of readers and consumers begin with the acknowledgement, so what all
+// writers have gained is no loss of theirs.
+func withHeadStart(sort Sort, now, before Result) Figures {
+	var gains []time.Duration
+	for _, writers := range []Sort{OfAppenders, OfProducer, OfBurst} {
+		if f, ok := before.Figures[writers]; ok {
+			gains = append(gains, max(f.Median-now.Figures[writers].Median, 0))
+		}
+	}
+	f := now.Figures[sort]
+	if len(gains) > 0 && (sort == OfReaders || sort == OfConsumer) {
+		f.Median -= slices.Min(gains)
+	}
+	return f
+}
+
 // Each allowance below is the price of a promise, and a note on upgrading names it.
 
 // batchWait allows for a producer's small batches, which wait for the earlier ones: to the leader and on to the followers.
