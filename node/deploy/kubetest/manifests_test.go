@@ -199,3 +199,24 @@ func TestManifestsOfAnApp(t *testing.T) {
 		t.Error("a node is killed before it has drained")
 	}
 }
+
+func TestManifestsForKafka(t *testing.T) {
+	all := render(t, manifests+"-kafka")
+	set, _ := all["StatefulSet rivven"].(*apps.StatefulSet)
+	service, _ := all["Service rivven-kafka"].(*core.Service)
+	if set == nil || service == nil {
+		t.Fatalf("rendered %v", all)
+	}
+	pod := &set.Spec.Template.Spec
+	checkContainer(t, pod, service)
+	env := map[string]string{}
+	for _, v := range pod.Containers[0].Env {
+		env[v.Name] = v.Value
+	}
+	if env["RIVVEN_KAFKA_ADVERTISE_ADDRESS"] != service.Name+":9092" || env["RIVVEN_KAFKA_BIND_ADDRESS"] != "0.0.0.0:9092" {
+		t.Errorf("clients are sent elsewhere than to the service: %v", env)
+	}
+	if !slices.ContainsFunc(pod.Containers[0].VolumeMounts, func(m core.VolumeMount) bool { return m.MountPath+"/tokens" == env["RIVVEN_ADMIN_TOKEN_FILE"] }) {
+		t.Errorf("no volume has the tokens at %s", env["RIVVEN_ADMIN_TOKEN_FILE"])
+	}
+}
