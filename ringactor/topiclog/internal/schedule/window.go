@@ -35,6 +35,8 @@ type window struct {
 	best      int
 	// The receipts have stood still for stall, up to stalledAt.
 	stall, stalledAt time.Duration
+	// wasStall means that the last receipt has ended a stall too.
+	wasStall bool
 	// queuedAt is when a frame was last delayed, and grewAt when the size last proved much too small.
 	queuedAt, grewAt time.Duration
 }
@@ -74,9 +76,18 @@ func (w *window) measure(f Flight, delivered, flying int, gap, now time.Duration
 	if w.stalledAt <= f.SentAt {
 		w.stall = 0
 	}
-	if stall := min(gap-w.rate().timeFor(f.Size), took-w.base); stall > max(w.stall, 2*queueTarget) {
+	stall := min(gap-w.rate().timeFor(f.Size), took-w.base)
+	isStall := stall > 2*queueTarget
+	switch {
+	case isStall && w.wasStall && w.stall > 0: // after a pause, the receipts would come in a bunch
+		w.stall = 0
+		if w.slowSince == 0 {
+			w.slowSince, w.best = w.stalledAt, 0
+		}
+	case isStall && !w.wasStall && stall > w.stall:
 		w.stall, w.stalledAt = stall, now
 	}
+	w.wasStall = isStall
 	queued := max(took-w.stall, w.base)
 	fits := 2 * int64(delivered)
 	if hasQueued := took-w.base > (w.allowed()-w.base)/4; hasQueued {
