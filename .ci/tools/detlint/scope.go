@@ -17,7 +17,7 @@ var deterministic = []string{
 	"node/internal/backup/**", "node/internal/survey/**", "node/internal/joining/**", "node/examples/broker/eventlog/**",
 	"actors/**", "raftactor/**", "swimactor/**", "ringactor/**", "remote/**", "node/bootstrap/**", "testkit/**",
 	"node/internal/repair/**", "node/internal/locks/coordinator/**", "node/coord/**", "internal/**",
-	"node/internal/checkup/**", "node/internal/slowness/**", "node/internal/wipe/**", "node/internal/raftwiring/locator.go",
+	"node/internal/checkup/**", "node/internal/kafkagroups/**", "node/internal/slowness/**", "node/internal/wipe/**", "node/internal/raftwiring/locator.go",
 }
 
 // exempt lists files that the simulator replaces, or that it does not run.

@@ -1,0 +1,320 @@
+package kafkagroups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+)
+
+const (
+	// requestTimeout is enough for a failover. After it, Kafka's client had better try another node.
+	requestTimeout = 5 * time.Second
+	// renewTimeout is shorter, because a heartbeat doesn't depend on the keeper's answer.
+	renewTimeout = time.Second
+	// maxLabel is the size to which the id and the host of a client are cut.
+	maxLabel = 100
+)
+
+// Client sends requests to groups, from any node. It is safe for concurrent use.
+//
+// An error that is a [Code] is the group's answer. After any other error the request may have taken effect.
+type Client struct {
+	system         *actor.ActorSystem
+	groups, keeper ringactor.Kind
+}
+
+// NewClient returns the client of a node.
+func NewClient(system *actor.ActorSystem) *Client {
+	return &Client{system: system, groups: groupsKind(), keeper: keeperKind()}
+}
+
+// System makes the client a ringactor.Node.
+func (c *Client) System() *actor.ActorSystem { return c.system }
+
+// ValidName reports whether a group can have a name.
+func ValidName(name string) bool { return name != "" && areTexts(name) }
+
+func areTexts(texts ...string) bool {
+	return !slices.ContainsFunc(texts, func(s string) bool { return len(s) > MaxName || !utf8.ValidString(s) })
+}
+
+func label(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxLabel)], "?") }
+
+func (c *Client) newID() string { return actors.EnvOf(c.system.Root).NewID().String() }
+
+// call returns the answer together with its code.
+func (c *Client) call(ctx context.Context, to *actor.PID, call *ringactor.Call) (*groupspb.Answer, error) {
+	// The router answers within the call's timeout, unless the node stops.
+	res, err := live.AskWithin(ctx, c.system, to, call, 2*call.Timeout)
+	switch a := res.(type) {
+	case *ringactor.Failed:
+		return nil, a.AsError()
+	case *groupspb.Answer:
+		if a.Code != 0 {
+			return a, Code(a.Code) //nolint:gosec // it was made from a Code
+		}
+		return a, nil
+	}
+	return nil, errors.Join(fmt.Errorf("%w: the group hasn't answered", ringactor.ErrUnknownOutcome), err)
+}
+
+func (c *Client) ask(ctx context.Context, group string, message proto.Message) (*groupspb.Answer, error) {
+	if !ValidName(group) {
+		return nil, InvalidGroup
+	}
+	return c.call(ctx, c.groups.PID(group), &ringactor.Call{Message: message, Timeout: requestTimeout})
+}
+
+// await sends a request whose answer may take as long as a rebalance. It makes sure every few seconds that this node
+// still reaches the group, or a member would wait at a node that is cut off while the others go on without it.
+func (c *Client) await(ctx context.Context, group string, message proto.Message) (*groupspb.Answer, error) {
+	id := c.newID()
+	for {
+		a, err := c.call(ctx, c.groups.PID(group), &ringactor.Call{Message: message, ID: id, Timeout: requestTimeout})
+		if !errors.Is(err, ringactor.ErrUnknownOutcome) || ctx.Err() != nil {
+			return a, err
+		}
+		if _, unreachable := c.ask(ctx, group, &groupspb.Describe{}); unreachable != nil {
+			return nil, err
+		}
+	}
+}
+
+func (c *Client) admit(ctx context.Context, a *groupspb.Admit) error {
+	_, err := c.call(ctx, c.keeper.PID(""), &ringactor.Call{Message: a, Timeout: requestTimeout})
+	return err
+}
+
+// Protocol is a way to assign partitions that a member offers.
+type Protocol struct {
+	Name     string
+	Metadata []byte
+}
+
+// Join is the request of a client that wants to be a member of the next generation.
+type Join struct {
+	// Member is empty for a client that has no id yet. Instance is empty unless the member is static.
+	Member, Instance   string
+	Client, Host       string
+	Session, Rebalance time.Duration
+	ProtocolType       string
+	Protocols          []Protocol
+	// Subscription is a hash of the member's topics. A static member that returns with another one causes a rebalance.
+	Subscription uint64
+	// WantsInvitation says that the client understands [MemberIDRequired], and CanSkipAssignment that it understands
+	// SkipsAssignment in the answer.
+	WantsInvitation, CanSkipAssignment bool
+}
+
+func (j Join) check() error {
+	switch {
+	case j.Session < MinSession || j.Session > MaxSession:
+		return InvalidSession
+	case !areTexts(j.Member):
+		return UnknownMember
+	case !areTexts(j.Instance):
+		return InvalidRequest
+	case !ValidName(j.ProtocolType) || len(j.Protocols) == 0 || len(j.Protocols) > maxProtocols:
+		return InconsistentProtocol
+	}
+	bytes := 0
+	for _, p := range j.Protocols {
+		if !ValidName(p.Name) {
+			return InconsistentProtocol
+		}
+		bytes += len(p.Metadata)
+	}
+	if bytes > maxMembersBytes {
+		return TooLarge
+	}
+	return nil
+}
+
+func (j Join) message(newID string) *groupspb.Join {
+	m := &groupspb.Member{
+		Id: j.Member, Instance: j.Instance, Client: label(j.Client), Host: label(j.Host), Subscription: j.Subscription,
+		SessionMs:   int32(j.Session.Milliseconds()),                    //nolint:gosec // at most MaxSession
+		RebalanceMs: int32(max(j.Rebalance, MinSession).Milliseconds()), //nolint:gosec // it has 32 bits on the wire
+	}
+	if j.Member == "" {
+		m.Id = m.Client + "-" + newID
+	}
+	metadata, largest := &groupspb.Metadata{}, 0
+	for _, p := range j.Protocols {
+		m.Protocols = append(m.Protocols, p.Name)
+		metadata.ByProtocol = append(metadata.ByProtocol, p.Metadata)
+		largest = max(largest, len(p.Metadata))
+	}
+	m.Bytes = int32(proto.Size(m) + largest) //nolint:gosec // check has limited it
+	return &groupspb.Join{
+		Member: m, IsNew: j.Member == "", ProtocolType: j.ProtocolType, Metadata: metadata,
+		WantsInvitation: j.WantsInvitation, CanSkipAssignment: j.CanSkipAssignment,
+	}
+}
+
+// Join waits until the group has its next generation. With [MemberIDRequired] it also returns an answer, which has the id.
+func (c *Client) Join(ctx context.Context, group string, j Join) (*groupspb.Answer, error) {
+	if !ValidName(group) {
+		return nil, InvalidGroup
+	}
+	if err := j.check(); err != nil {
+		return nil, err
+	}
+	message := j.message(c.newID())
+	// The keeper comes first, so that it also knows of a member whose client dies while it waits.
+	if err := c.admit(ctx, &groupspb.Admit{Group: group, Member: message.Member.Id, SessionMs: message.Member.SessionMs}); err != nil {
+		return nil, err
+	}
+	return c.await(ctx, group, message)
+}
+
+func checkCaller(group string, who *groupspb.Caller) error {
+	switch {
+	case !ValidName(group):
+		return InvalidGroup
+	case !areTexts(who.Member, who.Instance):
+		return UnknownMember
+	}
+	return nil
+}
+
+// Sync waits for the member's assignment.
+func (c *Client) Sync(ctx context.Context, group string, s *groupspb.Sync) (*groupspb.Answer, error) {
+	if err := checkCaller(group, s.Caller); err != nil {
+		return nil, err
+	}
+	if !areTexts(s.ProtocolType, s.Protocol) {
+		return nil, InconsistentProtocol
+	}
+	bytes := 0
+	for _, a := range s.Assignments {
+		if !areTexts(a.Member) {
+			return nil, InvalidRequest
+		}
+		bytes += len(a.Data)
+	}
+	if bytes > maxAssignmentsBytes || len(s.Assignments) > MaxMembers {
+		return nil, TooLarge
+	}
+	return c.await(ctx, group, s)
+}
+
+// Heartbeat renews a member's session, and writes nothing.
+func (c *Client) Heartbeat(ctx context.Context, group string, who *groupspb.Caller) error {
+	if err := checkCaller(group, who); err != nil {
+		return err
+	}
+	// If the keeper doesn't answer, it is being replaced, and its successor begins all sessions again.
+	_, _ = c.call(ctx, c.keeper.PID(""), &ringactor.Call{Message: &groupspb.Renew{Group: group, Member: who.Member}, Timeout: renewTimeout})
+	_, err := c.ask(ctx, group, &groupspb.Heartbeat{Caller: who})
+	return err
+}
+
+// Leave removes members, and returns a code for each.
+func (c *Client) Leave(ctx context.Context, group string, members ...*groupspb.Caller) ([]int32, error) {
+	if len(members) > MaxMembers {
+		return nil, InvalidRequest
+	}
+	for _, who := range members {
+		if err := checkCaller(group, who); err != nil {
+			return nil, err
+		}
+	}
+	a, err := c.ask(ctx, group, &groupspb.Leave{Members: members})
+	return a.GetCodes(), err
+}
+
+// Commit stores all offsets or none. The caller has checked their topics, their partitions and the size of their metadata.
+func (c *Client) Commit(ctx context.Context, group string, who *groupspb.Caller, topics ...*groupspb.TopicOffsets) error {
+	if err := checkCaller(group, who); err != nil {
+		return err
+	}
+	commit := &groupspb.Commit{Caller: who, Topics: topics}
+	if proto.Size(commit) > durable.MaxMessage-MaxName {
+		return TooManyOffsets
+	}
+	_, err := c.ask(ctx, group, commit)
+	if errors.Is(err, NoSuchGroup) {
+		if err = c.admit(ctx, &groupspb.Admit{Group: group}); err == nil {
+			_, err = c.ask(ctx, group, &groupspb.Commit{Caller: who, Topics: topics, MayCreate: true})
+		}
+	}
+	if errors.Is(err, ringactor.ErrTooLarge) {
+		return TooManyOffsets
+	}
+	return err
+}
+
+// Offsets calls visit for the offsets in some topics, or in all if none is named. They come in the order of their topics and
+// partitions, and a topic may come in several parts. Some may belong to an earlier topic with the same name, so compare the ids.
+func (c *Client) Offsets(ctx context.Context, group string, topics []string, visit func(*groupspb.TopicOffsets)) error {
+	const maxNamed = 1000 // so that the request stays small
+	wanted := slices.Compact(slices.Sorted(slices.Values(topics)))
+	named := wanted
+	if len(named) > maxNamed {
+		named = nil
+	}
+	for from := ""; ; {
+		a, err := c.ask(ctx, group, &groupspb.ReadOffsets{Topics: named, From: from})
+		if err != nil {
+			return err
+		}
+		for _, t := range a.Topics {
+			if _, isWanted := slices.BinarySearch(wanted, t.Topic); isWanted || len(wanted) == 0 {
+				visit(t)
+			}
+		}
+		if from = a.Next; from == "" {
+			return nil
+		}
+	}
+}
+
+// Describe returns a group with its members. They have their metadata and assignments only while the group is stable.
+func (c *Client) Describe(ctx context.Context, group string) (*groupspb.Answer, error) {
+	return c.ask(ctx, group, &groupspb.Describe{WithMembers: true})
+}
+
+// Delete removes a group that has no members, with its offsets.
+func (c *Client) Delete(ctx context.Context, group string) error {
+	_, err := c.ask(ctx, group, &groupspb.Delete{})
+	return err
+}
+
+// List calls visit for each group, in the order of their names.
+func (c *Client) List(ctx context.Context, visit func(name string, g *groupspb.Group)) error {
+	for found, err := range ringactor.Scan[*groupspb.Group](ctx, c, c.groups) {
+		if err != nil {
+			return err
+		}
+		visit(found.Key, found.State)
+	}
+	return nil
+}
+
+// StateOf returns Kafka's name for a phase.
+func StateOf(phase groupspb.Phase) string {
+	switch phase {
+	case groupspb.Phase_PHASE_JOINING:
+		return "PreparingRebalance"
+	case groupspb.Phase_PHASE_SYNCING:
+		return "CompletingRebalance"
+	case groupspb.Phase_PHASE_STABLE:
+		return "Stable"
+	default:
+		return "Empty"
+	}
+}

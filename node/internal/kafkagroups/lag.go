@@ -1,0 +1,259 @@
+package kafkagroups
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+// callsPerLeader is how many logs of one node are asked at the same time.
+const callsPerLeader = 8
+
+// place is a partition of a topic.
+type place struct {
+	topic     string
+	partition uint32
+}
+
+func comparePlaces(a, b place) int {
+	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+}
+
+// Inspector compares groups with the logs that they read, for operators. It is safe for concurrent use.
+type Inspector struct {
+	groups *Client
+	logs   *topiclog.Client
+}
+
+// NewInspector returns an inspector that works on any full node.
+func NewInspector(n ringactor.Node) *Inspector {
+	return &Inspector{NewClient(n.System()), topiclog.NewClient(n)}
+}
+
+// survey is one look at some groups. It reads each topic and asks each log once, however many groups share it.
+type survey struct {
+	*Inspector
+	// topics has the zero value for a topic that doesn't exist.
+	topics map[string]topic.Description
+	// outdated lists the offsets whose topics were deleted.
+	outdated []outdatedOffsets
+}
+
+type outdatedOffsets struct {
+	group  string
+	forget *groupspb.ForgetTopic
+}
+
+func (in *Inspector) newSurvey() *survey {
+	return &survey{Inspector: in, topics: map[string]topic.Description{}}
+}
+
+func (s *survey) topic(ctx context.Context, name string) (topic.Description, error) {
+	if t, ok := s.topics[name]; ok {
+		return t, nil
+	}
+	t, err := topic.NewClient(s.groups.system).Describe(ctx, name)
+	if err != nil && !errors.Is(err, ringactor.ErrNotFound) {
+		return t, err
+	}
+	s.topics[name] = t
+	return t, nil
+}
+
+// offsetsOf returns a group's offsets in the topics that exist, in order.
+func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGroupPartition, error) {
+	var stored []*groupspb.TopicOffsets
+	if err := s.groups.Offsets(ctx, group, nil, func(t *groupspb.TopicOffsets) { stored = append(stored, t) }); err != nil {
+		return nil, err
+	}
+	var rows []client.KafkaGroupPartition
+	for _, t := range stored {
+		if s.topics[t.Topic].ID != t.TopicId {
+			delete(s.topics, t.Topic) // the offsets may be newer than what the survey has read of their topic
+		}
+		present, err := s.topic(ctx, t.Topic)
+		if err != nil {
+			return nil, err
+		}
+		if present.ID != t.TopicId {
+			s.outdated = append(s.outdated, outdatedOffsets{group, &groupspb.ForgetTopic{Topic: t.Topic, TopicId: t.TopicId}})
+			continue
+		}
+		for _, o := range t.Offsets {
+			if o.Offset >= 0 && int(o.Partition) < len(present.Partitions) {
+				rows = append(rows, client.KafkaGroupPartition{Topic: t.Topic, Partition: uint32(o.Partition), Offset: new(uint64(o.Offset))}) //nolint:gosec // only partitions that exist are committed
+			}
+		}
+	}
+	return rows, nil
+}
+
+// forEach makes a call for each place, and returns their errors. The places of each leader have callers of their own, so
+// that a node which doesn't answer uses up the time of no other.
+func (s *survey) forEach(places []place, call func(i int) error) []error {
+	byLeader := map[uint64][]int{}
+	for i, p := range places {
+		leader := s.topics[p.topic].Partitions[p.partition].Leader
+		byLeader[leader] = append(byLeader[leader], i)
+	}
+	faults := make([]error, len(places))
+	var waits []func() (struct{}, error)
+	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
+		all := byLeader[leader]
+		for share := range slices.Chunk(all, (len(all)+callsPerLeader-1)/callsPerLeader) {
+			waits = append(waits, live.Ahead(s.groups.system, func() (struct{}, error) {
+				for _, i := range share {
+					faults[i] = call(i)
+				}
+				return struct{}{}, nil
+			}))
+		}
+	}
+	for _, wait := range waits {
+		_, _ = wait() // the errors are in faults
+	}
+	return faults
+}
+
+// measure fills in the topics and the lags of groups from their partitions. It waits for the logs until ctx ends.
+func (s *survey) measure(ctx context.Context, groups []client.KafkaGroup) {
+	var places []place
+	for _, g := range groups {
+		for _, p := range g.Partitions {
+			if p.Offset != nil && s.hasLeader(p) {
+				places = append(places, place{p.Topic, p.Partition})
+			}
+		}
+	}
+	slices.SortFunc(places, comparePlaces)
+	places = slices.Compact(places)
+	starts, ends := make([]topiclog.Cursor, len(places)), make([]topiclog.Cursor, len(places))
+	faults := s.forEach(places, func(i int) (err error) {
+		starts[i], ends[i], err = s.logs.Bounds(ctx, places[i].topic, places[i].partition)
+		return err
+	})
+	for i := range groups {
+		g := &groups[i]
+		for j, p := range g.Partitions {
+			if len(g.Topics) == 0 || g.Topics[len(g.Topics)-1] != p.Topic {
+				g.Topics = append(g.Topics, p.Topic)
+			}
+			switch at, found := slices.BinarySearchFunc(places, place{p.Topic, p.Partition}, comparePlaces); {
+			case p.Offset == nil:
+			case !found || faults[at] != nil:
+				g.Unknown++
+			default:
+				lag := ends[at].Offset - min(max(*p.Offset, starts[at].Offset), ends[at].Offset)
+				g.Partitions[j].Lag = &lag
+				g.Lag += lag
+			}
+		}
+	}
+}
+
+func (s *survey) hasLeader(p client.KafkaGroupPartition) bool {
+	partitions := s.topics[p.Topic].Partitions
+	return int(p.Partition) < len(partitions) && partitions[p.Partition].Leader != 0
+}
+
+func summaryOf(name string, phase groupspb.Phase, generation int32, members int) client.KafkaGroup {
+	return client.KafkaGroup{Name: name, State: StateOf(phase), Generation: generation, MemberCount: members, Topics: []string{}}
+}
+
+// List returns all groups with their lags. It has none if the cluster has never served Kafka's clients.
+// The lags that aren't known when ctx ends are left out.
+func (in *Inspector) List(ctx context.Context) ([]client.KafkaGroup, error) {
+	groups := []client.KafkaGroup{}
+	err := in.groups.List(ctx, func(name string, g *groupspb.Group) {
+		groups = append(groups, summaryOf(name, g.Phase, g.Generation, len(g.Members)))
+	})
+	if err != nil && !errors.Is(err, ringactor.ErrNotFound) {
+		return nil, err
+	}
+	in.newSurvey().addLags(ctx, groups)
+	return groups, nil
+}
+
+func (s *survey) addLags(ctx context.Context, groups []client.KafkaGroup) {
+	var err error
+	for i := range groups {
+		if !errors.Is(err, ringactor.ErrUnavailable) { // or each of the others would wait as long
+			groups[i].Partitions, err = s.offsetsOf(ctx, groups[i].Name)
+		}
+		if err != nil {
+			groups[i].Problem = "its offsets can't be read: " + err.Error()
+		}
+	}
+	s.measure(ctx, groups)
+	for i := range groups {
+		groups[i].Partitions = nil
+	}
+}
+
+// Describe returns a group with its members and its partitions. The lags that aren't known when ctx ends are left out.
+func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGroup, error) {
+	a, err := in.groups.Describe(ctx, name)
+	if err != nil {
+		return nil, explain(name, err)
+	}
+	s := in.newSurvey()
+	committed, err := s.offsetsOf(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	rows := map[place]client.KafkaGroupPartition{}
+	for _, p := range committed {
+		rows[place{p.Topic, p.Partition}] = p
+	}
+	g := summaryOf(name, a.Phase, a.Generation, len(a.Members))
+	for _, m := range a.Members {
+		g.Members = append(g.Members, client.KafkaMember{ID: m.Id, Instance: m.Instance, Client: m.Client, Host: m.Host})
+		if a.ProtocolType != "consumer" {
+			continue
+		}
+		for _, p := range assignedIn(m.Assignment) {
+			rows[p] = client.KafkaGroupPartition{Topic: p.topic, Partition: p.partition, Offset: rows[p].Offset, Member: m.Id}
+		}
+	}
+	for _, p := range slices.SortedFunc(maps.Keys(rows), comparePlaces) {
+		g.Partitions = append(g.Partitions, rows[p])
+	}
+	measured := []client.KafkaGroup{g}
+	s.measure(ctx, measured)
+	return &measured[0], nil
+}
+
+// assignedIn decodes the assignment of a consumer, as far as it is well-formed. It has a version of two bytes, and then a
+// list of topics, each with a list of partitions. A client has written it, so no length is trusted.
+func assignedIn(data []byte) (places []place) {
+	const headBytes = 2 + 4
+	if len(data) < headBytes {
+		return nil
+	}
+	topics := binary.BigEndian.Uint32(data[2:])
+	for data = data[headBytes:]; topics > 0 && len(data) >= 2; topics-- {
+		end := 2 + int(binary.BigEndian.Uint16(data))
+		if end > 2+MaxName || len(data) < end+4 {
+			break
+		}
+		name, partitions := string(data[2:end]), binary.BigEndian.Uint32(data[end:])
+		for data = data[end+4:]; partitions > 0 && len(data) >= 4 && len(places) < MaxOffsets; partitions-- {
+			places = append(places, place{name, binary.BigEndian.Uint32(data)})
+			data = data[4:]
+		}
+		if partitions > 0 {
+			break
+		}
+	}
+	return places
+}

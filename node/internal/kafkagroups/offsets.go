@@ -1,0 +1,114 @@
+package kafkagroups
+
+import (
+	"fmt"
+	"iter"
+	"strconv"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+)
+
+// pageBytes is the size at which a page of offsets ends.
+const pageBytes = 512 << 10
+
+// offsetName sorts the offsets by topic, and then by partition. The separator is lower than all characters of a topic's name.
+func offsetName(topic string, partition int32) string {
+	return fmt.Sprintf("%s %010d", topic, partition)
+}
+
+func parseOffsetName(name string) (topic string, partition int32) {
+	topic, digits, _ := strings.Cut(name, " ")
+	number, _ := strconv.ParseInt(digits, 10, 32) // offsetName has written it
+	return topic, int32(number)
+}
+
+// commit stores all offsets or none. Members may commit while the others join, because that is when they give their
+// partitions up. A member's commit of unchanged offsets writes nothing.
+func (g group) commit(c *groupspb.Commit) Code {
+	if isOutsider := c.Caller.GetGeneration() < 0; !isOutsider || len(g.Members) > 0 {
+		if code := g.check(c.Caller, groupspb.Phase_PHASE_SYNCING); code != 0 {
+			return code
+		}
+	}
+	if !g.exists() && !c.MayCreate {
+		return NoSuchGroup
+	}
+	if g.countAfter(c.Topics) > MaxOffsets {
+		return TooManyOffsets
+	}
+	g.Format = format
+	for _, t := range c.Topics {
+		for _, o := range t.Offsets {
+			offsetItems.Put(g.turn, offsetName(t.Topic, o.Partition), &groupspb.StoredOffset{TopicId: t.TopicId, Offset: o.Offset, Metadata: o.Metadata})
+		}
+	}
+	if len(g.Members) == 0 {
+		g.retain()
+	}
+	return 0
+}
+
+// countAfter returns how many offsets the group would have after a commit.
+func (g group) countAfter(topics []*groupspb.TopicOffsets) int {
+	count := offsetItems.Len(g.turn)
+	for _, t := range topics {
+		for _, o := range t.Offsets {
+			if _, ok := offsetItems.Get(g.turn, offsetName(t.Topic, o.Partition)); !ok {
+				count++
+			}
+		}
+	}
+	return count
+}
+
+// offsetsIn iterates over the offsets of a topic, or over all if topic is empty, and begins at the name from.
+func (g group) offsetsIn(topic, from string) iter.Seq2[string, *groupspb.StoredOffset] {
+	prefix := ""
+	if topic != "" {
+		prefix = topic + " "
+	}
+	return func(yield func(string, *groupspb.StoredOffset) bool) {
+		for name, stored := range offsetItems.From(g.turn, max(prefix, from)) {
+			if !strings.HasPrefix(name, prefix) || !yield(name, stored) {
+				return
+			}
+		}
+	}
+}
+
+func (g group) readOffsets(r *groupspb.ReadOffsets) *groupspb.Answer {
+	a, bytes, topics := &groupspb.Answer{}, 0, r.Topics
+	if len(topics) == 0 {
+		topics = []string{""}
+	}
+	var last *groupspb.TopicOffsets
+	for _, wanted := range topics {
+		for name, stored := range g.offsetsIn(wanted, r.From) {
+			if bytes += len(name) + len(stored.TopicId) + len(stored.Metadata); bytes > pageBytes {
+				a.Next = name
+				return a
+			}
+			topic, partition := parseOffsetName(name)
+			if last == nil || last.Topic != topic || last.TopicId != stored.TopicId {
+				last = &groupspb.TopicOffsets{Topic: topic, TopicId: stored.TopicId}
+				a.Topics = append(a.Topics, last)
+			}
+			last.Offsets = append(last.Offsets, &groupspb.Offset{Partition: partition, Offset: stored.Offset, Metadata: stored.Metadata})
+		}
+	}
+	return a
+}
+
+// forgetTopic stops after a few MiB, because a turn can't read more. The keeper's next review goes on.
+func (g group) forgetTopic(f *groupspb.ForgetTopic) {
+	bytes := 0
+	for name, stored := range g.offsetsIn(f.Topic, "") {
+		if bytes += len(name) + len(stored.Metadata); bytes > 2*pageBytes {
+			return
+		}
+		if stored.TopicId == f.TopicId {
+			offsetItems.Delete(g.turn, name)
+		}
+	}
+}

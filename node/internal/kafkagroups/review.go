@@ -1,0 +1,155 @@
+package kafkagroups
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+	"github.com/hupe1980/rivven-cluster/node/internal/logwatch"
+)
+
+const (
+	// reviewInterval is the pause between two reviews, and retryPause that after a review which couldn't read the groups.
+	reviewInterval, retryPause = 20 * time.Second, time.Second
+	// reviewTimeout limits each of a review's two steps.
+	reviewTimeout = 20 * time.Second
+	// maxLagSeries is how many groups have a metric for their lag. They are those that lag most.
+	maxLagSeries = 100
+
+	lagMetric = "rivven_kafka_group_lag_events"
+)
+
+// reviewer is the part of the keeper that reads all groups from time to time. It finds the members whose joins went to
+// another keeper, sets the metrics, and removes the offsets of deleted topics.
+type reviewer struct {
+	inspector *Inspector // nil until there is a group
+	reviews   uint64     // that have begun
+	cancel    func()     // ends the step that runs
+	isStopped bool
+
+	metrics                 actors.Metrics
+	groupCount, memberCount actors.Gauge
+	lags                    map[string]actors.Gauge // by group
+}
+
+// continuation takes the result of a step back to its keeper.
+type continuation struct {
+	of  *keeper
+	run func(actor.Context)
+}
+
+// IgnoreDeadLetterLogging keeps the last step of a stopped keeper out of protoactor's log.
+func (*continuation) IgnoreDeadLetterLogging() {}
+
+// step runs something that blocks, and then the function that it returns as the keeper.
+func (k *keeper) step(ctx actor.Context, timeout time.Duration, work func(context.Context) func(actor.Context)) {
+	self, root := ctx.Self(), ctx.ActorSystem().Root
+	k.cancel = actors.Go(ctx, timeout, func(ctx context.Context) { root.Send(self, &continuation{k, work(ctx)}) })
+}
+
+func (k *keeper) startReviews(ctx actor.Context) {
+	k.metrics, k.lags = actors.Of(ctx).Metrics(), map[string]actors.Gauge{}
+	k.groupCount = k.metrics.Gauge("rivven_kafka_groups", "Consumer groups of Kafka's clients in the cluster. One node reports them.")
+	k.memberCount = k.metrics.Gauge("rivven_kafka_group_members", "Members of all consumer groups. One node reports them.")
+	k.review(ctx)
+}
+
+func (k *keeper) stopReviews() {
+	k.isStopped = true
+	if k.cancel != nil {
+		k.cancel()
+		k.groupCount.Set(0)
+		k.memberCount.Set(0)
+		k.reportLags(nil)
+	}
+}
+
+func (k *keeper) reviewAfter(ctx actor.Context, pause time.Duration) {
+	k.step(ctx, 0, func(ctx context.Context) func(actor.Context) {
+		_ = live.Sleep(ctx, k.client.system, pause) // it fails only if the keeper has stopped
+		return k.review
+	})
+}
+
+func (k *keeper) review(ctx actor.Context) {
+	k.reviews++
+	k.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
+		var groups []client.KafkaGroup
+		var members []*groupspb.Admit
+		err := k.client.List(ctx, func(name string, g *groupspb.Group) {
+			groups = append(groups, client.KafkaGroup{Name: name})
+			for _, m := range g.Members {
+				members = append(members, &groupspb.Admit{Group: name, Member: m.Id, SessionMs: m.SessionMs})
+			}
+		})
+		return func(ctx actor.Context) {
+			if err != nil {
+				k.reviewAfter(ctx, retryPause)
+				return
+			}
+			k.adopt(ctx, groups, members)
+			k.measureLags(ctx, groups)
+		}
+	})
+}
+
+// adopt watches all that a review has found, and forgets the groups that are gone.
+func (k *keeper) adopt(ctx actor.Context, groups []client.KafkaGroup, members []*groupspb.Admit) {
+	for _, g := range groups {
+		k.watchGroup(g.Name)
+	}
+	for _, m := range members {
+		if g := k.groups[m.Group]; g.sessions[m.Member] == nil {
+			k.watchMember(ctx, g, m.Member, m.SessionMs)
+		}
+	}
+	maps.DeleteFunc(k.groups, func(_ string, g *watchedGroup) bool { return g.review < k.reviews && len(g.sessions) == 0 })
+	k.groupCount.Set(float64(len(groups)))
+	k.memberCount.Set(float64(len(members)))
+}
+
+func (k *keeper) measureLags(ctx actor.Context, groups []client.KafkaGroup) {
+	if k.inspector == nil {
+		k.inspector = NewInspector(k.client)
+	}
+	k.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
+		s := k.inspector.newSurvey()
+		s.addLags(ctx, groups)
+		for _, o := range s.outdated {
+			_, _ = k.client.ask(ctx, o.group, o.forget) // the next review tries again
+		}
+		return func(ctx actor.Context) {
+			k.reportLags(groups)
+			k.reviewAfter(ctx, reviewInterval)
+		}
+	})
+}
+
+// reportLags replaces the series. A group whose offsets couldn't be read has none, because 0 would look healthy.
+func (k *keeper) reportLags(groups []client.KafkaGroup) {
+	groups = slices.DeleteFunc(groups, func(g client.KafkaGroup) bool { return g.Problem != "" || len(g.Topics) == 0 })
+	slices.SortStableFunc(groups, func(a, b client.KafkaGroup) int { return cmp.Compare(b.Lag, a.Lag) })
+	groups = groups[:min(len(groups), maxLagSeries)]
+	for _, name := range slices.Sorted(maps.Keys(k.lags)) {
+		if slices.ContainsFunc(groups, func(g client.KafkaGroup) bool { return g.Name == name }) {
+			continue
+		}
+		k.lags[name].Set(0)
+		delete(k.lags, name)
+		if remover, ok := k.metrics.(logwatch.SeriesRemover); ok {
+			remover.RemoveSeries(lagMetric, "group", name)
+		}
+	}
+	for _, g := range groups {
+		k.lags[g.Name] = k.metrics.Gauge(lagMetric, "Events after the committed offsets of a consumer group, for the 100 that lag most. One node reports them.", "group", g.Name)
+		k.lags[g.Name].Set(float64(g.Lag))
+	}
+}
