@@ -143,6 +143,9 @@ func newPlan(cfg Config, opts []Option) (*plan, error) {
 	for _, opt := range opts {
 		opt(&p.opts)
 	}
+	if err := p.opts.addLogs(cfg); err != nil {
+		return nil, err
+	}
 	if err := p.opts.addKafka(cfg); err != nil {
 		return nil, err
 	}

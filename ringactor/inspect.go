@@ -53,3 +53,10 @@ func AsBuiltInLog(topics Kind) Kind {
 	topics.replicas.IsBuiltIn = true
 	return topics
 }
+
+// AsConfiguredLog is for package node, and apps don't need it. It marks the result of [Topics] that the setting
+// logs.topics stands for, whose new topics have log.records=true by default.
+func AsConfiguredLog(topics Kind) Kind {
+	topics.replicas.PrefersRecords = true
+	return topics
+}

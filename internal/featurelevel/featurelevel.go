@@ -170,4 +170,6 @@ const (
 	ConditionalClaims = 10
 	// LingeringTrims lets a log note a small trim in its state or in the journal, and remove the batches later.
 	LingeringTrims = 10
+	// Records adds the setting log.records, with which each event of a topic has a key, headers and the producer's time.
+	Records = 10
 )

@@ -15,7 +15,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 const (
@@ -35,7 +34,8 @@ var (
 )
 
 // Append adds events to a partition, all or none, and returns the cursor before the first of them. It returns once
-// all in-sync replicas have synced them. One call takes at most [storage.MaxEvents] events and [storage.MaxBytes].
+// all in-sync replicas have synced them. One call takes at most 65,536 events and 1 MiB. In a topic with records, each
+// event counts one byte more, and a nil event is stored as null; see [Record].
 //
 // Append repeats its request if the answer is lost, and the leader recognizes such a repeat. Only after
 // [partition.ErrUnknownOutcome] may the events be stored although the call has failed. [partition.ErrBusy] comes at once if
@@ -44,7 +44,7 @@ var (
 //
 // Events with an unknown outcome are never stored after those of a call that this client begins once Append has returned.
 func (c *Client) Append(ctx context.Context, topic string, partition uint32, events ...[]byte) (Cursor, error) {
-	return c.append(ctx, &dispatch.Append{Name: dispatch.Name{Topic: topic, Partition: partition}}, c.writer, c.sequence.Add(1), events)
+	return c.append(ctx, dispatch.Name{Topic: topic, Partition: partition}, nil, content{values: events})
 }
 
 // Stamp identifies an append that your own producers may repeat, even through another node.
@@ -68,17 +68,21 @@ type Stamp struct {
 // for any other stamp in the last 32 MiB of the log. If it can't rule out that the stamp lies further back, because After does or
 // because it still knows the writer, the outcome is unknown. Otherwise it takes the writer for a new one.
 func (c *Client) AppendStamped(ctx context.Context, topic string, partition uint32, stamp Stamp, events ...[]byte) (Cursor, error) {
-	return c.appendStamped(ctx, dispatch.Name{Topic: topic, Partition: partition}, stamp, events)
+	return c.append(ctx, dispatch.Name{Topic: topic, Partition: partition}, &stamp, content{values: events})
 }
 
-func (c *Client) appendStamped(ctx context.Context, n dispatch.Name, stamp Stamp, events [][]byte) (Cursor, error) {
+// append gives the events a stamp of the client's own if stamp is nil.
+func (c *Client) append(ctx context.Context, n dispatch.Name, stamp *Stamp, events content) (Cursor, error) {
+	if stamp == nil {
+		return c.submit(ctx, &dispatch.Append{Name: n}, c.writer, c.sequence.Add(1), events)
+	}
 	a := &dispatch.Append{Name: n, Stamped: true, After: stamp.After.mark().Position(), AfterIn: stamp.After.TopicID}
 	if stamp.Follows != nil {
 		if a.Follows = new(*stamp.Follows); *a.Follows >= stamp.Sequence {
 			return Cursor{}, n.Explain(fmt.Errorf("%w: sequence %d can't follow %d, because sequences rise", partition.ErrInvalid, stamp.Sequence, *a.Follows))
 		}
 	}
-	at, err := c.append(ctx, a, stamp.Writer, stamp.Sequence, events)
+	at, err := c.submit(ctx, a, stamp.Writer, stamp.Sequence, events)
 	switch dispatch.ReasonOf(err) {
 	case logpb.ReasonOutOfSequence:
 		err = fmt.Errorf("%w: %w", ErrOutOfSequence, err)
@@ -88,21 +92,23 @@ func (c *Client) appendStamped(ctx context.Context, n dispatch.Name, stamp Stamp
 	return at, err
 }
 
-func (c *Client) append(ctx context.Context, a *dispatch.Append, writer, sequence uint64, events [][]byte) (_ Cursor, err error) {
-	size, err := measure(events)
+func (c *Client) submit(ctx context.Context, a *dispatch.Append, writer, sequence uint64, events content) (_ Cursor, err error) {
+	bytes, isWrapped, err := events.measure(c.formOf(a.Topic))
 	if err = cmp.Or(err, c.ready()); err != nil {
 		return Cursor{}, a.Explain(err)
 	}
 	if ctx.Err() != nil {
 		return Cursor{}, a.Leave(ctx.Err())
 	}
+	size := int64(max(bytes+events.count(), minAppend))
 	now := c.node.Env.Boot()
 	if !c.room.take(a.Name, size, now) {
 		c.node.Meters().Refusals.Add(1)
 		return Cursor{}, a.Explain(fmt.Errorf("%w: this client has too many appends waiting, of at most %d MiB", partition.ErrBusy, maxAppending>>20))
 	}
 	defer func() { c.room.give(a.Name, size, now, err == nil) }()
-	a.Batch = logpb.Encode(events, c.node.Compresses(a.Topic))
+	a.Batch = events.encode(bytes, isWrapped, c.node.Compresses(a.Topic))
+	a.HasRecords, a.Convert = isWrapped, convertBatch
 	a.Batch.Writer, a.Batch.Sequence = writer, sequence
 	if timeout := live.Remaining(ctx, math.MinInt64); timeout != math.MinInt64 {
 		a.Deadline = now + min(timeout, math.MaxInt64/2)
@@ -120,20 +126,6 @@ func (c *Client) append(ctx context.Context, a *dispatch.Append, writer, sequenc
 		return Cursor{}, a.Err
 	}
 	return Cursor{TopicID: a.TopicID, Epoch: a.At.Epoch, Offset: a.At.Offset}, nil
-}
-
-func measure(events [][]byte) (size int64, _ error) {
-	for _, event := range events {
-		size += int64(len(event))
-	}
-	switch {
-	case len(events) == 0:
-		return 0, fmt.Errorf("%w: there are no events to append", partition.ErrInvalid)
-	case size > storage.MaxBytes || len(events) > storage.MaxEvents:
-		return 0, fmt.Errorf("%w: the append has %d events with %d bytes, want at most %d with %d: nothing was stored",
-			partition.ErrTooLarge, len(events), size, storage.MaxEvents, storage.MaxBytes)
-	}
-	return max(size+int64(len(events)), minAppend), nil
 }
 
 // appendRoom shares a client's memory among partitions, so that the appends for one that is down leave room for the others.

@@ -74,8 +74,14 @@ func ParseCursor(text string) (Cursor, error) {
 
 // Event is one event that was read.
 type Event struct {
-	// Data is what was appended. You may keep it, but must not change it.
-	Data   []byte
+	// Data is the value that was appended. You may keep it, but must not change it. The same goes for Key and Headers.
+	Data []byte
+	// Key, Headers and ProducedAt are those of the event's [Record], if the topic has the setting log.records=true. There a
+	// nil Key or Data differs from an empty one.
+	Key        []byte
+	Headers    []Header
+	ProducedAt time.Time
+
 	Offset uint64
 	// Time is when the leader stored the event, to the millisecond.
 	Time time.Time
@@ -87,7 +93,7 @@ type Event struct {
 }
 
 // LostError says that a cursor's place is gone: its events have expired, a loss was accepted, or the topic was deleted
-// and created again. It matches [partition.ErrCursorLost].
+// and created again. It also stands for an event that should be a record, but is malformed. It matches [partition.ErrCursorLost].
 type LostError struct {
 	// Why says which of these has happened.
 	Why string

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 const (
@@ -50,6 +51,7 @@ type Producer struct {
 	client *Client
 	topic  string
 	writer uint64
+	hash   KeyHash
 
 	mu    sync.Mutex
 	lanes map[uint32]*lane
@@ -94,6 +96,8 @@ type producedEvents struct {
 	batch logpb.Batch
 	done  []func(Cursor, error)
 	bytes int
+	// isWrapped means that the events are encoded as records.
+	isWrapped bool
 	// isRipe means that the batch needn't wait for the outcomes of earlier ones.
 	isRipe bool
 	// calls wait for this batch. stopsLane means that it also contains an event from Send or SendWait, whose
@@ -107,6 +111,11 @@ type producedEvents struct {
 	wave          uint64
 }
 
+// takes reports whether an event of a size and a form may join the batch.
+func (b *producedEvents) takes(size int, f form) bool {
+	return b.bytes+size <= producedBatch && (f == formUnknown || b.isWrapped == (f == formRecords))
+}
+
 // flush waits for the open batches up to a sequence.
 type flush struct {
 	upTo, open uint64
@@ -115,8 +124,12 @@ type flush struct {
 
 // Producer returns a new producer for a topic. Events of different producers have no order among each other.
 // See also [SharedProducer].
-func (c *Client) Producer(topic string) *Producer {
-	p := &Producer{client: c, topic: topic, lanes: map[uint32]*lane{}}
+func (c *Client) Producer(topic string) *Producer { return c.ProducerWithHash(topic, XXH64) }
+
+// ProducerWithHash is like [Client.Producer], but chooses the partitions of keys with another hash. All producers of a
+// topic must use the same one, or the events of a key end up in several partitions.
+func (c *Client) ProducerWithHash(topic string, hash KeyHash) *Producer {
+	p := &Producer{client: c, topic: topic, hash: hash, lanes: map[uint32]*lane{}}
 	if c.err == nil {
 		p.writer = c.node.NewWriter()
 	}
@@ -158,12 +171,19 @@ func (p *Producer) SendWait(ctx context.Context, partition uint32, event []byte,
 
 // add also returns how many batches had ended.
 func (p *Producer) add(name dispatch.Name, event []byte, done func(Cursor, error)) (ended uint64, _ error) {
-	if _, err := measure([][]byte{event}); err != nil || p.client.err != nil {
-		return 0, cmp.Or(err, p.client.err)
+	r, f := &Record{Data: event}, formUnknown
+	if r.wrappedSize() > storage.MaxBytes { // whether it fits depends on the topic
+		f = formPlain
+		if p.client.formOf(p.topic) == formRecords {
+			f = formRecords
+		}
+	}
+	if err := cmp.Or(checkSize(1, r.size(f == formRecords)), p.client.err); err != nil {
+		return 0, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b, err := p.enqueue(name, event, done)
+	b, err := p.enqueue(name, r, f, done)
 	if err == nil {
 		b.stopsLane = true
 	}
@@ -171,12 +191,13 @@ func (p *Producer) add(name dispatch.Name, event []byte, done func(Cursor, error
 }
 
 // enqueue copies an event into its lane's last batch, and returns that batch. The caller holds the lock.
-func (p *Producer) enqueue(name dispatch.Name, event []byte, done func(Cursor, error)) (*producedEvents, error) {
+// f is formUnknown for a small, bare value, which fits into a batch of either form. That saves Send a look at the topic.
+func (p *Producer) enqueue(name dispatch.Name, r *Record, f form, done func(Cursor, error)) (*producedEvents, error) {
 	if p.refusal = p.client.ready(); p.refusal != nil {
 		p.client.node.Meters().Producers.Failed.Add(1)
 		return nil, p.refusal
 	}
-	l, size := p.lanes[name.Partition], len(event)+producedOverhead
+	l, size := p.lanes[name.Partition], r.size(f == formRecords)+producedOverhead
 	if l == nil {
 		l = &lane{name: name}
 	}
@@ -193,9 +214,12 @@ func (p *Producer) enqueue(name dispatch.Name, event []byte, done func(Cursor, e
 	if err := p.startActor(); err != nil {
 		return nil, err
 	}
-	if count := len(l.batches); count == l.sent || l.batches[count-1].bytes+size > producedBatch {
+	if count := len(l.batches); count == l.sent || !l.batches[count-1].takes(size, f) {
 		p.made++
-		b := &producedEvents{batch: logpb.Batch{Writer: p.writer, Sequence: p.made}}
+		if f == formUnknown {
+			f = p.client.formOf(p.topic)
+		}
+		b := &producedEvents{batch: logpb.Batch{Writer: p.writer, Sequence: p.made}, isWrapped: f != formPlain}
 		if count > l.sent { // the last batch is full, so this one probably will be
 			b.batch.Events = make([]byte, 0, producedBatch)
 			b.isRipe = true // or the end of a large burst would take another round trip
@@ -206,7 +230,7 @@ func (p *Producer) enqueue(name dispatch.Name, event []byte, done func(Cursor, e
 	if body := b.batch.Events; cap(body)-len(body) < size {
 		b.batch.Events = slices.Grow(body, len(body)+size)
 	}
-	b.batch.Events, b.batch.Count, b.done = logpb.AppendEvents(b.batch.Events, event), b.batch.Count+1, append(b.done, done)
+	b.batch.Events, b.batch.Count, b.done = r.appendTo(b.batch.Events, b.isWrapped), b.batch.Count+1, append(b.done, done)
 	b.bytes, l.bytes, p.bytes = b.bytes+size, l.bytes+size, p.bytes+size
 	b.isRipe = b.isRipe || b.bytes >= ripeBatch
 	p.wake(l)

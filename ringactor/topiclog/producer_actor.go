@@ -231,6 +231,7 @@ func (a *producerActor) send(ctx actor.Context, l *lane, b *producedEvents, foll
 	node := a.client.node
 	b.hasOutcome = false
 	b.append = &dispatch.Append{Name: l.name, Batch: &b.batch, Stamped: true, OnlyCall: true, Follows: follows, Deadline: node.Env.Boot() + deliveryTimeout}
+	b.append.HasRecords, b.append.Convert = b.isWrapped, convertBatch
 	ctx.Request(node.PID, b.append)
 }
 

@@ -10,17 +10,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
-
-// Record is an event for [Producer.Produce], and says which partition it goes to.
-type Record struct {
-	// Key chooses the partition, as [Producer.PartitionFor] does. It isn't stored.
-	Key []byte
-	// Partition is used if Key is nil.
-	Partition uint32
-	// Data is the event.
-	Data []byte
-}
 
 // produceCall collects the outcomes for one call of Produce. They are kept apart from the lanes, where another
 // caller's Resume would erase a failure. The producer's mutex guards all fields.
@@ -40,10 +31,12 @@ type produceCall struct {
 // The errors are those of [Client.Append]. After [partition.ErrUnknownOutcome] some of the events may be stored, or may
 // still be on their way, but none without the call's earlier events for its partition. After any other error none is stored.
 //
+// A plain topic drops the keys and the times of the records, and refuses headers with [partition.ErrInvalid].
+//
 // A failure needs no [Producer.Resume], so you can simply call Produce again. Only if an event from Send or SendWait has
 // stopped a partition does Produce fail with [ErrProducerStopped] too.
 func (p *Producer) Produce(ctx context.Context, records ...Record) error {
-	partitions, err := p.partitionsOf(ctx, records)
+	partitions, f, err := p.plan(ctx, records)
 	if err != nil {
 		return fmt.Errorf("topic %.249q: %w", p.topic, err)
 	}
@@ -52,7 +45,7 @@ func (p *Producer) Produce(ctx context.Context, records ...Record) error {
 	c := &produceCall{}
 	for i := 0; i < len(records) && c.failure == nil; i++ {
 		name := dispatch.Name{Topic: p.topic, Partition: partitions[i]}
-		if err := p.addFor(ctx, c, name, records[i].Data); err != nil {
+		if err := p.addFor(ctx, c, name, &records[i], f); err != nil {
 			c.failure = cmp.Or(c.failure, name.Explain(err))
 		}
 	}
@@ -67,38 +60,48 @@ func (p *Producer) Produce(ctx context.Context, records ...Record) error {
 	return c.failure
 }
 
-// partitionsOf checks all records before any is sent. It reads the topic's size once, so that equal keys stay together.
-func (p *Producer) partitionsOf(ctx context.Context, records []Record) (partitions []uint32, err error) {
+// plan checks all records before any is sent, and returns their partitions and the form for enqueue. It reads the topic's
+// size once, so that equal keys stay together.
+func (p *Producer) plan(ctx context.Context, records []Record) (partitions []uint32, f form, err error) {
 	if err := p.client.ready(); err != nil {
-		return nil, err
+		return nil, f, err
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, fmt.Errorf("%w: the events were not sent: %w", partition.ErrUnavailable, err)
+		return nil, f, fmt.Errorf("%w: the events were not sent: %w", partition.ErrUnavailable, err)
 	}
 	var count uint32
 	partitions = make([]uint32, len(records))
-	for i, r := range records {
-		if _, err := measure([][]byte{r.Data}); err != nil {
-			return nil, fmt.Errorf("record %d: %w", i, err)
-		}
-		if r.Key == nil {
-			partitions[i] = r.Partition
-			continue
-		}
-		if count == 0 {
-			if count, err = p.awaitPartitionCount(ctx); err != nil {
-				return nil, err
+	for i := range records {
+		r := &records[i]
+		if count == 0 && r.dependsOnTopic() {
+			if count, f, err = p.awaitTopic(ctx); err != nil {
+				return nil, f, err
 			}
 		}
-		partitions[i] = partitionOfKey(r.Key, count)
+		if f == formPlain && len(r.Headers) > 0 {
+			return nil, f, fmt.Errorf("record %d: %w", i, errPlainTopic)
+		}
+		if err := checkSize(1, r.size(f == formRecords)); err != nil {
+			return nil, f, fmt.Errorf("record %d: %w", i, err)
+		}
+		partitions[i] = r.Partition
+		if r.Key != nil {
+			partitions[i] = p.hash.partitionOf(r.Key, count)
+		}
 	}
-	return partitions, nil
+	return partitions, f, nil
+}
+
+// dependsOnTopic reports whether a producer must know the topic before it can take the record. That includes a value
+// which only just fits into a plain topic.
+func (r *Record) dependsOnTopic() bool {
+	return r.Key != nil || len(r.Headers) > 0 || !r.ProducedAt.IsZero() || len(r.Data) == storage.MaxBytes
 }
 
 // addFor adds one event of a call, unless the call fails while it waits for room. The caller holds the lock.
-func (p *Producer) addFor(ctx context.Context, c *produceCall, name dispatch.Name, event []byte) error {
+func (p *Producer) addFor(ctx context.Context, c *produceCall, name dispatch.Name, r *Record, f form) error {
 	for c.failure == nil {
-		b, err := p.enqueue(name, event, nil)
+		b, err := p.enqueue(name, r, f, nil)
 		if err == nil {
 			c.join(b)
 			return nil

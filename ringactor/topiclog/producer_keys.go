@@ -2,7 +2,9 @@ package topiclog
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -11,8 +13,44 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
 
-// PartitionFor returns the partition for a key: the key's XXH64 hash with seed 0, modulo the topic's number of partitions.
-// That formula will never change. When the topic grows, keys move to other partitions, so a key's newer events can be
+// KeyHash says how a producer finds the partition of a key. The formulas will never change, because the order of stored
+// events depends on them.
+type KeyHash uint8
+
+const (
+	// XXH64 is the default: the key's XXH64 hash with seed 0, modulo the topic's number of partitions.
+	XXH64 KeyHash = iota
+	// Murmur2 chooses the partition that Kafka's Java client does: the lower 31 bits of the key's 32-bit MurmurHash2 with
+	// seed 0x9747b28c, modulo the topic's number of partitions.
+	Murmur2
+)
+
+func (h KeyHash) partitionOf(key []byte, count uint32) uint32 {
+	if h == Murmur2 {
+		return (murmur2(key) & math.MaxInt32) % count
+	}
+	return uint32(xxhash.Sum64(key) % uint64(count))
+}
+
+func murmur2(key []byte) uint32 {
+	const seed, multiplier = 0x9747b28c, 0x5bd1e995
+	hash := seed ^ uint32(len(key))
+	for ; len(key) >= 4; key = key[4:] {
+		word := binary.LittleEndian.Uint32(key) * multiplier
+		word = (word ^ word>>24) * multiplier
+		hash = hash*multiplier ^ word
+	}
+	if len(key) > 0 {
+		var tail [4]byte
+		copy(tail[:], key)
+		hash = (hash ^ binary.LittleEndian.Uint32(tail[:])) * multiplier
+	}
+	hash = (hash ^ hash>>13) * multiplier
+	return hash ^ hash>>15
+}
+
+// PartitionFor returns the partition for a key, by the producer's [KeyHash].
+// When the topic grows, keys move to other partitions, so a key's newer events can be
 // read before its older ones.
 //
 // It returns at once, so an actor may call it. Errors: [partition.ErrUnavailable] if this node doesn't know the topic. That
@@ -25,12 +63,7 @@ func (p *Producer) PartitionFor(key []byte) (uint32, error) {
 	if count == 0 {
 		return 0, fmt.Errorf("%w: topic %.249q doesn't exist, or this node hasn't heard of it yet", partition.ErrUnavailable, p.topic)
 	}
-	return partitionOfKey(key, count), nil
-}
-
-// partitionOfKey is a format: the order of stored events depends on it.
-func partitionOfKey(key []byte, count uint32) uint32 {
-	return uint32(xxhash.Sum64(key) % uint64(count))
+	return p.hash.partitionOf(key, count), nil
 }
 
 // partitionCount returns 0 if the node doesn't know the topic.
@@ -39,14 +72,15 @@ func (p *Producer) partitionCount() uint32 {
 	return t.GetPartitions()
 }
 
-// awaitPartitionCount asks the metadata's majority about a topic that the node doesn't know.
-func (p *Producer) awaitPartitionCount(ctx context.Context) (count uint32, err error) {
+// awaitTopic returns the topic's number of partitions and its form. It asks the metadata's majority about a topic that the
+// node doesn't know.
+func (p *Producer) awaitTopic(ctx context.Context) (count uint32, f form, err error) {
 	_, err = p.client.callFor(ctx, p.topic, 0).repeat(ctx, func() (*logpb.Answer, error) {
-		count = p.partitionCount()
-		if count == 0 {
+		count, f = p.partitionCount(), p.client.formOf(p.topic)
+		if count == 0 || f == formUnknown {
 			return nil, dispatch.ErrMustRefresh
 		}
 		return nil, nil
 	})
-	return count, err
+	return count, f, err
 }

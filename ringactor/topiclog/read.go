@@ -20,6 +20,8 @@ import (
 const (
 	// A client refuses readers beyond maxReaders.
 	maxReaders = 16384
+	// A page takes no further event once it has maxPageHeaders, because a header of two bytes needs forty in memory.
+	maxPageHeaders = 1 << 18
 	// copyPause is the time between two rounds of asking the followers while the leader doesn't serve a reader.
 	copyPause = time.Second
 	// copyTimeout is short, because a follower never waits for events, and the leader may be back soon.
@@ -197,19 +199,42 @@ func (f *fetch) run(ctx context.Context) (Page, error) {
 	if page.Events = f.spare[:0]; f.spare == nil {
 		page.Events = make([]Event, 0, min(count, storage.MaxEvents))
 	}
-	for _, packed := range answer.Batches {
-		batch, err := packed.Unpack()
-		if err != nil || batch.Offset != page.Next.Offset {
-			return Page{}, f.name.Explain(cmp.Or(err, errors.New("its leader has answered with other events than were asked for")))
-		}
-		at, written := &page.Next, time.UnixMilli(batch.Time)
-		for _, data := range batch.Events {
-			at.Epoch, at.Offset = batch.Epoch, at.Offset+1
-			page.Events = append(page.Events, Event{Data: data, Offset: at.Offset - 1, Time: written, Next: *at, Behind: end - at.Offset})
-		}
+	if err := f.unpack(&page, answer.Batches, end); err != nil {
+		return Page{}, f.name.Explain(err)
 	}
 	f.settleLoan(&page)
 	return page, nil
+}
+
+// unpack adds the events of some batches to a page. end is the offset from which Behind is counted. The page ends early
+// before a malformed record, which is an error only if it comes first.
+func (f *fetch) unpack(page *Page, batches []*logpb.Batch, end uint64) error {
+	var records unwrapper
+	hasRecords := f.route.HasRecords()
+	for _, packed := range batches {
+		batch, err := packed.Unpack()
+		if err != nil || batch.Offset != page.Next.Offset {
+			return cmp.Or(err, errors.New("its leader has answered with other events than were asked for"))
+		}
+		written := time.UnixMilli(batch.Time)
+		for _, data := range batch.Events {
+			next := Cursor{TopicID: page.Next.TopicID, Epoch: batch.Epoch, Offset: page.Next.Offset + 1}
+			last := len(page.Events)
+			page.Events = append(page.Events, Event{Data: data, Offset: page.Next.Offset, Time: written, Next: next, Behind: end - next.Offset})
+			if hasRecords && !records.unwrap(&page.Events[last]) {
+				page.Events = slices.Delete(page.Events, last, last+1)
+				if last > 0 {
+					return nil
+				}
+				return &LostError{Why: fmt.Sprintf("the event at offset %d is not a record that this version can read", page.Next.Offset), Next: next}
+			}
+			page.Next = next
+			if records.headers >= maxPageHeaders {
+				return nil
+			}
+		}
+	}
+	return nil
 }
 
 // share returns the size that a page may have without a loan.

@@ -20,6 +20,7 @@ const (
 	MaxBytes    = prefix + "max_bytes"
 	Compression = prefix + "compression"
 	Protected   = prefix + "protected" // the metadata enforces it
+	Records     = prefix + "records"   // fixed at creation; see RecordsID
 )
 
 // A smaller limit is more likely a slip than a wish, and it would delete nearly everything.
@@ -52,7 +53,7 @@ func Parse(settings map[string]string) (Retention, error) {
 			r.MaxAge, err = parseAge(settings[key])
 		case MaxBytes:
 			r.MaxBytes, err = parseBytes(settings[key])
-		case Protected:
+		case Protected, Records:
 			if settings[key] != "true" && settings[key] != "false" {
 				return Retention{}, fmt.Errorf("the setting %s is %.50q: want true or false", key, settings[key])
 			}
@@ -70,7 +71,7 @@ func Parse(settings map[string]string) (Retention, error) {
 
 // CheckKey refuses a key that begins with "log.", in upper or lower case, unless this version knows it.
 func CheckKey(key string) error {
-	known := []string{MaxAge, MaxBytes, Compression, Protected}
+	known := []string{MaxAge, MaxBytes, Compression, Protected, Records}
 	if !slices.Contains(known, key) && strings.HasPrefix(strings.ToLower(key), prefix) {
 		return fmt.Errorf("the setting %.50q is unknown: keys that begin with %q belong to the library, which has %s", key, prefix, strings.Join(known, ", "))
 	}
@@ -80,6 +81,9 @@ func CheckKey(key string) error {
 // Level returns the feature level that a valid setting needs, or 0 if every version with settings can read it. A leader
 // that can't read one of the library's settings ignores them all.
 func Level(key, value string) uint32 {
+	if key == Records {
+		return featurelevel.Records
+	}
 	if key == Protected {
 		return featurelevel.ProtectedTopics
 	}

@@ -11,7 +11,9 @@ const (
 	// frames of batches and for the allocator's rounding.
 	pageBudget = 56 << 20
 	// eventOverhead is the size of a topiclog.Event, which can be many times that of its data.
-	eventOverhead = 96
+	eventOverhead = 168
+	// headerOverhead is the size of a topiclog.Header.
+	headerOverhead = 40
 )
 
 // buffer holds the events that are fetched but not handled yet. Without it, small pages would make the log read the same
@@ -20,6 +22,15 @@ type buffer struct {
 	rest topiclog.Page
 	// meanBytes is the mean size of the events in the last fetch.
 	meanBytes int
+}
+
+// sizeOf returns the memory that an event takes beyond eventOverhead.
+func sizeOf(e *topiclog.Event) int {
+	size := len(e.Data) + len(e.Key)
+	for _, h := range e.Headers {
+		size += headerOverhead + len(h.Key) + len(h.Value)
+	}
+	return size
 }
 
 func (b *buffer) isEmpty() bool { return len(b.rest.Events) == 0 }
@@ -41,7 +52,7 @@ func (b *buffer) fetchBytes(share int) int {
 func (b *buffer) fill(page topiclog.Page, share int) {
 	size := 0
 	for i := range page.Events {
-		size += len(page.Events[i].Data)
+		size += sizeOf(&page.Events[i])
 	}
 	b.rest = page
 	b.meanBytes = size / len(page.Events)
@@ -56,7 +67,7 @@ func (b *buffer) take(maxEvents, maxBytes int) topiclog.Page {
 	events := b.rest.Events
 	count := 0
 	for count < min(maxEvents, len(events)) {
-		maxBytes -= max(len(events[count].Data), 1)
+		maxBytes -= max(sizeOf(&events[count]), 1)
 		if maxBytes < 0 {
 			break
 		}

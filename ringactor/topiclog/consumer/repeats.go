@@ -19,7 +19,7 @@ func (w *worker) takePage(maxEvents int) topiclog.Page {
 		return w.buffer.take(maxEvents, w.pageBytes)
 	}
 	last, next := w.lastEvent, w.buffer.rest.Events[0]
-	fits := last != nil && w.maxEvents == 0 && max(len(last.Data), 1)+max(len(next.Data), 1) <= w.pageBytes
+	fits := last != nil && w.maxEvents == 0 && max(sizeOf(last), 1)+max(sizeOf(&next), 1) <= w.pageBytes
 	if fits && test.Faults.Draw(boundary.Occasion{Actor: w.who(), What: "the start of a page"}, boundary.RepeatedEvent).Sort != "" {
 		test.Tell(boundary.Line{Actor: w.who(), IsFault: true}, "offset %d comes again, in a page with later events", last.Offset)
 		w.buffer.rest.Events = slices.Insert(w.buffer.rest.Events, 0, *last)

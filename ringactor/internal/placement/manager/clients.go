@@ -133,7 +133,7 @@ func (c *topicClients) write(ctx actor.Context, w *nodeview.WriteTopics, done fu
 	}
 	level, _ := metadata.CommandLevel(command)
 	if update, ok := command.(*metadata.UpdateTopicConfig); ok {
-		if err := checkSettings(c.m.cache.state.Topic(update.Name), update.SetSettings, update.RemoveSettings); err != nil {
+		if err := checkChange(c.m.cache.state.Topic(update.Name), update); err != nil {
 			done(nil, c.refuse(partition.CodeInvalid, "topic %q: %v", update.Name, err))
 			return
 		}

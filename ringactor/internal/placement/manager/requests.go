@@ -101,6 +101,10 @@ func (r *topicRequests) checkLevel(change topicChange) *partition.Failed {
 	case *partition.GrowTopic:
 		what = "adding partitions"
 	case *partition.CreateTopic:
+		c, failure := r.settleRecords(c)
+		if failure != nil {
+			return failure
+		}
 		switch newest, itsLevel := newestSetting(settingsOf(c)); {
 		case newest != nil:
 			needed, what = itsLevel, "the setting "+newest.Key+"="+newest.Value

@@ -25,12 +25,18 @@ const (
 	TagPartitionActors = "cluster$partition-actors"
 )
 
+// tagRecords is the one of a node's patterns whose new topics have records by default.
+const tagRecords = "cluster$records"
+
 // TopicTags returns the tags by which a node declares its topics and partition actors.
 func TopicTags(declarations []topichost.Declaration, kinds []topichost.ActorKind) map[string]string {
 	tags := map[string]string{}
 	add := func(tag, value string) { tags[tag] = strings.TrimPrefix(tags[tag]+","+value, ",") }
 	for _, d := range declarations {
 		add(TagTopics, d.Pattern)
+		if d.PrefersRecords {
+			tags[tagRecords] = d.Pattern
+		}
 	}
 	for _, k := range kinds {
 		add(TagPartitionActors, k.Name)

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
@@ -31,6 +32,15 @@ func checkSettings(t *metadata.Topic, set []*metadata.TopicSetting, remove []str
 		}
 	}
 	return err
+}
+
+// checkChange is checkSettings for a topic that exists. t may be nil, because the node's copy of the metadata can lag.
+func checkChange(t *metadata.Topic, update *metadata.UpdateTopicConfig) error {
+	setsRecords := slices.ContainsFunc(update.SetSettings, func(s *metadata.TopicSetting) bool { return s.GetKey() == logsettings.Records })
+	if setsRecords || slices.Contains(update.RemoveSettings, logsettings.Records) {
+		return errRecordsAreFixed
+	}
+	return checkSettings(t, update.SetSettings, update.RemoveSettings)
 }
 
 // newestSetting returns the setting that needs the highest feature level, and that level. It returns nil and 0 if every

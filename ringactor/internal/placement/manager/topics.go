@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -78,7 +79,7 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 	case t != nil && request.GetAdopt() && (!t.Tracked || t.Partitions != request.GetPartitions()):
 		r.confirm(ctx, t.Name, failed(partition.CodeAlreadyExists, "topic %q already exists, so nothing was adopted", t.Name), done)
 		return
-	case t != nil && bytes.Equal(t.GetId(), request.GetId()): // an earlier attempt created it
+	case t != nil && wasCreatedBy(t, request):
 		created := topicMessage(t, nil)
 		if t.GetPartitions() <= metadata.PartitionsPerCommand {
 			created = topicWithPartitions(state, t)
@@ -98,6 +99,11 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 		done(ctx, failed(partition.CodeInvalid, "topic %q with replication factor %d: want 1 to %d", request.GetName(), factor, metadata.MaxReplicationFactor))
 		return
 	}
+	request, failure := r.settleRecords(request)
+	if failure != nil {
+		done(ctx, failure)
+		return
+	}
 	t = &metadata.Topic{Name: request.GetName(), ReplicationFactor: factor, MinIsr: cmp.Or(request.GetMinIsr(), factor/2+1), Tracked: state.WouldTrack(request.GetName())}
 	command := &metadata.CreateTopic{
 		Name: t.Name, ReplicationFactor: factor, MinIsr: t.MinIsr, UncleanElection: request.GetUncleanElection(), Id: request.GetId(), EpochFloor: &floor,
@@ -106,7 +112,7 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 	if t.Tracked && !request.GetAdopt() {
 		command.Cluster = r.m.cfg.topicCluster()
 	}
-	failure := cmp.Or(r.checkLevel(request), r.checkNew(t, request.GetAdopt()))
+	failure = cmp.Or(r.checkLevel(request), r.checkNew(t, request.GetAdopt()))
 	if failure == nil {
 		command.Assignments, failure = r.m.controller.assign(t, 0, request.GetPartitions())
 	}
@@ -115,6 +121,11 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 		return
 	}
 	r.proposeCreation(ctx, command, done)
+}
+
+// wasCreatedBy reports whether an earlier attempt at a request has created a topic. The controller may have marked its id.
+func wasCreatedBy(t *metadata.Topic, request *partition.CreateTopic) bool {
+	return bytes.Equal(t.GetId(), request.GetId()) || !request.GetAdopt() && bytes.Equal(t.GetId(), logsettings.RecordsID(request.GetId()))
 }
 
 // checkNew refuses a new topic if its settings are invalid, or if it comes too early. Whether a topic is tracked is

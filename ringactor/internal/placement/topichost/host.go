@@ -28,6 +28,8 @@ type Declaration struct {
 	Stored  func(context.Context, topic.Host) ([]topic.Key, error)
 	// IsBuiltIn means that Props and Stored contain no code of the app.
 	IsBuiltIn bool
+	// PrefersRecords makes log.records=true the default for the new topics to which this declaration applies.
+	PrefersRecords bool
 }
 
 // Config configures a host.

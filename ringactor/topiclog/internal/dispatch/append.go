@@ -23,6 +23,10 @@ type Append struct {
 	Name
 	// Batch has the events, the writer and the sequence. Sequences begin above 0, unless the app has chosen them.
 	Batch *logpb.Batch
+	// HasRecords says that the events are wrapped as records. If the topic turns out to have the other form, Convert
+	// returns a batch to send instead, or the error with which the append ends.
+	HasRecords bool
+	Convert    func(b *logpb.Batch, toRecords bool) (*logpb.Batch, error)
 	// These three are the fields of logpb.Append.
 	Stamped, OnlyCall bool
 	Follows           *uint64
@@ -89,6 +93,18 @@ func (a *Append) Leave(cause error) error {
 func (a *Append) isGone() bool { return a.flags.Load()&gone != 0 }
 
 type stamp struct{ writer, sequence uint64 }
+
+// fit gives the batch the form of the topic that it is about to be sent to.
+func (a *Append) fit(r Route) error {
+	if a.HasRecords == r.HasRecords() || a.doubtEpoch != 0 { // one that is in doubt never goes to another topic
+		return nil
+	}
+	converted, err := a.Convert(a.Batch, r.HasRecords())
+	if err == nil {
+		a.Batch, a.HasRecords = converted, r.HasRecords()
+	}
+	return err
+}
 
 // attempt fills in the message for a leader. end is a recent end of its log.
 func (a *Append) attempt(m *logpb.Append, r Route, end *logpb.Mark, now time.Duration) {

@@ -220,6 +220,9 @@ func (d *Dispatcher) Compresses(name string) bool {
 	})
 }
 
+// HasRecords reports whether the topic's events are records.
+func (r Route) HasRecords() bool { return logsettings.HasRecordsHex(r.Key.TopicID) }
+
 // HasLevel reports whether a node knows the requests of feature level 8.
 func (r Route) HasLevel(node uint64) bool {
 	return r.Table.State.Node(node).GetFeatureLevel() >= featurelevel.LogRepair

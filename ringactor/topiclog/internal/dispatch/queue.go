@@ -233,6 +233,9 @@ var errNoChains = fmt.Errorf("%w: a stamp can name the sequence that it follows 
 func (q *queue) send(ctx actor.Context, r Route, now time.Duration) (wakeAt time.Duration) {
 	wakeAt, ready := never, 0
 	q.sweep(ctx, func(a *Append) error {
+		if err := a.fit(r); err != nil {
+			return err
+		}
 		switch {
 		case a.doubtEpoch != 0 && a.TopicID != r.Key.TopicID:
 			return ErrDeleted

@@ -75,14 +75,19 @@ func AppendEvents(body []byte, events ...[]byte) []byte {
 
 // Encode returns a batch with a copy of some events, which is compressed if that is wanted and saves an eighth.
 func Encode(events [][]byte, compress bool) *Batch {
-	b := &Batch{Count: uint32(len(events))}
+	return Build(len(events), compress, func(body []byte) []byte { return AppendEvents(body, events...) })
+}
+
+// Build is [Encode] for events that fill appends to an empty body, each after its length.
+func Build(count int, compress bool, fill func(body []byte) []byte) *Batch {
+	b := &Batch{Count: uint32(count)}
 	if !compress {
-		b.Events = AppendEvents(nil, events...)
+		b.Events = fill(nil)
 		return b
 	}
 	buffer := scratch.Get().(*[]byte)
 	defer scratch.Put(buffer)
-	*buffer = AppendEvents((*buffer)[:0], events...)
+	*buffer = fill((*buffer)[:0])
 	b.Events = *buffer
 	b.Compress()
 	if !b.Compressed {

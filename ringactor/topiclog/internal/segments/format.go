@@ -3,6 +3,7 @@ package segments
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
@@ -19,6 +20,10 @@ const (
 	writersMagic   = "RVTWRT01"
 	landmarksMagic = "RVTMRK01"
 	brokerMagic    = "events1\n" // of the example broker, whose files are refused
+
+	// A log with records has recordsDigit in place of the 0 in these magics, as in RVTLOG12, and is otherwise the same.
+	// Older releases refuse it, because they would pass its events off as plain ones.
+	recordsDigit, recordsDigitAt = "1", 6
 
 	slotSize          = 512
 	headSize          = 2 * slotSize
@@ -69,6 +74,8 @@ type state struct {
 	cut bool
 	// settled means that both slots have been synced, and differ at most in check, synced and run.
 	settled bool
+	// hasRecords repeats what the topic's id says.
+	hasRecords bool
 
 	// The remaining fields belong to version 2. saves counts the changes of the state, and is 0 in version 1.
 	saves uint64
@@ -93,6 +100,22 @@ type extent struct {
 }
 
 func (s *state) isVersion2() bool { return s.saves > 0 }
+
+// magic returns the variant of a head's magic that this state has.
+func (s *state) magic(plain string) string {
+	if !s.hasRecords {
+		return plain
+	}
+	return plain[:recordsDigitAt] + recordsDigit + plain[recordsDigitAt+1:]
+}
+
+// isKnownHeadMagic reports whether this program can read a head with that magic.
+func isKnownHeadMagic(magic string) bool {
+	records := state{hasRecords: true}
+	return slices.ContainsFunc([]string{headMagic, headMagic2, headMagic3, headMagic4}, func(plain string) bool {
+		return magic == plain || magic == records.magic(plain)
+	})
+}
 
 // encodeRecord returns a magic, some numbers, and their checksum.
 func encodeRecord(magic string, fields ...uint64) []byte {
@@ -129,7 +152,7 @@ func (s *state) encode() []byte {
 		uint64(s.start.pos), s.start.end.Epoch, s.start.end.Offset, uint64(s.check.pos), s.check.end.Epoch, s.check.end.Offset,
 		uint64(s.synced), uint64(s.run), flags}
 	if !s.isVersion2() {
-		return encodeRecord(headMagic, fields...)
+		return encodeRecord(s.magic(headMagic), fields...)
 	}
 	fields = append(fields, s.saves, s.safe, uint64(s.memo.at), uint64(s.memo.size), uint64(s.memo.sum))
 	magic := headMagic2
@@ -140,7 +163,7 @@ func (s *state) encode() []byte {
 	case s.isVersion3:
 		magic = headMagic3
 	}
-	return s.appendLandmarks(encodeRecord(magic, fields...))
+	return s.appendLandmarks(encodeRecord(s.magic(magic), fields...))
 }
 
 func (c cursor) fields() []uint64 { return []uint64{uint64(c.pos), c.end.Epoch, c.end.Offset} }
@@ -152,20 +175,21 @@ func decodeCursor(f []uint64) cursor {
 func decodeState(data []byte) (s state, ok bool) {
 	var f [24]uint64
 	isVersion3, size := false, stateSize2
+	s.hasRecords = len(data) > recordsDigitAt && data[recordsDigitAt] == recordsDigit[0]
 	switch {
-	case decodeRecord(data, headMagic4, f[:]):
+	case decodeRecord(data, s.magic(headMagic4), f[:]):
 		isVersion3, size = f[15]&flagJournaled != 0, stateSize4
-	case decodeRecord(data, headMagic3, f[:21]):
+	case decodeRecord(data, s.magic(headMagic3), f[:21]):
 		isVersion3 = true
-	case !decodeRecord(data, headMagic, f[:16]) && !decodeRecord(data, headMagic2, f[:21]):
-		return s, false
+	case !decodeRecord(data, s.magic(headMagic), f[:16]) && !decodeRecord(data, s.magic(headMagic2), f[:21]):
+		return state{}, false
 	}
 	s = state{
 		id: topic.ID(f[0]), salt: f[1], low: f[2], first: f[3], last: f[4], high: f[5], base: int64(f[6]),
 		start: decodeCursor(f[7:]), check: decodeCursor(f[10:]), synced: int64(f[13]), run: uint32(f[14]),
 		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0, journaled: f[15]&flagJournaled != 0,
 		isVersion3: isVersion3, saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
-		trimmed: decodeCursor(f[21:]),
+		trimmed: decodeCursor(f[21:]), hasRecords: s.hasRecords,
 	}
 	if s.isVersion2() {
 		s.landmarks = decodeLandmarks(data, size)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"regexp"
-	"slices"
 )
 
 // A log has two slots for its state. Only one of them is changed at a time, and always the newer one first. So a crash
@@ -64,7 +63,7 @@ func (l *log) load(ctx context.Context) (s state, _ headCondition, _ error) {
 		return newer, headUnsettled, nil
 	case hasOlder:
 		return older, headUnsettled, nil
-	case magic != "" && !slices.Contains([]string{headMagic, headMagic2, headMagic3, headMagic4}, magic):
+	case magic != "" && !isKnownHeadMagic(magic):
 		return s, 0, fmt.Errorf("%s has the format %s, and this program knows only those up to %s: run the newer version that has written it",
 			l.volume.describe(l.head), magic, headMagic4)
 	case string(data[:len(brokerMagic)]) == brokerMagic:

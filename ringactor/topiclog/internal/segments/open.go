@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -15,6 +16,7 @@ const smallSegment = 64 << 10
 
 func (l *log) open(ctx context.Context, key topic.Key, newID topic.ID, seen bool) error {
 	s, found, err := l.load(ctx)
+	s.hasRecords = logsettings.HasRecordsHex(key.TopicID)
 	l.state, l.lastTime = s, math.MinInt64
 	if err == nil && found == headUnsettled {
 		err = l.restoreSlots(ctx)
@@ -36,7 +38,7 @@ func (l *log) open(ctx context.Context, key topic.Key, newID topic.ID, seen bool
 		if err := l.clear(ctx, found, seen); err != nil {
 			return err
 		}
-		l.state, l.checkpoint = state{id: newID, salt: l.store.salt(newID)}, 0
+		l.state, l.checkpoint = state{id: newID, salt: l.store.salt(newID), hasRecords: s.hasRecords}, 0
 		l.segments = []segment{l.headSegment()}
 		l.writers.isNewLog = true
 		err = l.create(ctx, found)

@@ -1,0 +1,182 @@
+package topiclog
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+// Record is an event to be stored, for [Producer.Produce] and [Client.AppendRecords].
+//
+// A topic that was created with the setting log.records=true stores Key, Headers and ProducedAt with the event, and
+// tells a nil Key or Data from an empty one. They count towards [storage.MaxBytes], as do a few bytes for their lengths.
+// Any other topic is plain: it stores only Data, and refuses Headers.
+type Record struct {
+	// Key chooses the partition for Produce, as [Producer.PartitionFor] does.
+	Key []byte
+	// Partition is used by Produce if Key is nil.
+	Partition uint32
+	// Data is the event's value.
+	Data []byte
+	// Headers keep their order, and several may have the same key.
+	Headers []Header
+	// ProducedAt is optional, and is stored to the millisecond. [Client.Seek] and the retention ignore it.
+	ProducedAt time.Time
+}
+
+// Header is a named value beside an event's own, such as the id of a trace. A nil Value differs from an empty one.
+type Header struct {
+	Key   string
+	Value []byte
+}
+
+var errPlainTopic = fmt.Errorf("%w: the topic stores no keys and no headers, because it was created without the setting %s=true",
+	partition.ErrInvalid, logsettings.Records)
+
+// AppendRecords is like [Client.Append] for events with keys, headers or times, or like [Client.AppendStamped] unless
+// stamp is nil. It ignores the records' Partition. A plain topic drops their times, and refuses keys and headers with
+// [partition.ErrInvalid].
+func (c *Client) AppendRecords(ctx context.Context, topic string, partition uint32, stamp *Stamp, records ...Record) (Cursor, error) {
+	return c.append(ctx, dispatch.Name{Topic: topic, Partition: partition}, stamp, content{records: records})
+}
+
+// form says how a topic stores its events.
+type form uint8
+
+const (
+	// formUnknown is the form of a topic that the node hasn't heard of yet.
+	formUnknown form = iota
+	formPlain
+	formRecords
+)
+
+func (c *Client) formOf(topic string) form {
+	if c.err != nil {
+		return formUnknown
+	}
+	switch t, _ := c.node.View.Partition(topic, 0); {
+	case t == nil:
+		return formUnknown
+	case logsettings.HasRecords(t.Id):
+		return formRecords
+	}
+	return formPlain
+}
+
+// wraps reports whether to encode events as records, given their size in that form. That is done for an unknown topic
+// too, if they fit, because it loses nothing: [convertBatch] unwraps them if the topic turns out to be plain.
+func (f form) wraps(size int) bool {
+	return f == formRecords || f == formUnknown && size <= storage.MaxBytes
+}
+
+// convertBatch is called for a batch that doesn't have the form of its topic.
+func convertBatch(b *logpb.Batch, toRecords bool) (*logpb.Batch, error) {
+	switch {
+	case toRecords && b.Weight() > storage.MaxBytes:
+		return nil, fmt.Errorf("%w: as records, the events have more than %d bytes: nothing was stored", partition.ErrTooLarge, storage.MaxBytes)
+	case toRecords: // it was encoded for an earlier topic with this name, and has lost its keys
+		return nil, dispatch.ErrDeleted
+	}
+	unpacked, err := b.Unpack()
+	if err != nil {
+		return nil, err
+	}
+	var u unwrapper
+	for i, data := range unpacked.Events {
+		e := Event{Data: data}
+		if !u.unwrap(&e) || e.Key != nil || e.Headers != nil {
+			return nil, errPlainTopic
+		}
+		unpacked.Events[i] = e.Data
+	}
+	plain := logpb.Encode(unpacked.Events, b.Compressed)
+	plain.Writer, plain.Sequence = b.Writer, b.Sequence
+	return plain, nil
+}
+
+// size returns that of the record as an event.
+func (r *Record) size(isWrapped bool) int {
+	if isWrapped {
+		return r.wrappedSize()
+	}
+	return len(r.Data)
+}
+
+// appendTo adds the record to the body of a batch.
+func (r *Record) appendTo(body []byte, isWrapped bool) []byte {
+	body = binary.AppendUvarint(body, uint64(r.size(isWrapped)))
+	if isWrapped {
+		return r.appendWrapped(body)
+	}
+	return append(body, r.Data...)
+}
+
+// content is what one append stores: either bare values or records.
+type content struct {
+	values  [][]byte
+	records []Record
+}
+
+func (c content) count() int { return len(c.values) + len(c.records) }
+
+// measure decides whether the events are wrapped for a topic, and returns their size.
+func (c content) measure(f form) (size int, isWrapped bool, _ error) {
+	if f != formPlain {
+		size = c.size(true)
+	}
+	if isWrapped = f.wraps(size); isWrapped {
+		return size, true, checkSize(c.count(), size)
+	}
+	if slices.ContainsFunc(c.records, func(r Record) bool { return r.Key != nil || len(r.Headers) > 0 }) {
+		if f == formUnknown {
+			return 0, false, checkSize(c.count(), size)
+		}
+		return 0, false, errPlainTopic
+	}
+	size = c.size(false)
+	return size, false, checkSize(c.count(), size)
+}
+
+func (c content) size(isWrapped bool) (size int) {
+	for _, value := range c.values {
+		size += (&Record{Data: value}).size(isWrapped)
+	}
+	for i := range c.records {
+		size += c.records[i].size(isWrapped)
+	}
+	return size
+}
+
+// encode takes the results of measure.
+func (c content) encode(size int, isWrapped, compress bool) *logpb.Batch {
+	return logpb.Build(c.count(), compress, func(body []byte) []byte {
+		body = slices.Grow(body, size+3*c.count())
+		for _, value := range c.values {
+			body = (&Record{Data: value}).appendTo(body, isWrapped)
+		}
+		for i := range c.records {
+			body = c.records[i].appendTo(body, isWrapped)
+		}
+		return body
+	})
+}
+
+// checkSize checks the limits of a batch.
+func checkSize(count, size int) error {
+	switch {
+	case count == 0:
+		return fmt.Errorf("%w: there are no events to append", partition.ErrInvalid)
+	case size > storage.MaxBytes || count > storage.MaxEvents:
+		return fmt.Errorf("%w: the append has %d events with %d bytes, want at most %d with %d: nothing was stored",
+			partition.ErrTooLarge, count, size, storage.MaxEvents, storage.MaxBytes)
+	}
+	return nil
+}
