@@ -1,0 +1,198 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"math"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/cespare/xxhash/v2"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+const (
+	brokersActor = actors.ReservedPrefix + "kafka"
+	// sharedID is the id of the one broker as which all nodes pose behind a balancer. No node has it.
+	sharedID = 0
+	// topicsTag lists the patterns of the topics that a member stores. Package ringactor sets it.
+	topicsTag = actors.ReservedPrefix + "topics"
+)
+
+type broker = kmsg.MetadataResponseBroker
+
+// brokerView is what a node knows about the servers of the cluster. It never changes.
+type brokerView struct {
+	// list has the servers that take clients, and is never empty.
+	list []broker
+	// self is this node's entry, even while the list lacks it.
+	self broker
+	// isShared means that all nodes advertise the same address.
+	isShared bool
+	// isIsolated means that the node hears nobody, and isMinority that it counts at most half of the members as running.
+	isIsolated, isMinority bool
+	// patterns match the names of the topics that the running nodes store.
+	patterns []string
+}
+
+// forKey returns the broker for a key, such as a group. Any broker could serve it, but all nodes should name the same one,
+// and a key should move only if its broker comes or goes.
+func (v *brokerView) forKey(key string) broker {
+	hash := xxhash.Sum64String(key)
+	weight := func(b broker) uint64 { return mix(hash, uint64(b.NodeID)) }
+	return slices.MaxFunc(v.list, func(a, b broker) int { return cmp.Compare(weight(a), weight(b)) })
+}
+
+func (v *brokerView) has(id int32) bool {
+	return slices.ContainsFunc(v.list, func(b broker) bool { return b.NodeID == id })
+}
+
+// stores reports whether a new topic with this name would get replicas.
+func (v *brokerView) stores(topic string) bool {
+	return slices.ContainsFunc(v.patterns, func(pattern string) bool { return metadata.MatchTopic(pattern, topic) })
+}
+
+// mix hashes two numbers. Writers in stored logs depend on it, so it must never change.
+func mix(a, b uint64) uint64 {
+	var both [16]byte
+	binary.BigEndian.PutUint64(both[:8], a)
+	binary.BigEndian.PutUint64(both[8:], b)
+	return xxhash.Sum64(both[:])
+}
+
+// brokerID is the node's id if that fits into Kafka's 31 bits.
+func brokerID(node uint64) int32 {
+	if node <= math.MaxInt32 {
+		return int32(node)
+	}
+	return int32(mix(node, 0)%math.MaxInt32) + 1
+}
+
+func brokerAt(id int32, address string) (broker, bool) {
+	host, portText, _ := net.SplitHostPort(address)
+	port, err := strconv.ParseUint(portText, 10, 16)
+	return broker{NodeID: id, Host: host, Port: int32(port)}, err == nil
+}
+
+// brokers announces this node's server in a tag, and follows the tags of the other members.
+type brokers struct {
+	address string
+	view    atomic.Pointer[brokerView]
+
+	// mu guards the rest, and orders the changes of the tag.
+	mu          sync.Mutex
+	self        uint64
+	members     membership.View
+	isIsolated  bool
+	isWithdrawn bool
+	// hasTwin means that another node has had the same address. It stays set while the others restart.
+	hasTwin bool
+}
+
+func newBrokers(address string) *brokers {
+	b := &brokers{address: address, members: membership.View{}}
+	b.publish()
+	return b
+}
+
+// follow returns once the members are known.
+func (b *brokers) follow(ctx context.Context, node kafkalink.Node) error {
+	known := make(chan struct{})
+	markKnown := sync.OnceFunc(func() { close(known) })
+	receive := func(c actor.Context) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		switch m := c.Message().(type) {
+		case *actor.Started:
+			b.announce(node)
+			c.Request(node.Swim(), &membership.Subscribe{})
+			return
+		case *membership.Isolated:
+			b.isIsolated = m.Isolated
+		case *membership.Snapshot:
+			b.self = m.Self
+			defer markKnown()
+		}
+		b.members.Apply(c.Message())
+		b.publish()
+	}
+	if _, err := lifetime.Of(node.System()).Spawn(brokersActor, func() actor.Actor { return actor.ReceiveFunc(receive) }); err != nil {
+		return err
+	}
+	select {
+	case <-known:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// withdraw makes all nodes stop naming this one to their clients.
+func (b *brokers) withdraw(node kafkalink.Node) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.isWithdrawn = true
+	b.announce(node)
+	b.publish()
+}
+
+func (b *brokers) announce(node kafkalink.Node) {
+	change := &nodeview.ReplaceTags{Owns: func(tag string) bool { return tag == kafkalink.AddressTag }}
+	if !b.isWithdrawn {
+		change.Tags = map[string]string{kafkalink.AddressTag: b.address}
+	}
+	node.System().Root.Send(node.Swim(), change)
+}
+
+func (b *brokers) publish() {
+	v := &brokerView{isIsolated: b.isIsolated}
+	v.self, _ = brokerAt(brokerID(b.self), b.address)
+	running, dead, areAllTwins := 0, 0, true
+	for _, m := range b.members.Sorted() {
+		address := m.Tags[kafkalink.AddressTag]
+		switch {
+		case m.NodeId != b.self:
+			b.hasTwin = b.hasTwin || address == b.address
+		case b.isWithdrawn:
+			address = ""
+		default:
+			address = b.address
+		}
+		if m.State == membership.StateDead {
+			dead++
+		}
+		if !m.Up() {
+			continue
+		}
+		running++
+		v.patterns = append(v.patterns, strings.Split(m.Tags[topicsTag], ",")...)
+		if other, ok := brokerAt(brokerID(m.NodeId), address); ok {
+			v.list = append(v.list, other)
+			areAllTwins = areAllTwins && address == b.address
+		}
+	}
+	slices.Sort(v.patterns)
+	v.patterns = slices.Compact(v.patterns)
+	v.isMinority = dead > 0 && running <= dead
+	v.isShared = b.hasTwin && areAllTwins
+	if v.isShared {
+		v.self.NodeID = sharedID
+	}
+	if v.isShared || len(v.list) == 0 {
+		v.list = []broker{v.self}
+	}
+	b.view.Store(v)
+}

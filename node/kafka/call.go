@@ -1,0 +1,315 @@
+package kafka
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/access"
+)
+
+// A route serves one request of the protocol in a range of versions. None of them may be flexible, except for ApiVersions.
+type route struct {
+	name        string
+	least, most int16
+	// handle is nil for Produce, which is read batch by batch.
+	handle func(*call, kmsg.Request, kmsg.Response)
+}
+
+// routes has the closed list of requests by their keys. It is filled while the program is initialized.
+var routes = map[int16]route{}
+
+// on adds a route. Its handler may block, and must check the principal's role itself.
+//
+//go:noinline
+func on[In kmsg.Request, Out kmsg.Response](least, most int16, handle func(*call, In, Out)) {
+	var request In
+	addRoute(request.Key(), least, most, func(c *call, in kmsg.Request, out kmsg.Response) { handle(c, in.(In), out.(Out)) })
+}
+
+func addRoute(key, least, most int16, handle func(*call, kmsg.Request, kmsg.Response)) {
+	routes[key] = route{name: kmsg.NameForKey(key), least: least, most: most, handle: handle}
+}
+
+// call is one request, from its first byte until its answer is written.
+type call struct {
+	*server
+	conn *conn
+	header
+	// principal is an admin if clients needn't sign in. It has no role if the client lacks a valid token.
+	principal access.Principal
+	// ctx ends when the client has gone. For Fetch, JoinGroup and SyncGroup it also ends when the node drains, or when others
+	// need the request's memory. They should then answer at once, with something that makes the client ask again.
+	ctx    context.Context
+	cancel context.CancelFunc
+	began  time.Duration
+
+	requestMemory, answerMemory claim
+	// answerSize is what the handler expects the encoded answer to take, or 0.
+	answerSize int
+	// previous is closed when the request before this one is answered, and done when this one is.
+	previous, done chan struct{}
+}
+
+type header struct {
+	key, version int16
+	correlation  int32
+	// clientID is users' text, so it must not reach the log or a metric.
+	clientID string
+}
+
+// host returns the client's IP address.
+func (c *call) host() string {
+	host, _, _ := net.SplitHostPort(c.conn.remote)
+	return host
+}
+
+// reserve waits until there is room for a large answer. A handler calls it before it builds the answer. It fails only if ctx ends.
+func (c *call) reserve(bytes int) error {
+	if bytes <= allowance {
+		return nil
+	}
+	return c.answerMemory.await(c.ctx, bytes)
+}
+
+// readRequest reads the next request, and starts the goroutine that answers it.
+func (c *conn) readRequest() error {
+	if last := c.last; last != nil && last.key != kmsg.Produce.Int16() {
+		<-last.done
+	}
+	f := &frame{conn: c, left: 4}
+	f.left = int(f.int32())
+	if f.err == nil && c.expectsBareToken {
+		return c.readBareToken(f)
+	}
+	h := header{key: f.int16(), version: f.int16(), correlation: f.int32()}
+	if f.err != nil {
+		return f.err
+	}
+	if err := c.checkHeader(h, f.left); err != nil {
+		return err
+	}
+	if h.clientID = f.string(); f.err != nil {
+		return f.err
+	}
+	c.server.meters.requests[h.key].Add(1)
+
+	call := c.newCall(h)
+	answer, err := call.read(f)
+	c.last = call
+	go call.run(answer)
+	return err
+}
+
+func (c *conn) checkHeader(h header, size int) error {
+	r, isKnown := routes[h.key]
+	limit := maxRequestBytes
+	switch {
+	case c.server.Tokens != nil && c.token == "":
+		limit = maxStrangerBytes
+	case h.key == kmsg.Produce.Int16():
+		limit = maxProduceBytes
+	}
+	switch {
+	case !isKnown:
+		return violate(unsupported, "the request %s (%d) isn't supported", kmsg.NameForKey(h.key), h.key)
+	case h.version < r.least, h.version > r.most && h.key != kmsg.ApiVersions.Int16():
+		return violate(unsupported, "%s has version %d, want %d to %d", r.name, h.version, r.least, r.most)
+	case size > limit:
+		return violate(tooLarge, "%s has %d bytes, want at most %d", r.name, size, limit)
+	}
+	return nil
+}
+
+func (c *conn) newCall(h header) *call {
+	c.open <- struct{}{}
+	call := &call{server: c.server, conn: c, header: h, principal: c.authenticate(), began: c.server.now(), done: make(chan struct{})}
+	call.ctx, call.cancel = context.WithCancel(c.ctx)
+	call.requestMemory.account = &c.requests
+	call.answerMemory.account = &c.answers
+	if c.last != nil {
+		call.previous = c.last.done
+	}
+	return call
+}
+
+func (c *call) awaitTurn() {
+	if c.previous != nil {
+		<-c.previous
+	}
+}
+
+// claimRequest waits for the memory of the request, unless the connection's allowance covers it.
+func (c *call) claimRequest(bytes int) error {
+	if bytes <= allowance && len(c.conn.open) == 1 {
+		return nil
+	}
+	return c.requestMemory.await(c.ctx, bytes)
+}
+
+// read reads the rest of the request, and returns the function that makes its answer. That is nil after an error.
+func (c *call) read(f *frame) (answer func() kmsg.Response, _ error) {
+	c.awaitTurn()
+	request := kmsg.RequestForKey(c.key)
+	request.SetVersion(c.version)
+	if c.key == kmsg.ApiVersions.Int16() { // its body only names the client's software
+		f.skip(f.left)
+	} else {
+		c.decode(f, request)
+	}
+	if f.err != nil {
+		return nil, f.err
+	}
+	switch kmsg.Key(c.key) {
+	case kmsg.Fetch, kmsg.JoinGroup, kmsg.SyncGroup:
+		c.conn.waiting.Store(c)
+	}
+	return func() kmsg.Response {
+		defer c.conn.waiting.Store(nil)
+		response := request.ResponseKind()
+		routes[c.key].handle(c, request, response)
+		return response
+	}, nil
+}
+
+// decode bounds what kmsg allocates, which can be a hundred times the size of a request. The memory for the elements is
+// claimed with the bytes, for as many as could fit, because nobody may wait for a pool twice.
+func (c *call) decode(f *frame, request kmsg.Request) {
+	size, layout := f.left, layoutOf(c.key, c.version)
+	if size > allowance/2 {
+		f.fail(c.claimRequest(2*size + min(size/layout.smallestElement(), maxElements)*elementCost))
+	}
+	body := f.bytes(size)
+	if f.err != nil {
+		return
+	}
+	elements, ok := layout.count(body)
+	cost := 2*size + elements*elementCost // kmsg copies the strings
+	switch {
+	case !ok:
+		f.fail(violate(malformed, "%s is malformed", routes[c.key].name))
+	case elements > maxElements:
+		f.fail(violate(tooLarge, "%s has %d elements, want at most %d", routes[c.key].name, elements, maxElements))
+	case size > allowance/2:
+		c.requestMemory.set(cost)
+	default: // the allowance has covered the bytes so far
+		f.fail(c.claimRequest(cost))
+	}
+	if f.err != nil {
+		return
+	}
+	if err := request.ReadFrom(body); err != nil {
+		f.fail(violate(malformed, "%s is malformed: %v", routes[c.key].name, err))
+	}
+}
+
+// run makes the answer, and writes it in its turn. answer is nil or returns nil if the client gets none.
+func (c *call) run(answer func() kmsg.Response) {
+	defer c.finish()
+	defer c.conn.survivePanic()
+	if answer == nil {
+		return
+	}
+	response := answer()
+	if response == nil {
+		return
+	}
+	c.awaitTurn()
+	message := response.AppendTo(kbin.AppendInt32(make([]byte, 4, max(c.answerSize, 256)), c.correlation))
+	binary.BigEndian.PutUint32(message, uint32(len(message)-4))
+	// From here on only the message is in use, however long the client takes to read it.
+	c.requestMemory.set(0)
+	if cap(message) > allowance {
+		c.answerMemory.set(cap(message))
+	} else {
+		c.answerMemory.set(0)
+	}
+	if c.conn.write(message) != nil {
+		c.conn.close()
+	}
+}
+
+func (c *call) finish() {
+	c.cancel()
+	c.requestMemory.set(0)
+	c.answerMemory.set(0)
+	c.awaitTurn()
+	c.conn.mark(&c.conn.activeAt)
+	<-c.conn.open
+	close(c.done)
+}
+
+// maxNameBytes is how much of a name is kept if it is read straight from the connection. No topic has a longer one.
+const maxNameBytes = 255
+
+// A frame reads the fields of one request from the connection. After an error, all of them are zero.
+type frame struct {
+	conn *conn
+	left int
+	err  error
+	// number saves an allocation for each field.
+	number [4]byte
+}
+
+func (f *frame) fail(err error) {
+	if f.err == nil {
+		f.err = err
+	}
+}
+
+// has takes so many bytes from what is left of the request.
+func (f *frame) has(size int) bool {
+	if size < 0 || size > f.left {
+		f.fail(violate(malformed, "a request ends too early, or the client doesn't speak Kafka's protocol without TLS"))
+	}
+	f.left -= size
+	return f.err == nil
+}
+
+func (f *frame) fixed(size int) []byte {
+	if f.has(size) {
+		f.fail(f.conn.read(f.number[:size]))
+	}
+	if f.err != nil {
+		clear(f.number[:])
+	}
+	return f.number[:size]
+}
+
+func (f *frame) int16() int16 { return int16(binary.BigEndian.Uint16(f.fixed(2))) }
+func (f *frame) int32() int32 { return int32(binary.BigEndian.Uint32(f.fixed(4))) }
+
+func (f *frame) bytes(size int) []byte {
+	if !f.has(size) {
+		return nil
+	}
+	buffer := make([]byte, size)
+	f.fail(f.conn.read(buffer))
+	return buffer
+}
+
+// string returns "" for null, and cuts what is longer than maxNameBytes.
+func (f *frame) string() string {
+	size := max(int(f.int16()), 0)
+	text := f.bytes(min(size, maxNameBytes))
+	f.skip(size - len(text))
+	return string(text)
+}
+
+func (f *frame) skip(size int) {
+	if !f.has(size) {
+		return
+	}
+	defer f.conn.readingSince.Store(0)
+	for chunk := max(size/8+1, minChunk); size > 0 && f.err == nil; size -= chunk {
+		f.conn.mark(&f.conn.readingSince)
+		if _, err := f.conn.in.Discard(min(size, chunk)); err != nil {
+			f.fail(fmt.Errorf("skip a part of a request: %w", err))
+		}
+	}
+}

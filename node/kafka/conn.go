@@ -1,0 +1,219 @@
+package kafka
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+const (
+	// minChunk is the least that a transfer must move within stallTimeout, unless it is smaller.
+	minChunk = 32 << 10
+	// lingerTimeout is how long a closing connection waits for the client to close its side.
+	lingerTimeout = 500 * time.Millisecond
+)
+
+// conn is the connection of one client. One goroutine reads its requests, and each request gets another that writes its
+// answer after that of the request before it. Several Produce requests can be open at once, but any other request runs alone.
+type conn struct {
+	server *server
+	socket net.Conn
+	in     *bufio.Reader
+	// remote is the client's host:port.
+	remote string
+	// ctx ends when the client has gone.
+	ctx    context.Context
+	cancel context.CancelFunc
+
+	requests, answers account
+	// open has an element for each request that isn't answered yet.
+	open chan struct{}
+	// last is the latest request. Only the reading goroutine uses it.
+	last *call
+	// waiting is a request that waits for events or for a group, and can be answered early.
+	waiting atomic.Pointer[call]
+	session
+
+	// These are times of server.now, or 0. activeAt is when a request last came or was answered. readingSince and writingSince
+	// are when the present chunk of a transfer began. strangerSince is when the client was last found without a valid token.
+	activeAt, readingSince, writingSince, strangerSince atomic.Int64
+	isClosed                                            atomic.Bool
+
+	// mu keeps retire from cutting a request in two, of which the first part may already be stored.
+	mu                     sync.Mutex
+	isInRequest, isRetired bool
+}
+
+// A violation ends a connection, because the protocol has no answer for it.
+type violation struct {
+	why  reason
+	text string
+}
+
+func (v *violation) Error() string { return v.text }
+
+func violate(why reason, format string, args ...any) error {
+	return &violation{why, fmt.Sprintf(format, args...)}
+}
+
+func newConn(s *server, socket net.Conn) *conn {
+	c := &conn{server: s, socket: socket, in: bufio.NewReader(socket), remote: socket.RemoteAddr().String(), open: make(chan struct{}, maxPipelined)}
+	c.ctx, c.cancel = context.WithCancel(s.ctx)
+	c.requests.pool = s.requests
+	c.answers.pool = s.answers
+	c.mark(&c.activeAt)
+	if s.Tokens != nil {
+		c.mark(&c.strangerSince)
+	}
+	return c
+}
+
+func (c *conn) mark(t *atomic.Int64) { t.Store(int64(c.server.now())) }
+
+func (c *conn) serve() {
+	defer c.close()
+	defer c.survivePanic()
+	err := c.readRequests()
+	if v, ok := errors.AsType[*violation](err); ok {
+		c.server.meters.refused(v.why, zap.String("remote", c.remote), zap.Error(v))
+	} else if err != nil {
+		c.cancel()
+	}
+	c.interrupt()
+	if c.last != nil {
+		<-c.last.done
+	}
+	c.linger()
+}
+
+// readRequests returns nil once the connection is retired.
+func (c *conn) readRequests() error {
+	for {
+		_, err := c.in.Peek(1)
+		if !c.setInRequest(err == nil) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		c.mark(&c.activeAt)
+		if err := c.readRequest(); err != nil {
+			return err
+		}
+		if !c.setInRequest(false) {
+			return nil
+		}
+	}
+}
+
+// setInRequest reports whether the connection may go on.
+func (c *conn) setInRequest(is bool) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.isInRequest = is
+	return !c.isRetired
+}
+
+// retire closes the connection once the requests that it has begun to read are answered.
+func (c *conn) retire() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.isRetired = true
+	if !c.isInRequest {
+		_ = c.socket.SetReadDeadline(time.Now()) // it fails only if the socket is closed
+	}
+	c.interrupt()
+}
+
+// interrupt ends the wait of the present request, which then answers with what it has.
+func (c *conn) interrupt() {
+	if call := c.waiting.Load(); call != nil {
+		call.cancel()
+	}
+}
+
+// linger lets the last answers arrive. Closing a socket with unread requests resets it, and the client may lose them.
+func (c *conn) linger() {
+	half, ok := c.socket.(interface{ CloseWrite() error })
+	if ok && c.ctx.Err() == nil && half.CloseWrite() == nil && c.socket.SetReadDeadline(time.Now().Add(lingerTimeout)) == nil {
+		_, _ = io.Copy(io.Discard, c.in) // any end will do
+	}
+}
+
+// close never blocks. It reports whether the connection was open.
+func (c *conn) close() bool {
+	if c.isClosed.Swap(true) {
+		return false
+	}
+	c.cancel()
+	socket := c.socket
+	if secure, ok := socket.(*tls.Conn); ok {
+		socket = secure.NetConn() // its own Close waits for a client that doesn't read
+	}
+	_ = socket.Close() // nothing more can be done for this client
+	return true
+}
+
+// end closes the connection because it has met a limit.
+func (c *conn) end(why reason) {
+	if c.close() {
+		c.server.meters.refused(why, zap.String("remote", c.remote))
+	}
+}
+
+// survivePanic is deferred wherever a client's input is handled, so that a bug costs only that client's connection.
+func (c *conn) survivePanic() {
+	if cause := recover(); cause != nil {
+		c.close()
+		c.server.meters.refused(panicked, zap.String("remote", c.remote), zap.Any("panic", cause), zap.Stack("stack"))
+	}
+}
+
+func (c *conn) checkTimeouts(now time.Duration) {
+	exceeds := func(since *atomic.Int64, limit time.Duration) bool {
+		t := time.Duration(since.Load())
+		return t != 0 && now-t > limit
+	}
+	isInTheWay := c.requests.isInTheWay() || c.answers.isInTheWay()
+	isStalled := exceeds(&c.readingSince, stallTimeout) || exceeds(&c.writingSince, stallTimeout)
+	switch waiting := c.waiting.Load(); {
+	case exceeds(&c.strangerSince, signInTimeout):
+		c.end(notSignedIn)
+	case isInTheWay && isStalled:
+		c.end(stalled)
+	case waiting == nil && exceeds(&c.activeAt, idleTimeout):
+		c.end(idle)
+	case waiting != nil && isInTheWay && now-waiting.began > stallTimeout:
+		waiting.cancel()
+	}
+}
+
+// read fills a buffer with a part of the present request.
+func (c *conn) read(buffer []byte) error {
+	return c.transfer(&c.readingSince, buffer, func(chunk []byte) (int, error) { return io.ReadFull(c.in, chunk) })
+}
+
+func (c *conn) write(answer []byte) error { return c.transfer(&c.writingSince, answer, c.socket.Write) }
+
+// transfer moves a message in up to eight chunks, so that the sweep can tell a slow client from one that stands still.
+func (c *conn) transfer(since *atomic.Int64, message []byte, move func([]byte) (int, error)) error {
+	defer since.Store(0)
+	for size := max(len(message)/8+1, minChunk); len(message) > 0; {
+		c.mark(since)
+		moved, err := move(message[:min(size, len(message))])
+		if err != nil {
+			return err
+		}
+		message = message[moved:]
+	}
+	return nil
+}

@@ -1,0 +1,251 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+const (
+	// drainNotice is how long a draining node serves as usual, so that the other nodes and balancers stop sending clients to it.
+	drainNotice = time.Second
+	// drainRedirect is how long it then tells its clients to go elsewhere, before it closes their connections.
+	drainRedirect = time.Second
+	// acceptPause follows an error of the listener, such as a lack of file descriptors.
+	acceptPause = 100 * time.Millisecond
+)
+
+// server is one node's server for Kafka's clients.
+type server struct {
+	kafkalink.Host
+	// ctx ends when the server is closed.
+	ctx    context.Context
+	cancel context.CancelFunc
+	began  time.Time
+	meters *meters
+
+	logs    *topiclog.Client
+	brokers *brokers
+	topics  *topics
+
+	requests, batches, answers *pool
+
+	// isRedirecting is set in a drain, once the clients should use other nodes.
+	isRedirecting atomic.Bool
+
+	mu sync.Mutex
+	// conns has the open connections. Once isClosing is set it only shrinks, and emptied is closed when it is empty.
+	conns     map[*conn]struct{}
+	isClosing bool
+	emptied   chan struct{}
+}
+
+func start(host kafkalink.Host) kafkalink.Server {
+	s := newServer(host)
+	go func() {
+		if host.Node.WaitReady(s.ctx) != nil {
+			return
+		}
+		s.logs = topiclog.NewClient(host.Node)
+		go s.topics.follow(s.ctx, host.Node.Topics())
+		if err := s.brokers.follow(s.ctx, host.Node); err != nil {
+			if s.ctx.Err() == nil {
+				s.Log.Error("the server for Kafka's clients can't start", zap.Error(err))
+			}
+			return
+		}
+		s.serve()
+	}()
+	return s
+}
+
+func newServer(host kafkalink.Host) *server {
+	s := &server{
+		Host:     host,
+		began:    time.Now(),
+		meters:   newMeters(host.Metrics, host.Log),
+		brokers:  newBrokers(host.Advertise),
+		topics:   &topics{byName: map[string]*topicInfo{}},
+		requests: newPool("requests", requestsBudget, host.Metrics),
+		batches:  newPool("batches", batchesBudget, host.Metrics),
+		answers:  newPool("answers", answersBudget, host.Metrics),
+		conns:    map[*conn]struct{}{},
+		emptied:  make(chan struct{}),
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// now is a monotonic time that fits into an atomic. It is never 0.
+func (s *server) now() time.Duration { return time.Since(s.began) + 1 }
+
+func (s *server) serve() {
+	go func() {
+		for sleep(s.ctx, sweepInterval) {
+			s.sweep(s.now())
+		}
+	}()
+	for {
+		socket, err := s.Listener.Accept()
+		switch {
+		case err == nil:
+			s.admit(newConn(s, socket))
+		case errors.Is(err, net.ErrClosed), !sleep(s.ctx, acceptPause):
+			return
+		}
+	}
+}
+
+func (s *server) admit(c *conn) {
+	if s.isCutOff() {
+		c.end(cutOff)
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.isClosing:
+		c.close()
+	case len(s.conns) >= maxConnections && !s.evictStranger():
+		c.end(tooManyConnections)
+	default:
+		s.conns[c] = struct{}{}
+		s.meters.connections.Set(float64(len(s.conns)))
+		go func() {
+			defer s.forget(c)
+			c.serve()
+		}()
+	}
+}
+
+// evictStranger ends the connection that has gone longest without signing in, so that those who have no token can't keep
+// out those who do. The caller holds mu.
+func (s *server) evictStranger() bool {
+	var oldest *conn
+	for c := range s.conns {
+		if since := c.strangerSince.Load(); since != 0 && (oldest == nil || since < oldest.strangerSince.Load()) {
+			oldest = c
+		}
+	}
+	if oldest == nil {
+		return false
+	}
+	oldest.end(tooManyConnections)
+	delete(s.conns, oldest)
+	return true
+}
+
+func (s *server) forget(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, isKnown := s.conns[c]; !isKnown {
+		return
+	}
+	delete(s.conns, c)
+	s.meters.connections.Set(float64(len(s.conns)))
+	if s.isClosing && len(s.conns) == 0 {
+		close(s.emptied)
+	}
+}
+
+func (s *server) openConns() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.conns))
+}
+
+// sweep enforces all timeouts of connections. Deadlines on the sockets wouldn't do, because a timeout depends on whether
+// others are waiting, and a TLS connection can't go on after a write has timed out.
+func (s *server) sweep(now time.Duration) {
+	isCutOff := s.isCutOff()
+	for _, c := range s.openConns() {
+		if isCutOff {
+			c.end(cutOff)
+		} else {
+			c.checkTimeouts(now)
+		}
+	}
+}
+
+// isCutOff reports whether clients are better off with another node. A node that only lacks the metadata's majority goes on,
+// because the others may lack it too, and logs work without it.
+func (s *server) isCutOff() bool {
+	view := s.brokers.view.Load()
+	return view.isIsolated || view.isMinority && s.topics.mayBeStale.Load()
+}
+
+// Drain implements [kafkalink.Server].
+func (s *server) Drain(ctx context.Context) {
+	view := s.brokers.view.Load()
+	s.brokers.withdraw(s.Node)
+	switch {
+	case view.isShared: // only a new connection can lead to another node
+		s.stopListening()
+		if len(s.openConns()) > 0 {
+			sleep(ctx, drainNotice)
+		}
+	case len(view.list) > 1:
+		sleep(ctx, drainNotice)
+		s.isRedirecting.Store(true)
+		conns := s.openConns()
+		for _, c := range conns {
+			c.interrupt()
+		}
+		if len(conns) > 0 {
+			sleep(ctx, drainRedirect)
+		}
+	}
+	s.stopListening()
+	for _, c := range s.openConns() {
+		c.retire()
+	}
+	select {
+	case <-s.emptied:
+	case <-ctx.Done():
+	}
+	s.Close()
+}
+
+// Close implements [kafkalink.Server].
+func (s *server) Close() {
+	s.stopListening()
+	s.cancel()
+	for _, c := range s.openConns() {
+		c.close()
+	}
+}
+
+func (s *server) stopListening() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isClosing {
+		return
+	}
+	s.isClosing = true
+	_ = s.Listener.Close() // nothing is lost if that fails
+	if len(s.conns) == 0 {
+		close(s.emptied)
+	}
+}
+
+// sleep reports whether the time has passed before ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,149 @@
+package kafka
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/node/access"
+)
+
+func init() {
+	on(0, 3, (*call).apiVersions)
+	on(0, 1, (*call).saslHandshake) // librdkafka offers SASL only if version 0 is listed
+	on(0, 1, (*call).saslAuthenticate)
+}
+
+const plainMechanism = "PLAIN"
+
+// session is what a connection knows about its client. It changes only in requests that run alone, so it needs no lock.
+type session struct {
+	// token is empty until the client has signed in.
+	token string
+	// expectsBareToken means that the next message is SASL's own, without a header, as it is after version 0 of the handshake.
+	expectsBareToken bool
+}
+
+// authenticate checks the token again for each request, so that revoking it takes effect on open connections. A client
+// without a valid token is refused with Kafka's codes for a while, because it would retry a closed connection without a word.
+func (c *conn) authenticate() access.Principal {
+	if c.server.Tokens == nil {
+		return access.Principal{Role: access.Admin}
+	}
+	if c.token != "" {
+		if principal, ok := c.server.Tokens.Authenticate(c.token); ok {
+			c.strangerSince.Store(0)
+			return principal
+		}
+	}
+	c.strangerSince.CompareAndSwap(0, int64(c.server.now()))
+	return access.Principal{}
+}
+
+func (c *call) apiVersions(r *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsResponse) {
+	if r.Version > routes[r.Key()].most {
+		out.Version = 0
+		out.ErrorCode = kerr.UnsupportedVersion.Code
+	}
+	for _, key := range slices.Sorted(maps.Keys(routes)) {
+		out.ApiKeys = append(out.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MinVersion: routes[key].least, MaxVersion: routes[key].most})
+	}
+}
+
+func (c *call) saslHandshake(r *kmsg.SASLHandshakeRequest, out *kmsg.SASLHandshakeResponse) {
+	out.SupportedMechanisms = []string{plainMechanism}
+	if r.Mechanism != plainMechanism {
+		out.ErrorCode = kerr.UnsupportedSaslMechanism.Code
+		return
+	}
+	c.conn.expectsBareToken = r.Version == 0
+}
+
+func (c *call) saslAuthenticate(r *kmsg.SASLAuthenticateRequest, out *kmsg.SASLAuthenticateResponse) {
+	if !c.conn.signIn(r.SASLAuthBytes) {
+		out.ErrorCode = kerr.SaslAuthenticationFailed.Code
+		out.ErrorMessage = new(`the password is no valid token: "rivven-node access create" makes one`)
+		c.conn.retire() // one guess for each connection
+	}
+}
+
+func (c *conn) readBareToken(f *frame) error {
+	c.expectsBareToken = false
+	if f.left > maxStrangerBytes {
+		return violate(tooLarge, "the message of SASL has %d bytes, want at most %d", f.left, maxStrangerBytes)
+	}
+	message := f.bytes(f.left)
+	if f.err != nil {
+		return f.err
+	}
+	if !c.signIn(message) {
+		c.retire() // this version has no answer for that
+		return nil
+	}
+	return c.write(make([]byte, 4))
+}
+
+// signIn takes the message of SASL PLAIN (RFC 4616): an identity, a user name and a password, with zeros between them.
+// The token names its principal, so only the password counts. Without tokens any password will do.
+func (c *conn) signIn(message []byte) bool {
+	if c.server.Tokens == nil {
+		return true
+	}
+	c.token = ""
+	if parts := strings.SplitN(string(message), "\x00", 3); len(parts) == 3 && len(message) <= maxStrangerBytes {
+		c.token = strings.Clone(parts[2])
+	}
+	if c.authenticate().Role != "" {
+		return true
+	}
+	c.token = ""
+	c.server.meters.refused(notSignedIn, zap.String("remote", c.remote))
+	c.server.Audit.WriteRefusal(c.auditRecord(access.Principal{}, kmsg.SASLAuthenticate.Name(), kerr.SaslAuthenticationFailed.Code))
+	return false
+}
+
+// mayDescribe reports whether the client may know that a topic exists, and see its partitions and settings.
+func (c *call) mayDescribe(topic string) bool {
+	role := c.principal.Role
+	return role.MayProduce(topic) || role.MayConsume(topic) || role.Allows(access.ReadOnly)
+}
+
+func (c *call) isAdmin() bool { return c.principal.Role.Allows(access.Admin) }
+
+// forbid records that the client's role doesn't allow the request for a topic or a group, and returns the error with the given code.
+func (c *call) forbid(code *kerr.Error, name string) error {
+	c.meters.refused(forbidden, zap.String("remote", c.conn.remote), zap.String("principal", c.principal.Name), zap.String("request", routes[c.key].name))
+	c.Audit.WriteRefusal(c.conn.auditRecord(c.principal, c.auditPath(name), code.Code))
+	if c.principal.Role == "" {
+		return refuse(code, "the client has no valid token: use SASL PLAIN, with a token as the password")
+	}
+	return refuse(code, "the role of %s doesn't allow this", c.principal.Name)
+}
+
+// audit records a change to a topic or a group, with the code that the client gets. detail may be empty.
+func (c *call) audit(name string, code int16, detail string) {
+	record := c.conn.auditRecord(c.principal, c.auditPath(name), code)
+	record.Detail = detail
+	c.Audit.Write(record)
+}
+
+func (c *call) auditPath(name string) string {
+	return fmt.Sprintf("%s/%.*s", routes[c.key].name, maxNameBytes, name)
+}
+
+func (c *conn) auditRecord(who access.Principal, path string, code int16) access.Record {
+	record := access.Record{Time: time.Now(), Remote: c.remote, Method: "KAFKA", Path: path, Result: "ok"}
+	if c.server.Tokens != nil {
+		record.Principal, record.Role = who.Name, who.Role
+	}
+	if code != 0 {
+		record.Result = strings.ToLower(kerr.TypedErrorForCode(code).Message)
+	}
+	return record
+}

@@ -1,0 +1,154 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+)
+
+const (
+	// lookupTimeout is how long a request waits for the metadata's majority to say whether a topic exists.
+	lookupTimeout = 2 * time.Second
+	// rewatchPause follows the end of a watch, which only the node's limit of watchers causes.
+	rewatchPause = time.Second
+
+	recordsSetting = "log.records"
+)
+
+// topicInfo is what Produce and Fetch need to know about a tracked topic. It never changes.
+type topicInfo struct {
+	name, id   string
+	partitions int
+	// hasRecords means that its events have keys, headers and the producer's time.
+	hasRecords bool
+	settings   map[string]string
+}
+
+func infoOf(d topic.Description, partitions int) *topicInfo {
+	return &topicInfo{name: d.Name, id: d.ID, partitions: partitions, hasRecords: d.Settings[recordsSetting] == "true", settings: d.Settings}
+}
+
+func (t *topicInfo) key(partition int32) topic.Key {
+	return topic.Key{Topic: t.name, TopicID: t.id, Partition: uint32(partition)}
+}
+
+func (t *topicInfo) check(partition int32) error {
+	if partition < 0 || int(partition) >= t.partitions {
+		return kerr.UnknownTopicOrPartition
+	}
+	return nil
+}
+
+// topics is this node's copy of the tracked topics, so that the usual request asks no actor about them.
+type topics struct {
+	// mayBeStale means that the node hears nothing from the metadata's majority.
+	mayBeStale atomic.Bool
+
+	mu     sync.RWMutex
+	byName map[string]*topicInfo
+	// troubled has the states of the partitions that can't acknowledge a write, by the ids of their topics.
+	troubled map[string]map[uint32]topic.State
+}
+
+func (ts *topics) follow(ctx context.Context, client *topic.Client) {
+	for {
+		isFirst := true
+		for deltas, err := range client.WatchDeltas(ctx, "*") {
+			if err == nil {
+				ts.apply(deltas, isFirst)
+			}
+			isFirst = false
+		}
+		ts.apply(nil, true) // requests now ask the metadata themselves
+		if !sleep(ctx, rewatchPause) {
+			return
+		}
+	}
+}
+
+func (ts *topics) apply(deltas []topic.Delta, isFirst bool) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if isFirst {
+		ts.byName = map[string]*topicInfo{}
+		ts.troubled = map[string]map[uint32]topic.State{}
+	}
+	for _, d := range deltas {
+		ts.mayBeStale.Store(d.Topic.MayBeStale)
+		if d.Deleted || !d.Topic.Tracked {
+			delete(ts.byName, d.Topic.Name)
+			delete(ts.troubled, d.Topic.ID)
+			continue
+		}
+		partitions := 0
+		if old := ts.byName[d.Topic.Name]; old != nil && old.id == d.Topic.ID {
+			partitions = old.partitions
+		}
+		for _, p := range d.Partitions {
+			partitions = max(partitions, int(p.Key.Partition)+1)
+			ts.noteState(p.Key, p.State)
+		}
+		ts.byName[d.Topic.Name] = infoOf(d.Topic, partitions)
+	}
+}
+
+func (ts *topics) noteState(key topic.Key, state topic.State) {
+	switch states := ts.troubled[key.TopicID]; {
+	case state == topic.Online || state == topic.UnderReplicated:
+		delete(states, key.Partition)
+	case states == nil:
+		ts.troubled[key.TopicID] = map[uint32]topic.State{key.Partition: state}
+	default:
+		states[key.Partition] = state
+	}
+}
+
+// trouble returns "" for a partition that takes writes, as far as this node knows.
+func (ts *topics) trouble(key topic.Key) topic.State {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	return ts.troubled[key.TopicID][key.Partition]
+}
+
+// topic returns a tracked topic. If this node knows no such topic, or none with the given partition, it asks the metadata's
+// majority, because the client may just have changed the topic through another node. The result may still lack the partition.
+func (s *server) topic(ctx context.Context, name string, partition int32) (*topicInfo, error) {
+	s.topics.mu.RLock()
+	t := s.topics.byName[name]
+	s.topics.mu.RUnlock()
+	if t != nil && int(partition) < t.partitions {
+		return t, nil
+	}
+	d, err := describe(ctx, s.Node.Topics(), name)
+	switch {
+	case err == nil:
+		return infoOf(d, len(d.Partitions)), nil
+	case t != nil:
+		return t, nil
+	}
+	return nil, err
+}
+
+// describe hides the topics that store no events.
+func describe(ctx context.Context, client *topic.Client, name string) (topic.Description, error) {
+	if err := metadata.ValidTopicName(name); err != nil {
+		return topic.Description{}, refuse(kerr.InvalidTopicException, "%v", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	d, err := client.Describe(ctx, name)
+	if errors.Is(err, partition.ErrNotFound) || err == nil && !d.Tracked {
+		return topic.Description{}, errNoTopic
+	}
+	return d, err
+}
+
+var errNoTopic = refuse(kerr.UnknownTopicOrPartition, "the topic doesn't exist, or is no log")
