@@ -79,7 +79,10 @@ func packageOf(hunt string) string {
 }
 
 // usesKit is false for a test in an internal package, which the kit itself may import. Such a hunt has no seeds.
-func usesKit(hunt string) bool { return !strings.Contains(hunt, "/internal/") }
+// The groups of Kafka's clients are an exception, because only a test below node/ can reach them.
+func usesKit(hunt string) bool {
+	return !strings.Contains(hunt, "/internal/") || strings.Contains(hunt, "/kafkagroups/")
+}
 
 func TestEveryHuntExists(t *testing.T) {
 	sources := map[string][]byte{} // of the tests, by package

@@ -114,9 +114,8 @@ type Join struct {
 	Protocols          []Protocol
 	// Subscription is a hash of the member's topics. A static member that returns with another one causes a rebalance.
 	Subscription uint64
-	// WantsInvitation says that the client understands [MemberIDRequired], and CanSkipAssignment that it understands
-	// SkipsAssignment in the answer.
-	WantsInvitation, CanSkipAssignment bool
+	// WantsInvitation says that the client understands [MemberIDRequired].
+	WantsInvitation bool
 }
 
 func (j Join) check() error {
@@ -159,10 +158,7 @@ func (j Join) message(newID string) *groupspb.Join {
 		largest = max(largest, len(p.Metadata))
 	}
 	m.Bytes = int32(proto.Size(m) + largest) //nolint:gosec // check has limited it
-	return &groupspb.Join{
-		Member: m, IsNew: j.Member == "", ProtocolType: j.ProtocolType, Metadata: metadata,
-		WantsInvitation: j.WantsInvitation, CanSkipAssignment: j.CanSkipAssignment,
-	}
+	return &groupspb.Join{Member: m, IsNew: j.Member == "", WantsInvitation: j.WantsInvitation, ProtocolType: j.ProtocolType, Metadata: metadata}
 }
 
 // Join waits until the group has its next generation. With [MemberIDRequired] it also returns an answer, which has the id.
@@ -195,9 +191,6 @@ func checkCaller(group string, who *groupspb.Caller) error {
 func (c *Client) Sync(ctx context.Context, group string, s *groupspb.Sync) (*groupspb.Answer, error) {
 	if err := checkCaller(group, s.Caller); err != nil {
 		return nil, err
-	}
-	if !areTexts(s.ProtocolType, s.Protocol) {
-		return nil, InconsistentProtocol
 	}
 	bytes := 0
 	for _, a := range s.Assignments {
@@ -260,11 +253,11 @@ func (c *Client) Commit(ctx context.Context, group string, who *groupspb.Caller,
 
 // Offsets calls visit for the offsets in some topics, or in all if none is named. They come in the order of their topics and
 // partitions, and a topic may come in several parts. Some may belong to an earlier topic with the same name, so compare the ids.
-func (c *Client) Offsets(ctx context.Context, group string, topics []string, visit func(*groupspb.TopicOffsets)) error {
+func (c *Client) Offsets(ctx context.Context, group string, topics []string, visit func(*groupspb.TopicOffsets) error) error {
 	const maxNamed = 1000 // so that the request stays small
 	wanted := slices.Compact(slices.Sorted(slices.Values(topics)))
 	named := wanted
-	if len(named) > maxNamed {
+	if len(named) > maxNamed || slices.ContainsFunc(named, func(name string) bool { return !ValidName(name) }) {
 		named = nil
 	}
 	for from := ""; ; {
@@ -273,8 +266,11 @@ func (c *Client) Offsets(ctx context.Context, group string, topics []string, vis
 			return err
 		}
 		for _, t := range a.Topics {
-			if _, isWanted := slices.BinarySearch(wanted, t.Topic); isWanted || len(wanted) == 0 {
-				visit(t)
+			if _, isWanted := slices.BinarySearch(wanted, t.Topic); !isWanted && len(wanted) > 0 {
+				continue
+			}
+			if err := visit(t); err != nil {
+				return err
 			}
 		}
 		if from = a.Next; from == "" {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"iter"
 	"maps"
 	"slices"
 
@@ -15,6 +16,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
+
+// ConsumerProtocol is the protocol type of the groups whose members consume topics.
+const ConsumerProtocol = "consumer"
 
 // callsPerLeader is how many logs of one node are asked at the same time.
 const callsPerLeader = 8
@@ -30,22 +34,20 @@ func comparePlaces(a, b place) int {
 }
 
 // Inspector compares groups with the logs that they read, for operators. It is safe for concurrent use.
-type Inspector struct {
-	groups *Client
-	logs   *topiclog.Client
-}
+type Inspector struct{ groups *Client }
 
 // NewInspector returns an inspector that works on any full node.
-func NewInspector(n ringactor.Node) *Inspector {
-	return &Inspector{NewClient(n.System()), topiclog.NewClient(n)}
-}
+func NewInspector(n ringactor.Node) *Inspector { return &Inspector{NewClient(n.System())} }
 
 // survey is one look at some groups. It reads each topic and asks each log once, however many groups share it.
 type survey struct {
 	*Inspector
+	// logs is nil until a log is asked, because it starts actors that a node without logs doesn't need.
+	logs *topiclog.Client
 	// topics has the zero value for a topic that doesn't exist.
 	topics map[string]topic.Description
-	// outdated lists the offsets whose topics were deleted.
+	// outdated lists the offsets whose topics were deleted, in the groups that will soon need their room. Other
+	// groups keep them, because a topic that a repair has lost may still be adopted with its id.
 	outdated []outdatedOffsets
 }
 
@@ -73,7 +75,13 @@ func (s *survey) topic(ctx context.Context, name string) (topic.Description, err
 // offsetsOf returns a group's offsets in the topics that exist, in order.
 func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGroupPartition, error) {
 	var stored []*groupspb.TopicOffsets
-	if err := s.groups.Offsets(ctx, group, nil, func(t *groupspb.TopicOffsets) { stored = append(stored, t) }); err != nil {
+	count := 0
+	err := s.groups.Offsets(ctx, group, nil, func(t *groupspb.TopicOffsets) error {
+		stored = append(stored, t)
+		count += len(t.Offsets)
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	var rows []client.KafkaGroupPartition
@@ -86,7 +94,9 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 			return nil, err
 		}
 		if present.ID != t.TopicId {
-			s.outdated = append(s.outdated, outdatedOffsets{group, &groupspb.ForgetTopic{Topic: t.Topic, TopicId: t.TopicId}})
+			if count > MaxOffsets/2 {
+				s.outdated = append(s.outdated, outdatedOffsets{group, &groupspb.ForgetTopic{Topic: t.Topic, TopicId: t.TopicId}})
+			}
 			continue
 		}
 		for _, o := range t.Offsets {
@@ -101,6 +111,9 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 // forEach makes a call for each place, and returns their errors. The places of each leader have callers of their own, so
 // that a node which doesn't answer uses up the time of no other.
 func (s *survey) forEach(places []place, call func(i int) error) []error {
+	if s.logs == nil && len(places) > 0 {
+		s.logs = topiclog.NewClient(s.groups)
+	}
 	byLeader := map[uint64][]int{}
 	for i, p := range places {
 		leader := s.topics[p.topic].Partitions[p.partition].Leader
@@ -218,11 +231,13 @@ func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGr
 	g := summaryOf(name, a.Phase, a.Generation, len(a.Members))
 	for _, m := range a.Members {
 		g.Members = append(g.Members, client.KafkaMember{ID: m.Id, Instance: m.Instance, Client: m.Client, Host: m.Host})
-		if a.ProtocolType != "consumer" {
+		if a.ProtocolType != ConsumerProtocol {
 			continue
 		}
-		for _, p := range assignedIn(m.Assignment) {
-			rows[p] = client.KafkaGroupPartition{Topic: p.topic, Partition: p.partition, Offset: rows[p].Offset, Member: m.Id}
+		for name, partition := range Assigned(m.Assignment) {
+			if p := (place{name, partition}); len(rows) < 2*MaxOffsets {
+				rows[p] = client.KafkaGroupPartition{Topic: name, Partition: partition, Offset: rows[p].Offset, Member: m.Id}
+			}
 		}
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(rows), comparePlaces) {
@@ -233,27 +248,27 @@ func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGr
 	return &measured[0], nil
 }
 
-// assignedIn decodes the assignment of a consumer, as far as it is well-formed. It has a version of two bytes, and then a
-// list of topics, each with a list of partitions. A client has written it, so no length is trusted.
-func assignedIn(data []byte) (places []place) {
+// Assigned iterates over the topics and partitions in a consumer's assignment, as far as that is well-formed. It has a version
+// of two bytes, and then a list of topics, each with a list of partitions. A client has written it, so no length is trusted.
+func Assigned(assignment []byte) iter.Seq2[string, uint32] {
 	const headBytes = 2 + 4
-	if len(data) < headBytes {
-		return nil
+	return func(yield func(string, uint32) bool) {
+		if len(assignment) < headBytes {
+			return
+		}
+		rest := assignment[headBytes:]
+		for topics := binary.BigEndian.Uint32(assignment[2:]); topics > 0 && len(rest) >= 2; topics-- {
+			end := 2 + int(binary.BigEndian.Uint16(rest))
+			if end > 2+MaxName || len(rest) < end+4 {
+				return
+			}
+			name, partitions := string(rest[2:end]), binary.BigEndian.Uint32(rest[end:])
+			for rest = rest[end+4:]; partitions > 0; partitions-- {
+				if len(rest) < 4 || !yield(name, binary.BigEndian.Uint32(rest)) {
+					return
+				}
+				rest = rest[4:]
+			}
+		}
 	}
-	topics := binary.BigEndian.Uint32(data[2:])
-	for data = data[headBytes:]; topics > 0 && len(data) >= 2; topics-- {
-		end := 2 + int(binary.BigEndian.Uint16(data))
-		if end > 2+MaxName || len(data) < end+4 {
-			break
-		}
-		name, partitions := string(data[2:end]), binary.BigEndian.Uint32(data[end:])
-		for data = data[end+4:]; partitions > 0 && len(data) >= 4 && len(places) < MaxOffsets; partitions-- {
-			places = append(places, place{name, binary.BigEndian.Uint32(data)})
-			data = data[4:]
-		}
-		if partitions > 0 {
-			break
-		}
-	}
-	return places
 }

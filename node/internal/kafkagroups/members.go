@@ -91,12 +91,8 @@ func (g group) join(j *groupspb.Join) *groupspb.Answer {
 	}
 	m.AnsweredMs = g.now()
 	a := g.joined(m)
-	// A static leader that has returned must not assign again, because a stable group would ignore that.
-	switch {
-	case old.Id == m.Id || m.Id != g.Leader:
-	case j.CanSkipAssignment:
-		a.SkipsAssignment = true
-	default:
+	// A static leader that has returned isn't told that it leads, or it would assign, which a stable group ignores.
+	if old.Id != m.Id {
 		a.Leader, a.Members = formerLeader, nil
 	}
 	return a

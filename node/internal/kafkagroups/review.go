@@ -28,11 +28,10 @@ const (
 )
 
 // reviewer is the part of the keeper that reads all groups from time to time. It finds the members whose joins went to
-// another keeper, sets the metrics, and removes the offsets of deleted topics.
+// another keeper, sets the metrics, and makes room in groups that have many offsets in deleted topics.
 type reviewer struct {
-	inspector *Inspector // nil until there is a group
-	reviews   uint64     // that have begun
-	cancel    func()     // ends the step that runs
+	reviews   uint64 // that have begun
+	cancel    func() // ends the step that runs
 	isStopped bool
 
 	metrics                 actors.Metrics
@@ -117,11 +116,8 @@ func (k *keeper) adopt(ctx actor.Context, groups []client.KafkaGroup, members []
 }
 
 func (k *keeper) measureLags(ctx actor.Context, groups []client.KafkaGroup) {
-	if k.inspector == nil {
-		k.inspector = NewInspector(k.client)
-	}
 	k.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
-		s := k.inspector.newSurvey()
+		s := NewInspector(k.client).newSurvey()
 		s.addLags(ctx, groups)
 		for _, o := range s.outdated {
 			_, _ = k.client.ask(ctx, o.group, o.forget) // the next review tries again

@@ -715,13 +715,11 @@ type Join struct {
 	Member *Member `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
 	IsNew  bool    `protobuf:"varint,2,opt,name=is_new,json=isNew,proto3" json:"is_new,omitempty"`
 	// A new dynamic member only gets its id, and has to join again with it.
-	WantsInvitation bool `protobuf:"varint,3,opt,name=wants_invitation,json=wantsInvitation,proto3" json:"wants_invitation,omitempty"`
-	// The client understands Answer.skips_assignment.
-	CanSkipAssignment bool      `protobuf:"varint,4,opt,name=can_skip_assignment,json=canSkipAssignment,proto3" json:"can_skip_assignment,omitempty"`
-	ProtocolType      string    `protobuf:"bytes,5,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
-	Metadata          *Metadata `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	WantsInvitation bool      `protobuf:"varint,3,opt,name=wants_invitation,json=wantsInvitation,proto3" json:"wants_invitation,omitempty"`
+	ProtocolType    string    `protobuf:"bytes,4,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
+	Metadata        *Metadata `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Join) Reset() {
@@ -775,13 +773,6 @@ func (x *Join) GetWantsInvitation() bool {
 	return false
 }
 
-func (x *Join) GetCanSkipAssignment() bool {
-	if x != nil {
-		return x.CanSkipAssignment
-	}
-	return false
-}
-
 func (x *Join) GetProtocolType() string {
 	if x != nil {
 		return x.ProtocolType
@@ -797,12 +788,9 @@ func (x *Join) GetMetadata() *Metadata {
 }
 
 type Sync struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	Caller      *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
-	Assignments []*Assignment          `protobuf:"bytes,2,rep,name=assignments,proto3" json:"assignments,omitempty"`
-	// Each is compared with the group's unless it is empty.
-	ProtocolType  string `protobuf:"bytes,3,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
-	Protocol      string `protobuf:"bytes,4,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Caller        *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	Assignments   []*Assignment          `protobuf:"bytes,2,rep,name=assignments,proto3" json:"assignments,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -849,20 +837,6 @@ func (x *Sync) GetAssignments() []*Assignment {
 		return x.Assignments
 	}
 	return nil
-}
-
-func (x *Sync) GetProtocolType() string {
-	if x != nil {
-		return x.ProtocolType
-	}
-	return ""
-}
-
-func (x *Sync) GetProtocol() string {
-	if x != nil {
-		return x.Protocol
-	}
-	return ""
 }
 
 type Heartbeat struct {
@@ -1324,22 +1298,21 @@ func (*RetentionOver) Descriptor() ([]byte, []int) {
 type Answer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One of Kafka's error codes.
-	Code            int32         `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
-	Phase           Phase         `protobuf:"varint,2,opt,name=phase,proto3,enum=rivven.kafkagroups.v1.Phase" json:"phase,omitempty"`
-	Generation      int32         `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	ProtocolType    string        `protobuf:"bytes,4,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
-	Protocol        string        `protobuf:"bytes,5,opt,name=protocol,proto3" json:"protocol,omitempty"`
-	Leader          string        `protobuf:"bytes,6,opt,name=leader,proto3" json:"leader,omitempty"`
-	Member          string        `protobuf:"bytes,7,opt,name=member,proto3" json:"member,omitempty"`
-	Members         []*MemberView `protobuf:"bytes,8,rep,name=members,proto3" json:"members,omitempty"`
-	SkipsAssignment bool          `protobuf:"varint,9,opt,name=skips_assignment,json=skipsAssignment,proto3" json:"skips_assignment,omitempty"`
-	Assignment      []byte        `protobuf:"bytes,10,opt,name=assignment,proto3" json:"assignment,omitempty"`
+	Code         int32         `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	Phase        Phase         `protobuf:"varint,2,opt,name=phase,proto3,enum=rivven.kafkagroups.v1.Phase" json:"phase,omitempty"`
+	Generation   int32         `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	ProtocolType string        `protobuf:"bytes,4,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
+	Protocol     string        `protobuf:"bytes,5,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Leader       string        `protobuf:"bytes,6,opt,name=leader,proto3" json:"leader,omitempty"`
+	Member       string        `protobuf:"bytes,7,opt,name=member,proto3" json:"member,omitempty"`
+	Members      []*MemberView `protobuf:"bytes,8,rep,name=members,proto3" json:"members,omitempty"`
+	Assignment   []byte        `protobuf:"bytes,9,opt,name=assignment,proto3" json:"assignment,omitempty"`
 	// One code for each member of a Leave.
-	Codes  []int32         `protobuf:"varint,11,rep,packed,name=codes,proto3" json:"codes,omitempty"`
-	Topics []*TopicOffsets `protobuf:"bytes,12,rep,name=topics,proto3" json:"topics,omitempty"`
-	Next   string          `protobuf:"bytes,13,opt,name=next,proto3" json:"next,omitempty"`
+	Codes  []int32         `protobuf:"varint,10,rep,packed,name=codes,proto3" json:"codes,omitempty"`
+	Topics []*TopicOffsets `protobuf:"bytes,11,rep,name=topics,proto3" json:"topics,omitempty"`
+	Next   string          `protobuf:"bytes,12,opt,name=next,proto3" json:"next,omitempty"`
 	// How long a member that was to expire may still be silent. It is 0 if the member is gone.
-	RemainingMs   int32 `protobuf:"varint,14,opt,name=remaining_ms,json=remainingMs,proto3" json:"remaining_ms,omitempty"`
+	RemainingMs   int32 `protobuf:"varint,13,opt,name=remaining_ms,json=remainingMs,proto3" json:"remaining_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1428,13 +1401,6 @@ func (x *Answer) GetMembers() []*MemberView {
 		return x.Members
 	}
 	return nil
-}
-
-func (x *Answer) GetSkipsAssignment() bool {
-	if x != nil {
-		return x.SkipsAssignment
-	}
-	return false
 }
 
 func (x *Answer) GetAssignment() []byte {
@@ -1732,19 +1698,16 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x05R\n" +
-	"generation\"\x91\x02\n" +
+	"generation\"\xe1\x01\n" +
 	"\x04Join\x125\n" +
 	"\x06member\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.MemberR\x06member\x12\x15\n" +
 	"\x06is_new\x18\x02 \x01(\bR\x05isNew\x12)\n" +
-	"\x10wants_invitation\x18\x03 \x01(\bR\x0fwantsInvitation\x12.\n" +
-	"\x13can_skip_assignment\x18\x04 \x01(\bR\x11canSkipAssignment\x12#\n" +
-	"\rprotocol_type\x18\x05 \x01(\tR\fprotocolType\x12;\n" +
-	"\bmetadata\x18\x06 \x01(\v2\x1f.rivven.kafkagroups.v1.MetadataR\bmetadata\"\xc3\x01\n" +
+	"\x10wants_invitation\x18\x03 \x01(\bR\x0fwantsInvitation\x12#\n" +
+	"\rprotocol_type\x18\x04 \x01(\tR\fprotocolType\x12;\n" +
+	"\bmetadata\x18\x05 \x01(\v2\x1f.rivven.kafkagroups.v1.MetadataR\bmetadata\"\x82\x01\n" +
 	"\x04Sync\x125\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\x12C\n" +
-	"\vassignments\x18\x02 \x03(\v2!.rivven.kafkagroups.v1.AssignmentR\vassignments\x12#\n" +
-	"\rprotocol_type\x18\x03 \x01(\tR\fprotocolType\x12\x1a\n" +
-	"\bprotocol\x18\x04 \x01(\tR\bprotocol\"B\n" +
+	"\vassignments\x18\x02 \x03(\v2!.rivven.kafkagroups.v1.AssignmentR\vassignments\"B\n" +
 	"\tHeartbeat\x125\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\"@\n" +
 	"\x05Leave\x127\n" +
@@ -1766,7 +1729,7 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\x06Expire\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\"\v\n" +
 	"\tPhaseOver\"\x0f\n" +
-	"\rRetentionOver\"\xf3\x03\n" +
+	"\rRetentionOver\"\xc8\x03\n" +
 	"\x06Answer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -1777,16 +1740,15 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\bprotocol\x18\x05 \x01(\tR\bprotocol\x12\x16\n" +
 	"\x06leader\x18\x06 \x01(\tR\x06leader\x12\x16\n" +
 	"\x06member\x18\a \x01(\tR\x06member\x12;\n" +
-	"\amembers\x18\b \x03(\v2!.rivven.kafkagroups.v1.MemberViewR\amembers\x12)\n" +
-	"\x10skips_assignment\x18\t \x01(\bR\x0fskipsAssignment\x12\x1e\n" +
+	"\amembers\x18\b \x03(\v2!.rivven.kafkagroups.v1.MemberViewR\amembers\x12\x1e\n" +
 	"\n" +
-	"assignment\x18\n" +
-	" \x01(\fR\n" +
+	"assignment\x18\t \x01(\fR\n" +
 	"assignment\x12\x14\n" +
-	"\x05codes\x18\v \x03(\x05R\x05codes\x12;\n" +
-	"\x06topics\x18\f \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x12\n" +
-	"\x04next\x18\r \x01(\tR\x04next\x12!\n" +
-	"\fremaining_ms\x18\x0e \x01(\x05R\vremainingMs\"\xa0\x01\n" +
+	"\x05codes\x18\n" +
+	" \x03(\x05R\x05codes\x12;\n" +
+	"\x06topics\x18\v \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x12\n" +
+	"\x04next\x18\f \x01(\tR\x04next\x12!\n" +
+	"\fremaining_ms\x18\r \x01(\x05R\vremainingMs\"\xa0\x01\n" +
 	"\n" +
 	"MemberView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
