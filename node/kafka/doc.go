@@ -15,12 +15,10 @@
 package kafka
 
 import (
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
-	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 func init() {
-	kafkalink.Linked = &kafkalink.Implementation{Kinds: kinds, Start: start}
+	kafkalink.Linked = &kafkalink.Implementation{Kinds: kafkagroups.Kinds, Start: start}
 }
-
-func kinds() []ringactor.Kind { return nil }

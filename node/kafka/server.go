@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
@@ -35,6 +36,7 @@ type server struct {
 	meters *meters
 
 	logs    *topiclog.Client
+	groups  *kafkagroups.Client
 	brokers *brokers
 	topics  *topics
 
@@ -57,6 +59,7 @@ func start(host kafkalink.Host) kafkalink.Server {
 			return
 		}
 		s.logs = topiclog.NewClient(host.Node)
+		s.groups = kafkagroups.NewClient(host.Node.System())
 		go s.topics.follow(s.ctx, host.Node.Topics())
 		if err := s.brokers.follow(s.ctx, host.Node); err != nil {
 			if s.ctx.Err() == nil {

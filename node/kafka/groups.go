@@ -1,0 +1,266 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+)
+
+// groupsTimeout limits a request that asks many groups or topics. Package kafkagroups limits each single question.
+const groupsTimeout = 15 * time.Second
+
+func init() {
+	on(0, 5, (*call).joinGroup)
+	on(0, 3, (*call).syncGroup)
+	on(0, 3, (*call).heartbeat)
+	on(0, 3, (*call).leaveGroup)
+	on(0, 4, (*call).describeGroups)
+	on(0, 2, (*call).listGroups)
+	on(0, 1, (*call).deleteGroups)
+}
+
+// groupCode returns Kafka's code for the error of a request about a group. Whatever isn't a definite answer becomes
+// NOT_COORDINATOR, because that is the one code after which all clients repeat each of these requests.
+func groupCode(err error) int16 {
+	if err == nil {
+		return 0
+	}
+	if code, ok := errors.AsType[kafkagroups.Code](err); ok {
+		return int16(code)
+	}
+	if theirs, ok := errors.AsType[*kerr.Error](err); ok {
+		return theirs.Code
+	}
+	return kerr.NotCoordinator.Code
+}
+
+func isPassing(err error) bool { return groupCode(err) == kerr.NotCoordinator.Code }
+
+func orEmpty(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+func orNull(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}
+
+func callerOf(member string, instance *string, generation int32) *groupspb.Caller {
+	return &groupspb.Caller{Member: member, Instance: orEmpty(instance), Generation: generation}
+}
+
+func (c *call) checkGroup(group string) error {
+	if !c.principal.Role.MayUseGroup(group) {
+		return c.forbid(kerr.GroupAuthorizationFailed, group)
+	}
+	return nil
+}
+
+// checkRebalance is checkGroup for the requests that wait, which a draining node sends elsewhere. It serves the others
+// until it closes their connections, because some clients give up a commit or their session when they are redirected.
+func (c *call) checkRebalance(group string) error {
+	if c.isRedirecting.Load() {
+		return kerr.NotCoordinator
+	}
+	return c.checkGroup(group)
+}
+
+// growAnswer claims memory for an answer that is put together from several reads, and has now reached a size. Only its
+// first claim waits, because nobody may wait for a pool while holding some of it.
+func (c *call) growAnswer(bytes int) error {
+	const copies = 2 // the parts, and their encoding
+	switch {
+	case c.answerMemory.bytes == 0:
+		return c.reserve(copies * bytes)
+	case !c.answerMemory.tryGrow(copies * bytes):
+		return errNoRoomForAnswer
+	}
+	return nil
+}
+
+var errNoRoomForAnswer = errors.New("the node has no memory for the answer")
+
+func (c *call) joinGroup(r *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) {
+	out.Generation, out.MemberID, out.Protocol = -1, r.MemberID, new("")
+	if out.ErrorCode = groupCode(c.checkRebalance(r.Group)); out.ErrorCode != 0 {
+		return
+	}
+	j := kafkagroups.Join{
+		Member: r.MemberID, Instance: orEmpty(r.InstanceID), Client: c.clientID, Host: "/" + c.host(), ProtocolType: r.ProtocolType,
+		Session:         time.Duration(r.SessionTimeoutMillis) * time.Millisecond,
+		Rebalance:       time.Duration(r.RebalanceTimeoutMillis) * time.Millisecond,
+		WantsInvitation: r.Version >= 4,
+	}
+	if r.Version == 0 {
+		j.Rebalance = j.Session
+	}
+	for _, p := range r.Protocols {
+		j.Protocols = append(j.Protocols, kafkagroups.Protocol{Name: p.Name, Metadata: p.Metadata})
+	}
+	if r.ProtocolType == kafkagroups.ConsumerProtocol && len(r.Protocols) > 0 {
+		j.Subscription = hashTopics(r.Protocols[0].Metadata)
+	}
+	a, err := c.groups.Join(c.ctx, r.Group, j)
+	if out.ErrorCode = groupCode(err); a.GetMember() != "" {
+		out.MemberID = a.Member
+	}
+	if err != nil {
+		return
+	}
+	out.Generation, out.Protocol, out.LeaderID = a.Generation, &a.Protocol, a.Leader
+	for _, m := range a.Members {
+		out.Members = append(out.Members, kmsg.JoinGroupResponseMember{MemberID: m.Id, InstanceID: orNull(m.Instance), ProtocolMetadata: m.Metadata})
+	}
+}
+
+// hashTopics hashes the topics with which a consumer's metadata begins, whatever their order.
+func hashTopics(metadata []byte) (sum uint64) {
+	r := kbin.Reader{Src: metadata}
+	r.Int16() // the version
+	for left := r.Int32(); left > 0 && r.Ok(); left-- {
+		sum += xxhash.Sum64(r.Span(int(r.Int16())))
+	}
+	return sum
+}
+
+func (c *call) syncGroup(r *kmsg.SyncGroupRequest, out *kmsg.SyncGroupResponse) {
+	if out.ErrorCode = groupCode(c.checkRebalance(r.Group)); out.ErrorCode != 0 {
+		return
+	}
+	s := &groupspb.Sync{Caller: callerOf(r.MemberID, r.InstanceID, r.Generation)}
+	for _, a := range r.GroupAssignment {
+		s.Assignments = append(s.Assignments, &groupspb.Assignment{Member: a.MemberID, Data: a.MemberAssignment})
+	}
+	a, err := c.groups.Sync(c.ctx, r.Group, s)
+	out.ErrorCode, out.MemberAssignment = groupCode(err), a.GetAssignment()
+}
+
+func (c *call) heartbeat(r *kmsg.HeartbeatRequest, out *kmsg.HeartbeatResponse) {
+	err := c.checkGroup(r.Group)
+	if err == nil {
+		err = c.groups.Heartbeat(c.ctx, r.Group, callerOf(r.MemberID, r.InstanceID, r.Generation))
+	}
+	out.ErrorCode = groupCode(err)
+}
+
+func (c *call) leaveGroup(r *kmsg.LeaveGroupRequest, out *kmsg.LeaveGroupResponse) {
+	if out.ErrorCode = groupCode(c.checkGroup(r.Group)); out.ErrorCode != 0 {
+		return
+	}
+	leavers := r.Members
+	if r.Version < 3 {
+		leavers = []kmsg.LeaveGroupRequestMember{{MemberID: r.MemberID}}
+	}
+	var members []*groupspb.Caller
+	for _, m := range leavers {
+		members = append(members, callerOf(m.MemberID, m.InstanceID, -1))
+	}
+	// Some clients close their connection without waiting for this answer.
+	codes, err := c.groups.Leave(context.WithoutCancel(c.ctx), r.Group, members...)
+	out.ErrorCode = groupCode(err)
+	for i, code := range codes {
+		out.Members = append(out.Members, kmsg.LeaveGroupResponseMember{MemberID: leavers[i].MemberID, InstanceID: leavers[i].InstanceID, ErrorCode: int16(code)})
+		if r.Version < 3 {
+			out.ErrorCode = int16(code)
+		}
+	}
+}
+
+func (c *call) describeGroups(r *kmsg.DescribeGroupsRequest, out *kmsg.DescribeGroupsResponse) {
+	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
+	defer cancel()
+	bytes := 0
+	var err error
+	for _, name := range r.Groups {
+		g := kmsg.NewDescribeGroupsResponseGroup()
+		g.Group = name
+		if !isPassing(err) { // otherwise the client has to ask again anyway
+			err = c.describeGroup(ctx, &g, &bytes)
+		}
+		g.ErrorCode = groupCode(err)
+		out.Groups = append(out.Groups, g)
+	}
+}
+
+// describeGroup fills in a group, and adds its size to bytes.
+func (c *call) describeGroup(ctx context.Context, g *kmsg.DescribeGroupsResponseGroup, bytes *int) error {
+	if err := c.checkGroup(g.Group); err != nil {
+		return err
+	}
+	a, err := c.groups.Describe(ctx, g.Group)
+	if errors.Is(err, kafkagroups.NoSuchGroup) {
+		g.State = "Dead"
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for _, m := range a.Members {
+		*bytes += elementCost + len(m.Id) + len(m.Instance) + len(m.Metadata) + len(m.Assignment)
+	}
+	if err := c.growAnswer(*bytes); err != nil {
+		return err
+	}
+	g.State, g.ProtocolType = kafkagroups.StateOf(a.Phase), a.ProtocolType
+	if a.Phase == groupspb.Phase_PHASE_STABLE {
+		g.Protocol = a.Protocol
+	}
+	for _, m := range a.Members {
+		g.Members = append(g.Members, kmsg.DescribeGroupsResponseGroupMember{
+			MemberID: m.Id, InstanceID: orNull(m.Instance), ClientID: m.Client, ClientHost: m.Host, ProtocolMetadata: m.Metadata, MemberAssignment: m.Assignment,
+		})
+	}
+	return nil
+}
+
+// listGroups names only the groups that FindCoordinator sends to this node, because clients ask all brokers and join the answers.
+func (c *call) listGroups(_ *kmsg.ListGroupsRequest, out *kmsg.ListGroupsResponse) {
+	const scanBytes = 4 << 20 // what a scan holds at a time
+	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
+	defer cancel()
+	view := c.brokers.view.Load()
+	err := c.reserve(scanBytes + kafkagroups.MaxGroups*elementCost)
+	if err == nil {
+		err = c.groups.List(ctx, func(name string, g *groupspb.Group) {
+			if view.forKey(name).NodeID == view.self.NodeID && c.principal.Role.MayUseGroup(name) {
+				out.Groups = append(out.Groups, kmsg.ListGroupsResponseGroup{Group: name, ProtocolType: g.ProtocolType})
+			}
+		})
+	}
+	if err != nil {
+		out.Groups, out.ErrorCode = nil, kerr.CoordinatorLoadInProgress.Code
+	}
+}
+
+func (c *call) deleteGroups(r *kmsg.DeleteGroupsRequest, out *kmsg.DeleteGroupsResponse) {
+	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
+	defer cancel()
+	var err error
+	for _, name := range r.Groups {
+		if !isPassing(err) { // otherwise the client has to ask again anyway
+			err = c.deleteGroup(ctx, name)
+		}
+		out.Groups = append(out.Groups, kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: groupCode(err)})
+	}
+}
+
+func (c *call) deleteGroup(ctx context.Context, name string) error {
+	if err := c.checkGroup(name); err != nil {
+		return err
+	}
+	err := c.groups.Delete(ctx, name)
+	c.audit(name, groupCode(err), "")
+	return err
+}
