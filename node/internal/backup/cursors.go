@@ -10,12 +10,13 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
 )
 
 // stage says when the index of a group's copy is chosen. It keeps a consumer's cursor from being newer than its effects,
-// with which a restored consumer would skip events.
+// with which a restored consumer would skip events. The offsets of Kafka's consumer groups count as cursors.
 //
 // A consumer commits a cursor after its effects were acknowledged. So the cursors are fixed first, and only then is any
 // other group asked for a read index, including the metadata. The cursors get a cut, because that fixes their copies at
@@ -30,7 +31,8 @@ const (
 var errGroupsChanged = errors.New("the groups have changed since the cursors were marked")
 
 func (c *collector) stageOf(k *metadata.Kind) stage {
-	storesCursors := k.GetType() == metadata.KindDurable && strings.HasPrefix(k.GetName(), consumer.KindPrefix)
+	name := k.GetName()
+	storesCursors := k.GetType() == metadata.KindDurable && (strings.HasPrefix(name, consumer.KindPrefix) || name == kafkagroups.KindName)
 	// A cluster that is too old for short holds has no logs to consume.
 	if storesCursors && (c.forPoints || c.metadata.MinFeatureLevel() >= featurelevel.ShortHolds) {
 		return cursorStage

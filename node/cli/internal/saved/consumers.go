@@ -3,5 +3,5 @@ package saved
 // ConsumersWarning is what repairs and recoveries print. Unlike a restore, they take groups back to different moments.
 const ConsumersWarning = `If your app has consumers, their cursors may be ahead of effects that are lost.
 They won't handle those events again unless you move them back to before the loss,
-with "consumers reset NAME --to TIME".
+with "consumers reset NAME --to TIME". The same goes for the groups of Kafka's clients.
 `
