@@ -3,6 +3,7 @@
 package admin_test
 
 import (
+	"net/url"
 	"strings"
 	"testing"
 
@@ -44,4 +45,31 @@ func exchangeWithConsumers(t *testing.T, judge func(operation, base string, r re
 	ask(reset, "billing", `{"end":true}`, 504, client.CodeUnknownOutcome)
 	header["Content-Type"] = "text/plain"
 	ask(reset, "billing", `{}`, 415, client.CodeMediaType)
+}
+
+// exchangeWithKafkaGroups gets every documented answer of the routes about the groups of Kafka's clients.
+func exchangeWithKafkaGroups(t *testing.T, judge func(operation, base string, r request, want int, code client.Code)) {
+	const get, reset, end = "GET /v1/kafka-groups/{group}", "POST /v1/kafka-groups/{group}/reset", `{"to":{"end":true}}`
+	shop := shoptest.StartWithKafkaGroups(t)
+	header := map[string]string{"Authorization": "Bearer " + shoptest.ViewerToken}
+	ask := func(operation, name, body string, want int, code client.Code) {
+		t.Helper()
+		method, path, _ := strings.Cut(strings.ReplaceAll(operation, "{group}", url.PathEscape(name)), " ")
+		judge(operation, "http://"+shop.AdminAddress(), request{method: method, path: path, body: body, header: header}, want, code)
+	}
+	ask("GET /v1/kafka-groups", "", "", 200, "")
+	ask(get, "shipping", "", 200, "")
+	ask(get, strings.Repeat("x", 256), "", 400, client.CodeInvalid)
+	ask(get, "nil", "", 404, client.CodeNotFound)
+	ask(reset, shoptest.IdleGroup, end, 403, client.CodeForbidden)
+	header["Authorization"] = "Bearer " + shoptest.AdminToken
+	for _, bad := range []string{`{}`, `{"to":{"start":true,"end":true}}`, `{"to":{"offset":0}}`, `{"to":{"partitions":[1],"offset":4}}`} {
+		ask(reset, shoptest.IdleGroup, bad, 400, client.CodeInvalid)
+	}
+	ask(reset, shoptest.IdleGroup, `{"to":{"partitions":[2],"end":true}}`, 404, client.CodeNotFound)
+	ask(reset, "shipping", end, 409, client.CodeRefused)
+	ask(reset, shoptest.IdleGroup, strings.Repeat(" ", 500_000), 413, client.CodeTooLarge)
+	ask(reset, shoptest.IdleGroup, end, 200, "")
+	header["Content-Type"] = "text/plain"
+	ask(reset, shoptest.IdleGroup, `{}`, 415, client.CodeMediaType)
 }

@@ -401,6 +401,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	exchangeWithTopics(t, judge)
 	exchangeWithLogs(t, judge)
 	exchangeWithConsumers(t, judge)
+	exchangeWithKafkaGroups(t, judge)
 	exchangeUnderDev(t, judge)
 	locked := newWorld(t, withTokens(t, "s3cret"))
 	full := newWorld(t, func(c *admin.Config) { c.MaxRequests = 1 })

@@ -663,6 +663,73 @@ paths:
         '403': {$ref: '#/components/responses/Error'}
         '404': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
+  /v1/kafka-groups:
+    get:
+      operationId: listKafkaGroups
+      summary: List the consumer groups of Kafka's clients with their lags.
+      description: Any node answers, even if it doesn't serve Kafka's clients itself.
+      responses:
+        '200':
+          description: All groups. One whose offsets can't be read has a problem in place of its figures.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/KafkaGroups'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+  /v1/kafka-groups/{group}:
+    parameters:
+    - name: group
+      in: path
+      required: true
+      description: The name of the consumer group.
+      schema: {type: string}
+    get:
+      operationId: getKafkaGroup
+      summary: Show the members of a consumer group, and the offset, lag and member of its partitions.
+      responses:
+        '200':
+          description: The partitions that are assigned or have an offset. Those whose logs don't answer in time have no lag.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/KafkaGroup'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+  /v1/kafka-groups/{group}/reset:
+    parameters:
+    - name: group
+      in: path
+      required: true
+      description: The name of the consumer group.
+      schema: {type: string}
+    post:
+      operationId: resetKafkaGroup
+      summary: Move the offsets of a consumer group.
+      description: It moves all of them or none, and is refused while the group has members.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/ResetKafkaGroup'}
+      responses:
+        '200':
+          description: The offsets before and after.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/KafkaGroupReset'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '413': {$ref: '#/components/responses/Error'}
+        '415': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/keepalive:
     post:
       operationId: keepAllAlive
@@ -4250,6 +4317,74 @@ components:
       type: object
       required: [collection, items, more]
       description: Items is a page of a collection, in the order of the names.
+    KafkaGroup:
+      properties:
+        name: {type: string}
+        state: {type: string, description: '`state` is Empty, PreparingRebalance, CompletingRebalance or Stable, as in Kafka.'}
+        generation: {type: integer}
+        member_count: {type: integer}
+        topics:
+          items: {type: string}
+          type: array
+          description: '`topics` lists the topics in which the group has offsets. For a single group it also has those that are only assigned.'
+        lag: {type: integer, minimum: 0, description: '`lag` counts the events after the committed offsets, in all partitions whose lag is known.'}
+        unknown: {type: integer, description: '`unknown` counts the partitions that have an offset, but whose logs haven''t answered.'}
+        problem: {type: string, description: '`problem` says why nothing is known about the partitions.'}
+        members:
+          items: {$ref: '#/components/schemas/KafkaMember'}
+          type: array
+        partitions:
+          items: {$ref: '#/components/schemas/KafkaGroupPartition'}
+          type: array
+      type: object
+      required: [name, state, generation, member_count, topics, lag, unknown]
+      description: KafkaGroup says how far a consumer group of Kafka's clients has got in its topics.
+    KafkaGroupPartition:
+      properties:
+        topic: {type: string}
+        partition: {type: integer, minimum: 0}
+        offset: {type: integer, minimum: 0, description: '`offset` is the offset of the next event. It is absent until the group has committed one.'}
+        lag: {type: integer, minimum: 0, description: '`lag` counts the events after the offset. It is absent without an offset, or if the log hasn''t answered.'}
+        member: {type: string, description: '`member` is the id of the member that the partition is assigned to. It is empty unless the group is stable.'}
+      type: object
+      required: [topic, partition]
+      description: KafkaGroupPartition is a consumer group's progress in one partition.
+    KafkaGroupReset:
+      properties:
+        moves:
+          items: {$ref: '#/components/schemas/KafkaOffsetMove'}
+          type: array
+        dry_run: {type: boolean}
+      type: object
+      required: [moves]
+      description: KafkaGroupReset is the result of a reset.
+    KafkaGroups:
+      properties:
+        groups:
+          items: {$ref: '#/components/schemas/KafkaGroup'}
+          type: array
+          description: By name, and without their members and partitions.
+      type: object
+      required: [groups]
+      description: KafkaGroups is the list of the consumer groups of Kafka's clients.
+    KafkaMember:
+      properties:
+        id: {type: string}
+        instance: {type: string, description: '`instance` is the group.instance.id of a static member.'}
+        client: {type: string}
+        host: {type: string}
+      type: object
+      required: [id, client, host]
+      description: KafkaMember is a member of a consumer group. Its client has chosen all texts but the host.
+    KafkaOffsetMove:
+      properties:
+        topic: {type: string}
+        partition: {type: integer, minimum: 0}
+        from: {type: integer, minimum: 0, description: '`from` is absent if the group had no offset.'}
+        to: {type: integer, minimum: 0}
+      type: object
+      required: [topic, partition, to]
+      description: KafkaOffsetMove has a group's offset in a partition before and after a reset.
     KeepAlives:
       properties:
         leases:
@@ -5361,6 +5496,14 @@ components:
       additionalProperties: false
       type: object
       description: ResetConsumer says where to move a consumer's cursors. Set exactly one of `start`, `end`, `time` and `offset`.
+    ResetKafkaGroup:
+      properties:
+        topic: {type: string, description: '`topic` is empty for all topics in which the group has offsets. With a topic, the group needn''t exist yet.'}
+        to: {$ref: '#/components/schemas/ResetConsumer', description: '`to` names the place. If it also names partitions, there must be only one topic.'}
+      additionalProperties: false
+      type: object
+      required: [to]
+      description: ResetKafkaGroup says where to move the offsets of a consumer group.
     Resolved:
       properties:
         count: {type: integer, minimum: 0}

@@ -39,6 +39,9 @@ func (s *Server) topicTable() []route {
 		answers(api.ListConsumers(), topics.listConsumers),
 		answers(api.GetConsumer(), topics.getConsumer),
 		accepts(api.ResetConsumer(), topics.resetConsumer),
+		answers(api.ListKafkaGroups(), topics.listKafkaGroups),
+		answers(api.GetKafkaGroup(), topics.getKafkaGroup),
+		accepts(api.ResetKafkaGroup(), topics.resetKafkaGroup),
 	}
 }
 

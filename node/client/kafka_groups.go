@@ -1,5 +1,7 @@
 package client
 
+import "context"
+
 // KafkaGroups is the list of the consumer groups of Kafka's clients.
 type KafkaGroups struct {
 	Groups []KafkaGroup `json:"groups"` // by name, and without their members and partitions
@@ -66,4 +68,19 @@ type KafkaOffsetMove struct {
 	// From is nil if the group had no offset.
 	From *uint64 `json:"from,omitempty"`
 	To   uint64  `json:"to"`
+}
+
+// KafkaGroups lists the consumer groups of Kafka's clients with their lags.
+func (c *Client) KafkaGroups(ctx context.Context) (*KafkaGroups, error) {
+	return Invoke(ctx, c, Operations.ListKafkaGroups(), nil, nil)
+}
+
+// KafkaGroup returns the members of a consumer group, and the offset, lag and member of each partition.
+func (c *Client) KafkaGroup(ctx context.Context, name string) (*KafkaGroup, error) {
+	return Invoke(ctx, c, Operations.GetKafkaGroup(), nil, nil, name)
+}
+
+// ResetKafkaGroup moves the offsets of a consumer group. It fails with [CodeRefused] while the group has members.
+func (c *Client) ResetKafkaGroup(ctx context.Context, name string, r ResetKafkaGroup) (*KafkaGroupReset, error) {
+	return Invoke(ctx, c, Operations.ResetKafkaGroup(), &r, nil, name)
 }

@@ -41,3 +41,41 @@ func (operations) ResetConsumer() (op operation.Of[*ResetConsumer, *ConsumerRese
 	})
 	return op
 }
+
+var kafkaGroupParam = parameter{Name: "group", In: operation.Path, Description: "The name of the consumer group."}
+
+func (operations) ListKafkaGroups() (op operation.Of[none, *KafkaGroups]) {
+	op.Spec = declare(spec{
+		Route:       "GET /v1/kafka-groups",
+		Needs:       operation.ReadOnly,
+		Summary:     "List the consumer groups of Kafka's clients with their lags.",
+		Description: "Any node answers, even if it doesn't serve Kafka's clients itself.",
+		Answer:      "All groups. One whose offsets can't be read has a problem in place of its figures.",
+	})
+	return op
+}
+
+func (operations) GetKafkaGroup() (op operation.Of[none, *KafkaGroup]) {
+	op.Spec = declare(spec{
+		Route:      "GET /v1/kafka-groups/{group}",
+		Needs:      operation.ReadOnly,
+		Summary:    "Show the members of a consumer group, and the offset, lag and member of its partitions.",
+		Parameters: []parameter{kafkaGroupParam},
+		Answer:     "The partitions that are assigned or have an offset. Those whose logs don't answer in time have no lag.",
+		Errors:     []int{404},
+	})
+	return op
+}
+
+func (operations) ResetKafkaGroup() (op operation.Of[*ResetKafkaGroup, *KafkaGroupReset]) {
+	op.Spec = declare(spec{
+		Route:       "POST /v1/kafka-groups/{group}/reset",
+		Needs:       operation.Admin,
+		Summary:     "Move the offsets of a consumer group.",
+		Description: "It moves all of them or none, and is refused while the group has members.",
+		Parameters:  []parameter{kafkaGroupParam},
+		Answer:      "The offsets before and after.",
+		Errors:      []int{404, 409, 413, 415, 504},
+	})
+	return op
+}

@@ -164,8 +164,8 @@ func checkQueriedMetrics(t *testing.T, c *cluster) {
 		t.Fatalf("only %d metrics are asked for: %v", len(asked), asked)
 	}
 	for _, metric := range slices.Sorted(maps.Keys(asked)) {
-		// This program has no workflow and no consumer: see TestRunsAreCountedOnce and TestConsumerReportsItsLagDuringACall.
-		if !exported[metric] && !strings.HasPrefix(metric, "rivven_workflow_") && metric != "rivven_consumer_lag_events" {
+		// This program has no workflow, consumer or group: see TestRunsAreCountedOnce, TestConsumerReportsItsLagDuringACall and TestKafkaGroupsAreShownAndReset.
+		if !exported[metric] && !strings.HasPrefix(metric, "rivven_workflow_") && !strings.HasSuffix(metric, "_lag_events") {
 			t.Errorf("a query asks for %s, which no node exports", metric)
 		}
 	}

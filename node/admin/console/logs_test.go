@@ -50,3 +50,18 @@ func TestConsumersInBrowser(t *testing.T) {
 	u.look("consumers-narrow", 390, "dark")
 	u.checkErrors()
 }
+
+func TestKafkaGroupsInBrowser(t *testing.T) {
+	u := newUser(t)
+	u.Open("http://" + shoptest.StartWithKafkaGroups(t).AdminAddress() + "/")
+	u.enter(shoptest.ViewerToken)
+	u.click("header a", "Logs")
+	u.shows(".groups", shoptest.IdleGroup, "Empty", "shipping", "Stable")
+	u.click(".groups a", shoptest.IdleGroup)
+	u.shows(".detail", "Partitions of the group "+shoptest.IdleGroup, "orders")
+	u.click(".groups a", "shipping")
+	u.shows(".detail", "packer on /10.0.0.7", "none yet")
+	u.look("kafka-groups", 1280, "light")
+	u.look("kafka-groups-narrow", 390, "dark")
+	u.checkErrors()
+}

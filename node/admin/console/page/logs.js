@@ -1,7 +1,7 @@
 // The page with the sizes and rates of replicated logs, their partitions, and the room on each disk.
 
 import { withQuery } from "./api.js";
-import { consumerDetail, consumersSection } from "./consumers.js";
+import { consumerDetail, consumersSection, groupDetail, groupsSection } from "./consumers.js";
 import { h, s } from "./dom.js";
 import { count, rate, size } from "./format.js";
 import { callout, chip, command, dotted, empty, field, finder, link, pager, pageSize, section, shown, table, time } from "./parts.js";
@@ -23,7 +23,7 @@ function topicTable(topics, urlOf) {
 
 function topicList({ topics, more }) {
   if (!topics.length) return empty("No node stores such a log. An app declares its logs with ", command("topiclog.Topics"));
-  return [topicTable(topics, (topic) => here({ topic, consumer: "", from: "" })), pager(more && topics.at(-1).name)];
+  return [topicTable(topics, (topic) => here({ topic, consumer: "", group: "", from: "" })), pager(more && topics.at(-1).name)];
 }
 
 // logsSummary lists some logs for the first page. It returns null while it knows of none.
@@ -92,7 +92,9 @@ export function logsPage() {
     read.answer && missing(read.answer),
     h("div", { class: "panes", "data-key": "panes" }, section("Topics", search, shown(read, topicList)), read.answer && section("Disks", diskList(read.answer))),
     consumersSection(),
+    groupsSection(),
     topic && topicDetail(topic),
     parameter("consumer") && consumerDetail(parameter("consumer")),
+    parameter("group") && groupDetail(parameter("group")),
   );
 }

@@ -20,7 +20,7 @@ type consumerCommands struct{ program }
 func (a consumerCommands) command() *cobra.Command {
 	var o command.Connection
 	c := o.Group("consumers", "See the consumers of logs, and move their cursors", a.list(&o), a.describe(&o), a.reset(&o))
-	c.Long = c.Short + ".\nApps declare them with consumer.New."
+	c.Long = c.Short + ".\nApps declare them with consumer.New. The commands also work for the consumer\ngroups of Kafka's clients."
 	return c
 }
 
@@ -32,7 +32,22 @@ func (a consumerCommands) list(o *command.Connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.printPartial(list, unknownLag(list.Consumers...), func(b *bytes.Buffer) { a.summary(b, list.Consumers...) })
+			groups, groupsErr := kafkaGroups(ctx, c)
+			both := struct {
+				*client.Consumers
+				KafkaGroups []client.KafkaGroup `json:"kafka_groups,omitempty"`
+			}{list, groups}
+			return a.printPartial(both, cmp.Or(unknownLag(list.Consumers...), groupsErr, unknownGroupLag(groups...)), func(b *bytes.Buffer) {
+				if len(list.Consumers) > 0 || len(groups) == 0 {
+					a.summary(b, list.Consumers...)
+				}
+				if len(list.Consumers) > 0 && len(groups) > 0 {
+					b.WriteByte('\n')
+				}
+				if len(groups) > 0 {
+					a.groupSummary(b, groups...)
+				}
+			})
 		}),
 	}
 }
@@ -67,22 +82,32 @@ func (a consumerCommands) summary(b *bytes.Buffer, all ...client.Consumer) {
 }
 
 func (a consumerCommands) describe(o *command.Connection) *cobra.Command {
-	return &cobra.Command{
-		Use: "describe NAME", Short: "Show each partition's cursor, lag, node and last error", Args: cobra.ExactArgs(1),
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			d, err := c.Consumer(ctx, args[0])
-			if err != nil {
+	c := &cobra.Command{Use: "describe NAME", Short: "Show each partition's cursor, lag, node and last error", Args: cobra.ExactArgs(1)}
+	c.Long = c.Short + ".\nFor a group of Kafka's clients, show its offsets, lags and members."
+	isGroup := kafkaFlag(c)
+	c.RunE = o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+		if !*isGroup {
+			if err := a.describeConsumer(ctx, c, args[0]); !isRefusal(err) || !isOnlyGroup(ctx, c, args[0]) {
 				return err
 			}
-			return a.printPartial(d, unknownLag(*d), func(b *bytes.Buffer) {
-				a.summary(b, *d)
-				if len(d.Partitions) > 0 {
-					b.WriteByte('\n')
-					a.progress(b, d.Partitions)
-				}
-			})
-		}),
+		}
+		return a.describeGroup(ctx, c, args[0])
+	})
+	return c
+}
+
+func (a consumerCommands) describeConsumer(ctx context.Context, c *client.Client, name string) error {
+	d, err := c.Consumer(ctx, name)
+	if err != nil {
+		return err
 	}
+	return a.printPartial(d, unknownLag(*d), func(b *bytes.Buffer) {
+		a.summary(b, *d)
+		if len(d.Partitions) > 0 {
+			b.WriteByte('\n')
+			a.progress(b, d.Partitions)
+		}
+	})
 }
 
 func (a consumerCommands) progress(b *bytes.Buffer, partitions []client.ConsumerPartition) {
@@ -111,10 +136,15 @@ func (a consumerCommands) reset(o *command.Connection) *cobra.Command {
 		Use: "reset NAME [PARTITION]", Short: "Move the cursors of a consumer", Args: cobra.RangeArgs(1, 2),
 		Long: `Move a consumer's cursor in one partition or in all, also while it runs. Going
 back handles events again, and going forward leaves them out. To get past an
-event that keeps failing, name its partition and the offset after it.`,
+event that keeps failing, name its partition and the offset after it.
+
+A group of Kafka's clients can be reset only while it has no members. Its offsets
+move in all topics in which it has some, unless you name one with --topic.`,
 	}
 	place := c.Flags().String("to", "", "the `PLACE`: start, end, an offset, a time such as\n2026-12-24T18:00Z, or an age such as 2h")
 	dryRun := c.Flags().Bool("dry-run", false, "only show where the cursors would go")
+	topic := c.Flags().String("topic", "", "the `TOPIC` in which a group of Kafka's clients moves;\nthe group is created if it doesn't exist")
+	isGroup := kafkaFlag(c)
 	c.RunE = o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 		to, err := parsePlace(*place)
 		if err != nil {
@@ -124,22 +154,34 @@ event that keeps failing, name its partition and the offset after it.`,
 		if to.Partitions, err = namedPartitionOr(args, func() ([]uint32, error) { return nil, nil }); err != nil {
 			return err
 		}
-		result, err := c.ResetConsumer(ctx, args[0], to)
-		if err != nil {
-			return err
+		if !*isGroup && *topic == "" {
+			// A reset that a consumer refuses must not go to a group with the same name.
+			if err = a.resetConsumer(ctx, c, args[0], to); !isRefusal(err) || !isOnlyGroup(ctx, c, args[0]) {
+				return err
+			}
 		}
-		return a.Print(result, func(b *bytes.Buffer) {
-			t := command.Table{Header: []string{"PARTITION", "FROM", "TO"}}
-			for _, m := range result.Moves {
-				t.Row(m.Partition, m.From, m.To)
-			}
-			t.Write(b, a.Color)
-			if result.DryRun {
-				b.WriteString("this was a dry run, so no cursor has moved\n")
-			}
-		})
+		return a.resetGroup(ctx, c, args[0], client.ResetKafkaGroup{Topic: *topic, To: to})
 	})
 	return c
+}
+
+const dryReset = "this was a dry run, so no cursor has moved\n"
+
+func (a consumerCommands) resetConsumer(ctx context.Context, c *client.Client, name string, to client.ResetConsumer) error {
+	result, err := c.ResetConsumer(ctx, name, to)
+	if err != nil {
+		return err
+	}
+	return a.Print(result, func(b *bytes.Buffer) {
+		t := command.Table{Header: []string{"PARTITION", "FROM", "TO"}}
+		for _, m := range result.Moves {
+			t.Row(m.Partition, m.From, m.To)
+		}
+		t.Write(b, a.Color)
+		if result.DryRun {
+			b.WriteString(dryReset)
+		}
+	})
 }
 
 func parsePlace(text string) (client.ResetConsumer, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -89,7 +90,42 @@ func (a topicCommands) consumersOf(ctx context.Context, c *client.Client, topic 
 			found = append(found, consumer)
 		}
 	}
+	return append(found, a.groupsOf(ctx, c, topic)...)
+}
+
+// groupsOf describes the groups of Kafka's clients as if they were consumers of only one topic.
+func (a topicCommands) groupsOf(ctx context.Context, c *client.Client, topic string) (found []*client.Consumer) {
+	groups, err := kafkaGroups(ctx, c)
+	if err != nil {
+		_, _ = fmt.Fprintln(a.Err, "warning: it is unknown whether Kafka's groups have handled the events:", command.Escape(err.Error()))
+	}
+	for _, listed := range groups {
+		if !slices.Contains(listed.Topics, topic) && listed.Problem == "" {
+			continue
+		}
+		group, err := c.KafkaGroup(ctx, listed.Name)
+		if err != nil || group.Unknown > 0 {
+			_, _ = fmt.Fprintf(a.Err, "warning: it is unknown how far group %q has got in some partitions\n", listed.Name)
+		}
+		if err == nil {
+			found = append(found, asConsumerOf(topic, group))
+		}
+	}
 	return found
+}
+
+func asConsumerOf(topic string, group *client.KafkaGroup) *client.Consumer {
+	consumer := &client.Consumer{Name: group.Name}
+	for _, p := range group.Partitions {
+		if p.Topic != topic || p.Offset == nil {
+			continue
+		}
+		consumer.Partitions = append(consumer.Partitions, client.ConsumerPartition{Partition: p.Partition, Cursor: "committed", Offset: *p.Offset})
+		if p.Lag != nil {
+			consumer.Lag += *p.Lag
+		}
+	}
+	return consumer
 }
 
 func (a topicCommands) warnOfUnhandled(consumer *client.Consumer, events uint64) {

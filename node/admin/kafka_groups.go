@@ -1,0 +1,67 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// forLags returns a context that ends early enough for an answer without some of the lags to arrive.
+func forLags(r *http.Request) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(r.Context(), live.Remaining(r.Context(), time.Minute)*3/4)
+}
+
+// lacksKafkaGroups asks only this node's copy of the metadata, so that a cluster without groups needs no majority to say so.
+func (s topicHandlers) lacksKafkaGroups(ctx context.Context) bool {
+	_, err := backend.Query[*metadata.KindView](ctx, s.backend, &metadata.GetKind{Name: kafkagroups.KindName}, true)
+	return errors.Is(err, client.CodeNotFound)
+}
+
+var errNoKafkaGroups = &client.Error{Code: client.CodeNotFound, Message: "the cluster has no groups, because no node has served Kafka's clients"}
+
+func (s topicHandlers) listKafkaGroups(_ http.ResponseWriter, r *http.Request) (*client.KafkaGroups, error) {
+	if s.lacksKafkaGroups(r.Context()) {
+		return &client.KafkaGroups{Groups: []client.KafkaGroup{}}, nil
+	}
+	ctx, cancel := forLags(r)
+	defer cancel()
+	groups, err := kafkagroups.NewInspector(s).List(ctx)
+	return &client.KafkaGroups{Groups: groups}, consumerError(err)
+}
+
+func (s topicHandlers) getKafkaGroup(_ http.ResponseWriter, r *http.Request) (*client.KafkaGroup, error) {
+	if s.lacksKafkaGroups(r.Context()) {
+		return nil, errNoKafkaGroups
+	}
+	ctx, cancel := forLags(r)
+	defer cancel()
+	group, err := kafkagroups.NewInspector(s).Describe(ctx, r.PathValue("group"))
+	return group, consumerError(err)
+}
+
+func (s topicHandlers) resetKafkaGroup(_ http.ResponseWriter, r *http.Request, decode func(*client.ResetKafkaGroup) error) (*client.KafkaGroupReset, error) {
+	var reset client.ResetKafkaGroup
+	if err := decode(&reset); err != nil {
+		return nil, err
+	}
+	if s.lacksKafkaGroups(r.Context()) {
+		return nil, errNoKafkaGroups
+	}
+	out, err := kafkagroups.NewInspector(s).Reset(r.Context(), r.PathValue("group"), reset)
+	if errors.Is(err, kafkagroups.ErrHasMembers) {
+		return nil, &client.Error{Code: client.CodeRefused, Message: err.Error(), Cause: err}
+	}
+	if err == nil && !out.DryRun {
+		s.log.Info("consumer group reset", zap.String("group", r.PathValue("group")), zap.Int("partitions", len(out.Moves)), zap.String("client", r.RemoteAddr))
+	}
+	return out, consumerError(err)
+}

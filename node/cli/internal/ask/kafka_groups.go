@@ -1,0 +1,127 @@
+package ask
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/client"
+)
+
+func kafkaFlag(c *cobra.Command) *bool {
+	return c.Flags().Bool("kafka", false, "NAME is a group of Kafka's clients, even if a consumer\nhas the same name")
+}
+
+// kafkaGroups returns none if the node is too old to have any.
+func kafkaGroups(ctx context.Context, c *client.Client) ([]client.KafkaGroup, error) {
+	list, err := c.KafkaGroups(ctx)
+	if errors.Is(err, client.CodeNotFound) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return list.Groups, nil
+}
+
+// isRefusal reports whether an error may mean that a name is not that of a consumer or a group.
+func isRefusal(err error) bool {
+	return errors.Is(err, client.CodeNotFound) || errors.Is(err, client.CodeInvalid)
+}
+
+// isOnlyGroup reports whether no consumer has a name, while a group of Kafka's clients may have it.
+func isOnlyGroup(ctx context.Context, c *client.Client, name string) bool {
+	if _, err := c.Consumer(ctx, name); !isRefusal(err) {
+		return false
+	}
+	_, err := c.KafkaGroup(ctx, name)
+	return !isRefusal(err)
+}
+
+func unknownGroupLag(groups ...client.KafkaGroup) error {
+	for _, g := range groups {
+		if g.Unknown > 0 || g.Problem != "" {
+			return unavailable("the lag of group %q isn't known in all partitions: try again", g.Name)
+		}
+	}
+	return nil
+}
+
+func (a consumerCommands) groupSummary(b *bytes.Buffer, groups ...client.KafkaGroup) {
+	t := command.Table{Header: []string{"KAFKA GROUP", "STATE", "MEMBERS", "LAG", "TOPICS"}}
+	for _, g := range groups {
+		lag, topics := fmt.Sprint(g.Lag), cmp.Or(strings.Join(g.Topics, ","), "-")
+		switch {
+		case g.Problem != "":
+			lag, topics = "?", "?"
+		case g.Unknown > 0:
+			lag = "at least " + lag
+		}
+		t.Row(g.Name, g.State, g.MemberCount, lag, topics)
+	}
+	t.Write(b, a.Color)
+	for _, g := range groups {
+		if g.Problem != "" {
+			fmt.Fprintln(b, command.Escape(g.Name+": "+g.Problem))
+		}
+	}
+}
+
+func numberOr(n *uint64, otherwise string) string {
+	if n == nil {
+		return otherwise
+	}
+	return fmt.Sprint(*n)
+}
+
+func (a consumerCommands) describeGroup(ctx context.Context, c *client.Client, name string) error {
+	g, err := c.KafkaGroup(ctx, name)
+	if err != nil {
+		return err
+	}
+	return a.printPartial(g, unknownGroupLag(*g), func(b *bytes.Buffer) {
+		a.groupSummary(b, *g)
+		if len(g.Members) > 0 {
+			t := command.Table{Header: []string{"MEMBER", "INSTANCE", "HOST"}}
+			for _, m := range g.Members {
+				t.Row(m.ID, cmp.Or(m.Instance, "-"), m.Host)
+			}
+			b.WriteByte('\n')
+			t.Write(b, a.Color)
+		}
+		if len(g.Partitions) > 0 {
+			t := command.Table{Header: []string{"TOPIC", "PARTITION", "OFFSET", "LAG", "MEMBER"}}
+			for _, p := range g.Partitions {
+				lag := "-"
+				if p.Offset != nil {
+					lag = numberOr(p.Lag, "?")
+				}
+				t.Row(p.Topic, p.Partition, numberOr(p.Offset, "-"), lag, cmp.Or(p.Member, "-"))
+			}
+			b.WriteByte('\n')
+			t.Write(b, a.Color)
+		}
+	})
+}
+
+func (a consumerCommands) resetGroup(ctx context.Context, c *client.Client, name string, r client.ResetKafkaGroup) error {
+	result, err := c.ResetKafkaGroup(ctx, name, r)
+	if err != nil {
+		return err
+	}
+	return a.Print(result, func(b *bytes.Buffer) {
+		t := command.Table{Header: []string{"TOPIC", "PARTITION", "FROM", "TO"}}
+		for _, m := range result.Moves {
+			t.Row(m.Topic, m.Partition, numberOr(m.From, "-"), m.To)
+		}
+		t.Write(b, a.Color)
+		if result.DryRun {
+			b.WriteString(dryReset)
+		}
+	})
+}

@@ -1,0 +1,83 @@
+//go:build long
+
+package cli_test
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/node/cli"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
+)
+
+func TestKafkaGroupsAreShownAndReset(t *testing.T) {
+	const idle = shoptest.IdleGroup
+	shop := shoptest.StartWithKafkaGroups(t)
+	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
+	t.Setenv("RIVVEN_SERVER", shop.AdminAddress())
+	expect := func(line string, exit int, texts ...string) {
+		t.Helper()
+		out, messages, got := run(t, strings.Fields(line)...)
+		words := strings.Join(strings.Fields(out+messages), " ")
+		for _, text := range texts {
+			if got != exit || !strings.Contains(words, text) {
+				t.Fatalf("%s: exit %d, want %d and %q\n%s%s", line, got, exit, text, out, messages)
+			}
+		}
+	}
+	expect("consumers list", 0, idle+" Empty 0 2 orders", "shipping Stable 1 1 orders")
+	expect("consumers list -o json", 0, `"consumers": []`, `"kafka_groups": [`)
+	expect("consumers describe shipping", 0, "/10.0.0.7", "orders 0 - - packer-", "orders 1 2 1 packer-")
+	expect("consumers describe nobody", cli.ExitNotFound, `there is no consumer "nobody"`)
+	expect("consumers describe nobody --kafka", cli.ExitNotFound, `no group "nobody"`)
+	expect("consumers reset shipping --to start", cli.ExitConflict, "the group has members")
+	expect("topics trim orders --all --dry-run", 0, `"shipping" hasn't handled 1 event`)
+	expect("topics delete orders --dry-run", 0, `"`+idle+`" hasn't handled 2 events`)
+
+	expect("consumers reset "+idle+" --to end --dry-run", 0, "orders 0 - 0 orders 1 1 3", "dry run")
+	expect("consumers describe "+idle, 0, "orders 1 1 2 -")
+	expect("consumers reset "+idle+" 1 --to 3", 0, "orders 1 1 3")
+	expect("consumers reset "+idle+" --to 1h", 0, "orders 1 3 0")
+	expect("consumers reset new --topic orders --to end", 0, "orders 1 - 3")
+	expect("consumers list", 0, idle+" Empty 0 3 orders", "new Empty 0 0 orders")
+
+	shop.Deploy(shoptest.KafkaKinds()...) // a new keeper measures at once
+	shop.Until("the lag is a metric", func() bool {
+		return strings.Contains(metricsOf(t, shop), `rivven_kafka_group_lag_events{group="shipping"} 1`)
+	})
+
+	t.Setenv("RIVVEN_SERVER", shop.AdminAddress())
+	expect("topics delete orders", 0, "is deleted")
+	expect("topics create orders --partitions 2 --replication-factor 1", 0, "orders")
+	expect("consumers list", 0, "new Empty 0 0 -")
+}
+
+func metricsOf(t *testing.T, shop *shoptest.Shop) string {
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+shop.AdminAddress()+"/metrics", http.NoBody)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set("Authorization", "Bearer "+shoptest.AdminToken)
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = response.Body.Close() }()
+	text, err := io.ReadAll(response.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestListOfConsumersSaysNothingOfKafkaWithoutGroups(t *testing.T) {
+	_, expect := withUnreadEvent(t)
+	for _, line := range []string{"consumers list", "consumers list -o json"} {
+		if out := expect(line, 0, "billing"); strings.Contains(strings.ToLower(out), "kafka") {
+			t.Errorf("%s:\n%s", line, out)
+		}
+	}
+}
