@@ -1,8 +1,10 @@
 package cli_test
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 )
 
@@ -50,4 +52,20 @@ func TestCommandsChangeTheSettingsOfATopic(t *testing.T) {
 	expect("topics describe t -o json", 0, "\"settings\": {\n    \"log.max_age\": \"7d\",\n    \"log.max_bytes\": \"10GB\"\n  }")
 	expect("events", 0, "topic t has changed its settings: absent, log.max_bytes, note")
 	expect("topics update t --set retention.ms=1000 --set log.max_age=1w", 0, "warning: the setting retention.ms has no effect", "warning: the setting log.max_age has no effect")
+}
+
+func TestCreatingATopicWithoutEventsWarns(t *testing.T) {
+	commandsFor(t, shoptest.Start(t))("wait", 0)
+	const warning = "stores no events"
+	for name, format := range map[string]string{"a": "table", "b": "json"} {
+		stdout, stderr, exit := run(t, "topics", "create", name, "--replication-factor", "1", "-o", format)
+		if exit != 0 || strings.Contains(stdout, warning) || !strings.Contains(stderr, warning) || !strings.Contains(stderr, "logs.topics") {
+			t.Errorf("exit code %d, with the output\n%s\nand the messages\n%s", exit, stdout, stderr)
+		}
+	}
+	var out strings.Builder
+	exit := cli.App{Name: "shop"}.Run(t.Context(), []string{"topics", "create", "c", "--replication-factor", "1"}, &out, &out)
+	if exit != 0 || strings.Contains(out.String(), warning) {
+		t.Errorf("an app's command has exit code %d, and prints\n%s", exit, &out)
+	}
 }

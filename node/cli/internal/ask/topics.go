@@ -12,9 +12,13 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/deploycheck"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
+
+// stockProgram is the name of the program without an app.
+const stockProgram = "rivven-node"
 
 type topicCommands struct{ program }
 
@@ -28,7 +32,8 @@ func (a topicCommands) command() *cobra.Command {
 func (a topicCommands) create(o *command.Connection) *cobra.Command {
 	topic, options := client.CreateTopic{}, client.TopicOptions{}
 	var set []string
-	c := &cobra.Command{
+	var create *cobra.Command
+	create = &cobra.Command{
 		Use: "create NAME", Short: "Create a topic and assign its partitions", Args: cobra.ExactArgs(1),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			settings, err := parseSettings(set)
@@ -44,16 +49,35 @@ func (a topicCommands) create(o *command.Connection) *cobra.Command {
 				return err
 			}
 			created.Warnings = awaitWarnings(ctx, c, created)
-			return a.Print(created, func(b *bytes.Buffer) { a.table(b, *created) })
+			err = a.Print(created, func(b *bytes.Buffer) { a.table(b, *created) })
+			if create.Root().Name() == stockProgram {
+				a.warnIfItStoresNothing(ctx, c, created)
+			}
+			return err
 		}),
 	}
-	c.Flags().Uint32Var(&topic.Partitions, "partitions", 1, "number of partitions")
-	c.Flags().Uint32Var(&topic.ReplicationFactor, "replication-factor", 0, "replicas of each partition; 0: the cluster's default")
-	c.Flags().Uint32Var(&options.MinInSync, "min-in-sync", 0, minInSyncHelp+"; 0: a majority")
-	c.Flags().BoolVar(&options.UncleanElection, "unclean-election", false, uncleanHelp)
-	c.Flags().StringArrayVar(&set, "set", nil, setHelp)
-	c.Flags().StringVar(&options.Adopt, "adopt", "", "id of a topic with this name that a restore has\nforgotten, whose data the new one takes over")
-	return c
+	create.Flags().Uint32Var(&topic.Partitions, "partitions", 1, "number of partitions")
+	create.Flags().Uint32Var(&topic.ReplicationFactor, "replication-factor", 0, "replicas of each partition; 0: the cluster's default")
+	create.Flags().Uint32Var(&options.MinInSync, "min-in-sync", 0, minInSyncHelp+"; 0: a majority")
+	create.Flags().BoolVar(&options.UncleanElection, "unclean-election", false, uncleanHelp)
+	create.Flags().StringArrayVar(&set, "set", nil, setHelp)
+	create.Flags().StringVar(&options.Adopt, "adopt", "", "id of a topic with this name that a restore has\nforgotten, whose data the new one takes over")
+	return create
+}
+
+// warnIfItStoresNothing tells a newcomer why an untracked topic takes no events. It keeps quiet if an app has partition
+// actors for the topic, because those need it untracked.
+func (a topicCommands) warnIfItStoresNothing(ctx context.Context, c *client.Client, t *client.Topic) {
+	if t.Tracked {
+		return
+	}
+	if members, err := c.Members(ctx); err == nil && deploycheck.AnyDeclares(members.Members, deploycheck.TagPartitionActors, t.Name) {
+		return
+	}
+	_, _ = fmt.Fprintf(a.Err, `warning: topic %s stores no events: the cluster only assigns its partitions to nodes.
+For a topic that does, set kafka.bind_address, or a logs.topics that matches its name, on all nodes.
+Then delete this topic, and create it again. To try that out, run "rivven-node dev --kafka".
+`, t.Name)
 }
 
 // awaitAdoption gives the nodes a few seconds to say what they store, and fails if none of them knows the topic's id.
