@@ -119,6 +119,9 @@ func (c *client) consume() error {
 		if err != nil {
 			return err
 		}
+		if r.cursor == (topiclog.Cursor{}) && page.partitions > 1 {
+			fmt.Fprintln(os.Stderr, leftOut(r.partition, page.partitions))
+		}
 		if toTerminal {
 			page.lines = []byte(printable(string(page.lines)))
 		}
@@ -132,6 +135,19 @@ func (c *client) consume() error {
 			return nil
 		}
 	}
+}
+
+// leftOut names the partitions of a topic other than the one that is read.
+func leftOut(read uint32, count int) string {
+	var ranges []string
+	for _, r := range [][2]int{{0, int(read) - 1}, {int(read) + 1, count - 1}} {
+		if first, last := r[0], r[1]; first == last {
+			ranges = append(ranges, strconv.Itoa(first))
+		} else if first < last {
+			ranges = append(ranges, fmt.Sprintf("%d to %d", first, last))
+		}
+	}
+	return fmt.Sprintf("reading only partition %d, and leaving out %s: choose one with --partition", read, strings.Join(ranges, " and "))
 }
 
 // printable quotes each line that a terminal wouldn't show as text.
@@ -189,6 +205,7 @@ func send(method, broker string, r request) (a answer, _ error) {
 	case res.StatusCode != http.StatusOK || res.Header["End"] == nil:
 		return a, fmt.Errorf("%s answers %s: %.999s", broker, res.Status, bytes.TrimSpace(a.lines))
 	}
+	a.partitions, _ = strconv.Atoi(res.Header.Get("Partitions")) // an older node doesn't send it
 	var badNext, badEnd error
 	a.next, badNext = topiclog.ParseCursor(res.Header.Get("Next"))
 	a.end, badEnd = topiclog.ParseCursor(res.Header.Get("End"))

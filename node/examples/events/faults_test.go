@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -61,4 +63,30 @@ func TestEventsStayTextInATerminal(t *testing.T) {
 	if want := "tea\tgrün\n" + `"\x1b[2J"` + "\n" + `"\r"` + "\n" + `"\xff"` + "\n" + `"\u009b\u202e"` + "\n"; got != want {
 		t.Errorf("a terminal gets %q, want %q", got, want)
 	}
+}
+
+func TestConsumeNamesThePartitionsThatItLeavesOut(t *testing.T) {
+	testkit.Run(t, testkit.Scenario{
+		For:       time.Millisecond,
+		Configure: func(_ int, cfg *node.Config) { cfg.Logs.Topics = "*" },
+		Setup: func(w *testkit.World) {
+			w.RunFor(15 * time.Second)
+			var got answer
+			result := errors.New("it is still running")
+			w.Node(1).Go("consume", func(ctx context.Context, n *node.Node) error {
+				err := n.Topics().Ensure(ctx, "orders", topic.Config{Partitions: 5})
+				if err == nil {
+					got, err = newServer(n).read(ctx, request{topic: "orders"})
+				}
+				result = err
+				return nil
+			})
+			w.Await("the topic is read", time.Minute, func(testkit.View) error { return result })
+			for read, want := range []string{"out 1 to 4:", "out 0 and 2 to 4:", "out 0 to 1 and 3 to 4:", "out 0 to 2 and 4:", "out 0 to 3:"} {
+				if text := leftOut(uint32(read), got.partitions); !strings.Contains(text, want) {
+					t.Errorf("got %q, want %q in it", text, want)
+				}
+			}
+		},
+	})
 }

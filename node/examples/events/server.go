@@ -44,10 +44,12 @@ type request struct {
 	lines            []byte
 }
 
-// answer has lines that were read, the cursor after them, and the end of the log. The cursors travel in headers.
+// answer has lines that were read, the cursor after them, and the end of the log. All but the lines travel in headers.
 type answer struct {
 	lines     []byte
 	next, end topiclog.Cursor
+	// partitions is the size of the topic. Only the answer to a read without a cursor has it.
+	partitions int
 }
 
 // open returns the end of a log. It creates a missing topic with one partition.
@@ -79,6 +81,10 @@ func (s server) append(ctx context.Context, r request) (answer, error) {
 
 // read returns the next events after a cursor, until it has about a megabyte.
 func (s server) read(ctx context.Context, r request) (a answer, err error) {
+	if r.cursor == (topiclog.Cursor{}) {
+		described, _ := s.topics.Stale().Describe(ctx, r.topic) // only for a hint; the read reports what is wrong
+		a.partitions = len(described.Partitions)
+	}
 	if r.cursor == (topiclog.Cursor{}) && !r.since.IsZero() {
 		if r.cursor, err = s.logs.Seek(ctx, r.topic, r.partition, r.since); err != nil {
 			return a, err
@@ -124,6 +130,7 @@ func (op operation) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Next", a.next.String())
 	w.Header().Set("End", a.end.String())
+	w.Header().Set("Partitions", strconv.Itoa(a.partitions))
 	_, _ = w.Write(a.lines) // the client notices a failure
 }
 
