@@ -127,7 +127,7 @@ func (n *Node) start() {
 	}
 	n.threshold = cfg.Raft.SnapshotThreshold
 	n.budgeted = cfg.Budget != config.Budget{}
-	kinds := w.kindsOf(n)
+	kinds := n.withConfiguredLogs(cfg, w.kindsOf(n))
 	w.observed.ofApps.noteKinds(kinds)
 	options := []node.Option{
 		node.WithStorage(func(_ node.Config, env actors.Env) (node.Storage, error) {

@@ -13,6 +13,8 @@
 // An append is acknowledged once all in-sync replicas have synced it, and is stored once even if it has to be repeated
 // after a failover. A reader sees only what is acknowledged, and never skips an event without being told.
 //
+// In a topic with the setting log.records=true, events also have keys and headers. See [Record].
+//
 // An actor appends through a [Producer], whose Send never blocks. To have the cluster run a reader for each partition and
 // keep its cursor, use [github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer].
 //

@@ -172,7 +172,7 @@ func (p *Producer) SendWait(ctx context.Context, partition uint32, event []byte,
 // add also returns how many batches had ended.
 func (p *Producer) add(name dispatch.Name, event []byte, done func(Cursor, error)) (ended uint64, _ error) {
 	r, f := &Record{Data: event}, formUnknown
-	if r.wrappedSize() > storage.MaxBytes { // whether it fits depends on the topic
+	if len(event) >= storage.MaxBytes { // it may fit into a plain topic, but not with the first byte of a record
 		f = formPlain
 		if p.client.formOf(p.topic) == formRecords {
 			f = formRecords

@@ -49,9 +49,8 @@ func murmur2(key []byte) uint32 {
 	return hash ^ hash>>15
 }
 
-// PartitionFor returns the partition for a key, by the producer's [KeyHash].
-// When the topic grows, keys move to other partitions, so a key's newer events can be
-// read before its older ones.
+// PartitionFor returns the partition for a key, by the producer's [KeyHash]. When the topic grows, keys move to other
+// partitions, so a key's newer events can be read before its older ones.
 //
 // It returns at once, so an actor may call it. Errors: [partition.ErrUnavailable] if this node doesn't know the topic. That
 // also happens for a moment after a call to create it, which [Producer.Produce] waits out.

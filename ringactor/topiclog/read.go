@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/record"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -209,7 +210,7 @@ func (f *fetch) run(ctx context.Context) (Page, error) {
 // unpack adds the events of some batches to a page. end is the offset from which Behind is counted. The page ends early
 // before a malformed record, which is an error only if it comes first.
 func (f *fetch) unpack(page *Page, batches []*logpb.Batch, end uint64) error {
-	var records unwrapper
+	var parser record.Parser[Header]
 	hasRecords := f.route.HasRecords()
 	for _, packed := range batches {
 		batch, err := packed.Unpack()
@@ -221,7 +222,7 @@ func (f *fetch) unpack(page *Page, batches []*logpb.Batch, end uint64) error {
 			next := Cursor{TopicID: page.Next.TopicID, Epoch: batch.Epoch, Offset: page.Next.Offset + 1}
 			last := len(page.Events)
 			page.Events = append(page.Events, Event{Data: data, Offset: page.Next.Offset, Time: written, Next: next, Behind: end - next.Offset})
-			if hasRecords && !records.unwrap(&page.Events[last]) {
+			if hasRecords && !page.Events[last].unwrap(&parser) {
 				page.Events = slices.Delete(page.Events, last, last+1)
 				if last > 0 {
 					return nil
@@ -229,7 +230,7 @@ func (f *fetch) unpack(page *Page, batches []*logpb.Batch, end uint64) error {
 				return &LostError{Why: fmt.Sprintf("the event at offset %d is not a record that this version can read", page.Next.Offset), Next: next}
 			}
 			page.Next = next
-			if records.headers >= maxPageHeaders {
+			if parser.Headers >= maxPageHeaders {
 				return nil
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/record"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -89,23 +90,35 @@ func convertBatch(b *logpb.Batch, toRecords bool) (*logpb.Batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	var u unwrapper
-	for i, data := range unpacked.Events {
-		e := Event{Data: data}
-		if !u.unwrap(&e) || e.Key != nil || e.Headers != nil {
+	var parser record.Parser[Header]
+	for i, event := range unpacked.Events {
+		var r record.Record[Header]
+		if !parser.Parse(event, &r) || r.Key != nil || r.Headers != nil {
 			return nil, errPlainTopic
 		}
-		unpacked.Events[i] = e.Data
+		unpacked.Events[i] = r.Data
 	}
 	plain := logpb.Encode(unpacked.Events, b.Compressed)
 	plain.Writer, plain.Sequence = b.Writer, b.Sequence
 	return plain, nil
 }
 
+func (r *Record) stored() *record.Record[Header] {
+	return &record.Record[Header]{Key: r.Key, Data: r.Data, Headers: r.Headers, ProducedAt: r.ProducedAt}
+}
+
+// unwrap takes an event whose Data is an encoded record, and fills in its fields. It reports whether the record is well-formed.
+func (e *Event) unwrap(parser *record.Parser[Header]) bool {
+	var r record.Record[Header]
+	ok := parser.Parse(e.Data, &r)
+	e.Key, e.Data, e.Headers, e.ProducedAt = r.Key, r.Data, r.Headers, r.ProducedAt
+	return ok
+}
+
 // size returns that of the record as an event.
 func (r *Record) size(isWrapped bool) int {
 	if isWrapped {
-		return r.wrappedSize()
+		return r.stored().Size()
 	}
 	return len(r.Data)
 }
@@ -114,7 +127,7 @@ func (r *Record) size(isWrapped bool) int {
 func (r *Record) appendTo(body []byte, isWrapped bool) []byte {
 	body = binary.AppendUvarint(body, uint64(r.size(isWrapped)))
 	if isWrapped {
-		return r.appendWrapped(body)
+		return r.stored().Append(body)
 	}
 	return append(body, r.Data...)
 }

@@ -31,7 +31,10 @@ var invoicing = consumer.New("invoicing", "orders", func(ctx context.Context, n 
 		if inARow == min(3, len(page.Events)) && consumer.Failures(ctx) < 3 { // this may be an outage, so pause
 			return err
 		}
-		dead = append(dead, topiclog.Record{Data: event.Data})
+		dead = append(dead, topiclog.Record{Key: event.Key, Data: event.Data, Headers: append(event.Headers,
+			topiclog.Header{Key: "source", Value: fmt.Appendf(nil, "%s/%d/%d", page.Topic, page.Partition, event.Offset)},
+			topiclog.Header{Key: "error", Value: fmt.Appendf(nil, "%.500v", err)},
+		)})
 	}
 	if err := topiclog.SharedProducer(n.System(), "invoices").Produce(ctx, invoices...); err != nil {
 		return err

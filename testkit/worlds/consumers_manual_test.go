@@ -64,7 +64,11 @@ func (s *teaShop) do(what string, task func(context.Context, *node.Node) error) 
 
 func (s *teaShop) create(name string) {
 	s.do("a topic is created", func(ctx context.Context, n *node.Node) error {
-		return n.Topics().Create(ctx, name, topic.Config{Partitions: 1})
+		cfg := topic.Config{Partitions: 1}
+		if name == "dead-orders" {
+			cfg.Settings = &topic.Settings{"log.records": "true"}
+		}
+		return n.Topics().Create(ctx, name, cfg)
 	})
 }
 
@@ -202,6 +206,14 @@ func TestOnlyTheFailingOrderBecomesADeadLetter(t *testing.T) {
 		s.create("invoices")
 		s.RunFor(time.Minute)
 		s.expectEvents("dead-orders", []string{"poison", "poison"})
+		s.do("a dead letter is read", func(ctx context.Context, n *node.Node) error {
+			page, err := topiclog.NewClient(n).Fetch(ctx, "dead-orders", 0, topiclog.Cursor{}, 1, 0)
+			if err == nil {
+				got := fmt.Sprintf("%s", page.Events[0].Headers)
+				s.Require("it has its source and its error", got == "[{source orders/0/20} {error we can't sell that}]", "its headers are %s", got)
+			}
+			return err
+		})
 		s.expectEvents("invoices", append(slices.Repeat([]string{"tea"}, 20), slices.Repeat([]string{"milk"}, 20)...))
 	})
 }

@@ -55,6 +55,8 @@ type sentBatch struct {
 	id     int
 	log    *stream
 	events [][]byte
+	// isFull means that it has no room for keys or headers.
+	isFull bool
 	// previous is the batch that it must follow, or nil.
 	previous *sentBatch
 
@@ -175,6 +177,10 @@ func (s *streams) newBatch(log *stream) *sentBatch {
 		s.bigLeft--
 		count = []int{1, 1, 1024, 1024, 1024, storage.MaxEvents}[s.rand.IntN(6)]
 		size = storage.MaxBytes / count
+		b.isFull = true
+		if s.hasRecords {
+			size-- // for the first byte of a record
+		}
 	}
 	filler := make([]byte, count*size)
 	if s.rand.IntN(2) == 0 {
@@ -220,6 +226,7 @@ func (s *streams) seeEvent(log *stream, e topiclog.Event) {
 	if b.log != log || !bytes.Equal(b.events[index], e.Data) {
 		s.w.Fail("topics: no event vanishes", "%v has %.20q at offset %d", log.key, e.Data, e.Offset)
 	}
+	s.checkRecord(b, int(index), e)
 	s.place(b, e.Offset-uint64(index))
 }
 
@@ -242,7 +249,7 @@ func (s *streams) onAppended(b *sentBatch, at topiclog.Cursor, err error, furthe
 func (s *streams) appendOnce(ctx context.Context, log *stream) {
 	s.call(ctx, func(ctx context.Context, c *topiclog.Client) {
 		b := s.newBatch(log)
-		at, err := c.Append(ctx, log.key.Topic, log.key.Partition, b.events...)
+		at, err := s.append(ctx, c, b, nil)
 		s.onAppended(b, at, err)
 		b.isRefused = err != nil && !errors.Is(err, partition.ErrUnknownOutcome)
 		s.w.Require("topics: a refused event is not stored", !b.isRefused || !b.isPlaced, "batch %d: %v", b.id, err)
@@ -263,7 +270,7 @@ func (s *streams) startWriter(log *stream, writer uint64, inFlight int) {
 			}
 		}
 		s.call(ctx, func(ctx context.Context, c *topiclog.Client) {
-			at, err := c.AppendStamped(ctx, log.key.Topic, log.key.Partition, stamp, b.events...)
+			at, err := s.append(ctx, c, b, &stamp)
 			s.onAppended(b, at, err, excuses...)
 		})
 	}
@@ -313,7 +320,7 @@ func (s *streams) activities(log *stream) func(context.Context) {
 			s.w.Count("repeat of a removed batch")
 		}
 		s.call(ctx, func(ctx context.Context, c *topiclog.Client) {
-			at, err := c.AppendStamped(ctx, log.key.Topic, log.key.Partition, stamp, b.events...)
+			at, err := s.append(ctx, c, b, &stamp)
 			s.onAppended(b, at, err)
 		})
 	}

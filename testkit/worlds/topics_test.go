@@ -32,6 +32,13 @@ func TestTopics(t *testing.T) {
 	}}))
 }
 
+// TestTopicsWithRecords is TestTopics for events with keys, headers and times.
+func TestTopicsWithRecords(t *testing.T) {
+	testkit.Run(t, endingAtRest(testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) {
+		(&topicWorld{hasRecords: true}).vary(r, s, true)
+	}}))
+}
+
 // TestOwnProtocol is a small TestTopics for the example broker, which replicates its data by itself.
 func TestOwnProtocol(t *testing.T) {
 	testkit.Run(t, endingAtRest(testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) { varyTopics(r, s, false) }}))
@@ -46,14 +53,18 @@ type topicWorld struct {
 	shortensLogs, changesMinimum bool
 	// lateNodes means that the seed has no random faults, and restores a backup that doesn't know some nodes.
 	lateNodes bool
-	restores  bool
-	restored  bool
-	operating bool
-	over      bool // producers and consumers stop
-	audited   bool // readers stop
+	// hasRecords gives the topic "orders" keys and headers, and the clients of type streams.
+	hasRecords bool
+	restores   bool
+	restored   bool
+	operating  bool
+	over       bool // producers and consumers stop
+	audited    bool // readers stop
 }
 
-func varyTopics(r *rand.Rand, s *testkit.Scenario, logs bool) {
+func varyTopics(r *rand.Rand, s *testkit.Scenario, logs bool) { (&topicWorld{}).vary(r, s, logs) }
+
+func (tw *topicWorld) vary(r *rand.Rand, s *testkit.Scenario, logs bool) {
 	testkit.VaryCluster(r, s)
 	s.Nodes, s.For = []int{3, 3, 3, 4, 4, 5}[r.IntN(6)], time.Duration(14+r.IntN(10))*time.Second
 	s.Workload, s.Disk.File, s.Limits.MetadataReplicas = testkit.Workload{}, false, r.IntN(2)*s.Nodes
@@ -76,8 +87,10 @@ func varyTopics(r *rand.Rand, s *testkit.Scenario, logs bool) {
 			cfg.Rack = fmt.Sprint("r", id%racks)
 		}
 	}
-	tw := &topicWorld{nodes: s.Nodes, faultsEnd: s.For, losesDisks: r.IntN(3) > 0, restores: r.IntN(3) == 0}
-	hasStreams := r.IntN(5) < 2 && logs
+	tw.nodes, tw.faultsEnd = s.Nodes, s.For
+	tw.losesDisks = r.IntN(3) > 0
+	tw.restores = r.IntN(3) == 0
+	hasStreams := r.IntN(5) < 2 && logs || tw.hasRecords
 	tw.useLogs(logs)
 	tw.replacementDelay, tw.shortensLogs, tw.changesMinimum = replacement, r.IntN(2) == 0, r.IntN(2) == 0
 	if tw.lateNodes = r.IntN(10) == 0 && !hasStreams; tw.lateNodes {
@@ -262,6 +275,9 @@ func (tw *topicWorld) client(ctx context.Context) {
 
 func (tw *topicWorld) create(ctx context.Context, n *node.Node, name, adopt string) error {
 	cfg := topic.Config{Partitions: 2, ReplicationFactor: 3, Adopt: adopt, Settings: retentionOf(name)}
+	if name == "orders" && tw.hasRecords {
+		cfg.Settings = &topic.Settings{"log.records": "true"}
+	}
 	if name == "late" && !tw.losesDisks {
 		cfg.ReplicationFactor, cfg.MinInSync = 1+tw.nodes%2, 1
 	}

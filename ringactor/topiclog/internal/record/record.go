@@ -1,4 +1,15 @@
-package topiclog
+// Package record encodes the events of topics with log.records=true. Only clients use it: to a replica and its
+// storage, a record is an event like any other.
+//
+// This is a stored format. Lengths and numbers are unsigned varints.
+//
+//	1 byte    the version in the upper four bits, and the flags in the lower four
+//	time      with flagTime: milliseconds since 1970, as a signed varint
+//	key       with flagKey: its length and its bytes
+//	headers   with flagHeaders: their number, and then for each its key's length and bytes, followed by
+//	          0 for a null value, or by the value's length plus 1 and its bytes
+//	value     all that is left, which is nothing with flagNull
+package record
 
 import (
 	"encoding/binary"
@@ -7,24 +18,30 @@ import (
 	"time"
 )
 
-// This is the stored format of an event in a topic with log.records=true. Only clients know it: to a replica and its
-// storage, a record is an event like any other. Lengths and numbers are unsigned varints.
-//
-//	1 byte    the version in the upper four bits, and the flags in the lower four
-//	time      with flagTime: milliseconds since 1970, as a signed varint
-//	key       with flagKey: its length and its bytes
-//	headers   with flagHeaders: their number, and then for each its key's length and bytes, followed by
-//	          0 for a null value, or by the value's length plus 1 and its bytes
-//	value     all that is left, which is nothing with flagNull
 const (
-	// recordVersion1 makes a first byte with which no text in UTF-8 begins.
-	recordVersion1, recordVersionMask = 0xb0, 0xf0
+	// version1 makes a first byte with which no text in UTF-8 begins.
+	version1, versionMask = 0xb0, 0xf0
 
 	flagTime, flagKey, flagHeaders, flagNull = 1, 2, 4, 8
 )
 
 // headersPerSlab is how many headers the events of a page take from one allocation.
 const headersPerSlab = 256
+
+// Header stands for topiclog.Header, which must be declared where its users read about it.
+type Header interface{ ~header }
+
+type header = struct {
+	Key   string
+	Value []byte
+}
+
+// Record has what is stored. A nil Key or Data differs from an empty one, and the zero time means none.
+type Record[H Header] struct {
+	Key, Data  []byte
+	Headers    []H
+	ProducedAt time.Time
+}
 
 func uvarintSize(n uint64) int { return (bits.Len64(n|1) + 6) / 7 }
 
@@ -33,8 +50,8 @@ func sizeWithLength(length int) int { return uvarintSize(uint64(length)) + lengt
 // zigzag maps a signed number to the unsigned one that binary.AppendVarint writes.
 func zigzag(n int64) uint64 { return uint64(n<<1) ^ uint64(n>>63) }
 
-// wrappedSize returns how many bytes appendWrapped adds.
-func (r *Record) wrappedSize() int {
+// Size returns how many bytes Append adds.
+func (r *Record[H]) Size() int {
 	size := 1 + len(r.Data)
 	if !r.ProducedAt.IsZero() {
 		size += uvarintSize(zigzag(r.ProducedAt.UnixMilli()))
@@ -45,16 +62,17 @@ func (r *Record) wrappedSize() int {
 	if len(r.Headers) > 0 {
 		size += uvarintSize(uint64(len(r.Headers)))
 	}
-	for _, h := range r.Headers {
+	for i := range r.Headers {
+		h := header(r.Headers[i])
 		size += sizeWithLength(len(h.Key)) + uvarintSize(uint64(len(h.Value))+1) + len(h.Value)
 	}
 	return size
 }
 
-// appendWrapped appends the record as an event.
-func (r *Record) appendWrapped(to []byte) []byte {
+// Append appends the encoded record.
+func (r *Record[H]) Append(to []byte) []byte {
 	first := len(to)
-	to = append(to, recordVersion1)
+	to = append(to, version1)
 	if !r.ProducedAt.IsZero() {
 		to[first] |= flagTime
 		to = binary.AppendVarint(to, r.ProducedAt.UnixMilli())
@@ -67,7 +85,8 @@ func (r *Record) appendWrapped(to []byte) []byte {
 		to[first] |= flagHeaders
 		to = binary.AppendUvarint(to, uint64(len(r.Headers)))
 	}
-	for _, h := range r.Headers {
+	for i := range r.Headers {
+		h := header(r.Headers[i])
 		to = append(binary.AppendUvarint(to, uint64(len(h.Key))), h.Key...)
 		if h.Value == nil {
 			to = append(to, 0)
@@ -81,73 +100,75 @@ func (r *Record) appendWrapped(to []byte) []byte {
 	return append(to, r.Data...)
 }
 
-// unwrapper parses the records of one page. Keys and values share the page's memory.
-type unwrapper struct {
-	// headers counts all that it has parsed.
-	headers int
+// Parser reads the records of one page. Keys and values share the page's memory.
+type Parser[H Header] struct {
+	// Headers counts all headers that it has read.
+	Headers int
 	// slab is memory for the next headers.
-	slab []Header
+	slab []H
 	// previous are the last event's headers. Most events repeat their keys, which then need no new strings.
-	previous []Header
+	previous []H
 }
 
-// unwrap takes an event whose Data is a record, and fills in its fields. It reports whether the record is well-formed.
-func (u *unwrapper) unwrap(e *Event) (ok bool) {
-	if len(e.Data) == 0 || e.Data[0]&recordVersionMask != recordVersion1 {
+// Parse decodes an event into an empty record, and reports whether it is well-formed.
+func (p *Parser[H]) Parse(event []byte, r *Record[H]) (ok bool) {
+	if len(event) == 0 || event[0]&versionMask != version1 {
 		return false
 	}
-	flags, rest := e.Data[0], e.Data[1:]
+	flags, rest := event[0], event[1:]
 	if flags&flagTime != 0 {
 		ms, n := binary.Varint(rest)
 		if n <= 0 {
 			return false
 		}
-		e.ProducedAt, rest = time.UnixMilli(ms), rest[n:]
+		r.ProducedAt, rest = time.UnixMilli(ms), rest[n:]
 	}
 	if flags&flagKey != 0 {
-		if e.Key, rest, ok = cutField(rest, 0); !ok {
+		if r.Key, rest, ok = cutField(rest, 0); !ok {
 			return false
 		}
 	}
 	if flags&flagHeaders != 0 {
-		if e.Headers, rest, ok = u.cutHeaders(rest); !ok {
+		if r.Headers, rest, ok = p.cutHeaders(rest); !ok {
 			return false
 		}
 	}
 	if flags&flagNull != 0 {
-		e.Data = nil
 		return len(rest) == 0
 	}
-	e.Data = rest
+	r.Data = rest
 	return true
 }
 
-func (u *unwrapper) cutHeaders(data []byte) (headers []Header, rest []byte, ok bool) {
+func (p *Parser[H]) cutHeaders(data []byte) (headers []H, rest []byte, ok bool) {
 	count, n := binary.Uvarint(data)
 	if n <= 0 || count == 0 || count > uint64(len(data)-n)/2 { // a header takes at least two bytes
 		return nil, nil, false
 	}
-	if uint64(len(u.slab)) < count { // slabs begin small, because many pages have only one event
-		u.slab = make([]Header, max(int(count), min(u.headers, headersPerSlab)))
+	if uint64(len(p.slab)) < count { // slabs begin small, because many pages have only one event
+		p.slab = make([]H, max(int(count), min(p.Headers, headersPerSlab)))
 	}
-	headers, u.slab = slices.Clip(u.slab[:count]), u.slab[count:]
+	headers, p.slab = slices.Clip(p.slab[:count]), p.slab[count:]
 	rest = data[n:]
 	for i := range headers {
+		var h header
 		var key []byte
 		if key, rest, ok = cutField(rest, 0); !ok {
 			return nil, nil, false
 		}
-		if headers[i].Value, rest, ok = cutField(rest, 1); !ok {
+		if h.Value, rest, ok = cutField(rest, 1); !ok {
 			return nil, nil, false
 		}
-		if i < len(u.previous) && u.previous[i].Key == string(key) {
-			headers[i].Key = u.previous[i].Key
-		} else {
-			headers[i].Key = string(key)
+		if i < len(p.previous) {
+			h.Key = header(p.previous[i]).Key
 		}
+		if h.Key != string(key) {
+			h.Key = string(key)
+		}
+		headers[i] = H(h)
 	}
-	u.headers += len(headers)
-	u.previous = headers
+	p.Headers += len(headers)
+	p.previous = headers
 	return headers, rest, true
 }
 
