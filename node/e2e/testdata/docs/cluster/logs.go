@@ -15,13 +15,18 @@ import (
 func init() { validate(topics) }
 
 func _() error {
-	// insert: n.Topics().Ensure(
+	// insert: n.Topics().Ensure(ctx, "orders"
 	return nil
 }
 
 func _(logs *topiclog.Client) error {
 	// insert: from, err :=
 	use(page)
+	return err
+}
+
+func _(logs *topiclog.Client) error {
+	// insert: n.Topics().Ensure(ctx, "payments"
 	return err
 }
 
