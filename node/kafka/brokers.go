@@ -44,6 +44,8 @@ type brokerView struct {
 	isShared bool
 	// isIsolated means that the node hears nobody, and isMinority that it counts at most half of the members as running.
 	isIsolated, isMinority bool
+	// members counts the nodes that are running or dead.
+	members int
 	// patterns match the names of the topics that the running nodes store.
 	patterns []string
 }
@@ -186,6 +188,7 @@ func (b *brokers) publish() {
 	}
 	slices.Sort(v.patterns)
 	v.patterns = slices.Compact(v.patterns)
+	v.members = running + dead
 	v.isMinority = dead > 0 && running <= dead
 	v.isShared = b.hasTwin && areAllTwins
 	if v.isShared {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -75,6 +76,18 @@ func (c *call) reserve(bytes int) error {
 		return nil
 	}
 	return c.answerMemory.await(c.ctx, bytes)
+}
+
+// inParallel calls a function with each number below count, on that many goroutines, and waits for them.
+func (c *call) inParallel(count int, work func(i int)) {
+	var all sync.WaitGroup
+	for i := range count {
+		all.Go(func() {
+			defer c.conn.survivePanic()
+			work(i)
+		})
+	}
+	all.Wait()
 }
 
 // readRequest reads the next request, and starts the goroutine that answers it.
@@ -154,6 +167,9 @@ func (c *call) claimRequest(bytes int) error {
 
 // read reads the rest of the request, and returns the function that makes its answer. That is nil after an error.
 func (c *call) read(f *frame) (answer func() kmsg.Response, _ error) {
+	if c.key == kmsg.Produce.Int16() {
+		return c.readProduce(f)
+	}
 	c.awaitTurn()
 	request := kmsg.RequestForKey(c.key)
 	request.SetVersion(c.version)

@@ -41,6 +41,7 @@ type conn struct {
 	last *call
 	// waiting is a request that waits for events or for a group, and can be answered early.
 	waiting atomic.Pointer[call]
+	appends appends
 	session
 
 	// These are times of server.now, or 0. activeAt is when a request last came or was answered. readingSince and writingSince

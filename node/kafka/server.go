@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
@@ -39,8 +40,12 @@ type server struct {
 	groups  *kafkagroups.Client
 	brokers *brokers
 	topics  *topics
+	tails   *tails
 
 	requests, batches, answers *pool
+	// unpackers has those that are free, and reads an element for each running read that doesn't wait for events.
+	unpackers chan *unpacker
+	reads     chan struct{}
 
 	// isRedirecting is set in a drain, once the clients should use other nodes.
 	isRedirecting atomic.Bool
@@ -60,7 +65,8 @@ func start(host kafkalink.Host) kafkalink.Server {
 		}
 		s.logs = topiclog.NewClient(host.Node)
 		s.groups = kafkagroups.NewClient(host.Node.System())
-		go s.topics.follow(s.ctx, host.Node.Topics())
+		s.tails.logs = topiclog.NewClient(host.Node)
+		go s.topics.follow(s.ctx, host.Node.Topics(), s.tails.endAll)
 		if err := s.brokers.follow(s.ctx, host.Node); err != nil {
 			if s.ctx.Err() == nil {
 				s.Log.Error("the server for Kafka's clients can't start", zap.Error(err))
@@ -86,6 +92,12 @@ func newServer(host kafkalink.Host) *server {
 		emptied:  make(chan struct{}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.tails = &tails{ctx: s.ctx, meters: s.meters, memory: newPool("ahead", aheadBudget, host.Metrics), byKey: map[topic.Key][]*tail{}}
+	s.reads = make(chan struct{}, maxReads)
+	s.unpackers = make(chan *unpacker, unpackers)
+	for range unpackers {
+		s.unpackers <- &unpacker{}
+	}
 	return s
 }
 

@@ -3,6 +3,8 @@ package kafka
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,7 +60,8 @@ type topics struct {
 	troubled map[string]map[uint32]topic.State
 }
 
-func (ts *topics) follow(ctx context.Context, client *topic.Client) {
+// follow calls changed for each partition whose assignment has changed.
+func (ts *topics) follow(ctx context.Context, client *topic.Client, changed func(topic.Key)) {
 	for {
 		isFirst := true
 		for deltas, err := range client.WatchDeltas(ctx, "*") {
@@ -66,6 +69,11 @@ func (ts *topics) follow(ctx context.Context, client *topic.Client) {
 				ts.apply(deltas, isFirst)
 			}
 			isFirst = false
+			for _, d := range deltas {
+				for _, p := range d.Partitions {
+					changed(p.Key)
+				}
+			}
 		}
 		ts.apply(nil, true) // requests now ask the metadata themselves
 		if !sleep(ctx, rewatchPause) {
@@ -118,6 +126,12 @@ func (ts *topics) trouble(key topic.Key) topic.State {
 	return ts.troubled[key.TopicID][key.Partition]
 }
 
+// hasNoLeader reports whether a read would only wait. A partition that is starting gets its leader in a moment.
+func (ts *topics) hasNoLeader(key topic.Key) bool {
+	state := ts.trouble(key)
+	return state == topic.Offline || state == topic.Recovering
+}
+
 // topic returns a tracked topic. If this node knows no such topic, or none with the given partition, it asks the metadata's
 // majority, because the client may just have changed the topic through another node. The result may still lack the partition.
 func (s *server) topic(ctx context.Context, name string, partition int32) (*topicInfo, error) {
@@ -137,6 +151,29 @@ func (s *server) topic(ctx context.Context, name string, partition int32) (*topi
 	return nil, err
 }
 
+// A topicLookup finds one topic for all its partitions in a request, so that missing ones don't each cost a question to the majority.
+type topicLookup struct {
+	server *server
+	name   string
+
+	info *topicInfo
+	// err may be set from the start, to refuse all partitions.
+	err     error
+	isFresh bool
+}
+
+// find returns an error unless the topic has the partition.
+func (l *topicLookup) find(ctx context.Context, partition int32) (*topicInfo, error) {
+	if l.err == nil && !l.isFresh && (l.info == nil || int(partition) >= l.info.partitions) {
+		l.info, l.err = l.server.topic(ctx, l.name, partition)
+		l.isFresh = l.err == nil && int(partition) >= l.info.partitions
+	}
+	if l.err != nil {
+		return nil, l.err
+	}
+	return l.info, l.info.check(partition)
+}
+
 // describe hides the topics that store no events.
 func describe(ctx context.Context, client *topic.Client, name string) (topic.Description, error) {
 	if err := metadata.ValidTopicName(name); err != nil {
@@ -152,3 +189,18 @@ func describe(ctx context.Context, client *topic.Client, name string) (topic.Des
 }
 
 var errNoTopic = refuse(kerr.UnknownTopicOrPartition, "the topic doesn't exist, or is no log")
+
+// countPartitions returns the size of the named topics, or of all, as far as they are visible.
+func (ts *topics) countPartitions(names []string, wantsAll bool, isVisible func(string) bool) (count int) {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	if wantsAll {
+		names = slices.Collect(maps.Keys(ts.byName))
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if t := ts.byName[name]; t != nil && isVisible(name) {
+			count += t.partitions
+		}
+	}
+	return count
+}

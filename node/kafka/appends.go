@@ -1,0 +1,223 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"math"
+	"regexp"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+const (
+	// lap is the number after which Kafka's sequences begin again at 0. Stamps count on.
+	lap = 1 << 31
+	// maxFailed limits the failed batches that a connection remembers. Beyond it, successors wait for the leader to refuse them.
+	maxFailed = 256
+	// probeTimeout limits the question for a writer's last sequence.
+	probeTimeout = time.Second
+)
+
+var errAfterFailure = refuse(kerr.NotEnoughReplicas, "the producer's previous batch has failed")
+
+// appending is one append to a log: a batch, or several in a row from a producer that isn't idempotent.
+type appending struct {
+	key     topic.Key
+	timeout time.Duration
+	// writer stands for one epoch of an idempotent producer. Its batch has count sequences from base on.
+	isIdempotent bool
+	writer       uint64
+	base, count  uint64
+
+	// Until isSent is set, later batches may add to these. appends.mu guards them. cost is taken from the pool of batches.
+	records    []topiclog.Record
+	size, cost int
+	isSent     bool
+
+	// offset and err are final when done is closed.
+	offset uint64
+	err    error
+	done   chan struct{}
+}
+
+func writerOf(producer int64, epoch int16) uint64 { return mix(uint64(producer), uint64(epoch)) }
+
+func (a *appending) identify(b *kmsg.RecordBatch) {
+	if b.Magic == batchVersion && b.ProducerID >= 0 {
+		a.isIdempotent = true
+		a.writer = writerOf(b.ProducerID, b.ProducerEpoch)
+		a.base, a.count = uint64(b.FirstSequence), uint64(b.NumRecords)
+	}
+}
+
+func (a *appending) succeeds(other *appending) bool {
+	return other != nil && a.isIdempotent && other.isIdempotent && a.writer == other.writer && a.base == (other.base+other.count)%lap
+}
+
+func (a *appending) hasFailed() bool {
+	select {
+	case <-a.done:
+		return a.err != nil
+	default:
+		return false
+	}
+}
+
+// appends keeps the order of one connection's batches within each partition.
+//
+// An idempotent producer's batches travel at once, and the leader orders them by their stamps. Any other batch waits for the
+// one before it, and all that have waited together become one append.
+type appends struct {
+	mu sync.Mutex
+	// latest has each partition's last append, while that is open or if it has failed.
+	latest map[topic.Key]*appending
+	// reached has the sequence of the last stamp in each partition, once that is large enough to tell the lap by.
+	reached map[topic.Key]topiclog.Stamp
+}
+
+// start takes an append with records or with an error. It returns the append in which the records travel, and how many precede them there.
+func (as *appends) start(s *server, a *appending) (_ *appending, skip int) {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	if as.latest == nil {
+		as.latest = map[topic.Key]*appending{}
+		as.reached = map[topic.Key]topiclog.Stamp{}
+	}
+	previous := as.latest[a.key]
+	if a.err == nil && a.succeeds(previous) && previous.hasFailed() { // the leader would let it wait for seconds
+		a.err = errAfterFailure
+	}
+	if a.err == nil && previous != nil && previous.canTake(a) {
+		skip = len(previous.records)
+		previous.records = append(previous.records, a.records...)
+		previous.size += a.size
+		previous.cost += a.cost
+		return previous, skip
+	}
+	a.done = make(chan struct{})
+	if a.err == nil || a.isIdempotent {
+		as.latest[a.key] = a
+	}
+	if a.err != nil {
+		as.finish(s, a)
+	} else {
+		go as.run(s, a, previous)
+	}
+	return a, 0
+}
+
+func (a *appending) canTake(next *appending) bool {
+	return !a.isIdempotent && !next.isIdempotent && !a.isSent && a.size+next.size <= maxPlainBytes && len(a.records)+len(next.records) <= storage.MaxEvents
+}
+
+// run goes on if the client leaves, because one that wants no answers may do so at once.
+func (as *appends) run(s *server, a, previous *appending) {
+	ctx, cancel := context.WithTimeout(s.ctx, a.timeout)
+	defer cancel()
+	if previous != nil && !a.isIdempotent {
+		<-previous.done
+	}
+	as.mu.Lock()
+	a.isSent = true
+	reached := as.reached[a.key]
+	as.mu.Unlock()
+
+	var at topiclog.Cursor
+	var err error
+	if a.isIdempotent {
+		at, reached, err = a.appendOnce(ctx, s.logs, reached)
+	} else {
+		at, err = s.logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, nil, a.records...)
+	}
+	if errors.Is(err, topiclog.ErrUnknownWriter) && a.succeeds(previous) {
+		// A client that hears of an unknown producer sends all again under a new epoch, although the first batch may yet be stored.
+		if <-previous.done; previous.err != nil {
+			err = errAfterFailure
+		}
+	}
+
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	a.offset, a.err = at.Offset, err
+	if err == nil {
+		s.meters.producedRecords.Add(uint64(len(a.records)))
+		if reached.Sequence >= lap/2 {
+			as.reached[a.key] = reached
+		}
+	}
+	as.finish(s, a)
+}
+
+func (as *appends) finish(s *server, a *appending) {
+	s.batches.adjust(-a.cost)
+	a.records = nil
+	isWorthKeeping := a.err != nil && a.isIdempotent && len(as.latest) <= maxFailed
+	if as.latest[a.key] == a && !isWorthKeeping {
+		delete(as.latest, a.key)
+	}
+	close(a.done)
+}
+
+// appendOnce stores the batch of an idempotent producer. recent is any earlier stamp in the partition, or zero.
+//
+// A batch doesn't say how often its producer's sequences have wrapped. If the guess from recent is refused, the leader is asked.
+func (a *appending) appendOnce(ctx context.Context, logs *topiclog.Client, recent topiclog.Stamp) (topiclog.Cursor, topiclog.Stamp, error) {
+	if recent.Writer != a.writer {
+		recent.Sequence = 0
+	}
+	stamp := a.stampNear(recent.Sequence)
+	at, err := logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, &stamp, a.records...)
+	mayBeBehind := errors.Is(err, partition.ErrInvalid) && !errors.Is(err, topiclog.ErrUnknownWriter) || errors.Is(err, partition.ErrUnknownOutcome)
+	if !mayBeBehind || ctx.Err() != nil {
+		return at, stamp, err
+	}
+	if last, ok := a.askLastSequence(ctx, logs); ok && a.stampNear(last).Sequence != stamp.Sequence {
+		stamp = a.stampNear(last)
+		at, err = logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, &stamp, a.records...)
+	} else if stamp.Follows == nil && errors.Is(err, partition.ErrInvalid) { // the log names this case only for stamps that follow another
+		err = errors.Join(topiclog.ErrOutOfSequence, err)
+	}
+	return at, stamp, err
+}
+
+// stampNear returns the stamp of the batch in the lap that brings it closest to a sequence. A stamp's sequence is the
+// number of records that the writer has sent, so that each batch can name the one that it follows.
+func (a *appending) stampNear(sequence uint64) topiclog.Stamp {
+	base := a.base
+	if sequence+lap/2 > base {
+		base += (sequence + lap/2 - base) / lap * lap
+	}
+	stamp := topiclog.Stamp{Writer: a.writer, Sequence: base + a.count}
+	if base > 0 {
+		stamp.Follows = &base
+	}
+	return stamp
+}
+
+// lastSequence finds the number in a leader's refusal. TestSequencesWrap fails if that text changes.
+var lastSequence = regexp.MustCompile(`its writer's last is (\d+)`)
+
+// askLastSequence sends an append that can never be stored, because no stamp has the sequence 0 that it must follow.
+func (a *appending) askLastSequence(ctx context.Context, logs *topiclog.Client) (uint64, bool) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	_, err := logs.AppendStamped(ctx, a.key.Topic, a.key.Partition, topiclog.Stamp{Writer: a.writer, Sequence: math.MaxUint64, Follows: new(uint64(0))}, []byte{})
+	if !errors.Is(err, topiclog.ErrOutOfSequence) {
+		return 0, false
+	}
+	match := lastSequence.FindStringSubmatch(err.Error())
+	if match == nil {
+		return 0, false
+	}
+	last, err := strconv.ParseUint(match[1], 10, 64)
+	return last, err == nil
+}

@@ -1,0 +1,257 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+func init() { on(4, 11, (*call).fetch) }
+
+const (
+	maxFetchBytes = 8 << 20
+	maxFetchWait  = 30 * time.Second
+	// minPageBytes is the least room in an answer for which another partition is read.
+	minPageBytes = 16 << 10
+	// One request reads fetchReaders partitions at once, and the node maxReads.
+	fetchReaders, maxReads = 8, 128
+	// readTimeout is how long a request waits for a partition's leader. Once it has events from others, it waits only for stragglerTimeout.
+	readTimeout, stragglerTimeout = 5 * time.Second, time.Second
+	// fetchEntryBytes is the size of a partition's entry in the answer, without its events.
+	fetchEntryBytes = 42
+)
+
+// A slot is one partition of a Fetch request.
+type slot struct {
+	key      topic.Key
+	offset   uint64
+	maxBytes int
+	answer   *kmsg.FetchResponseTopicPartition
+	// isSettled means that the answer has events or an error, or that nothing more can be done for it in this request.
+	isSettled bool
+	// tail is where the request waits for the partition's next event, or nil.
+	tail *tail
+}
+
+// fetching is one Fetch request. It reads a partition only if no tail is waiting at its offset, so an idle partition costs
+// each request no more than a lookup.
+type fetching struct {
+	*call
+	slots []slot
+	// wake is signalled when one of the slots' tails has ended.
+	wake chan struct{}
+	// entryBytes is the size of the answer without events.
+	entryBytes int
+
+	// mu guards the rest and answerMemory while partitions are being read.
+	mu sync.Mutex
+	// size counts the events in the answer, and promised the room that running reads may fill. Together they stay within maxBytes.
+	size, promised, maxBytes int
+	// lacked is the size of a page that was dropped for lack of memory, or 0.
+	lacked   int
+	isUrgent bool
+}
+
+func (c *call) fetch(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
+	if r.SessionID != 0 { // the server begins none
+		out.ErrorCode = kerr.FetchSessionIDNotFound.Code
+		return
+	}
+	f := &fetching{call: c, wake: make(chan struct{}, 1), maxBytes: min(max(int(r.MaxBytes), 0), maxFetchBytes)}
+	f.prepare(r, out)
+	defer c.tails.leave(f)
+
+	timer := time.NewTimer(min(time.Duration(r.MaxWaitMillis)*time.Millisecond, maxFetchWait))
+	defer timer.Stop()
+	for isOver := false; !isOver; {
+		f.collect()
+		if f.size == 0 && f.lacked > 0 {
+			isOver = f.answerMemory.await(c.ctx, memoryFor(f.lacked)) != nil
+			f.lacked = 0
+			continue
+		}
+		if f.isUrgent || f.lacked > 0 || f.size >= int(r.MinBytes) {
+			break
+		}
+		if f.size == 0 {
+			f.answerMemory.set(0)
+		}
+		select {
+		case <-f.wake:
+		case <-timer.C:
+			isOver = true
+		case <-c.ctx.Done():
+			isOver = true
+		}
+	}
+	c.answerSize = f.entryBytes + f.size
+}
+
+// prepare fills the answer with an entry for each partition, and makes slots for those that can be read.
+func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
+	count := 0
+	for _, t := range r.Topics {
+		count += len(t.Partitions)
+		f.entryBytes += len(t.Topic) + (len(t.Partitions)+1)*fetchEntryBytes
+	}
+	f.slots = make([]slot, 0, count)
+	for _, t := range r.Topics {
+		var refusal error
+		if f.isRedirecting.Load() {
+			refusal = errRedirected
+		} else if !f.principal.Role.MayConsume(t.Topic) {
+			refusal = f.forbid(kerr.TopicAuthorizationFailed, t.Topic)
+		}
+		answers := make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
+		out.Topics = append(out.Topics, kmsg.FetchResponseTopic{Topic: t.Topic, Partitions: answers})
+		lookup := topicLookup{server: f.server, name: t.Topic, err: refusal}
+		for i, p := range t.Partitions {
+			answers[i] = kmsg.FetchResponseTopicPartition{
+				Partition: p.Partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, PreferredReadReplica: -1,
+				RecordBatches: []byte{}, // some clients can't read null here
+			}
+			s := slot{offset: uint64(p.FetchOffset), maxBytes: min(max(int(p.PartitionMaxBytes), 0), storage.MaxBytes), answer: &answers[i]}
+			if info, err := lookup.find(f.ctx, p.Partition); err != nil {
+				f.fail(&s, err)
+			} else if p.FetchOffset < 0 {
+				f.fail(&s, kerr.OffsetOutOfRange)
+			} else {
+				s.key = info.key(p.Partition)
+				f.slots = append(f.slots, s)
+			}
+		}
+	}
+}
+
+func (f *fetching) fail(s *slot, err error) {
+	s.answer.ErrorCode = codeOf(err, kerr.NotLeaderForPartition)
+	s.isSettled = true
+	f.isUrgent = true
+}
+
+// collect adds to the answer what the partitions have now. It begins anywhere, so that all get their turn in a full answer.
+func (f *fetching) collect() {
+	var unread []*slot
+	for i, first := 0, rand.IntN(len(f.slots)+1); i < len(f.slots); i++ {
+		s := &f.slots[(first+i)%len(f.slots)]
+		if s.isSettled {
+			continue
+		}
+		switch p := f.tails.join(f, s); {
+		case p != nil:
+			f.add(s, p)
+		case s.tail == nil:
+			unread = append(unread, s)
+		}
+	}
+	if len(unread) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(f.ctx, readTimeout)
+	defer cancel()
+	stragglers := time.AfterFunc(readTimeout, cancel)
+	defer stragglers.Stop()
+	hurry := sync.OnceFunc(func() { stragglers.Reset(stragglerTimeout) })
+	if f.size > 0 {
+		hurry()
+	}
+	f.inParallel(min(len(unread), fetchReaders), func(int) {
+		for ctx.Err() == nil {
+			s, room := f.promise(&unread)
+			if s == nil {
+				return
+			}
+			if f.read(ctx, s, room) {
+				hurry()
+			}
+		}
+	})
+	f.isUrgent = f.isUrgent || len(unread) > 0 && f.size > 0 // the client should ask for the rest at once
+}
+
+// promise takes the next partition from a list, and sets room aside for its page, so that no page is read only to be dropped.
+// It returns nil if there is too little room. What running reads don't fill is used by their own goroutines.
+func (f *fetching) promise(unread *[]*slot) (_ *slot, room int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(*unread) == 0 || f.lacked > 0 {
+		return nil, 0
+	}
+	s := (*unread)[0]
+	wanted := max(withOverhead(s.maxBytes), 1)
+	room = min(wanted, max(f.maxBytes-f.size-f.promised, 1))
+	if room < wanted && (f.promised > 0 || f.size > 0 && room < minPageBytes) {
+		return nil, 0
+	}
+	*unread = (*unread)[1:]
+	f.promised += room
+	return s, room
+}
+
+// read reports whether the answer has events afterwards.
+func (f *fetching) read(ctx context.Context, s *slot, room int) bool {
+	p, err := f.readNow(ctx, s.key, s.offset, min(s.maxBytes, room), room)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.promised -= room
+	switch {
+	case errors.Is(err, context.Canceled):
+		f.isUrgent = true
+	case err != nil:
+		f.fail(s, err)
+	default:
+		f.add(s, p)
+	}
+	return f.size > 0
+}
+
+// withOverhead returns how large a page of the log may become as Kafka's batches. Cutting it to the client's exact limit
+// would make the next request begin within one of the log's batches, which costs the leader a second look at it.
+func withOverhead(maxBytes int) int { return maxBytes + maxBytes/4 }
+
+// memoryFor counts events twice, because encoding the answer copies them.
+func memoryFor(size int) int { return 2 * size }
+
+// add puts a page into the answer if there is room, and has a tail wait after it if it reaches the end of the log.
+func (f *fetching) add(s *slot, p *page) {
+	s.setBounds(p.start, p.end)
+	size := f.size + len(p.batches)
+	switch {
+	case p.count == 0:
+		f.tails.begin(s.key, s.offset, s.maxBytes, p.start)
+		if later := f.tails.join(f, s); later != nil {
+			f.add(s, later)
+		} else if s.tail == nil { // it has ended already, or the node has too many
+			s.isSettled = true
+		}
+	case f.size > 0 && size > f.maxBytes:
+		s.isSettled = true
+		f.isUrgent = true
+	case memoryFor(size) > allowance && !f.answerMemory.tryGrow(memoryFor(size)):
+		f.lacked = max(f.lacked, len(p.batches), withOverhead(s.maxBytes))
+	default:
+		f.size = size
+		s.answer.RecordBatches = p.batches
+		s.isSettled = true
+		f.meters.fetchedRecords.Add(uint64(p.count))
+		if p.next >= p.end {
+			f.tails.begin(s.key, p.next, s.maxBytes, p.start)
+		} else {
+			f.isUrgent = true // waiting for min_bytes would only keep the client from the rest
+		}
+	}
+}
+
+func (s *slot) setBounds(start, end uint64) {
+	s.answer.LogStartOffset = int64(start)
+	s.answer.HighWatermark = int64(end)
+	s.answer.LastStableOffset = int64(end)
+}

@@ -1,0 +1,241 @@
+package kafka
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+)
+
+func init() {
+	addRoute(kmsg.Produce.Int16(), 0, 8, nil) // versions below 3 have the old format, but librdkafka compresses only if 0 is listed
+	on(0, 1, (*call).initProducerID)
+}
+
+const (
+	// maxEntries limits the topics and partitions of a Produce request. entryCost is the memory for the answer of one.
+	maxEntries, entryCost = 1 << 14, 256
+	// callCost is the memory of a pipelined request's goroutine.
+	callCost = 4 << 10
+
+	minProduceTimeout, maxProduceTimeout = time.Second, 30 * time.Second
+)
+
+// initProducerID draws ids at random, because a counter would repeat itself after a restore.
+func (c *call) initProducerID(r *kmsg.InitProducerIDRequest, out *kmsg.InitProducerIDResponse) {
+	switch {
+	case r.TransactionalID != nil:
+		out.ErrorCode = codeOf(errTransactions, nil)
+	case c.principal.Role == "":
+		out.ErrorCode = codeOf(c.forbid(kerr.ClusterAuthorizationFailed, ""), nil)
+	default:
+		var id [8]byte
+		_, _ = rand.Read(id[:]) // it never fails
+		out.ProducerID = int64(binary.BigEndian.Uint64(id[:]) >> 1)
+	}
+}
+
+// production is one Produce request. It is read from the connection one batch at a time, and each batch is on its way to the
+// log before the next is read. So a request needs memory for only one compressed batch, and batches keep their order.
+type production struct {
+	*call
+	acks    int16
+	timeout time.Duration
+	// refusal applies to all partitions, unless it is nil.
+	refusal error
+	// entriesLeft is the number of topics and partitions for whose answers memory is claimed.
+	entries, entriesLeft int
+
+	response *kmsg.ProduceResponse
+	receipts []receipt
+}
+
+// A receipt says where the outcome of a partition's batch will be found.
+type receipt struct {
+	answer *kmsg.ProduceResponseTopicPartition
+	append *appending
+	// skip is the number of records in the append that belong to earlier batches.
+	skip int
+}
+
+func (c *call) readProduce(f *frame) (answer func() kmsg.Response, _ error) {
+	p := &production{call: c, response: &kmsg.ProduceResponse{Version: c.version}}
+	p.entriesLeft = min(f.left/batchHeaderBytes+8, maxEntries)
+	buffer := min(f.left, maxBatchBytes)
+	f.fail(c.claimRequest(callCost + buffer + p.entriesLeft*entryCost))
+	p.readOptions(f)
+
+	topics := p.count(f)
+	p.response.Topics = make([]kmsg.ProduceResponseTopic, topics)
+	for i := 0; i < topics && f.err == nil; i++ {
+		t := &p.response.Topics[i]
+		t.Topic = f.string()
+		t.Partitions = make([]kmsg.ProduceResponseTopicPartition, p.count(f))
+		if i == topics-1 {
+			p.shrink(buffer)
+		}
+		p.readTopic(f, t)
+	}
+	if f.skip(f.left); f.err != nil {
+		return nil, f.err
+	}
+	p.shrink(0)
+	return p.answer, nil
+}
+
+// shrink gives back the memory that was claimed for entries which the request turns out to lack.
+func (p *production) shrink(buffer int) {
+	p.requestMemory.set(min(p.requestMemory.bytes, callCost+buffer+p.entries*entryCost))
+}
+
+func (p *production) readOptions(f *frame) {
+	isTransactional := p.version >= 3 && f.string() != ""
+	p.acks = f.int16()
+	// The answer should come before the client gives up, because it would then repeat the request on another connection.
+	p.timeout = min(max(time.Duration(f.int32())*time.Millisecond/10*9, minProduceTimeout), maxProduceTimeout)
+	switch {
+	case isTransactional:
+		p.refusal = errTransactions
+	case p.acks < -1 || p.acks > 1:
+		p.refusal = refuse(kerr.InvalidRequiredAcks, "acks is %d, want -1, 0 or 1", p.acks)
+	case p.acks != 0 && p.isRedirecting.Load(): // without an answer, the client wouldn't know that it has to try again
+		p.refusal = errRedirected
+	}
+}
+
+func (p *production) count(f *frame) int {
+	count := max(int(f.int32()), 0)
+	if count > p.entriesLeft {
+		f.fail(violate(tooLarge, "Produce has more topics and partitions than batches, or more than %d", maxEntries))
+		return 0
+	}
+	p.entries += count
+	p.entriesLeft -= count
+	return count
+}
+
+func (p *production) readTopic(f *frame, t *kmsg.ProduceResponseTopic) {
+	lookup := topicLookup{server: p.server, name: t.Topic, err: p.refusal}
+	if lookup.err == nil && f.err == nil && !p.principal.Role.MayProduce(t.Topic) {
+		lookup.err = p.forbid(kerr.TopicAuthorizationFailed, t.Topic)
+	}
+	for i := range t.Partitions {
+		answer := &t.Partitions[i]
+		*answer = kmsg.ProduceResponseTopicPartition{Partition: f.int32(), BaseOffset: -1, LogAppendTime: noTimestamp, LogStartOffset: -1}
+		size := max(int(f.int32()), 0)
+		if f.err != nil {
+			return
+		}
+		info, err := lookup.find(p.ctx, answer.Partition)
+		if err != nil {
+			f.skip(size)
+			setProduceError(answer, err)
+			continue
+		}
+		a := p.readBatch(f, info, answer.Partition, size)
+		if f.err != nil {
+			return
+		}
+		r := receipt{answer: answer}
+		r.append, r.skip = p.conn.appends.start(p.server, a)
+		p.receipts = append(p.receipts, r)
+	}
+}
+
+// readBatch returns an append that has either records or an error.
+func (p *production) readBatch(f *frame, t *topicInfo, partition int32, size int) *appending {
+	a := &appending{key: t.key(partition), timeout: p.timeout}
+	if size > maxBatchBytes { // its header still says which batches are its successors
+		var b kmsg.RecordBatch
+		_ = b.ReadFrom(f.bytes(batchHeaderBytes)) // it fails only for lack of the records
+		f.skip(size - batchHeaderBytes)
+		a.identify(&b)
+		a.err = errBatchTooLarge
+	} else if raw := f.bytes(size); f.err == nil {
+		a.err = p.fill(a, t, raw)
+	}
+	switch {
+	case errors.Is(a.err, kerr.MessageTooLarge):
+		p.meters.refused(tooLarge, zap.String("remote", p.conn.remote), zap.String("topic", t.name), zap.Error(a.err))
+	case errors.Is(a.err, kerr.InvalidRecord), errors.Is(a.err, kerr.CorruptMessage):
+		p.meters.refused(malformed, zap.String("remote", p.conn.remote), zap.String("topic", t.name), zap.Error(a.err))
+	}
+	return a
+}
+
+// fill gives an append the records of a batch, and the memory for them.
+func (p *production) fill(a *appending, t *topicInfo, raw []byte) error {
+	b, err := parseBatch(raw)
+	if a.identify(&b); err != nil {
+		return err
+	}
+	if limit, err := strconv.Atoi(t.settings[maxBatchSetting]); err == nil && len(raw) > limit {
+		return refuse(kerr.MessageTooLarge, "the batch has %d bytes, and the topic's %s is %d", len(raw), maxBatchSetting, limit)
+	}
+	if state := p.topics.trouble(a.key); state != "" && p.batches.isHalfFull() { // its batches may keep their memory for long
+		return refuse(kerr.NotEnoughReplicas, "the partition is %s", state)
+	}
+	plain, codec := b.Records, b.Attributes&codecMask
+	if codec != codecNone {
+		var u *unpacker
+		select {
+		case u = <-p.unpackers:
+		case <-p.ctx.Done():
+			return p.ctx.Err()
+		}
+		defer func() { p.unpackers <- u }()
+		if plain, err = u.unpack(codec, plain); err != nil {
+			return err
+		}
+	}
+	if len(plain) > maxPlainBytes {
+		return errBatchTooLarge
+	}
+	headers, err := checkRecords(plain, int(b.NumRecords), t.hasRecords)
+	if err != nil {
+		return err
+	}
+	cost := callCost + 2*len(plain) + int(b.NumRecords)*recordCost + headers*headerCost // the log's client makes a copy
+	if err := p.batches.take(p.ctx, cost); err != nil {
+		return err
+	}
+	if codec != codecNone {
+		plain = bytes.Clone(plain)
+	}
+	a.records, a.size, a.cost = decodeRecords(&b, plain, headers), len(plain), cost
+	return nil
+}
+
+// answer waits for all appends, even if the client wants no answer, so that it can't have more requests open than any other.
+func (p *production) answer() kmsg.Response {
+	for _, r := range p.receipts {
+		<-r.append.done
+		if r.append.err != nil {
+			setProduceError(r.answer, r.append.err)
+		} else {
+			r.answer.BaseOffset = int64(r.append.offset) + int64(r.skip)
+		}
+	}
+	if p.acks == 0 {
+		return nil
+	}
+	return p.response
+}
+
+func setProduceError(answer *kmsg.ProduceResponseTopicPartition, err error) {
+	var passing *kerr.Error
+	if errors.Is(err, partition.ErrBusy) { // the client needn't look for another leader
+		passing = kerr.NotEnoughReplicas
+	}
+	answer.ErrorCode = codeOf(err, cmp.Or(passing, kerr.NotLeaderForPartition))
+	answer.ErrorMessage = messageOf(err)
+}

@@ -1,0 +1,238 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+const (
+	// maxTails stays below the limit of readers in the log's client. Further partitions are read once for each request.
+	maxTails = 16000
+	// tailWait is how long a tail waits before it checks whether any client still asks for it.
+	tailWait = 30 * time.Second
+	// aheadTimeout is how long a tail keeps its page for a client to come.
+	aheadTimeout = time.Second
+	// tailPause follows an error, so that a request can't go round in a tight loop of reading and waiting.
+	tailPause = 50 * time.Millisecond
+)
+
+// A page has consecutive events as Kafka's batches.
+type page struct {
+	batches []byte
+	count   int
+	// next is the offset after the events. start and end are the bounds of the log.
+	next, start, end uint64
+}
+
+// readNow returns a page without waiting for events.
+func (s *server) readNow(ctx context.Context, key topic.Key, offset uint64, maxBytes, limit int) (*page, error) {
+	if s.topics.hasNoLeader(key) {
+		return nil, kerr.NotLeaderForPartition
+	}
+	select {
+	case s.reads <- struct{}{}:
+		defer func() { <-s.reads }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	return readPage(ctx, s.logs, key, offset, maxBytes, limit, 0)
+}
+
+// readPage asks the log for maxBytes, and returns at most limit, but always one event if there is any.
+func readPage(ctx context.Context, logs *topiclog.Client, key topic.Key, offset uint64, maxBytes, limit int, wait time.Duration) (*page, error) {
+	for {
+		events, err := logs.Fetch(ctx, key.Topic, key.Partition, topiclog.Cursor{TopicID: key.TopicID, Offset: offset}, maxBytes, wait)
+		if err == nil {
+			p := &page{start: events.Start.Offset, end: events.End.Offset}
+			p.batches, p.count = encodeEvents(events.Events, limit)
+			p.next = offset + uint64(p.count)
+			return p, nil
+		}
+		lost, isLost := errors.AsType[*topiclog.LostError](err)
+		if !isLost {
+			return nil, err
+		}
+		// A client that hears OFFSET_OUT_OF_RANGE jumps to the end, so it must hear that only if its offset is outside the log.
+		start, end, err := logs.Bounds(ctx, key.Topic, key.Partition)
+		switch {
+		case err != nil:
+			return nil, err
+		case start.TopicID != key.TopicID: // this node's copy of the topics lags
+			return nil, kerr.NotLeaderForPartition
+		case offset < start.Offset || offset > end.Offset:
+			return nil, kerr.OffsetOutOfRange
+		case lost.Next.Offset <= offset: // the log has just grown
+			return nil, kerr.NotLeaderForPartition
+		}
+		offset = lost.Next.Offset // the loss of these events was accepted, and clients take a hole for compaction
+	}
+}
+
+// A tail waits for the next event at the end of a partition, for all requests that ask for that offset. It outlives them,
+// so that an idle partition costs its leader nothing, however often its consumers ask.
+type tail struct {
+	key           topic.Key
+	offset, start uint64
+	cancel        context.CancelFunc
+
+	// tails.mu guards the rest.
+	waiters map[*fetching]struct{}
+	// isWanted means that a request has come since the last check.
+	isWanted bool
+	// page is what the wait has brought. The first request that comes takes it, and others read the log themselves.
+	page *page
+}
+
+// tails has all tails of a node.
+type tails struct {
+	ctx    context.Context
+	meters *meters
+	// logs is a client of their own, because a client divides its memory among all its readers.
+	logs   *topiclog.Client
+	memory *pool
+
+	mu    sync.Mutex
+	byKey map[topic.Key][]*tail
+	count int
+}
+
+func (ts *tails) find(key topic.Key, offset uint64) *tail {
+	for _, t := range ts.byKey[key] {
+		if t.offset == offset {
+			return t
+		}
+	}
+	return nil
+}
+
+// begin makes sure that a tail waits at an offset, which a read has just shown to be the end of the log.
+func (ts *tails) begin(key topic.Key, offset uint64, maxBytes int, start uint64) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if ts.find(key, offset) != nil {
+		return
+	}
+	if ts.count >= maxTails {
+		ts.meters.refused(tooManyTails)
+		return
+	}
+	ctx, cancel := context.WithCancel(ts.ctx)
+	t := &tail{key: key, offset: offset, start: start, cancel: cancel, waiters: map[*fetching]struct{}{}}
+	ts.byKey[key] = append(ts.byKey[key], t)
+	ts.count++
+	go ts.run(ctx, t, maxBytes)
+}
+
+// join returns the page that a tail has for a slot. Otherwise it sets the slot's tail to one that is still waiting, or to nil.
+func (ts *tails) join(f *fetching, s *slot) *page {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	t := ts.find(s.key, s.offset)
+	s.tail = nil
+	switch {
+	case t == nil:
+	case t.page == nil:
+		t.waiters[f] = struct{}{}
+		t.isWanted = true
+		s.tail = t
+		s.setBounds(t.start, t.offset)
+	case len(t.page.batches) <= min(withOverhead(s.maxBytes), f.maxBytes-f.size):
+		p := t.page
+		ts.remove(t)
+		return p
+	}
+	return nil
+}
+
+func (ts *tails) leave(f *fetching) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for i := range f.slots {
+		if t := f.slots[i].tail; t != nil {
+			delete(t.waiters, f)
+		}
+	}
+}
+
+// endAll is called when a partition may have another leader. The old one may be frozen, and then never answers.
+func (ts *tails) endAll(key topic.Key) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for _, t := range slices.Clone(ts.byKey[key]) {
+		ts.remove(t)
+	}
+}
+
+func (ts *tails) run(ctx context.Context, t *tail, maxBytes int) {
+	for {
+		p, err := readPage(ctx, ts.logs, t.key, t.offset, maxBytes, withOverhead(maxBytes), tailWait)
+		if err != nil { // a request's own read will find the error too
+			sleep(ctx, tailPause)
+		}
+		if !ts.settle(t, p) {
+			return
+		}
+	}
+}
+
+// settle takes the result of a wait, which is nil after an error. It reports whether the tail should wait again.
+func (ts *tails) settle(t *tail, p *page) bool {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	switch {
+	case ts.find(t.key, t.offset) != t:
+	case p != nil && p.count == 0 && (t.isWanted || len(t.waiters) > 0):
+		t.isWanted = false
+		t.start = p.start
+		return true
+	case p != nil && p.count > 0 && ts.memory.tryTake(len(p.batches)):
+		t.page = p
+		t.wakeAll()
+		time.AfterFunc(aheadTimeout, func() {
+			ts.mu.Lock()
+			defer ts.mu.Unlock()
+			ts.remove(t)
+		})
+	default:
+		ts.remove(t)
+	}
+	return false
+}
+
+// remove is safe to repeat. The caller holds mu.
+func (ts *tails) remove(t *tail) {
+	i := slices.Index(ts.byKey[t.key], t)
+	if i < 0 {
+		return
+	}
+	if rest := slices.Delete(ts.byKey[t.key], i, i+1); len(rest) > 0 {
+		ts.byKey[t.key] = rest
+	} else {
+		delete(ts.byKey, t.key)
+	}
+	ts.count--
+	if t.page != nil {
+		ts.memory.adjust(-len(t.page.batches))
+		t.page = nil
+	}
+	t.cancel()
+	t.wakeAll()
+}
+
+func (t *tail) wakeAll() {
+	for f := range t.waiters {
+		select {
+		case f.wake <- struct{}{}:
+		default:
+		}
+	}
+	clear(t.waiters)
+}
