@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 )
 
 func TestKafkaGroupsAreShownAndReset(t *testing.T) {
@@ -35,6 +36,7 @@ func TestKafkaGroupsAreShownAndReset(t *testing.T) {
 	expect("consumers reset shipping --to start", cli.ExitConflict, "the group has members")
 	expect("topics trim orders --all --dry-run", 0, `"shipping" hasn't handled 1 event`)
 	expect("topics delete orders --dry-run", 0, `"`+idle+`" hasn't handled 2 events`)
+	expect("topics elect orders 0 --accept-loss", 0, `Stop the consumers of "`+idle+`", "shipping"`)
 
 	expect("consumers reset "+idle+" --to end --dry-run", 0, "orders 0 - 0 orders 1 1 3", "dry run")
 	expect("consumers describe "+idle, 0, "orders 1 1 2 -")
@@ -80,4 +82,13 @@ func TestListOfConsumersSaysNothingOfKafkaWithoutGroups(t *testing.T) {
 			t.Errorf("%s:\n%s", line, out)
 		}
 	}
+}
+
+func TestDeployCheckLeavesOutKafkaGroups(t *testing.T) {
+	b, shop := newWorkbench(t), newEditedShop("")
+	b.deploy(append(kafkagroups.Kinds(), shop.kinds...)...)
+	b.until(func() error {
+		return b.command(nil, "kinds describe "+kafkagroups.KeeperName, 0, kafkagroups.KeeperName)
+	})
+	b.until(func() error { return b.command(shop.kinds, "deploy check", 0, "0 errors, 0 warnings") })
 }

@@ -56,6 +56,9 @@ offline partitions of the topic.`,
 				return err
 			}
 		}
+		if election.AcceptLoss {
+			defer a.warnOfReusedOffsets(ctx, c, args[0])
+		}
 		return a.showChanged(ctx, c, args[0], hidden)
 	})
 	return c

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -127,7 +128,9 @@ func (c *check) listKinds(ctx context.Context) (all []client.KindStatus, _ error
 			return nil, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("neither the cluster nor this program has a kind %.100q", name)}
 		}
 	}
-	return slices.DeleteFunc(all, func(k client.KindStatus) bool { return !c.covers(k.Name) }), nil
+	// The kinds of Kafka's groups come with a node's configuration, so no program declares them.
+	isBuiltIn := func(name string) bool { return name == kafkagroups.KindName || name == kafkagroups.KeeperName }
+	return slices.DeleteFunc(all, func(k client.KindStatus) bool { return !c.covers(k.Name) || isBuiltIn(k.Name) }), nil
 }
 
 func (c *check) readPrograms(ctx context.Context) error {
