@@ -56,3 +56,22 @@ func (c *appCluster) consumes(ctx context.Context, event string) error {
 		return err
 	})
 }
+
+// hasKafkaGroups reports whether the app runs internal/app/kafka_groups.go.
+func (c *appCluster) hasKafkaGroups() bool {
+	return slices.Contains(c.members[0].environment, "APP_KAFKA_GROUPS=1")
+}
+
+func writeKafkaOffset(ctx context.Context, c *appCluster, i item) error {
+	if !c.hasKafkaGroups() {
+		return nil
+	}
+	return eventually(ctx, func() error { return addTo("commit")(ctx, c, i) })
+}
+
+func checkKafkaOffset(ctx context.Context, c *appCluster, i item) error {
+	if !c.hasKafkaGroups() {
+		return nil
+	}
+	return readFrom("committed")(ctx, c, i)
+}

@@ -72,6 +72,7 @@ var stateSorts = []stateSort{
 	{name: "settings", level: 7, items: 1, write: writeSettings, check: checkSettings, resize: resizeSettings},
 	{name: "patched", level: 7, items: 3, write: writePatched, check: readFrom("padded"), increment: incrementAt("padded")},
 	{name: "consumer", level: 8, items: 1, write: writeConsumed, check: checkConsumed, resize: resizeConsumed},
+	{name: "kafka-offset", level: 10, items: 2, write: writeKafkaOffset, check: checkKafkaOffset},
 }
 
 // batch is a set of items of all sorts that a feature level has.

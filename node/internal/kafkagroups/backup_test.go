@@ -67,22 +67,24 @@ func TestBackupSavesOffsetsBeforeEffects(t *testing.T) {
 				}
 			})
 		}
-		w.RunFor(200 * time.Millisecond)
-		groups, others := save(w)
-		isSaved = true
-		p := 0
-		for _, encoded := range groups.Items("billing", "offsets") {
-			stored, handled := &groupspb.StoredOffset{}, &wrapperspb.Int64Value{}
-			err := proto.Unmarshal(encoded, stored)
-			for _, partition := range others {
-				if state := partition.Get(fmt.Sprint(p)); len(state) > 0 {
-					err = errors.Join(err, proto.Unmarshal(state, handled))
+		for range 10 { // saving a group takes about as long as one event, so a single backup may be lucky
+			w.RunFor(100 * time.Millisecond)
+			groups, others := save(w)
+			p := 0
+			for _, encoded := range groups.Items("billing", "offsets") {
+				stored, handled := &groupspb.StoredOffset{}, &wrapperspb.Int64Value{}
+				err := proto.Unmarshal(encoded, stored)
+				for _, partition := range others {
+					if state := partition.Get(fmt.Sprint(p)); len(state) > 0 {
+						err = errors.Join(err, proto.Unmarshal(state, handled))
+					}
 				}
+				w.Require("an offset is not newer than its effects", err == nil && stored.Offset <= handled.Value, "offset %d, but %d effects: %v", stored.Offset, handled.Value, err)
+				p++
 			}
-			w.Require("an offset is not newer than its effects", err == nil && stored.Offset <= handled.Value, "offset %d, but %d effects: %v", stored.Offset, handled.Value, err)
-			p++
+			w.Require("the backup has the offsets", p == consumers, "%d", p)
 		}
-		w.Require("the backup has the offsets", p == consumers, "%d", p)
+		isSaved = true
 	}, effects)
 }
 
