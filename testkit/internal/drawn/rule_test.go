@@ -29,6 +29,8 @@ func howWorse(mix Mix, sort Sort, now, before Figures, release string) string {
 	switch {
 	case now.Repeated > 2*before.Repeated+few:
 		return fmt.Sprintf("%d repeats instead of %d", now.Repeated, before.Repeated)
+	case needsAPrediction(mix, sort, before) && missing <= before.Served/2:
+		return ""
 	case missing > few && (missing > before.Served/5 || before.Served == before.Offered):
 		return fmt.Sprintf("%d of %d served instead of %d of %d", now.Served, now.Offered, before.Served, before.Offered)
 	case now.Served > before.Served*11/10: // the times are those of other calls
@@ -67,6 +69,17 @@ func batchWait(mix Mix, sort Sort) time.Duration {
 		return 0
 	}
 	return 2 * (mix.Links.RoundTrip + mix.Links.Detour)
+}
+
+// needsAPrediction allows for refusing only after a wait. If a few appends on an overloaded link take up most of their
+// timeout, even one that hasn't waited may be late. 0.9 refused those by an estimate, which also refused bursts on idle links.
+func needsAPrediction(mix Mix, sort Sort, before Figures) bool {
+	if sort != OfAppenders || before.Busy == 0 || mix.Links.Rate == 0 {
+		return false
+	}
+	const few = 4
+	took := mix.Links.RoundTrip + time.Duration(few*mix.Appenders.Events*mix.Appenders.Size)*second/time.Duration(mix.Links.Rate)
+	return took > mix.Appenders.Timeout*3/4
 }
 
 // handoverWait allows for a handover, which waits up to four seconds for the running call.
@@ -148,5 +161,20 @@ func TestWhatIsClearlyWorse(t *testing.T) {
 	}
 	if howWorse(upload, OfConsumer, Figures{Offered: 100, Served: 100, Median: 3 * second}, all, "0.9") == "" {
 		t.Error("small first pages excuse a delay against a release that has them too")
+	}
+}
+
+func TestOnlyTightTimeoutsOnFullLinksNeedAPrediction(t *testing.T) {
+	mix := Mix{Links: Links{RoundTrip: 150 * ms, Rate: 300_000}, Appenders: &Writer{Events: 1, Size: 50_000, Timeout: second}}
+	refusing, half := Figures{Offered: 100, Served: 40, Busy: 40}, Figures{Offered: 100, Served: 20}
+	if how := howWorse(mix, OfAppenders, half, refusing, "0.9"); how != "" {
+		t.Errorf("half as many with a tight timeout: %s", how)
+	}
+	if howWorse(mix, OfAppenders, Figures{Offered: 100, Served: 19}, refusing, "0.9") == "" {
+		t.Error("less than half passes")
+	}
+	mix.Appenders.Timeout = 2 * second
+	if howWorse(mix, OfAppenders, half, refusing, "0.9") == "" {
+		t.Error("half as many pass although the timeout leaves time to wait")
 	}
 }

@@ -64,6 +64,9 @@ func (g *Gate) way(key Way) *way {
 // limit is how much a topic may queue: its share of a tenth of a second, or a small window. It may always queue one append.
 func (w *way) limit() int {
 	window := min(cmp.Or(w.path.Window, firstWindow), 2*firstWindow)
+	if w.path.Speed > 0 { // on a narrow link, a window that waits behind another takes much of an append's time
+		window /= 4
+	}
 	return max(w.path.Speed.bytesIn(100*time.Millisecond)/max(len(w.crowded), 1), window)
 }
 

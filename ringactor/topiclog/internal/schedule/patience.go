@@ -8,8 +8,8 @@ const ReviewPause = 100 * time.Millisecond
 // Patience says how long the appends of one queue may wait, whatever they wait for. The zero value is ready for use.
 //
 // An append keeps a quarter of its time, up to a second, for being stored and answered. It keeps up to three times as much
-// if an earlier one has needed that, or if refusals go on although the queue moves. Otherwise a lasting overload would
-// admit every append at its last moment.
+// if an earlier one has needed that, and at least that much if refusals go on although the queue moves. Otherwise a lasting overload
+// would admit every append at its last moment.
 type Patience struct {
 	refusedAt              time.Duration
 	hasMoved, isOverloaded bool
@@ -34,7 +34,7 @@ func (p *Patience) Refuses(since, deadline, now time.Duration) bool {
 	margin := timeout / 4
 	goesOn := p.refusedAt != 0 && now-p.refusedAt < 2*timeout
 	if goesOn && p.isOverloaded {
-		margin *= 3
+		margin = max(3*margin, (p.last.endedAt-p.last.leftAt)*3/2)
 	} else if last := p.last; now-last.endedAt < timeout && since-last.since > ReviewPause { // the rest of a burst gets its chance
 		margin = min(max((last.endedAt-last.leftAt)*3/2, margin), 3*margin)
 	}
