@@ -82,7 +82,7 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return nil, explainRead(group, err)
 	}
 	var rows []client.KafkaGroupPartition
 	for _, t := range stored {
@@ -217,7 +217,7 @@ func (s *survey) addLags(ctx context.Context, groups []client.KafkaGroup) {
 func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGroup, error) {
 	a, err := in.groups.Describe(ctx, name)
 	if err != nil {
-		return nil, explain(name, err)
+		return nil, explainRead(name, err)
 	}
 	s := in.newSurvey()
 	committed, err := s.offsetsOf(ctx, name)

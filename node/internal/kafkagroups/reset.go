@@ -32,6 +32,14 @@ func explain(group string, err error) error {
 	return err
 }
 
+// explainRead is explain for a request that can have had no effect.
+func explainRead(group string, err error) error {
+	if errors.Is(err, ringactor.ErrUnknownOutcome) {
+		return fmt.Errorf("%w: group %q hasn't answered in time", ringactor.ErrUnavailable, group)
+	}
+	return explain(group, err)
+}
+
 // Reset moves all the offsets that r names, or none. The group must have no members.
 func (in *Inspector) Reset(ctx context.Context, name string, r client.ResetKafkaGroup) (*client.KafkaGroupReset, error) {
 	to := r.To
@@ -41,7 +49,7 @@ func (in *Inspector) Reset(ctx context.Context, name string, r client.ResetKafka
 	switch a, err := in.groups.Describe(ctx, name); {
 	case errors.Is(err, NoSuchGroup) && r.Topic != "":
 	case err != nil:
-		return nil, explain(name, err)
+		return nil, explainRead(name, err)
 	case len(a.Members) > 0:
 		return nil, ErrHasMembers
 	}
