@@ -140,7 +140,8 @@ func (as *appends) run(s *server, a, previous *appending) {
 	}
 	if errors.Is(err, topiclog.ErrUnknownWriter) && a.succeeds(previous) {
 		// A client that hears of an unknown producer sends all again under a new epoch, although the first batch may yet be stored.
-		if <-previous.done; previous.err != nil {
+		<-previous.done
+		if previous.err != nil {
 			err = errAfterFailure
 		}
 	}
@@ -203,7 +204,7 @@ func (a *appending) stampNear(sequence uint64) topiclog.Stamp {
 	return stamp
 }
 
-// lastSequence finds the number in a leader's refusal. TestSequencesWrap fails if that text changes.
+// lastSequence finds the number in a leader's refusal. TestClients fails if that text changes.
 var lastSequence = regexp.MustCompile(`its writer's last is (\d+)`)
 
 // askLastSequence sends an append that can never be stored, because no stamp has the sequence 0 that it must follow.

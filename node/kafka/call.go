@@ -3,7 +3,6 @@ package kafka
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
 	"net"
 	"sync"
 	"time"
@@ -95,8 +94,7 @@ func (c *conn) readRequest() error {
 	if last := c.last; last != nil && last.key != kmsg.Produce.Int16() {
 		<-last.done
 	}
-	f := &frame{conn: c, left: 4}
-	f.left = int(f.int32())
+	f := newFrame(c)
 	if f.err == nil && c.expectsBareToken {
 		return c.readBareToken(f)
 	}
@@ -113,9 +111,10 @@ func (c *conn) readRequest() error {
 	c.server.meters.requests[h.key].Add(1)
 
 	call := c.newCall(h)
-	answer, err := call.read(f)
 	c.last = call
-	go call.run(answer)
+	var answer func() kmsg.Response
+	defer func() { go call.run(answer) }() // even after a panic, because it gives the memory back
+	answer, err := call.read(f)
 	return err
 }
 
@@ -258,74 +257,4 @@ func (c *call) finish() {
 	c.conn.mark(&c.conn.activeAt)
 	<-c.conn.open
 	close(c.done)
-}
-
-// maxNameBytes is how much of a name is kept if it is read straight from the connection. No topic has a longer one.
-const maxNameBytes = 255
-
-// A frame reads the fields of one request from the connection. After an error, all of them are zero.
-type frame struct {
-	conn *conn
-	left int
-	err  error
-	// number saves an allocation for each field.
-	number [4]byte
-}
-
-func (f *frame) fail(err error) {
-	if f.err == nil {
-		f.err = err
-	}
-}
-
-// has takes so many bytes from what is left of the request.
-func (f *frame) has(size int) bool {
-	if size < 0 || size > f.left {
-		f.fail(violate(malformed, "a request ends too early, or the client doesn't speak Kafka's protocol without TLS"))
-	}
-	f.left -= size
-	return f.err == nil
-}
-
-func (f *frame) fixed(size int) []byte {
-	if f.has(size) {
-		f.fail(f.conn.read(f.number[:size]))
-	}
-	if f.err != nil {
-		clear(f.number[:])
-	}
-	return f.number[:size]
-}
-
-func (f *frame) int16() int16 { return int16(binary.BigEndian.Uint16(f.fixed(2))) }
-func (f *frame) int32() int32 { return int32(binary.BigEndian.Uint32(f.fixed(4))) }
-
-func (f *frame) bytes(size int) []byte {
-	if !f.has(size) {
-		return nil
-	}
-	buffer := make([]byte, size)
-	f.fail(f.conn.read(buffer))
-	return buffer
-}
-
-// string returns "" for null, and cuts what is longer than maxNameBytes.
-func (f *frame) string() string {
-	size := max(int(f.int16()), 0)
-	text := f.bytes(min(size, maxNameBytes))
-	f.skip(size - len(text))
-	return string(text)
-}
-
-func (f *frame) skip(size int) {
-	if !f.has(size) {
-		return
-	}
-	defer f.conn.readingSince.Store(0)
-	for chunk := max(size/8+1, minChunk); size > 0 && f.err == nil; size -= chunk {
-		f.conn.mark(&f.conn.readingSince)
-		if _, err := f.conn.in.Discard(min(size, chunk)); err != nil {
-			f.fail(fmt.Errorf("skip a part of a request: %w", err))
-		}
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,12 +16,8 @@ import (
 	"go.uber.org/zap"
 )
 
-const (
-	// minChunk is the least that a transfer must move within stallTimeout, unless it is smaller.
-	minChunk = 32 << 10
-	// lingerTimeout is how long a closing connection waits for the client to close its side.
-	lingerTimeout = 500 * time.Millisecond
-)
+// lingerTimeout is how long a closing connection waits for the client to close its side.
+const lingerTimeout = 500 * time.Millisecond
 
 // conn is the connection of one client. One goroutine reads its requests, and each request gets another that writes its
 // answer after that of the request before it. Several Produce requests can be open at once, but any other request runs alone.
@@ -198,23 +195,17 @@ func (c *conn) checkTimeouts(now time.Duration) {
 	}
 }
 
-// read fills a buffer with a part of the present request.
-func (c *conn) read(buffer []byte) error {
-	return c.transfer(&c.readingSince, buffer, func(chunk []byte) (int, error) { return io.ReadFull(c.in, chunk) })
-}
-
-func (c *conn) write(answer []byte) error { return c.transfer(&c.writingSince, answer, c.socket.Write) }
-
-// transfer moves a message in up to eight chunks, so that the sweep can tell a slow client from one that stands still.
-func (c *conn) transfer(since *atomic.Int64, message []byte, move func([]byte) (int, error)) error {
-	defer since.Store(0)
-	for size := max(len(message)/8+1, minChunk); len(message) > 0; {
-		c.mark(since)
-		moved, err := move(message[:min(size, len(message))])
-		if err != nil {
+// write sends an answer in up to eight chunks, so that the sweep can tell a slow client from one that stands still.
+func (c *conn) write(answer []byte) error {
+	defer c.writingSince.Store(0)
+	for chunk := range slices.Chunk(answer, chunkOf(len(answer))) {
+		c.mark(&c.writingSince)
+		if _, err := c.socket.Write(chunk); err != nil {
 			return err
 		}
-		message = message[moved:]
 	}
 	return nil
 }
+
+// chunkOf returns how much of a message must move within stallTimeout.
+func chunkOf(size int) int { return max(size/8+1, 32<<10) }

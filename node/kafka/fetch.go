@@ -46,8 +46,7 @@ type slot struct {
 type fetching struct {
 	*call
 	slots []slot
-	// wake is signalled when one of the slots' tails has ended.
-	wake chan struct{}
+	wake  chan struct{}
 	// entryBytes is the size of the answer without events.
 	entryBytes int
 
@@ -155,7 +154,7 @@ func (f *fetching) collect() {
 	if len(unread) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(f.ctx, readTimeout)
+	ctx, cancel := context.WithCancel(f.ctx)
 	defer cancel()
 	stragglers := time.AfterFunc(readTimeout, cancel)
 	defer stragglers.Stop()
@@ -203,7 +202,7 @@ func (f *fetching) read(ctx context.Context, s *slot, room int) bool {
 	defer f.mu.Unlock()
 	f.promised -= room
 	switch {
-	case errors.Is(err, context.Canceled):
+	case errors.Is(err, context.Canceled) && (f.size > 0 || f.ctx.Err() != nil): // it may be no fault of this partition
 		f.isUrgent = true
 	case err != nil:
 		f.fail(s, err)
@@ -226,10 +225,9 @@ func (f *fetching) add(s *slot, p *page) {
 	size := f.size + len(p.batches)
 	switch {
 	case p.count == 0:
-		f.tails.begin(s.key, s.offset, s.maxBytes, p.start)
-		if later := f.tails.join(f, s); later != nil {
-			f.add(s, later)
-		} else if s.tail == nil { // it has ended already, or the node has too many
+		if f.tails.begin(s.key, s.offset, s.maxBytes, p.start) {
+			f.signal() // the next round joins the tail
+		} else {
 			s.isSettled = true
 		}
 	case f.size > 0 && size > f.maxBytes:
@@ -247,6 +245,14 @@ func (f *fetching) add(s *slot, p *page) {
 		} else {
 			f.isUrgent = true // waiting for min_bytes would only keep the client from the rest
 		}
+	}
+}
+
+// signal makes the request look at its partitions again.
+func (f *fetching) signal() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
 	}
 }
 

@@ -93,7 +93,8 @@ func (c *call) allTopics(view *brokerView) (all []kmsg.MetadataResponseTopic) {
 	ctx, cancel := context.WithTimeout(c.ctx, freshTimeout)
 	defer cancel()
 	list, more, err := client.List(ctx, topic.Page{})
-	if client = client.Stale(); err != nil {
+	client = client.Stale()
+	if err != nil {
 		list, more, err = client.List(c.ctx, topic.Page{})
 	}
 	for err == nil {

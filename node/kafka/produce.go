@@ -85,7 +85,8 @@ func (c *call) readProduce(f *frame) (answer func() kmsg.Response, _ error) {
 		}
 		p.readTopic(f, t)
 	}
-	if f.skip(f.left); f.err != nil {
+	f.skip(f.left)
+	if f.err != nil {
 		return nil, f.err
 	}
 	p.shrink(0)
@@ -175,7 +176,8 @@ func (p *production) readBatch(f *frame, t *topicInfo, partition int32, size int
 // fill gives an append the records of a batch, and the memory for them.
 func (p *production) fill(a *appending, t *topicInfo, raw []byte) error {
 	b, err := parseBatch(raw)
-	if a.identify(&b); err != nil {
+	a.identify(&b)
+	if err != nil {
 		return err
 	}
 	if limit, err := strconv.Atoi(t.settings[maxBatchSetting]); err == nil && len(raw) > limit {

@@ -113,22 +113,24 @@ func (ts *tails) find(key topic.Key, offset uint64) *tail {
 	return nil
 }
 
-// begin makes sure that a tail waits at an offset, which a read has just shown to be the end of the log.
-func (ts *tails) begin(key topic.Key, offset uint64, maxBytes int, start uint64) {
+// begin makes sure that a tail waits at an offset, which a read has just shown to be the end of the log. It fails
+// if the node has too many.
+func (ts *tails) begin(key topic.Key, offset uint64, maxBytes int, start uint64) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	if ts.find(key, offset) != nil {
-		return
+		return true
 	}
 	if ts.count >= maxTails {
 		ts.meters.refused(tooManyTails)
-		return
+		return false
 	}
 	ctx, cancel := context.WithCancel(ts.ctx)
 	t := &tail{key: key, offset: offset, start: start, cancel: cancel, waiters: map[*fetching]struct{}{}}
 	ts.byKey[key] = append(ts.byKey[key], t)
 	ts.count++
 	go ts.run(ctx, t, maxBytes)
+	return true
 }
 
 // join returns the page that a tail has for a slot. Otherwise it sets the slot's tail to one that is still waiting, or to nil.
@@ -229,10 +231,7 @@ func (ts *tails) remove(t *tail) {
 
 func (t *tail) wakeAll() {
 	for f := range t.waiters {
-		select {
-		case f.wake <- struct{}{}:
-		default:
-		}
+		f.signal()
 	}
 	clear(t.waiters)
 }

@@ -1,0 +1,65 @@
+package kafka
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+// This file has what the tests inside the package share with those that have real nodes.
+
+var WriterOf = writerOf
+
+const MemoryBudget = requestsBudget + batchesBudget + answersBudget + aheadBudget
+
+// Frames encodes requests as a client sends them.
+func Frames(requests ...kmsg.Request) (frames []byte) {
+	for _, r := range requests {
+		frames = append(frames, kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, r, 7)...)
+	}
+	return frames
+}
+
+// ReadAnswer reads the answer to a request.
+func ReadAnswer(from io.Reader, request kmsg.Request) (kmsg.Response, error) {
+	var size uint32
+	if err := binary.Read(from, binary.BigEndian, &size); err != nil {
+		return nil, err
+	}
+	message := make([]byte, size)
+	if _, err := io.ReadFull(from, message); err != nil {
+		return nil, err
+	}
+	response := request.ResponseKind()
+	return response, response.ReadFrom(message[4:])
+}
+
+// Batch returns a batch with these values, after edit has changed it. edit may be nil.
+func Batch(edit func(*kmsg.RecordBatch), values ...string) []byte {
+	var events []topiclog.Event
+	for _, value := range values {
+		events = append(events, topiclog.Event{Data: []byte(value), ProducedAt: time.UnixMilli(1000)})
+	}
+	var b kmsg.RecordBatch
+	if err := b.ReadFrom(appendBatch(nil, events)); err != nil {
+		panic(err)
+	}
+	if edit != nil {
+		edit(&b)
+	}
+	b.Length = int32(batchHeaderBytes - lengthEnd + len(b.Records))
+	b.CRC = int32(crc32.Checksum(b.AppendTo(nil)[checksumEnd:], castagnoli))
+	return b.AppendTo(nil)
+}
+
+// Produce returns a request with one batch.
+func Produce(topic string, partition int32, batch []byte) *kmsg.ProduceRequest {
+	return &kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}},
+	}}
+}
