@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -18,22 +19,24 @@ import (
 	"time"
 )
 
-const busyPartitions, busyKills = 256, 30
+const busyKills = 30
+
+var busyPartitions = flag.Int("e2e.partitions", 256, "how many partitions TestBusyPartitionsSurviveKills has")
 
 // TestBusyPartitionsSurviveKills appends single events to many partitions, so that their logs rely on the journals. Every
 // fifth kill hits all nodes. At the end a clean stop must leave no journal, and each event must come back once and in order.
 func TestBusyPartitionsSurviveKills(t *testing.T) { // not parallel: its nodes and their load need the processors
 	e := &eventsRun{example: startExample(t, "events")}
 	t.Logf("-e2e.seed=%d", e.seed)
-	e.command(e.members[0], "topics", "create", "busy", "--partitions", strconv.Itoa(busyPartitions))
+	e.command(e.members[0], "topics", "create", "busy", "--partitions", strconv.Itoa(*busyPartitions))
 	e.awaitInSync("busy", 3)
-	callers := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: busyPartitions}}
+	callers := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: *busyPartitions}}
 	defer callers.CloseIdleConnections()
 
 	var producing sync.WaitGroup
 	t.Cleanup(producing.Wait)
 	var stops atomic.Bool
-	var acknowledged [busyPartitions]atomic.Int64
+	acknowledged := make([]atomic.Int64, *busyPartitions)
 	for p := range acknowledged {
 		producing.Go(func() {
 			for n := int64(1); !stops.Load() && t.Context().Err() == nil; n++ {
@@ -48,7 +51,7 @@ func TestBusyPartitionsSurviveKills(t *testing.T) { // not parallel: its nodes a
 		if kill%5 == 0 {
 			victims = e.members
 		}
-		e.awaitJournals(acknowledged[:])
+		e.awaitJournals(acknowledged)
 		for _, m := range victims {
 			m.kill()
 		}
@@ -58,7 +61,7 @@ func TestBusyPartitionsSurviveKills(t *testing.T) { // not parallel: its nodes a
 		e.ready(victims...)
 		e.awaitInSync("busy", 3)
 	}
-	e.awaitJournals(acknowledged[:])
+	e.awaitJournals(acknowledged)
 	stops.Store(true)
 	producing.Wait()
 	for _, m := range e.members {
