@@ -63,6 +63,10 @@ var tables = []table{
 		{name: "keyed/256/steady", title: "median time to the handler, with 256 partitions", syncs: "syncs of logs for 1,000 of those events"},
 		{name: "keyed/256/steady/default", title: "that time with a commit for each page"},
 	}},
+	{"kafka", "topic", []column{ours, {"rivven-kafka", "franz-go through our server"}, {"nats-batch", "JetStream, publishing in batches"}}, []line{
+		{name: "keyed/16/16k/remote", title: "events through 16 partitions"},
+		{name: "keyed/256/16k/remote", title: "events through 256 partitions"},
+	}},
 	{"retention", "topic", []column{ours, {"rivven-retention", "with `log.max_age=8s`"}}, []line{
 		{name: "keyed/256/16k/retention", title: "events through 256 partitions"},
 		{name: "keyed/256/steady/retention", title: "median time to the handler", syncs: "syncs of logs for 1,000 of those events"},

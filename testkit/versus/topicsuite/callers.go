@@ -77,6 +77,9 @@ func connect(ctx context.Context, j job) (client, error) {
 	if j.isNATS() {
 		return connectNATS(ctx, j)
 	}
+	if j.System == throughKafka {
+		return connectKafka(ctx, j)
+	}
 	return connectRivven(ctx, j)
 }
 

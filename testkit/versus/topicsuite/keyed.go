@@ -39,6 +39,9 @@ func (t traffic) keyedName() string {
 	if t.CommitEvery == 0 {
 		name += "/default"
 	}
+	if t.Remote {
+		name += "/remote"
+	}
 	if t.Retention {
 		name += "/retention"
 	}
@@ -54,7 +57,11 @@ func (b *bench) keyedCases() (cases []runner.Case) {
 			}
 		}
 	}
-	for _, t := range []traffic{{Partitions: 16, Deep: true}, {Partitions: 256, Deep: true}, {Partitions: 256, Deep: true, Retention: true}, {Partitions: 256, Steady: true, Retention: true}} {
+	for _, t := range []traffic{
+		{Partitions: 16, Deep: true}, {Partitions: 256, Deep: true},
+		{Partitions: 16, Deep: true, Remote: true}, {Partitions: 256, Deep: true, Remote: true},
+		{Partitions: 256, Deep: true, Retention: true}, {Partitions: 256, Steady: true, Retention: true},
+	} {
 		t.Keyed, t.JSON, t.Callers, t.Batch, t.CommitEvery = true, true, 1, 1, time.Second
 		cases = append(cases, b.keyedCase(t))
 	}
@@ -69,6 +76,9 @@ func (b *bench) keyedCase(t traffic) runner.Case {
 	}
 	if t.Retention {
 		c.Measure = runner.Each(measure, rivven, expiring)
+	}
+	if t.Remote {
+		c.Measure[throughKafka], c.LoopbackOnly = measure, true
 	}
 	if aim, ok := keyedAims[c.Name]; ok {
 		for _, aim.Against = range []string{natsSystem, natsBatched} {

@@ -36,7 +36,11 @@ func startRivven(ctx context.Context, j job) (broker, error) {
 	if j.System == example {
 		return startNode(ctx, j, ringactor.Topics("*", logs.Props, logs.Stored))
 	}
-	if j.Traffic != nil && j.Traffic.Keyed {
+	if j.System == throughKafka {
+		j.Node.Kafka.Bind = j.Ports[j.Node.ID-1]
+		return startNode(ctx, j)
+	}
+	if j.Traffic != nil && j.Traffic.Keyed && !j.Traffic.Remote {
 		return startNode(ctx, j, logKind(), newKeyedHandler(j).kind(j.Traffic.CommitEvery))
 	}
 	if j.Traffic != nil && j.Traffic.consumesInServers() {

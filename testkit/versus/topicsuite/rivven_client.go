@@ -30,7 +30,11 @@ func connectRivven(ctx context.Context, j job) (client, error) {
 	if j.Traffic.Local {
 		kinds = append(kinds, logKind())
 	}
-	if j.Traffic.Remote {
+	switch {
+	case !j.Traffic.Remote || j.System == throughKafka:
+	case j.Traffic.Keyed:
+		kinds = append(kinds, newKeyedHandler(j).kind(j.Traffic.CommitEvery))
+	default:
 		kinds = append(kinds, newHandler(j).kind())
 	}
 	b, err := startNode(ctx, j, kinds...)

@@ -26,6 +26,7 @@ const (
 	rivven, example, natsSystem = "rivven", "broker", "nats"
 	natsCompressed, natsBatched = "nats-s2", "nats-batch"
 	expiring                    = "rivven-retention"
+	throughKafka                = "rivven-kafka"
 
 	servers      = 3
 	producers    = 64
@@ -41,6 +42,8 @@ func Suite() runner.Suite {
 		{Name: rivven, Settings: "the default settings: 3 replicas, a minimum of 2, synced on all that are in sync, mutual TLS; topics of up to 100 partitions, but one for keyed events; " +
 			"topiclog with its files; log.compression=s2 for JSON"},
 		{Name: expiring, Settings: "the same with log.max_age=8s, only for the cases of the retention"},
+		{Name: throughKafka, Modules: []string{"github.com/twmb/franz-go"}, Settings: "the same servers with kafka.bind_address, without TLS as on any loopback address; " +
+			"franz-go with its defaults, which are idempotence and Snappy, and a consumer group that commits once a second"},
 		{Name: example, Settings: "node/examples/broker with the same settings, only for append and read; its callers keep less than its limit of 16 MiB in flight"},
 		{Name: natsSystem, Modules: []string{"github.com/nats-io/nats-server/v2", "github.com/nats-io/nats.go"},
 			Settings: "a stream on files with 3 replicas; SyncAlways; default timers; " +

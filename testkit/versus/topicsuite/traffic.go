@@ -43,7 +43,7 @@ func (t traffic) pending() int {
 	return maxPending
 }
 
-func (t traffic) consumesInServers() bool { return t.Keyed || t.Consumes && !t.Remote }
+func (t traffic) consumesInServers() bool { return (t.Keyed || t.Consumes) && !t.Remote }
 
 // hasStreams reports whether JetStream gets a stream for each partition.
 func (t traffic) hasStreams() bool { return t.Partitions == 100 }
