@@ -29,7 +29,7 @@ func howWorse(mix Mix, sort Sort, now, before Figures, release string) string {
 	switch {
 	case now.Repeated > 2*before.Repeated+few:
 		return fmt.Sprintf("%d repeats instead of %d", now.Repeated, before.Repeated)
-	case needsAPrediction(mix, sort, before) && missing <= before.Served/2:
+	case (needsAPrediction(mix, sort, before) || hasNoRoundTripsToSpare(mix, sort, before, release)) && missing <= before.Served/2:
 		return ""
 	case missing > few && (missing > before.Served/5 || before.Served == before.Offered):
 		return fmt.Sprintf("%d of %d served instead of %d of %d", now.Served, now.Offered, before.Served, before.Offered)
@@ -80,6 +80,20 @@ func needsAPrediction(mix Mix, sort Sort, before Figures) bool {
 	const few = 4
 	took := mix.Links.RoundTrip + time.Duration(few*mix.Appenders.Events*mix.Appenders.Size)*second/time.Duration(mix.Links.Rate)
 	return took > mix.Appenders.Timeout*3/4
+}
+
+// hasNoRoundTripsToSpare allows for the window with which topics share a link, and which 0.8 lacks. It needs round trips to
+// open for a burst, or to tell a longer path from a queue. So calls that came that close to their timeouts may now miss them.
+func hasNoRoundTripsToSpare(mix Mix, sort Sort, before Figures, release string) bool {
+	writer := map[Sort]*Writer{OfAppenders: mix.Appenders, OfBurst: mix.Burst}[sort]
+	if writer == nil || release != "0.8" {
+		return false
+	}
+	roundTrip := mix.Links.RoundTrip + mix.Links.Detour
+	if slices.ContainsFunc(mix.Hiccups, func(h Hiccup) bool { return h.Trouble == LongLinks }) {
+		roundTrip += 300 * ms // as the driver lengthens them
+	}
+	return before.Slow+2*roundTrip > writer.Timeout
 }
 
 // handoverWait allows for a handover, which waits up to four seconds for the running call.
@@ -176,5 +190,19 @@ func TestOnlyTightTimeoutsOnFullLinksNeedAPrediction(t *testing.T) {
 	mix.Appenders.Timeout = 2 * second
 	if howWorse(mix, OfAppenders, half, refusing, "0.9") == "" {
 		t.Error("half as many pass although the timeout leaves time to wait")
+	}
+}
+
+func TestOnlyCallsNearTheirTimeoutsPayForTheWindow(t *testing.T) {
+	mix := Mix{Links: Links{RoundTrip: 150 * ms}, Burst: &Writer{Timeout: 2 * second}}
+	fewer := Figures{Offered: 100, Served: 70}
+	for _, c := range []struct {
+		slow    time.Duration
+		release string
+		isWorse bool
+	}{{1800 * ms, "0.8", false}, {1600 * ms, "0.8", true}, {1800 * ms, "0.9", true}} {
+		if how := howWorse(mix, OfBurst, fewer, Figures{Offered: 100, Served: 100, Slow: c.slow}, c.release); (how != "") != c.isWorse {
+			t.Errorf("against %v on %s: got %q, want worse to be %t", c.slow, c.release, how, c.isWorse)
+		}
 	}
 }
