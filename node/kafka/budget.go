@@ -12,8 +12,9 @@ import (
 
 // A pool is a part of the memory budget. Whoever waits for a pool must hold nothing of it that it would give back only afterwards.
 //
-// The smallest waiter goes first, so a flood of large requests doesn't delay a quiet client. Once the oldest waiter has been
-// overtaken by a quarter of the pool, it goes first instead.
+// A flood of large requests must not delay a quiet client, so they leave a sixteenth of the pool free, and the smallest waiter
+// goes first. Nobody starves: once the oldest waiter has been overtaken by a quarter of the pool, only small claims
+// pass it, and after half of the pool none do.
 type pool struct {
 	capacity int
 	inUse    actors.Gauge
@@ -41,8 +42,7 @@ func newPool(name string, capacity int, metrics actors.Metrics) *pool {
 // take waits for room. It fails only if ctx ends first.
 func (p *pool) take(ctx context.Context, bytes int) error {
 	p.mu.Lock()
-	if p.hasRoom(bytes) {
-		p.add(bytes)
+	if p.takeAtOnce(bytes) {
 		p.mu.Unlock()
 		return nil
 	}
@@ -68,15 +68,14 @@ func (p *pool) take(ctx context.Context, bytes int) error {
 	return ctx.Err()
 }
 
-// tryTake takes room only if nobody has to wait for it.
+// tryTake takes room only if that needs no waiting.
 func (p *pool) tryTake(bytes int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.hasRoom(bytes) {
+	if !p.takeAtOnce(bytes) {
 		p.waits.Add(1)
 		return false
 	}
-	p.add(bytes)
 	return true
 }
 
@@ -101,10 +100,27 @@ func (p *pool) isHalfFull() bool {
 	return p.used > p.capacity/2
 }
 
-func (p *pool) hasRoom(bytes int) bool { return len(p.waiters) == 0 && p.fits(bytes) }
+func (p *pool) isSmall(bytes int) bool { return bytes <= p.capacity/256 }
 
-// fits lets what is larger than the whole pool have it alone.
-func (p *pool) fits(bytes int) bool { return p.used+bytes <= p.capacity || p.used == 0 }
+func (p *pool) takeAtOnce(bytes int) bool {
+	mayPass := p.isSmall(bytes) && p.overtaken < p.capacity/2
+	if !p.fits(bytes) || len(p.waiters) > 0 && !mayPass {
+		return false
+	}
+	if len(p.waiters) > 0 {
+		p.overtaken += bytes
+	}
+	p.add(bytes)
+	return true
+}
+
+func (p *pool) fits(bytes int) bool {
+	limit := p.capacity
+	if !p.isSmall(bytes) {
+		limit -= p.capacity / 16
+	}
+	return p.used+min(bytes, p.capacity/2) <= limit // what is huge would otherwise wait until nobody else has anything
+}
 
 func (p *pool) add(bytes int) {
 	p.used += bytes

@@ -228,6 +228,10 @@ func (c *call) describeGroup(ctx context.Context, g *kmsg.DescribeGroupsResponse
 // listGroups names only the groups that FindCoordinator sends to this node, because clients ask all brokers and join the answers.
 func (c *call) listGroups(_ *kmsg.ListGroupsRequest, out *kmsg.ListGroupsResponse) {
 	const scanBytes = 4 << 20 // what a scan holds at a time
+	if c.principal.Role == "" {
+		out.ErrorCode = groupCode(c.forbid(kerr.ClusterAuthorizationFailed, ""))
+		return
+	}
 	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
 	defer cancel()
 	view := c.brokers.view.Load()

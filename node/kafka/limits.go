@@ -77,12 +77,11 @@ type meters struct {
 }
 
 func newMeters(metrics actors.Metrics, log *zap.Logger) *meters {
-	const records, recordsHelp = "rivven_kafka_records_total", "Records that Kafka's clients have produced or fetched through this node."
 	m := &meters{
 		log:             log,
 		connections:     metrics.Gauge("rivven_kafka_connections", "Open connections of Kafka's clients."),
-		producedRecords: metrics.Counter(records, recordsHelp, "direction", "produced"),
-		fetchedRecords:  metrics.Counter(records, recordsHelp, "direction", "fetched"),
+		producedRecords: metrics.Counter("rivven_kafka_produced_records_total", "Records that Kafka's clients have produced through this node."),
+		fetchedRecords:  metrics.Counter("rivven_kafka_fetched_records_total", "Records that Kafka's clients have fetched through this node."),
 		requests:        map[int16]actors.Counter{},
 		refusals:        map[reason]actors.Counter{},
 		loggedAt:        map[reason]time.Time{},
@@ -99,16 +98,13 @@ func newMeters(metrics actors.Metrics, log *zap.Logger) *meters {
 // refused counts a refusal, and logs some. The fields must not contain what a client has chosen, such as its name.
 func (m *meters) refused(why reason, fields ...zap.Field) {
 	m.refusals[why].Add(1)
-	if why == idle {
-		return
-	}
 	m.mu.Lock()
 	isDue := time.Since(m.loggedAt[why]) >= logInterval
 	if isDue {
 		m.loggedAt[why] = time.Now()
 	}
 	m.mu.Unlock()
-	if isDue {
+	if isDue && why != idle {
 		m.log.Warn("refused a client", append(fields, zap.String("reason", string(why)))...)
 	}
 }

@@ -1,0 +1,157 @@
+package kafka
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"reflect"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/snappy"
+	"github.com/klauspost/compress/snappy/xerial"
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+type packing struct {
+	codec  int16
+	packed []byte
+}
+
+// packings has each codec, and both forms of those that clients use in two ways.
+func packings(plain []byte) []packing {
+	var zipped, framed, streamed bytes.Buffer
+	stream, _ := zstd.NewWriter(&streamed, zstd.WithWindowSize(8<<20))
+	for _, w := range []interface {
+		Write([]byte) (int, error)
+		Close() error
+	}{gzip.NewWriter(&zipped), lz4.NewWriter(&framed), stream} {
+		w.Write(plain)
+		w.Close()
+	}
+	return []packing{
+		{codecGzip, zipped.Bytes()}, {codecLZ4, framed.Bytes()},
+		{codecSnappy, snappy.Encode(nil, plain)}, {codecSnappy, xerial.Encode(nil, plain)},
+		{codecZstd, streamed.Bytes()}, {codecZstd, stream.EncodeAll(plain, nil)},
+	}
+}
+
+func TestUnpackIsBounded(t *testing.T) {
+	var u unpacker
+	for _, size := range []int{100, maxPlainBytes, maxPlainBytes + 1, 32 << 20} {
+		plain := bytes.Repeat([]byte{'x'}, size)
+		for i, p := range packings(plain) {
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			got, err := u.unpack(p.codec, p.packed)
+			runtime.ReadMemStats(&after)
+			if size <= maxPlainBytes && !bytes.Equal(got, plain) || size > maxPlainBytes && !errors.Is(err, kerr.MessageTooLarge) {
+				t.Errorf("packing %d of %d bytes: got %d bytes and %v", i, size, len(got), err)
+			}
+			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 12<<20 {
+				t.Errorf("packing %d of %d bytes has allocated %d", i, size, allocated)
+			}
+		}
+	}
+}
+
+func TestBadBatches(t *testing.T) {
+	good := Batch(nil, "a", "b")
+	for name, test := range map[string]struct {
+		raw  []byte
+		want *kerr.Error
+	}{
+		"empty":             {nil, kerr.InvalidRecord},
+		"cut":               {good[:len(good)-1], kerr.InvalidRecord},
+		"two batches":       {bytes.Repeat(good, 2), kerr.InvalidRecord},
+		"damaged":           {append(bytes.Clone(good[:len(good)-1]), 9), kerr.CorruptMessage},
+		"old":               {Batch(func(b *kmsg.RecordBatch) { b.Magic = 1 }, "a"), kerr.UnsupportedForMessageFormat},
+		"transactional":     {Batch(func(b *kmsg.RecordBatch) { b.Attributes = transactionalFlag }, "a"), kerr.TransactionalIDAuthorizationFailed},
+		"too few records":   {Batch(func(b *kmsg.RecordBatch) { b.NumRecords = 2 }, "a"), kerr.InvalidRecord},
+		"too many records":  {Batch(func(b *kmsg.RecordBatch) { b.NumRecords = 1 }, "a", "b"), kerr.InvalidRecord},
+		"a billion records": {Batch(func(b *kmsg.RecordBatch) { b.NumRecords = 1e9 }, "a"), kerr.MessageTooLarge},
+	} {
+		b, err := parseBatch(test.raw)
+		if err == nil {
+			_, err = checkRecords(b.Records, int(b.NumRecords), true)
+		}
+		if !errors.Is(err, test.want) {
+			t.Errorf("%s: got %v, want %v", name, err, test.want)
+		}
+	}
+}
+
+func TestCostsCoverTheStructs(t *testing.T) {
+	if reflect.TypeFor[topiclog.Record]().Size() > recordCost || reflect.TypeFor[topiclog.Header]().Size() > headerCost {
+		t.Error("a record or a header has grown beyond its cost")
+	}
+}
+
+func TestEventsWithoutTimesGetTheLeaders(t *testing.T) {
+	events := []topiclog.Event{{Time: time.UnixMilli(5)}, {Time: time.UnixMilli(5)}, {Time: time.UnixMilli(6)}, {Time: time.UnixMilli(6), ProducedAt: time.UnixMilli(1)}}
+	raw, _ := encodeEvents(events, 1<<20)
+	var got [][3]int64
+	for len(raw) > 0 {
+		var b kmsg.RecordBatch
+		if err := b.ReadFrom(raw); err != nil {
+			t.Fatal(err)
+		}
+		got, raw = append(got, [3]int64{int64(b.NumRecords), b.MaxTimestamp, int64(b.Attributes)}), raw[lengthEnd+b.Length:]
+	}
+	if want := [][3]int64{{2, 5, logAppendTimeFlag}, {1, 6, logAppendTimeFlag}, {1, 1, 0}}; !reflect.DeepEqual(got, want) {
+		t.Errorf("the batches' counts, times and flags are %v, want %v", got, want)
+	}
+}
+
+func FuzzUnpack(f *testing.F) {
+	for _, p := range packings(bytes.Repeat([]byte("tea "), 100)) {
+		f.Add(p.codec, p.packed)
+	}
+	var u unpacker
+	good := packings([]byte("good"))
+	f.Fuzz(func(t *testing.T, codec int16, packed []byte) {
+		if plain, _ := u.unpack(codec&codecMask, packed); len(plain) > maxPlainBytes {
+			t.Fatalf("got %d bytes", len(plain))
+		}
+		for _, p := range good {
+			if plain, err := u.unpack(p.codec, p.packed); string(plain) != "good" {
+				t.Fatalf("the next client's batch gets %q and %v", plain, err)
+			}
+		}
+	})
+}
+
+// Whatever is accepted must come out of a fetch as it went in.
+func FuzzRecords(f *testing.F) {
+	f.Add(Batch(nil, "a", "")[batchHeaderBytes:], uint8(2))
+	f.Add(appendBatch(nil, []topiclog.Event{{Key: []byte("k"), Headers: []topiclog.Header{{Key: "h"}, {Value: []byte{}}}}})[batchHeaderBytes:], uint8(1))
+	f.Fuzz(func(t *testing.T, plain []byte, count uint8) {
+		_, _ = parseBatch(plain)
+		headers, err := checkRecords(plain, int(count), true)
+		if err != nil || count == 0 {
+			return
+		}
+		records := decodeRecords(&kmsg.RecordBatch{NumRecords: int32(count)}, plain, headers)
+		var events []topiclog.Event
+		for _, r := range records {
+			if r.ProducedAt.IsZero() {
+				return
+			}
+			events = append(events, topiclog.Event{Key: r.Key, Data: r.Data, Headers: r.Headers, ProducedAt: r.ProducedAt})
+		}
+		raw, _ := encodeEvents(events, 1<<30)
+		b, err := parseBatch(raw)
+		if err != nil || len(raw) != cap(raw) {
+			t.Fatalf("the batch has %d bytes in place of %d: %v", len(raw), cap(raw), err)
+		}
+		if again := decodeRecords(&b, b.Records, headers); !reflect.DeepEqual(again, records) {
+			t.Fatalf("got %+v, want %+v", again, records)
+		}
+	})
+}
