@@ -5,12 +5,14 @@ package kafka_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // processorTime is that of the whole process: three nodes and their clients.
@@ -27,26 +29,19 @@ func BenchmarkIdleConsumer(b *testing.B) {
 	c.create("idle", partitions)
 	w := c.dial(0)
 	c.until("all partitions are online", func() bool {
-		for _, p := range w.fetch(fetchRequest("idle", make([]int64, partitions)...)) {
-			if p.ErrorCode != 0 || p.HighWatermark != 0 {
-				return false
-			}
-		}
-		return true
+		return !slices.ContainsFunc(w.metadata("idle", false).Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) < 3 })
 	})
 	share := func(d time.Duration) float64 {
 		before := processorTime(b)
 		<-time.After(d)
 		return 100 * float64(processorTime(b)-before) / float64(d)
 	}
+	share(20 * time.Second) // the new replicas settle
+	b.ReportMetric(share(20*time.Second), "%core-without")
 	client := c.client(kgo.ConsumeTopics("idle"), kgo.FetchMaxWait(500*time.Millisecond))
 	go client.PollFetches(c.ctx)
 	share(10 * time.Second)
-	with := share(30 * time.Second)
-	client.Close()
-	share(65 * time.Second) // until the server has stopped waiting for events
-	b.ReportMetric(with, "%core-with")
-	b.ReportMetric(share(20*time.Second), "%core-without")
+	b.ReportMetric(share(30*time.Second), "%core-with")
 }
 
 func BenchmarkKeyedRecords(b *testing.B) {

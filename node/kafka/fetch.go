@@ -21,8 +21,8 @@ const (
 	maxFetchWait  = 30 * time.Second
 	// minPageBytes is the least room in an answer for which another partition is read.
 	minPageBytes = 16 << 10
-	// One request reads fetchReaders partitions at once, and the node maxReads.
-	fetchReaders, maxReads = 8, 128
+	// One request reads fetchReaders partitions at once, and the node maxReaders.
+	fetchReaders, maxReaders = 8, 128
 	// readTimeout is how long a request waits for a partition's leader. Once it has events from others, it waits only for stragglerTimeout.
 	readTimeout, stragglerTimeout = 5 * time.Second, time.Second
 	// fetchEntryBytes is the size of a partition's entry in the answer, without its events.
@@ -151,9 +151,32 @@ func (f *fetching) collect() {
 			unread = append(unread, s)
 		}
 	}
-	if len(unread) == 0 {
-		return
+	if len(unread) > 0 {
+		f.readAll(unread)
 	}
+}
+
+// takeReaders returns how many of the node's readers the request has got. It waits only for the first, so that the queue
+// has one place for each client. While memory is short it takes no more, because their pages would be dropped.
+func (f *fetching) takeReaders(wanted int) (count int) {
+	select {
+	case f.readers <- struct{}{}:
+	case <-f.ctx.Done():
+		return 0
+	}
+	for count = 1; count < wanted && len(f.readers) < maxReaders/2 && !f.answers.isContended(); count++ {
+		select {
+		case f.readers <- struct{}{}:
+		default:
+			return count
+		}
+	}
+	return count
+}
+
+// readAll reads partitions without waiting for events, until the answer is full.
+func (f *fetching) readAll(unread []*slot) {
+	readers := f.takeReaders(min(len(unread), fetchReaders))
 	ctx, cancel := context.WithCancel(f.ctx)
 	defer cancel()
 	stragglers := time.AfterFunc(readTimeout, cancel)
@@ -162,7 +185,8 @@ func (f *fetching) collect() {
 	if f.size > 0 {
 		hurry()
 	}
-	f.inParallel(min(len(unread), fetchReaders), func(int) {
+	f.inParallel(readers, func(int) {
+		defer func() { <-f.readers }()
 		for ctx.Err() == nil {
 			s, room := f.promise(&unread)
 			if s == nil {
@@ -173,7 +197,9 @@ func (f *fetching) collect() {
 			}
 		}
 	})
-	f.isUrgent = f.isUrgent || len(unread) > 0 && f.size > 0 // the client should ask for the rest at once
+	if len(unread) > 0 && f.lacked == 0 { // the client should ask for the rest at once
+		f.isUrgent = true
+	}
 }
 
 // promise takes the next partition from a list, and sets room aside for its page, so that no page is read only to be dropped.
@@ -197,7 +223,11 @@ func (f *fetching) promise(unread *[]*slot) (_ *slot, room int) {
 
 // read reports whether the answer has events afterwards.
 func (f *fetching) read(ctx context.Context, s *slot, room int) bool {
-	p, err := f.readNow(ctx, s.key, s.offset, min(s.maxBytes, room), room)
+	var p *page
+	var err error = kerr.NotLeaderForPartition
+	if !f.topics.hasNoLeader(s.key) {
+		p, err = readPage(ctx, f.logs, s.key, s.offset, min(s.maxBytes, room), room, 0)
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.promised -= room

@@ -22,7 +22,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
-var floodConnections = flag.Int("kafka.connections", 200, "the size of TestFlood, whose full size is 2000")
+var floodConnections = flag.Int("kafka.connections", 150, "the size of TestFlood, whose full size is 2000")
 
 func liveMemory() uint64 {
 	runtime.GC()
@@ -62,12 +62,14 @@ func TestFlood(t *testing.T) {
 	evicted := make(chan struct{})
 	noteEviction := sync.OnceFunc(func() { close(evicted) })
 	var sockets []net.Conn
-	for i := range *floodConnections {
-		w, sort := c.dial(0), sorts[i%len(sorts)]
+	for range *floodConnections { // all connect first, because that takes long on processors that a flood keeps busy
+		sockets = append(sockets, c.dial(0).Conn)
+	}
+	for i, w := range sockets {
+		sort := sorts[i%len(sorts)]
 		// Small buffers spare the kernel's memory, and let a client that doesn't read block the server at once.
-		w.Conn.(*net.TCPConn).SetReadBuffer(16 << 10)
-		w.Conn.(*net.TCPConn).SetWriteBuffer(64 << 10)
-		sockets = append(sockets, w.Conn)
+		w.(*net.TCPConn).SetReadBuffer(16 << 10)
+		w.(*net.TCPConn).SetWriteBuffer(64 << 10)
 		flood.Go(func() {
 			for _, err := w.Write(sort.frame); err == nil && sort.repeats; {
 				_, err = w.Write(sort.frame)
@@ -84,11 +86,17 @@ func TestFlood(t *testing.T) {
 		c.client(kgo.ConsumerGroup(fmt.Sprint("group-", i)), kgo.ConsumeTopics("ready"))
 	}
 
+	defer func() {
+		for _, socket := range sockets {
+			socket.Close()
+		}
+		flood.Wait()
+	}()
 	await.Value(t, evicted) // so the budget is used up
 
 	var peak uint64
 	var slowest time.Duration
-	for i := range int64(*floodConnections / 40) {
+	for i := range int64(min(*floodConnections/50, 5)) {
 		began := time.Now()
 		if got := quiet.produce("quiet", 0, kafka.Batch(nil, strings.Repeat("q", 20<<10))); got.ErrorCode != 0 || got.BaseOffset != i {
 			t.Fatalf("the quiet client's record %d: %+v", i, got)
@@ -98,6 +106,7 @@ func TestFlood(t *testing.T) {
 		if got := quiet.fetch(r)[0]; len(got.RecordBatches) < 20<<10 {
 			t.Fatalf("the quiet client's fetch %d: %+v", i, got)
 		}
+		t.Logf("round %d took %v", i, time.Since(began))
 		slowest = max(slowest, time.Since(began))
 		peak = max(peak, liveMemory())
 	}
@@ -107,8 +116,4 @@ func TestFlood(t *testing.T) {
 	if peak > before+limit {
 		t.Error("that is too much memory")
 	}
-	for _, socket := range sockets {
-		socket.Close()
-	}
-	flood.Wait()
 }

@@ -43,9 +43,9 @@ type server struct {
 	tails   *tails
 
 	requests, batches, answers *pool
-	// unpackers has those that are free, and reads an element for each running read that doesn't wait for events.
+	// unpackers has those that are free, and readers an element for each goroutine that reads for a Fetch request.
 	unpackers chan *unpacker
-	reads     chan struct{}
+	readers   chan struct{}
 
 	// isRedirecting is set in a drain, once the clients should use other nodes.
 	isRedirecting atomic.Bool
@@ -93,7 +93,7 @@ func newServer(host kafkalink.Host) *server {
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.tails = &tails{ctx: s.ctx, meters: s.meters, memory: newPool("ahead", aheadBudget, host.Metrics), byKey: map[topic.Key][]*tail{}}
-	s.reads = make(chan struct{}, maxReads)
+	s.readers = make(chan struct{}, maxReaders)
 	s.unpackers = make(chan *unpacker, unpackers)
 	for range unpackers {
 		s.unpackers <- &unpacker{}

@@ -32,20 +32,6 @@ type page struct {
 	next, start, end uint64
 }
 
-// readNow returns a page without waiting for events.
-func (s *server) readNow(ctx context.Context, key topic.Key, offset uint64, maxBytes, limit int) (*page, error) {
-	if s.topics.hasNoLeader(key) {
-		return nil, kerr.NotLeaderForPartition
-	}
-	select {
-	case s.reads <- struct{}{}:
-		defer func() { <-s.reads }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	return readPage(ctx, s.logs, key, offset, maxBytes, limit, 0)
-}
-
 // readPage asks the log for maxBytes, and returns at most limit, but always one event if there is any.
 func readPage(ctx context.Context, logs *topiclog.Client, key topic.Key, offset uint64, maxBytes, limit int, wait time.Duration) (*page, error) {
 	for {
