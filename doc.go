@@ -14,6 +14,10 @@
 //   - [github.com/hupe1980/rivven-cluster/ringactor/workflow] runs functions that continue after a crash.
 //   - [github.com/hupe1980/rivven-cluster/testkit] runs your app in virtual time, and injects faults.
 //
+// Programs outside the cluster reach it in these ways:
+//   - [github.com/hupe1980/rivven-cluster/node/kafka] serves Kafka's clients, if your program imports it.
+//   - [github.com/hupe1980/rivven-cluster/node/client] calls the admin API, and [github.com/hupe1980/rivven-cluster/node/coord] has keys and locks.
+//
 // The parts also work alone:
 //   - [github.com/hupe1980/rivven-cluster/node/raftnode] replicates a state machine, with
 //     [github.com/hupe1980/rivven-cluster/raftactor].
@@ -22,5 +26,5 @@
 //   - [github.com/hupe1980/rivven-cluster/ringactor/ring] maps keys to nodes.
 //   - [github.com/hupe1980/rivven-cluster/remote] carries messages between actor systems.
 //
-// The manual begins at docs/README.md in the repository.
+// Most other packages are the insides of these. The manual begins at docs/README.md in the repository.
 package rivven

@@ -37,7 +37,7 @@ func TestDocs(t *testing.T) {
 }
 
 // standalonePages start their own clusters.
-var standalonePages = []string{"examples.md", "cluster/README.md", "cluster/locks.md", "cluster/logs.md", "cluster/consumers.md", "operate/logs.md"}
+var standalonePages = []string{"examples.md", "cluster/README.md", "cluster/locks.md", "cluster/logs.md", "cluster/consumers.md", "operate/logs.md", "operate/kafka.md"}
 
 // blockHeader returns the command that precedes a block in a script, and prints where it is from.
 func blockHeader(page string, b readmeBlock) string {
@@ -133,6 +133,9 @@ func pageScript(t *testing.T, page string) (string, []string) {
 func runPage(t *testing.T, page string) {
 	needPrograms(t, "curl")
 	script, want := pageScript(t, page)
+	if strings.Contains(script, "kcat ") {
+		needPrograms(t, "kcat")
+	}
 	out := runCommands(t, script)
 	for _, text := range want {
 		if !strings.Contains(out, strings.TrimSpace(text)) {
