@@ -51,7 +51,7 @@ var tables = []table{
 		{name: "consume/16", title: "a consumer of 16 partitions, inside the servers", delays: "from an append to its handler, p50 and p99"},
 		{name: "consume/16/remote", title: "the same in another process", delays: "from an append to its handler, p50 and p99"},
 	}},
-	{"keyed", "topic", []column{ours, jetStream, {"nats-batch", "JetStream, publishing in batches"}}, []line{
+	{"keyed", "topic", []column{ours, {"nats-batch", "JetStream, publishing in batches"}}, []line{
 		{name: "keyed/16", title: "events through 16 partitions, with 4,000 open at a time"},
 		{name: "keyed/16/16k", title: "the same with 16,000 open events"},
 		{name: "keyed/16/default", title: "with 4,000 and a commit for each page"},
