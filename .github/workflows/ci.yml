@@ -32,6 +32,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Let tests create their own network namespaces
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/run
       - run: bash .ci/run vulnerabilities
 
@@ -47,6 +49,7 @@ jobs:
           - app_seeds builds tools ring node
           - hunts scenarios kit
           - docs examples networks processes
+          - kafka_clients
           - upgrade_data upgrades
           - drawn
           - deploy install lint_versus versus

@@ -60,7 +60,7 @@ func inNamespaceWith(t *testing.T, folder string, test func(*network)) {
 		}
 		report("needs unshare with user namespaces, ip, tc and nft: %v: %s", err, out)
 	}
-	cmd := unshare(os.Args[0], "-test.v", "-test.timeout=5m", "-test.run=^"+t.Name()+"$")
+	cmd := unshare(os.Args[0], "-test.v", "-test.timeout=15m", "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(cmd.Env, namespaceEnvironment+"="+mustBuild(t, folder))
 	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {

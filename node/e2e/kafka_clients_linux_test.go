@@ -1,0 +1,153 @@
+//go:build long
+
+package e2e
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A kafkaRole is what a client is started as. Programs get it as an argument, followed by the brokers and the topic.
+//
+// A producer reads lines "KEY:VALUE" until its input ends. For each it prints "ok VALUE PARTITION OFFSET" or "failed VALUE REASON".
+// A consumer joins the group that is named after the topic, and prints "VALUE PARTITION OFFSET" until it is stopped.
+type kafkaRole string
+
+const (
+	defaultProducer    kafkaRole = "produce"
+	idempotentProducer kafkaRole = "produce-idempotent"
+	plainProducer      kafkaRole = "produce-plain" // for the clients that are idempotent by default
+	groupConsumer      kafkaRole = "consume"
+)
+
+// kafkaJob is one run of a client.
+type kafkaJob struct {
+	role           kafkaRole
+	brokers, topic string
+	in             io.Reader
+	out, log       io.Writer
+}
+
+// kafkaClient is one of Kafka's clients. It keeps its defaults, except that a new group starts at the beginning of the log.
+type kafkaClient struct {
+	name                  string
+	isIdempotentByDefault bool
+	// isSilent means that the producer doesn't name the records that were acknowledged. It fails unless all of them were.
+	isSilent bool
+	// waitsForMinutes means that the consumer gives a frozen node five minutes to answer.
+	waitsForMinutes bool
+	run             func(context.Context, kafkaJob) error
+}
+
+var (
+	kcatClient  = kafkaClient{name: "kcat", isSilent: true, run: runKcat}
+	franzClient = kafkaClient{name: "franz-go", isIdempotentByDefault: true, run: runFranz}
+)
+
+func (j kafkaJob) execute(ctx context.Context, program string, args ...string) error {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = j.in, j.out, j.log
+	return cmd.Run()
+}
+
+// kafkaProgram returns a function that runs a program of testdata, with a job's arguments after the given ones.
+func kafkaProgram(program string, args ...string) func(context.Context, kafkaJob) error {
+	return func(ctx context.Context, j kafkaJob) error {
+		return j.execute(ctx, program, append(args[:len(args):len(args)], string(j.role), j.brokers, j.topic)...)
+	}
+}
+
+func needKcat(t *testing.T) {
+	t.Helper()
+	if _, err := exec.LookPath("kcat"); err != nil {
+		skipOutsideCI(t, "needs kcat: %v", err)
+	}
+}
+
+func runKcat(ctx context.Context, j kafkaJob) error {
+	args := []string{"-b", j.brokers, "-E"} // without -E, kcat exits whenever it has no connection
+	switch j.role {
+	case groupConsumer:
+		args = append(args, "-u", "-f", `%s %p %o\n`, "-X", "auto.offset.reset=earliest", "-G", j.topic, j.topic)
+	case idempotentProducer:
+		args = append(args, "-P", "-K:", "-t", j.topic, "-X", "enable.idempotence=true")
+	default:
+		args = append(args, "-P", "-K:", "-t", j.topic)
+	}
+	return j.execute(ctx, "kcat", args...)
+}
+
+func runFranz(ctx context.Context, j kafkaJob) error {
+	options := []kgo.Opt{kgo.SeedBrokers(strings.Split(j.brokers, ",")...), kgo.WithLogger(kgo.BasicLogger(j.log, kgo.LogLevelWarn, nil))}
+	switch j.role {
+	case groupConsumer:
+		options = append(options, kgo.ConsumerGroup(j.topic), kgo.ConsumeTopics(j.topic))
+	case plainProducer:
+		options = append(options, kgo.DisableIdempotentWrite())
+	}
+	client, err := kgo.NewClient(append(options, kgo.WithContext(ctx))...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if j.role == groupConsumer {
+		for ctx.Err() == nil {
+			fetches := client.PollFetches(ctx)
+			fetches.EachError(func(_ string, partition int32, err error) { fmt.Fprintln(j.log, partition, err) })
+			fetches.EachRecord(func(r *kgo.Record) { fmt.Fprintln(j.out, string(r.Value), r.Partition, r.Offset) })
+		}
+		return ctx.Err()
+	}
+	for lines := bufio.NewScanner(j.in); lines.Scan(); {
+		key, value, _ := strings.Cut(lines.Text(), ":")
+		client.Produce(ctx, &kgo.Record{Topic: j.topic, Key: []byte(key), Value: []byte(value)}, func(r *kgo.Record, err error) {
+			if err != nil {
+				fmt.Fprintln(j.out, "failed", value, err)
+			} else {
+				fmt.Fprintln(j.out, "ok", value, r.Partition, r.Offset)
+			}
+		})
+	}
+	return client.Flush(ctx)
+}
+
+// pythonClients returns confluent-kafka and kafka-python. They run in the interpreter that $PYTHON names, or else in python3.
+func pythonClients(t *testing.T) []kafkaClient {
+	t.Helper()
+	python, script := cmp.Or(os.Getenv("PYTHON"), "python3"), filepath.Join("testdata", "kafka_client.py")
+	if _, err := stdoutOf(python, "-c", "import confluent_kafka, kafka"); err != nil {
+		skipOutsideCI(t, "needs a Python with confluent-kafka and kafka-python, as python3 or in $PYTHON: %v", err)
+	}
+	return []kafkaClient{
+		{name: "confluent-kafka", run: kafkaProgram(python, script, "confluent_kafka")},
+		{name: "kafka-python", waitsForMinutes: true, run: kafkaProgram(python, script, "kafka")},
+	}
+}
+
+// saramaClient builds its program beside rivven-node. A namespace has no network to get modules from, so the test's
+// process in there finds what the outer one has built.
+func saramaClient(t *testing.T) kafkaClient {
+	t.Helper()
+	node := os.Getenv(namespaceEnvironment)
+	isOutside := node == ""
+	if isOutside {
+		node = mustProgram(t)
+	}
+	program := filepath.Join(filepath.Dir(node), t.Name()+"-sarama")
+	if isOutside {
+		if _, err := stdoutOf("go", "build", "-C", filepath.Join("testdata", "sarama"), "-o", program, "."); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return kafkaClient{name: "sarama", run: kafkaProgram(program)}
+}
