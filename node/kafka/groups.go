@@ -28,7 +28,7 @@ func init() {
 }
 
 // groupCode returns Kafka's code for the error of a request about a group. Whatever isn't a definite answer becomes
-// NOT_COORDINATOR, because that is the one code after which all clients repeat each of these requests.
+// NOT_COORDINATOR, because that is the one code after which all clients repeat these requests, except for OffsetFetch.
 func groupCode(err error) int16 {
 	if err == nil {
 		return 0

@@ -98,6 +98,11 @@ func (c *call) offsetFetch(r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResp
 	if err == nil && (r.Topics == nil || len(r.Topics) > 0) {
 		err = c.readCommitted(r, &stored)
 	}
+	if isPassing(err) {
+		// No code makes all clients ask again. After NOT_COORDINATOR, librdkafka keeps its partitions but never reads them.
+		c.conn.close()
+		return
+	}
 	wanted := r.Topics
 	if wanted == nil && err == nil {
 		wanted = stored.topics

@@ -230,10 +230,10 @@ func TestNodeWithoutAMajorityDoesNotSayThatThereIsNoOffset(t *testing.T) {
 	c.until("the groups are served", func() bool { return w.commit("audit", "orders", 7, "") == 0 })
 	c.kill(1)
 	c.kill(2)
-	request := offsetRequest(1, "audit", "orders") // this version has no code for the whole answer
+	request := offsetRequest(5, "audit", "orders")
 	w.send(request)
-	if answer, err := kafka.ReadAnswer(w, request); err == nil { // the node may also close the connection, once it knows that it is alone
-		wantCode(t, "the offset", answer.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].ErrorCode, kerr.NotCoordinator)
+	if answer, err := kafka.ReadAnswer(w, request); err == nil {
+		t.Errorf("got %+v, want a closed connection, after which all clients ask again", answer)
 	}
 }
 
