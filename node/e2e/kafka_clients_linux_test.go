@@ -44,7 +44,7 @@ type kafkaClient struct {
 	isIdempotentByDefault bool
 	// isSilent means that the producer doesn't name the records that were acknowledged. It fails unless all of them were.
 	isSilent bool
-	// waitsForMinutes means that the consumer gives a frozen node five minutes to answer.
+	// waitsForMinutes means that the consumer can wait for a frozen node for five minutes.
 	waitsForMinutes bool
 	run             func(context.Context, kafkaJob) error
 }
@@ -149,5 +149,5 @@ func saramaClient(t *testing.T) kafkaClient {
 			t.Fatal(err)
 		}
 	}
-	return kafkaClient{name: "sarama", run: kafkaProgram(program)}
+	return kafkaClient{name: "sarama", waitsForMinutes: true, run: kafkaProgram(program)}
 }
