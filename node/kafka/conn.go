@@ -153,16 +153,25 @@ func (c *conn) close() bool {
 		return false
 	}
 	c.cancel()
-	socket := c.socket
-	if secure, ok := socket.(*tls.Conn); ok {
-		socket = secure.NetConn() // its own Close waits for a client that doesn't read
-	}
-	_ = socket.Close() // nothing more can be done for this client
+	_ = c.bareSocket().Close() // nothing more can be done for this client
 	return true
+}
+
+// bareSocket leaves out TLS, whose own Close waits for a client that doesn't read.
+func (c *conn) bareSocket() net.Conn {
+	if secure, ok := c.socket.(*tls.Conn); ok {
+		return secure.NetConn()
+	}
+	return c.socket
 }
 
 // end closes the connection because it has met a limit.
 func (c *conn) end(why reason) {
+	// These reasons pass, and hit new connections. franz-go tries again after a reset, but it takes an orderly end before the
+	// first answer for a wrong setting, and fails its records.
+	if tcp, ok := c.bareSocket().(*net.TCPConn); ok && (why == cutOff || why == tooManyConnections) {
+		_ = tcp.SetLinger(0) // it fails if the connection is already closed
+	}
 	if c.close() {
 		c.server.meters.refused(why, zap.String("remote", c.remote))
 	}

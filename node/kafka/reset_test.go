@@ -1,0 +1,33 @@
+package kafka
+
+import (
+	"errors"
+	"net"
+	"os"
+	"testing"
+)
+
+// franz-go takes an orderly end before the first answer for a wrong setting, and fails its records. It retries after a reset.
+func TestNodeThatIsCutOffResetsConnections(t *testing.T) {
+	s := serverWithoutNode(nil)
+	s.brokers.view.Store(&brokerView{isIsolated: true})
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	theirs, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer theirs.Close()
+	ours, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.admit(newConn(s, ours))
+	_, err = theirs.Read(make([]byte, 1))
+	if _, isReset := errors.AsType[*os.SyscallError](err); !isReset {
+		t.Errorf("the client reads %v, want a reset", err)
+	}
+}
