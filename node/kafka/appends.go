@@ -21,22 +21,28 @@ import (
 const (
 	// lap is the number after which Kafka's sequences begin again at 0. Stamps count on.
 	lap = 1 << 31
+	// A stamp's sequence has the producer's epoch above epochShift, so that the leader refuses the late batches of an older one.
+	epochShift = 48
+	countMask  = 1<<epochShift - 1
 	// maxFailed limits the failed batches that a connection remembers. Beyond it, successors wait for the leader to refuse them.
 	maxFailed = 256
 	// probeTimeout limits the question for a writer's last sequence.
 	probeTimeout = time.Second
 )
 
-var errAfterFailure = refuse(kerr.NotEnoughReplicas, "the producer's previous batch has failed")
+var (
+	errAfterFailure = refuse(kerr.NotEnoughReplicas, "the producer's previous batch has failed")
+	errOldEpoch     = refuse(kerr.InvalidProducerEpoch, "the producer has gone on in a later epoch")
+)
 
 // appending is one append to a log: a batch, or several in a row from a producer that isn't idempotent.
 type appending struct {
 	key     topic.Key
 	timeout time.Duration
-	// writer stands for one epoch of an idempotent producer. Its batch has count sequences from base on.
-	isIdempotent bool
-	writer       uint64
-	base, count  uint64
+	// writer stands for an idempotent producer. Its batch has count sequences from base on, in one of its epochs.
+	isIdempotent  bool
+	writer, epoch uint64
+	base, count   uint64
 
 	// Until isSent is set, later batches may add to these. appends.mu guards them. cost is taken from the pool of batches.
 	records    []topiclog.Record
@@ -49,18 +55,19 @@ type appending struct {
 	done   chan struct{}
 }
 
-func writerOf(producer int64, epoch int16) uint64 { return mix(uint64(producer), uint64(epoch)) }
+func writerOf(producer int64) uint64 { return mix(uint64(producer), 0) }
 
 func (a *appending) identify(b *kmsg.RecordBatch) {
 	if b.Magic == batchVersion && b.ProducerID >= 0 {
 		a.isIdempotent = true
-		a.writer = writerOf(b.ProducerID, b.ProducerEpoch)
+		a.writer, a.epoch = writerOf(b.ProducerID), uint64(b.ProducerEpoch)
 		a.base, a.count = uint64(b.FirstSequence), uint64(b.NumRecords)
 	}
 }
 
 func (a *appending) succeeds(other *appending) bool {
-	return other != nil && a.isIdempotent && other.isIdempotent && a.writer == other.writer && a.base == (other.base+other.count)%lap
+	return other != nil && a.isIdempotent && other.isIdempotent && a.writer == other.writer && a.epoch == other.epoch &&
+		a.base == (other.base+other.count)%lap
 }
 
 func (a *appending) hasFailed() bool {
@@ -151,7 +158,7 @@ func (as *appends) run(s *server, a, previous *appending) {
 	a.offset, a.err = at.Offset, err
 	if err == nil {
 		s.meters.producedRecords.Add(uint64(len(a.records)))
-		if reached.Sequence >= lap/2 {
+		if reached.Sequence&countMask >= lap/2 {
 			as.reached[a.key] = reached
 		}
 	}
@@ -181,25 +188,29 @@ func (a *appending) appendOnce(ctx context.Context, logs *topiclog.Client, recen
 	if !mayBeBehind || ctx.Err() != nil {
 		return at, stamp, err
 	}
-	if last, ok := a.askLastSequence(ctx, logs); ok && a.stampNear(last).Sequence != stamp.Sequence {
+	switch last, ok := a.askLastSequence(ctx, logs); {
+	case ok && last>>epochShift > a.epoch && errors.Is(err, partition.ErrInvalid):
+		err = errOldEpoch
+	case ok && a.stampNear(last).Sequence != stamp.Sequence:
 		stamp = a.stampNear(last)
 		at, err = logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, &stamp, a.records...)
-	} else if stamp.Follows == nil && errors.Is(err, partition.ErrInvalid) { // the log names this case only for stamps that follow another
+	case stamp.Follows == nil && errors.Is(err, partition.ErrInvalid): // the log names this case only for stamps that follow another
 		err = errors.Join(topiclog.ErrOutOfSequence, err)
 	}
 	return at, stamp, err
 }
 
-// stampNear returns the stamp of the batch in the lap that brings it closest to a sequence. A stamp's sequence is the
-// number of records that the writer has sent, so that each batch can name the one that it follows.
+// stampNear returns the stamp of the batch in the lap that brings it closest to a sequence. A stamp's sequence counts the
+// records that the writer has sent in its epoch, so that each batch can name the one that it follows.
 func (a *appending) stampNear(sequence uint64) topiclog.Stamp {
-	base := a.base
-	if sequence+lap/2 > base {
-		base += (sequence + lap/2 - base) / lap * lap
+	base, sent := a.base, sequence&countMask
+	if sequence>>epochShift == a.epoch && sent+lap/2 > base {
+		base += (sent + lap/2 - base) / lap * lap
 	}
-	stamp := topiclog.Stamp{Writer: a.writer, Sequence: base + a.count}
+	first := a.epoch<<epochShift + base
+	stamp := topiclog.Stamp{Writer: a.writer, Sequence: first + a.count}
 	if base > 0 {
-		stamp.Follows = &base
+		stamp.Follows = &first
 	}
 	return stamp
 }

@@ -54,7 +54,7 @@ func parseBatch(raw []byte) (b kmsg.RecordBatch, _ error) {
 		return b, errTransactions
 	case b.NumRecords > storage.MaxEvents:
 		return b, errBatchTooLarge
-	case b.NumRecords < 1, b.ProducerID >= 0 && b.FirstSequence < 0:
+	case b.NumRecords < 1, b.ProducerID >= 0 && (b.FirstSequence < 0 || b.ProducerEpoch < 0):
 		return b, errBadRecords
 	}
 	return b, nil

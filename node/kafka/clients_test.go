@@ -28,7 +28,7 @@ func TestClients(t *testing.T) {
 	})
 	for name, test := range map[string]func(*cluster){
 		"GoAndKafkaReadEachOther": goAndKafkaReadEachOther, "PlainTopic": plainTopic, "Compressions": compressions,
-		"PipelineKeepsOrder": pipelineKeepsOrder, "RepeatsAreStoredOnce": repeatsAreStoredOnce, "SequencesWrap": sequencesWrap,
+		"PipelineKeepsOrder": pipelineKeepsOrder, "RepeatsAreStoredOnce": repeatsAreStoredOnce, "SequencesWrap": sequencesWrap, "EpochsFence": epochsFence,
 		"TooLarge": tooLarge, "FetchLimits": fetchLimits, "FetchWaits": fetchWaits, "Offsets": offsets,
 		"Administration": administration, "HiddenTopics": hiddenTopics,
 	} {
@@ -184,7 +184,7 @@ func sequencesWrap(c *cluster) {
 	logs := topiclog.NewClient(c.nodes[0])
 	for partition, laps := range []uint64{1, 1, 5} {
 		first := int32(math.MaxInt32 - 1 - partition%2) // the wrap lies between two batches, or within one
-		_, err := logs.AppendStamped(c.ctx, "r-wrap", uint32(partition), topiclog.Stamp{Writer: kafka.WriterOf(7, 0), Sequence: (laps-1)<<31 + uint64(first)}, []byte("x"))
+		_, err := logs.AppendStamped(c.ctx, "r-wrap", uint32(partition), topiclog.Stamp{Writer: kafka.WriterOf(7), Sequence: (laps-1)<<31 + uint64(first)}, []byte("x"))
 		must(c.t, err)
 		same := c.dial(0)
 		for i := range int32(3) {
@@ -195,6 +195,25 @@ func sequencesWrap(c *cluster) {
 				}
 			}
 		}
+	}
+}
+
+// A client raises its epoch when it gives up a batch, which a frozen node may still deliver.
+func epochsFence(c *cluster) {
+	c.create("r-epochs", 1)
+	send := func(epoch int16, sequence int32) kmsg.ProduceResponseTopicPartition {
+		batch := kafka.Batch(func(b *kmsg.RecordBatch) { b.ProducerID, b.ProducerEpoch, b.FirstSequence = 7, epoch, sequence }, "a")
+		return c.dial(int(sequence)%3).produce("r-epochs", 0, batch)
+	}
+	for offset, batch := range [][2]int16{{0, 0}, {0, 1}, {2, 0}, {2, 1}} {
+		if got := send(batch[0], int32(batch[1])); got.ErrorCode != 0 || got.BaseOffset != int64(offset) {
+			c.t.Errorf("epoch and sequence %v: %+v", batch, got)
+		}
+	}
+	wantCode(c.t, "the next batch of an old epoch", send(0, 2).ErrorCode, kerr.InvalidProducerEpoch)
+	wantCode(c.t, "the first batch of an old epoch", send(1, 0).ErrorCode, kerr.InvalidProducerEpoch)
+	if got := send(2, 2); got.ErrorCode != 0 || got.BaseOffset != 4 {
+		c.t.Errorf("the present epoch goes on with %+v", got)
 	}
 }
 
