@@ -110,6 +110,23 @@ cluster:
     # The file that records who changed what through the admin API, and refused requests, as JSON lines; or "stderr".
     # audit_file: /var/log/rivven/audit.jsonl
 
+  logs:
+    # The pattern of the topics whose events this node stores. Default: none, but "*" if kafka.bind_address
+    # is set and the program declares no topics itself.
+    # topics: "*"
+    # The folder of those events. A relative path begins in data_dir. Default: events.
+    # dir: /mnt/events
+
+  kafka:
+    # Where the node listens for Kafka's clients. Addresses other than loopback use TLS, and require
+    # admin.token_file. Default: nowhere.
+    # bind_address: "127.0.0.1:9092"
+    # The address that clients are told to use: this node's, or one that all nodes share.
+    # Default: the host of kafka.bind_address, or else of advertise_address, with the port of kafka.bind_address.
+    # advertise_address: "node1:9092"
+    # If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.
+    # create_partitions: 6
+
   backup:
     # Where the cluster writes its restore points: a directory, or
     # s3://BUCKET/PREFIX?endpoint=URL&region=NAME&addressing=host&credentials=instance, with any of these options. Default: nowhere.
