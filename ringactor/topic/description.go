@@ -148,6 +148,21 @@ func isRestored(a *nodeview.TopicsAnswer[metadata.State], t *metadata.Topic) boo
 	return t.Tracked && t.Cluster != a.Cluster
 }
 
+// awaitsCopy reports whether a running node is still opening its copy. An accepted loss waits for that, so nobody can
+// tell yet which copy is the best.
+func awaitsCopy(s *metadata.State, t *metadata.Topic, p *metadata.Partition) bool {
+	unanswered := s.Unanswered(p)
+	return t.RanksCopies && slices.ContainsFunc(p.Replicas, func(node uint64) bool {
+		if n := s.Node(node); n.GetState() != metadata.NodeAlive || !n.Declares(p.Topic) || slices.Contains(p.Failing, node) {
+			return false
+		}
+		if p.Recovery != nil {
+			return slices.Contains(unanswered, node)
+		}
+		return p.CopyOn(node) != nil && !s.HasToldEnd(p.CopyOn(node))
+	})
+}
+
 func hasUnknownID(a *nodeview.TopicsAnswer[metadata.State], t *metadata.Topic, p *metadata.Partition) bool {
 	return p.Recovery.GetAdopted() && !isRestored(a, t) && t.StoredPartitions == 0 && len(a.State.Unanswered(p)) == 0
 }
@@ -179,7 +194,7 @@ func describePartition(a *nodeview.TopicsAnswer[metadata.State], t *metadata.Top
 		out.PID = key.PID(leader.Address)
 	}
 	out.Lagging, out.Unreachable = cloned(slices.Concat(p.Lagging, p.Unconfirmed)), cloned(p.Unreachable)
-	if p.Leader == 0 && !p.Unused && (t.RanksCopies || p.Recovery != nil) {
+	if p.Leader == 0 && !p.Unused && (t.RanksCopies || p.Recovery != nil) && !awaitsCopy(s, t, p) {
 		out.BestCopy = s.BestLeft(p, func(node uint64) bool { return s.Node(node).GetState() == metadata.NodeAlive })
 	}
 	for _, c := range p.Copies {

@@ -126,6 +126,10 @@ func (d drill) acceptLoss(unclean bool) {
 		if d.coin() {
 			d.sleep(20 * time.Second)
 			choice := d.describe().BestCopy
+			for waited := 0; choice == 0 && waited < 120; waited++ { // it names none while a slow disk still opens its copy
+				d.sleep(time.Second)
+				choice = d.describe().BestCopy
+			}
 			d.expect("topics: the description names the best copy", choice != 0 && d.disk(choice).content(d.key).end == bestEnd)
 		}
 		d.expect("topics: nothing is lost unless that is accepted", d.p().Leader == 0)
