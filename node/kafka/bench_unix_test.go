@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// processorTime is that of the whole process: three nodes and their clients.
+// processorTime returns the processor time that the whole process has used, with its three nodes and their clients.
 func processorTime(b *testing.B) time.Duration {
 	var usage syscall.Rusage
 	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))

@@ -84,7 +84,7 @@ func (c *call) validOffsets(ctx context.Context, t kmsg.OffsetCommitRequestTopic
 	return valid
 }
 
-// committed is what a group has stored for the topics that exist. The order of topics is that of their names.
+// committed holds the offsets that a group has stored for the topics that exist. The topics are sorted by name.
 type committed struct {
 	topics  []kmsg.OffsetFetchRequestTopic
 	offsets map[string]map[int32]*groupspb.Offset

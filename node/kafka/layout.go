@@ -16,7 +16,7 @@ type layout []field
 
 type field struct {
 	shape shape
-	// size is that of a number, or of the length with which the other shapes begin.
+	// size is the number of bytes in a number, or in the length with which the other shapes begin.
 	size int
 	// element is set for an array.
 	element layout

@@ -76,7 +76,7 @@ func ParseCursor(text string) (Cursor, error) {
 type Event struct {
 	// Data is the value that was appended. You may keep it, but must not change it. The same goes for Key and Headers.
 	Data []byte
-	// Key, Headers and ProducedAt are those of the event's [Record], if the topic has the setting log.records=true. There a
+	// Key, Headers and ProducedAt come from the event's [Record], if the topic has the setting log.records=true. There a
 	// nil Key or Data differs from an empty one.
 	Key        []byte
 	Headers    []Header

@@ -115,7 +115,7 @@ func (e *Event) unwrap(parser *record.Parser[Header]) bool {
 	return ok
 }
 
-// size returns that of the record as an event.
+// size returns how many bytes the record takes as an event.
 func (r *Record) size(isWrapped bool) int {
 	if isWrapped {
 		return r.stored().Size()
