@@ -46,6 +46,7 @@ type appending struct {
 
 	// Until isSent is set, later batches may add to these. appends.mu guards them. cost is taken from the pool of batches.
 	records    []topiclog.Record
+	buffers    [][]byte // into which the records point
 	size, cost int
 	isSent     bool
 
@@ -106,6 +107,7 @@ func (as *appends) start(s *server, a *appending) (_ *appending, skip int) {
 	if a.err == nil && previous != nil && previous.canTake(a) {
 		skip = len(previous.records)
 		previous.records = append(previous.records, a.records...)
+		previous.buffers = append(previous.buffers, a.buffers...)
 		previous.size += a.size
 		previous.cost += a.cost
 		return previous, skip
@@ -167,7 +169,8 @@ func (as *appends) run(s *server, a, previous *appending) {
 
 func (as *appends) finish(s *server, a *appending) {
 	s.batches.adjust(-a.cost)
-	a.records = nil
+	recycle(a.buffers...)
+	a.records, a.buffers = nil, nil
 	isWorthKeeping := a.err != nil && a.isIdempotent && len(as.latest) <= maxFailed
 	if as.latest[a.key] == a && !isWorthKeeping {
 		delete(as.latest, a.key)

@@ -144,7 +144,7 @@ func encodeEvents(events []topiclog.Event, limit int) (out []byte, count int) {
 		}
 		size = grown
 	}
-	out = make([]byte, 0, size)
+	out = newBuffer(size)
 	for rest := events[:count]; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && sharesBatch(&rest[0], &rest[n]) {

@@ -52,6 +52,8 @@ type call struct {
 	requestMemory, answerMemory claim
 	// answerSize is what the handler expects the encoded answer to take, or 0.
 	answerSize int
+	// answerParts are recycled once the answer is encoded.
+	answerParts [][]byte
 	// previous is closed when the request before this one is answered, and done when this one is.
 	previous, done chan struct{}
 }
@@ -235,8 +237,11 @@ func (c *call) run(answer func() kmsg.Response) {
 		return
 	}
 	c.awaitTurn()
-	message := response.AppendTo(kbin.AppendInt32(make([]byte, 4, max(c.answerSize, 256)), c.correlation))
+	message := response.AppendTo(kbin.AppendInt32(newBuffer(max(c.answerSize, 256))[:4], c.correlation))
 	binary.BigEndian.PutUint32(message, uint32(len(message)-4))
+	defer recycle(message)
+	recycle(c.answerParts...)
+	c.answerParts = nil
 	// From here on only the message is in use, however long the client takes to read it.
 	c.requestMemory.set(0)
 	if cap(message) > allowance {

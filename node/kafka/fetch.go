@@ -92,6 +92,11 @@ func (c *call) fetch(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 		}
 	}
 	c.answerSize = f.entryBytes + f.size
+	for _, s := range f.slots {
+		if batches := s.answer.RecordBatches; len(batches) > 0 {
+			c.answerParts = append(c.answerParts, batches)
+		}
+	}
 }
 
 // prepare fills the answer with an entry for each partition, and makes slots for those that can be read.
@@ -247,7 +252,7 @@ func (f *fetching) read(ctx context.Context, s *slot, room int) bool {
 func withOverhead(maxBytes int) int { return maxBytes + maxBytes/4 }
 
 // memoryFor counts events twice, because encoding the answer copies them.
-func memoryFor(size int) int { return 2 * size }
+func memoryFor(size int) int { return 2 * bufferCost(size) }
 
 // add puts a page into the answer if there is room, and has a tail wait after it if it reaches the end of the log.
 func (f *fetching) add(s *slot, p *page) {

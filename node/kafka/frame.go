@@ -84,6 +84,19 @@ func (f *frame) fixed(size int) []byte {
 func (f *frame) int16() int16 { return int16(binary.BigEndian.Uint16(f.fixed(2))) }
 func (f *frame) int32() int32 { return int32(binary.BigEndian.Uint32(f.fixed(4))) }
 
+// batch returns a buffer that the caller should recycle, or nil after an error.
+func (f *frame) batch(size int) []byte {
+	if !f.has(size) {
+		return nil
+	}
+	buffer := newBuffer(size)[:size]
+	f.receive(size, buffer)
+	if f.err != nil {
+		return nil
+	}
+	return buffer
+}
+
 func (f *frame) bytes(size int) []byte {
 	if !f.has(size) {
 		return nil

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/rand"
 	"encoding/binary"
@@ -70,7 +69,7 @@ type receipt struct {
 func (c *call) readProduce(f *frame) (answer func() kmsg.Response, _ error) {
 	p := &production{call: c, response: &kmsg.ProduceResponse{Version: c.version}}
 	p.entriesLeft = min(f.left/batchHeaderBytes+8, maxEntries)
-	buffer := min(f.left, maxBatchBytes)
+	buffer := bufferCost(min(f.left, maxBatchBytes))
 	f.fail(c.claimRequest(callCost + buffer + p.entriesLeft*entryCost))
 	p.readOptions(f)
 
@@ -161,7 +160,7 @@ func (p *production) readBatch(f *frame, t *topicInfo, partition int32, size int
 		f.skip(size - batchHeaderBytes)
 		a.identify(&b)
 		a.err = errBatchTooLarge
-	} else if raw := f.bytes(size); f.err == nil {
+	} else if raw := f.batch(size); f.err == nil {
 		a.err = p.fill(a, t, raw)
 	}
 	switch {
@@ -173,7 +172,7 @@ func (p *production) readBatch(f *frame, t *topicInfo, partition int32, size int
 	return a
 }
 
-// fill gives an append the records of a batch, and the memory for them.
+// fill gives an append the records of a batch, and the memory for them. It takes ownership of raw.
 func (p *production) fill(a *appending, t *topicInfo, raw []byte) error {
 	b, err := parseBatch(raw)
 	a.identify(&b)
@@ -206,12 +205,16 @@ func (p *production) fill(a *appending, t *topicInfo, raw []byte) error {
 	if err != nil {
 		return err
 	}
-	cost := callCost + 2*len(plain) + int(b.NumRecords)*recordCost + headers*headerCost // the log's client makes a copy
+	cost := callCost + bufferCost(len(plain)) + len(plain) + int(b.NumRecords)*recordCost + headers*headerCost // the log's client makes a copy
 	if err := p.batches.take(p.ctx, cost); err != nil {
 		return err
 	}
 	if codec != codecNone {
-		plain = bytes.Clone(plain)
+		recycle(raw)
+		plain = append(newBuffer(len(plain)), plain...)
+		a.buffers = [][]byte{plain}
+	} else {
+		a.buffers = [][]byte{raw}
 	}
 	a.records, a.size, a.cost = decodeRecords(&b, plain, headers), len(plain), cost
 	return nil

@@ -181,7 +181,7 @@ func (ts *tails) settle(t *tail, p *page) bool {
 		t.isWanted = false
 		t.start = p.start
 		return true
-	case p != nil && p.count > 0 && ts.memory.tryTake(len(p.batches)):
+	case p != nil && p.count > 0 && ts.memory.tryTake(cap(p.batches)):
 		t.page = p
 		t.wakeAll()
 		time.AfterFunc(aheadTimeout, func() {
@@ -208,7 +208,7 @@ func (ts *tails) remove(t *tail) {
 	}
 	ts.count--
 	if t.page != nil {
-		ts.memory.adjust(-len(t.page.batches))
+		ts.memory.adjust(-cap(t.page.batches))
 		t.page = nil
 	}
 	t.cancel()
