@@ -157,6 +157,9 @@ func (n *Node) start() {
 	n.endpoint.ResetConns()
 	n.running, n.leaving = nil, false
 	n.Request(actors.NameNode, &node.Get{}, time.Hour, func(answer any, _ error) {
+		if n.host.Life() != life { // the request of a process that has crashed while it started ends an hour later
+			return
+		}
 		n.running, _ = answer.(*node.Node)
 		n.awaitReady(life)
 	})
