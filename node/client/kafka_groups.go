@@ -21,7 +21,10 @@ type KafkaGroup struct {
 	// Unknown counts the partitions that have an offset, but whose logs haven't answered.
 	Unknown int `json:"unknown"`
 	// Problem says why nothing is known about the partitions.
-	Problem    string                `json:"problem,omitempty"`
+	Problem string `json:"problem,omitempty"`
+	// Stopped says why the group waits for a reset after a restore. A list of groups leaves it out.
+	Stopped string `json:"stopped,omitempty"`
+
 	Members    []KafkaMember         `json:"members,omitempty"`
 	Partitions []KafkaGroupPartition `json:"partitions,omitempty"`
 }

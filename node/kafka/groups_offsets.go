@@ -78,7 +78,7 @@ func (c *call) validOffsets(ctx context.Context, t kmsg.OffsetCommitRequestTopic
 		case len(metadata) > kafkagroups.MaxOffsetMetadata:
 			answers[i].ErrorCode = kerr.OffsetMetadataTooLarge.Code
 		default:
-			valid.Offsets = append(valid.Offsets, &groupspb.Offset{Partition: p.Partition, Offset: p.Offset, Metadata: []byte(metadata)})
+			valid.Offsets = append(valid.Offsets, &groupspb.Offset{Partition: p.Partition, Offset: p.Offset, Metadata: []byte(metadata), RestoreEpoch: info.restoreEpoch})
 		}
 	}
 	return valid
@@ -97,6 +97,9 @@ func (c *call) offsetFetch(r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResp
 	err := c.checkGroup(r.Group)
 	if err == nil && (r.Topics == nil || len(r.Topics) > 0) {
 		err = c.readCommitted(r, &stored)
+	}
+	if err == nil {
+		err = c.checkRestored(r.Topics, &stored)
 	}
 	if isPassing(err) {
 		// No code makes all clients ask again. After NOT_COORDINATOR, librdkafka keeps its partitions but never reads them.
@@ -152,6 +155,42 @@ func (c *call) readCommitted(r *kmsg.OffsetFetchRequest, into *committed) error 
 		}
 		return c.growAnswer(into.bytes)
 	})
+}
+
+// checkRestored refuses to tell a consumer an offset with which it would skip events after a restore. The code is one after
+// which no client resets its position.
+func (c *call) checkRestored(wanted []kmsg.OffsetFetchRequestTopic, stored *committed) error {
+	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
+	defer cancel()
+	var jobs []func()
+	var faults []error
+	isChecked := map[*groupspb.Offset]bool{} // a request may repeat a partition
+	for _, t := range wanted {
+		lookup := topicLookup{server: c.server, name: t.Topic}
+		for _, number := range t.Partitions {
+			o := stored.offsets[t.Topic][number]
+			if o.GetOffset() <= 0 || isChecked[o] {
+				continue
+			}
+			info, err := lookup.find(ctx, number)
+			if err != nil && isPassing(err) {
+				return err
+			}
+			if i := len(jobs); err == nil && o.RestoreEpoch != info.restoreEpoch {
+				isChecked[o] = true
+				jobs = append(jobs, func() {
+					faults[i] = kafkagroups.CheckRestored(ctx, c.logs, info.key(number), info.restoreEpoch, uint64(o.Offset))
+				})
+			}
+		}
+	}
+	faults = make([]error, len(jobs))
+	c.runAll(jobs)
+	err := errors.Join(faults...)
+	if errors.Is(err, kafkagroups.ErrPastRestore) {
+		return kerr.PolicyViolation
+	}
+	return err
 }
 
 // offsetCost is the memory that an offset takes on its way into an answer.

@@ -30,12 +30,13 @@ type topicInfo struct {
 	name, id   string
 	partitions int
 	// hasRecords means that its events have keys, headers and the producer's time.
-	hasRecords bool
-	settings   map[string]string
+	hasRecords   bool
+	settings     map[string]string
+	restoreEpoch uint64
 }
 
 func infoOf(d topic.Description, partitions int) *topicInfo {
-	return &topicInfo{name: d.Name, id: d.ID, partitions: partitions, hasRecords: d.Settings[recordsSetting] == "true", settings: d.Settings}
+	return &topicInfo{name: d.Name, id: d.ID, partitions: partitions, hasRecords: d.Settings[recordsSetting] == "true", settings: d.Settings, restoreEpoch: d.RestoreEpoch}
 }
 
 func (t *topicInfo) key(partition int32) topic.Key {

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"encoding/hex"
+	"math"
 	"slices"
 	"time"
 
@@ -34,6 +35,9 @@ type Description struct {
 	// Warnings has a sentence for each setting that probably doesn't do what was meant, such as retention.ms. Only
 	// [Client.Describe] and [Client.List] set it.
 	Warnings []string
+	// RestoreEpoch is 0 unless the topic was restored, recovered or adopted. Only the leaders since then have higher epochs.
+	// It is the highest possible number for the moment until a restored cluster has begun to recover the topic.
+	RestoreEpoch uint64
 }
 
 // Partition says where a partition is, and whether it can serve.
@@ -137,9 +141,14 @@ func describeWithWarnings(a *nodeview.TopicsAnswer[metadata.State], view *metada
 
 // describeTopic leaves out the partitions.
 func describeTopic(a *nodeview.TopicsAnswer[metadata.State], t *metadata.Topic, unknownID bool) Description {
+	restoreEpoch := t.GetRestoredFloor()
+	if t != nil && isRestored(a, t) {
+		restoreEpoch = math.MaxUint64
+	}
 	return Description{
 		Name: t.GetName(), ID: hex.EncodeToString(t.GetId()), Tracked: t.GetTracked(), ReplicationFactor: int(t.GetReplicationFactor()),
 		MinInSync: int(t.GetMinIsr()), UncleanElection: t.GetUncleanElection(), Settings: t.SettingsMap(), MayBeStale: a.MayBeStale, UnknownID: unknownID,
+		RestoreEpoch: restoreEpoch,
 	}
 }
 

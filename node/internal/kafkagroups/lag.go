@@ -49,6 +49,8 @@ type survey struct {
 	// outdated lists the offsets whose topics were deleted, in the groups that will soon need their room. Other
 	// groups keep them, because a topic that a repair has lost may still be adopted with its id.
 	outdated []outdatedOffsets
+	// beforeRestore has the places of the offsets that are older than the last restore of their topics.
+	beforeRestore map[place]bool
 }
 
 type outdatedOffsets struct {
@@ -57,7 +59,7 @@ type outdatedOffsets struct {
 }
 
 func (in *Inspector) newSurvey() *survey {
-	return &survey{Inspector: in, topics: map[string]topic.Description{}}
+	return &survey{Inspector: in, topics: map[string]topic.Description{}, beforeRestore: map[place]bool{}}
 }
 
 func (s *survey) topic(ctx context.Context, name string) (topic.Description, error) {
@@ -101,6 +103,9 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 		}
 		for _, o := range t.Offsets {
 			if o.Offset >= 0 && int(o.Partition) < len(present.Partitions) {
+				if o.RestoreEpoch != present.RestoreEpoch {
+					s.beforeRestore[place{t.Topic, uint32(o.Partition)}] = true
+				}
 				rows = append(rows, client.KafkaGroupPartition{Topic: t.Topic, Partition: uint32(o.Partition), Offset: new(uint64(o.Offset))}) //nolint:gosec // only partitions that exist are committed
 			}
 		}
@@ -245,6 +250,7 @@ func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGr
 	}
 	measured := []client.KafkaGroup{g}
 	s.measure(ctx, measured)
+	s.noteRestores(ctx, &measured[0])
 	return &measured[0], nil
 }
 

@@ -164,7 +164,7 @@ func (s *survey) commitOf(moves []client.KafkaOffsetMove) (topics []*groupspb.To
 			last = &groupspb.TopicOffsets{Topic: m.Topic, TopicId: s.topics[m.Topic].ID}
 			topics = append(topics, last)
 		}
-		last.Offsets = append(last.Offsets, &groupspb.Offset{Partition: int32(m.Partition), Offset: int64(m.To)}) //nolint:gosec // neither gets that large
+		last.Offsets = append(last.Offsets, &groupspb.Offset{Partition: int32(m.Partition), Offset: int64(m.To), RestoreEpoch: s.topics[m.Topic].RestoreEpoch}) //nolint:gosec // neither gets that large
 	}
 	return topics
 }

@@ -68,8 +68,8 @@ func (a consumerCommands) groupSummary(b *bytes.Buffer, groups ...client.KafkaGr
 	}
 	t.Write(b, a.Color)
 	for _, g := range groups {
-		if g.Problem != "" {
-			fmt.Fprintln(b, command.Escape(g.Name+": "+g.Problem))
+		if text := cmp.Or(g.Problem, g.Stopped); text != "" {
+			fmt.Fprintln(b, command.Escape(g.Name+": "+text))
 		}
 	}
 }
