@@ -18,7 +18,8 @@ import (
 // each further request has the ID of the part before. Local message.
 //
 // The first request may set Partial, to leave out the groups of kinds that can't be read, and Timeout,
-// which is how long the backup waits without progress (10 s by default).
+// which is how long the backup waits without progress (10 s by default). With Logs, the backup also contains
+// the logs of the topics that have the setting log.backup=true.
 type ReadBackup = backup.Next
 
 // BackupPart answers [ReadBackup]. Its Snapshot begins a group, whose data follows in the Data of
@@ -26,6 +27,8 @@ type ReadBackup = backup.Next
 //
 // ID goes into the next request. Groups counts the groups, and Ready those with a fresh snapshot. The last
 // part lists the groups that were Omitted, and the SilentNodes that didn't say which groups they store.
+//
+// HasLogs comes with the first Snapshot, and goes into the recovery.Header. Pass each LogData to Writer.AddLogData.
 type BackupPart = backup.Part
 
 // Bucket stores the backups that a cluster takes on a schedule.

@@ -6,9 +6,11 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindadmin"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // Inspect opens a durable kind for the admin API. Apps don't need it, and its result may change in
@@ -49,9 +51,21 @@ func AsConsumer(agent *actor.Props, check func() error) KindOption {
 
 // AsBuiltInLog is for package topiclog, and apps don't need it. It marks a result of [Topics] whose replicas run while
 // the app is paused, because they contain no code of the app.
-func AsBuiltInLog(topics Kind) Kind {
+func AsBuiltInLog(topics Kind, files logcopy.Store) Kind {
 	topics.replicas.IsBuiltIn = true
+	topics.replicas.Files = files
 	return topics
+}
+
+// InspectLogs is for package recovery, and apps don't need it. It returns the files in which some kinds keep the logs of a
+// topic, or nil.
+func InspectLogs(kinds []Kind, topic string) logcopy.Store {
+	for _, d := range declarations(kinds) {
+		if metadata.MatchTopic(d.Pattern, topic) {
+			return d.Files
+		}
+	}
+	return nil
 }
 
 // AsConfiguredLog is for package node, and apps don't need it. It marks the result of [Topics] that the setting

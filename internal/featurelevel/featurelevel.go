@@ -172,4 +172,6 @@ const (
 	LingeringTrims = 10
 	// Records adds the setting log.records, with which each event of a topic has a key, headers and the producer's time.
 	Records = 10
+	// LogBackups adds the setting log.backup, and lets a backup read the batches of a log from its leader.
+	LogBackups = 10
 )

@@ -42,7 +42,7 @@ func (s backupHandlers) getBackup(w http.ResponseWriter, r *http.Request) error 
 	}
 	head := recovery.Header{ClusterID: s.cfg.Self.ClusterID(), ClusterName: s.cfg.Self.ClusterName, NodeID: s.cfg.Self.ID, Created: time.Now().UTC()}
 	out := &backupWriter{w: w, control: http.NewResponseController(w)}
-	pid, request := s.backupActor(), backup.Next{Partial: partial, Timeout: s.cfg.RequestTimeout}
+	pid, request := s.backupActor(), backup.Next{Partial: partial, Timeout: s.cfg.RequestTimeout, Logs: true}
 	defer func() { s.cfg.System.Root.Send(pid, &backup.Cancel{ID: request.ID}) }()
 	parts := &backupParts{part: &backup.Part{}, ask: func() (*backup.Part, error) {
 		ctx, cancel := context.WithTimeout(r.Context(), backupStall)
@@ -150,11 +150,17 @@ func (p *backupParts) Read(b []byte) (int, error) {
 }
 
 func (p *backupParts) write(out io.Writer, head recovery.Header) error {
+	head.HasLogs = p.part.HasLogs
 	w, err := recovery.NewWriter(out, head)
 	if err != nil {
 		return err
 	}
 	for !p.part.Done {
+		if data := p.part.LogData; data != nil {
+			if err := w.AddLogData(data); err != nil {
+				return err
+			}
+		}
 		if ref := p.part.Snapshot; ref != nil {
 			if err := w.Add(ref, io.LimitReader(p, int64(ref.Size))); err != nil {
 				return err

@@ -38,6 +38,28 @@ type BackupStatus struct {
 	Checked time.Time `json:"checked,omitzero"`
 	// Broken names the kept points that can't be restored, such as "3 to 7, 12".
 	Broken string `json:"broken,omitempty"`
+	// Logs is nil unless the newest point contains logs.
+	Logs *BackupLogs `json:"logs,omitempty"`
+}
+
+// BackupLogs describes the logs in a restore point.
+type BackupLogs struct {
+	// Topics begins with those that have short logs. Beyond 64 topics, one entry with the name "*" sums up the rest.
+	Topics []BackupTopic `json:"topics"`
+}
+
+// BackupTopic describes what a restore point contains of a topic with the setting log.backup=true.
+type BackupTopic struct {
+	Topic string `json:"topic"`
+	// Logs is the number of its partitions.
+	Logs   int    `json:"logs"`
+	Events uint64 `json:"events"`
+	// Bytes is about the room that one copy takes on a disk.
+	Bytes int64 `json:"bytes"`
+	// Short counts the logs that end too early. All others contain every event that was acknowledged before the point's time.
+	Short int `json:"short,omitempty"`
+	// Missing counts the events that the short logs lack, as far as their ends were known.
+	Missing uint64 `json:"missing,omitempty"`
 }
 
 // RenewOptions are the options of [Client.RenewBackup].
@@ -60,7 +82,7 @@ func (c *Client) AcceptBackupLosses(ctx context.Context) error {
 
 // BackupOptions are the options of [Client.BackupWith].
 type BackupOptions struct {
-	// Partial leaves out the groups that can't be read. recovery.Inspect names them.
+	// Partial leaves out the groups that can't be read, and lets such logs be short. recovery.Inspect names both.
 	Partial bool
 	// Preparing is called about once a second before the first byte, on another goroutine, with the
 	// number of groups that have taken their snapshot and that of all groups. With it, an error

@@ -66,6 +66,7 @@ const (
 	CauseProducerStopped    Cause = "producer_stopped"     // 69: a producer refuses events after a failure
 	CauseTopicRetentionOff  Cause = "topic_retention_off"  // 70: a restore has turned off the retention of a log
 	CauseMoveLacksRoom      Cause = "move_lacks_room"      // 71: no disk has room for a replica of a log that must move
+	CauseBackupShort        Cause = "backup_short"         // 72: the newest restore point lacks the end of a log
 
 	// End of what is generated.
 )

@@ -515,6 +515,15 @@ groups:
           description: A repair or a drain waits, so that it doesn't stop the appends to other logs.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenmovelacksroom
 
+      - alert: RivvenBackupShort
+        expr: max by (job) (rivven_health_findings{cause="backup_short"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The newest restore point lacks the end of a log
+          description: A restore would lose events that its consumers and actors know of.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenbackupshort
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

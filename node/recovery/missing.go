@@ -24,7 +24,7 @@ type Gaps struct {
 	SilentNodes []uint64 `json:"silent_nodes,omitempty"`
 	// Unchecked says why the metadata can't be read. It is then unknown which partitions are missing.
 	Unchecked string `json:"unchecked,omitempty"`
-	// TrackedTopics names the topics whose data the app stores itself. A backup contains only their metadata.
+	// TrackedTopics names the tracked topics of which it has only the metadata, and no log.
 	TrackedTopics []string `json:"tracked_topics,omitempty"`
 }
 
@@ -56,7 +56,7 @@ func (r *Reader) notePartitions(head *GroupHeader, data io.Reader) {
 
 // gaps returns what a backup lacks that was read to its end.
 func (r *Reader) gaps() Gaps {
-	gaps := Gaps{SilentNodes: r.ending.SilentNodes, TrackedTopics: trackedTopics(r.metadata)}
+	gaps := Gaps{SilentNodes: r.ending.SilentNodes, TrackedTopics: withoutLogs(trackedTopics(r.metadata), r.logs)}
 	var partitions []string // the groups that the metadata name
 	for p := range r.metadata.KindPartitions() {
 		partitions = append(partitions, r.metadata.Kind(p.GetKind()).Group(p).Name())

@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
@@ -19,7 +20,25 @@ import (
 // RestorePoint is [Restore] for a point of the backups on a schedule. It is for "rivven-node backup
 // restore", which apps get with package node/cli.
 func RestorePoint(ctx context.Context, point *points.Reader, t Target) (*NewCluster, error) {
-	return restore(t, func(st *staging) (*NewCluster, error) { return st.readPoint(ctx, point) })
+	return restore(ctx, t, restorePoint{point, t.Logs.SkipDamaged})
+}
+
+type restorePoint struct {
+	*points.Reader
+	skipDamaged bool
+}
+
+func (point restorePoint) restoreAll(ctx context.Context, st *staging, logs *logcopy.Restore) (*NewCluster, error) {
+	if err := point.beginLogs(ctx, logs); err != nil { // a refusal comes before the long download
+		return nil, err
+	}
+	cluster, err := st.readPoint(ctx, point.Reader)
+	if err != nil {
+		return nil, err
+	}
+	cluster.Logs, err = point.writeLogs(ctx, logs)
+	cluster.TrackedTopics = withoutLogs(cluster.TrackedTopics, cluster.Logs)
+	return cluster, err
 }
 
 // readPoint writes the snapshot and the log of each group, which its replica applies when it starts. The

@@ -11,6 +11,7 @@ import (
 	"hash/crc64"
 	"io"
 
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -29,6 +30,9 @@ type Reader struct {
 
 	metadata    metadata.State // empty if the backup has none, or it can't be read
 	metadataErr error
+
+	restore *logcopy.Restore // nil if the logs are only checked
+	logs    []Log
 }
 
 // NewReader reads the header of a backup. The error wraps ErrDamaged or ErrNewerFormat.
@@ -38,15 +42,19 @@ func NewReader(in io.Reader) (*Reader, error) {
 	if _, err := io.ReadFull(r.in, magic); err != nil || string(magic[:6]) != streamMagic[:6] {
 		return nil, fmt.Errorf("%w: it does not start like a backup", ErrDamaged)
 	}
-	if string(magic) != streamMagic {
-		return nil, fmt.Errorf("%w: backup format %q, this version reads %q: use the version that wrote it, or a newer one", ErrNewerFormat, magic[6:], streamMagic[6:])
+	if string(magic) != streamMagic && string(magic) != streamMagicWithLogs {
+		return nil, fmt.Errorf("%w: backup format %q, this version reads up to %q: use the version that wrote it, or a newer one", ErrNewerFormat, magic[6:], streamMagicWithLogs[6:])
 	}
 	kind, body, err := r.frame()
 	if err == nil {
 		err = r.expect(kind, frameHeader, body, &r.head)
 	}
-	if err == nil && r.head.Format != streamFormat {
-		err = fmt.Errorf("%w: backup format %d, this version reads %d", ErrNewerFormat, r.head.Format, streamFormat)
+	wantMagic, wantFormat := r.head.version()
+	if err == nil && r.head.Format != wantFormat {
+		err = fmt.Errorf("%w: backup format %d, this version reads %d", ErrNewerFormat, r.head.Format, wantFormat)
+	}
+	if err == nil && string(magic) != wantMagic {
+		err = r.damaged("its version doesn't fit its header")
 	}
 	return r, err
 }
@@ -55,7 +63,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 func (r *Reader) Header() Header { return r.head }
 
 // Next returns the next group and a reader of its data. It skips and checks what is left of the previous group's data. At the end of
-// an intact backup it returns io.EOF.
+// an intact backup it returns io.EOF, once it has checked the logs of topics.
 func (r *Reader) Next() (*GroupHeader, io.Reader, error) {
 	if r.group != nil {
 		if _, err := io.Copy(io.Discard, r.group); err != nil {
@@ -69,8 +77,8 @@ func (r *Reader) Next() (*GroupHeader, io.Reader, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if kind == frameEnd {
-		return nil, nil, r.end(body)
+	if kind == frameLog || kind == frameEnd {
+		return nil, nil, r.readLogs(kind, body)
 	}
 	head := &GroupHeader{}
 	if err := r.expect(kind, frameGroup, body, head); err != nil {
@@ -116,7 +124,7 @@ func (r *Reader) frame() (frameKind, []byte, error) {
 		return 0, nil, r.damaged("it is truncated: %v", err)
 	}
 	kind, size := frameKind(head[0]), binary.LittleEndian.Uint32(head[1:])
-	if kind < frameHeader || kind > frameEnd || size > maxFrameBytes || kind != frameData && size > maxJSONBytes {
+	if kind < frameHeader || kind > frameLog || size > kind.maxBytes() {
 		return 0, nil, r.damaged("kind %d with %d bytes", kind, size)
 	}
 	body := make([]byte, size)
@@ -207,6 +215,7 @@ func Inspect(in io.Reader) (*Summary, error) {
 		head, data, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			s.Bytes, s.Gaps = r.bytes, r.gaps()
+			s.Logs = r.logs
 			return s, nil
 		}
 		if err != nil {

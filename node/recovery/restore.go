@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -20,13 +22,27 @@ var ErrNotEmpty = errors.New("data directory is not empty")
 
 // Restore creates the data directory of the first node of a new cluster from a backup. It returns ErrNotEmpty if the directory
 // contains a node's state, and an error if a node runs on it. Other files, such as certificates, stay. If an earlier call was
-// interrupted while it moved the data into place, Restore finishes that and does not read the backup.
+// interrupted while it moved the data into place, Restore finishes that and does not read the backup. A backup with the logs
+// of topics needs [Target.Logs].
 func Restore(in io.Reader, t Target) (*NewCluster, error) {
-	return restore(t, func(st *staging) (*NewCluster, error) { return st.readBackup(in) })
+	return restore(context.Background(), t, backupFile{in})
 }
 
-func restore(t Target, fill func(*staging) (*NewCluster, error)) (cluster *NewCluster, err error) {
+// restorable is a backup file or a restore point.
+type restorable interface {
+	// restoreAll stages the groups, and writes the logs.
+	restoreAll(ctx context.Context, st *staging, logs *logcopy.Restore) (*NewCluster, error)
+	restoreLogs(ctx context.Context, logs *logcopy.Restore) ([]Log, error)
+}
+
+type backupFile struct{ in io.Reader }
+
+func restore(ctx context.Context, t Target, from restorable) (cluster *NewCluster, err error) {
 	if err := t.check(); err != nil {
+		return nil, err
+	}
+	logs, err := t.newLogRestore()
+	if err != nil {
 		return nil, err
 	}
 	// What the lock adds to the directory is removed again after a failure.
@@ -50,6 +66,13 @@ func restore(t Target, fill func(*staging) (*NewCluster, error)) (cluster *NewCl
 			}
 		}
 	}()
+	if len(t.Logs.Only) > 0 {
+		written, err := from.restoreLogs(ctx, logs)
+		if err := logs.End(ctx, err); err != nil {
+			return nil, err
+		}
+		return &NewCluster{NodeID: t.NodeID, Logs: written}, nil
+	}
 	if cluster, err = finishReplacement(t.DataDir); cluster != nil || err != nil {
 		return cluster, err
 	}
@@ -64,18 +87,21 @@ func restore(t Target, fill func(*staging) (*NewCluster, error)) (cluster *NewCl
 	if err != nil {
 		return nil, err
 	}
-	if cluster, err = fill(st); err != nil {
+	// Only the state is replaced atomically, so the logs are finished first. Without a state, no node uses them.
+	cluster, err = from.restoreAll(ctx, st, logs)
+	if err := logs.End(ctx, err); err != nil {
 		return nil, errors.Join(fmt.Errorf("restore into %s: %w", t.DataDir, err), st.abort())
 	}
 	return cluster, st.publish(cluster)
 }
 
-// readBackup writes the groups of a backup to the staging directory. It returns an error unless the backup is intact.
-func (st *staging) readBackup(in io.Reader) (*NewCluster, error) {
-	r, err := NewReader(in)
+// restoreAll returns an error unless the backup is intact.
+func (f backupFile) restoreAll(_ context.Context, st *staging, logs *logcopy.Restore) (*NewCluster, error) {
+	r, err := NewReader(f.in)
 	if err != nil {
 		return nil, err
 	}
+	r.restore = logs
 	formerVoters := 0
 	for {
 		head, data, err := r.Next()
@@ -112,5 +138,6 @@ func (st *staging) readBackup(in io.Reader) (*NewCluster, error) {
 		return nil, err
 	}
 	cluster.Gaps = r.gaps()
+	cluster.Logs = r.logs
 	return cluster, nil
 }

@@ -34,6 +34,8 @@ type Target struct {
 	WithoutGroups []string
 	// Progress is the same as in [Survivor]. Only [Plan.Apply] uses it.
 	Progress func(Progress)
+	// Logs is used only by [Restore] and [RestorePoint].
+	Logs LogOptions
 }
 
 func (t *Target) check() error {
@@ -51,6 +53,7 @@ type NewCluster struct {
 	Groups        []string `json:"groups"`
 	WithoutGroups []string `json:"without_groups,omitempty"` // see Target.WithoutGroups
 	Archive       string   `json:"archive,omitempty"`        // path of the old data
+	Logs          []Log    `json:"logs,omitempty"`           // that a restore has written, or found on the node
 	Gaps
 }
 

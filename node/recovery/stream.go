@@ -7,6 +7,7 @@ import (
 	"hash/crc64"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
 
@@ -14,15 +15,19 @@ import (
 // (4), body; numbers are little endian. The frame number is the frame's position in the stream, so a missing, repeated or reordered
 // frame is detected. The order of frames is
 //
-// header (group data* sum)* end
+// header (group data* sum)* log* end
 //
-// The bodies of header, group, sum and end are JSON.
+// The bodies of header, group, sum and end are JSON. Each log frame is a record of package logcopy. Only a backup with logs has the
+// second version, so that earlier releases can read all others.
 const (
 	streamMagic      = "RVBACK01"
 	streamFormat     = 1
 	frameHeaderBytes = 9
 	maxFrameBytes    = 1 << 20
 	maxJSONBytes     = 256 << 10
+
+	streamMagicWithLogs  = "RVBACK02"
+	streamFormatWithLogs = 2
 )
 
 type frameKind byte
@@ -33,7 +38,19 @@ const (
 	frameData   frameKind = 3
 	frameSum    frameKind = 4
 	frameEnd    frameKind = 5
+	frameLog    frameKind = 6
 )
+
+func (k frameKind) maxBytes() uint32 {
+	switch k {
+	case frameData:
+		return maxFrameBytes
+	case frameLog:
+		return logcopy.MaxRecord
+	default:
+		return maxJSONBytes
+	}
+}
 
 var (
 	frameTable = crc32.MakeTable(crc32.Castagnoli)
@@ -53,6 +70,15 @@ type Header struct {
 	ClusterName string    `json:"cluster_name,omitempty"`
 	NodeID      uint64    `json:"node_id"` // the node that the backup was taken from
 	Created     time.Time `json:"created"`
+	// HasLogs means that the logs of topics follow the groups.
+	HasLogs bool `json:"has_logs,omitempty"`
+}
+
+func (h Header) version() (magic string, format int) {
+	if h.HasLogs {
+		return streamMagicWithLogs, streamFormatWithLogs
+	}
+	return streamMagic, streamFormat
 }
 
 // GroupHeader describes one group's snapshot in a backup.
@@ -85,6 +111,7 @@ type Summary struct {
 	Header
 	Groups []GroupHeader `json:"groups"`
 	Bytes  uint64        `json:"bytes"` // size of the data of all groups
+	Logs   []Log         `json:"logs,omitempty"`
 	Gaps
 }
 

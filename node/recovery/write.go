@@ -21,8 +21,9 @@ type Writer struct {
 // NewWriter writes the header. It sets header.Format.
 func NewWriter(out io.Writer, head Header) (*Writer, error) {
 	w := &Writer{out: out, ending: &endBody{}}
-	head.Format = streamFormat
-	if _, err := io.WriteString(out, streamMagic); err != nil {
+	magic, format := head.version()
+	head.Format = format
+	if _, err := io.WriteString(out, magic); err != nil {
 		return nil, fmt.Errorf("write the backup: %w", err)
 	}
 	return w, w.json(frameHeader, head)
@@ -64,6 +65,9 @@ func (w *Writer) Add(ref *logstore.SnapshotRef, data io.Reader) error {
 	w.ending.Bytes += size
 	return w.json(frameSum, sumBody{Size: size, Checksum: sum.Sum64()})
 }
+
+// AddLogData writes the LogData of a node.BackupPart, after all groups. The header must have HasLogs.
+func (w *Writer) AddLogData(data []byte) error { return w.frame(frameLog, data) }
 
 // Omit records the groups that a partial backup leaves out, and the nodes that could not be asked
 // for their groups. [Inspect] and [Restore] report them in [Gaps].

@@ -3707,7 +3707,9 @@ type ListTopics struct {
 	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	After  string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	// 0: as many as fit in one answer.
-	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// If set, only the topics that have a setting with this key. A replica below feature level 10 ignores it.
+	WithSetting   string `protobuf:"bytes,4,opt,name=with_setting,json=withSetting,proto3" json:"with_setting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3761,6 +3763,13 @@ func (x *ListTopics) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ListTopics) GetWithSetting() string {
+	if x != nil {
+		return x.WithSetting
+	}
+	return ""
 }
 
 type TopicList struct {
@@ -4956,12 +4965,13 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"partitions\x18\x02 \x03(\v2\x1d.rivven.metadata.v1.PartitionR\n" +
 	"partitions\"\x1e\n" +
 	"\bGetTopic\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"P\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"s\n" +
 	"\n" +
 	"ListTopics\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"V\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12!\n" +
+	"\fwith_setting\x18\x04 \x01(\tR\vwithSetting\"V\n" +
 	"\tTopicList\x125\n" +
 	"\x06topics\x18\x01 \x03(\v2\x1d.rivven.metadata.v1.TopicViewR\x06topics\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"{\n" +

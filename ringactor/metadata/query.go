@@ -78,6 +78,8 @@ func (s State) listTopics(q *ListTopics) *TopicList {
 			return list
 		case string(key) <= q.After, !t.isComplete():
 			continue
+		case q.WithSetting != "" && !slices.ContainsFunc(t.Settings, func(s *TopicSetting) bool { return s.Key == q.WithSetting }):
+			continue
 		case len(list.Topics) == pageSize(q.Limit), partitions >= maxPagePartitions, settings >= maxPageSettings:
 			list.More = true
 			return list

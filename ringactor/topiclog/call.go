@@ -135,7 +135,7 @@ func (c *call) sendToLeader(ctx context.Context, request *logpb.Request, limit t
 // send asks the replica on a node. If a reader leaves, that replica is told.
 func (c *call) send(ctx context.Context, node uint64, request *logpb.Request, limit time.Duration) (*logpb.Answer, error) {
 	via, to := c.node.Address(c.route, node, request, min(limit, live.Remaining(ctx, limit)))
-	if request.Read == nil {
+	if request.Read == nil && request.Export.GetThrough() == nil {
 		res, err := c.node.Life.Ask(ctx, to, request, limit)
 		return c.node.AnswerOf(via, res, err)
 	}

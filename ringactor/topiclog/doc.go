@@ -25,10 +25,10 @@ package topiclog
 import (
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -38,8 +38,8 @@ import (
 // A log keeps its events for ever, unless its topic has the settings log.max_age or log.max_bytes, or you call [Client.Trim].
 func Topics(pattern string, s storage.Storage) ringactor.Kind {
 	kind := ringactor.Topics(pattern, func(r topic.Replica) *actor.Props { return Props(r, s) }, s.List)
-	if segments.IsStore(s) {
-		return ringactor.AsBuiltInLog(kind)
+	if files, ok := s.(logcopy.Store); ok { // an app that wraps the files doesn't pass this method on
+		return ringactor.AsBuiltInLog(kind, files)
 	}
 	return kind
 }

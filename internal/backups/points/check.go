@@ -97,7 +97,8 @@ func (c *Checker) Check(ctx context.Context, p Point) (v Verdict, _ error) {
 		}
 	}
 	c.known = known
-	v.Loss = c.LossIn(r.Manifest)
+	_, ofLogs := c.LossInLogs(r.Manifest)
+	v.Loss = cmp.Or(c.LossIn(r.Manifest), ofLogs)
 	return v, nil
 }
 
@@ -110,20 +111,38 @@ func adjacent(extents []Extent) []Extent {
 	return extents[:n]
 }
 
-// LossIn returns the first loss of the point that was checked last which a manifest shares, or nil.
+// LossIn returns the first loss of the point that was checked last which the chains of a manifest share, or nil.
 func (c *Checker) LossIn(m *Manifest) (loss error) {
-	m.extents(func(e Extent) { loss = cmp.Or(loss, c.known[e]) })
+	m.chainExtents(func(e Extent) { loss = cmp.Or(loss, c.known[e]) })
 	return loss
+}
+
+// LossInLogs is [Checker.LossIn] for the logs of topics. It also returns all objects that are affected.
+func (c *Checker) LossInLogs(m *Manifest) (objects []string, first error) {
+	for _, l := range m.Logs {
+		for i, e := range l.Extents {
+			loss := c.known[e.Extent]
+			if loss == nil {
+				continue
+			}
+			if first == nil {
+				first = fmt.Errorf("%v: %w", l.Key, l.lossAt(i, loss))
+			}
+			objects = append(objects, e.Object)
+		}
+	}
+	slices.Sort(objects)
+	return slices.Compact(objects), first
 }
 
 // probes is the number of objects that Probe tries.
 const probes = 4
 
-// Probe reads one byte from each of a few objects of the point, and returns the first error. It always
+// Probe reads one byte from each of a few objects of the point's chains, and returns the first error. It always
 // tries the oldest, because the rules of a bucket go by age. The point's random token picks the others.
 func (r *Reader) Probe(ctx context.Context) error {
 	ends := map[string]int64{}
-	r.extents(func(e Extent) { ends[e.Object] = max(ends[e.Object], e.end()) })
+	r.chainExtents(func(e Extent) { ends[e.Object] = max(ends[e.Object], e.end()) })
 	objects := slices.Sorted(maps.Keys(ends))
 	for i := range min(probes, len(objects)) {
 		object := objects[0]

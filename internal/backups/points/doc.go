@@ -8,7 +8,8 @@
 //	SERIES/broken/NAME    marks points of which the bucket has lost something
 //
 // For each group, a manifest has a chain: a snapshot and all entries after it, as extents of objects.
-// A point continues the chains of the one before it, or begins them again.
+// A point continues the chains of the one before it, or begins them again. The same goes for the logs of topics
+// ([Log]), each of which shares objects only with the other logs of its topic.
 //
 // # Writers
 //

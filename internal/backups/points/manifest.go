@@ -15,7 +15,10 @@ import (
 // Stored format: a manifest is the magic, whose last two bytes are the version, and JSON in a frame of
 // Zstandard, which has a checksum. An extent is packed by itself (package packing). It has a part of the
 // data of a snapshot, or whole entries, each a raftpb.Entry after its length as a varint.
-const manifestMagic = "RVPOIN01"
+//
+// Only a manifest with the logs of topics has the second version. An older release would take their objects for unused
+// ones, and delete them.
+const manifestMagic, manifestMagicWithLogs = "RVPOIN01", "RVPOIN02"
 
 // The errors of points that can't be read.
 var (
@@ -39,6 +42,8 @@ type Manifest struct {
 	SilentNodes []uint64 `json:"silent_nodes,omitempty"`
 	// Chains begins with the metadata. A partition comes after its parent.
 	Chains []*Chain `json:"chains"`
+	// Logs has the partitions of the topics with log.backup=true, sorted by topic and partition.
+	Logs []*Log `json:"logs,omitempty"`
 }
 
 // Chain is a snapshot of a group, and every entry after it up to the point.
@@ -87,6 +92,7 @@ type sharing string
 const (
 	onlyKind  sharing = "kind"
 	onlyGroup sharing = "group"
+	onlyTopic sharing = "topic"
 )
 
 func (e Extent) end() int64 { return e.Offset + e.Length }
@@ -145,6 +151,16 @@ func (m *Manifest) DropLongChains() {
 
 // extents calls visit with all extents of the point.
 func (m *Manifest) extents(visit func(Extent)) {
+	m.chainExtents(visit)
+	for _, l := range m.Logs {
+		for _, e := range l.Extents {
+			visit(e.Extent)
+		}
+	}
+}
+
+// chainExtents leaves out the logs of topics.
+func (m *Manifest) chainExtents(visit func(Extent)) {
 	for _, c := range m.Chains {
 		for _, e := range c.Snapshot.Extents {
 			visit(e)
@@ -160,18 +176,28 @@ func (m *Manifest) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return packing.Recipients(nil).Pack([]byte(manifestMagic), text)
+	return packing.Recipients(nil).Pack([]byte(m.magic()), text)
+}
+
+func (m *Manifest) magic() string {
+	if len(m.Logs) > 0 {
+		return manifestMagicWithLogs
+	}
+	return manifestMagic
 }
 
 // decodeManifest returns errors that wrap ErrDamaged or ErrNewerFormat.
 func decodeManifest(data []byte) (*Manifest, error) {
 	const version = len(manifestMagic) - 2
 	packed, current := bytes.CutPrefix(data, []byte(manifestMagic))
+	if !current {
+		packed, current = bytes.CutPrefix(data, []byte(manifestMagicWithLogs))
+	}
 	switch {
 	case len(data) < len(manifestMagic) || string(data[:version]) != manifestMagic[:version]:
 		return nil, fmt.Errorf("%w: it does not start like a manifest", ErrDamaged)
 	case !current:
-		return nil, fmt.Errorf("%w, %q, and this version reads %q: use the version that wrote it", ErrNewerFormat, data[version:len(manifestMagic)], manifestMagic[version:])
+		return nil, fmt.Errorf("%w, %q, and this version reads up to %q: use the version that wrote it", ErrNewerFormat, data[version:len(manifestMagic)], manifestMagicWithLogs[version:])
 	}
 	m := &Manifest{}
 	text, err := packing.Keys(nil).Unpack(packed)
@@ -180,6 +206,9 @@ func decodeManifest(data []byte) (*Manifest, error) {
 	}
 	if err == nil {
 		err = m.check()
+	}
+	if err == nil && !bytes.HasPrefix(data, []byte(m.magic())) {
+		err = errors.New("its version doesn't fit its content")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -200,6 +229,9 @@ func (m *Manifest) check() (err error) {
 	}
 	if len(m.Chains) == 0 {
 		return errors.New("it has no group")
+	}
+	if err := checkLogs(m.Logs); err != nil {
+		return err
 	}
 	m.extents(func(e Extent) {
 		if _, ok := ticketOf(e.Object); !ok || min(e.Offset, e.Length-1, e.Plain-1) < 0 || max(e.Offset, e.Length, e.Plain) > packing.MaxPlain {

@@ -1,7 +1,6 @@
 package points
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,7 +30,8 @@ type Reader struct {
 	Keys packing.Keys
 	// Parallel is the most extents that are read at a time. Above 1, that takes goroutines.
 	Parallel int
-	// Progress, if set, is told the bytes of each extent, which add up to [Chain.Bytes].
+	// Progress, if set, is told the bytes of each extent, which add up to [Chain.Bytes] and [Log.PlainBytes].
+	// It is called concurrently if several logs are read at once.
 	Progress func(bytes int64)
 
 	bucket bucket.Bucket
@@ -108,6 +108,8 @@ type cursor struct {
 	reader *Reader
 	left   []Extent
 	loaded [][]byte
+	// failures has the error for each entry of loaded, so that a caller can go on after one.
+	failures []error
 }
 
 func (c *cursor) ended() bool { return len(c.left)+len(c.loaded) == 0 }
@@ -126,20 +128,19 @@ func (c *cursor) next() ([]byte, error) {
 	if len(c.loaded) == 0 {
 		batch := c.batch()
 		loaded := make([][]byte, len(batch))
-		if err := cmp.Or(fanout.Wait(len(batch), len(batch), func(i int) (err error) {
+		c.failures = fanout.Wait(len(batch), len(batch), func(i int) (err error) {
 			loaded[i], err = c.reader.readExtent(c.ctx, batch[i])
 			return err
-		})...); err != nil {
-			return nil, err
-		}
+		})
 		c.left, c.loaded = c.left[len(batch):], loaded
 	}
-	data := c.loaded[0]
+	data, err := c.loaded[0], c.failures[0]
+	c.failures = c.failures[1:]
 	c.loaded[0], c.loaded = nil, c.loaded[1:]
 	if c.reader.Progress != nil {
 		c.reader.Progress(int64(len(data)))
 	}
-	return data, nil
+	return data, err
 }
 
 // Snapshot returns the data of the snapshot of a chain.

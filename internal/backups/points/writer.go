@@ -38,7 +38,7 @@ type Writer struct {
 	packed  []byte         // a buffer
 }
 
-// owner is the kind or the group that an object is reserved for. It is zero for an object that all share.
+// owner is the kind, the group or the topic that an object is reserved for. It is zero for an object that all share.
 type owner struct {
 	only sharing
 	name string
@@ -74,8 +74,18 @@ func (w *Writer) Add(ctx context.Context, group string, plain []byte) (_ Extent,
 	return w.addPacked(ctx, group, w.packed, int64(len(plain)))
 }
 
-func (w *Writer) addPacked(ctx context.Context, group string, packed []byte, plainBytes int64) (e Extent, err error) {
-	if next := w.ownerFor(group, len(packed)); next != w.owner {
+func (w *Writer) addPacked(ctx context.Context, group string, packed []byte, plainBytes int64) (Extent, error) {
+	return w.addFor(ctx, w.ownerFor(group, len(packed)), packed, plainBytes)
+}
+
+// AddOfTopic adds an extent of a log, which the caller has packed. The partitions of a topic share their objects, because
+// a thousand logs would otherwise add a thousand objects with each point.
+func (w *Writer) AddOfTopic(ctx context.Context, topicID string, packed []byte, plainBytes int64) (Extent, error) {
+	return w.addFor(ctx, owner{onlyTopic, topicID}, packed, plainBytes)
+}
+
+func (w *Writer) addFor(ctx context.Context, next owner, packed []byte, plainBytes int64) (e Extent, err error) {
+	if next != w.owner {
 		if err := w.flush(ctx); err != nil {
 			return Extent{}, err
 		}

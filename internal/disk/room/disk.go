@@ -40,7 +40,10 @@ type Disk struct {
 	refusals   uint64
 }
 
-func (d *Disk) margin() int64 { return min(d.size/marginShare, maxMargin) }
+func (d *Disk) margin() int64 { return Margin(d.size) }
+
+// Margin returns the room that appends leave free on a disk of some size.
+func Margin(size int64) int64 { return min(size/marginShare, maxMargin) }
 
 // spareRoom is what logs may still write, the margin included.
 func (d *Disk) spareRoom() int64 {

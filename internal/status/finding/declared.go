@@ -525,4 +525,13 @@ var (
 			Description: "A repair or a drain waits, so that it doesn't stop the appends to other logs.",
 		},
 	})
+	BackupShort = declare(Type{
+		Cause: "backup_short", ExitCode: 72, Impact: Advisory, Shared: true,
+		Summary: "the newest restore point lacks the end of a log",
+		Link:    "operate/log-backups.md#short-logs",
+		Alert: &Alert{
+			Name: "RivvenBackupShort", For: 30 * time.Minute,
+			Description: "A restore would lose events that its consumers and actors know of.",
+		},
+	})
 )

@@ -27,6 +27,7 @@ const sweepsPerKeep = 64
 //
 //  1. It takes the next ticket, and finds the point to follow.
 //  2. It uploads snapshots for the groups that need one, makes a cut, and uploads the logs up to it (chains.go).
+//     Then it adds the logs of topics (topics_point.go).
 //  3. It writes the manifest.
 //  4. If no other attempt has begun, it notes the point. Every later attempt will follow it, so it may sweep.
 type attempt struct {
@@ -37,6 +38,7 @@ type attempt struct {
 	writer   points.Writer
 	chains   map[string]*points.Chain
 	renewed  map[string]bool // the groups whose chains begin in this attempt
+	logs     []*points.Log   // of topics; those of the previous point until saveTopics
 }
 
 func (a *attempt) run(ctx context.Context) {
@@ -46,6 +48,7 @@ func (a *attempt) run(ctx context.Context) {
 		func() error { return a.claim(ctx) },
 		func() error { return a.findPrevious(ctx) },
 		func() (err error) { cut, err = a.extendChains(ctx); return err },
+		func() error { return a.saveTopics(ctx, cut) },
 		func() (err error) { name, err = a.nameOf(ctx, cut); return err },
 		func() error { return a.writer.Close(ctx, name, a.manifestOf(cut)) },
 		func() error { return a.commit(ctx, name, cut) },
@@ -133,6 +136,7 @@ func (a *attempt) findPrevious(ctx context.Context) error {
 		return errSuperseded
 	}
 	a.previous, a.chains, a.renewed = noted, map[string]*points.Chain{}, map[string]bool{}
+	a.logs = nil
 	a.writer = points.Writer{Bucket: insistent{a.Bucket, a}, Series: a.note.Series, Ticket: a.note.Ticket, Token: a.token, Recipients: a.Recipients}
 	switch {
 	case len(found) > 0:
@@ -161,7 +165,13 @@ func (a *attempt) continueFrom(ctx context.Context, last points.Point) error {
 		return err
 	case len(before.Recipients) > 0 && len(a.EncryptTo) == 0:
 		return a.mayEndEncryption(ctx)
-	case last.Ticket <= a.note.Renew || policy.TargetOf(a.To, before.Recipients) != a.settings().Target: // one key opens all of a point
+	case policy.TargetOf(a.To, before.Recipients) != a.settings().Target: // one key opens all of a point
+		return nil
+	}
+	if last.Ticket > a.note.Logs.Renew {
+		a.logs = before.Logs
+	}
+	if last.Ticket <= a.note.Renew {
 		return nil
 	}
 	if err := before.Probe(ctx); points.IsLoss(err) { // other errors are left to the checks
@@ -247,6 +257,7 @@ func (a *attempt) nameOf(ctx context.Context, cut *view) (points.Name, error) {
 func (a *attempt) manifestOf(cut *view) *points.Manifest {
 	m := &points.Manifest{
 		ClusterID: a.note.Cluster, ClusterName: a.ClusterName, NodeID: a.c.cfg.NodeID, Voters: cut.voters, Recipients: a.EncryptTo, SilentNodes: cut.silent,
+		Logs: a.logs,
 	}
 	for _, mark := range cut.marks {
 		m.Chains = append(m.Chains, a.chains[mark.name])
@@ -256,11 +267,13 @@ func (a *attempt) manifestOf(cut *view) *points.Manifest {
 
 func (a *attempt) commit(ctx context.Context, name points.Name, cut *view) error {
 	sweeps, saved := a.sweepIsDue(name), a.manifestOf(cut).Chains
+	topics, short := summarize(a.logs)
 	return a.changeNote(ctx, a.ifLatest(func(n *note) {
 		if !n.Unswept { // otherwise the error may be that of a sweep, which fails again
 			n.Error = ""
 		}
 		n.Point, n.Claims, n.Unswept = name.String(), nil, sweeps
+		n.Logs.Topics, n.Logs.Short = topics, short
 		n.Waived = n.Waived && n.Renew >= n.Ticket // it is meant for the next attempt
 	}), func(ctx actor.Context) {
 		s := a.scheduler

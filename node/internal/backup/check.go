@@ -43,6 +43,9 @@ type findings struct {
 	reason         string
 	// inherited, if not zero, reaches from a point that has lost an extent to a newest one that needs it too.
 	inherited points.Span
+	// inChains means that such an extent belongs to a group, and inLogs has the objects of those that belong to topics.
+	inChains bool
+	inLogs   []string
 }
 
 func (k *check) run(ctx context.Context) {
@@ -171,10 +174,15 @@ func (k *check) findHeirs(ctx context.Context, p points.Point) error {
 	if cannotContinue(err) {
 		return nil
 	}
-	if err == nil && k.checker.LossIn(newest.Manifest) != nil {
-		k.found.inherited = points.Span{From: p.Ticket, Through: newest.Point.Ticket}
+	if err != nil {
+		return err
 	}
-	return err
+	inChains := k.checker.LossIn(newest.Manifest) != nil
+	if inLogs, _ := k.checker.LossInLogs(newest.Manifest); inChains || len(inLogs) > 0 {
+		k.found.inherited = points.Span{From: p.Ticket, Through: newest.Point.Ticket}
+		k.found.inChains, k.found.inLogs = inChains, inLogs
+	}
+	return nil
 }
 
 func (f findings) addTo(n *note) {
@@ -182,7 +190,11 @@ func (f findings) addTo(n *note) {
 		n.Losses.Broken = n.Losses.Broken.Without(f.intact...)
 	}
 	n.addBroken(f.reason, f.broken...)
-	if f.inherited.Through == 0 {
+	if len(f.inLogs) > 0 {
+		n.Logs.addLost(f.inLogs, f.inherited.Through, n.Ticket)
+		n.addBroken(f.reason, points.Span{From: f.inherited.From, Through: n.Logs.brokenThrough()})
+	}
+	if !f.inChains {
 		return
 	}
 	if n.Renew < f.inherited.Through {

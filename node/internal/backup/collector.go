@@ -29,6 +29,10 @@ type collector struct {
 	rand    *rand.Rand
 	// forPoints says that it is no actor, and works for a scheduler (view.go).
 	forPoints bool
+	// withLogs is Next.Logs. stopLogs is nil until the logs are being read.
+	withLogs     bool
+	stopLogs     func()
+	hasShortLogs bool
 
 	caller  *actor.PID    // waits for a part
 	askedAt time.Duration // when the caller asked last
@@ -98,8 +102,21 @@ func (c *collector) Receive(ctx actor.Context) {
 		c.flush(ctx)
 	case *step:
 		m.run()
+	case *logRecord:
+		sender := ctx.Sender()
+		c.emit(ctx, &Part{LogData: m.data}, func() { ctx.Send(sender, &jobDone{}) })
+	case *logsSent:
+		if m.err != nil {
+			c.fail(ctx, m.err)
+			return
+		}
+		c.hasShortLogs = m.areShort
+		c.finish(ctx)
 	case *actor.Stopping, *actor.Restarting:
 		c.ended = true
+		if c.stopLogs != nil {
+			c.stopLogs()
+		}
 		c.endBothCuts(ctx)
 		c.answer(ctx, &Part{Err: fmt.Errorf("node %d stopped collecting the backup", c.cfg.NodeID)})
 	}
@@ -107,6 +124,7 @@ func (c *collector) Receive(ctx actor.Context) {
 
 func (c *collector) start(ctx actor.Context, m *Next) {
 	c.partial, c.timeout = m.Partial, cmp.Or(m.Timeout, defaultTimeout)
+	c.withLogs = m.Logs
 	c.init(ctx)
 	c.tick(ctx) // tells the caller the id at once, so that it can cancel
 	c.prepare(ctx)
@@ -171,6 +189,9 @@ func (c *collector) fail(ctx actor.Context, err error) {
 
 func (c *collector) finish(ctx actor.Context) {
 	last, result := &Part{Done: true}, "whole"
+	if c.hasShortLogs {
+		result = "partial"
+	}
 	for _, g := range c.groups {
 		if g.omitted {
 			last.Omitted, result = append(last.Omitted, g.name), "partial"

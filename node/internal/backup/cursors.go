@@ -113,5 +113,6 @@ func (a *attempt) markCursorsFirst(ctx context.Context, v *view) error {
 	}
 	v.messages = later.messages
 	v.voters = later.voters
+	v.logs = later.logs
 	return nil
 }

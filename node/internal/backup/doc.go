@@ -13,6 +13,8 @@
 // (cut.go). These can't be replaced in the second phase. The cursors of consumers get a cut of their
 // own, before all other groups (cursors.go).
 //
+// The logs of topics come after all groups (topics.go).
+//
 // A collector keeps the metadata and one chunk in memory, and nothing on disk. So a group can't
 // change its source after its first chunk: if that node stays away, the backup fails.
 //

@@ -89,9 +89,9 @@ func (c *collector) sendGroups(ctx actor.Context) {
 	}
 	switch {
 	case c.sent == len(c.groups):
-		c.finish(ctx)
+		c.sendLogs(ctx)
 	case c.sent == 0 && c.metadataRef != nil:
-		part := &Part{Snapshot: c.metadataRef, Data: c.metadataData}
+		part := &Part{Snapshot: c.metadataRef, Data: c.metadataData, HasLogs: len(c.topicLogs()) > 0}
 		c.metadataData = nil
 		c.sent++
 		c.emit(ctx, part, func() { c.sendGroups(ctx) })

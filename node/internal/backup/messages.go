@@ -20,12 +20,14 @@ type Next struct {
 	Partial bool
 	// Timeout is how long the backup waits without any progress. Default 10 s.
 	Timeout time.Duration
+	// Logs asks for the logs of the topics with log.backup=true. With Partial, those that can't be read are short.
+	Logs bool
 }
 
 // Cancel ends a backup. It has no answer. Local message.
 type Cancel struct{ ID uint64 }
 
-// Part answers [Next]. A part without Snapshot, Data, Done and Err only reports progress.
+// Part answers [Next]. A part without Snapshot, Data, LogData, Done and Err only reports progress.
 type Part struct {
 	ID uint64
 	// Groups is the number of groups in the cluster, and Ready that of those with a fresh snapshot.
@@ -34,6 +36,10 @@ type Part struct {
 	// Snapshot begins a group. Its data is the Data of this part and of the following ones.
 	Snapshot *logstore.SnapshotRef
 	Data     []byte
+	// HasLogs is set with the first Snapshot if parts with LogData follow the last group.
+	HasLogs bool
+	LogData []byte
+
 	// Done ends a backup that succeeded.
 	Done bool
 	// Omitted are the groups that a partial backup left out. Set with Done.

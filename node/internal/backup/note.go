@@ -58,6 +58,8 @@ type note struct {
 
 	// Wiped needs feature level 7.
 	Wiped wiped `json:"wiped,omitzero"`
+	// Logs needs feature level 10.
+	Logs logsNote `json:"logs,omitzero"`
 }
 
 func (n *note) encryption() policy.Encryption {
@@ -126,6 +128,7 @@ func (c *collector) tryChange(ctx actor.Context, retries int, change func(*note)
 			return
 		}
 		n.Losses.tidy(n.newest().Oldest)
+		n.Logs.tidy(n.newest().Oldest)
 		value, _ := json.Marshal(n) // it has only strings, numbers and truth values
 		write := consensus.NewPropose(&metadata.SetConfig{Key: noteKey, Value: value, ExpectedRevision: &revision})
 		ask(ctx, c, c.nodes[c.cfg.NodeID], actors.RaftName(c.own.name), write, answerTimeout, func(_ *consensus.Proposed, err error) {

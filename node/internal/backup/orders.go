@@ -25,6 +25,7 @@ type order interface{ addTo(n *note) }
 
 func (r *Renew) addTo(n *note) {
 	n.Renew, n.Waived, n.Checks.Wanted = n.Ticket, r.Unencrypted, true
+	n.Logs.Renew = n.Ticket
 }
 
 func (*AcceptLosses) addTo(n *note) { n.Losses.Accepted = n.Losses.Broken }

@@ -24,10 +24,12 @@ const (
 type meters struct {
 	points, errors, uploaded, checked actors.Counter
 	age, failing, hold, checkedAt     actors.Gauge
+	topics                            topicMeters
 }
 
 func newMeters(m actors.Metrics) meters {
 	return meters{
+		topics:    topicMeters{metrics: m, sums: map[string]*client.BackupTopic{}},
 		points:    m.Counter("rivven_backup_points_total", "Restore points that this node has written."),
 		errors:    m.Counter("rivven_backup_errors_total", "Steps of restore points that have failed on this node."),
 		uploaded:  m.Counter("rivven_backup_uploaded_bytes_total", "Bytes that this node has written to the destination of backups."),
@@ -62,6 +64,9 @@ func (s *scheduler) status() *client.BackupStatus {
 	if s.newest.Ticket != 0 {
 		status.Time, status.AgeMs = s.newest.Time, s.age().Milliseconds()
 	}
+	if topics := s.note.Logs.Topics; len(topics) > 0 {
+		status.Logs = &client.BackupLogs{Topics: topics}
+	}
 	if ended := s.note.Checks.Ended; ended != 0 {
 		status.Checked = time.Unix(ended, 0).UTC()
 	}
@@ -72,6 +77,7 @@ func (s *scheduler) status() *client.BackupStatus {
 // or lack a schedule. The diagnosis shows each finding once.
 func (s *scheduler) report(ctx actor.Context) {
 	failure := s.failure()
+	s.meters.topics.show(s.note.Logs.Topics)
 	s.meters.age.Set(s.age().Seconds())
 	s.meters.checkedAt.Set(float64(s.note.Checks.Ended))
 	if failure.Message != "" {
@@ -79,7 +85,7 @@ func (s *scheduler) report(ctx actor.Context) {
 	} else {
 		s.meters.failing.Set(0)
 	}
-	for _, p := range []actors.Problem{failure, damageOf(&s.note.Losses), disagreementOf(s.census.Differences(s.duty.policy))} {
+	for _, p := range []actors.Problem{failure, damageOf(&s.note.Losses), shortfallOf(&s.note.Logs), disagreementOf(s.census.Differences(s.duty.policy))} {
 		if s.replica.GetLeader() == nil { // its note may be old
 			p.Message = ""
 		}

@@ -185,7 +185,7 @@ func (s *scheduler) act(ctx actor.Context) {
 
 // dueAt returns when the next attempt begins.
 func (s *scheduler) dueAt() time.Duration {
-	if n := &s.note; n.brokenThrough() >= s.newest.Ticket || n.Policy.Target != s.duty.policy.Target { // also if there is no point
+	if n := &s.note; max(n.brokenThrough(), n.Logs.brokenThrough()) >= s.newest.Ticket || n.Policy.Target != s.duty.policy.Target { // also if there is no point
 		return s.attemptFrom
 	}
 	return max(s.madeAt+s.every(), s.attemptFrom)

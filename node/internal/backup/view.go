@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
@@ -27,8 +28,9 @@ type view struct {
 	voters      int           // of the metadata
 	silent      []uint64
 	marks       []*mark
-	messages    bool // a partition of the effectStage has had messages or a split
-	held        bool // the marks were taken under holds
+	logs        []logcopy.Key // of the topics with log.backup=true
+	messages    bool          // a partition of the effectStage has had messages or a split
+	held        bool          // the marks were taken under holds
 }
 
 // mark is the place of a group in a view.
@@ -70,7 +72,7 @@ func (c *collector) findNodes(ctx actor.Context, done func(error)) {
 
 // fillView asks each group for its index. Without messages, these are a cut already.
 func (c *collector) fillView(ctx actor.Context, v *view, done func(error)) {
-	c.readOwnGroup(ctx, func(kinds []*metadata.KindView, err error) {
+	c.readOwnGroup(ctx, v, func(kinds []*metadata.KindView, err error) {
 		if err != nil {
 			done(err)
 			return
@@ -105,8 +107,8 @@ func (c *collector) fillView(ctx actor.Context, v *view, done func(error)) {
 }
 
 // readOwnGroup returns the kinds, and gives the metadata a probe with just their index. It has a digest
-// if the two queries are answered together, as nearly always.
-func (c *collector) readOwnGroup(ctx actor.Context, then func([]*metadata.KindView, error)) {
+// if the two queries are answered together, as nearly always. The view gets the logs of the same moment.
+func (c *collector) readOwnGroup(ctx actor.Context, v *view, then func([]*metadata.KindView, error)) {
 	self, meta := c.nodes[c.cfg.NodeID], actors.RaftName(c.own.name)
 	p := &probe{via: self}
 	var kinds []*metadata.KindView
@@ -132,7 +134,13 @@ func (c *collector) readOwnGroup(ctx actor.Context, then func([]*metadata.KindVi
 				done()
 			})
 		},
-	}, 3, func(read func(func()), done func()) { read(done) }, func() {
+		func(done func()) {
+			c.readTopics(ctx, "", nil, func(logs []logcopy.Key, err error) {
+				v.logs, failure = logs, cmp.Or(failure, err)
+				done()
+			})
+		},
+	}, 4, func(read func(func()), done func()) { read(done) }, func() {
 		if state, err := consensus.Reply[*metadata.StateDigest](digest, nil); err == nil && digest.GetIndex() == p.index {
 			p.digest = state.GetDigest()
 		}

@@ -21,6 +21,7 @@ const (
 	Compression = prefix + "compression"
 	Protected   = prefix + "protected" // the metadata enforces it
 	Records     = prefix + "records"   // fixed at creation; see RecordsID
+	Backup      = prefix + "backup"    // package logcopy has it too
 )
 
 // A smaller limit is more likely a slip than a wish, and it would delete nearly everything.
@@ -53,7 +54,7 @@ func Parse(settings map[string]string) (Retention, error) {
 			r.MaxAge, err = parseAge(settings[key])
 		case MaxBytes:
 			r.MaxBytes, err = parseBytes(settings[key])
-		case Protected, Records:
+		case Protected, Records, Backup:
 			if settings[key] != "true" && settings[key] != "false" {
 				return Retention{}, fmt.Errorf("the setting %s is %.50q: want true or false", key, settings[key])
 			}
@@ -71,7 +72,7 @@ func Parse(settings map[string]string) (Retention, error) {
 
 // CheckKey refuses a key that begins with "log.", in upper or lower case, unless this version knows it.
 func CheckKey(key string) error {
-	known := []string{MaxAge, MaxBytes, Compression, Protected, Records}
+	known := []string{MaxAge, MaxBytes, Compression, Protected, Records, Backup}
 	if !slices.Contains(known, key) && strings.HasPrefix(strings.ToLower(key), prefix) {
 		return fmt.Errorf("the setting %.50q is unknown: keys that begin with %q belong to the library, which has %s", key, prefix, strings.Join(known, ", "))
 	}
@@ -83,6 +84,9 @@ func CheckKey(key string) error {
 func Level(key, value string) uint32 {
 	if key == Records {
 		return featurelevel.Records
+	}
+	if key == Backup {
+		return featurelevel.LogBackups
 	}
 	if key == Protected {
 		return featurelevel.ProtectedTopics

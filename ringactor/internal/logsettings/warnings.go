@@ -24,6 +24,7 @@ var lookalikes = map[string]string{
 	"retention": MaxAge, "retentionms": MaxAge, "retentionminutes": MaxAge, "retentionhours": MaxAge, "maxage": MaxAge,
 	"retentionbytes": MaxBytes, "maxbytes": MaxBytes,
 	"compression": Compression, "compressiontype": Compression,
+	"backup": Backup,
 }
 
 var withoutPunctuation = strings.NewReplacer(".", "", "_", "", "-", "")

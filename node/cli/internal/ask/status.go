@@ -170,6 +170,23 @@ func backupLine(s *client.BackupStatus) string {
 	if s.Error != "" {
 		line += "; last error: " + s.Error
 	}
+	line = command.Escape(line)
+	if s.Logs != nil {
+		for _, t := range s.Logs.Topics {
+			line += "\n" + backupTopicLine(t)
+		}
+	}
+	return line
+}
+
+func backupTopicLine(t client.BackupTopic) string {
+	line := fmt.Sprintf("  topic %s: %s with %s, %s", t.Topic, plural.Of(t.Logs, "log"), plural.Of(int64(t.Events), "event"), plural.Bytes(t.Bytes))
+	if t.Short > 0 {
+		line += fmt.Sprintf("; %d short", t.Short)
+	}
+	if t.Missing > 0 {
+		line += fmt.Sprintf(", by %s", plural.Of(int64(t.Missing), "event"))
+	}
 	return command.Escape(line)
 }
 

@@ -71,7 +71,8 @@ first and the minimum later.
 receive. Keys that begin with "log." belong to the library: log.max_age and
 log.max_bytes limit what each partition of a replicated log keeps, and
 log.compression is none or s2. With log.protected=true, the topic can't be
-deleted. log.records is fixed when the topic is created.`,
+deleted, and with log.backup=true, backups contain its events. log.records is
+fixed when the topic is created.`,
 	}
 	flags := c.Flags()
 	factor := flags.Uint32("replication-factor", 0, "replicas of each partition")

@@ -16,7 +16,7 @@ import (
 
 func (a topicCommands) elect(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
-		Use: "elect NAME [PARTITION]", Short: "Choose the leader of a partition", Args: cobra.RangeArgs(1, 2), ValidArgsFunction: o.CompleteTopics,
+		Use: "elect NAME [PARTITION]", Short: "Choose the leader of a partition", ValidArgsFunction: o.CompleteTopics,
 		Long: `Make an in-sync replica the preferred leader of a partition. The present leader
 then hands over to it. Without --node the cluster chooses again.
 
@@ -25,16 +25,28 @@ An offline partition waits for one of its in-sync replicas. If none will return,
 replica whose log ends highest. Acknowledged writes that this node lacks are
 lost for good, even if the other replicas return later. Add --dry-run to see the
 copies and the choice first. Without PARTITION, the loss is accepted for all
-offline partitions of the topic.`,
+offline partitions of the topic. With --all in place of NAME, it is accepted for
+all topics, as a restore needs. That is refused until all nodes have joined.`,
 	}
 	var election client.ElectLeader
 	c.Flags().Uint64Var(&election.Node, "node", 0, "id of the node that should lead")
 	c.Flags().BoolVar(&election.AcceptLoss, "accept-loss", false, uncleanHelp)
 	dryRun := c.Flags().Bool("dry-run", false, "show what --accept-loss would choose, and change\nnothing")
+	all := c.Flags().Bool("all", false, "with --accept-loss: all offline partitions of\nall topics")
+	c.Args = func(c *cobra.Command, args []string) error {
+		if *all {
+			return nil
+		}
+		return cobra.RangeArgs(1, 2)(c, args)
+	}
 	c.RunE = o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 		switch {
 		case *dryRun && !election.AcceptLoss:
 			return command.Usage("--dry-run shows what --accept-loss would do: give both")
+		case *all && (len(args) > 0 || !election.AcceptLoss || election.Node != 0):
+			return command.Usage("--all needs --accept-loss, and takes neither a topic nor --node")
+		case *all:
+			return a.acceptAllLosses(ctx, c, *dryRun)
 		case len(args) == 1 && (!election.AcceptLoss || election.Node != 0):
 			return command.Usage("PARTITION is missing: only --accept-loss without --node takes a whole topic")
 		}

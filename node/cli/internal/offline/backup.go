@@ -4,20 +4,25 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
+	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
+	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 )
 
@@ -38,7 +43,8 @@ func (a program) backupSave() *cobra.Command {
 collects them from the others. The backup contains every write that was acknowledged before
 the command started. FILE appears once the backup is complete and verified.
 
-If a group can't be read, the command fails and names it. With --partial it saves the others.`,
+The logs of topics with the setting log.backup=true follow the groups. If a group or a log
+can't be read, the command fails and names it. With --partial it saves the others.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			recipients, err := packing.ParseRecipients(encryptTo)
 			if err != nil {
@@ -62,7 +68,7 @@ If a group can't be read, the command fails and names it. With --partial it save
 	}
 	o.Flags(c)
 	c.Flags().DurationVar(&timeout, "backup-timeout", time.Hour, "how long all of it may take")
-	c.Flags().BoolVar(&partial, "partial", false, "save the backup even if groups are missing")
+	c.Flags().BoolVar(&partial, "partial", false, "save the backup even if groups or logs are missing")
 	c.Flags().BoolVar(&compress, "compress", false, "compress FILE with Zstandard")
 	c.Flags().StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt FILE for this public key; can be repeated")
 	c.Flags().BoolVar(&quiet, "no-progress", false, "neither ask for the progress nor print it")
@@ -138,6 +144,7 @@ func (a program) backupTable(b *bytes.Buffer, s *recovery.Summary) {
 		b.WriteString("the backup has every partition of every kind\n")
 	}
 	writeGaps(b, "the backup", s.Gaps)
+	a.writeLogs(b, s.Logs)
 }
 
 func nodeList(members []recovery.Member) string {
@@ -150,28 +157,47 @@ func nodeList(members []recovery.Member) string {
 
 func (a program) backupRestore() *cobra.Command {
 	var file string
+	var logs recovery.LogOptions
 	var source saved.Source
 	c := &cobra.Command{
 		Use: "restore FILE|DESTINATION --config CONFIG", Short: "Make the first node of a new cluster from a backup, offline", Args: cobra.ExactArgs(1),
-		Long: "Make the data directory of a node from a backup. The node is the first one of a new cluster, with an id of its own: start it. On\neach other node run \"recover reset\" where it has a state, then start it, and it joins. A data directory that has a node's state is refused.\n\nThe backup is a FILE of \"backup save\", or a restore point at the DESTINATION of the setting backup.to.",
+		Long: "Make the data directory of a node from a backup. The node is the first one of a new cluster, with an id of its own: start it. On\neach other node run \"recover reset\" where it has a state, then start it, and it joins. A data directory that has a node's state is refused.\n\nThe backup is a FILE of \"backup save\", or a restore point at the DESTINATION of the setting backup.to." + `
+
+The node also gets one copy of each log in the backup, so use the program that runs the node.
+--only-logs writes just some logs, on any stopped node. That spreads large logs over several
+nodes, or brings back a deleted topic. A PATTERN is the name of a topic, in which * stands for
+any text. It may end with partitions, as in orders/3 or orders/0-99.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			target, err := targetOf(file)
+			cfg, err := config.Load(file)
 			if err != nil {
-				return err
+				return command.Usage("%w", err)
 			}
+			target := targetFor(cfg)
+			target.Logs = logs
+			target.Logs.Kinds = statewiring.WithConfiguredLogs(a.Kinds, cfg)
 			created, err := a.restore(c.Context(), &source, args[0], target)
 			if err != nil {
 				return err
+			}
+			if len(logs.Only) > 0 {
+				return a.printOnlyLogs(created.Logs)
 			}
 			return a.printNewCluster(created, target)
 		},
 	}
 	configFlag(c, &file)
 	source.PointFlags(c)
+	c.Flags().StringArrayVar(&logs.Only, "only-logs", nil, "write only the logs that match this `PATTERN`, and\nno state; can be repeated")
+	c.Flags().StringArrayVar(&logs.Without, "without-logs", nil, "leave out the logs that match this `PATTERN`; can\nbe repeated")
+	c.Flags().BoolVar(&logs.SkipDamaged, "skip-damaged", false, "give up the events of logs whose objects a restore\npoint has lost")
 	return c
 }
 
 func (a program) restore(ctx context.Context, source *saved.Source, from string, target recovery.Target) (created *recovery.NewCluster, err error) {
+	selection, err := logcopy.Select(target.Logs.Only, target.Logs.Without)
+	if err != nil {
+		return nil, command.Usage("%w", err)
+	}
 	if !saved.IsDestination(from) {
 		err = source.ReadFile(from, func(in io.Reader) (err error) {
 			created, err = recovery.Restore(io.TeeReader(in, &copyProgress{report: a.Progress()}), target)
@@ -186,8 +212,16 @@ func (a program) restore(ctx context.Context, source *saved.Source, from string,
 	if a.Output != command.FormatJSON {
 		_, _ = fmt.Fprintf(a.Err, "restoring %v\n", idOf(p.Point)) // the restore goes on without it
 	}
-	p.ShowProgress(p.Chains)
-	return recovery.RestorePoint(ctx, p.Reader, target)
+	chains := p.Chains
+	if len(target.Logs.Only) > 0 {
+		chains = nil
+	}
+	p.ShowProgress(chains, slices.DeleteFunc(slices.Clone(p.Logs), func(l *points.Log) bool { return !selection.Wants(l.Key) })...)
+	created, err = recovery.RestorePoint(ctx, p.Reader, target)
+	if _, isLoss := errors.AsType[*points.LogLossError](err); isLoss {
+		err = fmt.Errorf("%w\n\"backup verify\" lists all that this point has lost: take another point, or give those events up with --skip-damaged", err)
+	}
+	return created, err
 }
 
 // configFlag adds the flag for the configuration of a stopped node.
@@ -202,10 +236,14 @@ func targetOf(file string) (recovery.Target, error) {
 	if err != nil {
 		return recovery.Target{}, command.Usage("%w", err)
 	}
+	return targetFor(cfg), nil
+}
+
+func targetFor(cfg config.Config) recovery.Target {
 	env := live.New(nil)
 	return recovery.Target{
 		DataDir: cfg.DataDir, ClusterName: cfg.Name, NodeID: cfg.ID, Address: cfg.Advertise, DirectoryID: env.NewID(), Now: env.Now(),
-	}, nil
+	}
 }
 
 func (a program) printNewCluster(f *recovery.NewCluster, t recovery.Target, warnings ...string) error {
@@ -217,10 +255,16 @@ func (a program) printNewCluster(f *recovery.NewCluster, t recovery.Target, warn
 		if f.Archive != "" {
 			fmt.Fprintf(b, "the old data is in %s\n", f.Archive)
 		}
+		a.writeRestoredLogs(b, f.Logs)
 		b.WriteString("start it, then run \"recover reset\" on each other node and start it: it joins\n")
+		if len(f.Logs) > 0 {
+			b.WriteString("once all have joined, run \"topics elect --all --accept-loss\" to go on without the events that no copy has\n")
+		}
 		writeGaps(b, "the new cluster", f.Gaps)
 		if len(f.TrackedTopics) > 0 {
 			b.WriteString("keep those files on every node: tracked topics are offline until all nodes have joined and reported their copies, see \"status\"\n")
+		}
+		if len(f.TrackedTopics)+len(f.Logs) > 0 {
 			b.WriteString("logs keep all their events until you set log.max_age and log.max_bytes again, see \"topics describe\"\n")
 		}
 		if len(f.Missing) > 0 {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"filippo.io/age"
@@ -37,7 +38,10 @@ func (a program) backupVerify() *cobra.Command {
 		Use: "verify DESTINATION", Short: "Prove that a restore point can be restored", Args: cobra.ExactArgs(1),
 		Long: `Download a restore point, rebuild the state of each group, and compare its digest
 with the one that the cluster had. This needs no running cluster, and temporary
-room for the largest partition. For a file, use "backup inspect".`,
+room for the largest partition. For a file, use "backup inspect".
+
+It also reads all logs, and names those that are short or damaged. With -o json
+it lists the offsets of each log.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			p, err := source.Open(c.Context(), a.Program, args[0])
 			if err != nil {
@@ -48,16 +52,22 @@ room for the largest partition. For a file, use "backup inspect".`,
 			if err != nil {
 				return fmt.Errorf("%v: %w", id, err)
 			}
-			return a.Print(struct {
+			verdict, damage := "is intact", error(nil)
+			if slices.ContainsFunc(v.Logs, func(l recovery.Log) bool { return len(l.Losses) > 0 }) {
+				verdict, damage = "has damaged logs, but intact groups", fmt.Errorf("%v: some events of logs are lost", id)
+			}
+			err = a.Print(struct {
 				pointID
 				saved.Verified
 			}{id, v}, func(b *bytes.Buffer) {
-				fmt.Fprintf(b, "%v, is intact: %s with %d bytes, of which %d have the cluster's digest\n", id, plural.Of(v.Groups, "group"), v.Bytes, v.Digests)
+				fmt.Fprintf(b, "%v, %s: %s with %d bytes, of which %d have the cluster's digest\n", id, verdict, plural.Of(v.Groups, "group"), v.Bytes, v.Digests)
 				if len(v.NotRebuilt) > 0 {
 					fmt.Fprintf(b, "only the checksums were compared of %s, whose state machines this program lacks\n", groupList(v.NotRebuilt))
 				}
 				writeGaps(b, "the point", recovery.Gaps{TrackedTopics: v.TrackedTopics})
+				a.writeLogs(b, v.Logs)
 			})
+			return errors.Join(err, damage)
 		},
 	}
 	source.ReplayFlags(c)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -35,16 +36,19 @@ type Point struct {
 	tempDir string
 }
 
-// ShowProgress prints how much of some chains has been read, at most once a second.
-func (p *Point) ShowProgress(chains []*points.Chain) {
-	var read, total int64
+// ShowProgress prints how much of some chains and logs has been read, at most once a second.
+func (p *Point) ShowProgress(chains []*points.Chain, logs ...*points.Log) {
+	var read atomic.Int64
+	var total int64
+	for _, l := range logs {
+		total += l.PlainBytes()
+	}
 	for _, c := range chains {
 		total += c.Bytes()
 	}
 	report := p.program.Progress()
 	p.Progress = func(bytes int64) {
-		read += bytes
-		report("%.1f of %.1f MiB read", float64(read)/(1<<20), float64(total)/(1<<20))
+		report("%.1f of %.1f MiB read", float64(read.Add(bytes))/(1<<20), float64(total)/(1<<20))
 	}
 }
 
@@ -123,17 +127,23 @@ type Verified struct {
 	NotRebuilt []string `json:"not_rebuilt,omitempty"`
 	// TrackedTopics are the topics of which the point has only the metadata.
 	TrackedTopics []string `json:"tracked_topics,omitempty"`
+	// Logs also says what is damaged in them.
+	Logs []recovery.Log `json:"logs,omitempty"`
 }
 
 // Verify reads all of the point, and rebuilds the state of each group whose machine the program has.
 func (p *Point) Verify(ctx context.Context) (v Verified, err error) {
-	p.ShowProgress(p.Chains)
+	p.ShowProgress(p.Chains, p.Logs...)
+	hasLogs := map[string]bool{}
+	for _, l := range p.Logs {
+		hasLogs[l.Topic] = true
+	}
 	err = p.withBench(ctx, func(b *bench) error {
 		if missing := statewiring.MissingInPoint(p.Reader, b.metadata); len(missing) > 0 {
 			return fmt.Errorf("the point lacks the groups %q", missing)
 		}
 		for t := range b.metadata.Topics() {
-			if t.Tracked {
+			if t.Tracked && !hasLogs[t.Name] {
 				v.TrackedTopics = append(v.TrackedTopics, t.Name)
 			}
 		}
@@ -155,6 +165,9 @@ func (p *Point) Verify(ctx context.Context) (v Verified, err error) {
 		}
 		return nil
 	})
+	if err == nil {
+		v.Logs, err = recovery.VerifyLogs(ctx, p.Reader)
+	}
 	return v, err
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/copyhealth"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -28,6 +29,8 @@ type Declaration struct {
 	Stored  func(context.Context, topic.Host) ([]topic.Key, error)
 	// IsBuiltIn means that Props and Stored contain no code of the app.
 	IsBuiltIn bool
+	// Files is where a restore writes the logs. It is nil unless they are built in.
+	Files logcopy.Store
 	// PrefersRecords makes log.records=true the default for the new topics to which this declaration applies.
 	PrefersRecords bool
 }

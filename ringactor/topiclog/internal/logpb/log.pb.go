@@ -264,8 +264,10 @@ type Request struct {
 	RelayTo uint64 `protobuf:"varint,15,opt,name=relay_to,json=relayTo,proto3" json:"relay_to,omitempty"`
 	// With appends: the random id of the sender, and how many appends it had given up with unknown outcomes. From feature
 	// level 9 on, a leader refuses the request if it has seen a higher fence of that sender.
-	Dispatcher    uint64 `protobuf:"fixed64,16,opt,name=dispatcher,proto3" json:"dispatcher,omitempty"`
-	Fence         uint64 `protobuf:"varint,17,opt,name=fence,proto3" json:"fence,omitempty"`
+	Dispatcher uint64 `protobuf:"fixed64,16,opt,name=dispatcher,proto3" json:"dispatcher,omitempty"`
+	Fence      uint64 `protobuf:"varint,17,opt,name=fence,proto3" json:"fence,omitempty"`
+	// It needs feature level 10.
+	Export        *Export `protobuf:"bytes,18,opt,name=export,proto3" json:"export,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -419,6 +421,69 @@ func (x *Request) GetFence() uint64 {
 	return 0
 }
 
+func (x *Request) GetExport() *Export {
+	if x != nil {
+		return x.Export
+	}
+	return nil
+}
+
+// Export asks for the batches of a log as they are stored, for a backup.
+type Export struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If the log doesn't contain this position, the batches begin at its start. The answer's at says where they begin.
+	After *Mark `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	// The batches end with the first that reaches this acknowledged position. Without it, the answer has only the
+	// confirmed bounds and the size.
+	Through       *Mark `protobuf:"bytes,2,opt,name=through,proto3" json:"through,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Export) Reset() {
+	*x = Export{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Export) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Export) ProtoMessage() {}
+
+func (x *Export) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Export.ProtoReflect.Descriptor instead.
+func (*Export) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Export) GetAfter() *Mark {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *Export) GetThrough() *Mark {
+	if x != nil {
+		return x.Through
+	}
+	return nil
+}
+
 type Append struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The leader assigns the epoch, the offset and the time.
@@ -444,7 +509,7 @@ type Append struct {
 
 func (x *Append) Reset() {
 	*x = Append{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -456,7 +521,7 @@ func (x *Append) String() string {
 func (*Append) ProtoMessage() {}
 
 func (x *Append) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -469,7 +534,7 @@ func (x *Append) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Append.ProtoReflect.Descriptor instead.
 func (*Append) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Append) GetBatch() *Batch {
@@ -549,7 +614,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -561,7 +626,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -574,7 +639,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Outcome) GetEpoch() uint64 {
@@ -634,7 +699,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +711,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +724,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Read) GetFrom() *Mark {
@@ -728,13 +793,14 @@ type Answer struct {
 	// The events from the reader's position up to at are damaged in the sender's copy.
 	Gap           *Gap   `protobuf:"bytes,9,opt,name=gap,proto3" json:"gap,omitempty"`
 	Patch         *Patch `protobuf:"bytes,10,opt,name=patch,proto3" json:"patch,omitempty"`
+	Bytes         int64  `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"` // of the whole log, for an Export
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +812,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +825,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Answer) GetStart() *Mark {
@@ -832,6 +898,13 @@ func (x *Answer) GetPatch() *Patch {
 	return nil
 }
 
+func (x *Answer) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // Place is a Mark with its distance in bytes from the beginning of one copy. The distance between two marks is the same in all copies.
 type Place struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -843,7 +916,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -855,7 +928,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -868,7 +941,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Place) GetMark() *Mark {
@@ -902,7 +975,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +987,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +1000,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Gap) GetFrom() *Place {
@@ -979,7 +1052,7 @@ type Mend struct {
 
 func (x *Mend) Reset() {
 	*x = Mend{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -991,7 +1064,7 @@ func (x *Mend) String() string {
 func (*Mend) ProtoMessage() {}
 
 func (x *Mend) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1004,7 +1077,7 @@ func (x *Mend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mend.ProtoReflect.Descriptor instead.
 func (*Mend) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Mend) GetGap() *Gap {
@@ -1045,7 +1118,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1057,7 +1130,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1070,7 +1143,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Patch) GetBatches() []*Batch {
@@ -1123,7 +1196,7 @@ type Stamps struct {
 
 func (x *Stamps) Reset() {
 	*x = Stamps{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1135,7 +1208,7 @@ func (x *Stamps) String() string {
 func (*Stamps) ProtoMessage() {}
 
 func (x *Stamps) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1148,7 +1221,7 @@ func (x *Stamps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamps.ProtoReflect.Descriptor instead.
 func (*Stamps) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Stamps) GetBatches() []*Batch {
@@ -1183,7 +1256,7 @@ type Memo struct {
 
 func (x *Memo) Reset() {
 	*x = Memo{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1195,7 +1268,7 @@ func (x *Memo) String() string {
 func (*Memo) ProtoMessage() {}
 
 func (x *Memo) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1208,7 +1281,7 @@ func (x *Memo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Memo.ProtoReflect.Descriptor instead.
 func (*Memo) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Memo) GetStamps() *Stamps {
@@ -1259,7 +1332,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1344,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1357,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Frame) GetNode() uint64 {
@@ -1418,7 +1491,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1430,7 +1503,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1443,7 +1516,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Part) GetSlot() uint32 {
@@ -1478,7 +1551,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1490,7 +1563,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1503,7 +1576,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Reply) GetTickets() []uint64 {
@@ -1534,7 +1607,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1619,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1632,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Receipt) GetSession() uint64 {
@@ -1604,7 +1677,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +1689,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1702,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Note) GetTopicId() string {
@@ -1696,7 +1769,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1781,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1794,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Order) GetRound() uint64 {
@@ -1828,7 +1901,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1840,7 +1913,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1853,7 +1926,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{19}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Report) GetId() uint64 {
@@ -1931,7 +2004,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\n" +
 	"compressed\x18\b \x01(\bR\n" +
 	"compressed\x12\x12\n" +
-	"\x04skip\x18\t \x01(\x03R\x04skip\"\xc9\x04\n" +
+	"\x04skip\x18\t \x01(\x03R\x04skip\"\xfd\x04\n" +
 	"\aRequest\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x122\n" +
@@ -1954,9 +2027,13 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\n" +
 	"dispatcher\x18\x10 \x01(\x06R\n" +
 	"dispatcher\x12\x14\n" +
-	"\x05fence\x18\x11 \x01(\x04R\x05fenceB\n" +
+	"\x05fence\x18\x11 \x01(\x04R\x05fence\x122\n" +
+	"\x06export\x18\x12 \x01(\v2\x1a.rivven.topiclog.v1.ExportR\x06exportB\n" +
 	"\n" +
-	"\b_seek_ms\"\xb1\x02\n" +
+	"\b_seek_ms\"l\n" +
+	"\x06Export\x12.\n" +
+	"\x05after\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05after\x122\n" +
+	"\athrough\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\athrough\"\xb1\x02\n" +
 	"\x06Append\x12/\n" +
 	"\x05batch\x18\x01 \x01(\v2\x19.rivven.topiclog.v1.BatchR\x05batch\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
@@ -1985,7 +2062,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x04high\x18\x06 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04high\x12\x19\n" +
 	"\bcan_grow\x18\a \x01(\bR\acanGrowB\n" +
 	"\n" +
-	"\b_wait_ms\"\xa0\x03\n" +
+	"\b_wait_ms\"\xb6\x03\n" +
 	"\x06Answer\x12.\n" +
 	"\x05start\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05start\x12*\n" +
 	"\x03end\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x03end\x12(\n" +
@@ -1997,7 +2074,8 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\buse_copy\x18\b \x01(\bR\auseCopy\x12)\n" +
 	"\x03gap\x18\t \x01(\v2\x17.rivven.topiclog.v1.GapR\x03gap\x12/\n" +
 	"\x05patch\x18\n" +
-	" \x01(\v2\x19.rivven.topiclog.v1.PatchR\x05patch\"G\n" +
+	" \x01(\v2\x19.rivven.topiclog.v1.PatchR\x05patch\x12\x14\n" +
+	"\x05bytes\x18\v \x01(\x03R\x05bytes\"G\n" +
 	"\x05Place\x12,\n" +
 	"\x04mark\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04mark\x12\x10\n" +
 	"\x03pos\x18\x02 \x01(\x03R\x03pos\"\xbc\x01\n" +
@@ -2107,83 +2185,87 @@ func file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_topiclog_internal_logpb_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_ringactor_topiclog_internal_logpb_log_proto_goTypes = []any{
 	(Room)(0),       // 0: rivven.topiclog.v1.Room
 	(*Mark)(nil),    // 1: rivven.topiclog.v1.Mark
 	(*Batch)(nil),   // 2: rivven.topiclog.v1.Batch
 	(*Request)(nil), // 3: rivven.topiclog.v1.Request
-	(*Append)(nil),  // 4: rivven.topiclog.v1.Append
-	(*Outcome)(nil), // 5: rivven.topiclog.v1.Outcome
-	(*Read)(nil),    // 6: rivven.topiclog.v1.Read
-	(*Answer)(nil),  // 7: rivven.topiclog.v1.Answer
-	(*Place)(nil),   // 8: rivven.topiclog.v1.Place
-	(*Gap)(nil),     // 9: rivven.topiclog.v1.Gap
-	(*Mend)(nil),    // 10: rivven.topiclog.v1.Mend
-	(*Patch)(nil),   // 11: rivven.topiclog.v1.Patch
-	(*Stamps)(nil),  // 12: rivven.topiclog.v1.Stamps
-	(*Memo)(nil),    // 13: rivven.topiclog.v1.Memo
-	(*Frame)(nil),   // 14: rivven.topiclog.v1.Frame
-	(*Part)(nil),    // 15: rivven.topiclog.v1.Part
-	(*Reply)(nil),   // 16: rivven.topiclog.v1.Reply
-	(*Receipt)(nil), // 17: rivven.topiclog.v1.Receipt
-	(*Note)(nil),    // 18: rivven.topiclog.v1.Note
-	(*Order)(nil),   // 19: rivven.topiclog.v1.Order
-	(*Report)(nil),  // 20: rivven.topiclog.v1.Report
+	(*Export)(nil),  // 4: rivven.topiclog.v1.Export
+	(*Append)(nil),  // 5: rivven.topiclog.v1.Append
+	(*Outcome)(nil), // 6: rivven.topiclog.v1.Outcome
+	(*Read)(nil),    // 7: rivven.topiclog.v1.Read
+	(*Answer)(nil),  // 8: rivven.topiclog.v1.Answer
+	(*Place)(nil),   // 9: rivven.topiclog.v1.Place
+	(*Gap)(nil),     // 10: rivven.topiclog.v1.Gap
+	(*Mend)(nil),    // 11: rivven.topiclog.v1.Mend
+	(*Patch)(nil),   // 12: rivven.topiclog.v1.Patch
+	(*Stamps)(nil),  // 13: rivven.topiclog.v1.Stamps
+	(*Memo)(nil),    // 14: rivven.topiclog.v1.Memo
+	(*Frame)(nil),   // 15: rivven.topiclog.v1.Frame
+	(*Part)(nil),    // 16: rivven.topiclog.v1.Part
+	(*Reply)(nil),   // 17: rivven.topiclog.v1.Reply
+	(*Receipt)(nil), // 18: rivven.topiclog.v1.Receipt
+	(*Note)(nil),    // 19: rivven.topiclog.v1.Note
+	(*Order)(nil),   // 20: rivven.topiclog.v1.Order
+	(*Report)(nil),  // 21: rivven.topiclog.v1.Report
 }
 var file_ringactor_topiclog_internal_logpb_log_proto_depIdxs = []int32{
-	4,  // 0: rivven.topiclog.v1.Request.append:type_name -> rivven.topiclog.v1.Append
-	6,  // 1: rivven.topiclog.v1.Request.read:type_name -> rivven.topiclog.v1.Read
+	5,  // 0: rivven.topiclog.v1.Request.append:type_name -> rivven.topiclog.v1.Append
+	7,  // 1: rivven.topiclog.v1.Request.read:type_name -> rivven.topiclog.v1.Read
 	1,  // 2: rivven.topiclog.v1.Request.trim:type_name -> rivven.topiclog.v1.Mark
-	4,  // 3: rivven.topiclog.v1.Request.appends:type_name -> rivven.topiclog.v1.Append
-	10, // 4: rivven.topiclog.v1.Request.mend:type_name -> rivven.topiclog.v1.Mend
-	2,  // 5: rivven.topiclog.v1.Append.batch:type_name -> rivven.topiclog.v1.Batch
-	1,  // 6: rivven.topiclog.v1.Append.floor:type_name -> rivven.topiclog.v1.Mark
-	1,  // 7: rivven.topiclog.v1.Read.from:type_name -> rivven.topiclog.v1.Mark
-	1,  // 8: rivven.topiclog.v1.Read.high:type_name -> rivven.topiclog.v1.Mark
-	1,  // 9: rivven.topiclog.v1.Answer.start:type_name -> rivven.topiclog.v1.Mark
-	1,  // 10: rivven.topiclog.v1.Answer.end:type_name -> rivven.topiclog.v1.Mark
-	1,  // 11: rivven.topiclog.v1.Answer.at:type_name -> rivven.topiclog.v1.Mark
-	2,  // 12: rivven.topiclog.v1.Answer.batches:type_name -> rivven.topiclog.v1.Batch
-	5,  // 13: rivven.topiclog.v1.Answer.outcomes:type_name -> rivven.topiclog.v1.Outcome
-	9,  // 14: rivven.topiclog.v1.Answer.gap:type_name -> rivven.topiclog.v1.Gap
-	11, // 15: rivven.topiclog.v1.Answer.patch:type_name -> rivven.topiclog.v1.Patch
-	1,  // 16: rivven.topiclog.v1.Place.mark:type_name -> rivven.topiclog.v1.Mark
-	8,  // 17: rivven.topiclog.v1.Gap.from:type_name -> rivven.topiclog.v1.Place
-	8,  // 18: rivven.topiclog.v1.Gap.to:type_name -> rivven.topiclog.v1.Place
-	8,  // 19: rivven.topiclog.v1.Gap.next:type_name -> rivven.topiclog.v1.Place
-	9,  // 20: rivven.topiclog.v1.Mend.gap:type_name -> rivven.topiclog.v1.Gap
-	8,  // 21: rivven.topiclog.v1.Mend.anchors:type_name -> rivven.topiclog.v1.Place
-	1,  // 22: rivven.topiclog.v1.Mend.writers_at:type_name -> rivven.topiclog.v1.Mark
-	2,  // 23: rivven.topiclog.v1.Patch.batches:type_name -> rivven.topiclog.v1.Batch
-	2,  // 24: rivven.topiclog.v1.Stamps.batches:type_name -> rivven.topiclog.v1.Batch
-	1,  // 25: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
-	12, // 26: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
-	9,  // 27: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
-	18, // 28: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
-	17, // 29: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
-	17, // 30: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
-	17, // 31: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
-	16, // 32: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
-	15, // 33: rivven.topiclog.v1.Frame.part:type_name -> rivven.topiclog.v1.Part
-	3,  // 34: rivven.topiclog.v1.Frame.request:type_name -> rivven.topiclog.v1.Request
-	7,  // 35: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
-	19, // 36: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
-	20, // 37: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
-	1,  // 38: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
-	2,  // 39: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
-	1,  // 40: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 41: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 42: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
-	12, // 43: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
-	1,  // 44: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
-	1,  // 45: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
-	0,  // 46: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	5,  // 3: rivven.topiclog.v1.Request.appends:type_name -> rivven.topiclog.v1.Append
+	11, // 4: rivven.topiclog.v1.Request.mend:type_name -> rivven.topiclog.v1.Mend
+	4,  // 5: rivven.topiclog.v1.Request.export:type_name -> rivven.topiclog.v1.Export
+	1,  // 6: rivven.topiclog.v1.Export.after:type_name -> rivven.topiclog.v1.Mark
+	1,  // 7: rivven.topiclog.v1.Export.through:type_name -> rivven.topiclog.v1.Mark
+	2,  // 8: rivven.topiclog.v1.Append.batch:type_name -> rivven.topiclog.v1.Batch
+	1,  // 9: rivven.topiclog.v1.Append.floor:type_name -> rivven.topiclog.v1.Mark
+	1,  // 10: rivven.topiclog.v1.Read.from:type_name -> rivven.topiclog.v1.Mark
+	1,  // 11: rivven.topiclog.v1.Read.high:type_name -> rivven.topiclog.v1.Mark
+	1,  // 12: rivven.topiclog.v1.Answer.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 13: rivven.topiclog.v1.Answer.end:type_name -> rivven.topiclog.v1.Mark
+	1,  // 14: rivven.topiclog.v1.Answer.at:type_name -> rivven.topiclog.v1.Mark
+	2,  // 15: rivven.topiclog.v1.Answer.batches:type_name -> rivven.topiclog.v1.Batch
+	6,  // 16: rivven.topiclog.v1.Answer.outcomes:type_name -> rivven.topiclog.v1.Outcome
+	10, // 17: rivven.topiclog.v1.Answer.gap:type_name -> rivven.topiclog.v1.Gap
+	12, // 18: rivven.topiclog.v1.Answer.patch:type_name -> rivven.topiclog.v1.Patch
+	1,  // 19: rivven.topiclog.v1.Place.mark:type_name -> rivven.topiclog.v1.Mark
+	9,  // 20: rivven.topiclog.v1.Gap.from:type_name -> rivven.topiclog.v1.Place
+	9,  // 21: rivven.topiclog.v1.Gap.to:type_name -> rivven.topiclog.v1.Place
+	9,  // 22: rivven.topiclog.v1.Gap.next:type_name -> rivven.topiclog.v1.Place
+	10, // 23: rivven.topiclog.v1.Mend.gap:type_name -> rivven.topiclog.v1.Gap
+	9,  // 24: rivven.topiclog.v1.Mend.anchors:type_name -> rivven.topiclog.v1.Place
+	1,  // 25: rivven.topiclog.v1.Mend.writers_at:type_name -> rivven.topiclog.v1.Mark
+	2,  // 26: rivven.topiclog.v1.Patch.batches:type_name -> rivven.topiclog.v1.Batch
+	2,  // 27: rivven.topiclog.v1.Stamps.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 28: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
+	13, // 29: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
+	10, // 30: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
+	19, // 31: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
+	18, // 32: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
+	18, // 33: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
+	18, // 34: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
+	17, // 35: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
+	16, // 36: rivven.topiclog.v1.Frame.part:type_name -> rivven.topiclog.v1.Part
+	3,  // 37: rivven.topiclog.v1.Frame.request:type_name -> rivven.topiclog.v1.Request
+	8,  // 38: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
+	20, // 39: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
+	21, // 40: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
+	1,  // 41: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
+	2,  // 42: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 43: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 44: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 45: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
+	13, // 46: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
+	1,  // 47: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 48: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
+	0,  // 49: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
+	50, // [50:50] is the sub-list for method output_type
+	50, // [50:50] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_topiclog_internal_logpb_log_proto_init() }
@@ -2192,15 +2274,15 @@ func file_ringactor_topiclog_internal_logpb_log_proto_init() {
 		return
 	}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[2].OneofWrappers = []any{}
-	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3].OneofWrappers = []any{}
-	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5].OneofWrappers = []any{}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4].OneofWrappers = []any{}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc), len(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

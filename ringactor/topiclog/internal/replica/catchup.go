@@ -127,12 +127,10 @@ func (fs *feeds) compare(f *feed) *job {
 func (fs *feeds) read(f *feed) *job {
 	var packed []*logpb.Batch
 	round, sent, grant := f.round, f.sent, f.grant
-	from, skip := sent, int64(0)
-	for _, gap := range fs.l.disk.Gaps {
-		if _, tried := fs.l.mending.verdictOn(gap); tried && gap.From.Position() == from && fs.l.hasLevel() {
-			from, skip = gap.To.Position(), skip+gap.To.Pos-gap.From.Pos
-		}
-	}
+	from, skip := passGaps(fs.l.disk.Gaps, sent, func(gap *logpb.Gap) bool {
+		_, tried := fs.l.mending.verdictOn(gap)
+		return tried && fs.l.hasLevel()
+	})
 	return &job{
 		pool: &fs.l.node.reading,
 		work: func(ctx context.Context, log packedLog) (err error) {
@@ -148,6 +146,17 @@ func (fs *feeds) read(f *feed) *job {
 		},
 		damaged: func(ctx actor.Context, gap *logpb.Gap) { fs.onDamage(ctx, f, round, gap) },
 	}
+}
+
+// passGaps returns the position after the gaps that begin at from, and their size.
+func passGaps(gaps []*logpb.Gap, from topic.Position, mayPass func(*logpb.Gap) bool) (_ topic.Position, skip int64) {
+	for _, gap := range gaps {
+		if gap.From.Position() == from && mayPass(gap) {
+			from = gap.To.Position()
+			skip += gap.To.Pos - gap.From.Pos
+		}
+	}
+	return from, skip
 }
 
 // readAfter returns at least one batch that follows a position, which lies so many bytes after the follower's end.

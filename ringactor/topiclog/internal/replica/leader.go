@@ -59,6 +59,7 @@ type leader struct {
 	feeds         feeds
 	confirmations confirmations
 	retention     retention
+	exports       exports
 	turn          int
 }
 
@@ -66,6 +67,7 @@ func lead(ctx actor.Context, r *replica, epoch uint64) *leader {
 	l := &leader{replica: r, epoch: epoch, movedAt: r.env.Boot()}
 	l.watermark = topic.NewWatermark(gatekeeper{r.Replica, &l.feeds}, epoch, maxLag)
 	l.writes.l, l.feeds.l, l.confirmations.l, l.retention.l = l, l, l, l
+	l.exports.l = l
 	l.admission.start(ctx, l)
 	l.onChange(ctx)
 	return l
@@ -117,6 +119,8 @@ func (l *leader) onRequest(ctx actor.Context, m *logpb.Request) {
 		l.retention.admit(ctx, m.Trim.Position())
 	case doubt != nil:
 		ctx.Respond(doubt)
+	case m.Export != nil:
+		l.exports.admit(ctx, m)
 	case m.Hint:
 		ctx.Respond(l.answer())
 	default:
@@ -208,7 +212,7 @@ func (l *leader) nextJob(ctx actor.Context) *job {
 	if l.unstored != nil && l.env.Boot() >= l.storeAt {
 		return l.store(l.unstored, 0)
 	}
-	j := nextInTurn(ctx, &l.turn, &l.writes, &l.feeds, &l.retention)
+	j := nextInTurn(ctx, &l.turn, &l.writes, &l.feeds, &l.retention, &l.exports)
 	if j == nil && l.env.Boot() >= l.movedAt+quietAfter {
 		return l.saveSafe()
 	}
@@ -255,6 +259,7 @@ func (l *leader) dismiss(ctx actor.Context) {
 	l.admission.leave(0)
 	l.reads.dismissParked(ctx)
 	l.retention.dismiss(ctx)
+	l.exports.dismiss(ctx)
 	l.confirmations.dismiss(ctx)
 }
 

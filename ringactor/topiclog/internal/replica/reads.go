@@ -271,7 +271,7 @@ func (rs *reads) onDamage(ctx actor.Context, r *reader, gap *logpb.Gap) {
 	next := topic.Position{Epoch: gap.Next.Position().Epoch, Offset: to}
 	switch {
 	case to > l.high, !rs.r.mending.isLost(gap) && !gap.Accepted:
-		rs.finish(ctx, r, failure(partition.CodeUnavailable, fmt.Sprintf("its leader's copy is damaged from offset %d up to %d, and hasn't been mended yet", from, to)))
+		rs.finish(ctx, r, unmended(from, to))
 	case gap.Accepted && r.fromStart:
 		r.from, r.fromStart = next, false
 		rs.place(ctx, r)
@@ -284,6 +284,10 @@ func (rs *reads) onDamage(ctx actor.Context, r *reader, gap *logpb.Gap) {
 		answer.At, answer.Gap = logpb.MarkOf(next), &logpb.Gap{From: gap.From, To: gap.To}
 		rs.finishConfirmed(ctx, l, r, answer)
 	}
+}
+
+func unmended(from, to uint64) *partition.Failed {
+	return failure(partition.CodeUnavailable, fmt.Sprintf("its leader's copy is damaged from offset %d up to %d, and hasn't been mended yet", from, to))
 }
 
 func damagedAt(offset uint64) *partition.Failed {

@@ -22,6 +22,9 @@ const (
 	draftSuffix   = "new"
 	asideSuffix   = ".aside"
 	brokerSuffix  = "log"
+
+	// restoringSuffix names an empty file that exists until a restore has written all of its logs.
+	restoringSuffix = "restoring"
 )
 
 var (

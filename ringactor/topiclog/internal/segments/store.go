@@ -102,12 +102,6 @@ func newStore(o options, v func(topic.Host) (volume, error)) *store {
 	return &store{options: o, volume: v, cache: placeCache{size: o.places}, seen: map[hostedKey]bool{}}
 }
 
-// IsStore reports whether a storage comes from this package, and isn't wrapped by an app.
-func IsStore(s storage.Storage) bool {
-	_, ok := s.(*store)
-	return ok
-}
-
 // List implements [storage.Storage].
 func (s *store) List(ctx context.Context, host topic.Host) ([]topic.Key, error) {
 	v, err := s.volume(host)
@@ -121,6 +115,9 @@ func (s *store) List(ctx context.Context, host topic.Host) ([]topic.Key, error) 
 	v.room(room.SystemIn(ctx)) // the node reports the disk from now on
 	var keys []topic.Key
 	for _, name := range names {
+		if _, isMark := unfinishedLog(name); isMark {
+			return nil, interruptedRestore(v.describe(name))
+		}
 		key, suffix, ok := parseName(name)
 		if !ok {
 			continue

@@ -1,0 +1,88 @@
+// Package logcopy is what backups know of the logs of topics: the format of their batches, their section in a backup
+// file, and how they are restored. Package topiclog supplies the two ends, a [Source] and a [Store].
+//
+// A backup has batches and never files, so it doesn't matter which replica they came from. Two logs that contain a
+// batch with the same end are equal up to it. One position is therefore enough to continue a saved log.
+package logcopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/asynkron/protoactor-go/actor"
+)
+
+// Setting is the key of a topic's settings that puts its logs into backups, with the value "true". It is stored.
+const Setting = "log.backup"
+
+// Key names a log. Its JSON is a stored format.
+type Key struct {
+	Topic     string `json:"topic"`
+	TopicID   string `json:"topic_id"`
+	Partition uint32 `json:"partition"`
+}
+
+func (k Key) String() string {
+	return fmt.Sprintf("partition %d of topic %.249q", k.Partition, k.Topic)
+}
+
+// Position is the end of a batch. Its JSON is a stored format.
+type Position struct {
+	Epoch  uint64 `json:"epoch,string"`
+	Offset uint64 `json:"offset"`
+}
+
+// Before reports whether p comes earlier in a log than q. The epochs count first.
+func (p Position) Before(q Position) bool {
+	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.Offset, q.Offset)) < 0
+}
+
+// Log describes a log in a cluster or in a backup. Its JSON is a stored format.
+type Log struct {
+	Key
+	Start Position `json:"start"`
+	End   Position `json:"end"`
+	// Bytes is about the room that the log takes on a disk.
+	Bytes int64 `json:"bytes"`
+	// Short says why a saved log may lack events that the backup's cursors and actors know of. It is empty otherwise.
+	Short string `json:"short,omitempty"`
+	// Missing counts those events, if the log's end was known.
+	Missing uint64 `json:"missing,omitempty"`
+}
+
+// Check refuses a description that no log can have.
+func (l *Log) Check() error {
+	if l.Topic == "" || l.TopicID == "" || l.End.Before(l.Start) || l.End.Offset < l.Start.Offset || l.Bytes < 0 {
+		return fmt.Errorf("%v goes from %+v to %+v with %d bytes", l.Key, l.Start, l.End, l.Bytes)
+	}
+	return nil
+}
+
+// MarkShort records why a saved log doesn't reach the end of the live one, which is zero if it couldn't be asked.
+func (l *Log) MarkShort(live Log, why string) {
+	l.Short = why
+	l.Missing = l.Lacks(live)
+}
+
+// Lacks returns how many events of the live log come after the end of a saved one.
+func (l *Log) Lacks(live Log) uint64 {
+	return live.End.Offset - min(max(l.End.Offset, live.Start.Offset), live.End.Offset)
+}
+
+// ErrLasting marks an error of a [Source] that another attempt would meet again.
+var ErrLasting = errors.New("it can't be saved")
+
+// Source reads the logs of a running cluster. Each call makes one attempt, which blocks for a few seconds at most.
+type Source interface {
+	// Describe returns an end that includes all appends that were acknowledged before the call.
+	Describe(ctx context.Context, key Key) (Log, error)
+	// Read returns about a megabyte of the batches after a position, and stops with the first that reaches through.
+	// If the log doesn't contain the position, the piece begins at the log's start instead. It is empty only if that
+	// start has reached through.
+	Read(ctx context.Context, key Key, after, through Position) (Piece, error)
+}
+
+// NewSource returns the source of a node. Package topiclog sets it, so that it needn't export anything for backups.
+var NewSource func(*actor.ActorSystem) Source

@@ -1,0 +1,98 @@
+package offline
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
+	"github.com/hupe1980/rivven-cluster/node/recovery"
+)
+
+// problemsShown limits the lines about short and damaged logs.
+const problemsShown = 20
+
+// byTopic divides the logs of a backup, in which those of one topic follow each other.
+func byTopic(logs []recovery.Log) (topics [][]recovery.Log) {
+	for len(logs) > 0 {
+		count := slices.IndexFunc(logs, func(l recovery.Log) bool { return l.Topic != logs[0].Topic })
+		if count < 0 {
+			count = len(logs)
+		}
+		topics, logs = append(topics, logs[:count]), logs[count:]
+	}
+	return topics
+}
+
+// writeLogs prints a row for each topic, and then names the logs that are short or damaged.
+func (a program) writeLogs(b *bytes.Buffer, logs []recovery.Log) {
+	if len(logs) == 0 {
+		return
+	}
+	table := command.Table{Header: []string{"TOPIC", "ID", "LOGS", "EVENTS", "SIZE", "SHORT"}}
+	var losses, shorts []string
+	for _, topic := range byTopic(logs) {
+		var events uint64
+		var size int64
+		before := len(shorts)
+		for _, l := range topic {
+			events += l.End - l.Start
+			size += l.Bytes
+			name := fmt.Sprintf("partition %d of topic %q", l.Partition, l.Topic)
+			for _, loss := range l.Losses {
+				losses = append(losses, name+": "+loss)
+			}
+			if l.Short != "" {
+				shorts = append(shorts, fmt.Sprintf("%s is short, and ends at offset %d: %s", name, l.End, l.Short))
+			}
+		}
+		table.Row(topic[0].Topic, topic[0].TopicID, len(topic), events, plural.Bytes(size), len(shorts)-before)
+	}
+	b.WriteByte('\n')
+	table.Write(b, a.Color)
+	b.WriteByte('\n')
+	writeProblems(b, losses)
+	writeProblems(b, shorts)
+	if len(shorts) > 0 {
+		b.WriteString("after a restore, consumers and groups that are past the end of a short log stop until you reset them; an earlier backup may have it whole\n")
+	}
+}
+
+func writeProblems(b *bytes.Buffer, lines []string) {
+	for _, line := range lines[:min(len(lines), problemsShown)] {
+		b.WriteString(command.Escape(line) + "\n")
+	}
+	if len(lines) > problemsShown {
+		fmt.Fprintf(b, "and %d more, which -o json lists\n", len(lines)-problemsShown)
+	}
+}
+
+// writeRestoredLogs also says where the logs are.
+func (a program) writeRestoredLogs(b *bytes.Buffer, logs []recovery.Log) {
+	a.writeLogs(b, logs)
+	var folders []string
+	survivors := 0
+	for _, l := range logs {
+		if !slices.Contains(folders, l.Folder) {
+			folders = append(folders, l.Folder)
+		}
+		if l.Survived {
+			survivors++
+		}
+	}
+	for _, folder := range folders {
+		fmt.Fprintf(b, "the logs are in %s\n", folder)
+	}
+	if survivors > 0 {
+		fmt.Fprintf(b, "the node still had copies of %s, which keep all their events\n", plural.Of(survivors, "log"))
+	}
+}
+
+func (a program) printOnlyLogs(logs []recovery.Log) error {
+	return a.Print(map[string][]recovery.Log{"logs": logs}, func(b *bytes.Buffer) {
+		fmt.Fprintf(b, "%s restored, and nothing else was changed\n", plural.Of(len(logs), "log"))
+		a.writeRestoredLogs(b, logs)
+		b.WriteString("start the node; if a topic was deleted, then run \"topics create TOPIC --partitions COUNT --adopt ID --set log.backup=true\"\n")
+	})
+}

@@ -1,0 +1,102 @@
+package backup
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// This file has what files and restore points share for the logs of topics.
+//
+// A cursor or an actor knows only of events that were acknowledged. So a backup asks where the logs end once the copies
+// of all groups are fixed, and saves each log up to there. Nothing has to pause for that.
+
+// endsAtOnce is the number of logs that are asked for their ends at the same time.
+const endsAtOnce = 32
+
+// appendLogs adds the logs of a topic to a list, if they belong in backups.
+func appendLogs(keys []logcopy.Key, t *metadata.Topic) []logcopy.Key {
+	if !t.GetTracked() || t.SettingsMap()[logcopy.Setting] != "true" {
+		return keys
+	}
+	id := hex.EncodeToString(t.GetId())
+	for partition := range t.GetPartitions() {
+		keys = append(keys, logcopy.Key{Topic: t.GetName(), TopicID: id, Partition: partition})
+	}
+	return keys
+}
+
+// readTopics appends the logs of the topics after a name.
+func (c *collector) readTopics(ctx actor.Context, after string, keys []logcopy.Key, then func([]logcopy.Key, error)) {
+	query := consensus.NewQuery(&metadata.ListTopics{After: after, WithSetting: logcopy.Setting})
+	ask(ctx, c, c.nodes[c.cfg.NodeID], actors.RaftName(c.own.name), query, c.timeout, func(answer *consensus.Answer, err error) {
+		list, err := consensus.Reply[*metadata.TopicList](answer, err)
+		if err != nil {
+			then(nil, fmt.Errorf("read the topics: %w", err))
+			return
+		}
+		for _, t := range list.GetTopics() {
+			keys = appendLogs(keys, t.GetTopic())
+			after = t.GetTopic().GetName()
+		}
+		if list.GetMore() {
+			c.readTopics(ctx, after, keys, then)
+			return
+		}
+		then(keys, nil)
+	})
+}
+
+// liveLog is what a backup has learned about a log in the cluster.
+type liveLog struct {
+	logcopy.Log // only its key until hasEnd is set
+	hasEnd      bool
+	// err is the last failure.
+	err error
+}
+
+func (l *liveLog) isHopeless() bool { return errors.Is(l.err, logcopy.ErrLasting) }
+
+// logReader reads logs for one backup. Its methods block.
+type logReader struct {
+	logcopy.Source
+	system *actor.ActorSystem
+	env    actors.Env
+}
+
+// askForEnds asks once for each end that is still unknown, but begins no request after a time of Env.Boot.
+func (r *logReader) askForEnds(ctx context.Context, logs []*liveLog, until time.Duration) {
+	unknown := slices.DeleteFunc(slices.Clone(logs), func(l *liveLog) bool { return l.hasEnd || l.isHopeless() })
+	for batch := range slices.Chunk(unknown, endsAtOnce) {
+		var answers []func() (logcopy.Log, error)
+		for _, l := range batch {
+			if r.env.Boot() < until {
+				answers = append(answers, live.Ahead(r.system, func() (logcopy.Log, error) { return r.Describe(ctx, l.Key) }))
+			}
+		}
+		for i, wait := range answers {
+			described, err := wait()
+			batch[i].err = err
+			if err == nil {
+				batch[i].Log = described
+				batch[i].hasEnd = true
+			}
+		}
+	}
+}
+
+// mayRetry pauses, and reports whether another try can begin before a time of Env.Boot.
+func (r *logReader) mayRetry(ctx context.Context, until time.Duration) bool {
+	return r.env.Boot()+retryInterval < until && live.Sleep(ctx, r.system, retryInterval) == nil
+}

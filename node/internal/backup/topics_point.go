@@ -1,0 +1,254 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
+	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+)
+
+// extentsAtOnce is the number of extents that are read and packed while an object is uploaded. It bounds the memory.
+const extentsAtOnce = 4
+
+var (
+	errNoTime         = errors.New("its upload didn't fit into half of backup.every, and goes on with the next point")
+	errTooManyExtents = fmt.Errorf("%w: the logs of this point have reached the limit of %d extents", logcopy.ErrLasting, points.MaxLogExtents)
+)
+
+// logUpload adds the logs of topics to a restore point. They get half of the interval, so they can't make points rare. A
+// log that isn't finished by then is short, and the next point continues it.
+type logUpload struct {
+	logReader
+	writer *points.Writer
+	until  time.Duration // on Env.Boot
+	logs   []*pointLog
+	// extents is at least the number of extents in all logs.
+	extents int
+}
+
+// pointLog is one log during an upload.
+type pointLog struct {
+	saved *points.Log
+	live  liveLog
+}
+
+func (l *pointLog) isWhole() bool { return l.live.hasEnd && !l.saved.End.Before(l.live.End) }
+
+// extentJob is the work for one extent.
+type extentJob struct {
+	log *pointLog
+	points.Range
+	// replaces means that the point has these batches already, in extents that are small or lost.
+	replaces bool
+	wait     func() (packedBatches, error)
+}
+
+// packedBatches is an extent that has yet to be stored.
+type packedBatches struct {
+	logcopy.Log
+	data  []byte
+	plain int64
+}
+
+// saveTopics fails only if the attempt has to end.
+func (a *attempt) saveTopics(ctx context.Context, cut *view) error {
+	before := make(map[logcopy.Key]*points.Log, len(a.logs))
+	for _, l := range a.logs {
+		before[l.Key] = l
+	}
+	a.logs = nil
+	if len(cut.logs) == 0 {
+		return nil
+	}
+	env, every := a.scheduler.env, cmp.Or(a.note.Policy.Every, a.Every)
+	u := &logUpload{logReader: logReader{logcopy.NewSource(a.system), a.system, env}, writer: &a.writer, until: env.Boot() + every/2}
+	for _, key := range cut.logs {
+		saved := cmp.Or(before[key], &points.Log{Log: logcopy.Log{Key: key}})
+		a.logs = append(a.logs, saved)
+		u.logs = append(u.logs, &pointLog{saved: saved, live: liveLog{Log: logcopy.Log{Key: key}}})
+		u.extents += len(saved.Extents)
+	}
+	first := int(a.token % uint64(len(u.logs))) // if the time is too short, it isn't always the same logs that wait
+	u.logs = slices.Concat(u.logs[first:], u.logs[:first])
+	return u.run(ctx, a.note.Logs.Lost)
+}
+
+func (u *logUpload) run(ctx context.Context, lost map[string]uint64) error {
+	lives := make([]*liveLog, len(u.logs))
+	for i, l := range u.logs {
+		lives[i] = &l.live
+	}
+	u.askForEnds(ctx, lives, u.until)
+	isLost := func(e points.LogExtent) bool { return lost[e.Object] != 0 }
+	if err := u.work(ctx, u.replacements(isLost)); err != nil {
+		return err
+	}
+	isAwaited := func(l *pointLog) bool { return !l.isWhole() && !l.live.isHopeless() }
+	err := u.work(ctx, u.additions())
+	for until := min(u.env.Boot()+patience, u.until); err == nil && slices.ContainsFunc(u.logs, isAwaited) && u.mayRetry(ctx, until); {
+		u.askForEnds(ctx, lives, until)
+		err = u.work(ctx, u.additions())
+	}
+	if err != nil {
+		return err
+	}
+	for _, l := range u.logs {
+		l.conclude(isLost)
+	}
+	return u.work(ctx, u.joins())
+}
+
+// conclude forgets what the live log has removed, and notes whether the saved one is short. If a lost extent couldn't be
+// replaced, the saved log has to end before it.
+func (l *pointLog) conclude(isLost func(points.LogExtent) bool) {
+	if l.saved.End == l.live.End { // only this proves that the start belongs to the saved history
+		l.saved.Trim(l.live.Start)
+	}
+	if i := slices.IndexFunc(l.saved.Extents, isLost); i >= 0 {
+		l.saved.Truncate(i)
+	}
+	l.saved.Short, l.saved.Missing = "", 0
+	if !l.isWhole() {
+		l.saved.MarkShort(l.live.Log, oneLine(cmp.Or(l.live.err, errNoTime)))
+	}
+}
+
+func (u *logUpload) replacements(isLost func(points.LogExtent) bool) (jobs []extentJob) {
+	for _, l := range u.logs {
+		for i, e := range l.saved.Extents {
+			if isLost(e) && l.live.hasEnd {
+				jobs = append(jobs, extentJob{log: l, Range: l.saved.RangeOf(i), replaces: true})
+			}
+		}
+	}
+	return jobs
+}
+
+// additions returns a job for each log that has new batches. The topics that lack the fewest events come first, so the
+// long first upload of one topic doesn't make the others short.
+func (u *logUpload) additions() (jobs []extentJob) {
+	lacking := map[string]uint64{}
+	for _, l := range u.logs {
+		if l.live.hasEnd && !l.isWhole() && !l.live.isHopeless() {
+			jobs = append(jobs, l.addition())
+			lacking[l.saved.Topic] += l.saved.Lacks(l.live.Log)
+		}
+	}
+	slices.SortStableFunc(jobs, func(a, b extentJob) int {
+		x, y := a.log.saved.Topic, b.log.saved.Topic
+		return cmp.Or(cmp.Compare(lacking[x], lacking[y]), cmp.Compare(x, y))
+	})
+	return jobs
+}
+
+func (l *pointLog) addition() extentJob {
+	return extentJob{log: l, Range: points.Range{After: l.saved.End, Through: l.live.End}}
+}
+
+func (u *logUpload) joins() (jobs []extentJob) {
+	for _, l := range u.logs {
+		if !l.live.hasEnd {
+			continue
+		}
+		for _, r := range l.saved.Joinable(len(u.logs)) {
+			jobs = append(jobs, extentJob{log: l, Range: r, replaces: true})
+		}
+	}
+	return jobs
+}
+
+// work does jobs in their order until the time is up. A log's addition is repeated until that log is whole or fails.
+func (u *logUpload) work(ctx context.Context, jobs []extentJob) error {
+	var running []extentJob
+	begin := func(j extentJob) {
+		switch key := j.log.saved.Key; {
+		case u.env.Boot() >= u.until:
+		case !j.replaces && u.extents >= points.MaxLogExtents:
+			j.log.live.err = errTooManyExtents
+		default:
+			wanted, replaces := j.Range, j.replaces
+			j.wait = live.Ahead(u.system, func() (packedBatches, error) { return u.read(ctx, key, wanted, replaces) })
+			running = append(running, j)
+		}
+	}
+	for ctx.Err() == nil {
+		for ; len(jobs) > 0 && len(running) < extentsAtOnce; jobs = jobs[1:] {
+			begin(jobs[0])
+		}
+		if len(running) == 0 {
+			return nil
+		}
+		j := running[0]
+		running = slices.Delete(running, 0, 1)
+		batches, failure := j.wait()
+		if !j.replaces {
+			j.log.live.err = failure
+		}
+		if failure != nil {
+			continue
+		}
+		if !j.replaces && batches.End.Before(j.Through) {
+			begin(extentJob{log: j.log, Range: points.Range{After: batches.End, Through: j.Through}})
+		}
+		if err := u.store(ctx, j, batches); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// read returns the first batches of a range. If it has any when a request fails, it returns those.
+func (u *logUpload) read(ctx context.Context, key logcopy.Key, r points.Range, replaces bool) (out packedBatches, _ error) {
+	limit := points.ExtentBytes
+	if replaces { // the range must fit, and its extents have ended a little above that size
+		limit *= 2
+	}
+	var plain []byte
+	out.Start, out.End = r.After, r.After
+	for out.End.Before(r.Through) && len(plain) < limit && (len(plain) == 0 || u.env.Boot() < u.until) {
+		piece, err := u.Read(ctx, key, out.End, r.Through)
+		if err != nil && len(plain) == 0 {
+			return out, err
+		}
+		if err != nil || piece.From != out.End && len(plain) > 0 {
+			break
+		}
+		out.Add(piece)
+		plain = piece.AppendTo(plain)
+	}
+	out.plain = int64(len(plain))
+	packed, err := u.writer.Recipients.Pack(nil, plain)
+	out.data = packed
+	return out, err
+}
+
+// store adds the result of a job to its log. The batches begin at the live log's start if that log no longer contains the
+// position that the job has asked for.
+func (u *logUpload) store(ctx context.Context, j extentJob, batches packedBatches) error {
+	saved := j.log.saved
+	switch {
+	case !j.replaces && batches.Start != saved.End:
+		saved.Reset(batches.Start)
+	case !j.replaces:
+	case batches.End != j.Through || batches.Start.Before(j.After) || !saved.Start.Before(j.Through):
+		return nil // they are other batches than those of the old extents, or no longer needed
+	case batches.Start != j.After:
+		saved.Trim(batches.Start)
+	}
+	if batches.plain == 0 {
+		return nil
+	}
+	extent, err := u.writer.AddOfTopic(ctx, saved.TopicID, batches.data, batches.plain)
+	if err != nil {
+		return err
+	}
+	u.extents++
+	saved.Put(batches.Start, points.LogExtent{Extent: extent, End: batches.End, Bytes: batches.Bytes, Joins: j.Joins})
+	return nil
+}

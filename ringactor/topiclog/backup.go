@@ -1,0 +1,76 @@
+package topiclog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+)
+
+// describeTimeout is short, because a backup has other logs to save while a leader is silent.
+const describeTimeout = 2 * time.Second
+
+func init() {
+	logcopy.NewSource = func(system *actor.ActorSystem) logcopy.Source { return backupSource{newClient(system)} }
+}
+
+// backupSource reads logs from their leaders.
+type backupSource struct{ client *Client }
+
+// Describe implements [logcopy.Source].
+func (s backupSource) Describe(ctx context.Context, key logcopy.Key) (logcopy.Log, error) {
+	answer, err := s.ask(ctx, key, &logpb.Export{}, describeTimeout)
+	if err != nil {
+		return logcopy.Log{}, err
+	}
+	return logcopy.Log{Key: key, Start: logcopy.Position(answer.Start.Position()), End: logcopy.Position(answer.End.Position()), Bytes: answer.Bytes}, nil
+}
+
+// Read implements [logcopy.Source].
+func (s backupSource) Read(ctx context.Context, key logcopy.Key, after, through logcopy.Position) (logcopy.Piece, error) {
+	export := &logpb.Export{After: logpb.MarkOf(topic.Position(after)), Through: logpb.MarkOf(topic.Position(through))}
+	answer, err := s.ask(ctx, key, export, dispatch.AttemptTimeout)
+	if err != nil {
+		return logcopy.Piece{}, err
+	}
+	piece := logcopy.Piece{From: logcopy.Position(answer.At.Position()), Batches: make([]logcopy.Batch, len(answer.Batches))}
+	for i, b := range answer.Batches {
+		piece.Batches[i] = logcopy.Batch{
+			Epoch: b.Epoch, Offset: b.Offset, Time: b.Time, Writer: b.Writer, Sequence: b.Sequence,
+			Count: b.Count, Events: b.Events, Compressed: b.Compressed, Skip: b.Skip,
+		}
+	}
+	if len(piece.Batches) == 0 && piece.From.Before(through) {
+		return logcopy.Piece{}, errors.New("its leader has sent no batch")
+	}
+	return piece, piece.Check()
+}
+
+func (s backupSource) ask(ctx context.Context, key logcopy.Key, export *logpb.Export, timeout time.Duration) (answer *logpb.Answer, _ error) {
+	if err := s.client.ready(); err != nil {
+		return nil, err
+	}
+	c := s.client.newCall(dispatch.Name{Topic: key.Topic, Partition: key.Partition}, timeout)
+	err := c.findRoute(ctx)
+	if err == nil && c.route.Key.TopicID != key.TopicID { // the backup's metadata may be newer than this node's
+		c.route, err = c.refresh(ctx)
+	}
+	if err == nil && c.route.Key.TopicID != key.TopicID {
+		err = dispatch.ErrDeleted
+	}
+	if err == nil {
+		answer, err = c.ask(ctx, &logpb.Request{Export: export})
+	}
+	if errors.Is(err, partition.ErrNotFound) || errors.Is(err, partition.ErrInvalid) || dispatch.ReasonOf(err) == logpb.ReasonDamaged {
+		return nil, fmt.Errorf("%w: %w", logcopy.ErrLasting, err)
+	}
+	return answer, err
+}
