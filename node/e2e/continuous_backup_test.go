@@ -44,6 +44,17 @@ const (
 	witnessCents  = 7
 )
 
+// useStore gives the processes of a test the credentials for startStore.
+func useStore(t *testing.T) {
+	if _, err := exec.LookPath("weed"); err != nil { // of SeaweedFS
+		skipOutsideCI(t, "%v", err)
+	}
+	t.Setenv("AWS_ACCESS_KEY_ID", storeKey)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", storeSecret)
+	t.Setenv("AWS_SESSION_TOKEN", "")
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", filepath.Join(t.TempDir(), "none"))
+}
+
 // startStore runs SeaweedFS on loopback with the bucket "backups". It returns the URL of a proxy, which
 // fails while down is set, and answers like S3 for an archived object if a path ends with archived.
 func startStore(c *cluster, down *atomic.Bool, archived *atomic.Pointer[string]) string {
@@ -102,17 +113,12 @@ type savedBank struct {
 // TestContinuousBackup lets the bank write encrypted restore points to an S3 store, while its nodes are
 // killed and partitions split. Each point that is kept has all the money, and all that was acknowledged.
 func TestContinuousBackup(t *testing.T) {
-	if _, err := exec.LookPath("weed"); err != nil { // of SeaweedFS
-		skipOutsideCI(t, "%v", err)
-	}
+	useStore(t)
 	bank := filepath.Join(t.TempDir(), "bank")
 	if _, err := stdoutOf("go", "build", "-o", bank, "-overlay", slowSplits(t), modulePath+"/node/examples/bank"); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("AWS_ACCESS_KEY_ID", storeKey)
-	t.Setenv("AWS_SECRET_ACCESS_KEY", storeSecret)
-	t.Setenv("AWS_SESSION_TOKEN", "")
-	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", filepath.Join(t.TempDir(), "none"))
+
 	b := &savedBank{example: newExampleOf(t, bank)}
 	b.to = "s3://backups/bank?region=us-east-1&endpoint=" + startStore(b.cluster, &b.down, &b.archived)
 	public := strings.TrimSpace(b.offline("backup", "keygen", "key"))

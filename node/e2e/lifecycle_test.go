@@ -5,6 +5,8 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"os"
+	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -208,6 +210,7 @@ func (l *lifecycle) endFinding(cause client.Cause, command ...string) {
 func (l *lifecycle) destroyAndRestore() {
 	kept := l.load.progress()
 	l.split(7)
+	l.operate("topics", "update", "consumed", "--set", "log.backup=true") // its surviving copies must win
 	l.operate("backup", "save", "backup")
 	l.load.expectOutage(kept)
 	for _, m := range l.members {
@@ -215,7 +218,12 @@ func (l *lifecycle) destroyAndRestore() {
 		m.wipeExceptEvents()
 	}
 	l.operate("backup", "inspect", "backup")
-	l.operate("backup", "restore", "backup", "--config", l.members[0].config)
+	restore := exec.CommandContext(l.t.Context(), l.programs.node, "backup", "restore", "backup", "--config", l.members[0].config)
+	restore.Dir = l.dir
+	restore.Env = append(os.Environ(), "RIVVEN_LOGS_TOPICS=consumed", "RIVVEN_LOGS_DIR=consumed") // the stock program doesn't know the app's folder
+	if out, err := restore.CombinedOutput(); err != nil {
+		l.t.Fatalf("backup restore: %v\n%s", err, out)
+	}
 	l.nodes, l.lacksAppData = 1, true
 	l.start(l.members[0])
 	l.ready(l.members[0])

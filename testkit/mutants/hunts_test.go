@@ -22,6 +22,7 @@ var huntingTests = map[string]string{
 	"gaps":            "TestGaps",
 	"holds":           "TestTransactionsWaitForAHold",
 	"indexes":         "TestIndexes",
+	"logbackups":      "TestLogBackups",
 	"ordinary":        "TestOrdinary",
 	"overload":        "TestOverload",
 	"partitionactors": "TestPartitionActorsRunOnlyWhereTheyWork",

@@ -79,5 +79,12 @@ func ReadPoint(b node.Bucket, p points.Point, keys packing.Keys) error {
 			}
 		}
 	}
+	for _, l := range r.Logs {
+		for _, err := range r.Pieces(ctx, l, nil) {
+			if err != nil {
+				return err
+			}
+		}
+	}
 	return nil
 }
