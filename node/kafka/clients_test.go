@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,6 +32,7 @@ func TestClients(t *testing.T) {
 		"PipelineKeepsOrder": pipelineKeepsOrder, "RepeatsAreStoredOnce": repeatsAreStoredOnce, "SequencesWrap": sequencesWrap, "EpochsFence": epochsFence,
 		"TooLarge": tooLarge, "FetchLimits": fetchLimits, "FetchWaits": fetchWaits, "Offsets": offsets,
 		"Administration": administration, "HiddenTopics": hiddenTopics,
+		"ManySmallTopics": manySmallTopics, "FetchGathers": fetchGathers, "FutureHasNoOffset": futureHasNoOffset,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := *shared
@@ -287,6 +289,53 @@ func fetchWaits(c *cluster) {
 	}
 }
 
+// Several appends to one partition make up min_bytes together.
+func fetchGathers(c *cluster) {
+	const count = 10
+	c.create("r-gathers", 1)
+	batch := kafka.Batch(nil, strings.Repeat("x", 1000))
+	producer, consumer, r := c.dial(0), c.dial(1), fetchRequest("r-gathers", 0)
+	r.MaxWaitMillis, r.MinBytes = 30_000, count*1000
+	consumer.send(r)
+	for range count {
+		wantCode(c.t, "produce", producer.produce("r-gathers", 0, batch).ErrorCode, nil)
+	}
+	answer := consumer.receive(r).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &answer, kgo.DefaultDecompressor(), nil)
+	if got.Err != nil || len(got.Records) != count || next != count {
+		c.t.Errorf("the answer has %d records up to offset %d, want %d; error %v", len(got.Records), next, count, got.Err)
+	}
+}
+
+// A topic with one tiny batch has the most entries for its bytes.
+func manySmallTopics(c *cluster) {
+	c.create("r", 1)
+	request := kafka.Produce("r", 0, kafka.Batch(nil, ""))
+	request.Topics = slices.Repeat(request.Topics, 200)
+	for _, t := range c.dial(0).ask(request).(*kmsg.ProduceResponse).Topics {
+		wantCode(c.t, "produce", t.Partitions[0].ErrorCode, nil)
+	}
+}
+
+// Events that arrive during the search are still too early.
+func futureHasNoOffset(c *cluster) {
+	c.create("r-future", 1)
+	producer, w := c.dial(0), c.dial(1)
+	for range 200 {
+		producer.send(kafka.Produce("r-future", 0, kafka.Batch(nil, "a")))
+		if got := w.listOffset("r-future", time.Now().Add(time.Hour).UnixMilli()); got.ErrorCode != 0 || got.Offset != -1 {
+			c.t.Fatalf("ListOffsets in an hour: %+v", got)
+		}
+	}
+}
+
+func (w wire) listOffset(name string, millis int64) kmsg.ListOffsetsResponseTopicPartition {
+	w.t.Helper()
+	return w.ask(&kmsg.ListOffsetsRequest{Version: 5, Topics: []kmsg.ListOffsetsRequestTopic{
+		{Topic: name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: millis}}},
+	}}).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+}
+
 func offsets(c *cluster) {
 	c.create("r-offsets", 1)
 	w := c.dial(0)
@@ -304,9 +353,7 @@ func offsets(c *cluster) {
 	}
 	wantCode(c.t, "a missing partition", w.fetch(fetchRequest("r-offsets", 2, 0))[1].ErrorCode, kerr.UnknownTopicOrPartition)
 	for millis, want := range map[int64]int64{-2: 2, -1: 5, 0: 2, time.Now().Add(time.Hour).UnixMilli(): -1} {
-		got := w.ask(&kmsg.ListOffsetsRequest{Version: 5, Topics: []kmsg.ListOffsetsRequestTopic{
-			{Topic: "r-offsets", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: millis}}},
-		}}).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+		got := w.listOffset("r-offsets", millis)
 		if got.ErrorCode != 0 || got.Offset != want {
 			c.t.Errorf("ListOffsets at %d: %+v, want offset %d", millis, got, want)
 		}

@@ -35,7 +35,7 @@ type slot struct {
 	offset   uint64
 	maxBytes int
 	answer   *kmsg.FetchResponseTopicPartition
-	// isSettled means that the answer has events or an error, or that nothing more can be done for it in this request.
+	// isSettled means that nothing more can be done for the partition in this request.
 	isSettled bool
 	// tail is where the request waits for the partition's next event, or nil.
 	tail *tail
@@ -93,8 +93,8 @@ func (c *call) fetch(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	}
 	c.answerSize = f.entryBytes + f.size
 	for _, s := range f.slots {
-		if batches := s.answer.RecordBatches; len(batches) > 0 {
-			c.answerParts = append(c.answerParts, batches)
+		if s.hasEvents() {
+			c.answerParts = append(c.answerParts, s.answer.RecordBatches)
 		}
 	}
 }
@@ -135,8 +135,16 @@ func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	}
 }
 
+// fail leaves the error to the next request if the slot has events, because a client would drop them.
 func (f *fetching) fail(s *slot, err error) {
-	s.answer.ErrorCode = codeOf(err, kerr.NotLeaderForPartition)
+	if !s.hasEvents() {
+		s.answer.ErrorCode = codeOf(err, kerr.NotLeaderForPartition)
+	}
+	f.settle(s)
+}
+
+// settle ends the work on a slot, and has the request answered without further waiting.
+func (f *fetching) settle(s *slot) {
 	s.isSettled = true
 	f.isUrgent = true
 }
@@ -254,32 +262,37 @@ func withOverhead(maxBytes int) int { return maxBytes + maxBytes/4 }
 // memoryFor counts events twice, because encoding the answer copies them.
 func memoryFor(size int) int { return 2 * bufferCost(size) }
 
-// add puts a page into the answer if there is room, and has a tail wait after it if it reaches the end of the log.
+// add puts a page into the answer if there is room. If the page reaches the end of the log, the slot waits for more
+// events, which count towards min_bytes too.
 func (f *fetching) add(s *slot, p *page) {
 	s.setBounds(p.start, p.end)
 	size := f.size + len(p.batches)
+	isSlotFull := s.hasEvents() && len(s.answer.RecordBatches)+len(p.batches) > withOverhead(s.maxBytes)
 	switch {
 	case p.count == 0:
-		if f.tails.begin(s.key, s.offset, s.maxBytes, p.start) {
-			f.signal() // the next round joins the tail
-		} else {
-			s.isSettled = true
-		}
-	case f.size > 0 && size > f.maxBytes:
-		s.isSettled = true
-		f.isUrgent = true
+		f.awaitMore(s, p.start)
+	case isSlotFull, f.size > 0 && size > f.maxBytes:
+		f.settle(s)
 	case memoryFor(size) > allowance && !f.answerMemory.tryGrow(memoryFor(size)):
 		f.lacked = max(f.lacked, len(p.batches), withOverhead(s.maxBytes))
 	default:
 		f.size = size
-		s.answer.RecordBatches = p.batches
-		s.isSettled = true
+		s.take(p)
 		f.meters.fetchedRecords.Add(uint64(p.count))
 		if p.next >= p.end {
-			f.tails.begin(s.key, p.next, s.maxBytes, p.start)
+			f.awaitMore(s, p.start)
 		} else {
-			f.isUrgent = true // waiting for min_bytes would only keep the client from the rest
+			f.settle(s) // waiting for min_bytes would only keep the client from the rest
 		}
+	}
+}
+
+// awaitMore has a tail wait at the slot's offset. start is the first offset of the log.
+func (f *fetching) awaitMore(s *slot, start uint64) {
+	if f.tails.begin(s.key, s.offset, s.maxBytes, start) {
+		f.signal() // the next round joins the tail
+	} else {
+		s.isSettled = true
 	}
 }
 
@@ -289,6 +302,17 @@ func (f *fetching) signal() {
 	case f.wake <- struct{}{}:
 	default:
 	}
+}
+
+func (s *slot) hasEvents() bool { return len(s.answer.RecordBatches) > 0 }
+
+func (s *slot) take(p *page) {
+	if s.hasEvents() {
+		s.answer.RecordBatches = append(s.answer.RecordBatches, p.batches...)
+	} else {
+		s.answer.RecordBatches = p.batches
+	}
+	s.offset = p.next
 }
 
 func (s *slot) setBounds(start, end uint64) {

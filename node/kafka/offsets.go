@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 func init() {
@@ -87,14 +87,30 @@ func (c *call) findOffset(ctx context.Context, key topic.Key, millis int64, answ
 	if err != nil {
 		return err
 	}
-	found, err := c.logs.Fetch(ctx, key.Topic, key.Partition, at, 1, 0)
-	if errors.Is(err, partition.ErrCursorLost) { // it has just expired
-		return kerr.NotLeaderForPartition
-	}
-	if len(found.Events) > 0 {
-		answer.Offset, answer.Timestamp = int64(found.Events[0].Offset), found.Events[0].Time.UnixMilli()
+	first, err := firstReadable(at, func(from topiclog.Cursor) (topiclog.Page, error) {
+		return c.logs.Fetch(ctx, key.Topic, key.Partition, from, 1, 0)
+	})
+	if first != nil && first.Time.UnixMilli() >= millis { // it may have been appended after the search
+		answer.Offset, answer.Timestamp = int64(first.Offset), first.Time.UnixMilli()
 	}
 	return err
+}
+
+// firstReadable goes past events that have just expired, or whose loss was accepted. It returns nil at the end of the log.
+func firstReadable(at topiclog.Cursor, fetch func(topiclog.Cursor) (topiclog.Page, error)) (*topiclog.Event, error) {
+	for {
+		found, err := fetch(at)
+		lost, isLost := errors.AsType[*topiclog.LostError](err)
+		switch {
+		case len(found.Events) > 0:
+			return &found.Events[0], nil
+		case !isLost:
+			return nil, err
+		case lost.Next.Offset <= at.Offset: // the log has been replaced since the search
+			return nil, kerr.NotLeaderForPartition
+		}
+		at = lost.Next
+	}
 }
 
 func (c *call) deleteRecords(r *kmsg.DeleteRecordsRequest, out *kmsg.DeleteRecordsResponse) {

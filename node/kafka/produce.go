@@ -68,7 +68,7 @@ type receipt struct {
 
 func (c *call) readProduce(f *frame) (answer func() kmsg.Response, _ error) {
 	p := &production{call: c, response: &kmsg.ProduceResponse{Version: c.version}}
-	p.entriesLeft = min(f.left/batchHeaderBytes+8, maxEntries)
+	p.entriesLeft = min(2*(f.left/batchHeaderBytes)+8, maxEntries) // each batch may have a topic of its own
 	buffer := bufferCost(min(f.left, maxBatchBytes))
 	f.fail(c.claimRequest(callCost + buffer + p.entriesLeft*entryCost))
 	p.readOptions(f)
@@ -115,7 +115,7 @@ func (p *production) readOptions(f *frame) {
 func (p *production) count(f *frame) int {
 	count := max(int(f.int32()), 0)
 	if count > p.entriesLeft {
-		f.fail(violate(tooLarge, "Produce has more topics and partitions than batches, or more than %d", maxEntries))
+		f.fail(violate(tooLarge, "Produce has topics or partitions without batches, or more than %d in all", maxEntries))
 		return 0
 	}
 	p.entries += count
