@@ -80,12 +80,14 @@ func (c *call) createTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic,
 	cfg.Partitions = cmp.Or(max(int(t.NumPartitions), 0), c.Node.Config().Kafka.CreatePartitions, 1)
 	cfg.ReplicationFactor = max(int(t.ReplicationFactor), 0)
 	if onlyCheck {
-		if _, err = c.Node.Topics().Describe(ctx, t.Topic); errors.Is(err, partition.ErrNotFound) {
+		_, err = c.Node.Topics().Describe(ctx, t.Topic)
+		if errors.Is(err, partition.ErrNotFound) {
 			return nil
 		}
 		return cmp.Or[error](err, kerr.TopicAlreadyExists)
 	}
-	if err = c.Node.Topics().Create(ctx, t.Topic, cfg); errors.Is(err, partition.ErrInvalid) {
+	err = c.Node.Topics().Create(ctx, t.Topic, cfg)
+	if errors.Is(err, partition.ErrInvalid) {
 		return refuse(kerr.InvalidConfig, "%v", err)
 	}
 	return err
@@ -144,7 +146,8 @@ func (c *call) describeConfigs(r *kmsg.DescribeConfigsRequest, out *kmsg.Describ
 			err = c.forbid(kerr.TopicAuthorizationFailed, wanted.ResourceName)
 		case isTopic:
 			var d topic.Description
-			if d, err = reader.describe(c.ctx, wanted.ResourceName); err == nil {
+			d, err = reader.describe(c.ctx, wanted.ResourceName)
+			if err == nil {
 				configs = topicConfigs(d)
 			}
 		case c.principal.Role == "":

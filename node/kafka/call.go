@@ -107,7 +107,8 @@ func (c *conn) readRequest() error {
 	if err := c.checkHeader(h, f.left); err != nil {
 		return err
 	}
-	if h.clientID = f.string(); f.err != nil {
+	h.clientID = f.string()
+	if f.err != nil {
 		return f.err
 	}
 	c.server.meters.requests[h.key].Add(1)

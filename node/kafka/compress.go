@@ -96,7 +96,8 @@ func (u *unpacker) unpackLZ4(packed []byte) ([]byte, error) {
 func (u *unpacker) unpackZstd(packed []byte) (_ []byte, err error) {
 	if u.zstd == nil {
 		// DecodeAll uses its output as the window, so a frame's own claim about that costs nothing.
-		if u.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true)); err != nil {
+		u.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -114,7 +115,8 @@ func (u *unpacker) unpackSnappy(packed []byte) ([]byte, error) {
 		}
 		end := 4 + int(binary.BigEndian.Uint32(rest))
 		var err error
-		if plain, err = appendSnappyBlock(plain, rest[4:end]); err != nil {
+		plain, err = appendSnappyBlock(plain, rest[4:end])
+		if err != nil {
 			return nil, err
 		}
 		rest = rest[end:]

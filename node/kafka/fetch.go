@@ -108,15 +108,14 @@ func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	}
 	f.slots = make([]slot, 0, count)
 	for _, t := range r.Topics {
-		var refusal error
+		lookup := topicLookup{server: f.server, name: t.Topic}
 		if f.isRedirecting.Load() {
-			refusal = errRedirected
-		} else if !f.principal.Role.MayConsume(t.Topic) {
-			refusal = f.forbid(kerr.TopicAuthorizationFailed, t.Topic)
+			lookup.err = errRedirected
+		} else {
+			lookup.err = f.checkConsume(t.Topic)
 		}
 		answers := make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
 		out.Topics = append(out.Topics, kmsg.FetchResponseTopic{Topic: t.Topic, Partitions: answers})
-		lookup := topicLookup{server: f.server, name: t.Topic, err: refusal}
 		for i, p := range t.Partitions {
 			answers[i] = kmsg.FetchResponseTopicPartition{
 				Partition: p.Partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, PreferredReadReplica: -1,

@@ -95,7 +95,8 @@ var errNoRoomForAnswer = errors.New("the node has no memory for the answer")
 
 func (c *call) joinGroup(r *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) {
 	out.Generation, out.MemberID, out.Protocol = -1, r.MemberID, new("")
-	if out.ErrorCode = groupCode(c.checkRebalance(r.Group)); out.ErrorCode != 0 {
+	out.ErrorCode = groupCode(c.checkRebalance(r.Group))
+	if out.ErrorCode != 0 {
 		return
 	}
 	j := kafkagroups.Join{
@@ -114,7 +115,8 @@ func (c *call) joinGroup(r *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) 
 		j.Subscription = hashTopics(r.Protocols[0].Metadata)
 	}
 	a, err := c.groups.Join(c.ctx, r.Group, j)
-	if out.ErrorCode = groupCode(err); a.GetMember() != "" {
+	out.ErrorCode = groupCode(err)
+	if a.GetMember() != "" {
 		out.MemberID = a.Member
 	}
 	if err != nil {
@@ -137,7 +139,8 @@ func hashTopics(metadata []byte) (sum uint64) {
 }
 
 func (c *call) syncGroup(r *kmsg.SyncGroupRequest, out *kmsg.SyncGroupResponse) {
-	if out.ErrorCode = groupCode(c.checkRebalance(r.Group)); out.ErrorCode != 0 {
+	out.ErrorCode = groupCode(c.checkRebalance(r.Group))
+	if out.ErrorCode != 0 {
 		return
 	}
 	s := &groupspb.Sync{Caller: callerOf(r.MemberID, r.InstanceID, r.Generation)}
@@ -157,7 +160,8 @@ func (c *call) heartbeat(r *kmsg.HeartbeatRequest, out *kmsg.HeartbeatResponse) 
 }
 
 func (c *call) leaveGroup(r *kmsg.LeaveGroupRequest, out *kmsg.LeaveGroupResponse) {
-	if out.ErrorCode = groupCode(c.checkGroup(r.Group)); out.ErrorCode != 0 {
+	out.ErrorCode = groupCode(c.checkGroup(r.Group))
+	if out.ErrorCode != 0 {
 		return
 	}
 	leavers := r.Members

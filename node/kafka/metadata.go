@@ -28,11 +28,9 @@ const (
 )
 
 func (c *call) findCoordinator(r *kmsg.FindCoordinatorRequest, out *kmsg.FindCoordinatorResponse) {
-	var err error
-	if r.CoordinatorType != 0 {
-		err = errTransactions
-	} else if !c.principal.Role.MayUseGroup(r.CoordinatorKey) {
-		err = c.forbid(kerr.GroupAuthorizationFailed, r.CoordinatorKey)
+	err := errTransactions
+	if r.CoordinatorType == 0 {
+		err = c.checkGroup(r.CoordinatorKey)
 	}
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = codeOf(err, nil), messageOf(err)

@@ -39,15 +39,14 @@ func (c *call) listOffsets(r *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResp
 	defer cancel()
 	var jobs []func()
 	for _, t := range r.Topics {
-		var refusal error
+		lookup := topicLookup{server: c.server, name: t.Topic}
 		if c.isRedirecting.Load() {
-			refusal = errRedirected
+			lookup.err = errRedirected
 		} else if !c.mayDescribe(t.Topic) {
-			refusal = c.forbid(kerr.TopicAuthorizationFailed, t.Topic)
+			lookup.err = c.forbid(kerr.TopicAuthorizationFailed, t.Topic)
 		}
 		answers := make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
 		out.Topics = append(out.Topics, kmsg.ListOffsetsResponseTopic{Topic: t.Topic, Partitions: answers})
-		lookup := topicLookup{server: c.server, name: t.Topic, err: refusal}
 		for i, p := range t.Partitions {
 			info, err := lookup.find(ctx, p.Partition)
 			answer := &answers[i]
@@ -156,7 +155,8 @@ func (c *call) trim(ctx context.Context, key topic.Key, before int64) (int64, er
 	default:
 		end.Epoch, end.Offset = 0, uint64(before)
 	}
-	if start, err = c.logs.Trim(ctx, key.Topic, key.Partition, end); err != nil {
+	start, err = c.logs.Trim(ctx, key.Topic, key.Partition, end)
+	if err != nil {
 		return -1, err
 	}
 	return int64(start.Offset), nil

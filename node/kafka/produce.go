@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -194,7 +193,8 @@ func (p *production) fill(a *appending, t *topicInfo, raw []byte) error {
 			return p.ctx.Err()
 		}
 		defer func() { p.unpackers <- u }()
-		if plain, err = u.unpack(codec, plain); err != nil {
+		plain, err = u.unpack(codec, plain)
+		if err != nil {
 			return err
 		}
 	}
@@ -237,10 +237,10 @@ func (p *production) answer() kmsg.Response {
 }
 
 func setProduceError(answer *kmsg.ProduceResponseTopicPartition, err error) {
-	var passing *kerr.Error
+	passing := kerr.NotLeaderForPartition
 	if errors.Is(err, partition.ErrBusy) { // the client needn't look for another leader
 		passing = kerr.NotEnoughReplicas
 	}
-	answer.ErrorCode = codeOf(err, cmp.Or(passing, kerr.NotLeaderForPartition))
+	answer.ErrorCode = codeOf(err, passing)
 	answer.ErrorMessage = messageOf(err)
 }

@@ -241,7 +241,8 @@ func (c *Client) Commit(ctx context.Context, group string, who *groupspb.Caller,
 	}
 	_, err := c.ask(ctx, group, commit)
 	if errors.Is(err, NoSuchGroup) {
-		if err = c.admit(ctx, &groupspb.Admit{Group: group}); err == nil {
+		err = c.admit(ctx, &groupspb.Admit{Group: group})
+		if err == nil {
 			_, err = c.ask(ctx, group, &groupspb.Commit{Caller: who, Topics: topics, MayCreate: true})
 		}
 	}
@@ -273,7 +274,8 @@ func (c *Client) Offsets(ctx context.Context, group string, topics []string, vis
 				return err
 			}
 		}
-		if from = a.Next; from == "" {
+		from = a.Next
+		if from == "" {
 			return nil
 		}
 	}

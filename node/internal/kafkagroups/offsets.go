@@ -85,7 +85,8 @@ func (g group) readOffsets(r *groupspb.ReadOffsets) *groupspb.Answer {
 	var last *groupspb.TopicOffsets
 	for _, wanted := range topics {
 		for name, stored := range g.offsetsIn(wanted, r.From) {
-			if bytes += len(name) + len(stored.TopicId) + len(stored.Metadata); bytes > pageBytes {
+			bytes += len(name) + len(stored.TopicId) + len(stored.Metadata)
+			if bytes > pageBytes {
 				a.Next = name
 				return a
 			}
@@ -104,7 +105,8 @@ func (g group) readOffsets(r *groupspb.ReadOffsets) *groupspb.Answer {
 func (g group) forgetTopic(f *groupspb.ForgetTopic) {
 	bytes := 0
 	for name, stored := range g.offsetsIn(f.Topic, "") {
-		if bytes += len(name) + len(stored.Metadata); bytes > 2*pageBytes {
+		bytes += len(name) + len(stored.Metadata)
+		if bytes > 2*pageBytes {
 			return
 		}
 		if stored.TopicId == f.TopicId {
