@@ -21,7 +21,7 @@ func rewrite(page string, tables []table, measured map[string][]runner.Row, mach
 			continue
 		}
 		for _, c := range t.columns {
-			if !slices.ContainsFunc(measured[t.name], func(r runner.Row) bool { return r.System == c.system }) {
+			if c != dragonboat && !slices.ContainsFunc(measured[t.name], func(r runner.Row) bool { return r.System == c.system }) {
 				return "", fmt.Errorf("the table %s has no figure for %s; is it installed?", t.name, c.system)
 			}
 		}

@@ -17,6 +17,8 @@ var (
 	ours      = column{"rivven", "rivven"}
 	jetStream = column{"nats", "JetStream"}
 	etcd      = column{"etcd", "etcd"}
+	// dragonboat needs a separate build. Without it, its column stays empty.
+	dragonboat = column{"dragonboat", "dragonboat"}
 )
 
 var tables = []table{
@@ -71,13 +73,16 @@ var tables = []table{
 		{name: "keyed/256/16k/retention", title: "events through 256 partitions"},
 		{name: "keyed/256/steady/retention", title: "median time to the handler", syncs: "syncs of logs for 1,000 of those events"},
 	}},
-	{"raft", "raft --quick", []column{ours, etcd, {"hashicorp", "hashicorp/raft"}}, []line{
+	{"raft", "raft --quick", []column{ours, dragonboat, {"hashicorp", "hashicorp/raft"}, etcd}, []line{
 		{name: "propose/1", title: "one proposer"},
 		{name: "propose/64", title: "64 proposers", bar: "Raft with an empty state machine"},
 		{name: "propose/1024", title: "1,024 proposers"},
 		{name: "failover", title: "the leader is killed"},
 		{name: "failover/cut", title: "the leader goes silent"},
 		{name: "catchup/100MB", title: "catching up 100 MB"},
+	}},
+	{"kv", "kv --for 1s", []column{ours, etcd}, []line{
+		{name: "put/64", title: "64 callers write keys"},
 	}},
 	{"swim", "swim --quick", []column{ours, {"memberlist", "memberlist"}, {"rivven-equal-timers", "rivven with memberlist's timers"}}, []line{
 		{name: "detect-first/N=100", title: "the first member notices a death"},
