@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 const (
@@ -46,6 +47,13 @@ func (b *buffer) clear() { b.rest = topiclog.Page{} }
 func (b *buffer) fetchBytes(share int) int {
 	size := int64(max(b.meanBytes, 1))
 	return int(int64(share) * size / (size + eventOverhead))
+}
+
+// isCutShort reports whether a fetch of asked bytes has left events behind only because it expected much smaller ones,
+// as the first fetch does. Another fetch would then give a larger page.
+func (b *buffer) isCutShort(asked, share, pageBytes int) bool {
+	hasMore := b.rest.Next.Offset < b.rest.End.Offset
+	return hasMore && 2*asked < min(b.fetchBytes(share), pageBytes) && !b.fills(storage.MaxEvents, pageBytes)
 }
 
 // fill keeps as many of a page's events as fit into a share of the budget, and at least one.

@@ -246,7 +246,11 @@ func (w *worker) onPage(page topiclog.Page, err error) {
 		w.moveTo(page.Next)
 		return
 	}
+	asked := w.buffer.fetchBytes(w.share())
 	w.buffer.fill(page, w.share())
+	if w.hasFullPages && w.buffer.isCutShort(asked, w.share(), w.pageBytes) {
+		w.buffer.clear() // another fetch costs less than another slow call
+	}
 	w.proceed()
 }
 
