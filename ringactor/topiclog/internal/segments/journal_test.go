@@ -333,6 +333,16 @@ func TestJournalAddsNoSyncs(t *testing.T) {
 	}
 }
 
+// A producer reaches each of many partitions only a few times a second, so every write before the join slows a burst.
+func TestBusyLogJoinsWithItsThirdWrite(t *testing.T) {
+	s := sharing{journal: newJournal(InDirectory("events").(*store).journal, goroutines{}, nil)}
+	for i, want := range []bool{false, false, true} {
+		if got := s.wantsJournal(16); got != want {
+			t.Errorf("write %d wants the journal: %v, want %v", i+1, got, want)
+		}
+	}
+}
+
 func TestDeletedFilesAreNoticedWithAJournal(t *testing.T) {
 	host, s := topic.Host{Node: 1, DataDir: t.TempDir()}, InDirectory("events").(*store)
 	s.journal = OnDisk(nil).(*store).journal
