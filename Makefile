@@ -9,7 +9,7 @@ race: ; go test -tags long -race -timeout 60m ./actors/... ./raftactor/... ./rem
 lint: ; bash .ci/run lint lint_versus
 fuzz: ; bash .ci/fuzz $(FUZZTIME)
 bench: ; go test -run '^$$' -tags long -bench . -benchmem ./...
-sim: ; go test -count=1 -v -timeout 60m ./testkit/worlds -run '^Test(Cluster|Durable|Bank|Topics)$$' -testkit.seeds=150 -testkit.twice
+sim: ; go test -count=1 -v -timeout 60m ./testkit/internal/worlds -run '^Test(Cluster|Durable|Bank|Topics)$$' -testkit.seeds=150 -testkit.twice
 e2e: ; go test -tags long -count=1 -v ./node/e2e -timeout 60m -e2e.kills=$(KILLS)
 proto: ; bash .ci/proto
 mutants: ; go test -count=1 -v -timeout 0 ./testkit/mutants -run '^TestMutants$$' -mutants.all -mutants.folder='$(FOLDER)'

@@ -28,8 +28,8 @@ type rule struct {
 // rules are all the rules for imports. A new package follows those of its folder, and needs none of its own.
 var rules = []rule{
 	// The layers of the module.
-	{"actors", "ours !actors/internal/... !internal/pacing/...", "actors is the seam over protoactor-go, and knows no vocabulary and no subsystem"},
-	{"actors/consensus actors/inspection actors/membership actors/partition actors/live", "ours !actors !actors/internal/... !internal/pacing/... !internal/protoshape !internal/sameerror !internal/text/groupname", "a vocabulary holds messages and their errors, and depends on no other"},
+	{"actors", "ours !internal/pacing/...", "actors is the seam over protoactor-go, and knows no vocabulary and no subsystem"},
+	{"actors/consensus actors/inspection actors/membership actors/partition actors/live", "ours !actors !internal/pacing/... !internal/protoshape !internal/sameerror !internal/text/groupname", "a vocabulary holds messages and their errors, and depends on no other"},
 	{"actors/... internal/...", "ours !actors/... !internal/...", "what everybody may import lies below everybody"},
 	{"raftactor/...", "swimactor/... ringactor/... remote/... node/...", subsystemsMeet},
 	{"swimactor/...", "raftactor/... ringactor/... remote/... node/...", subsystemsMeet},
@@ -65,7 +65,7 @@ var rules = []rule{
 
 	// Pure cores, and seams.
 	{
-		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ringactor/topiclog/internal/writertable ringactor/internal/placement/autoscale ringactor/internal/placement/topicelections ~runs/... ~values/cron ringactor/internal/storage/... ~storage/... ~state/... ~serving/gate ~serving/views ~serving/limits " +
+		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ringactor/topiclog/internal/writertable ringactor/internal/placement/autoscale ringactor/internal/placement/topicelections ringactor/workflow/internal/openwork ~runs/... ~values/cron ringactor/internal/storage/... ~storage/... ~state/... ~serving/gate ~serving/views ~serving/limits " +
 			"~replication/entry ~replication/split raftactor/members raftactor/guard raftactor/elections raftactor/readindex node/internal/slowness internal/leaderrank ringactor/topiclog/internal/schedule",
 		"actors github.com/asynkron/protoactor-go/... go.uber.org/zap/...", "a pure core has no actor, no clock and no log",
 	},
@@ -88,7 +88,7 @@ const (
 
 // testRules are the few that hold in tests, which otherwise may build whole clusters around their package.
 var testRules = []rule{
-	{". actors", "ours !actors/internal/... !actors/live !internal/... !testkit/world !testkit/await", "the lowest layer is tested without those above it"},
+	{". actors", "ours !actors/live !internal/... !testkit/world !testkit/await", "the lowest layer is tested without those above it"},
 	{"ringactor", "actors/live", "its tests run in the harness or in virtual time"},
 }
 

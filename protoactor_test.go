@@ -73,7 +73,7 @@ func TestNewerProtoactor(t *testing.T) {
 
 // Compiling all packages with the copy would take minutes, so the others just must not name what has changed.
 func TestNothingElseDependsOnTheVersionOfProtoactor(t *testing.T) {
-	compiled := []string{"remote/spawn.go", "actors/internal/oneshot/id.go"}
+	compiled := []string{"remote/spawn.go", "actors/next_id.go"}
 	for _, folder := range strings.Fields(strings.ReplaceAll(folders, "/...", ""))[1:] {
 		err := fs.WalkDir(os.DirFS("."), folder, func(path string, _ fs.DirEntry, err error) error {
 			if path == "testkit/versus" { // a module of its own

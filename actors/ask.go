@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-
-	"github.com/hupe1980/rivven-cluster/actors/internal/oneshot"
 )
 
 // ErrTimeout is the error of an ask that got no answer in time. It is protoactor's own error, so that code written for RequestFuture keeps working.
@@ -42,7 +40,7 @@ func AskClass(class Class, ctx actor.Context, pid *actor.PID, msg any, timeout t
 	future := actor.NewFuture(as, -1)
 	var timer Timer
 	var sender *actor.PID
-	sender = oneshot.Register(as, func(answer any) {
+	sender = registerReturnAddress(as, func(answer any) {
 		as.ProcessRegistry.Remove(sender)
 		if _, timedOut := answer.(*askTimeout); !timedOut {
 			timer.Stop()

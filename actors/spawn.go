@@ -2,8 +2,6 @@ package actors
 
 import (
 	"github.com/asynkron/protoactor-go/actor"
-
-	"github.com/hupe1980/rivven-cluster/actors/internal/oneshot"
 )
 
 // Named gives an actor a fixed id, whatever its parent is, so that other nodes find it. protoactor itself would name a child parent/child. Named includes [Gated].
@@ -72,6 +70,3 @@ func (s *System) dispatcherFor(props *actor.Props) actor.Dispatcher {
 	}
 	return s.dispatcher
 }
-
-// NextID returns an id that no process of the system has had, with every supported version of protoactor. Apps don't need it.
-func NextID(as *actor.ActorSystem) string { return oneshot.NextID(as) }

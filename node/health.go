@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
-	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
@@ -25,7 +25,7 @@ const (
 	healthTimeout = 2 * time.Second
 	catchUpTime   = 200 * time.Millisecond
 	// hangsForGood is after how long a restart is the best cure for a partition's server that hangs.
-	hangsForGood = 3 * serving.Patience
+	hangsForGood = 3 * vitals.Patience
 )
 
 // health answers the health checks of a node.
@@ -55,7 +55,7 @@ func (h health) checkLive() error {
 // checkServers fails if the server of a partition has been handling one message for a time.
 func (h health) checkServers(limit time.Duration) error {
 	system := h.node.system
-	for _, group := range serving.PulsesOf(system.ActorSystem).Hanging(limit, system.Env().Boot()) {
+	for _, group := range vitals.PulsesOf(system.ActorSystem).Hanging(limit, system.Env().Boot()) {
 		if _, runs := system.ProcessRegistry.GetLocal(actors.RaftName(group)); runs { // otherwise the node has given the server up
 			return fmt.Errorf("the server of group %s has been hanging for over %v", group, limit)
 		}
@@ -122,7 +122,7 @@ func (h health) readyConditions() []client.Condition {
 
 // missingReplicas says why the node's replicas don't let it be ready, or returns "".
 func (h health) missingReplicas(ctx context.Context) string {
-	if err := h.checkServers(serving.Patience); err != nil {
+	if err := h.checkServers(vitals.Patience); err != nil {
 		return err.Error()
 	}
 	system := h.node.system

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/web/connlimit"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/internal/web/loopback"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/admin"
@@ -84,7 +84,7 @@ func (d *httpServers) serve(bind string, secure *tls.Config, serve func(net.List
 	if err != nil {
 		return "", err
 	}
-	listener = connlimit.Listener(listener, d.metrics)
+	listener = incoming.LimitConnections(listener, d.metrics)
 	address := listener.Addr().String()
 	if secure != nil {
 		listener = tls.NewListener(listener, secure)

@@ -10,7 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/web/connlimit"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
 )
 
@@ -42,7 +42,7 @@ func (r *root) startKafka(actor.Context) error {
 		return fmt.Errorf("kafka.bind_address: %w", err)
 	}
 	address := listener.Addr().String()
-	listener = connlimit.Listener(listener, n.system.Metrics())
+	listener = incoming.LimitConnections(listener, n.system.Metrics())
 	if secure := r.adminTLS(bind); secure != nil {
 		listener = tls.NewListener(listener, secure)
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/node/diagnose"
 	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
 	"github.com/hupe1980/rivven-cluster/node/internal/spool"
@@ -182,7 +182,7 @@ func (n *Node) install(system *actor.ActorSystem) {
 		add = append(add, n.opts.log)
 	}
 	n.system = live.Install(system, add...)
-	system.Extensions.Register(serving.NewPulses())
+	system.Extensions.Register(vitals.NewPulses())
 	n.spoolDiagnostics()
 	if n.opts.tracing != nil || n.system.Tracer() == actors.NoTracer {
 		actors.WithTracer(newTracer(n.opts.tracing, n.cfg.ID))(n.system)

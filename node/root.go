@@ -12,7 +12,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
-	"github.com/hupe1980/rivven-cluster/internal/process/closing"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
@@ -266,7 +265,7 @@ func (r *root) close() {
 		r.remote.Shutdown(false) // it was drained before, or there is no time to drain it
 	}
 	r.node.system.EventStream.Unsubscribe(r.refusals)
-	if !closing.Wait(r.node.System(), stopGrace-time.Second) {
+	if !lifetime.AwaitFiles(r.node.System(), stopGrace-time.Second) {
 		r.log.Warn("some logs of topics are still being closed, so the next start may have to replay their journal")
 	}
 	if err := r.closeCrashNotes(); err != nil {

@@ -5,7 +5,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/process/departure"
+	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 )
 
 const removedProblem = "this node was removed from its group: to join again, start it with an empty data directory"
@@ -19,7 +19,7 @@ func (g *group) drain(from *actor.PID) {
 // reportDrained answers the node once no proposal is open. A replica with open ones gets ticks, so this is called again soon.
 func (g *group) reportDrained(ctx actor.Context) {
 	if g.drainWaiter != nil && g.proposals.idle() && g.forwarder.inFlight == 0 {
-		g.reply(ctx, g.drainWaiter, &departure.Drained{})
+		g.reply(ctx, g.drainWaiter, &handover.Drained{})
 		g.drainWaiter = nil
 	}
 }
@@ -34,7 +34,7 @@ func (ps *proposals) refuseWhileDraining(ctx actor.Context, p *proposal) {
 }
 
 // noteRemoval takes the node's word for a removal. Raft sends nothing to a removed replica, so its own log may never say so.
-func (g *group) noteRemoval(ctx actor.Context, m *departure.Removed) {
+func (g *group) noteRemoval(ctx actor.Context, m *handover.Removed) {
 	if g.phase != running {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
-	"github.com/hupe1980/rivven-cluster/internal/process/departure"
+	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -36,8 +36,8 @@ type group struct {
 	appendsAlarm     actors.Alarm
 	notMember        string     // why this replica waits to be added, although it is an initial voter
 	shortage         string     // what keeps it from loading its state
-	drainWaiter      *actor.PID // waits for departure.Drained
-	removedAt        uint64     // from the last departure.Removed
+	drainWaiter      *actor.PID // waits for handover.Drained
+	removedAt        uint64     // from the last handover.Removed
 
 	clock      raftClock
 	proposals  proposals
@@ -207,9 +207,9 @@ func (g *group) handleNodeView(ctx actor.Context, r request) {
 		if g.phase == running {
 			ctx.Forward(g.applier)
 		}
-	case *departure.Drain:
+	case *handover.Drain:
 		g.drain(r.from)
-	case *departure.Removed:
+	case *handover.Removed:
 		g.noteRemoval(ctx, m)
 	default:
 		g.peers.Update(r.message)

@@ -25,7 +25,7 @@ type membershipChanges struct {
 	requested *requestedChange
 	pending   *pendingChange
 	barrier   barrier
-	handover  *handover
+	handover  *pendingHandover
 	grown     bool // replicas were added since the last announce
 }
 

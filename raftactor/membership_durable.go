@@ -23,9 +23,9 @@ type barrier struct {
 	proposed bool   // the log has an entry at that index
 }
 
-// handover is a change that has cost this replica its leadership, so it can't append a barrier. It
+// pendingHandover is a change that has cost this replica its leadership, so it can't append a barrier. It
 // asks the new voters whether they have applied the change instead.
-type handover struct {
+type pendingHandover struct {
 	from     *actor.PID
 	answer   *consensus.MembershipChanged
 	index    uint64   // of the entry that completed the change
@@ -61,7 +61,7 @@ func (mc *membershipChanges) complete(ctx actor.Context) {
 		return
 	}
 	mc.abandonHandover(ctx)
-	mc.handover = &handover{
+	mc.handover = &pendingHandover{
 		from: p.from, answer: answer, index: mc.config.Index, missing: voters,
 		deadline: mc.ticks + handoverTimeouts*uint64(mc.cfg.electionTicks()),
 	}

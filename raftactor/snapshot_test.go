@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
@@ -87,7 +87,7 @@ func TestSnapshotDataIsSentBeforeTheMessage(t *testing.T) {
 	var completed, stepped time.Duration
 	w.filter = func(from, to int, m proto.Message) bool {
 		switch m := m.(type) {
-		case *snapshotpb.Complete:
+		case *logbase.Complete:
 			completed = w.Now()
 		case *wire.Step:
 			for _, r := range m.GetMessages() {

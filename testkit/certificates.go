@@ -7,7 +7,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
-	"github.com/hupe1980/rivven-cluster/testkit/internal/certificates"
 )
 
 // certificates is where the node reads its certificates in a trust domain.
@@ -17,11 +16,11 @@ func (n *Node) certificates(domain string) certs.Source {
 	}
 	return certs.Source{
 		Roots: func() (*x509.CertPool, error) {
-			roots, _, err := certificates.Issue(domain, n.nodeID, n.certificate)
+			roots, _, err := issueCertificate(domain, n.nodeID, n.certificate)
 			return roots, err
 		},
 		Certificate: func() (*tls.Certificate, error) {
-			_, certificate, err := certificates.Issue(domain, n.nodeID, n.certificate)
+			_, certificate, err := issueCertificate(domain, n.nodeID, n.certificate)
 			return certificate, err
 		},
 	}

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 )
 
 func slow(delay, detour time.Duration, zone string) Standing {
@@ -63,7 +61,7 @@ func TestASlowNodeLosesOnlyToOneThatAnswersSooner(t *testing.T) {
 func TestSlownessOf(t *testing.T) {
 	known := slow(130, 20, "").Slowness
 	for tag, want := range map[string]Slowness{known.Tag(): known, "0 0": {}, "": {Delay: unknownDelay}, "-1 0": {Delay: unknownDelay}, "soon": {Delay: unknownDelay}} {
-		if got := SlownessOf(map[string]string{vitals.TagSlow: "disk", vitals.TagDelay: tag}); got != want {
+		if got := SlownessOf(map[string]string{TagSlow: "disk", TagDelay: tag}); got != want {
 			t.Errorf("%q: got %v, want %v", tag, got, want)
 		}
 	}

@@ -3,9 +3,13 @@ package leaderrank
 import (
 	"fmt"
 	"time"
-
-	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 )
+
+// TagSlow is the member tag of a node that is much slower than its peers. Its value is the cause.
+const TagSlow = "cluster$slow"
+
+// TagDelay accompanies TagSlow, and says what the slowness costs callers. See [Slowness].
+const TagDelay = "cluster$delay"
 
 // Slowness is a slow node's estimate of what its callers would gain and lose with another leader. Both times are means
 // over all callers. It is zero for a healthy node.
@@ -26,18 +30,18 @@ func (s Slowness) Yields() bool { return s.Delay > s.Detour }
 // HandsBack reports whether the node is of an earlier version, and leads nothing while it is slow.
 func (s Slowness) HandsBack() bool { return s.Delay == unknownDelay }
 
-// Tag returns the value of [vitals.TagDelay].
+// Tag returns the value of [TagDelay].
 func (s Slowness) Tag() string {
 	return fmt.Sprintf("%d %d", s.Delay.Milliseconds(), s.Detour.Milliseconds())
 }
 
 // SlownessOf reads the tags of a member.
 func SlownessOf(tags map[string]string) Slowness {
-	if tags[vitals.TagSlow] == "" {
+	if tags[TagSlow] == "" {
 		return Slowness{}
 	}
 	var delay, detour uint32
-	if _, err := fmt.Sscan(tags[vitals.TagDelay], &delay, &detour); err != nil {
+	if _, err := fmt.Sscan(tags[TagDelay], &delay, &detour); err != nil {
 		return Slowness{Delay: unknownDelay}
 	}
 	return Slowness{Delay: time.Duration(delay) * time.Millisecond, Detour: time.Duration(detour) * time.Millisecond}

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -25,7 +25,7 @@ func (s kindHandlers) resumeBalance(_ http.ResponseWriter, r *http.Request) (non
 }
 
 func (s kindHandlers) setBalancePaused(r *http.Request, paused bool) error {
-	_, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: leaderzone.PauseKey, Delete: !paused})
+	_, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: leaderrank.PauseKey, Delete: !paused})
 	if err == nil {
 		s.log.Info("pause of the moves for balance changed", zap.Bool("paused", paused), zap.String("client", r.RemoteAddr))
 	}
@@ -34,7 +34,7 @@ func (s kindHandlers) setBalancePaused(r *http.Request, paused bool) error {
 
 // isBalancePaused reports whether there is a pause, and all nodes obey it.
 func (s kindHandlers) isBalancePaused(r *http.Request) (bool, error) {
-	_, err := backend.Query[*metadata.ConfigEntry](r.Context(), s.backend, &metadata.GetConfig{Key: leaderzone.PauseKey}, false)
+	_, err := backend.Query[*metadata.ConfigEntry](r.Context(), s.backend, &metadata.GetConfig{Key: leaderrank.PauseKey}, false)
 	if err != nil && backend.APIError(err).Code == client.CodeNotFound {
 		return false, nil
 	}

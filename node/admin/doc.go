@@ -11,7 +11,7 @@
 //
 //   - package backend, to ask the metadata group, replicas of other Raft groups and the partition manager
 //   - cluster (cluster.go), which collects what this node knows about all nodes, and diagnoses it (diagnosis.go)
-//   - package sse, to stream events
+//   - package streams, to stream events
 //
 // The routes to the data of kinds have a table of their own (inspect.go).
 // Exposed messages and events are passed to ringactor.Handler (exposed.go).

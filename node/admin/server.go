@@ -16,7 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/web/connlimit"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/node/admin/console"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/streams"
@@ -154,7 +154,7 @@ func (w *errorWriter) Write(line []byte) (int, error) {
 
 func (s *Server) httpServer(handler http.Handler, errors *log.Logger) *http.Server {
 	return &http.Server{
-		Handler:           connlimit.TakingTurns(handler),
+		Handler:           incoming.TakingTurns(handler),
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       15 * time.Second,
 		WriteTimeout:      s.cfg.RequestTimeout + 50*time.Second, // a CPU profile of 30 s fits

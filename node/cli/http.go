@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/hupe1980/rivven-cluster/internal/web/connlimit"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 )
 
 const (
@@ -36,7 +36,7 @@ func HTTP(handler func(n *Node) http.Handler) func(context.Context, *Node) error
 			return errors.New(`cli.HTTP has no address: set App.Listen, for example to ":8080"`)
 		}
 		server := &http.Server{
-			Handler:           connlimit.TakingTurns(endingStreams(ctx, traced(n.Traces, handler(n)))),
+			Handler:           incoming.TakingTurns(endingStreams(ctx, traced(n.Traces, handler(n)))),
 			ReadHeaderTimeout: httpHeaderTimeout,
 			IdleTimeout:       httpIdleTimeout,
 			ErrorLog:          slog.NewLogLogger(n.Log.Handler(), slog.LevelWarn),

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
-	"github.com/hupe1980/rivven-cluster/internal/web/sse"
 )
 
 // downloadGrace is for how long a stream that is not one of server-sent events may go on. It may be
@@ -73,7 +72,7 @@ func (s *streamDetector) FlushError() error {
 }
 
 func (s *streamDetector) endAfter(grace time.Duration) {
-	_ = s.SetWriteDeadline(time.Now().Add(grace + sse.LastWriteTimeout)) // for a client that takes no data
+	_ = s.SetWriteDeadline(time.Now().Add(grace + incoming.LastWriteTimeout)) // for a client that takes no data
 	time.AfterFunc(grace, s.cancel)
 }
 

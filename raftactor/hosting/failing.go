@@ -5,7 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 )
 
 // A leader on whose node the application's code keeps failing gives the group to another node. Each
@@ -39,7 +39,7 @@ func (x *ReplicaProbed) failedWithin(d time.Duration) bool {
 	return x.GetFailedAgoMs() > 0 && x.GetFailedAgoMs() < d.Milliseconds()
 }
 
-func (h *host) onFailing(ctx actor.Context, m *serving.Failing) {
+func (h *host) onFailing(ctx actor.Context, m *vitals.Failing) {
 	i, ok := h.find(m.Group)
 	if !ok {
 		return

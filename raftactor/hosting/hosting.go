@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/internal/process/handover"
-	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
 
@@ -146,7 +146,7 @@ func (h *host) Receive(ctx actor.Context) {
 		h.work(ctx)
 		h.next = nil
 		h.scheduleCheck(ctx)
-	case *serving.Failing:
+	case *vitals.Failing:
 		h.onFailing(ctx, m)
 	case *handover.Request:
 		h.onHandover(ctx, m)

@@ -4,7 +4,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshots"
 )
 
@@ -22,34 +22,34 @@ type WriterConfig = Config
 //
 // Deprecated: Only nodes read and write the wire format.
 type (
-	Reason   = snapshotpb.Reason
-	Ref      = snapshotpb.Ref
-	Offer    = snapshotpb.Offer
-	Accept   = snapshotpb.Accept
-	Chunk    = snapshotpb.Chunk
-	Ack      = snapshotpb.Ack
-	Complete = snapshotpb.Complete
-	Refuse   = snapshotpb.Refuse
+	Reason   = logbase.Reason
+	Ref      = logbase.Ref
+	Offer    = logbase.Offer
+	Accept   = logbase.Accept
+	Chunk    = logbase.Chunk
+	Ack      = logbase.Ack
+	Complete = logbase.Complete
+	Refuse   = logbase.Refuse
 )
 
 // Deprecated: Only nodes read and write the wire format.
 const (
-	Reason_REASON_UNSPECIFIED = snapshotpb.Reason_REASON_UNSPECIFIED
-	Reason_REASON_BUSY        = snapshotpb.Reason_REASON_BUSY
-	Reason_REASON_TOO_LARGE   = snapshotpb.Reason_REASON_TOO_LARGE
-	Reason_REASON_INVALID     = snapshotpb.Reason_REASON_INVALID
-	Reason_REASON_CHECKSUM    = snapshotpb.Reason_REASON_CHECKSUM
-	Reason_REASON_IO          = snapshotpb.Reason_REASON_IO
-	Reason_REASON_UNKNOWN     = snapshotpb.Reason_REASON_UNKNOWN
+	Reason_REASON_UNSPECIFIED = logbase.Reason_REASON_UNSPECIFIED
+	Reason_REASON_BUSY        = logbase.Reason_REASON_BUSY
+	Reason_REASON_TOO_LARGE   = logbase.Reason_REASON_TOO_LARGE
+	Reason_REASON_INVALID     = logbase.Reason_REASON_INVALID
+	Reason_REASON_CHECKSUM    = logbase.Reason_REASON_CHECKSUM
+	Reason_REASON_IO          = logbase.Reason_REASON_IO
+	Reason_REASON_UNKNOWN     = logbase.Reason_REASON_UNKNOWN
 )
 
 // These are names of an earlier release.
 //
 // Deprecated: Only nodes read and write the wire format.
 var (
-	Reason_name                             = snapshotpb.Reason_name
-	Reason_value                            = snapshotpb.Reason_value
-	File_raftactor_logstore_snapshots_proto = snapshotpb.File_internal_disk_snapshotpb_snapshot_proto
+	Reason_name                             = logbase.Reason_name
+	Reason_value                            = logbase.Reason_value
+	File_raftactor_logstore_snapshots_proto = logbase.File_internal_disk_logbase_snapshot_proto
 )
 
 // These types have moved to package raftactor/snapshots.

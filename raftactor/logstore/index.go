@@ -7,8 +7,6 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/entrycache"
 )
 
 // run is the place of consecutive entries of one term.
@@ -25,7 +23,7 @@ func (r *run) end() uint64 { return r.first + uint64(r.count) }
 type boltGroup struct {
 	*position
 	runs   []run
-	cached *entrycache.Log // the newest entries, up to last
+	cached *cachedLog // the newest entries, up to last
 
 	hardStateSegment, checkpointSegment uint64 // segments of the newest hard state and of the newest state; 0: none
 	hardStateSeq                        uint64 // record of the newest hard state
@@ -43,11 +41,11 @@ type index struct {
 	groups   map[string]*boltGroup
 	segments []*segment // consecutive, by id
 	lastSeq  uint64
-	cache    *entrycache.Cache
+	cache    *entryCache
 }
 
 func newIndex(cacheBytes int) *index {
-	return &index{groups: make(map[string]*boltGroup), cache: entrycache.New(cacheBytes)}
+	return &index{groups: make(map[string]*boltGroup), cache: newEntryCache(cacheBytes)}
 }
 
 func (x *index) segment(id uint64) *segment {

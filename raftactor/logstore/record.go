@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 )
 
 // A record holds ops of any groups in the order in which they were written. A transaction writes one or more records. The checksum covers the
@@ -19,7 +19,7 @@ import (
 //	CRC-32C (4, little endian) · version (1) · ops
 //	op: kind (1) · group (length, bytes) · depending on kind:
 //	  hard     term · vote · commit
-//	  state    flags (1) · first · term of first−1 · [hard] · [snapshot: length, snapshotpb.Ref]
+//	  state    flags (1) · first · term of first−1 · [hard] · [snapshot: length, logbase.Ref]
 //	  entries  first · term · count · count × (type · data length + 1, 0 for nil · data)
 //
 // All other numbers are uvarints.
@@ -222,7 +222,7 @@ func (r *recordReader) state(o *op) {
 	if flags&flagSnap == 0 {
 		return
 	}
-	var wire snapshotpb.Ref
+	var wire logbase.Ref
 	if err := proto.Unmarshal(r.bytes(r.uint()), &wire); err != nil || r.err != nil {
 		r.fail()
 		return

@@ -4,7 +4,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/budget"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshots"
 )
@@ -19,7 +18,7 @@ type SnapshotRef = logbase.SnapshotRef
 const MaxSnapshotRefBytes = logbase.MaxSnapshotRefBytes
 
 // SnapshotRefFromProto decodes and checks a reference.
-func SnapshotRefFromProto(in *snapshotpb.Ref) (*SnapshotRef, error) {
+func SnapshotRefFromProto(in *logbase.Ref) (*SnapshotRef, error) {
 	return logbase.SnapshotRefFromProto(in)
 }
 

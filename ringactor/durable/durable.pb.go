@@ -12,8 +12,7 @@ import (
 	backupholds "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/backupholds"
 	keystates "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	sessions "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	replies "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -70,21 +69,21 @@ type SnapshotEnd = replica.SnapshotEnd
 type GetInfo = replica.GetInfo
 type Info = replica.Info
 
-// Symbols defined in public import of ringactor/internal/durable/state/requestids/requestids.proto.
+// Symbols defined in public import of ringactor/internal/durable/state/replies/requestids.proto.
 
-type RequestID = requestids.RequestID
+type RequestID = replies.RequestID
 
-// Symbols defined in public import of ringactor/internal/durable/state/sessions/sessions.proto.
+// Symbols defined in public import of ringactor/internal/durable/state/replies/sessions.proto.
 
-type Answered = sessions.Answered
-type Session = sessions.Session
-type Answer = sessions.Answer
+type Answered = replies.Answered
+type Session = replies.Session
+type Answer = replies.Answer
 
 var File_ringactor_durable_durable_proto protoreflect.FileDescriptor
 
 const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\n" +
-	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a8ringactor/internal/durable/replication/entry/entry.proto\x1a:ringactor/internal/durable/state/backupholds/command.proto\x1a:ringactor/internal/durable/state/keystates/keystates.proto\x1a7ringactor/internal/durable/wire/protocol/requests.proto\x1a:ringactor/internal/durable/state/reminders/reminders.proto\x1a<ringactor/internal/durable/replication/replica/replica.proto\x1a<ringactor/internal/durable/state/requestids/requestids.proto\x1a8ringactor/internal/durable/state/sessions/sessions.protoB6Z4github.com/hupe1980/rivven-cluster/ringactor/durableP\x00P\x01P\x02P\x03P\x04P\x05P\x06P\ab\x06proto3"
+	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a8ringactor/internal/durable/replication/entry/entry.proto\x1a:ringactor/internal/durable/state/backupholds/command.proto\x1a:ringactor/internal/durable/state/keystates/keystates.proto\x1a7ringactor/internal/durable/wire/protocol/requests.proto\x1a:ringactor/internal/durable/state/reminders/reminders.proto\x1a<ringactor/internal/durable/replication/replica/replica.proto\x1a9ringactor/internal/durable/state/replies/requestids.proto\x1a7ringactor/internal/durable/state/replies/sessions.protoB6Z4github.com/hupe1980/rivven-cluster/ringactor/durableP\x00P\x01P\x02P\x03P\x04P\x05P\x06P\ab\x06proto3"
 
 var file_ringactor_durable_durable_proto_goTypes = []any{}
 var file_ringactor_durable_durable_proto_depIdxs = []int32{

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -24,7 +24,7 @@ const (
 	// MaxRequestID is the largest id of a request, in bytes.
 	MaxRequestID = protocol.MaxRequestID
 	// IDRetention is for how long the answer to a request with an id is remembered by default.
-	IDRetention = requestids.Retention
+	IDRetention = replies.IDRetention
 )
 
 // Handler runs one request. state is the encoded state of the key, empty if it has none; next is the

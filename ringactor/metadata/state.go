@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/tree"
 )
 
@@ -338,7 +338,7 @@ func (s *draft) removeConfig(key string) {
 }
 
 func (s *draft) countZoneChange(key string) {
-	if strings.HasPrefix(key, leaderzone.Prefix) {
+	if strings.HasPrefix(key, leaderrank.ZonePrefix) {
 		s.zoneChanges++
 	}
 }

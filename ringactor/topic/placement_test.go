@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -40,14 +40,14 @@ func TestPausedBalanceMovesOnlyWhatMustMove(t *testing.T) {
 			o.expect(nil, c.Create(ctx, "t", topic.Config{Partitions: 12, ReplicationFactor: 2}))
 		})
 		expect("at first", 8, 8, 8, 0)
-		o.propose(&metadata.SetConfig{Key: leaderzone.PauseKey})
+		o.propose(&metadata.SetConfig{Key: leaderrank.PauseKey})
 		o.AddNode().Restart()
 		expect("after a join during the pause", 8, 8, 8, 0)
 		drain(true)
 		expect("after a drain during the pause", 8, 8, 0, 8)
 		drain(false)
 		expect("after the end of the drain", 8, 8, 0, 8)
-		o.propose(&metadata.SetConfig{Key: leaderzone.PauseKey, Delete: true})
+		o.propose(&metadata.SetConfig{Key: leaderrank.PauseKey, Delete: true})
 		expect("after the pause", 6, 6, 6, 6)
 	})
 }

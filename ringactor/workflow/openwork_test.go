@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/openwork"
 )
 
 // yard is a desk whose work is held up until release: an activity, a call that fails, and a call that is deferred.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/openwork"
 )
 
 func TestWhatIsInTheWayOfARewind(t *testing.T) {

@@ -11,14 +11,13 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/callers"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/effects"
-	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/fates"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/journal"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/postponed"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/replay"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
@@ -167,7 +166,7 @@ func (j *runTurn) sendResume() { j.d.resume.Send(j.Turn, j.ID, nothing{}) }
 func (j *runTurn) continueAs(v replay.Verdict) {
 	input, carried, tooMany := v.Next()
 	carried = slices.DeleteFunc(carried, func(a stored.Arrival) bool {
-		return a.Sort == stored.SignalArrival && fates.OfSignals(openwork.Continue) != openwork.Keeps
+		return a.Sort == stored.SignalArrival && openwork.FateOfSignals(openwork.Continue) != openwork.Keeps
 	})
 	if tooMany > 0 {
 		j.Note(fmt.Sprintf("%d signals that the function never read were too large to keep through Continue", tooMany))
@@ -211,7 +210,7 @@ func (j *runTurn) end(result []byte, failure *Error, notUndone *stored.Failure) 
 	j.observer.End()
 	j.ReportAbandoned(false)
 	j.callers.GiveUpUpdates("ended")
-	j.effects.LeaveKept(fates.EndOf(j.State))
+	j.effects.LeaveKept(openwork.EndOf(j.State))
 	j.callers.LandAgain()
 	j.callers.AnswerWaiters()
 	j.callers.AnswerSettlers()

@@ -76,7 +76,10 @@ func testOf(hunt string) string {
 // packageOf returns the package that contains the test of a hunt.
 func packageOf(hunt string) string {
 	folder, _ := path.Split(hunt)
-	return "./" + path.Join("testkit", cmp.Or(folder, "worlds"))
+	if folder == "" || folder == "scenarios/" {
+		folder = path.Join("internal", cmp.Or(folder, "worlds"))
+	}
+	return "./" + path.Join("testkit", folder)
 }
 
 // usesKit is false for a test in an internal package, which the kit itself may import. Such a hunt has no seeds.

@@ -260,7 +260,7 @@ func run(t *testing.T, binary, active, hunt string, seeds int, budget time.Durat
 func huntFolder(t *testing.T, hunt string) string {
 	t.Helper()
 	root := t.TempDir()
-	dir := filepath.Join(root, "testkit", "worlds")
+	dir := filepath.Join(root, "testkit", "internal", "worlds")
 	docs, err := filepath.Abs(filepath.Join("..", "..", "docs"))
 	if err = errors.Join(err, os.MkdirAll(dir, 0o700), os.Symlink(docs, filepath.Join(root, "docs"))); err != nil {
 		t.Fatal(err)

@@ -42,7 +42,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	var o options
 	flags := flag.NewFlagSet("soak", flag.ContinueOnError)
 	flags.SetOutput(stderr)
-	flags.StringVar(&o.pkg, "package", "./testkit/worlds", "the package whose test runs")
+	flags.StringVar(&o.pkg, "package", "./testkit/internal/worlds", "the package whose test runs")
 	flags.StringVar(&o.test, "run", "^TestCluster$", "the test: one that calls testkit.Run")
 	flags.DurationVar(&o.length, "for", 0, "how long; 0 means until something is found")
 	flags.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix())*1000, "first seed") //nolint:gosec // after 1970

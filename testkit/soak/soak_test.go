@@ -138,7 +138,7 @@ func TestSoakRunsTheClusterInProcesses(t *testing.T) {
 		return slices.DeleteFunc(packages, func(name string) bool { return name != module+"/node" }), err
 	}
 	var out, stderr bytes.Buffer
-	code := run(t.Context(), []string{"--package", module + "/testkit/worlds", "--seed", "1", "--jobs", "1", "--batch", "1", "--for", "1s"}, onlyNode, &out, &stderr)
+	code := run(t.Context(), []string{"--package", module + "/testkit/internal/worlds", "--seed", "1", "--jobs", "1", "--batch", "1", "--for", "1s"}, onlyNode, &out, &stderr)
 	for _, want := range []string{"% of " + module + "/node", "no seed reached", "points"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in:\n%s", want, &out)

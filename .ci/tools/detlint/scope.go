@@ -25,13 +25,13 @@ var exempt = []string{
 	"actors/live/**", "actors/goroutine.go", // clocks, random sources and waiting of the real world
 	"remote/internal/quictransport/**", "remote/certs/**", "internal/text/keyfile/**", // behind the seam of transports
 	"raftactor/logstore/bolt*.go", "raftactor/internal/snapshots/directory.go", // behind logstore.Store and the seam of snapshots
-	"raftactor/logstore/journal/**", "raftactor/logstore/internal/**", // behind logstore.Store too
+	"raftactor/logstore/journal/**",                                                                     // behind logstore.Store too
 	"internal/disk/boltfile/**", "internal/disk/filesystem/**", "internal/disk/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
 	"internal/backups/bucket/directory.go", "internal/backups/bucket/outage.go", // behind bucket.Bucket
 	"raftactor/logstore/storetest/**", "ringactor/topiclog/storage/storagetest/**", // tests stores that do real I/O
 	"ringactor/internal/durable/replication/fixture/**", // keeps the states of tests in real files
 	"testkit/run.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
-	"ringactor/internal/durable/fronts/gateway/**", "ringactor/internal/durable/fronts/kindadmin/**", "internal/web/sse/**", "internal/web/incoming/**", "internal/web/connlimit/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
+	"ringactor/internal/durable/fronts/gateway/**", "ringactor/internal/durable/fronts/kindadmin/**", "internal/web/incoming/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
 	"ringactor/workflow/internal/journal/build.go",                                // simulations don't use the build
 	"ringactor/typed_schema.go",                                                   // a helper for tests, which keeps a file
 	"testkit/internal/drawn/driver/main.go",                                       // reads its arguments and prints the result
@@ -41,8 +41,8 @@ var exempt = []string{
 	"ringactor/topiclog/internal/segments/directory.go", "ringactor/topiclog/internal/segments/session.go", // behind storage.Disk
 	"ringactor/topiclog/internal/segments/link_*.go", "ringactor/topiclog/internal/segments/hole_*.go",
 	"internal/workloads/record.go", "internal/workloads/table.go", // read and write the records of tests, outside of their worlds
-	"internal/process/closing/**", // only real files are waited for
-	"node/coord/context.go",       // a context has a channel; it waits for none
+	"internal/process/lifetime/closing.go", // only real files are waited for
+	"node/coord/context.go",                // a context has a channel; it waits for none
 	// They schedule the goroutines of tasks.
 	"testkit/world/task.go", "testkit/world/wait.go", "testkit/world/context.go", "testkit/world/content.go",
 }

@@ -13,7 +13,7 @@ const (
 	scriptFile = ".ci/run"
 	modulePath = "github.com/hupe1980/rivven-cluster"
 	// worldsFolder has the tests that the script's function "simulate" runs.
-	worldsFolder = "testkit/worlds"
+	worldsFolder = "testkit/internal/worlds"
 )
 
 var (

@@ -6,8 +6,6 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 // SnapshotRef identifies one snapshot of a group's state. The log refers to snapshots by it; package snapshots keeps the files. A
@@ -79,8 +77,8 @@ func checkRef(group, confState, peers int) error {
 }
 
 // ToProto encodes the reference for log records, snapshot files and peers.
-func (r *SnapshotRef) ToProto() *snapshotpb.Ref {
-	out := &snapshotpb.Ref{Group: r.Group, Index: r.Index, Term: r.Term, Peers: r.Peers, Size: r.Size, Checksum: r.Checksum}
+func (r *SnapshotRef) ToProto() *Ref {
+	out := &Ref{Group: r.Group, Index: r.Index, Term: r.Term, Peers: r.Peers, Size: r.Size, Checksum: r.Checksum}
 	if r.ConfState != nil {
 		// Marshaling can't fail: ConfState has no required fields and no strings.
 		out.ConfState, _ = proto.MarshalOptions{Deterministic: true}.Marshal(r.ConfState)
@@ -89,7 +87,7 @@ func (r *SnapshotRef) ToProto() *snapshotpb.Ref {
 }
 
 // SnapshotRefFromProto decodes and checks a reference.
-func SnapshotRefFromProto(in *snapshotpb.Ref) (*SnapshotRef, error) {
+func SnapshotRefFromProto(in *Ref) (*SnapshotRef, error) {
 	if in == nil {
 		return nil, errors.New("snapshot without a reference")
 	}

@@ -1,4 +1,6 @@
-// Package handover lets the parts of a node ask the hosting to move a leadership, so that the ranking chooses the successor.
+// Package handover has the local messages with which a node gives up its part in a Raft group. It can ask the hosting
+// to move a leadership, so that the ranking chooses the successor. It can also tell its replica that the node stops,
+// or that the group has removed it.
 package handover
 
 import (

@@ -1,5 +1,6 @@
 // Package lifetime ties the work of clients to the node that runs in their actor system. A client outlives a node, and may
 // go on with the next one. But the actors that it starts belong to the running node, and its calls end when that stops.
+// The node in turn waits for the files that its actors are still closing.
 package lifetime
 
 import (

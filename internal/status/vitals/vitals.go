@@ -1,14 +1,10 @@
-// Package vitals connects the checkup of a node, which decides whether the node is slower than its peers,
-// with the parts that supply its measurements and act on its verdict.
+// Package vitals has the signs of health that the parts of a node report.
+//
+// The log store and the router supply measurements to the checkup, which decides whether the node is slower than its
+// peers. The server of a partition tells the status and the hosting whether it handles requests.
 package vitals
 
 import "time"
-
-// TagSlow is the member tag of a node that is much slower than its peers. Its value is the cause.
-const TagSlow = "cluster$slow"
-
-// TagDelay accompanies TagSlow, and says what the slowness costs callers. See leaderrank.Slowness.
-const TagDelay = "cluster$delay"
 
 // TakeCalls asks the router how many requests the app has made since the last such message. The answer is a [Calls].
 // Local message.

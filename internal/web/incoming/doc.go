@@ -1,3 +1,3 @@
-// Package incoming has what our HTTP servers must do alike with a request: check its origin, split its
-// path, and tell its handler that the server stops.
+// Package incoming has what our HTTP servers must do alike: limit their connections, check a request's origin, split
+// its path, stream server-sent events, and tell a handler that the server stops.
 package incoming

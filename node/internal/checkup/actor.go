@@ -15,9 +15,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
-	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/node/internal/slowness"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -115,7 +115,7 @@ func (c *checkup) peers() (peers slowness.Peers) {
 			continue
 		}
 		peers.Witnesses = append(peers.Witnesses, id)
-		if tags[vitals.TagSlow] != "" {
+		if tags[leaderrank.TagSlow] != "" {
 			peers.Slow = append(peers.Slow, id)
 		}
 		if zone != "" && tags[membership.TagZone] == zone {
@@ -181,10 +181,10 @@ func (c *checkup) sendProbes(ctx actor.Context) {
 func (c *checkup) publish(ctx actor.Context, v slowness.Verdict) {
 	var want map[string]string
 	if v.Cause != "" {
-		want = map[string]string{vitals.TagSlow: string(v.Cause), vitals.TagDelay: v.Tag()}
+		want = map[string]string{leaderrank.TagSlow: string(v.Cause), leaderrank.TagDelay: v.Tag()}
 	}
-	if tags := c.members[c.self].GetTags(); tags[vitals.TagSlow] != want[vitals.TagSlow] || tags[vitals.TagDelay] != want[vitals.TagDelay] {
-		owns := func(tag string) bool { return tag == vitals.TagSlow || tag == vitals.TagDelay }
+	if tags := c.members[c.self].GetTags(); tags[leaderrank.TagSlow] != want[leaderrank.TagSlow] || tags[leaderrank.TagDelay] != want[leaderrank.TagDelay] {
+		owns := func(tag string) bool { return tag == leaderrank.TagSlow || tag == leaderrank.TagDelay }
 		ctx.Send(ctx.ActorSystem().NewLocalPID(actors.NameSwim), &nodeview.ReplaceTags{Owns: owns, Tags: want})
 	}
 	if v == c.shown {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/process/departure"
 	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
@@ -124,7 +123,7 @@ func (g *Group) Autopilot() (autopilot.Config, error) {
 
 // Drain makes the replica refuse new proposals, and continues in the calling actor once the open ones are answered, or after a limit.
 func (g *Group) Drain(ctx actor.Context, limit time.Duration, then func()) {
-	actors.Ask(ctx, g.PID(), &departure.Drain{}, max(min(limit, DrainMax), time.Millisecond), func(any, error) { then() })
+	actors.Ask(ctx, g.PID(), &handover.Drain{}, max(min(limit, DrainMax), time.Millisecond), func(any, error) { then() })
 }
 
 // TransferLeadership hands a group to the best other voter, if this node leads it, and then continues in the calling actor.

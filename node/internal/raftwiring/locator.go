@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/internal/process/departure"
+	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
@@ -138,7 +138,7 @@ func (l *locator) tellReplica(ctx actor.Context) {
 		}
 	}
 	ctx.Send(l.group, addresses)
-	ctx.Send(l.group, &departure.Removed{Index: l.removedAt()})
+	ctx.Send(l.group, &handover.Removed{Index: l.removedAt()})
 	if l.newest.index > l.status.GetApplied() {
 		ctx.Send(l.group, &raftactor.ConfirmMembers{Peers: l.newest.replicas})
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
-	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 )
 
@@ -142,14 +142,14 @@ func findObstacle(ctx actor.Context, r *Replica, done func()) {
 		done()
 		return
 	}
-	ask(ctx, ctx.ActorSystem().NewLocalPID(actors.DurablePrefix+r.Group), &serving.Get{}, servingTimeout, func(res any, err error) {
-		if serving, ok := res.(*serving.Status); ok {
+	ask(ctx, ctx.ActorSystem().NewLocalPID(actors.DurablePrefix+r.Group), &vitals.GetServing{}, servingTimeout, func(res any, err error) {
+		if serving, ok := res.(*vitals.Serving); ok {
 			r.Obstacle = serving.Obstacle
 		} else if errors.Is(err, actors.ErrDeadLetter) {
 			r.Obstacle = "it runs no server for the partition"
 		}
-		stalled := serving.PulsesOf(ctx.ActorSystem()).StalledFor(r.Group, actors.EnvOf(ctx).Boot())
-		if r.Obstacle == "" && stalled >= serving.Patience {
+		stalled := vitals.PulsesOf(ctx.ActorSystem()).StalledFor(r.Group, actors.EnvOf(ctx).Boot())
+		if r.Obstacle == "" && stalled >= vitals.Patience {
 			r.Obstacle = "it has made no progress for " + stalled.Truncate(time.Second).String()
 		}
 		done()

@@ -3,8 +3,8 @@ package survey
 import (
 	"slices"
 
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
-	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/node/internal/slowness"
 )
 
@@ -12,7 +12,7 @@ import (
 func (c *collection) addSlowNodes(next func()) {
 	isVerdict := func(p *Problem) bool { return p.Cause == finding.NodeSlow.Cause }
 	for _, n := range c.view.nodes {
-		cause := slowness.Cause(n.member.GetTags()[vitals.TagSlow])
+		cause := slowness.Cause(n.member.GetTags()[leaderrank.TagSlow])
 		if cause != "" && n.member.Up() && !n.reported && !slices.ContainsFunc(n.problems, isVerdict) {
 			n.problems = append(n.problems, &Problem{Cause: finding.NodeSlow.Cause, Message: cause.Symptom(), NextStep: slowness.Remedy})
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -30,7 +30,7 @@ func (c *collection) readLeaderZones(next func()) {
 	c.view.leaderZones = map[string]string{}
 	var readAfter func(key string)
 	readAfter = func(key string) {
-		read(c, &metadata.ListConfig{Prefix: leaderzone.Prefix, After: key}, func(list *metadata.ConfigList, _ uint64) {
+		read(c, &metadata.ListConfig{Prefix: leaderrank.ZonePrefix, After: key}, func(list *metadata.ConfigList, _ uint64) {
 			for _, entry := range list.GetEntries() {
 				c.view.leaderZones[entry.GetKey()] = string(entry.GetValue())
 			}
@@ -46,7 +46,7 @@ func (c *collection) readLeaderZones(next func()) {
 
 // BalancePaused reports whether an operator has paused the moves for balance, and all nodes obey that.
 func (v *View) BalancePaused() bool {
-	_, paused := v.leaderZones[leaderzone.PauseKey]
+	_, paused := v.leaderZones[leaderrank.PauseKey]
 	return paused && !slices.ContainsFunc(v.Records, func(n *metadata.Node) bool { return n.GetFeatureLevel() < featurelevel.BalancePauses })
 }
 
@@ -57,7 +57,7 @@ func (v *View) Zones() *client.Zones {
 	}
 	zones := &client.Zones{}
 	for _, key := range slices.Sorted(maps.Keys(v.leaderZones)) {
-		if target, ok := leaderzone.TargetOf(key); ok {
+		if target, ok := leaderrank.TargetOf(key); ok {
 			zones.Preferred = append(zones.Preferred, client.LeaderZone{Scope: target.Scope, Name: target.Name, Zone: v.leaderZones[key]})
 		}
 	}
@@ -204,9 +204,9 @@ func (v *View) preferenceNotes() []client.ZoneNote {
 	elsewhere, lacksReplica := zoneTallies{}, map[string]bool{}
 	valueOf := func(key string) string { return v.leaderZones[key] }
 	for _, g := range v.filter(func(g *Group) bool { return (g.Kind != nil || g.Name == actors.GroupMeta) && g.works() }) {
-		target := leaderzone.Cluster()
+		target := leaderrank.Cluster()
 		if g.Kind != nil {
-			target = leaderzone.Kind(g.Kind.GetName())
+			target = leaderrank.Kind(g.Kind.GetName())
 		}
 		if zone := target.Zone(valueOf); zone != "" && g.leader.node.zone() != zone {
 			elsewhere.of(zone).addGroup(g)
@@ -214,7 +214,7 @@ func (v *View) preferenceNotes() []client.ZoneNote {
 		}
 	}
 	for _, t := range v.Topics {
-		zone := leaderzone.Topic(t.GetTopic().GetName()).Zone(valueOf)
+		zone := leaderrank.Topic(t.GetTopic().GetName()).Zone(valueOf)
 		for _, p := range t.GetPartitions() {
 			if leader := p.GetLeader(); zone != "" && leader != 0 && leader != p.GetPreferredLeader() && v.node(leader).zone() != zone {
 				elsewhere.of(zone).addPartition(p)
@@ -246,16 +246,16 @@ func (v *View) obstacleIn(zone string, lacksReplica bool) (obstacle, step string
 
 // unknownTargetNotes finds the preferences for kinds and topics that don't exist, whose names may be misspelled.
 func (v *View) unknownTargetNotes(preferred []client.LeaderZone) []client.ZoneNote {
-	exists := map[leaderzone.Target]bool{leaderzone.Cluster(): true}
+	exists := map[leaderrank.Target]bool{leaderrank.Cluster(): true}
 	for _, k := range v.Kinds {
-		exists[leaderzone.Kind(k.GetKind().GetName())] = true
+		exists[leaderrank.Kind(k.GetKind().GetName())] = true
 	}
 	for _, t := range v.Topics {
-		exists[leaderzone.Topic(t.GetTopic().GetName())] = true
+		exists[leaderrank.Topic(t.GetTopic().GetName())] = true
 	}
 	var unknown []string
 	for _, p := range preferred {
-		if target := (leaderzone.Target{Scope: p.Scope, Name: p.Name}); !exists[target] {
+		if target := (leaderrank.Target{Scope: p.Scope, Name: p.Name}); !exists[target] {
 			unknown = append(unknown, target.String())
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -28,7 +28,7 @@ func TestDependingOnAZoneIsHealthy(t *testing.T) {
 
 func TestZoneNotes(t *testing.T) {
 	type changes []func(*View)
-	prefer := func(target leaderzone.Target, zone string) func(*View) {
+	prefer := func(target leaderrank.Target, zone string) func(*View) {
 		return func(v *View) { v.leaderZones[target.Key()] = zone }
 	}
 	topic := func(tracked bool, replicas ...uint64) func(*View) {
@@ -46,7 +46,7 @@ func TestZoneNotes(t *testing.T) {
 			}
 		}
 	}
-	all, onlyTopic := leaderzone.Cluster(), leaderzone.Topic("t")
+	all, onlyTopic := leaderrank.Cluster(), leaderrank.Topic("t")
 	for name, c := range map[string]struct {
 		zones   string
 		changes changes
@@ -59,7 +59,7 @@ func TestZoneNotes(t *testing.T) {
 		"one replica":        {"a,b,c", changes{topic(false, 1)}, "zone a would stop 1 topic partition (such as t/0)"},
 		"a node has no zone": {"a,b,", nil, "the zone of node 3 is unknown"},
 		"a preference holds": {"a,b,c", changes{prefer(all, "a")}, ""},
-		"a kind overrides":   {"a,b,c", changes{prefer(all, "a"), prefer(leaderzone.Kind("cart"), "b")}, "zone b should lead 2 groups (such as cart/0), but other zones still do"},
+		"a kind overrides":   {"a,b,c", changes{prefer(all, "a"), prefer(leaderrank.Kind("cart"), "b")}, "zone b should lead 2 groups (such as cart/0), but other zones still do"},
 		"three racks":        {",,", changes{racks("x", "y", "z"), topic(true, 1, 2, 3)}, ""},
 		"two racks":          {",,", changes{racks("x", "x", "y"), topic(true, 1, 2, 3)}, "such as x, has several replicas of 2 groups (such as cart/0) and 1 topic partition (such as t/0)"},
 		"no such zone":       {"a,b,c", changes{prefer(all, "x")}, "it has no nodes (zones with nodes: a, b, c)"},

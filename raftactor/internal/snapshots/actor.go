@@ -12,14 +12,13 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 )
 
 // WireTypes returns the messages that the snapshot actor accepts from other nodes, all in class Bulk.
 func WireTypes() []proto.Message {
-	return []proto.Message{&snapshotpb.Offer{}, &snapshotpb.Accept{}, &snapshotpb.Chunk{}, &snapshotpb.Ack{}, &snapshotpb.Complete{}, &snapshotpb.Refuse{}}
+	return []proto.Message{&logbase.Offer{}, &logbase.Accept{}, &logbase.Chunk{}, &logbase.Ack{}, &logbase.Complete{}, &logbase.Refuse{}}
 }
 
 // Props returns the props of a node's snapshot actor, [actors.NameSnapshots]. Each save, transfer and removal runs in a child actor, so that a
@@ -31,7 +30,7 @@ func Props(files Files, cfg Config) *actor.Props {
 			files: files, cfg: cfg,
 			saves: make(map[string]*saveJob), sends: make(map[uint64]*sendJob),
 			receives: make(map[refKey]*receiveJob), transfers: make(map[transferKey]*receiveJob),
-			received: make(map[string][]logbase.SnapshotRef), refusals: make(map[snapshotpb.Reason]backoff.LogLimit),
+			received: make(map[string][]logbase.SnapshotRef), refusals: make(map[logbase.Reason]backoff.LogLimit),
 			current: make(map[string]logbase.SnapshotRef), damaged: make(map[string]damagedFiles),
 		}
 	}, actors.Named(actors.NameSnapshots), actor.WithSupervisor(stopFailed{}))
@@ -65,7 +64,7 @@ type manager struct {
 	transfers map[transferKey]*receiveJob
 
 	received map[string][]logbase.SnapshotRef // by group, not installed yet, oldest first
-	refusals map[snapshotpb.Reason]backoff.LogLimit
+	refusals map[logbase.Reason]backoff.LogLimit
 
 	current map[string]logbase.SnapshotRef // by group: the snapshot that its log begins after, from the last Prune
 	damaged map[string]damagedFiles        // by group

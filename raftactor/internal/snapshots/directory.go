@@ -20,14 +20,13 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 // A snapshot file consists of
 //
 //	"RVSNAP01" · CRC-32C of the rest of the head (4) · length of the reference (4) · size (8) and CRC-64 (8) of the data · reference · data
 //
-// with numbers in little endian. The reference is a snapshotpb.Ref without size and checksum: those are known only when all data was written,
+// with numbers in little endian. The reference is a logbase.Ref without size and checksum: those are known only when all data was written,
 // and then the head is written again.
 const (
 	fileMagic      = "RVSNAP01"
@@ -216,7 +215,7 @@ func readHead(r io.Reader) (ref *logbase.SnapshotRef, length int64, err error) {
 	if sum != binary.LittleEndian.Uint32(fixed[8:]) {
 		return nil, 0, errors.New("the checksum of the head is wrong")
 	}
-	var wire snapshotpb.Ref
+	var wire logbase.Ref
 	if err := proto.Unmarshal(body, &wire); err != nil {
 		return nil, 0, fmt.Errorf("head: %w", err)
 	}

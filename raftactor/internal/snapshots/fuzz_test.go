@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 func FuzzSnapshotHead(f *testing.F) {
@@ -22,7 +21,7 @@ func FuzzSnapshotHead(f *testing.F) {
 		if length > int64(len(head)) {
 			t.Fatalf("a head of %d bytes in %d", length, len(head))
 		}
-		if _, err := logbase.SnapshotRefFromProto(proto.Clone(got.ToProto()).(*snapshotpb.Ref)); err != nil {
+		if _, err := logbase.SnapshotRefFromProto(proto.Clone(got.ToProto()).(*logbase.Ref)); err != nil {
 			t.Fatal(err)
 		}
 	})

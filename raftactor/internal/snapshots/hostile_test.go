@@ -14,7 +14,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 // A peer that floods the actor with chunks of no transfer is answered each time and logged once a second.
@@ -30,7 +29,7 @@ func TestStrayChunksAreLoggedOnceASecond(t *testing.T) {
 	const chunks = 1000
 	for range 2 {
 		for range chunks {
-			b.Deliver(b.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &snapshotpb.Chunk{Transfer: 7, Data: []byte("x")}})
+			b.Deliver(b.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &logbase.Chunk{Transfer: 7, Data: []byte("x")}})
 		}
 		net.Settle()
 		net.advance(time.Second)
@@ -51,8 +50,8 @@ func TestSnapshotOfAGroupThatDoesNotRunIsRefused(t *testing.T) {
 	ref := a.save(t, 5, testData(1000))
 	stray := ref
 	stray.Group = "nobody's"
-	b.Deliver(b.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &snapshotpb.Offer{Transfer: 7, Ref: stray.ToProto()}})
-	b.Deliver(b.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &snapshotpb.Chunk{
+	b.Deliver(b.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &logbase.Offer{Transfer: 7, Ref: stray.ToProto()}})
+	b.Deliver(b.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &logbase.Chunk{
 		Transfer: 7, Data: testData(1000), Checksum: crc32.Checksum(testData(1000), chunkTable),
 	}})
 	net.Settle()
@@ -60,10 +59,10 @@ func TestSnapshotOfAGroupThatDoesNotRunIsRefused(t *testing.T) {
 		t.Fatalf("stored %v, %v", refs, err)
 	}
 	b.runGroup(stray.Group)
-	b.Deliver(b.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &snapshotpb.Offer{Transfer: 8, Ref: stray.ToProto()}})
+	b.Deliver(b.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &logbase.Offer{Transfer: 8, Ref: stray.ToProto()}})
 	accepted := false
 	net.onWire = func(_, _ string, m proto.Message) proto.Message {
-		_, ok := m.(*snapshotpb.Accept)
+		_, ok := m.(*logbase.Accept)
 		accepted = accepted || ok
 		return m
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 // transferKey identifies a transfer at its receiver. The sender chose the transfer id.
@@ -37,47 +36,47 @@ type receiveJob struct {
 // envelope may be forged.
 func (s *manager) inbound(ctx actor.Context, in *actors.Inbound) {
 	switch msg := in.Message.(type) {
-	case *snapshotpb.Offer:
+	case *logbase.Offer:
 		s.receiveOffer(ctx, in.Peer, msg)
-	case *snapshotpb.Chunk:
+	case *logbase.Chunk:
 		s.receiveChunk(ctx, in.Peer, msg)
-	case *snapshotpb.Accept:
+	case *logbase.Accept:
 		s.forwardToSender(ctx, in.Peer, msg.GetTransfer(), msg)
-	case *snapshotpb.Ack:
+	case *logbase.Ack:
 		s.forwardToSender(ctx, in.Peer, msg.GetTransfer(), msg)
-	case *snapshotpb.Complete:
+	case *logbase.Complete:
 		s.forwardToSender(ctx, in.Peer, msg.GetTransfer(), msg)
-	case *snapshotpb.Refuse:
+	case *logbase.Refuse:
 		s.forwardToSender(ctx, in.Peer, msg.GetTransfer(), msg)
 	default:
 		s.meter.ignored.Add(1)
 	}
 }
 
-func (s *manager) receiveOffer(ctx actor.Context, peer *actors.PeerInfo, msg *snapshotpb.Offer) {
+func (s *manager) receiveOffer(ctx actor.Context, peer *actors.PeerInfo, msg *logbase.Offer) {
 	ref, err := logbase.SnapshotRefFromProto(msg.GetRef())
 	switch {
 	case err != nil:
-		s.refuse(ctx, peer, msg.GetTransfer(), snapshotpb.Reason_REASON_INVALID, err.Error())
+		s.refuse(ctx, peer, msg.GetTransfer(), logbase.Reason_REASON_INVALID, err.Error())
 		return
 	case ref.Size == 0:
-		s.refuse(ctx, peer, msg.GetTransfer(), snapshotpb.Reason_REASON_INVALID, "an empty snapshot has no file to send")
+		s.refuse(ctx, peer, msg.GetTransfer(), logbase.Reason_REASON_INVALID, "an empty snapshot has no file to send")
 		return
 	case ref.Size > s.cfg.MaxBytes:
-		s.refuse(ctx, peer, msg.GetTransfer(), snapshotpb.Reason_REASON_TOO_LARGE, fmt.Sprintf("%d bytes, want at most %d", ref.Size, s.cfg.MaxBytes))
+		s.refuse(ctx, peer, msg.GetTransfer(), logbase.Reason_REASON_TOO_LARGE, fmt.Sprintf("%d bytes, want at most %d", ref.Size, s.cfg.MaxBytes))
 		return
 	}
 	from := transferKey{peer.NodeID, msg.GetTransfer()}
 	job := s.receives[keyOf(ref)]
 	switch {
 	case !groupRuns(ctx, ref.Group):
-		s.refuse(ctx, peer, msg.GetTransfer(), snapshotpb.Reason_REASON_BUSY, fmt.Sprintf("this node has no replica of group %q", ref.Group))
+		s.refuse(ctx, peer, msg.GetTransfer(), logbase.Reason_REASON_BUSY, fmt.Sprintf("this node has no replica of group %q", ref.Group))
 		return
 	case job != nil && !sameData(&job.ref, ref):
-		s.refuse(ctx, peer, msg.GetTransfer(), snapshotpb.Reason_REASON_BUSY, "another file of the same snapshot is being received")
+		s.refuse(ctx, peer, msg.GetTransfer(), logbase.Reason_REASON_BUSY, "another file of the same snapshot is being received")
 		return
 	case job == nil && len(s.receives) >= s.cfg.MaxReceives && !s.stopSilentTransfer(ctx):
-		s.refuse(ctx, peer, msg.GetTransfer(), snapshotpb.Reason_REASON_BUSY, fmt.Sprintf("%d snapshots are being received", len(s.receives)))
+		s.refuse(ctx, peer, msg.GetTransfer(), logbase.Reason_REASON_BUSY, fmt.Sprintf("%d snapshots are being received", len(s.receives)))
 		return
 	case job == nil:
 		job = &receiveJob{ref: *ref}
@@ -95,14 +94,14 @@ func (s *manager) receiveOffer(ctx actor.Context, peer *actors.PeerInfo, msg *sn
 	ctx.Send(job.child, &startTransfer{peer: peer, transfer: msg.GetTransfer()})
 }
 
-func (s *manager) receiveChunk(ctx actor.Context, peer *actors.PeerInfo, msg *snapshotpb.Chunk) {
+func (s *manager) receiveChunk(ctx actor.Context, peer *actors.PeerInfo, msg *logbase.Chunk) {
 	job, ok := s.transfers[transferKey{peer.NodeID, msg.GetTransfer()}]
 	if !ok {
-		s.refuse(ctx, peer, msg.GetTransfer(), snapshotpb.Reason_REASON_UNKNOWN, "unknown transfer")
+		s.refuse(ctx, peer, msg.GetTransfer(), logbase.Reason_REASON_UNKNOWN, "unknown transfer")
 		return
 	}
 	if len(msg.GetData()) == 0 || len(msg.GetData()) > maxChunk || job.unstored+len(msg.GetData()) > maxUnstored {
-		s.refuse(ctx, peer, msg.GetTransfer(), snapshotpb.Reason_REASON_INVALID,
+		s.refuse(ctx, peer, msg.GetTransfer(), logbase.Reason_REASON_INVALID,
 			fmt.Sprintf("a chunk of %d bytes after %d unacknowledged bytes, want at most %d, and %d in total", len(msg.GetData()), job.unstored, maxChunk, maxUnstored))
 		ctx.Stop(job.child)
 		return
@@ -138,9 +137,9 @@ func groupRuns(ctx actor.Context, group string) bool {
 const refusalLogEvery = time.Second
 
 // refuse answers every message, but logs each reason at most once a second: a peer may send hundreds of thousands of messages.
-func (s *manager) refuse(ctx actor.Context, peer *actors.PeerInfo, transfer uint64, reason snapshotpb.Reason, message string) {
+func (s *manager) refuse(ctx actor.Context, peer *actors.PeerInfo, transfer uint64, reason logbase.Reason, message string) {
 	s.meter.refused.Add(1)
-	actors.Send(actors.Bulk, ctx, peerSnapshots(peer), &snapshotpb.Refuse{Transfer: transfer, Reason: reason, Message: message})
+	actors.Send(actors.Bulk, ctx, peerSnapshots(peer), &logbase.Refuse{Transfer: transfer, Reason: reason, Message: message})
 	limit := s.refusals[reason]
 	count := limit.Add(actors.EnvOf(ctx).Boot(), refusalLogEvery)
 	s.refusals[reason] = limit
@@ -219,7 +218,7 @@ func (r *receiver) Receive(ctx actor.Context) {
 		r.env.After(2*r.cfg.StallTimeout, ctx.Self(), &idleCheck{})
 	case *startTransfer:
 		r.startTransfer(ctx, msg)
-	case *snapshotpb.Chunk:
+	case *logbase.Chunk:
 		r.chunk(ctx, msg)
 		ctx.Send(r.parent, &chunkStored{key: keyOf(&r.ref), child: ctx.Self(), bytes: len(msg.GetData())})
 	case *idleCheck:
@@ -244,36 +243,36 @@ func (r *receiver) startTransfer(ctx actor.Context, msg *startTransfer) {
 	if r.file == nil {
 		if file, err := r.files.Open(r.ref); err == nil {
 			_ = file.Close()
-			r.respond(ctx, &snapshotpb.Complete{Transfer: r.transfer})
+			r.respond(ctx, &logbase.Complete{Transfer: r.transfer})
 			r.end(ctx, false)
 			return
 		}
 		if err := checkpoint.CheckRoom(r.files, &r.ref); err != nil {
-			r.fail(ctx, snapshotpb.Reason_REASON_IO, err)
+			r.fail(ctx, logbase.Reason_REASON_IO, err)
 			return
 		}
 		file, err := r.files.Create(r.ref)
 		if err != nil {
-			r.fail(ctx, snapshotpb.Reason_REASON_IO, err)
+			r.fail(ctx, logbase.Reason_REASON_IO, err)
 			return
 		}
 		r.file = file
 	}
-	r.respond(ctx, &snapshotpb.Accept{Transfer: r.transfer, Offset: r.offset, Window: maxWindow})
+	r.respond(ctx, &logbase.Accept{Transfer: r.transfer, Offset: r.offset, Window: maxWindow})
 }
 
-func (r *receiver) chunk(ctx actor.Context, msg *snapshotpb.Chunk) {
+func (r *receiver) chunk(ctx actor.Context, msg *logbase.Chunk) {
 	if r.ended || r.file == nil || msg.GetTransfer() != r.transfer {
 		return
 	}
 	if msg.GetOffset() != r.offset {
 		// This chunk was sent before the transfer was resumed, or follows a chunk that was lost. Without progress the sender offers the
 		// snapshot again.
-		r.respond(ctx, &snapshotpb.Ack{Transfer: r.transfer, Offset: r.offset})
+		r.respond(ctx, &logbase.Ack{Transfer: r.transfer, Offset: r.offset})
 		return
 	}
 	if crc32.Checksum(msg.GetData(), chunkTable) != msg.GetChecksum() {
-		r.fail(ctx, snapshotpb.Reason_REASON_CHECKSUM, fmt.Errorf("%w: chunk at offset %d", ErrChecksum, msg.GetOffset()))
+		r.fail(ctx, logbase.Reason_REASON_CHECKSUM, fmt.Errorf("%w: chunk at offset %d", ErrChecksum, msg.GetOffset()))
 		return
 	}
 	if _, err := r.file.Write(msg.GetData()); err != nil {
@@ -282,7 +281,7 @@ func (r *receiver) chunk(ctx actor.Context, msg *snapshotpb.Chunk) {
 	}
 	r.offset += uint64(len(msg.GetData()))
 	r.lastProgress = r.env.Boot()
-	r.respond(ctx, &snapshotpb.Ack{Transfer: r.transfer, Offset: r.offset})
+	r.respond(ctx, &logbase.Ack{Transfer: r.transfer, Offset: r.offset})
 	if r.offset == r.ref.Size {
 		r.commit(ctx)
 	}
@@ -295,19 +294,19 @@ func (r *receiver) commit(ctx actor.Context) {
 		r.fail(ctx, reasonOf(err), err)
 		return
 	}
-	r.respond(ctx, &snapshotpb.Complete{Transfer: r.transfer})
+	r.respond(ctx, &logbase.Complete{Transfer: r.transfer})
 	r.end(ctx, true)
 }
 
-func reasonOf(err error) snapshotpb.Reason {
+func reasonOf(err error) logbase.Reason {
 	if errors.Is(err, ErrChecksum) {
-		return snapshotpb.Reason_REASON_CHECKSUM
+		return logbase.Reason_REASON_CHECKSUM
 	}
-	return snapshotpb.Reason_REASON_IO
+	return logbase.Reason_REASON_IO
 }
 
-func (r *receiver) fail(ctx actor.Context, reason snapshotpb.Reason, err error) {
-	r.respond(ctx, &snapshotpb.Refuse{Transfer: r.transfer, Reason: reason, Message: err.Error()})
+func (r *receiver) fail(ctx actor.Context, reason logbase.Reason, err error) {
+	r.respond(ctx, &logbase.Refuse{Transfer: r.transfer, Reason: reason, Message: err.Error()})
 	r.end(ctx, false)
 }
 

@@ -15,14 +15,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 var chunkTable = crc32.MakeTable(crc32.Castagnoli)
 
 // RefusedError is returned if the receiver ended a transfer.
 type RefusedError struct {
-	Reason  snapshotpb.Reason
+	Reason  logbase.Reason
 	Message string
 }
 
@@ -155,10 +154,10 @@ func (s *manager) forwardToSender(ctx actor.Context, peer *actors.PeerInfo, tran
 		return
 	}
 	job.peer = peer.NodeID
-	if ack, ok := msg.(*snapshotpb.Ack); ok {
+	if ack, ok := msg.(*logbase.Ack); ok {
 		job.acknowledged(ack.GetOffset())
 	}
-	if refusal, _ := msg.(*snapshotpb.Refuse); refusal.GetReason() != snapshotpb.Reason_REASON_BUSY {
+	if refusal, _ := msg.(*logbase.Refuse); refusal.GetReason() != logbase.Reason_REASON_BUSY {
 		job.refusals = 0
 	} else if job.refusals++; job.refusals >= maxRefusals && len(s.sendQueue) > 0 {
 		ctx.Send(job.child, &RefusedError{Reason: refusal.GetReason(), Message: refusal.GetMessage()})
@@ -211,18 +210,18 @@ func (s *sender) Receive(ctx actor.Context) {
 		s.schedule(ctx)
 	case *checkProgress:
 		s.checkProgress(ctx)
-	case *snapshotpb.Accept:
+	case *logbase.Accept:
 		s.window.granted = uint64(msg.GetWindow())
 		s.accept(ctx, msg.GetOffset())
-	case *snapshotpb.Ack:
+	case *logbase.Ack:
 		if s.accepted && msg.GetOffset() > s.acked && msg.GetOffset() <= s.offset {
 			s.window.acknowledged(s.env.Boot(), msg.GetOffset()-s.acked)
 			s.acked, s.progressed = msg.GetOffset(), true
 			s.sendChunks(ctx)
 		}
-	case *snapshotpb.Complete:
+	case *logbase.Complete:
 		s.end(ctx, nil)
-	case *snapshotpb.Refuse:
+	case *logbase.Refuse:
 		s.refused(ctx, msg)
 	case *RefusedError: // it gives way to another transfer
 		s.end(ctx, msg)
@@ -249,7 +248,7 @@ func (s *sender) reopen() error {
 
 func (s *sender) offer(ctx actor.Context) {
 	s.accepted = false
-	actors.Send(actors.Bulk, ctx, s.to, &snapshotpb.Offer{Transfer: s.transfer, Ref: s.ref.ToProto()})
+	actors.Send(actors.Bulk, ctx, s.to, &logbase.Offer{Transfer: s.transfer, Ref: s.ref.ToProto()})
 }
 
 func (s *sender) schedule(ctx actor.Context) {
@@ -274,7 +273,7 @@ func (s *sender) checkProgress(ctx actor.Context) {
 
 func (s *sender) accept(ctx actor.Context, offset uint64) {
 	if offset > s.ref.Size {
-		s.end(ctx, &RefusedError{Reason: snapshotpb.Reason_REASON_INVALID, Message: fmt.Sprintf("the receiver asks for byte %d of %d", offset, s.ref.Size)})
+		s.end(ctx, &RefusedError{Reason: logbase.Reason_REASON_INVALID, Message: fmt.Sprintf("the receiver asks for byte %d of %d", offset, s.ref.Size)})
 		return
 	}
 	if s.accepted && offset <= s.acked {
@@ -315,18 +314,18 @@ func (s *sender) sendChunks(ctx actor.Context) {
 			s.end(ctx, fmt.Errorf("read the snapshot of group %q at index %d: %w", s.ref.Group, s.ref.Index, err))
 			return
 		}
-		actors.Send(actors.Bulk, ctx, s.to, &snapshotpb.Chunk{Transfer: s.transfer, Offset: s.offset, Data: data, Checksum: crc32.Checksum(data, chunkTable)})
+		actors.Send(actors.Bulk, ctx, s.to, &logbase.Chunk{Transfer: s.transfer, Offset: s.offset, Data: data, Checksum: crc32.Checksum(data, chunkTable)})
 		s.offset += n
 	}
 }
 
 // refused ends the transfer, or leaves it to the next progress check to offer the snapshot again.
-func (s *sender) refused(ctx actor.Context, msg *snapshotpb.Refuse) {
+func (s *sender) refused(ctx actor.Context, msg *logbase.Refuse) {
 	s.accepted = false
 	switch msg.GetReason() {
-	case snapshotpb.Reason_REASON_BUSY, snapshotpb.Reason_REASON_UNKNOWN:
+	case logbase.Reason_REASON_BUSY, logbase.Reason_REASON_UNKNOWN:
 		return
-	case snapshotpb.Reason_REASON_CHECKSUM, snapshotpb.Reason_REASON_IO:
+	case logbase.Reason_REASON_CHECKSUM, logbase.Reason_REASON_IO:
 		if s.attempts++; s.attempts < maxAttempts {
 			s.acked = 0
 			return

@@ -20,7 +20,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 // testHost is a host of a simulated world, with one actor system.
@@ -179,10 +178,10 @@ func TestTransferStaysWithinTheWindow(t *testing.T) {
 	inFlight, most := 0, 0
 	net.onWire = func(_, _ string, msg proto.Message) proto.Message {
 		switch m := msg.(type) {
-		case *snapshotpb.Chunk:
+		case *logbase.Chunk:
 			inFlight += len(m.Data)
 			most = max(most, inFlight)
-		case *snapshotpb.Ack:
+		case *logbase.Ack:
 			inFlight = max(0, inFlight-4096)
 		}
 		return msg
@@ -200,7 +199,7 @@ func TestTransferStaysWithinTheWindow(t *testing.T) {
 	}
 	a.sendTo("b", ref, 8)
 	net.onWire = func(_, _ string, msg proto.Message) proto.Message {
-		if _, ok := msg.(*snapshotpb.Chunk); ok {
+		if _, ok := msg.(*logbase.Chunk); ok {
 			t.Error("data sent to a receiver that has it")
 		}
 		return msg
@@ -217,7 +216,7 @@ func TestTransferShowsItsProgress(t *testing.T) {
 	var percent atomic.Uint32
 	var seen []uint32
 	net.onWire = func(_, _ string, msg proto.Message) proto.Message {
-		if _, ok := msg.(*snapshotpb.Chunk); ok {
+		if _, ok := msg.(*logbase.Chunk); ok {
 			seen = append(seen, percent.Load())
 		}
 		return msg
@@ -237,7 +236,7 @@ func TestTransferResumesWhereItBroke(t *testing.T) {
 	var sent uint64
 	broken := true
 	net.onWire = func(from, _ string, msg proto.Message) proto.Message {
-		if c, ok := msg.(*snapshotpb.Chunk); ok {
+		if c, ok := msg.(*logbase.Chunk); ok {
 			if broken && c.Offset >= 40_960 {
 				return nil
 			}
@@ -269,7 +268,7 @@ func TestTransferWithoutProgressFails(t *testing.T) {
 		if to == "a" {
 			return nil
 		}
-		if _, ok := msg.(*snapshotpb.Chunk); ok {
+		if _, ok := msg.(*logbase.Chunk); ok {
 			t.Error("data sent before it was asked for")
 		}
 		return msg
@@ -292,20 +291,20 @@ func TestTransferWithoutProgressFails(t *testing.T) {
 }
 
 func TestSnapshotReceiverChecksWhatArrives(t *testing.T) {
-	meddle := func(change func(*snapshotpb.Chunk)) func(_, _ string, msg proto.Message) proto.Message {
+	meddle := func(change func(*logbase.Chunk)) func(_, _ string, msg proto.Message) proto.Message {
 		return func(_, _ string, msg proto.Message) proto.Message {
-			if c, ok := msg.(*snapshotpb.Chunk); ok {
-				c = proto.Clone(c).(*snapshotpb.Chunk)
+			if c, ok := msg.(*logbase.Chunk); ok {
+				c = proto.Clone(c).(*logbase.Chunk)
 				change(c)
 				return c
 			}
 			return msg
 		}
 	}
-	offer := func(change func(*snapshotpb.Offer)) func(_, _ string, msg proto.Message) proto.Message {
+	offer := func(change func(*logbase.Offer)) func(_, _ string, msg proto.Message) proto.Message {
 		return func(_, _ string, msg proto.Message) proto.Message {
-			if o, ok := msg.(*snapshotpb.Offer); ok {
-				o = proto.Clone(o).(*snapshotpb.Offer)
+			if o, ok := msg.(*logbase.Offer); ok {
+				o = proto.Clone(o).(*logbase.Offer)
 				change(o)
 				return o
 			}
@@ -314,18 +313,18 @@ func TestSnapshotReceiverChecksWhatArrives(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		onWire func(_, _ string, msg proto.Message) proto.Message
-		reason snapshotpb.Reason
+		reason logbase.Reason
 	}{
-		"flipped chunk":     {meddle(func(c *snapshotpb.Chunk) { c.Data[3] ^= 1 }), snapshotpb.Reason_REASON_CHECKSUM},
-		"wrong sum":         {offer(func(o *snapshotpb.Offer) { o.Ref.Checksum++ }), snapshotpb.Reason_REASON_CHECKSUM},
-		"too much":          {offer(func(o *snapshotpb.Offer) { o.Ref.Size-- }), snapshotpb.Reason_REASON_CHECKSUM},
-		"too large":         {offer(func(o *snapshotpb.Offer) { o.Ref.Size = 2_000_000 }), snapshotpb.Reason_REASON_TOO_LARGE},
-		"no size":           {offer(func(o *snapshotpb.Offer) { o.Ref.Size = 0 }), snapshotpb.Reason_REASON_INVALID},
-		"no group":          {offer(func(o *snapshotpb.Offer) { o.Ref.Group = "" }), snapshotpb.Reason_REASON_INVALID},
-		"garbled ConfState": {offer(func(o *snapshotpb.Offer) { o.Ref.ConfState = []byte{0xff} }), snapshotpb.Reason_REASON_INVALID},
-		"no reference":      {offer(func(o *snapshotpb.Offer) { o.Ref = nil }), snapshotpb.Reason_REASON_INVALID},
-		"empty chunk":       {meddle(func(c *snapshotpb.Chunk) { c.Data = nil }), snapshotpb.Reason_REASON_INVALID},
-		"huge chunk":        {meddle(func(c *snapshotpb.Chunk) { c.Data = make([]byte, maxChunk+1) }), snapshotpb.Reason_REASON_INVALID},
+		"flipped chunk":     {meddle(func(c *logbase.Chunk) { c.Data[3] ^= 1 }), logbase.Reason_REASON_CHECKSUM},
+		"wrong sum":         {offer(func(o *logbase.Offer) { o.Ref.Checksum++ }), logbase.Reason_REASON_CHECKSUM},
+		"too much":          {offer(func(o *logbase.Offer) { o.Ref.Size-- }), logbase.Reason_REASON_CHECKSUM},
+		"too large":         {offer(func(o *logbase.Offer) { o.Ref.Size = 2_000_000 }), logbase.Reason_REASON_TOO_LARGE},
+		"no size":           {offer(func(o *logbase.Offer) { o.Ref.Size = 0 }), logbase.Reason_REASON_INVALID},
+		"no group":          {offer(func(o *logbase.Offer) { o.Ref.Group = "" }), logbase.Reason_REASON_INVALID},
+		"garbled ConfState": {offer(func(o *logbase.Offer) { o.Ref.ConfState = []byte{0xff} }), logbase.Reason_REASON_INVALID},
+		"no reference":      {offer(func(o *logbase.Offer) { o.Ref = nil }), logbase.Reason_REASON_INVALID},
+		"empty chunk":       {meddle(func(c *logbase.Chunk) { c.Data = nil }), logbase.Reason_REASON_INVALID},
+		"huge chunk":        {meddle(func(c *logbase.Chunk) { c.Data = make([]byte, maxChunk+1) }), logbase.Reason_REASON_INVALID},
 	} {
 		t.Run(name, func(t *testing.T) {
 			net := newTestNetwork(t, Config{MaxBytes: 1_000_000, ChunkBytes: 4096}, "a", "b")
@@ -353,10 +352,10 @@ func TestSnapshotReceiverBoundsTransfersAndWindow(t *testing.T) {
 	block := true
 	busy := 0
 	net.onWire = func(from, _ string, msg proto.Message) proto.Message {
-		if r, ok := msg.(*snapshotpb.Refuse); ok && r.Reason == snapshotpb.Reason_REASON_BUSY {
+		if r, ok := msg.(*logbase.Refuse); ok && r.Reason == logbase.Reason_REASON_BUSY {
 			busy++
 		}
-		if _, ok := msg.(*snapshotpb.Chunk); ok && block && from == "a" {
+		if _, ok := msg.(*logbase.Chunk); ok && block && from == "a" {
 			return nil
 		}
 		return msg
@@ -378,20 +377,20 @@ func TestSnapshotReceiverBoundsTransfersAndWindow(t *testing.T) {
 	}
 	c.mustHave(t, refB, data)
 
-	huge := &snapshotpb.Ref{Group: "meta", Index: 1, Term: 1, Size: 100 << 20, Checksum: 1}
-	c.Deliver(c.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &snapshotpb.Offer{Transfer: 99, Ref: huge}})
-	var reasons []snapshotpb.Reason
+	huge := &logbase.Ref{Group: "meta", Index: 1, Term: 1, Size: 100 << 20, Checksum: 1}
+	c.Deliver(c.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &logbase.Offer{Transfer: 99, Ref: huge}})
+	var reasons []logbase.Reason
 	net.onWire = func(_, _ string, msg proto.Message) proto.Message {
-		if r, ok := msg.(*snapshotpb.Refuse); ok {
+		if r, ok := msg.(*logbase.Refuse); ok {
 			reasons = append(reasons, r.Reason)
 		}
 		return msg
 	}
 	for range 2 * maxUnstored / maxChunk {
-		c.Deliver(c.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &snapshotpb.Chunk{Transfer: 99, Data: make([]byte, maxChunk)}})
+		c.Deliver(c.pid, &actors.Inbound{Peer: a.info, Class: actors.Bulk, Message: &logbase.Chunk{Transfer: 99, Data: make([]byte, maxChunk)}})
 	}
 	net.Settle()
-	if !slices.Contains(reasons, snapshotpb.Reason_REASON_INVALID) {
+	if !slices.Contains(reasons, logbase.Reason_REASON_INVALID) {
 		t.Fatalf("a flood was taken: %v", reasons)
 	}
 }
@@ -402,8 +401,8 @@ func TestARefusedTransferGivesWayToOthers(t *testing.T) {
 	a, data := net.nodes["a"], testData(5000)
 	ref := a.save(t, 10, data)
 	net.onWire = func(from, _ string, msg proto.Message) proto.Message {
-		if accept, ok := msg.(*snapshotpb.Accept); ok && from == "b" {
-			return &snapshotpb.Refuse{Transfer: accept.GetTransfer(), Reason: snapshotpb.Reason_REASON_BUSY}
+		if accept, ok := msg.(*logbase.Accept); ok && from == "b" {
+			return &logbase.Refuse{Transfer: accept.GetTransfer(), Reason: logbase.Reason_REASON_BUSY}
 		}
 		return msg
 	}
@@ -419,7 +418,7 @@ func TestReceiverReplacesASilentTransfer(t *testing.T) {
 	data := testData(5000)
 	refA, refB := a.save(t, 10, data), b.save(t, 11, data)
 	net.onWire = func(from, _ string, msg proto.Message) proto.Message {
-		if _, offer := msg.(*snapshotpb.Offer); from == "a" && !offer {
+		if _, offer := msg.(*logbase.Offer); from == "a" && !offer {
 			return nil // it offers and dies
 		}
 		return msg
@@ -444,7 +443,7 @@ func TestSenderAcceptsAnswersOnlyFromItsReceiver(t *testing.T) {
 	hold := true
 	var transfer uint64
 	net.onWire = func(_, _ string, msg proto.Message) proto.Message {
-		if chunk, ok := msg.(*snapshotpb.Chunk); ok {
+		if chunk, ok := msg.(*logbase.Chunk); ok {
 			transfer = chunk.Transfer
 			if hold {
 				return nil
@@ -454,8 +453,8 @@ func TestSenderAcceptsAnswersOnlyFromItsReceiver(t *testing.T) {
 	}
 	a.sendTo("b", ref, 1)
 	net.advance(time.Millisecond)
-	a.Deliver(a.pid, &actors.Inbound{Peer: c.info, Class: actors.Bulk, Message: &snapshotpb.Complete{Transfer: transfer}})
-	a.Deliver(a.pid, &actors.Inbound{Peer: c.info, Class: actors.Bulk, Message: &snapshotpb.Complete{Transfer: transfer + 1}})
+	a.Deliver(a.pid, &actors.Inbound{Peer: c.info, Class: actors.Bulk, Message: &logbase.Complete{Transfer: transfer}})
+	a.Deliver(a.pid, &actors.Inbound{Peer: c.info, Class: actors.Bulk, Message: &logbase.Complete{Transfer: transfer + 1}})
 	net.Settle()
 	if len(a.probe.Messages()) != 0 {
 		t.Fatal("a third node ended the transfer")

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
@@ -49,16 +49,16 @@ func TestWindow(t *testing.T) {
 			a, began, underWay, most := net.nodes["a"], net.now(), 0, 0
 			net.onWire = func(_, _ string, msg proto.Message) proto.Message {
 				switch m := msg.(type) {
-				case *snapshotpb.Accept:
+				case *logbase.Accept:
 					if c.olderReceiver {
 						m.Window = 0
 					}
-				case *snapshotpb.Chunk:
+				case *logbase.Chunk:
 					underWay += len(m.Data)
 					most = max(most, underWay)
-				case *snapshotpb.Ack:
+				case *logbase.Ack:
 					underWay -= Config{}.withDefaults().ChunkBytes
-				case *snapshotpb.Complete:
+				case *logbase.Complete:
 					t.Logf("%d MiB at %.1f MiB/s", c.sizeMiB, float64(c.sizeMiB)/(net.now()-began).Seconds())
 				}
 				return msg

@@ -8,7 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 )
 
@@ -34,7 +34,7 @@ func TestWipeWaitsForTheTransferOfAnEarlierSnapshot(t *testing.T) {
 	net := newTestNetwork(t, Config{}, "a", "b")
 	a, b := net.nodes["a"], net.nodes["b"]
 	net.onWire = func(_, _ string, m proto.Message) proto.Message {
-		if _, isChunk := m.(*snapshotpb.Chunk); isChunk {
+		if _, isChunk := m.(*logbase.Chunk); isChunk {
 			return nil
 		}
 		return m

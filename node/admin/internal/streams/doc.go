@@ -1,7 +1,7 @@
 // Package streams counts and ends the admin API's streams of server-sent events.
 //
 //	open := streams.New(metrics, currency)
-//	err := open.Serve(w, r, true, func(out *sse.Stream) error {
+//	err := open.Serve(w, r, true, func(out *streams.Stream) error {
 //		for {
 //			// Send what is new.
 //			if !out.Wait(changed, position) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/web/sse"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 )
 
 // MaxStreams is the number of open streams.
@@ -65,7 +65,7 @@ func (s *Streams) add(n int) bool {
 // Stream is the answer to one request.
 type Stream struct {
 	streams *Streams
-	out     *sse.Writer
+	out     *incoming.EventWriter
 	ctx     context.Context
 	follow  bool       // continue after what has already happened
 	stale   chan error // gets the reason why the node may be missing something
@@ -80,7 +80,7 @@ func (s *Streams) Serve(w http.ResponseWriter, r *http.Request, follow bool, run
 		return ErrTooMany
 	}
 	defer s.add(-1)
-	stream := &Stream{streams: s, out: sse.NewWriter(r.Context(), w), ctx: r.Context(), follow: follow && r.Method != http.MethodHead}
+	stream := &Stream{streams: s, out: incoming.NewEventWriter(r.Context(), w), ctx: r.Context(), follow: follow && r.Method != http.MethodHead}
 	defer stream.out.Close()
 	if stream.follow && s.current != nil {
 		ctx, cancel := context.WithCancel(r.Context())
@@ -108,7 +108,7 @@ func (s *Stream) Send(id string, value any) error {
 		return fmt.Errorf("encode an event: %w", err)
 	}
 	s.unflushed = true
-	return s.out.Write(sse.Frame{ID: id, Data: string(data)})
+	return s.out.Write(incoming.EventFrame{ID: id, Data: string(data)})
 }
 
 // Wait sends what is buffered, or else a heartbeat with the position that the client has reached. It returns when changed is closed or
@@ -117,11 +117,11 @@ func (s *Stream) Wait(changed <-chan struct{}, position string) bool {
 	if !s.follow {
 		return false
 	}
-	if !s.unflushed && s.out.Write(sse.Frame{ID: position}) != nil || s.out.Flush() != nil {
+	if !s.unflushed && s.out.Write(incoming.EventFrame{ID: position}) != nil || s.out.Flush() != nil {
 		return false
 	}
 	s.unflushed = false
-	heartbeat := time.NewTimer(sse.KeepAliveInterval)
+	heartbeat := time.NewTimer(incoming.KeepAliveInterval)
 	defer heartbeat.Stop()
 	select {
 	case <-changed:
@@ -131,7 +131,7 @@ func (s *Stream) Wait(changed <-chan struct{}, position string) bool {
 	case reason := <-s.stale:
 		s.streams.metrics.Counter("rivven_admin_streams_stale_total", "Streams of the admin API that were ended because this node could not confirm that it was up to date.").Add(1)
 		// The frame has no data, which older clients would take for an event.
-		_ = s.out.Write(sse.Frame{Event: "end", Comment: strings.Join(strings.Fields(reason.Error()), " ")}) // the stream ends anyway
+		_ = s.out.Write(incoming.EventFrame{Event: "end", Comment: strings.Join(strings.Fields(reason.Error()), " ")}) // the stream ends anyway
 		return false
 	case <-s.ctx.Done():
 		return false

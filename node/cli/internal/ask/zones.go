@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
@@ -22,16 +22,16 @@ func (a program) preferZone(o *command.Connection) *cobra.Command {
 		Long: `Keep leaders in one zone while it has a healthy replica. The preference of a
 kind or a topic overrides the cluster's. "status" lists the preferences.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			target := leaderzone.Cluster()
+			target := leaderrank.Cluster()
 			switch given := cmd.Flags().Changed; {
 			case remove == (len(args) == 1):
 				return command.Usage("give either a zone or --clear")
 			case given("kind") && given("topic"):
 				return command.Usage("give either --kind or --topic")
 			case given("kind"):
-				target = leaderzone.Kind(kind)
+				target = leaderrank.Kind(kind)
 			case given("topic"):
-				target = leaderzone.Topic(topic)
+				target = leaderrank.Topic(topic)
 			}
 			return o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 				if remove {
@@ -47,7 +47,7 @@ kind or a topic overrides the cluster's. "status" lists the preferences.`,
 	return c
 }
 
-func (a program) setLeaderZone(ctx context.Context, c *client.Client, target leaderzone.Target, zone string) error {
+func (a program) setLeaderZone(ctx context.Context, c *client.Client, target leaderrank.Target, zone string) error {
 	members, err := c.Members(ctx)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (a program) setLeaderZone(ctx context.Context, c *client.Client, target lea
 	})
 }
 
-func (a program) clearLeaderZone(ctx context.Context, c *client.Client, target leaderzone.Target) error {
+func (a program) clearLeaderZone(ctx context.Context, c *client.Client, target leaderrank.Target) error {
 	if _, err := c.DeleteConfig(ctx, target.Key()); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (a program) clearLeaderZone(ctx context.Context, c *client.Client, target l
 }
 
 func writeLeaderZone(b *bytes.Buffer, p client.LeaderZone) {
-	target := leaderzone.Target{Scope: p.Scope, Name: p.Name}
+	target := leaderrank.Target{Scope: p.Scope, Name: p.Name}
 	fmt.Fprintf(b, "%s prefers leaders in zone %s\n", command.Escape(target.String()), command.Escape(p.Zone))
 }
 

@@ -21,7 +21,7 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/web/connlimit"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
@@ -54,7 +54,7 @@ type Node struct {
 // limited keeps the clients of a TCP listener from taking the file descriptors that the node needs.
 func (n *Node) limited(tcp net.Listener) net.Listener {
 	system, _ := actors.From(n.System()) // Start has installed it
-	return connlimit.Listener(tcp, system.Metrics())
+	return incoming.LimitConnections(tcp, system.Metrics())
 }
 
 // empty reports whether the program runs nothing of its own, as rivven-node.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -23,7 +23,7 @@ func TestPreferredZones(t *testing.T) {
 	w.elect(first)
 	w.run(10 * time.Second)
 	w.ask(1, &partition.CreateTopic{Name: "t", Partitions: 24, ReplicationFactor: 3}, time.Second)
-	prefer := func(target leaderzone.Target, zone string) {
+	prefer := func(target leaderrank.Target, zone string) {
 		first.group(fakePropose{n: first, command: &metadata.SetConfig{Key: target.Key(), Value: []byte(zone), Delete: zone == ""}})
 	}
 	expect := func(when string, wantKind, wantTopic []uint64) {
@@ -40,17 +40,17 @@ func TestPreferredZones(t *testing.T) {
 	}
 	all, z0, z1, z2 := []uint64{1, 2, 3, 4, 5, 6}, []uint64{1, 4}, []uint64{2, 5}, []uint64{3, 6}
 
-	prefer(leaderzone.Cluster(), "z0")
+	prefer(leaderrank.Cluster(), "z0")
 	expect("beside an older node", all, all)
 	old.tags = first.tags
 	w.announce(&membership.Updated{Member: old.directory(membership.StateAlive)})
 	expect("after the upgrade", z0, z0)
-	prefer(leaderzone.Kind("cart"), "z1")
-	prefer(leaderzone.Topic("t"), "z2")
+	prefer(leaderrank.Kind("cart"), "z1")
+	prefer(leaderrank.Topic("t"), "z2")
 	expect("with preferences of their own", z1, z2)
-	prefer(leaderzone.Kind("cart"), "")
-	prefer(leaderzone.Topic("t"), "")
+	prefer(leaderrank.Kind("cart"), "")
+	prefer(leaderrank.Topic("t"), "")
 	expect("without them", z0, z0)
-	prefer(leaderzone.Cluster(), "nowhere")
+	prefer(leaderrank.Cluster(), "nowhere")
 	expect("with a zone that has no nodes", all, all)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -30,7 +30,7 @@ func pausedWorld(t *testing.T, nodes, started int) *world {
 }
 
 func (w *world) pauseBalance(paused bool) {
-	w.leader.group(fakePropose{n: w.leader, command: &metadata.SetConfig{Key: leaderzone.PauseKey, Delete: !paused}})
+	w.leader.group(fakePropose{n: w.leader, command: &metadata.SetConfig{Key: leaderrank.PauseKey, Delete: !paused}})
 	w.run(time.Second)
 }
 

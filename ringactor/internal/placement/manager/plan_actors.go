@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -34,7 +34,7 @@ func favourites(c *topicelections.Cluster) func(topic string, index uint32) []ui
 	return func(topic string, index uint32) []uint64 {
 		if topic != last {
 			last, hasActors = topic, c.State.HasActors(topic)
-			zone = topicelections.LeaderZone(c.State, leaderzone.Topic(topic))
+			zone = topicelections.LeaderZone(c.State, leaderrank.Topic(topic))
 		}
 		p := c.State.Partition(topic, index)
 		if !hasActors && p.PreferredLeader == 0 && zone == "" && len(c.Slow) == 0 && !anyRetires {

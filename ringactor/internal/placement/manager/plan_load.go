@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/autoscale"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -253,7 +253,7 @@ func (k *kindPlanner) balancePartitions(state metadata.State) (partitions []auto
 			continue
 		}
 		all, preferred := slices.Collect(state.KindPartitionsOf(kind.Name)), preferredLeaders(state, kind)
-		zone := topicelections.LeaderZone(state, leaderzone.Kind(kind.Name))
+		zone := topicelections.LeaderZone(state, leaderrank.Kind(kind.Name))
 		quiet := !slices.ContainsFunc(all, func(p *metadata.KindPartition) bool { return p.Filling || p.SettledVersion < p.Version })
 		for _, p := range all {
 			l := newest[kind.Group(p).Name()]

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
@@ -26,7 +26,7 @@ func runsKind(n *metadata.Node, kind string) bool {
 //
 // If a partition can be led from the kind's preferred zone, only the nodes there are candidates.
 func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 {
-	zone := topicelections.LeaderZone(state, leaderzone.Kind(k.Name))
+	zone := topicelections.LeaderZone(state, leaderrank.Kind(k.Name))
 	leaders, moves := map[uint32]uint64{}, false
 	keys := map[uint64]int{} // the share of the kind's keys that each node leads
 	share := func(p *metadata.KindPartition) int { return 1 << 20 / int(k.Modulus(p)) }

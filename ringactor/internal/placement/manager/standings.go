@@ -10,8 +10,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
-	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -22,7 +20,7 @@ type slowNodes = map[uint64]leaderrank.Slowness
 func slowNodesOf(view membership.View) slowNodes {
 	var tagged []uint64
 	for id, m := range view {
-		if m.Tags[vitals.TagSlow] != "" {
+		if m.Tags[leaderrank.TagSlow] != "" {
 			tagged = append(tagged, id)
 		}
 	}
@@ -53,11 +51,11 @@ func (s standings) of(group string, node uint64) leaderrank.Standing {
 	switch p := s.state.KindPartition(id.Kind, id.Partition); {
 	case group == actors.GroupMeta:
 		standing.Absent = standing.Absent || node != s.self && n.GetState() != metadata.NodeAlive
-		standing.Draining, zone = n.GetDrain(), topicelections.LeaderZone(s.state, leaderzone.Cluster())
+		standing.Draining, zone = n.GetDrain(), topicelections.LeaderZone(s.state, leaderrank.Cluster())
 	case p != nil:
 		standing.Draining = n.GetDrain() && runsKind(n, id.Kind)
 		if !isSplitting(s.state, p) { // a new leader would start copying the keys all over again
-			zone = topicelections.LeaderZone(s.state, leaderzone.Kind(id.Kind))
+			zone = topicelections.LeaderZone(s.state, leaderrank.Kind(id.Kind))
 		}
 	}
 	standing.Outside = zone != "" && n.GetZone() != zone

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -66,7 +66,7 @@ func (w wantedGroups) preferredLeader(k *metadata.Kind, p *metadata.KindPartitio
 	if k.Home == 0 && p.PreferredLeader == 0 || isSplitting(w.state, p) {
 		return 0
 	}
-	zone := bindingZone(w.state, topicelections.LeaderZone(w.state, leaderzone.Kind(k.Name)), p)
+	zone := bindingZone(w.state, topicelections.LeaderZone(w.state, leaderrank.Kind(k.Name)), p)
 	switch {
 	case slices.Contains(nodeIDs(p.Replicas), k.Home) && mayLeadFrom(zone, w.state.Node(k.Home), k.Name):
 		return k.Home

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -31,7 +31,7 @@ func (l *groupsLab) drawCommand(random *rand.Rand, partitions uint32) proto.Mess
 	case 1:
 		return &metadata.UpdateNode{NodeId: max(node, 2), Generation: 1, Drain: new(random.IntN(3) == 0)}
 	case 2:
-		return &metadata.SetConfig{Key: leaderzone.Kind("cart").Key(), Value: fmt.Append(nil, "z", random.IntN(3))}
+		return &metadata.SetConfig{Key: leaderrank.Kind("cart").Key(), Value: fmt.Append(nil, "z", random.IntN(3))}
 	case 3, 4, 5:
 		return &metadata.PreferLeader{Kind: "cart", Id: l.kindID, Partition: index, NodeId: node * random.Uint64N(2)}
 	case 6, 7, 8, 9, 10, 11, 12, 13: // so that all partitions have often settled

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -13,7 +13,7 @@ import (
 // drains and changes of leaders go on. The pause doesn't count while the cluster has an older node, which would
 // ignore it as the controller. [metadata.State.SameLeaderZones] notices when its key changes.
 func BalancePaused(s metadata.State) bool {
-	return s.Config(leaderzone.PauseKey) != nil && s.MinFeatureLevel() >= featurelevel.BalancePauses
+	return s.Config(leaderrank.PauseKey) != nil && s.MinFeatureLevel() >= featurelevel.BalancePauses
 }
 
 // Unpaused removes the moves that wait while [BalancePaused] is true.

@@ -2,13 +2,13 @@ package topicelections
 
 import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/leaderzone"
+	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // LeaderZone returns the zone that an operator prefers for some leaders, or "". No preference counts while the
 // cluster has an older node, because that node would hand the leaderships back.
-func LeaderZone(s metadata.State, target leaderzone.Target) string {
+func LeaderZone(s metadata.State, target leaderrank.Target) string {
 	zone := target.Zone(func(key string) string { return string(s.Config(key).GetValue()) })
 	if zone == "" || s.MinFeatureLevel() < featurelevel.LeaderZones {
 		return ""
@@ -26,7 +26,7 @@ func (r *round) zoneFor(p *part) string {
 }
 
 func topicZone(s metadata.State, t *metadata.Topic) string {
-	return LeaderZone(s, leaderzone.Topic(t.Name))
+	return LeaderZone(s, leaderrank.Topic(t.Name))
 }
 
 func (r *round) leaderZoneOf(t *metadata.Topic) string {

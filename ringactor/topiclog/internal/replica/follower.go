@@ -12,7 +12,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/invariant"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -185,7 +184,7 @@ func lacksBatches(order *logpb.Order, end topic.Position) bool {
 
 func (f *follower) report(ctx actor.Context) {
 	if f.disk.worksForRole() {
-		invariant.Broken(ctx, "a follower reports only between two jobs", "it reports %v while its log changes", f.disk.end)
+		invariantBroken(ctx, "a follower reports only between two jobs", "it reports %v while its log changes", f.disk.end)
 	}
 	note := f.note(f.Epoch)
 	note.Report = &logpb.Report{

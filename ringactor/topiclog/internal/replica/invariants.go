@@ -3,7 +3,6 @@ package replica
 import (
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/invariant"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -13,7 +12,7 @@ func (r *replica) assertJob(ctx actor.Context, j *job, before logState) {
 	after := r.disk.logState
 	hasMoved := after.start != before.start || after.end != before.end
 	if hasMoved && j.pool != nil && !j.ofRole {
-		invariant.Broken(ctx, "events go only by a decision", "the log had %v to %v, and has %v to %v", before.start, before.end, after.start, after.end)
+		invariantBroken(ctx, "events go only by a decision", "the log had %v to %v, and has %v to %v", before.start, before.end, after.start, after.end)
 	}
 }
 
@@ -21,10 +20,10 @@ func (r *replica) assertJob(ctx actor.Context, j *job, before logState) {
 func (r *replica) assertOffsets(ctx actor.Context) {
 	start, end := r.disk.start.Offset, r.disk.end.Offset
 	if r.safe < start || r.safe > end {
-		invariant.Broken(ctx, "the safe offset lies in the synced log", "it is %d, and the log has %d to %d", r.safe, start, end)
+		invariantBroken(ctx, "the safe offset lies in the synced log", "it is %d, and the log has %d to %d", r.safe, start, end)
 	}
 	if l := r.leading(); l != nil && l.known && r.safe > l.high {
-		invariant.Broken(ctx, "nothing above the high watermark is safe or removed", "it is %d, the start %d, and the safe offset %d", l.high, start, r.safe)
+		invariantBroken(ctx, "nothing above the high watermark is safe or removed", "it is %d, the start %d, and the safe offset %d", l.high, start, r.safe)
 	}
 }
 
@@ -33,7 +32,7 @@ func assertOrder(ctx actor.Context, note *logpb.Note) {
 	end := note.Order.After.Position()
 	for _, b := range note.Order.Batches {
 		if storage.Compare(b.End(), end) <= 0 || b.Epoch > note.Epoch {
-			invariant.Broken(ctx, "the ends of batches rise", "the leader of epoch %d has sent %v after %v", note.Epoch, b.End(), end)
+			invariantBroken(ctx, "the ends of batches rise", "the leader of epoch %d has sent %v after %v", note.Epoch, b.End(), end)
 		}
 		end = b.End()
 	}
@@ -44,7 +43,7 @@ func assertPatch(ctx actor.Context, question *logpb.Mend, patch *logpb.Patch) {
 	from, to := question.Gap.From.Position(), question.Gap.To.Position()
 	for _, b := range patch.Batches {
 		if storage.Compare(b.End(), from) <= 0 || storage.Compare(b.End(), to) > 0 {
-			invariant.Broken(ctx, "mending fetches only what is missing", "a batch ends at %v, and the gap reaches from %v to %v", b.End(), from, to)
+			invariantBroken(ctx, "mending fetches only what is missing", "a batch ends at %v, and the gap reaches from %v to %v", b.End(), from, to)
 		}
 	}
 }
@@ -54,7 +53,7 @@ func assertPage(ctx actor.Context, page *logpb.Answer) {
 	next := page.At.GetOffset()
 	for _, b := range page.Batches {
 		if b.Offset != next || b.End().Offset > page.End.GetOffset() {
-			invariant.Broken(ctx, "readers get consecutive, safe events", "offsets %d to %d follow %d, and %d is safe", b.Offset, b.End().Offset, next, page.End.GetOffset())
+			invariantBroken(ctx, "readers get consecutive, safe events", "offsets %d to %d follow %d, and %d is safe", b.Offset, b.End().Offset, next, page.End.GetOffset())
 		}
 		next = b.End().Offset
 	}

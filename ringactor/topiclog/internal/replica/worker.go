@@ -13,7 +13,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/invariant"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/writertable"
@@ -96,7 +95,7 @@ func (w *worker) worksForRole() bool { return w.job != nil && w.job.ofRole }
 
 func (w *worker) begin(ctx actor.Context, j *job) {
 	if w.busy() {
-		invariant.Broken(ctx, "one job at most uses a storage", "another job has been open since %v", w.since)
+		invariantBroken(ctx, "one job at most uses a storage", "another job has been open since %v", w.since)
 	}
 	w.job, w.since, j.owner = j, actors.EnvOf(ctx).Boot(), ctx.Self()
 	if j.pool == nil || j.pool.acquire(j) {

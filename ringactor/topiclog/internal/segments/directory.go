@@ -21,7 +21,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
-	"github.com/hupe1980/rivven-cluster/internal/process/closing"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -88,7 +88,7 @@ func (l location) room(system *actor.ActorSystem) *room.Disk {
 	return room.ForLogs(system, l.root, nil)
 }
 
-func (location) hold(system *actor.ActorSystem) func() { return closing.Hold(system) }
+func (location) hold(system *actor.ActorSystem) func() { return lifetime.HoldFiles(system) }
 
 func (l location) journal(o journalOptions) (*journal, func(), error) {
 	d, err := l.acquire()

@@ -4,9 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/fates"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
@@ -34,7 +33,7 @@ func (e Effects) TimeOut() {
 // KillStep ends the work of an open step without a replay. The end of the run removes its timers.
 func (e Effects) KillStep(number int) {
 	s := e.run.AllSteps[number]
-	switch fate := fates.OfStep(s, openwork.Kill); {
+	switch fate := openwork.FateOfStep(s, openwork.Kill); {
 	case fate == openwork.Cancels && s.Sort == stored.Activity:
 		e.revoke(number)
 	case fate == openwork.Cancels && s.Sort == stored.Child:
@@ -50,7 +49,7 @@ func (e Effects) KillStep(number int) {
 func (e Effects) remindChild(number int) {
 	switch s := e.run.AllSteps[number]; {
 	case s.Sort != stored.Child:
-	case e.run.Phase == stored.Killed && fates.OfStep(s, openwork.Kill) == openwork.Cancels:
+	case e.run.Phase == stored.Killed && openwork.FateOfStep(s, openwork.Kill) == openwork.Cancels:
 		e.commandChild(s, stored.ToKill)
 	case e.run.HasCancelled(number):
 		e.commandChild(s, stored.ToCancel)
@@ -60,7 +59,7 @@ func (e Effects) remindChild(number int) {
 // LeaveKept stops listening to the work that outlasts the end of a journal.
 func (e Effects) LeaveKept(end openwork.Event) {
 	for number, s := range e.run.AllSteps {
-		if fates.OfStep(s, end) == openwork.Keeps {
+		if openwork.FateOfStep(s, end) == openwork.Keeps {
 			e.stopListening(number)
 		}
 	}
@@ -69,7 +68,7 @@ func (e Effects) LeaveKept(end openwork.Event) {
 // RejoinKept undoes LeaveKept for a retry.
 func (e Effects) RejoinKept() {
 	for _, number := range e.run.OpenSteps() {
-		if s := e.run.AllSteps[number]; s.Sort == stored.Child && fates.OfStep(s, openwork.Retry) == openwork.Keeps {
+		if s := e.run.AllSteps[number]; s.Sort == stored.Child && openwork.FateOfStep(s, openwork.Retry) == openwork.Keeps {
 			s.Again, s.Lost = true, true
 			e.run.PutStep(number, s)
 		}
@@ -79,7 +78,7 @@ func (e Effects) RejoinKept() {
 // RetakeOpen marks the steps whose failures a retry has voided, and the timers that the end of the run has stopped.
 func (e Effects) RetakeOpen() {
 	for _, number := range e.run.OpenSteps() {
-		if s := e.run.AllSteps[number]; s.Sort != stored.Timer || fates.OfStep(s, openwork.Retry) == openwork.Keeps {
+		if s := e.run.AllSteps[number]; s.Sort != stored.Timer || openwork.FateOfStep(s, openwork.Retry) == openwork.Keeps {
 			s.Again = true
 			e.run.PutStep(number, s)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/journal"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
@@ -35,21 +35,21 @@ type Occupant interface {
 	IsEnding() bool
 }
 
-func intentOf(m *deferredreplies.OpenRequest) stored.Intent {
+func intentOf(m *replies.OpenRequest) stored.Intent {
 	name, _, _ := strings.Cut(m.GetLabel(), "@")
 	return stored.Intent(name)
 }
 
-func originIn(m *deferredreplies.OpenRequest) int64 {
+func originIn(m *replies.OpenRequest) int64 {
 	_, digits, _ := strings.Cut(m.GetLabel(), "@")
 	origin, _ := strconv.ParseInt(digits, 10, 64) // AnyStep if there are none
 	return origin
 }
 
 // IsStartOfChild reports whether a waiting message is a parent's start.
-func IsStartOfChild(m *deferredreplies.OpenRequest) bool { return intentOf(m).StartsChild() }
+func IsStartOfChild(m *replies.OpenRequest) bool { return intentOf(m).StartsChild() }
 
-func senderIn(m *deferredreplies.OpenRequest) string {
+func senderIn(m *replies.OpenRequest) string {
 	return m.GetRequest().GetOtherKind() + "/" + m.GetRequest().GetOtherKey()
 }
 
@@ -57,20 +57,20 @@ func senderIn(m *deferredreplies.OpenRequest) string {
 const AboutToEnd = "the run with this id is about to end, or earlier messages still wait for the next one"
 
 // All returns the messages that wait, the oldest first.
-func (q *Queue) All() []*deferredreplies.OpenRequest {
+func (q *Queue) All() []*replies.OpenRequest {
 	if !q.run.HasPostponed {
 		return nil
 	}
-	return deferredreplies.Postponed(turn.TxOf(inner(q.run.Turn)), q.run.ID)
+	return replies.Postponed(turn.TxOf(inner(q.run.Turn)), q.run.ID)
 }
 
-func (q *Queue) postponedOfSender() []*deferredreplies.OpenRequest {
-	return slices.DeleteFunc(q.All(), func(m *deferredreplies.OpenRequest) bool { return senderIn(m) != journal.SenderOf(q.run.Turn) })
+func (q *Queue) postponedOfSender() []*replies.OpenRequest {
+	return slices.DeleteFunc(q.All(), func(m *replies.OpenRequest) bool { return senderIn(m) != journal.SenderOf(q.run.Turn) })
 }
 
 // OfStep returns the waiting joins of one step of the turn's sender.
-func (q *Queue) OfStep(origin int64) []*deferredreplies.OpenRequest {
-	return slices.DeleteFunc(q.postponedOfSender(), func(m *deferredreplies.OpenRequest) bool { return originIn(m) != origin })
+func (q *Queue) OfStep(origin int64) []*replies.OpenRequest {
+	return slices.DeleteFunc(q.postponedOfSender(), func(m *replies.OpenRequest) bool { return originIn(m) != origin })
 }
 
 // MustWait reports whether the turn's message has to be postponed.
@@ -174,7 +174,7 @@ func (q *Queue) Wake() {
 
 // nextPostponed returns the oldest message that needn't wait any longer, or nil. A join for the present run passes the
 // messages for the next run, because the present run may need it in order to end.
-func (q *Queue) nextPostponed(all []*deferredreplies.OpenRequest) *deferredreplies.OpenRequest {
+func (q *Queue) nextPostponed(all []*replies.OpenRequest) *replies.OpenRequest {
 	isOccupied, senderWaits, stepWaits := q.run.Forwards || q.run.NeedsUndoing() || q.occupant.IsEnding(), map[string]bool{}, map[int64]bool{}
 	for _, m := range all {
 		i := intentOf(m)

@@ -6,12 +6,11 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
-	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/fates"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
-// This file carries out within a replay what package fates decides.
+// This file carries out within a replay what package openwork decides.
 
 // conclude is called when the function has returned. The run ends only after its steps, so that no outcome is lost.
 func (w *Run) conclude(result []byte, err error) {
@@ -33,7 +32,7 @@ func (w *Run) conclude(result []byte, err error) {
 	}
 	w.noteUnheeded()
 	w.noteUnheededBranches()
-	if len(w.compensations) > 0 && fates.OfCompensations(w.event) == openwork.Drops {
+	if len(w.compensations) > 0 && openwork.FateOfCompensations(w.event) == openwork.Drops {
 		w.notes = append(w.notes, "Continue dropped compensations: unless the function adds them again from its input, nothing will undo the earlier steps")
 	}
 	if continues {
@@ -49,9 +48,9 @@ func (w *Run) conclude(result []byte, err error) {
 func (w *Run) fail(err error) {
 	cause, reason := openwork.Failure, ringactor.RefusalReason(err)
 	if w.sawCancel {
-		cause = fates.CancellationOf(w.history.State)
+		cause = openwork.CancellationOf(w.history.State)
 	}
-	if fates.OfCompensations(cause) == openwork.Waits {
+	if openwork.FateOfCompensations(cause) == openwork.Waits {
 		err = errors.Join(err, w.compensate())
 	}
 	w.failure = stored.NewFailure(reason, err.Error())
@@ -60,8 +59,8 @@ func (w *Run) fail(err error) {
 // receiveCancel takes a cancellation or a timeout.
 func (w *Run) receiveCancel() {
 	w.sawCancel = true
-	event := fates.CancellationOf(w.history.State)
-	if w.compensating && fates.OfCompensations(event) == openwork.Waits {
+	event := openwork.CancellationOf(w.history.State)
+	if w.compensating && openwork.FateOfCompensations(event) == openwork.Waits {
 		return
 	}
 	w.cancelAll()
@@ -76,7 +75,7 @@ func (w *Run) receiveCancel() {
 
 func (w *Run) cancelAll() {
 	for _, f := range slices.Clone(w.taken) {
-		if f.fateAt(fates.CancellationOf(w.history.State)) == openwork.Cancels {
+		if f.fateAt(openwork.CancellationOf(w.history.State)) == openwork.Cancels {
 			f.Cancel()
 		}
 	}
@@ -208,11 +207,11 @@ func (w *Run) noteUnheededBranches() {
 }
 
 func (f *Future) fateAt(e openwork.Event) openwork.Fate {
-	return fates.OfStep(stored.Step{Sort: f.asked.Sort, Policy: f.policy}, e)
+	return openwork.FateOfStep(stored.Step{Sort: f.asked.Sort, Policy: f.policy}, e)
 }
 
 func (b *branch) fateAt(e openwork.Event, awaitedByHandlers map[*branch]bool) openwork.Fate {
-	return fates.OfBranch(b.work(awaitedByHandlers), e)
+	return openwork.FateOfBranch(b.work(awaitedByHandlers), e)
 }
 
 func (b *branch) work(awaitedByHandlers map[*branch]bool) openwork.Work {

@@ -5,10 +5,9 @@ import (
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/effects"
-	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/fates"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
@@ -111,7 +110,7 @@ func (r retrier) leftAtFailure() leftBehind {
 	if !r.run.HasLifecycle || r.run.Phase != stored.Failed {
 		return left
 	}
-	if fates.OfUnfinishedUpdates(openwork.Retry) == openwork.Drops {
+	if openwork.FateOfUnfinishedUpdates(openwork.Retry) == openwork.Drops {
 		left.updates = r.run.UnfinishedUpdates()
 	}
 	w := r.replay()
@@ -128,7 +127,7 @@ func (r retrier) leftAtFailure() leftBehind {
 	var children []int
 	for _, s := range r.run.AllSteps[w.ownSteps:] {
 		child, _ := strconv.Atoi(s.Name)
-		if s.Sort != stored.Cancellation || fates.OfStep(r.run.AllSteps[child], openwork.Retry) != openwork.Drops {
+		if s.Sort != stored.Cancellation || openwork.FateOfStep(r.run.AllSteps[child], openwork.Retry) != openwork.Drops {
 			return left
 		}
 		children = append(children, child)

@@ -3,9 +3,8 @@ package rewind
 import (
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
-	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/fates"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/journal"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
@@ -62,7 +61,7 @@ func (c *Cut) cutArrivals(h *journal.History) (movedBytes int) {
 
 func (c *Cut) keeps(a stored.Arrival) bool {
 	if a.Sort == stored.SignalArrival {
-		return fates.OfSignals(openwork.Rewind) == openwork.Keeps
+		return openwork.FateOfSignals(openwork.Rewind) == openwork.Keeps
 	}
 	return a.Step < c.Kept
 }

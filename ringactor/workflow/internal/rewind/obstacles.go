@@ -6,9 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/fates"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/openwork"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 
@@ -67,7 +66,7 @@ func (c *Cut) checkSteps(isBusy map[int]bool) *Obstacle {
 func (c *Cut) checkRun() *Obstacle {
 	for _, a := range c.run.AllArrivals[c.Arrival:] {
 		switch {
-		case a.Sort == stored.UpdateArrival && fates.OfUnfinishedUpdates(openwork.Rewind) == openwork.Refuses:
+		case a.Sort == stored.UpdateArrival && openwork.FateOfUnfinishedUpdates(openwork.Rewind) == openwork.Refuses:
 			return Because("the run accepted the update %s after the activity's outcome", a.Signal)
 		case a.Sort == stored.CancelArrival:
 			return Because("the run was cancelled or timed out after the activity's outcome")
@@ -119,7 +118,7 @@ func (c *Cut) checkShed(number int, isBusy bool) *Obstacle {
 		}
 		return nil
 	}
-	switch fate, news := fates.OfStep(s, openwork.Rewind), c.run.LastNews(number); {
+	switch fate, news := openwork.FateOfStep(s, openwork.Rewind), c.run.LastNews(number); {
 	case fate == openwork.Drops:
 	case fate == openwork.Refuses:
 		return c.At(number, "would be shed, and a child can't be")

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
-	"github.com/hupe1980/rivven-cluster/internal/web/sse"
 )
 
 const (
@@ -51,7 +50,7 @@ func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request, k Kind, ke
 	if request := incoming.StopOf(ctx); request != nil {
 		request.EndsItself.Store(true)
 	}
-	s := &stream{out: sse.NewWriter(ctx, w), exposed: k.Exposed}
+	s := &stream{out: incoming.NewEventWriter(ctx, w), exposed: k.Exposed}
 	defer s.out.Close()
 
 	// A browser resumes by repeating the original URL with Last-Event-ID, so the header wins.
@@ -74,7 +73,7 @@ func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request, k Kind, ke
 	if f == nil || !s.out.Started() {
 		return f
 	}
-	s.send(sse.Frame{Event: "end", Data: string(f.encode())})
+	s.send(incoming.EventFrame{Event: "end", Data: string(f.encode())})
 	return nil
 }
 
@@ -118,7 +117,7 @@ func follow(ctx context.Context, k Kind, key, cursor string) <-chan watched {
 
 // stream sends the exposed events of a watch.
 type stream struct {
-	out     *sse.Writer
+	out     *incoming.EventWriter
 	exposed Exposed
 	// unsent returns the cursor that the client has yet to get because events were skipped. It is nil if there is none.
 	unsent func() string
@@ -131,7 +130,7 @@ func (s *stream) run(ctx context.Context, events <-chan watched, delay time.Dura
 	idle := time.NewTimer(delay)
 	defer idle.Stop()
 	for {
-		frame := sse.Frame{Comment: "keep-alive"}
+		frame := incoming.EventFrame{Comment: "keep-alive"}
 		select {
 		case <-ctx.Done():
 			return ended
@@ -158,29 +157,29 @@ func (s *stream) run(ctx context.Context, events <-chan watched, delay time.Dura
 		if !s.send(frame) {
 			return nil
 		}
-		idle.Reset(sse.KeepAliveInterval)
+		idle.Reset(incoming.KeepAliveInterval)
 	}
 }
 
-func frameOf(e Event, exposed protoreflect.MessageType) (sse.Frame, *failure) {
+func frameOf(e Event, exposed protoreflect.MessageType) (incoming.EventFrame, *failure) {
 	name := fullName(e.Message.ProtoReflect().Type())
 	data, err := encodeAs(exposed, e.Message)
 	if err == nil {
 		data, err = json.Marshal(eventJSON{Key: e.Key, Sequence: e.Sequence, Time: e.Time.UTC(), Type: name, Message: data})
 	}
 	if err != nil {
-		return sse.Frame{}, failf(codeInternal, "event %d of key %q, a %s, can't be written as JSON: %.300s; to skip it, resume after %s",
+		return incoming.EventFrame{}, failf(codeInternal, "event %d of key %q, a %s, can't be written as JSON: %.300s; to skip it, resume after %s",
 			e.Sequence, e.Key, name, causeOf(err), e.Cursor())
 	}
-	return sse.Frame{ID: e.Cursor(), Data: string(data)}, nil
+	return incoming.EventFrame{ID: e.Cursor(), Data: string(data)}, nil
 }
 
 // send writes a frame, and reports whether the client has taken it in time. If events were skipped, a frame without
 // data comes first and moves the client's cursor past them. Otherwise the cursor could become too old to resume from,
 // although the client has missed nothing.
-func (s *stream) send(frame sse.Frame) bool {
+func (s *stream) send(frame incoming.EventFrame) bool {
 	if s.unsent != nil {
-		position := sse.Frame{ID: s.unsent()}
+		position := incoming.EventFrame{ID: s.unsent()}
 		if s.unsent = nil; s.out.Write(position) != nil {
 			return false
 		}

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/web/sse"
+	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/gateway/testpb"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
@@ -71,9 +71,9 @@ func TestStreamHasExposedEventsAndKeepAlives(t *testing.T) {
 		kind.publish(1, &testpb.Add{Sku: "not exposed"})
 		kind.publish(2, &testpb.Added{Total: 7})
 		c.expect(t, 0, "id: c2\n"+`data: {"key":"a\nb","sequence":"2","time":"1970-01-01T00:01:00Z","type":"rivven.gatewaytest.Added","message":{"total":"7"}}`+"\n\n")
-		c.expect(t, sse.KeepAliveInterval, keepAlive)
+		c.expect(t, incoming.KeepAliveInterval, keepAlive)
 		kind.publish(3, &testpb.Add{})
-		c.expect(t, sse.KeepAliveInterval, "id: c3\n\n"+keepAlive)
+		c.expect(t, incoming.KeepAliveInterval, "id: c3\n\n"+keepAlive)
 		kind.publish(4, nil)
 		kind.events <- watched{err: partition.ErrCursorLost}
 		c.expect(t, 0, "id: c4\n\n"+endFrame+`"cursor_lost","message":"the cursor can't be continued"}`+"\n\n")
@@ -151,7 +151,7 @@ func TestShutdownEndsStreams(t *testing.T) {
 		}
 		stopped := make(chan error)
 		go func() { stopped <- server.Config.Shutdown(t.Context()) }()
-		// The body ends with an error if this machine took longer than sse.LastWriteTimeout.
+		// The body ends with an error if this machine took longer than incoming.LastWriteTimeout.
 		if body, err := io.ReadAll(res.Body); err == nil && !strings.HasPrefix(string(body), keepAlive+endFrame+`"shutting_down"`) {
 			t.Errorf("HTTP/2 %t: the stream has %q", http2, body)
 		}
@@ -186,7 +186,7 @@ func (s *stalled) Write(b []byte) (int, error) {
 
 func TestStalledClientIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for ends, want := range map[time.Duration]time.Duration{time.Hour: sse.WriteTimeout, 2 * time.Second: 2*time.Second + sse.LastWriteTimeout} {
+		for ends, want := range map[time.Duration]time.Duration{time.Hour: incoming.WriteTimeout, 2 * time.Second: 2*time.Second + incoming.LastWriteTimeout} {
 			kind, start := newCart(), time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), ends)
 			kind.publish(1, &testpb.Added{})

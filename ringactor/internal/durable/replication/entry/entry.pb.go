@@ -10,8 +10,7 @@ import (
 	items "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	keystates "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	sessions "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	replies "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	store "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	keymap "github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -39,10 +38,10 @@ type Entry struct {
 	// The leader's clock in Unix milliseconds. It never goes back.
 	TimeMs int64 `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	// Changed keys. One with an empty state is deleted.
-	Keys     []*keystates.Key        `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
-	Answered []*sessions.Answered    `protobuf:"bytes,6,rep,name=answered,proto3" json:"answered,omitempty"`
-	Ids      []*requestids.RequestID `protobuf:"bytes,7,rep,name=ids,proto3" json:"ids,omitempty"`
-	Added    []*reminders.Reminder   `protobuf:"bytes,8,rep,name=added,proto3" json:"added,omitempty"`
+	Keys     []*keystates.Key      `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
+	Answered []*replies.Answered   `protobuf:"bytes,6,rep,name=answered,proto3" json:"answered,omitempty"`
+	Ids      []*replies.RequestID  `protobuf:"bytes,7,rep,name=ids,proto3" json:"ids,omitempty"`
+	Added    []*reminders.Reminder `protobuf:"bytes,8,rep,name=added,proto3" json:"added,omitempty"`
 	// Reminders that were delivered or cancelled.
 	Removed []*reminders.ReminderID `protobuf:"bytes,9,rep,name=removed,proto3" json:"removed,omitempty"`
 	// Ids of nodes whose sessions end because they have not been used for long.
@@ -62,7 +61,7 @@ type Entry struct {
 	// before the rest. They have no id, base, term, time, clock, share or parts of their own.
 	Parts []*Entry `protobuf:"bytes,22,rep,name=parts,proto3" json:"parts,omitempty"`
 	// Feature level 3, only in parts. The keys and ids of requests to forget.
-	Forgotten []*requestids.RequestID `protobuf:"bytes,23,rep,name=forgotten,proto3" json:"forgotten,omitempty"`
+	Forgotten []*replies.RequestID `protobuf:"bytes,23,rep,name=forgotten,proto3" json:"forgotten,omitempty"`
 	// Feature level 4. The puts and deletes of all tables that have no field of their own, in order.
 	Records []*store.Change `protobuf:"bytes,24,rep,name=records,proto3" json:"records,omitempty"`
 	// Feature level 7, never in parts. Further changed keys, whose states are large. Each patch refers to the state before
@@ -137,14 +136,14 @@ func (x *Entry) GetKeys() []*keystates.Key {
 	return nil
 }
 
-func (x *Entry) GetAnswered() []*sessions.Answered {
+func (x *Entry) GetAnswered() []*replies.Answered {
 	if x != nil {
 		return x.Answered
 	}
 	return nil
 }
 
-func (x *Entry) GetIds() []*requestids.RequestID {
+func (x *Entry) GetIds() []*replies.RequestID {
 	if x != nil {
 		return x.Ids
 	}
@@ -214,7 +213,7 @@ func (x *Entry) GetParts() []*Entry {
 	return nil
 }
 
-func (x *Entry) GetForgotten() []*requestids.RequestID {
+func (x *Entry) GetForgotten() []*replies.RequestID {
 	if x != nil {
 		return x.Forgotten
 	}
@@ -304,7 +303,7 @@ var File_ringactor_internal_durable_replication_entry_entry_proto protoreflect.F
 
 const file_ringactor_internal_durable_replication_entry_entry_proto_rawDesc = "" +
 	"\n" +
-	"8ringactor/internal/durable/replication/entry/entry.proto\x12\x11rivven.durable.v1\x1a9ringactor/internal/durable/replication/entry/change.proto\x1a2ringactor/internal/durable/state/items/items.proto\x1a%ringactor/internal/keymap/share.proto\x1a:ringactor/internal/durable/state/keystates/keystates.proto\x1a6ringactor/internal/durable/state/keystates/patch.proto\x1a:ringactor/internal/durable/state/reminders/reminders.proto\x1a<ringactor/internal/durable/state/requestids/requestids.proto\x1a8ringactor/internal/durable/state/sessions/sessions.proto\x1a4ringactor/internal/durable/storage/store/store.proto\"\xb2\x06\n" +
+	"8ringactor/internal/durable/replication/entry/entry.proto\x12\x11rivven.durable.v1\x1a9ringactor/internal/durable/replication/entry/change.proto\x1a2ringactor/internal/durable/state/items/items.proto\x1a%ringactor/internal/keymap/share.proto\x1a:ringactor/internal/durable/state/keystates/keystates.proto\x1a6ringactor/internal/durable/state/keystates/patch.proto\x1a:ringactor/internal/durable/state/reminders/reminders.proto\x1a9ringactor/internal/durable/state/replies/requestids.proto\x1a7ringactor/internal/durable/state/replies/sessions.proto\x1a4ringactor/internal/durable/storage/store/store.proto\"\xb2\x06\n" +
 	"\x05Entry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x06R\x04base\x12\x12\n" +
@@ -349,8 +348,8 @@ var file_ringactor_internal_durable_replication_entry_entry_proto_goTypes = []an
 	(*Entry)(nil),                // 0: rivven.durable.v1.Entry
 	(*Clock)(nil),                // 1: rivven.durable.v1.Clock
 	(*keystates.Key)(nil),        // 2: rivven.durable.v1.Key
-	(*sessions.Answered)(nil),    // 3: rivven.durable.v1.Answered
-	(*requestids.RequestID)(nil), // 4: rivven.durable.v1.RequestID
+	(*replies.Answered)(nil),     // 3: rivven.durable.v1.Answered
+	(*replies.RequestID)(nil),    // 4: rivven.durable.v1.RequestID
 	(*reminders.Reminder)(nil),   // 5: rivven.durable.v1.Reminder
 	(*reminders.ReminderID)(nil), // 6: rivven.durable.v1.ReminderID
 	(*Change)(nil),               // 7: rivven.effects.v1.Change

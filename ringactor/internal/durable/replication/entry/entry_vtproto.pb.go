@@ -10,8 +10,7 @@ import (
 	items "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	keystates "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	sessions "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	replies "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	store "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	keymap "github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
@@ -602,7 +601,7 @@ func (m *Entry) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Answered = append(m.Answered, &sessions.Answered{})
+			m.Answered = append(m.Answered, &replies.Answered{})
 			if err := m.Answered[len(m.Answered)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -636,7 +635,7 @@ func (m *Entry) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Ids = append(m.Ids, &requestids.RequestID{})
+			m.Ids = append(m.Ids, &replies.RequestID{})
 			if err := m.Ids[len(m.Ids)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -1020,7 +1019,7 @@ func (m *Entry) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Forgotten = append(m.Forgotten, &requestids.RequestID{})
+			m.Forgotten = append(m.Forgotten, &replies.RequestID{})
 			if err := m.Forgotten[len(m.Forgotten)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}

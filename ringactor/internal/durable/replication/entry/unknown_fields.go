@@ -9,8 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -23,7 +22,7 @@ func (x *Entry) HasUnknownFields() bool {
 		slices.ContainsFunc(x.Parts, (*Entry).HasUnknownFields) ||
 		slices.ContainsFunc(x.Keys, unknown) ||
 		slices.ContainsFunc(x.Patches, func(p *keystates.Patch) bool { return unknown(p) || slices.ContainsFunc(p.GetPieces(), unknown) }) ||
-		slices.ContainsFunc(x.Answered, func(a *sessions.Answered) bool {
+		slices.ContainsFunc(x.Answered, func(a *replies.Answered) bool {
 			return unknown(a) || slices.ContainsFunc(a.GetReplies(), unknownInReply)
 		}) ||
 		slices.ContainsFunc(x.Ids, unknownInID) || slices.ContainsFunc(x.Forgotten, unknownInID) ||
@@ -49,7 +48,7 @@ func unknownInReply(r *protocol.Reply) bool {
 	return unknown(r) || unknown(r.GetMessage()) || r.GetFailed() != nil && consensus.HasUnknownFields(r.GetFailed())
 }
 
-func unknownInID(r *requestids.RequestID) bool { return unknown(r) || unknownInReply(r.GetReply()) }
+func unknownInID(r *replies.RequestID) bool { return unknown(r) || unknownInReply(r.GetReply()) }
 
 func unknownInChange(c *Change) bool {
 	return unknown(c) || unknown(c.GetBegin()) || unknown(c.GetStream()) || unknown(c.GetInherit()) ||

@@ -14,8 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 )
 
 // ReasonStale is the reason for refusing a log entry whose turns ran on another state, or in another Raft term. The
@@ -49,7 +48,7 @@ func (s State) Apply(term uint64, e *entry.Entry) (State, error) {
 	}
 	s.applyRecords(e)
 	items.Apply(&s.tables, e.GetItems())
-	requestids.Expire(&s.tables, s.ElapsedMs(), s.Clock != nil)
+	replies.ExpireIDs(&s.tables, s.ElapsedMs(), s.Clock != nil)
 	return s, nil
 }
 
@@ -64,16 +63,16 @@ func (s *State) applyRecords(e *entry.Entry) {
 	tx := &s.tables
 	keystates.SetAll(tx, e.GetKeys())
 	for _, node := range e.GetClosed() {
-		sessions.Close(tx, node)
+		replies.CloseSession(tx, node)
 	}
 	for _, a := range e.GetAnswered() {
-		sessions.Add(tx, a, s.ElapsedMs())
+		replies.AddToSession(tx, a, s.ElapsedMs())
 	}
 	for _, r := range e.GetIds() {
-		requestids.Table.Put(tx, requestids.WithAnswer(tx, r))
+		replies.RequestIDs.Put(tx, replies.WithAnswer(tx, r))
 	}
 	for _, r := range e.GetForgotten() {
-		requestids.Forget(tx, r.GetKey(), r.GetId())
+		replies.ForgetID(tx, r.GetKey(), r.GetId())
 	}
 	for _, key := range e.GetCancelled() {
 		reminders.Cancel(tx, key)

@@ -13,8 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
@@ -61,10 +60,10 @@ func TestMemoryIsCloseToTheHeap(t *testing.T) {
 			reminders.Table.Put(s.Tx(), &reminders.Reminder{Id: &reminders.ReminderID{DueMs: 1 << 40, Number: n}, Key: key, Message: message})
 		},
 		"ids": func(s *replica.State, key string, n uint64) {
-			requestids.Table.Put(s.Tx(), &requestids.RequestID{Key: key, Id: make([]byte, 36), TimeMs: 1 << 40, Reply: &protocol.Reply{Number: n, Message: message}})
+			replies.RequestIDs.Put(s.Tx(), &replies.RequestID{Key: key, Id: make([]byte, 36), TimeMs: 1 << 40, Reply: &protocol.Reply{Number: n, Message: message}})
 		},
 		"answers": func(s *replica.State, _ string, n uint64) {
-			sessions.Answers.Put(s.Tx(), &sessions.Answer{NodeId: 1, Reply: &protocol.Reply{Number: n, Message: message}})
+			replies.Answers.Put(s.Tx(), &replies.Answer{NodeId: 1, Reply: &protocol.Reply{Number: n, Message: message}})
 		},
 	} {
 		var s replica.State

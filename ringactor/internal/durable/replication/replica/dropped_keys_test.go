@@ -9,8 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 )
 
@@ -66,7 +66,7 @@ func TestACursorIsLostOnlyWithEventsOfItsKey(t *testing.T) {
 func TestDroppedKeysAndBoundCallsKeepTheirFormat(t *testing.T) {
 	state := publishAndDrop(t, publishAndDrop(t, replica.State{}, false, "old"), true, "a", "b", "a")
 	fork := new(store.Tx).Fork()
-	awaited.Table.Put(fork, &awaited.Awaited{Key: "a", Id: 1, OtherKind: "stock", KindId: 17, BoundNumber: 2})
+	messages.AwaitedTable.Put(fork, &messages.Awaited{Key: "a", Id: 1, OtherKind: "stock", KindId: 17, BoundNumber: 2})
 	state, err := state.Apply(1, &entry.Entry{Id: 9, Base: state.Last, Term: 1, Records: fork.Changes()})
 	fixture.Must(t, err)
 	var written bytes.Buffer

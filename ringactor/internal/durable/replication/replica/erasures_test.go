@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/erasures"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -21,10 +21,10 @@ func TestErasuresKeepTheirFormat(t *testing.T) {
 	erasures.Table.Put(fork, &erasures.Erasure{Key: "bob", OtherKind: "user"})
 	erasures.NoteRemoved(fork)
 	erasures.Complete(fork, &erasures.Erasure{Key: "cy"}, 500)
-	answered := &sessions.Answered{NodeId: 1, Incarnation: 1}
+	answered := &replies.Answered{NodeId: 1, Incarnation: 1}
 	answered.Append(&protocol.Reply{Number: 1}, 0)
-	answered.Append(&protocol.Reply{Number: 2}, sessions.HashOf("ann"))
-	state, err := replica.State{}.Apply(1, &entry.Entry{Id: 1, Term: 1, Clock: &entry.Clock{ElapsedMs: 1000}, Records: fork.Changes(), Answered: []*sessions.Answered{answered}})
+	answered.Append(&protocol.Reply{Number: 2}, replies.HashOf("ann"))
+	state, err := replica.State{}.Apply(1, &entry.Entry{Id: 1, Term: 1, Clock: &entry.Clock{ElapsedMs: 1000}, Records: fork.Changes(), Answered: []*replies.Answered{answered}})
 	fixture.Must(t, err)
 
 	var written bytes.Buffer

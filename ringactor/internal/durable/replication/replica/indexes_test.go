@@ -11,7 +11,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/expiry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 )
@@ -30,7 +29,7 @@ func indexesState(t *testing.T) replica.State {
 		Stamps: &indexes.Index{Walk: &indexes.Walk{After: "o-0"}},
 	}).Store(fork)
 	indexes.Set(fork, "o-1", []*indexes.Entries{{Index: 1, Tuples: [][]byte{tuple}}, {Index: 2, Mark: indexes.Stale}, {Index: 3, Mark: indexes.Failed, Error: "oh"}})
-	expiry.Stamps.Put(fork, &expiry.Stamp{Key: "o-1", TimeMs: 950})
+	indexes.Stamps.Put(fork, &indexes.Stamp{Key: "o-1", TimeMs: 950})
 	state, err := replica.State{}.Apply(1, &entry.Entry{Id: 1, Term: 1, Clock: &entry.Clock{ElapsedMs: 1000}, Records: fork.Changes()})
 	fixture.Must(t, err)
 	return state
@@ -49,7 +48,7 @@ func TestTheRecordsOfIndexesKeepTheirFormat(t *testing.T) {
 	fixture.Must(t, err)
 	tx := state.Tx()
 	got := fmt.Sprintf("%x %q %v", slices.Collect(indexes.Positions(tx, 1, indexes.Whole, false)), slices.Collect(indexes.Marked(tx, 2, indexes.Stale, "")), state.Bytes())
-	for stamp := range expiry.Oldest(tx, nil) {
+	for stamp := range indexes.OldestStamps(tx, nil) {
 		got += fmt.Sprint(" ", stamp.GetKey(), "@", stamp.GetTimeMs())
 	}
 	if want := `[010201033ffbffffffffffff800003c3e00000000000008001046100ff62000105800000003b9aca0000000007006f2d31] ["o-1"] 912 o-1@950`; got != want { // checkpoints have the positions and the size

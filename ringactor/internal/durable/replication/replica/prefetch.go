@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 )
 
@@ -40,10 +40,10 @@ func prefetchRecords(p *store.Prefetch, e *entry.Entry) {
 		keystates.Table.PrefetchPut(p, k)
 	}
 	for _, r := range e.GetIds() {
-		requestids.Table.PrefetchPut(p, r)
+		replies.RequestIDs.PrefetchPut(p, r)
 	}
 	for _, r := range e.GetForgotten() {
-		requestids.Table.PrefetchRecord(p, r)
+		replies.RequestIDs.PrefetchRecord(p, r)
 	}
 	for _, key := range e.GetCancelled() {
 		reminders.PrefetchCancel(p, key)

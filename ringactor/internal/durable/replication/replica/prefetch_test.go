@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 )
 
 // pagedTree is a stored.Tree that counts how many of its pages were read for the first time.
@@ -54,7 +54,7 @@ func TestApplyFindsWhatAnEntryNamesInTheCache(t *testing.T) {
 			e.Keys = append(e.Keys, &keystates.Key{Key: key, State: []byte("s")})
 		}
 		putID fetchedChange = func(e *entry.Entry, _ int, key string) {
-			e.Ids = append(e.Ids, &requestids.RequestID{Key: key, Id: []byte("id")})
+			e.Ids = append(e.Ids, &replies.RequestID{Key: key, Id: []byte("id")})
 		}
 		putReminder fetchedChange = func(e *entry.Entry, i int, key string) {
 			e.Added = append(e.Added, &reminders.Reminder{Id: reminderID(i), Key: key, Name: "name"})
@@ -82,7 +82,7 @@ func TestApplyFindsWhatAnEntryNamesInTheCache(t *testing.T) {
 			e.Parts = append(e.Parts, &entry.Entry{Keys: []*keystates.Key{{Key: key}}})
 		}},
 		"forgotten ids": {putID, func(e *entry.Entry, _ int, key string) {
-			e.Forgotten = append(e.Forgotten, &requestids.RequestID{Key: key, Id: []byte("id")})
+			e.Forgotten = append(e.Forgotten, &replies.RequestID{Key: key, Id: []byte("id")})
 		}},
 		"removed reminders":   {putReminder, func(e *entry.Entry, i int, _ string) { e.Removed = append(e.Removed, reminderID(i)) }},
 		"cancelled reminders": {putReminder, func(e *entry.Entry, _ int, key string) { e.Cancelled = append(e.Cancelled, key) }},

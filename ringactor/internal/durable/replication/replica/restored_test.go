@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 )
 
 // A snapshot omits indexes and counters, and a mistake in them may show only at a later entry.
@@ -50,7 +50,7 @@ func derivedFrom(s replica.State) string {
 	derived := fmt.Sprintln(s.Bytes(), reminders.Failing.Get(tx), reminders.Last.Get(tx), s.ElapsedMs(), epochs.Last.Get(tx), events.Bytes.Get(tx),
 		messages.HasUnbound(tx, "k1"), maps.Collect(messages.Scheduled(tx, messages.InboxLane)), slices.Collect(messages.ActivityLanes(tx)),
 		slices.Collect(messages.KeptFor(tx, "k1")), slices.Collect(events.After(tx, "k1", 0)), maps.Collect(reminders.ByName.Rows(tx).Range("", "")))
-	for timeMs, at := range requestids.ByTime(tx) {
+	for timeMs, at := range replies.IDsByTime(tx) {
 		derived += fmt.Sprintln(timeMs, at)
 	}
 	for key := reminders.NextKey(tx, ""); key != ""; key = reminders.NextKey(tx, key+"\x00") {

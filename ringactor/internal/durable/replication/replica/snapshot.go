@@ -12,8 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 )
@@ -35,8 +34,8 @@ func (s *State) end() *SnapshotEnd {
 	return &SnapshotEnd{
 		Last: s.Last, TimeMs: s.TimeMs, Clock: s.Clock, Share: s.Share,
 		NextReminder: reminders.Last.Get(tx), Digest: tx.Sum(store.Keys).Digest,
-		Keys: uint64(keystates.Table.Len(tx)), Reminders: uint64(reminders.Table.Len(tx)), Ids: uint64(requestids.Table.Len(tx)),
-		Sessions: uint64(sessions.Table.Len(tx)), Answers: uint64(sessions.Answers.Len(tx)),
+		Keys: uint64(keystates.Table.Len(tx)), Reminders: uint64(reminders.Table.Len(tx)), Ids: uint64(replies.RequestIDs.Len(tx)),
+		Sessions: uint64(replies.Sessions.Len(tx)), Answers: uint64(replies.Answers.Len(tx)),
 		Effects: s.counters(), Items: items.TotalsOf(tx), Records: tx.Totals(),
 	}
 }

@@ -20,8 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
@@ -37,14 +36,14 @@ func TestGoldenSnapshots(t *testing.T) {
 	for i, e := range []*entry.Entry{{
 		Id: 1, TimeMs: 1000,
 		Keys:     []*keystates.Key{{Key: "a", State: []byte{8, 1}}},
-		Answered: []*sessions.Answered{{NodeId: 1, Incarnation: 1, Replies: []*protocol.Reply{reply}}},
-		Ids:      []*requestids.RequestID{{Key: "a", Id: []byte("x"), TimeMs: 1000, Reply: reply}},
+		Answered: []*replies.Answered{{NodeId: 1, Incarnation: 1, Replies: []*protocol.Reply{reply}}},
+		Ids:      []*replies.RequestID{{Key: "a", Id: []byte("x"), TimeMs: 1000, Reply: reply}},
 		Added:    []*reminders.Reminder{{Id: &reminders.ReminderID{DueMs: 9000, Number: 1}, Key: "a", Message: message}},
 	}, {
 		Id: 2, Base: 1, TimeMs: 3000,
 		Clock:    &entry.Clock{ElapsedMs: 1500, MissedMs: 1200, WallMs: 2700},
-		Answered: []*sessions.Answered{{NodeId: 2, Incarnation: 1, Replies: []*protocol.Reply{reply}}},
-		Ids:      []*requestids.RequestID{{Key: "a", Id: []byte("y"), TimeMs: 1500, Reply: &protocol.Reply{Number: 7}, AnsweredTo: 2, MessageType: requestids.TypeOf(message)}},
+		Answered: []*replies.Answered{{NodeId: 2, Incarnation: 1, Replies: []*protocol.Reply{reply}}},
+		Ids:      []*replies.RequestID{{Key: "a", Id: []byte("y"), TimeMs: 1500, Reply: &protocol.Reply{Number: 7}, AnsweredTo: 2, MessageType: replies.TypeOf(message)}},
 		Added:    []*reminders.Reminder{{Id: &reminders.ReminderID{DueMs: 3700, Number: 2, Relative: true}, Key: "a", Message: message, ExpectedMs: 4000}},
 	}} {
 		var err error

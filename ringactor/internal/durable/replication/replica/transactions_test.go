@@ -11,14 +11,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
@@ -44,8 +43,8 @@ func lockedState(t *testing.T) replica.State {
 	intent := &transactions.Intent{
 		State: []byte{}, Deleted: true, Answer: message, Items: []*items.Change{{Key: "ann", Collection: "c", Clear: true}},
 		Records: []*store.Change{unique.Table.DeleteOf(claim.Position())}, Reminders: []*reminders.Reminder{reminder}, CancelsReminders: true,
-		CancelledNames: []string{"n"}, Work: []*transactions.Work{{Pending: waiting, Awaited: &awaited.Awaited{Key: "ann"}}},
-		Events: []*events.Event{{Key: "ann"}}, Answers: []*messages.Pending{outgoing}, Ids: []*requestids.RequestID{{Key: "ann"}}, Replied: []string{"t"},
+		CancelledNames: []string{"n"}, Work: []*transactions.Work{{Pending: waiting, Awaited: &messages.Awaited{Key: "ann"}}},
+		Events: []*events.Event{{Key: "ann"}}, Answers: []*messages.Pending{outgoing}, Ids: []*replies.RequestID{{Key: "ann"}}, Replied: []string{"t"},
 		Past: &history.PastTurn{Key: "ann"}, OnlyClaims: true,
 	}
 	fork := new(store.Tx).Fork()

@@ -13,9 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 )
 
@@ -27,8 +26,8 @@ func workState(t *testing.T) replica.State {
 		Name: "line-3", Awaited: 5, Tenant: "acme", NeedsRoom: true, DueMs: 900,
 	}
 	fork := new(store.Tx).Fork()
-	deferredreplies.Table.Put(fork, &deferredreplies.OpenRequest{Key: "stock", Id: []byte("id"), IdIsRandom: true, Nonce: 9, Request: call})
-	awaited.Table.Put(fork, &awaited.Awaited{
+	replies.Deferred.Put(fork, &replies.OpenRequest{Key: "stock", Id: []byte("id"), IdIsRandom: true, Nonce: 9, Request: call})
+	messages.AwaitedTable.Put(fork, &messages.Awaited{
 		Key: "stock", Name: "draft", Id: 6, OtherKind: "model", OtherKey: "m", Message: message, SinceMs: 1, DeadlineMs: 2000, Cancelled: true, Progress: message,
 	})
 	state, err := replica.State{}.Apply(1, &entry.Entry{Id: 1, Term: 1, Clock: &entry.Clock{ElapsedMs: 1000}, Effects: []*entry.Change{entry.Put(call)}, Records: fork.Changes()})
@@ -47,19 +46,19 @@ func TestTheRecordsOfLongWorkKeepTheirFormat(t *testing.T) {
 	}
 	state, err := replica.ReadState(bytes.NewReader(golden))
 	fixture.Must(t, err)
-	if deferredreplies.ByToken(state.Tx(), "stock", "AAAAAAAAAAlpZA") == nil {
+	if replies.DeferredByToken(state.Tx(), "stock", "AAAAAAAAAAlpZA") == nil {
 		t.Error("a stored token doesn't find its request")
 	}
-	if deadlines, waiting := maps.Collect(awaited.Deadlines(state.Tx())), maps.Collect(messages.Scheduled(state.Tx(), messages.RoomLane)); awaited.KeyAt(deadlines[2000]) != "stock" || waiting[7] != 900 {
+	if deadlines, waiting := maps.Collect(messages.Deadlines(state.Tx())), maps.Collect(messages.Scheduled(state.Tx(), messages.RoomLane)); messages.AwaitingKeyAt(deadlines[2000]) != "stock" || waiting[7] != 900 {
 		t.Errorf("the deadlines are %v, and %v wait for room", deadlines, waiting)
 	}
 }
 
 func TestTheRecordsOfLingeringWorkKeepTheirFormat(t *testing.T) {
 	result := &anypb.Any{TypeUrl: "type.googleapis.com/shop.Reserved", Value: []byte{8, 1}}
-	record := &awaited.Awaited{Key: "o-1", Name: "1/2", Id: 6, Route: 7, Lingering: &awaited.Lingering{Attempt: 8, StraysMs: 9, Result: result, Handled: true}}
+	record := &messages.Awaited{Key: "o-1", Name: "1/2", Id: 6, Route: 7, Lingering: &messages.Lingering{Attempt: 8, StraysMs: 9, Result: result, Handled: true}}
 	fork := new(store.Tx).Fork()
-	awaited.Table.Put(fork, record)
+	messages.AwaitedTable.Put(fork, record)
 	e := &entry.Entry{Id: 1, Term: 1, Clock: &entry.Clock{ElapsedMs: 1000}, Records: fork.Changes()}
 	for _, m := range []proto.Message{
 		&messages.Inquiry{Name: "1/2", Awaited: 6}, &messages.InquiryReply{Open: true}, &messages.Late{Outcome: consensus.Pack(&messages.Failure{Refused: true})},
@@ -78,7 +77,7 @@ func TestTheRecordsOfLingeringWorkKeepTheirFormat(t *testing.T) {
 	}
 	state, err = replica.ReadState(bytes.NewReader(golden))
 	fixture.Must(t, err)
-	if read := awaited.Table.Get(state.Tx(), record.Position()); !proto.Equal(read, record) {
+	if read := messages.AwaitedTable.Get(state.Tx(), record.Position()); !proto.Equal(read, record) {
 		t.Errorf("the record reads as %v", read)
 	}
 }
@@ -104,9 +103,9 @@ func TestThePolicyOfAnActivityKeepsItsFormat(t *testing.T) {
 
 func TestAPostponedMessageKeepsItsFormat(t *testing.T) {
 	const golden = "\x0a\x01a\x12\x02id\x30\x03\x3a\x06follow"
-	open := &deferredreplies.OpenRequest{}
+	open := &replies.OpenRequest{}
 	fixture.Must(t, open.UnmarshalVT([]byte(golden)))
-	want := &deferredreplies.OpenRequest{Key: "a", Id: []byte("id"), Order: 3, Label: "follow"}
+	want := &replies.OpenRequest{Key: "a", Id: []byte("id"), Order: 3, Label: "follow"}
 	if written, _ := want.MarshalVT(); !proto.Equal(open, want) || !open.IsPostponed() || string(written) != golden {
 		t.Errorf("the record reads as %v, and is written as %q", open, written)
 	}

@@ -10,8 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 )
@@ -40,11 +39,11 @@ var (
 		drop:  func(p *parts, key string, _ []byte) { p.addKey(&keystates.Key{Key: key}) },
 	}
 	idStage = stage{
-		table: requestids.Table.Declaration,
-		put:   func(p *parts, encoded []byte) { p.addID(requestids.Table.Decode(encoded)) },
+		table: replies.RequestIDs.Declaration,
+		put:   func(p *parts, encoded []byte) { p.addID(replies.RequestIDs.Decode(encoded)) },
 		drop: func(p *parts, at string, encoded []byte) {
-			id, e := requestids.Table.Decode(encoded), p.with(len(at))
-			e.Forgotten = append(e.Forgotten, &requestids.RequestID{Key: id.GetKey(), Id: id.GetId()})
+			id, e := replies.RequestIDs.Decode(encoded), p.with(len(at))
+			e.Forgotten = append(e.Forgotten, &replies.RequestID{Key: id.GetKey(), Id: id.GetId()})
 		},
 	}
 	collectionStage = stage{
@@ -56,7 +55,7 @@ var (
 		},
 	}
 	// The child gets all sessions, because a stored answer need not say which key gave it.
-	sessionStage = stage{table: sessions.Table.Declaration, copyAll: copySessions, dropAll: closeSessions}
+	sessionStage = stage{table: replies.Sessions.Declaration, copyAll: copySessions, dropAll: closeSessions}
 	eventStage   = stage{
 		table: events.Table.Declaration,
 		put:   func(p *parts, encoded []byte) { p.addEffect(entry.Publish(events.Table.Decode(encoded))) },
@@ -87,12 +86,12 @@ func copyCollections(w *walk, p *parts, tx *store.Tx, child *keymap.Share) {
 }
 
 func copySessions(w *walk, p *parts, tx *store.Tx, _ *keymap.Share) {
-	for x := range sessions.From(tx, w.node) {
+	for x := range replies.SessionsFrom(tx, w.node) {
 		if x.GetNodeId() != w.node {
 			w.node, w.number = x.GetNodeId(), 0
 		}
 		p.addAnswer(w.node, x.GetIncarnation(), x.GetUpTo(), nil, 0)
-		for a := range sessions.AnswersAfter(tx, w.node, w.number) {
+		for a := range replies.AnswersAfter(tx, w.node, w.number) {
 			p.addAnswer(w.node, x.GetIncarnation(), x.GetUpTo(), a.GetReply(), a.GetKeyHash())
 			w.number = a.GetReply().GetNumber()
 			if !w.count(a.SizeVT()) {
@@ -103,7 +102,7 @@ func copySessions(w *walk, p *parts, tx *store.Tx, _ *keymap.Share) {
 }
 
 func closeSessions(_ *walk, p *parts, tx *store.Tx, _ *keymap.Share) {
-	for x := range sessions.From(tx, 0) {
+	for x := range replies.SessionsFrom(tx, 0) {
 		p.closeSession(x.GetNodeId())
 	}
 }

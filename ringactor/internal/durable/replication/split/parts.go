@@ -6,8 +6,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
@@ -53,14 +52,14 @@ func (p *parts) closeSession(node uint64) {
 func (p *parts) addAnswer(node, incarnation, upTo uint64, reply *protocol.Reply, keyHash uint32) {
 	e := p.with(reply.SizeVT())
 	if n := len(e.Answered); n == 0 || reply == nil {
-		e.Answered = append(e.Answered, &sessions.Answered{NodeId: node, Incarnation: incarnation, UpTo: upTo})
+		e.Answered = append(e.Answered, &replies.Answered{NodeId: node, Incarnation: incarnation, UpTo: upTo})
 	}
 	if a := e.Answered[len(e.Answered)-1]; reply != nil {
 		a.Append(reply, keyHash)
 	}
 }
 
-func (p *parts) addID(id *requestids.RequestID) {
+func (p *parts) addID(id *replies.RequestID) {
 	e := p.with(id.SizeVT())
 	e.Ids = append(e.Ids, id)
 }
@@ -122,7 +121,7 @@ func changesOf(e *entry.Entry, after *store.Tx, child *keymap.Share, withEvents 
 	}
 	for _, id := range e.GetIds() {
 		if child.Owns(id.GetKey()) {
-			p.addID(requestids.WithAnswer(after, id))
+			p.addID(replies.WithAnswer(after, id))
 		}
 	}
 	for _, key := range e.GetCancelled() {

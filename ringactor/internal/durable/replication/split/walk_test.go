@@ -17,8 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
@@ -45,10 +44,10 @@ func swept(t fixture.Fataler, s replica.State, share *keymap.Share) replica.Stat
 func recordsOf(s replica.State) string {
 	tx := s.Tx()
 	text := fmt.Sprintln(maps.Collect(keystates.From(tx, "")), slices.Collect(reminders.From(tx, nil)), reminders.Failing.Get(tx),
-		maps.Collect(reminders.ByName.Rows(tx).Range("", "")), maps.Collect(requestids.Table.Rows(tx).Range("", "")), slices.Collect(sessions.Answers.From(tx, "")),
+		maps.Collect(reminders.ByName.Rows(tx).Range("", "")), maps.Collect(replies.RequestIDs.Rows(tx).Range("", "")), slices.Collect(replies.Answers.From(tx, "")),
 		slices.Collect(messages.Outgoing(tx, 0)), slices.Collect(messages.Kept(tx, 0)), slices.Collect(events.After(tx, "", 0)),
 		slices.Collect(epochs.All(tx)), slices.Collect(messages.Streams.From(tx, "")), entry.CountersOf(tx))
-	for session := range sessions.From(tx, 0) {
+	for session := range replies.SessionsFrom(tx, 0) {
 		text += fmt.Sprintln(session.GetNodeId(), session.GetIncarnation(), session.GetUpTo())
 	}
 	for c := range items.Collections.Range(tx, "", "") {

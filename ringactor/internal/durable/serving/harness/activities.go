@@ -7,7 +7,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -61,7 +60,7 @@ func (l *Local) attemptOf(it *messages.Pending) *localAttempt {
 
 func (l *Local) newAttempt(ctx context.Context, k *Kind, it *messages.Pending) *turn.Attempt {
 	held, isLocked := ctx.Value(lockKey{}).(sync.Locker)
-	waited := awaited.For(k.State.Tx(), it)
+	waited := messages.AwaitedFor(k.State.Tx(), it)
 	a := &turn.Attempt{Kind: k.Group.Kind, Node: 1, Settings: &k.Settings, Activity: it, Progress: waited.GetProgress(), Test: &l.test, TimeLeft: waited.TimeLeft(l.nowMs)}
 	a.Send = func(ctx context.Context, report *protocol.Report) error {
 		if isLocked {

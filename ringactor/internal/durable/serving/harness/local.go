@@ -26,7 +26,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limits"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
@@ -178,12 +177,12 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 		if it := messages.FirstScheduled(tx, messages.InboxLane); it != nil {
 			offer(k, it.GetDueMs(), func(b *turn.Batch) { b.Inbox.RetryInbox(&turn.Request{Key: it.GetKey()}, it.GetNumber()) })
 		}
-		for deadlineMs, position := range awaited.Deadlines(tx) {
+		for deadlineMs, position := range messages.Deadlines(tx) {
 			offer(k, deadlineMs, func(b *turn.Batch) { b.Work.Expire(&turn.Request{}, position) })
 			break
 		}
 		for lane := range messages.ActivityLanes(tx) {
-			if it := l.nextToStart(k, lane); it != nil && l.startMs(k, it) < atMs && l.running == nil && !awaited.For(tx, it).IsOverdue(l.nowMs) {
+			if it := l.nextToStart(k, lane); it != nil && l.startMs(k, it) < atMs && l.running == nil && !messages.AwaitedFor(tx, it).IsOverdue(l.nowMs) {
 				atMs, step = l.startMs(k, it), func() { l.runActivity(ctx, k, it) }
 			}
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
@@ -88,7 +87,7 @@ func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 			// that change is committed.
 			it := messages.Get(applied, s.number)
 			if it != nil && it.GetDueMs() == s.dueMs && x.open[s.number] == nil && x.mayStart(s.key) {
-				x.startAttempt(ctx, l, it, awaited.For(applied, it), nowMs)
+				x.startAttempt(ctx, l, it, messages.AwaitedFor(applied, it), nowMs)
 			}
 		}
 		l.settle(len(x.held) < maxHeld)
@@ -158,7 +157,7 @@ func (x *activities) forgetInFlight() {
 
 // startAttempt calls an activity's function, unless its deadline has passed, an entry in flight ends it, or the crash
 // guard holds it back. waited stores the activity's deadline and progress, and may be nil.
-func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pending, waited *awaited.Awaited, nowMs int64) {
+func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pending, waited *messages.Awaited, nowMs int64) {
 	// If an uncommitted entry removes a workflow's activity, that entry assumes that no further attempt starts.
 	lingers := x.p.Settings.Workflow.Is() && x.replica.Level.Load() >= featurelevel.Runs
 	if waited.IsOverdue(nowMs) || lingers && len(x.inFlight) > 0 && messages.Get(x.head.Tx(), it.GetNumber()) == nil {

@@ -10,8 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 )
 
 // sessionsClosed limits how many unused router sessions one log entry closes.
@@ -51,8 +50,8 @@ func (c *cleanup) tend() {
 
 func (c *cleanup) hasOldIDs() bool {
 	if c.isOpen() {
-		for oldest := range requestids.ByTime(c.head.Tx()) {
-			return oldest < c.clock.now().elapsedMs-(requestids.Retention+renewInterval).Milliseconds()
+		for oldest := range replies.IDsByTime(c.head.Tx()) {
+			return oldest < c.clock.now().elapsedMs-(replies.IDRetention+renewInterval).Milliseconds()
 		}
 	}
 	return false
@@ -97,8 +96,8 @@ func (c *cleanup) findUnusedSessions() {
 	if !c.isOpen() || len(c.unused) > 0 {
 		return
 	}
-	oldest := c.clock.now().elapsedMs - sessions.Lifetime.Milliseconds()
-	for session := range sessions.From(c.head.Tx(), 0) {
+	oldest := c.clock.now().elapsedMs - replies.SessionLifetime.Milliseconds()
+	for session := range replies.SessionsFrom(c.head.Tx(), 0) {
 		if session.GetTimeMs() < oldest && len(c.unused) < sessionsClosed && !c.routers.hasOpen(session.GetNodeId()) {
 			c.unused = append(c.unused, session.GetNodeId())
 		}

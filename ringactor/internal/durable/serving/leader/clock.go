@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/split"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/expiry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -142,7 +142,7 @@ func (c *clock) recheck(ctx actor.Context) {
 
 // set makes the partition follow the wall clock with the offset trusted. own is the offset of this node's clock.
 func (c *clock) set(own, trusted int64) {
-	if !agree(trusted, c.trusted) && (reminders.Next(c.head.Tx(), true) != nil || expiry.Stamps.Len(c.head.Tx()) > 0) {
+	if !agree(trusted, c.trusted) && (reminders.Next(c.head.Tx(), true) != nil || indexes.Stamps.Len(c.head.Tx()) > 0) {
 		if !c.started { // this process has not seen all the time since the last entry
 			c.missed += max(trusted-c.trusted, 0)
 		}

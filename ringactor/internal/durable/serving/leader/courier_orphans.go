@@ -7,7 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 )
 
 // The search for calls whose receiver is gone reads orphanStep records at a time, and then rests for orphanPause.
@@ -46,7 +46,7 @@ func (c *courier) findOrphans(ctx actor.Context) {
 	if !o.done && len(o.found)+len(o.doubtful) == 0 && now >= o.stepAt {
 		seen := 0
 		o.done, o.stepAt = true, now+orphanPause
-		for a := range awaited.Table.Range(c.head.Tx(), "", o.from) {
+		for a := range messages.AwaitedTable.Range(c.head.Tx(), "", o.from) {
 			if seen == orphanStep {
 				o.from, o.done = a.Position(), false
 				break

@@ -6,7 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 )
 
 // expiredAtOnce limits how many timed-out calls and activities are queued at once for the turn that tells their key.
@@ -21,7 +21,7 @@ type deadlines struct {
 }
 
 func (d *deadlines) queueDue(ctx actor.Context, nowMs int64) {
-	for deadlineMs, position := range awaited.Deadlines(d.head.Tx()) {
+	for deadlineMs, position := range messages.Deadlines(d.head.Tx()) {
 		if wait := deadlineMs - nowMs; wait > 0 {
 			d.wakeIn(ctx, time.Duration(min(wait, renewInterval.Milliseconds()))*time.Millisecond)
 			return
@@ -31,7 +31,7 @@ func (d *deadlines) queueDue(ctx actor.Context, nowMs int64) {
 		}
 		if !d.queued[position] {
 			d.queued[position] = true
-			d.waiting.queueJob(awaited.KeyAt(position),
+			d.waiting.queueJob(messages.AwaitingKeyAt(position),
 				func(b *turn.Batch, r *turn.Request) { b.Work.Expire(r, position) },
 				func() { delete(d.queued, position) })
 		}

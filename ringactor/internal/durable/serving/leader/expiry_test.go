@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 )
 
@@ -24,20 +24,20 @@ func TestIDsOfAnIdlePartitionExpire(t *testing.T) {
 	c.calm = true
 	leader := c.nodes[0]
 	e := &entry.Entry{Id: 1, TimeMs: leader.system.Env().Now().UnixMilli()}
-	for i := range 3 * requestids.ForgottenPerEntry {
-		e.Ids = append(e.Ids, &requestids.RequestID{Key: "k", Id: fmt.Append(nil, i), TimeMs: e.TimeMs})
+	for i := range 3 * replies.IDsForgottenPerEntry {
+		e.Ids = append(e.Ids, &replies.RequestID{Key: "k", Id: fmt.Append(nil, i), TimeMs: e.TimeMs})
 	}
 	c.log, c.commit = []logged{{command: e, answer: func(error) {}}}, 1
 	for _, n := range c.nodes {
 		n.system.Root.Stop(n.system.NewLocalPID("router"))
 	}
 	c.elect(leader)
-	c.RunFor(requestids.Retention)
-	if got := requestids.Table.Len(leader.replica.State().Tx()); got != len(e.Ids) {
+	c.RunFor(replies.IDRetention)
+	if got := replies.RequestIDs.Len(leader.replica.State().Tx()); got != len(e.Ids) {
 		t.Errorf("%d of %d ids are left within their time", got, len(e.Ids))
 	}
 	c.RunFor(2*renewInterval + time.Second)
-	if got := requestids.Table.Len(leader.replica.State().Tx()); got != 0 {
+	if got := replies.RequestIDs.Len(leader.replica.State().Tx()); got != 0 {
 		t.Errorf("%d ids are left after their time", got)
 	}
 }

@@ -13,14 +13,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/views"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 )
@@ -274,7 +273,7 @@ func (f *findings) countPending(tx *store.Tx) {
 		counts = append(counts, messages.UsageOf(tx, place).Count)
 	}
 	entries, marks := indexes.Count(tx)
-	for i, count := range append(counts, deferredreplies.Table.Len(tx), awaited.Table.Len(tx), pauses.Table.Len(tx), history.Table.Len(tx), entries, marks, transactions.Locks.Len(tx), erasures.Table.Len(tx)) {
+	for i, count := range append(counts, replies.Deferred.Len(tx), messages.AwaitedTable.Len(tx), pauses.Table.Len(tx), history.Table.Len(tx), entries, marks, transactions.Locks.Len(tx), erasures.Table.Len(tx)) {
 		if count != f.counted[i] {
 			f.cluster.count(f.p.Group.Kind, i, count-f.counted[i], f.metrics.pending[i].Set)
 			f.counted[i] = count

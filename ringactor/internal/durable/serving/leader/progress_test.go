@@ -7,16 +7,16 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 )
 
 func TestALeaderThatCommitsNothingIsStalled(t *testing.T) {
-	w, pulses := newWorking(t, settings.Activity{}, func(context.Context, string) error { return nil }), serving.NewPulses()
+	w, pulses := newWorking(t, settings.Activity{}, func(context.Context, string) error { return nil }), vitals.NewPulses()
 	pulses.Add("g", &w.actor.pulse)
 	expect := func(when string, want bool) {
 		t.Helper()
-		if got := pulses.StalledFor("g", w.actor.env.Boot()); (got >= serving.Patience) != want {
+		if got := pulses.StalledFor("g", w.actor.env.Boot()); (got >= vitals.Patience) != want {
 			t.Fatalf("%s, it has been stalled for %v", when, got)
 		}
 	}

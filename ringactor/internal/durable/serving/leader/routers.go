@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -150,7 +150,7 @@ func (rs *routers) accept(r *router, q *protocol.Request, now time.Duration) *pa
 
 // wasAnswered recognizes a request whose answer was lost, or was on its way when the router began a new stream.
 func (rs *routers) wasAnswered(r *router, number uint64) bool {
-	return number <= r.highest && (r.Passives.Has(number) || rs.serving && sessions.AnswerTo(rs.head.Tx(), r.Node, number) != nil)
+	return number <= r.highest && (r.Passives.Has(number) || rs.serving && replies.AnswerTo(rs.head.Tx(), r.Node, number) != nil)
 }
 
 // count adds a request to the open ones, or subtracts it if sign is -1.

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -40,7 +40,7 @@ func (rs *routers) noteDeferred(r *request, reply *protocol.Reply) (replied []tu
 		return nil
 	}
 	rs.askers.add(token, r.router)
-	if deferredreplies.ByToken(rs.replica.State().Tx(), r.Key, token) == nil {
+	if replies.DeferredByToken(rs.replica.State().Tx(), r.Key, token) == nil {
 		return []turn.LateReply{{Token: token}}
 	}
 	return nil

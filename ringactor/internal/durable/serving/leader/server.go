@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/activityrunner"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
@@ -169,7 +169,7 @@ func (s *server) dispatch(ctx actor.Context) {
 	case *actor.Stopping, *actor.Restarting:
 		s.stepDown(ctx, s.term, nil)
 		s.room.count(&replica.State{})
-		serving.PulsesOf(ctx.ActorSystem()).Remove(s.name, &s.pulse)
+		vitals.PulsesOf(ctx.ActorSystem()).Remove(s.name, &s.pulse)
 	case *renew:
 		if m == s.renewal {
 			s.renew(ctx)
@@ -184,8 +184,8 @@ func (s *server) dispatch(ctx actor.Context) {
 		if m.resets == s.resets {
 			s.begin(ctx)
 		}
-	case *serving.Get:
-		ctx.Respond(&serving.Status{Obstacle: s.obstacle()})
+	case *vitals.GetServing:
+		ctx.Respond(&vitals.Serving{Obstacle: s.obstacle()})
 
 	// Requests on their way to an entry.
 	case *protocol.Requests:
@@ -243,7 +243,7 @@ func (s *server) start(ctx actor.Context) {
 	s.joinTest(boundary.TestOf(ctx.ActorSystem()))
 	self := ctx.Self()
 	s.activities.onPermits = func() { sys.Root.Send(self, &permitsReady{}) }
-	serving.PulsesOf(ctx.ActorSystem()).Add(s.name, &s.pulse)
+	vitals.PulsesOf(ctx.ActorSystem()).Add(s.name, &s.pulse)
 	s.replica.Attach(s.env)
 	s.subscribe(ctx)
 }

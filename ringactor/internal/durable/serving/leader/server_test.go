@@ -18,7 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
@@ -61,7 +61,7 @@ func TestIDIsKeptForItsTimeWhateverTheClockSays(t *testing.T) {
 		s.host.JumpClock(24 * time.Hour)
 		s.expect("b", "", 1, 1)
 		s.host.JumpClock(-24 * time.Hour)
-		s.RunFor(cmp.Or(retention, requestids.Retention) - 300*ms)
+		s.RunFor(cmp.Or(retention, replies.IDRetention) - 300*ms)
 		s.expect("b", "", 1, 2)
 		s.expect("a", "x", 1, 1)
 		s.RunFor(3 * renewInterval)

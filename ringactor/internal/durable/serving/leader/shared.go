@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
-	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
@@ -29,7 +29,7 @@ type shared struct {
 	replica *replica.Replica
 	cluster *Cluster
 	crashes *crashes.Guard // may be nil
-	pulse   serving.Pulse
+	pulse   vitals.Pulse
 	env     actors.Env
 	log     *zap.Logger
 	metrics instruments

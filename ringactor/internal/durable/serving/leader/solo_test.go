@@ -19,7 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
 )
@@ -36,7 +36,7 @@ type options struct {
 }
 
 func (o options) partition() turn.Partition {
-	p := turn.Partition{Group: testGroup, Handler: o.Handler, Settings: o.Settings.WithDefaults(), IDRetention: cmp.Or(o.IDRetention, requestids.Retention)}
+	p := turn.Partition{Group: testGroup, Handler: o.Handler, Settings: o.Settings.WithDefaults(), IDRetention: cmp.Or(o.IDRetention, replies.IDRetention)}
 	for _, job := range o.Jobs {
 		p.Jobs.Add(job)
 	}

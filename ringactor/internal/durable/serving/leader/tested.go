@@ -9,7 +9,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
@@ -55,8 +54,8 @@ func (s *server) unfinishedWork() (all []boundary.Work) {
 		condition, text := s.conditionOf(it)
 		add(it.GetKey(), condition, 0, text)
 	}
-	for deadlineMs, position := range awaited.Deadlines(tx) {
-		add(awaited.KeyAt(position), boundary.Open, deadlineMs-now.elapsedMs, "it waits for a timeout")
+	for deadlineMs, position := range messages.Deadlines(tx) {
+		add(messages.AwaitingKeyAt(position), boundary.Open, deadlineMs-now.elapsedMs, "it waits for a timeout")
 	}
 	for r := range reminders.From(tx, nil) {
 		switch {

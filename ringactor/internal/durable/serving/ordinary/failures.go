@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
-	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 )
 
 // A singleton that keeps failing, or actors that can't start, may lack something that only this node
@@ -61,7 +61,7 @@ func (s *server) noteFailure(system *actor.ActorSystem, key, why string) {
 	}
 	actors.ReportProblem(system, p)
 	if s.serving && !s.hasWorkingActors() {
-		s.tellHost(system, &serving.Failing{Group: s.name})
+		s.tellHost(system, &vitals.Failing{Group: s.name})
 	}
 }
 
@@ -99,12 +99,12 @@ func (s *server) withdrawFinding(system *actor.ActorSystem) {
 func (s *server) endStreak(system *actor.ActorSystem, works bool) {
 	s.withdrawFinding(system)
 	if works && s.streak.reportAt != 0 {
-		s.tellHost(system, &serving.Failing{Group: s.name, Ended: true})
+		s.tellHost(system, &vitals.Failing{Group: s.name, Ended: true})
 	}
 	s.streak = streak{}
 }
 
-func (*server) tellHost(system *actor.ActorSystem, m *serving.Failing) {
+func (*server) tellHost(system *actor.ActorSystem, m *vitals.Failing) {
 	system.Root.Send(system.NewLocalPID(actors.NameGroups), m)
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
-	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
 )
@@ -41,7 +41,7 @@ type server struct {
 	warnings backoff.LogLimit
 	metrics  instruments
 	crashes  *crashes.Guard // may be nil
-	pulse    serving.Pulse
+	pulse    vitals.Pulse
 	group    *actor.PID
 	node     uint64 // 0 until the group has answered
 	renewal  *renew
@@ -106,8 +106,8 @@ func (s *server) Receive(ctx actor.Context) {
 		}
 	case *Retire:
 		s.retire(ctx)
-	case *serving.Get:
-		ctx.Respond(&serving.Status{Obstacle: s.obstacle()})
+	case *vitals.GetServing:
+		ctx.Respond(&vitals.Serving{Obstacle: s.obstacle()})
 
 	case *renew:
 		if m == s.renewal {
@@ -161,13 +161,13 @@ func (s *server) start(ctx actor.Context) {
 	s.metrics = newInstruments(sys.Metrics(), s.id.Kind)
 	s.group = sys.NewLocalPID(actors.RaftName(s.name))
 	s.answers = newReturnAddress(ctx)
-	serving.PulsesOf(ctx.ActorSystem()).Add(s.name, &s.pulse)
+	vitals.PulsesOf(ctx.ActorSystem()).Add(s.name, &s.pulse)
 	s.subscribe(ctx)
 }
 
 // stop answers all requests. protoactor stops the actors after it.
 func (s *server) stop(ctx actor.Context) {
-	serving.PulsesOf(ctx.ActorSystem()).Remove(s.name, &s.pulse)
+	vitals.PulsesOf(ctx.ActorSystem()).Remove(s.name, &s.pulse)
 	s.collectAnswers(ctx)
 	s.endService()
 	s.endStreak(ctx.ActorSystem(), false)

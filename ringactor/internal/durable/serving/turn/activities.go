@@ -16,7 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/callctx"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -163,8 +162,8 @@ func (ow *openWork) endActivity(r *Request, it *messages.Pending, message *anypb
 // removeActivity removes an activity without telling its key. running describes the attempts that may still be running.
 func (ow *openWork) removeActivity(it *messages.Pending, running Running) {
 	ow.Change(entry.Remove(it.GetNumber()))
-	if awaited.Table.Len(ow.tx) > 0 {
-		ow.stopAwaiting(awaited.PositionFor(it))
+	if messages.AwaitedTable.Len(ow.tx) > 0 {
+		ow.stopAwaiting(messages.AwaitedPositionFor(it))
 	}
 	ow.linger(it, running)
 	ow.Released = append(ow.Released, it.GetNumber())

@@ -13,7 +13,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -88,8 +87,8 @@ func (a *Attempt) Save(ctx context.Context, progress proto.Message) error {
 	if err != nil {
 		return err
 	}
-	if len(encoded.GetValue()) > awaited.MaxProgress {
-		return protocol.TooLarge("the progress has %d bytes, allowed are %d%s", len(encoded.GetValue()), awaited.MaxProgress, protocol.Base64Hint(encoded.GetValue()))
+	if len(encoded.GetValue()) > messages.MaxProgress {
+		return protocol.TooLarge("the progress has %d bytes, allowed are %d%s", len(encoded.GetValue()), messages.MaxProgress, protocol.Base64Hint(encoded.GetValue()))
 	}
 	report := a.NewReport()
 	report.Content = &protocol.Report_Progress{Progress: encoded}
@@ -185,7 +184,7 @@ func (ow *openWork) takeReport(r *Request) *partition.Failed {
 
 // addOutput publishes the event, or saves the progress, that an attempt has sent in a report.
 func (ow *openWork) addOutput(it *messages.Pending, m *protocol.Report) *partition.Failed {
-	a := awaited.For(ow.tx, it)
+	a := messages.AwaitedFor(ow.tx, it)
 	switch {
 	case !ow.hasWork():
 		return needsLevelWork("the events and the progress of activities")
@@ -196,9 +195,9 @@ func (ow *openWork) addOutput(it *messages.Pending, m *protocol.Report) *partiti
 	if m.GetEvent() != nil {
 		e.events = []*events.Event{{Key: it.GetKey(), Message: ow.storable(m.GetEvent()), TimeMs: ow.Entry.TimeMs, ElapsedMs: ow.nowMs()}}
 	} else {
-		a = cmp.Or(a, &awaited.Awaited{Key: it.GetKey(), Name: it.GetName(), Id: it.GetNumber(), SinceMs: it.GetSinceMs()})
+		a = cmp.Or(a, &messages.Awaited{Key: it.GetKey(), Name: it.GetName(), Id: it.GetNumber(), SinceMs: it.GetSinceMs()})
 		a.Progress = ow.storable(m.GetProgress())
-		awaited.Table.Put(ow.fork(&e), a)
+		messages.AwaitedTable.Put(ow.fork(&e), a)
 	}
 	return ow.writer.write(&Request{Key: it.GetKey()}, &e).failed
 }

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 )
 
@@ -40,13 +39,13 @@ func (ow *openWork) await(it newWork) {
 		ow.putCall(it.awaited)
 		return
 	}
-	awaited.Table.Put(ow.tx, it.awaited)
+	messages.AwaitedTable.Put(ow.tx, it.awaited)
 }
 
-// stopAwaiting removes the record that tracks a call or an activity, given its position in awaited.Table. The record
+// stopAwaiting removes the record that tracks a call or an activity, given its position in messages.AwaitedTable. The record
 // need not exist.
 func (ow *openWork) stopAwaiting(position string) {
-	awaited.Table.Delete(ow.tx, position)
+	messages.AwaitedTable.Delete(ow.tx, position)
 }
 
 // cancelRuns sets the deadlines of the activities that a turn cancels to now. [openWork.Expire] then fails them one by
@@ -54,19 +53,19 @@ func (ow *openWork) stopAwaiting(position string) {
 func (ow *openWork) cancelRuns(turn *Turn, e *changes) {
 	for _, name := range turn.cancelledRuns {
 		tx := ow.fork(e)
-		for a := range awaited.Named(tx, turn.key, name) {
+		for a := range messages.AwaitedByName(tx, turn.key, name) {
 			if !a.IsCall() && !a.Lingers() && !a.IsOverdue(ow.nowMs()) {
 				a.Cancelled, a.DeadlineMs, a.Progress = true, ow.deadlineNow(), nil
-				awaited.Table.Put(tx, a)
+				messages.AwaitedTable.Put(tx, a)
 			}
 		}
 	}
 }
 
 // Expire gives a key a Failure for a call or an activity whose deadline has passed. position names the work's record in
-// awaited.Table. If a workflow has already had that Failure, it gets a messages.Late instead.
+// messages.AwaitedTable. If a workflow has already had that Failure, it gets a messages.Late instead.
 func (ow *openWork) Expire(r *Request, position string) {
-	a := awaited.Table.Get(ow.tx, position)
+	a := messages.AwaitedTable.Get(ow.tx, position)
 	if !a.IsOverdue(ow.nowMs()) {
 		return
 	}
@@ -109,12 +108,12 @@ func withLastError(text string, it *messages.Pending) string {
 }
 
 // inPlaceOfAnswer returns the inbox record that gives a calling key a Failure instead of the answer to its call.
-func (ow *openWork) inPlaceOfAnswer(a *awaited.Awaited, reason, text string) *messages.Pending {
+func (ow *openWork) inPlaceOfAnswer(a *messages.Awaited, reason, text string) *messages.Pending {
 	return ow.messageFor(a, outcomeFor(a, failureOf(a.GetMessage(), reason, text)))
 }
 
 // outcomeFor wraps an answer or a Failure in a messages.Late if the key has already given the work up. a may be nil.
-func outcomeFor(a *awaited.Awaited, outcome *anypb.Any) *anypb.Any {
+func outcomeFor(a *messages.Awaited, outcome *anypb.Any) *anypb.Any {
 	if a.Lingers() {
 		return late(outcome)
 	}
@@ -123,7 +122,7 @@ func outcomeFor(a *awaited.Awaited, outcome *anypb.Any) *anypb.Any {
 
 // messageFor returns a message to the key that awaits a call or an activity. It carries the name and the number of that
 // work.
-func (ow *openWork) messageFor(a *awaited.Awaited, message *anypb.Any) *messages.Pending {
+func (ow *openWork) messageFor(a *messages.Awaited, message *anypb.Any) *messages.Pending {
 	it := &messages.Pending{
 		Place: messages.Inbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), Name: a.GetName(),
 		Message: message, SinceMs: ow.Entry.TimeMs,

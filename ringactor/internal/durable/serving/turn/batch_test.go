@@ -21,8 +21,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 )
@@ -55,9 +54,9 @@ func TestRepeatedRequestReceivesItsFirstAnswer(t *testing.T) {
 	if a, b := fixture.AnswerOf(t, p.run(first)[0]), fixture.AnswerOf(t, p.run(second)[0]); a != 111 || b != 111 {
 		t.Errorf("answers %d and %d, want 111 twice", a, b)
 	}
-	p.now = p.now.Add(requestids.Retention + time.Second)
+	p.now = p.now.Add(replies.IDRetention + time.Second)
 	p.run(p.request(1, "b", wrapperspb.Int64(1)))
-	if requestids.Get(p.state.Tx(), "a", []byte("x")) != nil {
+	if replies.ByID(p.state.Tx(), "a", []byte("x")) != nil {
 		t.Error("the id is remembered for longer than IDRetention")
 	}
 }
@@ -69,13 +68,13 @@ func TestAnsweredRequestsAreForgotten(t *testing.T) {
 	}
 	p.caller(1).Answered = 8
 	p.run(p.request(1, "a", wrapperspb.Int64(1)))
-	if n := sessions.Answers.Len(p.state.Tx()); n != 3 {
+	if n := replies.Answers.Len(p.state.Tx()); n != 3 {
 		t.Errorf("%d answers are kept, want 3", n)
 	}
 	late := &turn.Request{Caller: p.caller(1), Number: 9, Key: "a", Message: consensus.Pack(wrapperspb.Int64(1))}
 	p.caller(1).Incarnation = 2 // the node restarted
 	p.run(p.request(1, "a", wrapperspb.Int64(1)))
-	if n := sessions.Answers.Len(p.state.Tx()); n != 1 {
+	if n := replies.Answers.Len(p.state.Tx()); n != 1 {
 		t.Errorf("%d answers are kept after the router's restart, want 1", n)
 	}
 	late.Caller = &turn.Caller{Node: 1, Incarnation: 1}

@@ -5,10 +5,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -46,7 +46,7 @@ func (w *writer) admit(r *Request, e changes) error {
 	deletes := e.erases || len(e.after) == 0 && growth < 0 || frees && growth < effects && growth < deleteAllowance
 	if w.ids.storesID(r, growth != 0 || len(e.added) > 0 || e.changesData()) {
 		reply := &protocol.Reply{Number: r.Number, Message: e.answer}
-		growth += requestids.Table.MemoryOf((&requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: w.Entry.TimeMs, Reply: reply}).SizeVT())
+		growth += replies.RequestIDs.MemoryOf((&replies.RequestID{Key: r.Key, Id: r.ID, TimeMs: w.Entry.TimeMs, Reply: reply}).SizeVT())
 	}
 	if a := w.allowance; a.budget != nil && !deletes && (growth > 0 && !e.urgent || a.onlyDeletes(e)) {
 		if err := a.budget.Admit(uint64(max(a.growth, 0))); err != nil {
@@ -77,14 +77,14 @@ func (e *changes) effectGrowth() (growth int64) {
 	for _, it := range e.pending {
 		growth += it.Memory()
 		if it.awaited != nil {
-			growth += awaited.Table.MemoryOf(it.awaited.SizeVT())
+			growth += messages.AwaitedTable.MemoryOf(it.awaited.SizeVT())
 		}
 	}
 	for _, it := range e.answers {
 		growth += it.Memory()
 	}
 	for _, id := range e.ids {
-		growth += requestids.Table.MemoryOf(id.SizeVT())
+		growth += replies.RequestIDs.MemoryOf(id.SizeVT())
 	}
 	for _, event := range e.events {
 		growth += event.Memory()

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -76,7 +76,7 @@ func TestMemoryIsThatOfTheRestoredState(t *testing.T) {
 	for i := range 200 {
 		r := p.request(uint64(1+i%3), fmt.Sprint(i%7), commands[i%len(commands)])
 		r.ID, r.Caller.Answered = fmt.Append(nil, i), uint64(i/2)
-		p.now = p.now.Add(requestids.Retention / 20)
+		p.now = p.now.Add(replies.IDRetention / 20)
 		p.run(r)
 		if got := fixture.Reread(t, p.state).Bytes(); got != p.state.Bytes() {
 			t.Fatalf("after request %d the state counts %d bytes, and its snapshot %d", i, p.state.Bytes(), got)

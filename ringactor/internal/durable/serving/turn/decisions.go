@@ -10,8 +10,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -168,7 +168,7 @@ func (ch *chain) settle(lock *transactions.Lock, h *transactions.Hop) {
 func (ch *chain) conclude(key string, origin *transactions.Origin, h *transactions.Hop) {
 	failed, answer := h.GetFailed(), h.Answer(origin.GetAnswer(), ch.sharesAnswers())
 	deferred := failed == nil && origin.GetAnswer() == transactions.Origin_ANSWER_NONE
-	if open := deferredreplies.ByToken(ch.tx, key, origin.GetToken()); open != nil && !deferred {
+	if open := replies.DeferredByToken(ch.tx, key, origin.GetToken()); open != nil && !deferred {
 		if failed != nil {
 			answer = consensus.Pack(&protocol.Aborted{Failed: failed})
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/views"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
@@ -97,7 +96,7 @@ func (op *operator) checkRun(x *erasures.Erasure) (waitsFor string, _ error) {
 	if err != nil || !isAwaited {
 		return "", err
 	}
-	for a := range awaited.Of(op.tx, x.GetKey()) {
+	for a := range messages.AwaitedBy(op.tx, x.GetKey()) {
 		if !a.GetLingering().GetHandled() { // a parent must not compensate while this may take effect
 			return waitsForLingering, nil
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
@@ -43,13 +43,13 @@ func (e *eraser) blankSharedIDs() bool {
 		return false
 	}
 	count, size := 0, 0
-	for at, encoded := range requestids.Table.Rows(e.b.tx).Range("", string(e.x.GetAnswersFrom())) {
+	for at, encoded := range replies.RequestIDs.Rows(e.b.tx).Range("", string(e.x.GetAnswersFrom())) {
 		if count, size = count+1, size+len(encoded); count > searchedPerStep || count > 1 && size > searchedBytesPerStep {
 			e.hasSearched = true
 			return false
 		}
-		id := requestids.Table.Decode(encoded)
-		if hasExpired := id.GetTimeMs() < e.b.nowMs()-requestids.Retention.Milliseconds(); e.isSharedWithKey(id.GetReply(), hasExpired) {
+		id := replies.RequestIDs.Decode(encoded)
+		if hasExpired := id.GetTimeMs() < e.b.nowMs()-replies.IDRetention.Milliseconds(); e.isSharedWithKey(id.GetReply(), hasExpired) {
 			if !e.goesOn() {
 				return false
 			}

@@ -8,16 +8,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/table"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -39,9 +36,9 @@ func (e *eraser) removeRecords() bool {
 		return e.blankSharedIDs() && e.blankSessions()
 	}
 	tx, op := e.b.tx, e.op
-	return each(e.step, deferredreplies.Of(tx, e.key), func(open *deferredreplies.OpenRequest) { op.reject(open, erasures.Reason, erasedText) }) &&
+	return each(e.step, replies.DeferredOf(tx, e.key), func(open *replies.OpenRequest) { op.reject(open, erasures.Reason, erasedText) }) &&
 		each(e.step, messages.KeptFor(tx, e.key), e.removeKept) &&
-		each(e.step, awaited.Of(tx, e.key), func(a *awaited.Awaited) { op.work.stopAwaiting(a.Position()) }) &&
+		each(e.step, messages.AwaitedBy(tx, e.key), func(a *messages.Awaited) { op.work.stopAwaiting(a.Position()) }) &&
 		each(e.step, events.After(tx, e.key, 0), func(x *events.Event) { op.Change(entry.RemoveEvent(x.GetNumber())) }) &&
 		e.removeReminders() && e.removeHistory() && e.blankIDs() && e.blankSharedIDs() && e.blankSessions()
 }
@@ -100,19 +97,19 @@ func (e *eraser) removeHistory() bool {
 // blankIDs takes the answers and the hashes of the inputs out of the key's request ids. The ids stay until their time is
 // up, so that no repeated request runs again.
 func (e *eraser) blankIDs() bool {
-	for at, encoded := range requestids.Table.Rows(e.b.tx).Range(table.Prefix(e.key).String(), string(e.x.GetIdsFrom())) {
+	for at, encoded := range replies.RequestIDs.Rows(e.b.tx).Range(table.Prefix(e.key).String(), string(e.x.GetIdsFrom())) {
 		if !e.goesOn() {
 			return false
 		}
-		e.blankID(requestids.Table.Decode(encoded))
+		e.blankID(replies.RequestIDs.Decode(encoded))
 		e.x.IdsFrom = []byte(at + "\x00")
 	}
 	return true
 }
 
-func (e *eraser) blankID(id *requestids.RequestID) {
+func (e *eraser) blankID(id *replies.RequestID) {
 	id.Reply, id.Input = blanked(id.GetReply()), 0
-	requestids.Table.Put(e.b.tx, id)
+	replies.RequestIDs.Put(e.b.tx, id)
 	e.b.edited(id.SizeVT())
 	e.b.Entry.Ids = append(e.b.Entry.Ids, id)
 }
@@ -120,8 +117,8 @@ func (e *eraser) blankID(id *requestids.RequestID) {
 // blankSessions does the same for the answers that routers have not confirmed. An answer from below feature level 6 may
 // be of any key, so it is blanked too.
 func (e *eraser) blankSessions() bool {
-	hash := sessions.HashOf(e.key)
-	for a := range sessions.Answers.From(e.b.base.Tx(), "") {
+	hash := replies.HashOf(e.key)
+	for a := range replies.Answers.From(e.b.base.Tx(), "") {
 		mayBeOwn := e.x.GetOtherKind() == "" && (a.GetKeyHash() == hash || a.GetKeyHash() == 0)
 		if !mayBeOwn && !e.isSharedWithKey(a.GetReply(), true) {
 			continue

@@ -24,20 +24,16 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/expiry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
@@ -51,15 +47,15 @@ const secret = "12 Secret Street"
 // TestAnErasureLeavesNothing must fill each. sparedTables says why the others need no rule of their own.
 var (
 	erasedTables = map[string]*store.Declaration{
-		"awaited.Table": awaited.Table.Declaration, "events.Table": events.Table.Declaration, "expiry.Stamps": expiry.Stamps.Declaration,
+		"messages.AwaitedTable": messages.AwaitedTable.Declaration, "events.Table": events.Table.Declaration, "indexes.Stamps": indexes.Stamps.Declaration,
 		"history.Table": history.Table.Declaration, "indexes.Table": indexes.Table.Declaration, "items.Collections": items.Collections.Declaration,
 		"items.Table": items.Table.Declaration, "keystates.Table": keystates.Table.Declaration, "messages.KeptTable": messages.KeptTable.Declaration,
-		"messages.OutboxTable": messages.OutboxTable.Declaration, "reminders.Table": reminders.Table.Declaration, "deferredreplies.Table": deferredreplies.Table.Declaration,
-		"requestids.Table": requestids.Table.Declaration, "sessions.Answers": sessions.Answers.Declaration,
+		"messages.OutboxTable": messages.OutboxTable.Declaration, "reminders.Table": reminders.Table.Declaration, "replies.Deferred": replies.Deferred.Declaration,
+		"replies.RequestIDs": replies.RequestIDs.Declaration, "replies.Answers": replies.Answers.Declaration,
 		"transactions.Locks": transactions.Locks.Declaration, "unique.Table": unique.Table.Declaration,
 	}
 	sparedTables = map[string]string{
-		"epochs.Table": "numbers", "erasures.tallies": "numbers", "backupholds.Table": "numbers", "items.cleared": "numbers", "sessions.Table": "numbers",
+		"epochs.Table": "numbers", "erasures.tallies": "numbers", "backupholds.Table": "numbers", "items.cleared": "numbers", "replies.Sessions": "numbers",
 		"transactions.Outcomes": "random ids", "messages.Streams": "names of kinds", "messages.unboundTable": "names of kinds",
 		"indexes.catalogs": "names of indexes, and the key at which a walk stands", "unique.Declarations": "names of indexes",
 		"events.droppedKeys": "hashes of keys", "pauses.Table": "keys that an operator has named", "erasures.Table": "keys, until their erasures end",
@@ -219,7 +215,7 @@ func TestAnErasureLeavesNothing(t *testing.T) {
 	c.advance(0)
 	c.expectErased()
 	for name, table := range erasedTables {
-		if left := table.Len(c.State.Tx()); left > 0 && name != "requestids.Table" && name != "sessions.Answers" {
+		if left := table.Len(c.State.Tx()); left > 0 && name != "replies.RequestIDs" && name != "replies.Answers" {
 			t.Errorf("%s has %d records", name, left)
 		}
 	}
@@ -227,7 +223,7 @@ func TestAnErasureLeavesNothing(t *testing.T) {
 		t.Errorf("the friend has heard %q, want %q", c.heard, want)
 	}
 	for _, id := range []string{"first", "waits", "locked"} {
-		if r := c.ask("k", id, secret, nil); !isErased(r) || requestids.Get(c.State.Tx(), "k", []byte(id)).GetInput() != 0 {
+		if r := c.ask("k", id, secret, nil); !isErased(r) || replies.ByID(c.State.Tx(), "k", []byte(id)).GetInput() != 0 {
 			t.Errorf("the repetition of %s gets %v", id, r)
 		}
 	}
@@ -313,7 +309,7 @@ func TestAnErasureWaitsForTheCopiesOfASplitAndHoldsUpNoOther(t *testing.T) {
 		c.step()
 	}
 	tx := c.State.Tx()
-	if x := erasures.Get(tx, "", "k"); !strings.Contains(x.GetWaitsFor(), `"slow"`) || erasures.Table.Len(tx) != 1 || !isErased(sessions.AnswerTo(tx, 2, 1)) {
+	if x := erasures.Get(tx, "", "k"); !strings.Contains(x.GetWaitsFor(), `"slow"`) || erasures.Table.Len(tx) != 1 || !isErased(replies.AnswerTo(tx, 2, 1)) {
 		t.Errorf("%d erasures are left, among them %v", erasures.Table.Len(tx), x)
 	}
 	c.Commit(func(b *turn.Batch) {
@@ -356,14 +352,14 @@ func TestAnotherKindIsSearchedForTheAnswersOfTransactionsInSteps(t *testing.T) {
 		return &protocol.Reply{Message: hop.Answer(transactions.Origin_ANSWER_RESULTS, withKeys)}
 	}
 	aborted := consensus.Pack(&protocol.Aborted{Failed: protocol.Failedf(partition.CodeRefused, "user/k: k%s", secret)})
-	replies := map[string]*protocol.Reply{"z-new": answerOf("k", true), "z-old": answerOf("old", false), "z-aborted": {Message: aborted}, "z-other": answerOf("other", true)}
+	answers := map[string]*protocol.Reply{"z-new": answerOf("k", true), "z-old": answerOf("old", false), "z-aborted": {Message: aborted}, "z-other": answerOf("other", true)}
 	for i := range 20_000 {
-		replies[fmt.Sprint(i)] = &protocol.Reply{}
+		answers[fmt.Sprint(i)] = &protocol.Reply{}
 	}
 	c.Commit(func(b *turn.Batch) {
-		for key, reply := range replies {
-			id := &requestids.RequestID{Key: key, Id: []byte("id"), TimeMs: b.Entry.TimeMs, Reply: reply}
-			requestids.Table.Put(b.Tx(), id)
+		for key, reply := range answers {
+			id := &replies.RequestID{Key: key, Id: []byte("id"), TimeMs: b.Entry.TimeMs, Reply: reply}
+			replies.RequestIDs.Put(b.Tx(), id)
 			b.Entry.Ids = append(b.Entry.Ids, id)
 		}
 	})
@@ -372,7 +368,7 @@ func TestAnotherKindIsSearchedForTheAnswersOfTransactionsInSteps(t *testing.T) {
 	fixture.Must(t, err)
 	c.step()
 	c.step()
-	if isErased(requestids.Get(c.State.Tx(), "z-new", []byte("id")).GetReply()) {
+	if isErased(replies.ByID(c.State.Tx(), "z-new", []byte("id")).GetReply()) {
 		t.Error("one step has read all request ids")
 	}
 	c.advance(time.Second)

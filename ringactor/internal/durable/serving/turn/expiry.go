@@ -6,14 +6,13 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/expiry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
-// expirer deletes the keys whose time is up. Package expiry knows when that is, and the expirer knows which of a
+// expirer deletes the keys whose time is up. Package indexes knows when that is, and the expirer knows which of a
 // key's work has to finish first.
 //
 // A delay must not change what happens to a key. So after an outage, a pause or a lock, the reminders and messages that
@@ -24,7 +23,7 @@ type expirer struct {
 	writer  *writer
 	waiters *waiters
 
-	deadlines expiry.Deadlines
+	deadlines indexes.Expiry
 	expired   uint64 // counts the keys that this batch has deleted
 }
 
@@ -70,7 +69,7 @@ func (ex *expirer) firstOverdue(key string) waiter {
 }
 
 func (ex *expirer) unfinishedOf(key string, overdueMs int64) unfinished {
-	for range awaited.Of(ex.tx, key) {
+	for range messages.AwaitedBy(ex.tx, key) {
 		return unfinished{lasts: true}
 	}
 	for it := range messages.KeptFor(ex.tx, key) {
@@ -128,17 +127,17 @@ func (ex *expirer) expire(key string) Verdict {
 			return Verdict{Condition: gate.Locked}
 		}
 	}
-	expiry.Stamps.Delete(ex.tx, key)
+	indexes.Stamps.Delete(ex.tx, key)
 	return Verdict{}
 }
 
-func (s *Survey) deadlines() expiry.Deadlines {
-	return expiry.Deadlines{Tx: s.Tx, ExpireAfter: s.Partition.Settings.ExpireAfter, ClockMs: s.clockMs()}
+func (s *Survey) deadlines() indexes.Expiry {
+	return indexes.Expiry{Tx: s.Tx, ExpireAfter: s.Partition.Settings.ExpireAfter, ClockMs: s.clockMs()}
 }
 
 // expireKeys is the job that deletes the keys whose time is up, and that no input has reached since.
 type expireKeys struct {
-	expiry.Walk
+	indexes.ExpiryWalk
 	// last is the id of the last log entry when this pass over the expired keys began. The keys that the pass couldn't
 	// delete need no further look until there is another entry, unless a deletion has failed.
 	last   uint64
@@ -149,7 +148,7 @@ func (at expireKeys) Due(s *Survey) time.Duration {
 	if s.Partition.Settings.ExpireAfter == 0 || !s.gate().Admits("", gate.Expiry) {
 		return Never
 	}
-	dueMs := s.deadlines().NextMs(at.Walk)
+	dueMs := s.deadlines().NextMs(at.ExpiryWalk)
 	if at.failed || at.last != s.Last {
 		dueMs = min(dueMs, at.AgainMs())
 	}
@@ -157,17 +156,17 @@ func (at expireKeys) Due(s *Survey) time.Duration {
 }
 
 func (at expireKeys) Step(b *Batch, r *Request) (Progress, Rest) {
-	if at.AgainMs() == expiry.Never {
+	if at.AgainMs() == indexes.Never {
 		at = expireKeys{last: b.base.Last}
 	}
-	at.Walk = b.expirer.deadlines.Expire(at.Walk, b.newStep(r).goesOn, func(key string) {
+	at.ExpiryWalk = b.expirer.deadlines.Expire(at.ExpiryWalk, b.newStep(r).goesOn, func(key string) {
 		v := b.path.enter(&Request{Key: key}, gate.Expiry)
 		if v.Condition == gate.Moved {
-			expiry.Stamps.Delete(b.tx, key)
+			indexes.Stamps.Delete(b.tx, key)
 		}
 		at.failed = at.failed || v.Why != nil
 	})
-	if b.expirer.deadlines.NextMs(at.Walk) > b.clockMs() {
+	if b.expirer.deadlines.NextMs(at.ExpiryWalk) > b.clockMs() {
 		return at, Rest{Gather: expiryGather}
 	}
 	return at, Rest{}

@@ -20,7 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 )
@@ -34,7 +34,7 @@ var (
 // newBatch returns a batch without a clock and a budget.
 func newBatch(s replica.State, handler turn.Handler, now time.Time) *turn.Batch {
 	p := &turn.Partition{
-		Group: testGroup, Handler: handler, Settings: settings.Settings{}.WithDefaults(), IDRetention: requestids.Retention,
+		Group: testGroup, Handler: handler, Settings: settings.Settings{}.WithDefaults(), IDRetention: replies.IDRetention,
 		Directory: func() keymap.Directory { return keymap.NoDirectory }, Decoding: &atomic.Int64{}, Runner: harness.KindOf(harness.NewLocal(now, []turn.Partition{{}}), "").Runner,
 	}
 	return turn.NewBatch(p, turn.Start{State: s, TimeMs: now.UnixMilli()})
@@ -105,7 +105,7 @@ type sums struct {
 }
 
 func newSums(t *testing.T, cfg turn.Partition) sums {
-	cfg.Group, cfg.Settings, cfg.IDRetention = testGroup, cfg.Settings.WithDefaults(), requestids.Retention
+	cfg.Group, cfg.Settings, cfg.IDRetention = testGroup, cfg.Settings.WithDefaults(), replies.IDRetention
 	if cfg.Handler == nil {
 		cfg.Handler = add
 	}

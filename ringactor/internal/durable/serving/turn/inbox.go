@@ -14,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
@@ -319,8 +318,8 @@ func (in *inbox) receiveAwaited(r *Request, it *messages.Pending) bool {
 	if it.GetCall() || it.GetAwaited() == 0 {
 		return in.receive(r, it)
 	}
-	position := awaited.PositionFor(it)
-	switch a := awaited.Table.Get(in.tx, position); {
+	position := messages.AwaitedPositionFor(it)
+	switch a := messages.AwaitedTable.Get(in.tx, position); {
 	case a == nil:
 		return true // the key has had a Failure in its place
 	case isInquiryReply(it):
@@ -331,7 +330,7 @@ func (in *inbox) receiveAwaited(r *Request, it *messages.Pending) bool {
 		in.receiveOwn(r, in.work.messageFor(a, late(it.GetMessage())))
 		return true
 	}
-	it.CallNumber, it.Awaited = it.GetAwaited(), 0 // still marked as an answer, but no longer tracked in awaited.Table
+	it.CallNumber, it.Awaited = it.GetAwaited(), 0 // still marked as an answer, but no longer tracked in messages.AwaitedTable
 	if !in.receive(r, it) {
 		return false
 	}

@@ -21,7 +21,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/expiry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
@@ -245,7 +244,7 @@ func TestAFillWaitsAtTheBudget(t *testing.T) {
 		b.SetBudget(noRoomAtAll{})
 		_, rest = turn.TendIndexes{}.Step(b, &turn.Request{})
 	})
-	if _, reason := s.query(1); rest.Pause == 0 || reason != protocol.ReasonIndexFilling || indexes.Table.Len(s.State.Tx())+expiry.Stamps.Len(s.State.Tx()) > 0 {
+	if _, reason := s.query(1); rest.Pause == 0 || reason != protocol.ReasonIndexFilling || indexes.Table.Len(s.State.Tx())+indexes.Stamps.Len(s.State.Tx()) > 0 {
 		t.Errorf("the index answers %q after %+v", reason, rest)
 	}
 	s.advance(0)

@@ -5,9 +5,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 )
@@ -25,7 +24,7 @@ func isInquiryReply(it *messages.Pending) bool {
 
 // routeOf returns a hash that changes when the caller or the receiver of a call moves to another Raft group: by a
 // repair, a recovery or a split.
-func (p *Partition) routeOf(a *awaited.Awaited, directory keymap.Directory) uint64 {
+func (p *Partition) routeOf(a *messages.Awaited, directory keymap.Directory) uint64 {
 	kind := directory.Kind(a.GetOtherKind())
 	if kind.ID == 0 || kind.ID != a.GetKindId() {
 		return a.GetRoute() // the receiving kind isn't known yet, or has been deleted
@@ -38,27 +37,27 @@ func (p *Partition) routeOf(a *awaited.Awaited, directory keymap.Directory) uint
 
 // NeedsInquiry reports whether the receiver of a call must be asked if an answer is still to come, because a repair, a
 // recovery or a split has moved either key since the call was sent.
-func (p *Partition) NeedsInquiry(a *awaited.Awaited, directory keymap.Directory) bool {
+func (p *Partition) NeedsInquiry(a *messages.Awaited, directory keymap.Directory) bool {
 	return a.IsCall() && a.GetRoute() != p.routeOf(a, directory)
 }
 
 // putCall stores the record that tracks a call, with a hash of the Raft groups that its two keys are in now.
-func (ow *openWork) putCall(a *awaited.Awaited) {
+func (ow *openWork) putCall(a *messages.Awaited) {
 	if ow.hasLevelRuns() {
 		a.Route = ow.p.routeOf(a, ow.p.Directory())
 	}
-	awaited.Table.Put(ow.tx, a)
+	messages.AwaitedTable.Put(ow.tx, a)
 }
 
 // Inquire asks the receiver of a call whether an answer is still to come. position names the call's record in
-// awaited.Table. It does nothing if the call has ended.
+// messages.AwaitedTable. It does nothing if the call has ended.
 func (ow *openWork) Inquire(position string) {
-	if a := awaited.Table.Get(ow.tx, position); a != nil && ow.base.Share.Owns(a.GetKey()) {
+	if a := messages.AwaitedTable.Get(ow.tx, position); a != nil && ow.base.Share.Owns(a.GetKey()) {
 		ow.inquire(a)
 	}
 }
 
-func (ow *openWork) inquire(a *awaited.Awaited) {
+func (ow *openWork) inquire(a *messages.Awaited) {
 	ow.putCall(a)
 	ow.outbox.post(&messages.Pending{
 		Place: messages.Outbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), SinceMs: ow.Entry.TimeMs,
@@ -74,7 +73,7 @@ func (ow *openWork) answerInquiry(it *messages.Pending) {
 		return
 	}
 	isOpen := false
-	for open := range deferredreplies.Of(ow.tx, it.GetKey()) {
+	for open := range replies.DeferredOf(ow.tx, it.GetKey()) {
 		isOpen = isOpen || open.GetRequest().GetAwaited() == m.GetAwaited() && open.GetRequest().Pair() == it.Pair()
 	}
 	reply := ow.outbox.answerTo(it, consensus.Pack(&messages.InquiryReply{Open: isOpen}))
@@ -98,14 +97,14 @@ func (ow *openWork) tellFailure(call *messages.Pending, why *partition.Failed) {
 	ow.outbox.post(notice)
 }
 
-func (ow *openWork) takeInquiryReply(r *Request, a *awaited.Awaited, it *messages.Pending) {
+func (ow *openWork) takeInquiryReply(r *Request, a *messages.Awaited, it *messages.Pending) {
 	var m messages.InquiryReply
 	if m.UnmarshalVT(it.GetMessage().GetValue()) != nil {
 		return
 	}
 	if m.GetError() != "" {
 		a.LastError = protocol.Encodable(m.GetError(), maxErrorText)
-		awaited.Table.Put(ow.tx, a)
+		messages.AwaitedTable.Put(ow.tx, a)
 		return
 	}
 	if !m.GetOpen() {
@@ -115,7 +114,7 @@ func (ow *openWork) takeInquiryReply(r *Request, a *awaited.Awaited, it *message
 	}
 	if a.Lingers() {
 		a.Lingering.Handled = true
-		awaited.Table.Put(ow.tx, a)
+		messages.AwaitedTable.Put(ow.tx, a)
 	}
 	if ow.hasRuns() {
 		ow.inbox.receiveOwn(r, ow.messageFor(a, late(nil)))

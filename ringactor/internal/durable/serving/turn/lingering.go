@@ -5,7 +5,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -21,12 +20,12 @@ func isLate(it *messages.Pending) bool { return it.GetMessage().MessageIs((*mess
 
 // giveUpCall stops waiting for the answer to a call. For a workflow, the call's record stays ("lingers"), and the
 // receiver is asked what has become of the call. If the record already lingers, it is removed.
-func (ow *openWork) giveUpCall(a *awaited.Awaited) {
+func (ow *openWork) giveUpCall(a *messages.Awaited) {
 	if !ow.hasRuns() || a.Lingers() {
 		ow.stopAwaiting(a.Position())
 		return
 	}
-	a.Lingering, a.DeadlineMs, a.Message = &awaited.Lingering{}, 0, &anypb.Any{TypeUrl: a.GetMessage().GetTypeUrl()}
+	a.Lingering, a.DeadlineMs, a.Message = &messages.Lingering{}, 0, &anypb.Any{TypeUrl: a.GetMessage().GetTypeUrl()}
 	ow.inquire(a)
 }
 
@@ -37,17 +36,17 @@ func (ow *openWork) linger(it *messages.Pending, running Running) {
 	if left <= 0 || !ow.hasRuns() {
 		return
 	}
-	l := &awaited.Lingering{Attempt: running.Attempt}
+	l := &messages.Lingering{Attempt: running.Attempt}
 	if running.StraysLeft > 0 {
 		l.StraysMs = ow.deadlineIn(running.StraysLeft)
 	}
-	awaited.Table.Put(ow.tx, &awaited.Awaited{Key: it.GetKey(), Name: it.GetName(), Id: it.GetNumber(), SinceMs: it.GetSinceMs(), DeadlineMs: ow.deadlineIn(left), Lingering: l})
+	messages.AwaitedTable.Put(ow.tx, &messages.Awaited{Key: it.GetKey(), Name: it.GetName(), Id: it.GetNumber(), SinceMs: it.GetSinceMs(), DeadlineMs: ow.deadlineIn(left), Lingering: l})
 }
 
 // NoteLateReturn records that an attempt has returned after a workflow gave its activity up. m comes from
 // [Attempt.LateReport]. It does nothing unless [openWork.linger] has kept a record of the activity.
 func (ow *openWork) NoteLateReturn(key string, m *protocol.Report) {
-	a := awaited.For(ow.tx, &messages.Pending{Place: messages.Activities, Key: key, Name: m.GetLate().GetName(), Number: m.GetOf().GetActivity()})
+	a := messages.AwaitedFor(ow.tx, &messages.Pending{Place: messages.Activities, Key: key, Name: m.GetLate().GetName(), Number: m.GetOf().GetActivity()})
 	if !a.Lingers() || a.IsCall() {
 		return
 	}
@@ -57,7 +56,7 @@ func (ow *openWork) NoteLateReturn(key string, m *protocol.Report) {
 	if a.GetLingering().GetAttempt() == m.GetOf().GetAttempt() {
 		a.DeadlineMs = max(a.GetLingering().GetStraysMs(), 1)
 	}
-	awaited.Table.Put(ow.tx, a)
+	messages.AwaitedTable.Put(ow.tx, a)
 }
 
 // wakeRun gives a workflow's run a turn after an operator has removed some of its work, so that the run notices the loss.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -21,7 +20,7 @@ var kindName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
 // newWork is a message or an activity that a turn adds.
 type newWork struct {
 	*messages.Pending
-	awaited *awaited.Awaited // the record that tracks a call or an activity; nil if none is needed
+	awaited *messages.Awaited // the record that tracks a call or an activity; nil if none is needed
 }
 
 // encodePending encodes the messages and activities of a turn.
@@ -75,7 +74,7 @@ func (ow *openWork) withOptions(it *messages.Pending, w *work) newWork {
 	w = cmp.Or(w, &work{})
 	it.Name, it.Tenant, it.Id = w.name, w.tenant, cmp.Or(w.id, it.GetId())
 	it.Policy = w.policy
-	a := &awaited.Awaited{Key: it.GetKey(), Name: w.name, OtherKind: it.GetOtherKind(), OtherKey: it.GetOtherKey(), SinceMs: it.GetSinceMs()}
+	a := &messages.Awaited{Key: it.GetKey(), Name: w.name, OtherKind: it.GetOtherKind(), OtherKey: it.GetOtherKey(), SinceMs: it.GetSinceMs()}
 	if w.timed {
 		a.DeadlineMs = ow.deadlineIn(w.timeout)
 	}

@@ -9,12 +9,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/pauses"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -154,21 +153,21 @@ func (op *operator) undecided() error {
 }
 
 // reject answers a deferred request with an error, because an operator has dropped or purged it.
-func (op *operator) reject(open *deferredreplies.OpenRequest, reason, text string) {
+func (op *operator) reject(open *replies.OpenRequest, reason, text string) {
 	op.deferrals.endRequest(open, nil, protocol.NewFailed(partition.CodeRejected, reason, text))
 }
 
 // dropOpen rejects a deferred request, or gives the key of an unanswered call a Failure.
 func (op *operator) dropOpen(ref *protocol.Ref) error {
 	position := string(ref.GetPosition())
-	if open := deferredreplies.Table.Get(op.tx, position); ref.GetList() == protocol.Ref_LIST_DEFERRED && open != nil && op.base.Share.Owns(open.GetKey()) {
+	if open := replies.Deferred.Get(op.tx, position); ref.GetList() == protocol.Ref_LIST_DEFERRED && open != nil && op.base.Share.Owns(open.GetKey()) {
 		if op.Gate().IsLocked(open.GetKey()) {
 			return op.undecided()
 		}
 		op.reject(open, messages.ReasonDropped, droppedText)
 		return nil
 	}
-	if a := awaited.Table.Get(op.tx, position); ref.GetList() == protocol.Ref_LIST_CALLS && a.IsCall() && op.base.Share.Owns(a.GetKey()) {
+	if a := messages.AwaitedTable.Get(op.tx, position); ref.GetList() == protocol.Ref_LIST_CALLS && a.IsCall() && op.base.Share.Owns(a.GetKey()) {
 		op.inbox.enqueue(op.work.inPlaceOfAnswer(a, messages.ReasonDropped, droppedText+", but the call may still take effect"))
 		op.work.giveUpCall(a)
 		return nil

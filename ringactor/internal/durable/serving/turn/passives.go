@@ -6,7 +6,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -143,7 +143,7 @@ func (sa *sessionAnswers) rememberPassives(r *Request) {
 	for p := ps.byNumber[ps.last[r.Key]]; p != nil && !sa.stored[p]; p = ps.byNumber[p.previous] {
 		switch {
 		case p.reply == nil || p.number <= from.Answered:
-		case sessions.Of(sa.base.Tx(), from.Node).GetIncarnation() != from.Incarnation || sessions.AnswerTo(sa.base.Tx(), from.Node, p.number) == nil:
+		case replies.SessionOf(sa.base.Tx(), from.Node).GetIncarnation() != from.Incarnation || replies.AnswerTo(sa.base.Tx(), from.Node, p.number) == nil:
 			if sa.stored == nil {
 				sa.stored = map[*passive]bool{}
 			}
@@ -160,29 +160,29 @@ func (sa *sessionAnswers) rememberPassives(r *Request) {
 func (sa *sessionAnswers) remember(r *Caller, key string, reply *protocol.Reply) {
 	var hash uint32
 	if sa.level >= featurelevel.Erasure {
-		hash = sessions.HashOf(key)
+		hash = replies.HashOf(key)
 	}
 	sa.answersFor(r.Node, r.Incarnation, r.Answered).Append(reply, hash)
 }
 
 // answersFor returns the entry's answers for the router of one process. It adds them to the entry if there are none yet.
-func (sa *sessionAnswers) answersFor(node, incarnation, upTo uint64) *sessions.Answered {
+func (sa *sessionAnswers) answersFor(node, incarnation, upTo uint64) *replies.Answered {
 	for _, a := range sa.Entry.Answered {
 		if a.GetNodeId() == node && a.GetIncarnation() == incarnation {
 			return a
 		}
 	}
-	a := &sessions.Answered{NodeId: node, Incarnation: incarnation, UpTo: upTo}
+	a := &replies.Answered{NodeId: node, Incarnation: incarnation, UpTo: upTo}
 	sa.Entry.Answered = append(sa.Entry.Answered, a)
 	return a
 }
 
 // replace overwrites an answer that was stored before this batch. It does nothing if the entry already ends the answer's
 // session, because that session would come back and displace its successor.
-func (sa *sessionAnswers) replace(old *sessions.Answer, reply *protocol.Reply) {
+func (sa *sessionAnswers) replace(old *replies.Answer, reply *protocol.Reply) {
 	node := old.GetNodeId()
-	session := sessions.Of(sa.base.Tx(), node)
-	isSuccessor := func(a *sessions.Answered) bool {
+	session := replies.SessionOf(sa.base.Tx(), node)
+	isSuccessor := func(a *replies.Answered) bool {
 		return a.GetNodeId() == node && a.GetIncarnation() != session.GetIncarnation()
 	}
 	if slices.Contains(sa.Entry.Closed, node) || slices.ContainsFunc(sa.Entry.Answered, isSuccessor) {

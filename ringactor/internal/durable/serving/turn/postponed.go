@@ -7,9 +7,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/erasures"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -28,7 +28,7 @@ func Postpone(t *Turn, order uint64, label string) {
 	open.Order, open.Label = order, label
 	it := open.GetRequest()
 	it.Call, it.CallNumber, it.Awaited, it.Name = false, 0, 0, ""
-	deferredreplies.Table.Put(TxOf(t), open)
+	replies.Deferred.Put(TxOf(t), open)
 }
 
 // PostponeWithAnswer is like [Postpone], but a call gets its answer from the later turn that handles it.
@@ -39,7 +39,7 @@ func PostponeWithAnswer(t *Turn, order uint64, label string) {
 
 // TakeUp calls handle for a postponed message, as if that message were the input of the turn. A refusal goes to the
 // sender and doesn't fail the turn, so handle must refuse before it changes anything. TakeUp returns all other errors.
-func TakeUp(t *Turn, open *deferredreplies.OpenRequest, handle func(proto.Message) (proto.Message, error)) error {
+func TakeUp(t *Turn, open *replies.OpenRequest, handle func(proto.Message) (proto.Message, error)) error {
 	it, own := open.GetRequest(), t.request
 	message, err := decode(t.invoker.p.Settings.Renames, it.GetMessage())
 	if err == nil {
@@ -56,7 +56,7 @@ func TakeUp(t *Turn, open *deferredreplies.OpenRequest, handle func(proto.Messag
 	case err == nil && it.GetCall() && t.deferred == nil:
 		t.Reply(open.Token(), answer)
 	case err == nil:
-		deferredreplies.Table.Delete(TxOf(t), open.Position())
+		replies.Deferred.Delete(TxOf(t), open.Position())
 	case !isRefusal(err):
 		return err
 	case !it.GetCall() && !messages.HasRoom(TxOf(t), messages.DeadLetters):

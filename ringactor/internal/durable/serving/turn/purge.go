@@ -4,12 +4,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/views"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/table"
@@ -51,8 +50,8 @@ func (op *operator) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, err
 		func() bool { return walk(p, messages.OutboxTable, "", p.removeOutgoing) },
 		func() bool { return !owns || walk(p, messages.KeptTable, "", p.removeKept) },
 		func() bool { return !owns || m.GetKeepReminders() || walk(p, reminders.Table, "", p.removeReminder) },
-		func() bool { return !owns || walk(p, awaited.Table, p.prefix(), p.removeAwaited) },
-		func() bool { return !owns || walk(p, deferredreplies.Table, p.prefix(), p.rejectOpen) },
+		func() bool { return !owns || walk(p, messages.AwaitedTable, p.prefix(), p.removeAwaited) },
+		func() bool { return !owns || walk(p, replies.Deferred, p.prefix(), p.rejectOpen) },
 		p.hasLeft,
 	}
 	for ; int(p.at.Stage) < len(stages); p.at.Stage, p.at.Position = p.at.Stage+1, nil {
@@ -169,7 +168,7 @@ func (p *purge) removeReminder(r *reminders.Reminder) bool {
 }
 
 // removeAwaited gives up a purged key's open call, so that the answer is dropped if it still comes.
-func (p *purge) removeAwaited(a *awaited.Awaited) bool {
+func (p *purge) removeAwaited(a *messages.Awaited) bool {
 	if p.takes(a.GetKey()) && a.IsCall() && !a.Lingers() {
 		p.op.work.giveUpCall(a)
 		p.op.work.wakeRun(a.GetKey())
@@ -178,7 +177,7 @@ func (p *purge) removeAwaited(a *awaited.Awaited) bool {
 	return true
 }
 
-func (p *purge) rejectOpen(open *deferredreplies.OpenRequest) bool {
+func (p *purge) rejectOpen(open *replies.OpenRequest) bool {
 	if p.takes(open.GetKey()) {
 		p.op.reject(open, messages.ReasonPurged, purgedText)
 		p.count(messages.PlaceDeferred)

@@ -11,9 +11,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -38,8 +37,8 @@ type deferrals struct {
 	Replied []LateReply
 }
 
-func (ds *deferrals) newOpenRequest(r *Request) *deferredreplies.OpenRequest {
-	open := &deferredreplies.OpenRequest{Key: r.Key, Id: r.ID, Nonce: ds.p.Runner.RandomNumber(), Input: ds.ids.inputHash(r)}
+func (ds *deferrals) newOpenRequest(r *Request) *replies.OpenRequest {
+	open := &replies.OpenRequest{Key: r.Key, Id: r.ID, Nonce: ds.p.Runner.RandomNumber(), Input: ds.ids.inputHash(r)}
 	if len(r.ID) == 0 {
 		open.Id, open.IdIsRandom = binary.BigEndian.AppendUint64([]byte{0xff}, ds.p.Runner.RandomNumber()), true // it is no text, as most ids are
 	}
@@ -50,18 +49,18 @@ func (ds *deferrals) newOpenRequest(r *Request) *deferredreplies.OpenRequest {
 	return open
 }
 
-func deferredAnswer(open *deferredreplies.OpenRequest) *anypb.Any {
+func deferredAnswer(open *replies.OpenRequest) *anypb.Any {
 	return consensus.Pack(&protocol.Deferred{Token: open.Token()})
 }
 
 // encodeReplies stores the request that a turn has deferred, and closes those that it answers.
 func (ds *deferrals) encodeReplies(turn *Turn, e *changes) error {
 	if open := turn.deferred; open != nil {
-		deferredreplies.Table.Put(ds.fork(e), open)
+		replies.Deferred.Put(ds.fork(e), open)
 		e.answer, e.deferred, e.open = deferredAnswer(open), true, open
 	}
 	for _, a := range turn.replied {
-		open := deferredreplies.ByToken(ds.fork(e), turn.key, a.Token)
+		open := replies.DeferredByToken(ds.fork(e), turn.key, a.Token)
 		switch {
 		case open == nil:
 		case a.Err != nil:
@@ -88,14 +87,14 @@ func (ds *deferrals) encodeReplies(turn *Turn, e *changes) error {
 		}
 		ds.rejectAll(e, turn.key, spared)
 	}
-	if turn.deferred != nil && deferredreplies.HasTooMany(e.tx, turn.key) {
+	if turn.deferred != nil && replies.HasTooManyDeferred(e.tx, turn.key) {
 		return excessError{&partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull, Message: excessText(turn.key)}}
 	}
 	return nil
 }
 
 func excessText(key string) string {
-	return fmt.Sprintf("key %.100q has deferred %d requests, this one had no effect: try again later", key, deferredreplies.MaxPerKey)
+	return fmt.Sprintf("key %.100q has deferred %d requests, this one had no effect: try again later", key, replies.MaxDeferredPerKey)
 }
 
 // excessError fails a turn that defers its answer when its key already has the most deferred requests allowed.
@@ -105,14 +104,14 @@ func (e excessError) Unwrap() error { return e.error }
 
 // rejectAll rejects the deferred requests of a key that is being deleted, except for spared, which may be nil. Postponed
 // messages are rejected in their order.
-func (ds *deferrals) rejectAll(e *changes, key string, spared *deferredreplies.OpenRequest) {
-	if spared == nil && deferredreplies.Table.Len(cmp.Or(e.tx, ds.tx)) == 0 {
+func (ds *deferrals) rejectAll(e *changes, key string, spared *replies.OpenRequest) {
+	if spared == nil && replies.Deferred.Len(cmp.Or(e.tx, ds.tx)) == 0 {
 		return
 	}
-	deleted, size := protocol.NewFailed(partition.CodeRejected, deferredreplies.ReasonDeleted, "the key was deleted before it answered"), 0
+	deleted, size := protocol.NewFailed(partition.CodeRejected, replies.ReasonDeleted, "the key was deleted before it answered"), 0
 	// Collect first: the body of a loop over an iterator is a closure, which would move the changes of every turn to the heap.
-	all := slices.Collect(deferredreplies.Of(ds.fork(e), key))
-	slices.SortStableFunc(all, func(a, b *deferredreplies.OpenRequest) int { return cmp.Compare(a.GetOrder(), b.GetOrder()) })
+	all := slices.Collect(replies.DeferredOf(ds.fork(e), key))
+	slices.SortStableFunc(all, func(a, b *replies.OpenRequest) int { return cmp.Compare(a.GetOrder(), b.GetOrder()) })
 	for _, open := range all {
 		if spared != nil && open.GetNonce() == spared.GetNonce() {
 			continue
@@ -129,8 +128,8 @@ func (ds *deferrals) rejectAll(e *changes, key string, spared *deferredreplies.O
 }
 
 // closeRequest removes a deferred request, and adds its answer or its failure to a turn's changes.
-func (ds *deferrals) closeRequest(e *changes, open *deferredreplies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
-	deferredreplies.Table.Delete(ds.fork(e), open.Position())
+func (ds *deferrals) closeRequest(e *changes, open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
+	replies.Deferred.Delete(ds.fork(e), open.Position())
 	request := open.GetRequest()
 	switch {
 	case open.IsPostponed() && failed != nil:
@@ -145,15 +144,15 @@ func (ds *deferrals) closeRequest(e *changes, open *deferredreplies.OpenRequest,
 			retention = max(retention, minRandomIDRetention)
 		}
 		e.replied = append(e.replied, open.Token())
-		e.ids = append(e.ids, &requestids.RequestID{
-			Key: open.GetKey(), Id: open.GetId(), TimeMs: ds.nowMs() + (retention - requestids.Retention).Milliseconds(),
-			MessageType: requestids.TypeOf(request.GetMessage()), Input: open.GetInput(), Reply: &protocol.Reply{Message: answer, Failed: failed},
+		e.ids = append(e.ids, &replies.RequestID{
+			Key: open.GetKey(), Id: open.GetId(), TimeMs: ds.nowMs() + (retention - replies.IDRetention).Milliseconds(),
+			MessageType: replies.TypeOf(request.GetMessage()), Input: open.GetInput(), Reply: &protocol.Reply{Message: answer, Failed: failed},
 		})
 	}
 }
 
 // endRequest answers or rejects a deferred request outside of a turn, and adds that to the entry at once.
-func (ds *deferrals) endRequest(open *deferredreplies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
+func (ds *deferrals) endRequest(open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
 	var e changes
 	ds.closeRequest(&e, open, answer, failed)
 	ds.join(e.tx, nil)
@@ -163,7 +162,7 @@ func (ds *deferrals) endRequest(open *deferredreplies.OpenRequest, answer *anypb
 // addReplies adds a turn's answers to deferred requests and calls to the entry, and its dead letters too.
 func (ds *deferrals) addReplies(e changes) {
 	for _, id := range e.ids {
-		requestids.Table.Put(ds.tx, id)
+		replies.RequestIDs.Put(ds.tx, id)
 		ds.edited(id.SizeVT())
 		ds.Entry.Ids = append(ds.Entry.Ids, id)
 	}
@@ -184,10 +183,10 @@ func (ds *deferrals) awaitReply(r *Request) (*anypb.Any, *partition.Failed) {
 	if err := m.UnmarshalVT(r.Message.GetValue()); err != nil {
 		return nil, protocol.Failedf(partition.CodeInvalid, "the question for a deferred reply is malformed: %v", err)
 	}
-	if open := deferredreplies.ByToken(ds.tx, r.Key, m.GetToken()); open != nil {
+	if open := replies.DeferredByToken(ds.tx, r.Key, m.GetToken()); open != nil {
 		return deferredAnswer(open), nil
 	}
-	if id := requestids.Get(ds.tx, r.Key, deferredreplies.IDOf(m.GetToken())); id != nil {
+	if id := replies.ByID(ds.tx, r.Key, replies.IDInToken(m.GetToken())); id != nil {
 		return id.GetReply().GetMessage(), id.GetReply().GetFailed()
 	}
 	return nil, protocol.Failedf(partition.CodeUnknownOutcome,

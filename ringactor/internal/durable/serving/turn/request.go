@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -105,7 +105,7 @@ func (b *Batch) evaluate(r *Request) *protocol.Reply {
 			return reply
 		}
 	}
-	switch session := sessions.Of(b.base.Tx(), r.Caller.Node); {
+	switch session := replies.SessionOf(b.base.Tx(), r.Caller.Node); {
 	case !b.base.Share.Owns(r.Key):
 		return nil // a split has moved the key, and the router will send the request to the new partition
 	case r.Caller.Ended || session.GetIncarnation() > r.Caller.Incarnation:
@@ -116,7 +116,7 @@ func (b *Batch) evaluate(r *Request) *protocol.Reply {
 		if r.Number <= session.GetUpTo() {
 			return nil
 		}
-		if earlier := sessions.AnswerTo(b.base.Tx(), r.Caller.Node, r.Number); earlier != nil {
+		if earlier := replies.AnswerTo(b.base.Tx(), r.Caller.Node, r.Number); earlier != nil {
 			return earlier
 		}
 	}

@@ -13,8 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -39,16 +38,16 @@ func (ri *requestIDs) checkID(r *Request) *protocol.Reply {
 	if len(r.ID) == 0 {
 		return nil
 	}
-	first := requestids.Get(ri.tx, r.Key, r.ID)
+	first := replies.ByID(ri.tx, r.Key, r.ID)
 	if protocol.IsAborted(first.GetReply().GetMessage()) { // an aborted transaction had no effect, so its id may be reused
 		first = nil
 	}
-	if open := deferredreplies.ByID(ri.tx, r.Key, r.ID); open != nil {
-		first = &requestids.RequestID{MessageType: requestids.TypeOf(open.GetRequest().GetMessage()), Reply: &protocol.Reply{Message: deferredAnswer(open)}}
+	if open := replies.DeferredByID(ri.tx, r.Key, r.ID); open != nil {
+		first = &replies.RequestID{MessageType: replies.TypeOf(open.GetRequest().GetMessage()), Reply: &protocol.Reply{Message: deferredAnswer(open)}}
 		first.Input = open.GetInput()
 	}
 	switch {
-	case first.GetMessageType() != 0 && first.GetMessageType() != requestids.TypeOf(r.Message) && !ri.isRenamed(r.Message, first.GetMessageType()):
+	case first.GetMessageType() != 0 && first.GetMessageType() != replies.TypeOf(r.Message) && !ri.isRenamed(r.Message, first.GetMessageType()):
 		return &protocol.Reply{Number: r.Number, Failed: protocol.Failedf(partition.CodeInvalid,
 			"key %q has had the request id %q with another type of message than %s: give each request an id of its own", r.Key, r.ID, r.Message.MessageName())}
 	case first != nil:
@@ -56,9 +55,9 @@ func (ri *requestIDs) checkID(r *Request) *protocol.Reply {
 			return &protocol.Reply{Number: r.Number, Failed: failed}
 		}
 		return &protocol.Reply{Number: r.Number, Message: first.GetReply().GetMessage(), Failed: first.GetReply().GetFailed()}
-	case ri.Entry.Clock == nil && requestids.Table.Len(ri.tx) >= requestids.MaxWithoutClock:
+	case ri.Entry.Clock == nil && replies.RequestIDs.Len(ri.tx) >= replies.MaxIDsWithoutClock:
 		return &protocol.Reply{Number: r.Number, Failed: protocol.Failedf(partition.CodeBusy,
-			"the partition has %d request ids, which is the limit until all nodes are upgraded: try again later", requestids.MaxWithoutClock)}
+			"the partition has %d request ids, which is the limit until all nodes are upgraded: try again later", replies.MaxIDsWithoutClock)}
 	}
 	return nil
 }
@@ -109,7 +108,7 @@ func valueForRun(text []byte) []byte {
 
 // isRenamed reports whether a stored RequestID.MessageType stands for another name of a message's type.
 func (ri *requestIDs) isRenamed(message *anypb.Any, stored uint64) bool {
-	if ri.p.Settings.Workflow.Is() && requestids.TypeOf(settings.Named(settings.TwinOf(message.MessageName()), nil)) == stored {
+	if ri.p.Settings.Workflow.Is() && replies.TypeOf(settings.Named(settings.TwinOf(message.MessageName()), nil)) == stored {
 		return true
 	}
 	renames := ri.p.Settings.Renames
@@ -117,7 +116,7 @@ func (ri *requestIDs) isRenamed(message *anypb.Any, stored uint64) bool {
 		return false
 	}
 	current := renames.Current(message)
-	return slices.ContainsFunc(append(renames.Former(current), current), func(m *anypb.Any) bool { return requestids.TypeOf(m) == stored })
+	return slices.ContainsFunc(append(renames.Former(current), current), func(m *anypb.Any) bool { return replies.TypeOf(m) == stored })
 }
 
 // storesID reports whether a request that succeeds is remembered under an id.
@@ -127,15 +126,15 @@ func (ri *requestIDs) storesID(r *Request, hasEffect bool) bool {
 
 // addID remembers the answer to a request with an id.
 func (ri *requestIDs) addID(r *Request, reply *protocol.Reply) {
-	id := &requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: ri.Entry.TimeMs, Input: ri.inputHash(r), Reply: reply}
+	id := &replies.RequestID{Key: r.Key, Id: r.ID, TimeMs: ri.Entry.TimeMs, Input: ri.inputHash(r), Reply: reply}
 	clock := ri.Entry.Clock
 	if clock != nil {
-		id.TimeMs, id.MessageType = clock.ElapsedMs, requestids.TypeOf(r.Message)
+		id.TimeMs, id.MessageType = clock.ElapsedMs, replies.TypeOf(r.Message)
 	}
-	id.TimeMs += (ri.p.IDRetention - requestids.Retention).Milliseconds()
-	requestids.Table.Put(ri.tx, id)
+	id.TimeMs += (ri.p.IDRetention - replies.IDRetention).Milliseconds()
+	replies.RequestIDs.Put(ri.tx, id)
 	if clock != nil && len(reply.GetMessage().GetValue()) >= ri.p.Low.Int(lowered.SharedAnswerBytes, sharedAnswerBytes) {
-		id = &requestids.RequestID{Key: id.Key, Id: id.Id, TimeMs: id.TimeMs, MessageType: id.MessageType, Input: id.Input, Reply: &protocol.Reply{Number: r.Number}, AnsweredTo: r.Caller.Node}
+		id = &replies.RequestID{Key: id.Key, Id: id.Id, TimeMs: id.TimeMs, MessageType: id.MessageType, Input: id.Input, Reply: &protocol.Reply{Number: r.Number}, AnsweredTo: r.Caller.Node}
 	}
 	ri.edited(id.SizeVT())
 	ri.Entry.Ids = append(ri.Entry.Ids, id)

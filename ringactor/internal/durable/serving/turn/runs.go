@@ -9,7 +9,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -118,7 +117,7 @@ type Work struct {
 // started so far, but not the work whose outcome it handles.
 func WorkOf(t *Turn) (all []Work) {
 	tx, handled := TxOf(t), t.request.Pending
-	for a := range awaited.Of(tx, t.key) {
+	for a := range messages.AwaitedBy(tx, t.key) {
 		switch {
 		case a.GetLingering().GetHandled():
 			all = append(all, Work{Name: a.GetName(), Stage: Deferred})
@@ -181,12 +180,12 @@ func FailingOf(t *Turn) map[string]Failing {
 // AwaitAgain makes a key wait again for the answer to its earlier call with this name, with the timeout in options. It
 // sends nothing, and returns false if the call is no longer tracked.
 func AwaitAgain(t *Turn, name string, options ...Option) bool {
-	for a := range awaited.Named(TxOf(t), t.key, name) {
+	for a := range messages.AwaitedByName(TxOf(t), t.key, name) {
 		a.Lingering, a.DeadlineMs = nil, 0
 		if w := workWith(options); w.timed {
 			a.DeadlineMs = t.invoker.work.deadlineIn(w.timeout)
 		}
-		awaited.Table.Put(TxOf(t), a)
+		messages.AwaitedTable.Put(TxOf(t), a)
 		return true
 	}
 	return false
@@ -195,16 +194,16 @@ func AwaitAgain(t *Turn, name string, options ...Option) bool {
 // Forget stops tracking the calls and activities with this name that the key has given up. The key gets no messages.Late
 // for them.
 func Forget(t *Turn, name string) {
-	for _, a := range slices.Collect(awaited.Named(TxOf(t), t.key, name)) {
+	for _, a := range slices.Collect(messages.AwaitedByName(TxOf(t), t.key, name)) {
 		if a.Lingers() {
-			awaited.Table.Delete(TxOf(t), a.Position())
+			messages.AwaitedTable.Delete(TxOf(t), a.Position())
 		}
 	}
 }
 
 // Abandon stops waiting for the key's call with a name. The call is still delivered, and its answer is dropped.
 func Abandon(t *Turn, name string) {
-	for _, a := range slices.Collect(awaited.Named(TxOf(t), t.key, name)) {
-		awaited.Table.Delete(TxOf(t), a.Position())
+	for _, a := range slices.Collect(messages.AwaitedByName(TxOf(t), t.key, name)) {
+		messages.AwaitedTable.Delete(TxOf(t), a.Position())
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -86,7 +86,7 @@ func (ch *chain) transactTurn(r *Request, e *changes) result {
 
 // begin prepares the first steps of a transaction, as far as this partition can, and returns the result for the input
 // that began it. open is the request that the first turn has deferred, or nil.
-func (ch *chain) begin(l *leg, open *deferredreplies.OpenRequest) result {
+func (ch *chain) begin(l *leg, open *replies.OpenRequest) result {
 	r, h := l.r, l.hop
 	decided := ch.runLeg(l, Verdict{})
 	if decided {
@@ -111,7 +111,7 @@ func (ch *chain) begin(l *leg, open *deferredreplies.OpenRequest) result {
 		if open == nil {
 			open = ch.deferrals.newOpenRequest(r)
 		}
-		deferredreplies.Table.Put(ch.tx, open)
+		replies.Deferred.Put(ch.tx, open)
 		l.origin.Token, res.answer, res.deferred = open.Token(), deferredAnswer(open), true
 	}
 	ch.lockLeg(l)

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
 )
@@ -44,8 +44,8 @@ type Turn struct {
 	needsLevelRuns        string // see RequireLevelRuns
 	hasSundayAsSeven      bool   // a cron expression writes Sunday as 7, which older nodes can't read
 
-	request  *Request                     // nil if a test has made the turn with New
-	deferred *deferredreplies.OpenRequest // nil unless the handler has deferred its answer
+	request  *Request             // nil if a test has made the turn with New
+	deferred *replies.OpenRequest // nil unless the handler has deferred its answer
 	replied  []Answer
 	letters  []letter
 	// orphaned says that the handler has deleted the key after deferring its answer.

@@ -3,8 +3,8 @@ package turn
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 )
 
 // Answer is documented as durable.TurnReply.
@@ -21,7 +21,7 @@ func (t *Turn) Defer() string {
 		panic(items.ErrEnded)
 	case t.deferred != nil:
 	case r == nil:
-		t.deferred = &deferredreplies.OpenRequest{Key: t.key, Id: []byte(t.key + "?"), Nonce: uint64(t.now.UnixNano())} //nolint:gosec // any number will do
+		t.deferred = &replies.OpenRequest{Key: t.key, Id: []byte(t.key + "?"), Nonce: uint64(t.now.UnixNano())} //nolint:gosec // any number will do
 	case r.IsStep:
 		t.fail("a step of a transaction can't defer its answer")
 		return ""

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 )
 
@@ -100,8 +99,8 @@ func CheckOptions(options []Option, ofCall bool) error {
 }
 
 func (t *Turn) checkName(what, text string) {
-	if len(text) > awaited.MaxName || !utf8.ValidString(text) {
-		t.fail("a call or an activity has the %s %.300q: want at most %d bytes of UTF-8", what, text, awaited.MaxName)
+	if len(text) > messages.MaxName || !utf8.ValidString(text) {
+		t.fail("a call or an activity has the %s %.300q: want at most %d bytes of UTF-8", what, text, messages.MaxName)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 )
@@ -44,16 +43,16 @@ func (uk *unknownKinds) Bind(kind string, id uint64) bool {
 
 // noteBound updates the record that tracks a call with the id of the receiving kind, and with the call's new number.
 func (uk *unknownKinds) noteBound(it *messages.Pending) {
-	if a := awaited.For(uk.tx, it); a != nil && it.GetCall() {
+	if a := messages.AwaitedFor(uk.tx, it); a != nil && it.GetCall() {
 		a.KindId, a.BoundNumber = it.GetKindId(), it.GetNumber()
 		uk.work.putCall(a)
 	}
 }
 
 // FailOrphan gives a key a Failure for a call whose receiving kind was deleted before it answered (see
-// [awaited.Awaited.IsOrphan]). position names the call's record in awaited.Table.
+// [messages.Awaited.IsOrphan]). position names the call's record in messages.AwaitedTable.
 func (uk *unknownKinds) FailOrphan(position string) {
-	a := awaited.Table.Get(uk.tx, position)
+	a := messages.AwaitedTable.Get(uk.tx, position)
 	if a == nil { // the call has been answered or has timed out in the meantime
 		return
 	}
@@ -106,7 +105,7 @@ func (uk *unknownKinds) failOutgoing(it *messages.Pending, text string) bool {
 		if it.GetKindId() == 0 { // the call was never sent, so it has had no effect
 			failure = uk.refusalOf(it, messages.ReasonNoSuchKind, text)
 		}
-		ended.Message, ended.Call = outcomeFor(awaited.For(uk.tx, it), failure), false
+		ended.Message, ended.Call = outcomeFor(messages.AwaitedFor(uk.tx, it), failure), false
 	}
 	own := uk.base.Share.Owns(it.GetKey())
 	hasRoom := it.GetCall() || messages.HasRoom(uk.tx, messages.DeadLetters) // a Failure takes the place of its call
@@ -117,9 +116,9 @@ func (uk *unknownKinds) failOutgoing(it *messages.Pending, text string) bool {
 	switch {
 	case !own: // the other half of a split owns the sender, and reports the failure
 	case isInquiry(it) || isInquiryReply(it): // only the call that they are about gets a Failure
-	case it.GetCall() && it.GetAwaited() != 0 && awaited.For(uk.tx, it) == nil: // the call has already timed out
+	case it.GetCall() && it.GetAwaited() != 0 && messages.AwaitedFor(uk.tx, it) == nil: // the call has already timed out
 	case it.GetCall():
-		uk.work.stopAwaiting(awaited.PositionFor(it))
+		uk.work.stopAwaiting(messages.AwaitedPositionFor(it))
 		ended.CallNumber, ended.Awaited = it.GetAwaited(), 0
 		uk.inbox.enqueue(ended)
 	default:

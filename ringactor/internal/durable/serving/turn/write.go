@@ -8,7 +8,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
@@ -16,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -52,12 +51,12 @@ type changes struct {
 	observed []Observation
 	refusal  error // takes the place of the answer: see RefuseAndCommit
 
-	deferred bool                         // answer is a protocol.Deferred
-	answers  []*messages.Pending          // to calls that earlier turns have deferred
-	ids      []*requestids.RequestID      // the answers to deferred requests from outside
-	replied  []string                     // the token of the request for each of ids
-	open     *deferredreplies.OpenRequest // the request that the turn defers
-	dead     []*messages.Pending          // the dead letters that the turn adds
+	deferred bool                 // answer is a protocol.Deferred
+	answers  []*messages.Pending  // to calls that earlier turns have deferred
+	ids      []*replies.RequestID // the answers to deferred requests from outside
+	replied  []string             // the token of the request for each of ids
+	open     *replies.OpenRequest // the request that the turn defers
+	dead     []*messages.Pending  // the dead letters that the turn adds
 
 	claims     unique.Edit // the unique values that the turn reserves and releases
 	ownRecords int         // how many changes of tx come before those for indexes and expiry
@@ -203,7 +202,7 @@ func (e *changes) effectBytes() (size int) {
 // deleteKey removes the state, items, reminders and history of r.Key, and rejects its deferred requests. No handler runs.
 func (w *writer) deleteKey(r *Request) result {
 	key := r.Key
-	if !w.isUsed(key) && deferredreplies.Count(w.tx, key) == 0 && !history.Has(w.tx, key) {
+	if !w.isUsed(key) && replies.CountDeferred(w.tx, key) == 0 && !history.Has(w.tx, key) {
 		return result{failed: protocol.Failedf(partition.CodeNotFound, "key %.100q has no state, items or reminders", key)}
 	}
 	e := changes{before: keystates.Get(w.tx, key), cancelled: true, tx: w.tx.Fork(), byRuntime: true}

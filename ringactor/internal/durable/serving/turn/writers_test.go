@@ -8,8 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -24,8 +23,8 @@ func TestWritersInputsAndPrincipalsKeepTheirFormats(t *testing.T) {
 	b := NewBatch(&Partition{}, Start{Level: featurelevel.Senders})
 	both := consensus.Pack(&transactions.Transaction{Steps: []*transactions.Step{{Kind: "till", Key: "a", Message: pay}}})
 	for golden, record := range map[string]proto.Message{
-		"39e47a0fffff6f7005": &requestids.RequestID{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: pay})},
-		"41ebaf6ab0472d487b": &deferredreplies.OpenRequest{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: both})},
+		"39e47a0fffff6f7005": &replies.RequestID{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: pay})},
+		"41ebaf6ab0472d487b": &replies.OpenRequest{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: both})},
 		"5a03616e6e6001":     &transactions.Hop{Principal: "ann", FromKey: true},
 	} {
 		if got := fmt.Sprintf("%x", consensus.Pack(record).GetValue()); got != golden {

@@ -8,7 +8,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/expiry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -99,7 +98,7 @@ func (v *Partition) readyIndex(m *protocol.QueryIndex) (*indexes.Index, *partiti
 
 func (v *Partition) listIndexes(m *protocol.ListIndexes) *protocol.IndexList {
 	list := &protocol.IndexList{Keys: uint64(keystates.Table.Len(v.tx())), ExpireAfterMs: v.Settings.ExpireAfter.Milliseconds()}
-	if stamp := expiry.Stamps.Get(v.tx(), m.GetKey()); stamp != nil && list.ExpireAfterMs > 0 {
+	if stamp := indexes.Stamps.Get(v.tx(), m.GetKey()); stamp != nil && list.ExpireAfterMs > 0 {
 		list.KeyExpiresMs = v.TimeMs + stamp.GetTimeMs() + list.ExpireAfterMs - v.ClockMs
 	}
 	list.StateVersion = v.Settings.Indexes.StateVersion()

@@ -3,9 +3,8 @@ package views
 import (
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/deferredreplies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/table"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -46,7 +45,7 @@ func listOpen[R store.Record](v *Partition, m *protocol.ListPending, t *store.Ta
 	return out
 }
 
-func (v *Partition) describeCall(a *awaited.Awaited) (*protocol.PendingView, *anypb.Any) {
+func (v *Partition) describeCall(a *messages.Awaited) (*protocol.PendingView, *anypb.Any) {
 	if !a.IsCall() {
 		return nil, nil
 	}
@@ -60,7 +59,7 @@ func (v *Partition) describeCall(a *awaited.Awaited) (*protocol.PendingView, *an
 	return view, a.GetMessage()
 }
 
-func (v *Partition) describeDeferred(open *deferredreplies.OpenRequest) (*protocol.PendingView, *anypb.Any) {
+func (v *Partition) describeDeferred(open *replies.OpenRequest) (*protocol.PendingView, *anypb.Any) {
 	it := open.GetRequest()
 	view := &protocol.PendingView{
 		Id: protocol.NewWorkID(protocol.SortDeferred, open.GetKey(), open.GetNonce()).String(), Key: open.GetKey(), Name: it.GetName(), SinceMs: it.GetSinceMs(),
@@ -76,7 +75,7 @@ func (v *Partition) describeDeferred(open *deferredreplies.OpenRequest) (*protoc
 }
 
 // deadlineOf returns the deadline of a call or an activity in Unix milliseconds, or nil if it has none. a may be nil.
-func (v *Partition) deadlineOf(a *awaited.Awaited) *int64 {
+func (v *Partition) deadlineOf(a *messages.Awaited) *int64 {
 	if a.GetDeadlineMs() == 0 {
 		return nil
 	}
@@ -100,9 +99,9 @@ func (v *Partition) hasType(s *protocol.Selection, message *anypb.Any) bool {
 func (v *Partition) listPlace(m *protocol.ListPending) *protocol.PendingList {
 	switch m.GetSelection().GetPlace() {
 	case messages.PlaceCalls:
-		return listOpen(v, m, awaited.Table, protocol.Ref_LIST_CALLS, v.describeCall)
+		return listOpen(v, m, messages.AwaitedTable, protocol.Ref_LIST_CALLS, v.describeCall)
 	case messages.PlaceDeferred:
-		return listOpen(v, m, deferredreplies.Table, protocol.Ref_LIST_DEFERRED, v.describeDeferred)
+		return listOpen(v, m, replies.Deferred, protocol.Ref_LIST_DEFERRED, v.describeDeferred)
 	}
 	return v.listPending(m)
 }

@@ -1,7 +1,6 @@
 package views
 
 import (
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -52,7 +51,7 @@ func (v *Partition) describeWork(p Waiting, out *protocol.PendingView) *protocol
 		out.WaitsForId = Waiting{Pending: messages.FirstInInbox(v.tx(), it)}.ID()
 	}
 	if it.GetPlace() == messages.Activities || isAwaitedCall(it) {
-		out.DeadlineMs = v.deadlineOf(awaited.For(v.tx(), it))
+		out.DeadlineMs = v.deadlineOf(messages.AwaitedFor(v.tx(), it))
 	}
 	if it.GetPlace() == messages.Activities {
 		out.Node, running = v.Leader.RunsOn(it.GetNumber())

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/expiry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -98,9 +97,9 @@ func (k *Keeper) Follow(fork *store.Tx, c Change) error {
 	switch stamps := catalog.GetStamps(); {
 	case stamps == nil:
 	case stamps.GetRemoving() || len(c.State) == 0 && len(items.Of(fork, c.Key)) == 0:
-		expiry.Stamps.Delete(fork, c.Key)
+		Stamps.Delete(fork, c.Key)
 	default:
-		expiry.Stamps.Put(fork, &expiry.Stamp{Key: c.Key, TimeMs: k.ClockMs})
+		Stamps.Put(fork, &Stamp{Key: c.Key, TimeMs: k.ClockMs})
 	}
 	return nil
 }

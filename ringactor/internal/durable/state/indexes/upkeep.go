@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/expiry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
@@ -190,8 +189,8 @@ func (u *upkeep) stampAll() {
 	}
 	stamps.Walk = u.walk(stamps.GetWalk(), items.NextKey, func(key string, _ []byte) bool {
 		return u.grows(func() bool {
-			if u.Share.Owns(key) && expiry.Stamps.Get(u.Tx, key) == nil {
-				expiry.Stamps.Put(u.Tx, &expiry.Stamp{Key: key, TimeMs: u.ClockMs})
+			if u.Share.Owns(key) && Stamps.Get(u.Tx, key) == nil {
+				Stamps.Put(u.Tx, &Stamp{Key: key, TimeMs: u.ClockMs})
 			}
 			return true
 		})
@@ -249,11 +248,11 @@ func (u *upkeep) removeStamps() {
 	if !u.catalog().GetStamps().GetRemoving() {
 		return
 	}
-	for key := range expiry.Stamps.Rows(u.Tx).Range("", "") {
+	for key := range Stamps.Rows(u.Tx).Range("", "") {
 		if !u.goesOn() {
 			return
 		}
-		expiry.Stamps.Delete(u.Tx, key)
+		Stamps.Delete(u.Tx, key)
 	}
 	u.catalog().Stamps = nil
 }

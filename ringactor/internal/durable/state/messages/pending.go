@@ -1,6 +1,6 @@
 // Package messages stores the work that turns of a durable partition leave for after their commit:
 // messages between keys, and activities. Each is a [Pending] record in one of four places: the outbox,
-// the inbox, the activities or the dead letters.
+// the inbox, the activities or the dead letters. An [Awaited] record says that a key waits for the outcome.
 //
 // The functions here only store what a log entry says, and decide nothing. The leader decides, so its rules can change
 // without a feature level.

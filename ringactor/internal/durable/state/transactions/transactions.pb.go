@@ -8,13 +8,12 @@ package transactions
 
 import (
 	partition "github.com/hupe1980/rivven-cluster/actors/partition"
-	awaited "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	events "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
 	history "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/history"
 	items "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	messages "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	replies "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	unique "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
 	store "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -679,9 +678,9 @@ type Intent struct {
 	Work             []*Work               `protobuf:"bytes,9,rep,name=work,proto3" json:"work,omitempty"`
 	Events           []*events.Event       `protobuf:"bytes,10,rep,name=events,proto3" json:"events,omitempty"`
 	// To calls and requests that earlier turns have deferred, with the tokens of those requests.
-	Answers []*messages.Pending     `protobuf:"bytes,11,rep,name=answers,proto3" json:"answers,omitempty"`
-	Ids     []*requestids.RequestID `protobuf:"bytes,12,rep,name=ids,proto3" json:"ids,omitempty"`
-	Replied []string                `protobuf:"bytes,13,rep,name=replied,proto3" json:"replied,omitempty"`
+	Answers []*messages.Pending  `protobuf:"bytes,11,rep,name=answers,proto3" json:"answers,omitempty"`
+	Ids     []*replies.RequestID `protobuf:"bytes,12,rep,name=ids,proto3" json:"ids,omitempty"`
+	Replied []string             `protobuf:"bytes,13,rep,name=replied,proto3" json:"replied,omitempty"`
 	// Set if the kind keeps a history.
 	Past *history.PastTurn `protobuf:"bytes,14,opt,name=past,proto3" json:"past,omitempty"`
 	// It only changes the key's claims, which counts as no change of the key.
@@ -797,7 +796,7 @@ func (x *Intent) GetAnswers() []*messages.Pending {
 	return nil
 }
 
-func (x *Intent) GetIds() []*requestids.RequestID {
+func (x *Intent) GetIds() []*replies.RequestID {
 	if x != nil {
 		return x.Ids
 	}
@@ -829,7 +828,7 @@ func (x *Intent) GetOnlyClaims() bool {
 type Work struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Pending       *messages.Pending      `protobuf:"bytes,1,opt,name=pending,proto3" json:"pending,omitempty"`
-	Awaited       *awaited.Awaited       `protobuf:"bytes,2,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	Awaited       *messages.Awaited      `protobuf:"bytes,2,opt,name=awaited,proto3" json:"awaited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -871,7 +870,7 @@ func (x *Work) GetPending() *messages.Pending {
 	return nil
 }
 
-func (x *Work) GetAwaited() *awaited.Awaited {
+func (x *Work) GetAwaited() *messages.Awaited {
 	if x != nil {
 		return x.Awaited
 	}
@@ -935,7 +934,7 @@ var File_ringactor_internal_durable_state_transactions_transactions_proto protor
 
 const file_ringactor_internal_durable_state_transactions_transactions_proto_rawDesc = "" +
 	"\n" +
-	"@ringactor/internal/durable/state/transactions/transactions.proto\x12\x16rivven.transactions.v1\x1a actors/partition/partition.proto\x1a\x19google/protobuf/any.proto\x1a6ringactor/internal/durable/state/awaited/awaited.proto\x1a4ringactor/internal/durable/state/unique/unique.proto\x1a4ringactor/internal/durable/state/events/events.proto\x1a6ringactor/internal/durable/state/history/history.proto\x1a2ringactor/internal/durable/state/items/items.proto\x1a8ringactor/internal/durable/state/messages/messages.proto\x1a:ringactor/internal/durable/state/reminders/reminders.proto\x1a<ringactor/internal/durable/state/requestids/requestids.proto\x1a4ringactor/internal/durable/storage/store/store.proto\"A\n" +
+	"@ringactor/internal/durable/state/transactions/transactions.proto\x12\x16rivven.transactions.v1\x1a actors/partition/partition.proto\x1a\x19google/protobuf/any.proto\x1a7ringactor/internal/durable/state/messages/awaited.proto\x1a4ringactor/internal/durable/state/unique/unique.proto\x1a4ringactor/internal/durable/state/events/events.proto\x1a6ringactor/internal/durable/state/history/history.proto\x1a2ringactor/internal/durable/state/items/items.proto\x1a8ringactor/internal/durable/state/messages/messages.proto\x1a:ringactor/internal/durable/state/reminders/reminders.proto\x1a9ringactor/internal/durable/state/replies/requestids.proto\x1a4ringactor/internal/durable/storage/store/store.proto\"A\n" +
 	"\vTransaction\x122\n" +
 	"\x05steps\x18\x01 \x03(\v2\x1c.rivven.transactions.v1.StepR\x05steps\"\xa0\x01\n" +
 	"\x04Step\x12\x12\n" +
@@ -1031,29 +1030,29 @@ func file_ringactor_internal_durable_state_transactions_transactions_proto_rawDe
 var file_ringactor_internal_durable_state_transactions_transactions_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_ringactor_internal_durable_state_transactions_transactions_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_ringactor_internal_durable_state_transactions_transactions_proto_goTypes = []any{
-	(Hop_Phase)(0),               // 0: rivven.transactions.v1.Hop.Phase
-	(Origin_Answer)(0),           // 1: rivven.transactions.v1.Origin.Answer
-	(*Transaction)(nil),          // 2: rivven.transactions.v1.Transaction
-	(*Step)(nil),                 // 3: rivven.transactions.v1.Step
-	(*Results)(nil),              // 4: rivven.transactions.v1.Results
-	(*Hop)(nil),                  // 5: rivven.transactions.v1.Hop
-	(*Lock)(nil),                 // 6: rivven.transactions.v1.Lock
-	(*Origin)(nil),               // 7: rivven.transactions.v1.Origin
-	(*Intent)(nil),               // 8: rivven.transactions.v1.Intent
-	(*Work)(nil),                 // 9: rivven.transactions.v1.Work
-	(*Outcome)(nil),              // 10: rivven.transactions.v1.Outcome
-	(*anypb.Any)(nil),            // 11: google.protobuf.Any
-	(*unique.Change)(nil),        // 12: rivven.claims.v1.Change
-	(*partition.Failed)(nil),     // 13: rivven.partition.v1.Failed
-	(*messages.Pending)(nil),     // 14: rivven.effects.v1.Pending
-	(*reminders.Reminder)(nil),   // 15: rivven.durable.v1.Reminder
-	(*unique.Claim)(nil),         // 16: rivven.claims.v1.Claim
-	(*items.Change)(nil),         // 17: rivven.collections.v1.Change
-	(*store.Change)(nil),         // 18: rivven.store.v1.Change
-	(*events.Event)(nil),         // 19: rivven.effects.v1.Event
-	(*requestids.RequestID)(nil), // 20: rivven.durable.v1.RequestID
-	(*history.PastTurn)(nil),     // 21: rivven.effects.v1.PastTurn
-	(*awaited.Awaited)(nil),      // 22: rivven.effects.v1.Awaited
+	(Hop_Phase)(0),             // 0: rivven.transactions.v1.Hop.Phase
+	(Origin_Answer)(0),         // 1: rivven.transactions.v1.Origin.Answer
+	(*Transaction)(nil),        // 2: rivven.transactions.v1.Transaction
+	(*Step)(nil),               // 3: rivven.transactions.v1.Step
+	(*Results)(nil),            // 4: rivven.transactions.v1.Results
+	(*Hop)(nil),                // 5: rivven.transactions.v1.Hop
+	(*Lock)(nil),               // 6: rivven.transactions.v1.Lock
+	(*Origin)(nil),             // 7: rivven.transactions.v1.Origin
+	(*Intent)(nil),             // 8: rivven.transactions.v1.Intent
+	(*Work)(nil),               // 9: rivven.transactions.v1.Work
+	(*Outcome)(nil),            // 10: rivven.transactions.v1.Outcome
+	(*anypb.Any)(nil),          // 11: google.protobuf.Any
+	(*unique.Change)(nil),      // 12: rivven.claims.v1.Change
+	(*partition.Failed)(nil),   // 13: rivven.partition.v1.Failed
+	(*messages.Pending)(nil),   // 14: rivven.effects.v1.Pending
+	(*reminders.Reminder)(nil), // 15: rivven.durable.v1.Reminder
+	(*unique.Claim)(nil),       // 16: rivven.claims.v1.Claim
+	(*items.Change)(nil),       // 17: rivven.collections.v1.Change
+	(*store.Change)(nil),       // 18: rivven.store.v1.Change
+	(*events.Event)(nil),       // 19: rivven.effects.v1.Event
+	(*replies.RequestID)(nil),  // 20: rivven.durable.v1.RequestID
+	(*history.PastTurn)(nil),   // 21: rivven.effects.v1.PastTurn
+	(*messages.Awaited)(nil),   // 22: rivven.effects.v1.Awaited
 }
 var file_ringactor_internal_durable_state_transactions_transactions_proto_depIdxs = []int32{
 	3,  // 0: rivven.transactions.v1.Transaction.steps:type_name -> rivven.transactions.v1.Step

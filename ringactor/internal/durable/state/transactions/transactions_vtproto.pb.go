@@ -8,13 +8,12 @@ import (
 	binary "encoding/binary"
 	fmt "fmt"
 	partition "github.com/hupe1980/rivven-cluster/actors/partition"
-	awaited "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/awaited"
 	events "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
 	history "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/history"
 	items "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	messages "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
-	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/requestids"
+	replies "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	unique "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
 	store "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
@@ -2779,7 +2778,7 @@ func (m *Intent) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Ids = append(m.Ids, &requestids.RequestID{})
+			m.Ids = append(m.Ids, &replies.RequestID{})
 			if err := m.Ids[len(m.Ids)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -2989,7 +2988,7 @@ func (m *Work) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			if m.Awaited == nil {
-				m.Awaited = &awaited.Awaited{}
+				m.Awaited = &messages.Awaited{}
 			}
 			if err := m.Awaited.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err

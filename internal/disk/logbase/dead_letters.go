@@ -1,0 +1,4 @@
+package logbase
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Chunk) IgnoreDeadLetterLogging() {}

@@ -1,4 +1,0 @@
-package snapshotpb
-
-// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
-func (*Chunk) IgnoreDeadLetterLogging() {}
