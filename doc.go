@@ -26,5 +26,22 @@
 //   - [github.com/hupe1980/rivven-cluster/ringactor/ring] maps keys to nodes.
 //   - [github.com/hupe1980/rivven-cluster/remote] carries messages between actor systems.
 //
-// Most other packages are the insides of these. The manual begins at docs/README.md in the repository.
+// You will meet these in the signatures of the packages above:
+//   - [github.com/hupe1980/rivven-cluster/actors/consensus], [github.com/hupe1980/rivven-cluster/actors/membership] and
+//     [github.com/hupe1980/rivven-cluster/actors/partition] have the messages of Raft, SWIM and the partition manager.
+//   - [github.com/hupe1980/rivven-cluster/actors] gives actors their time and randomness, and
+//     [github.com/hupe1980/rivven-cluster/actors/live] asks an actor from ordinary code.
+//   - [github.com/hupe1980/rivven-cluster/ringactor/durable] has what a durable actor can do in a turn, and
+//     [github.com/hupe1980/rivven-cluster/actors/inspection] what the admin API reports about it.
+//   - [github.com/hupe1980/rivven-cluster/node/config] reads a node's configuration, and
+//     [github.com/hupe1980/rivven-cluster/remote/certs] creates its certificates.
+//
+// A few apps also need these:
+//   - [github.com/hupe1980/rivven-cluster/node/recovery] backs up and restores a cluster, and
+//     [github.com/hupe1980/rivven-cluster/node/s3] keeps the backups in S3.
+//   - [github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage] lets you store logs in your own format, which
+//     [github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage/storagetest] checks.
+//
+// All other packages, apart from the examples, begin by saying that they are not for apps. The manual begins at
+// docs/README.md in the repository.
 package rivven

@@ -23,6 +23,7 @@ import (
 func TestGoDoc(t *testing.T) {
 	r := readReference(t)
 	t.Run("first sentences", r.checkFirstSentences)
+	t.Run("overview", r.checkOverview)
 	t.Run("aliases", r.checkAliases)
 	named := r.namedInManual(t)
 	if !named[symbol{"ringactor/durable", "Turn.After"}] {
@@ -167,9 +168,23 @@ func (r *reference) checkFirstSentences(t *testing.T) {
 	}
 }
 
+// checkOverview makes sure that a reader of the package list can tell which packages are meant for apps.
+func (r *reference) checkOverview(t *testing.T) {
+	for dir, p := range r.packages {
+		if dir == "." || strings.HasPrefix(dir, "node/examples/") {
+			continue
+		}
+		warning := "Package " + p.Name + " is not for apps;"
+		isListed := strings.Contains(r.packages["."].Doc, "["+modulePath+"/"+dir+"]")
+		if isListed == strings.HasPrefix(p.Doc, warning) {
+			t.Errorf("%s: either list it in the root's doc.go, or begin its comment with %q", dir, warning)
+		}
+	}
+}
+
 // checkAliases allows an alias of an internal type only if its comment makes up for what go doc hides.
 func (r *reference) checkAliases(t *testing.T) {
-	notForApps := regexp.MustCompile(`[Aa]pps\sdon't\sneed|Deprecated:`)
+	notForApps := regexp.MustCompile(`[Aa]pps\sdon't\sneed|is not for apps;|Deprecated:`)
 	for _, d := range r.public {
 		p, declared := r.packages[d.dir], r.declarationOf(d)
 		introduction, _, _ := strings.Cut(p.Doc, "\n\n")

@@ -1,6 +1,6 @@
-// Package admin serves the HTTP API of a node: health, metrics, status, members, topics, Raft groups, backups and the
-// cluster's replicated configuration, as JSON. Package client declares the operations, and openapi.yaml is generated
-// from those declarations. Apps don't need this package.
+// Package admin is not for apps; it serves the HTTP API of a node: health, metrics, status, members, topics, Raft groups,
+// backups and the cluster's replicated configuration, as JSON. Package client declares the operations, and openapi.yaml is
+// generated from those declarations.
 //
 // [New] returns a [Server] for the actors of a node. [Server.Serve] serves the whole API, [Server.ServeHealth] only /livez, /readyz and
 // /metrics. Programs with an HTTP server of their own use [Server.Handler] and [Server.HealthHandler]. The types of requests, answers and

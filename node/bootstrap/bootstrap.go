@@ -1,5 +1,5 @@
-// Package bootstrap makes a node part of a cluster: it forms a new one with the configured peers, or joins an existing
-// one. Package node/internal/joining describes how. Apps don't need this package.
+// Package bootstrap is not for apps; it makes a node part of a cluster: it forms a new one with the configured peers, or
+// joins an existing one. Package node/internal/joining describes how.
 //
 // Spawn the actor with the [Props] of a [Config], and start the node's groups when Config.Report receives [*Ready].
 package bootstrap

@@ -1,5 +1,5 @@
-// Package diagnose turns what a node knows about its cluster into a diagnosis: what is wrong, and what the operator can
-// do about it. Apps don't need this package.
+// Package diagnose is not for apps; it turns what a node knows about its cluster into a diagnosis: what is wrong, and what
+// the operator can do about it.
 //
 //	diagnosis := diagnose.Diagnose(facts)
 //	for _, f := range diagnosis.Findings {

@@ -1,5 +1,5 @@
-// Package autopilot manages the members of a Raft group: it keeps the number of voters, and replaces those that are
-// dead. Apps don't need this package.
+// Package autopilot is not for apps; it manages the members of a Raft group: it keeps the number of voters, and replaces
+// those that are dead.
 //
 // [Props] makes the actor. Every node runs one for its replica of the group, and only that of the leader acts. It makes one change at a time:
 //

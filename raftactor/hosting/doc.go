@@ -1,6 +1,6 @@
-// Package hosting runs the Raft groups of an application's kinds. A kind is a type of durable actors, and each of its
-// partitions is a group. So there are many groups, and their replicas move between nodes while they are in use. Apps
-// don't need this package.
+// Package hosting is not for apps; it runs the Raft groups of an application's kinds. A kind is a type of durable actors,
+// and each of its partitions is a group. So there are many groups, and their replicas move between nodes while they are in
+// use.
 //
 // [Props] makes the one actor of a node. It is told which replicas are wanted ([github.com/hupe1980/rivven-cluster/actors/consensus.HostGroups]), and does the rest:
 //

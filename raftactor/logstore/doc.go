@@ -1,5 +1,4 @@
-// Package logstore stores the Raft logs of all groups of a node in one database file with a journal. Apps
-// don't need this package.
+// Package logstore is not for apps; it stores the Raft logs of all groups of a node in one database file with a journal.
 //
 // [OpenBolt] opens the file in a data directory, [NewMemory] makes a store in memory. One actor, made by [Props], writes for all groups: a group
 // sends it [Write] and may acknowledge entries once it received [Written] without an error. Groups read through [Reader].

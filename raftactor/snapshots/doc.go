@@ -1,5 +1,4 @@
-// Package snapshots keeps the snapshot files of a node's Raft groups and sends them to other nodes. Apps
-// don't need this package.
+// Package snapshots is not for apps; it keeps the snapshot files of a node's Raft groups and sends them to other nodes.
 //
 // A node has one snapshot actor, made by [Props] over the files of [OpenDirectory] or [NewMemory]. Groups send it [Save], [Send], [Prune] and
 // [Remove]. To bring a follower up to date, a leader first sends the file and then the Raft message that refers to it:

@@ -1,4 +1,4 @@
-// Package ticker is the timer of all Raft groups of a node. Apps don't need this package.
+// Package ticker is not for apps; it is the timer of all Raft groups of a node.
 //
 // [Props] makes the one actor. Groups send it [Register] and get a [Tick] per interval. Each tick must be answered with [TickDone]: a busy group gets
 // fewer ticks, and sees from the time in the next one how much it missed.

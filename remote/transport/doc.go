@@ -1,4 +1,4 @@
-// Package transport is the interface between the sessions of a remote and the network. Apps don't need this package.
+// Package transport is not for apps; it is the interface between the sessions of a remote and the network.
 //
 // A [Transport] opens connections and reports to a [Handler] what happens to them. Each [Conn] carries connection messages, and one stream or
 // datagram flow for each delivery class of its [Kind]: it pulls whole frames from an [Outbox] when there is room on the wire, and hands

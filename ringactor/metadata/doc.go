@@ -1,6 +1,6 @@
-// Package metadata is the replicated state machine of the group [github.com/hupe1980/rivven-cluster/actors.GroupMeta]:
-// the nodes of the cluster, its topics and kinds with their partitions, configuration keys, leases and locks. Apps
-// don't need this package.
+// Package metadata is not for apps; it is the replicated state machine of the group
+// [github.com/hupe1980/rivven-cluster/actors.GroupMeta]: the nodes of the cluster, its topics and kinds with their
+// partitions, configuration keys, leases and locks.
 //
 // [New] returns the [Machine] that the group replicates. Its commands and queries are protobuf messages of this package:
 //

@@ -1,5 +1,5 @@
-// Package observer lets nodes work in a cluster that have no replica of the metadata group, because the group has as
-// many replicas as it may have. Apps don't need this package.
+// Package observer is not for apps; it lets nodes work in a cluster that have no replica of the metadata group, because
+// the group has as many replicas as it may have.
 //
 // On such a node an observer runs under the name of the group's actor, and answers the same messages. So the actors of the node don't notice the difference:
 //

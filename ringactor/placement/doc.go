@@ -1,4 +1,4 @@
-// Package placement plans which nodes store and lead which partitions. Apps don't need this package.
+// Package placement is not for apps; it plans which nodes store and lead which partitions.
 //
 // [Solve] compares the partitions with the nodes and returns a [Plan]: a list of moves, each a change of one partition with its reason, and the partitions that it can't help, with the
 // cause. The caller makes the moves; this package has no side effects, and uses neither a clock nor random numbers.

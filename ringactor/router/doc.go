@@ -1,5 +1,5 @@
-// Package router carries messages to the keys of replicated kinds. Each node runs one router, the actor
-// [actors.NameRouter]. Apps don't need this package.
+// Package router is not for apps; it carries messages to the keys of replicated kinds. Each node runs one router, the
+// actor [actors.NameRouter].
 //
 // A key has the same plain PID on every node, which may also be sent in a message:
 //

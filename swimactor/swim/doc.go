@@ -1,8 +1,7 @@
-// Package swim is the SWIM membership and failure detection protocol with the Lifeguard extensions, as a
-// pure state machine: no clock, no goroutine, no socket. The caller passes inputs to a Core (Start, Tick,
-// Receive, Join, Resolved, Leave, UpdateTags, PeerDisconnected, PeerConnected), each with the reading of
-// a monotonic clock. Each input returns an Output: messages to send, events to publish, seeds to resolve,
-// and the time at which Tick is due. Apps don't need this package.
+// Package swim is not for apps; it is the SWIM membership and failure detection protocol with the Lifeguard extensions, as
+// a pure state machine: no clock, no goroutine, no socket. The caller passes inputs to a Core (Start, Tick, Receive, Join,
+// Resolved, Leave, UpdateTags, PeerDisconnected, PeerConnected), each with the reading of a monotonic clock. Each input
+// returns an Output: messages to send, events to publish, seeds to resolve, and the time at which Tick is due.
 //
 //	           Tick(now)  Receive(now, from, msg)  Leave(now) …
 //	                │            │                    │

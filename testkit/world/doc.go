@@ -1,5 +1,4 @@
-// Package world runs actors on one goroutine, in an order that a seed decides, in virtual time. Apps
-// don't need this package.
+// Package world is not for apps; it runs actors on one goroutine, in an order that a seed decides, in virtual time.
 //
 // A [World] has the clock, the schedule and the trace. A [Host] is a simulated computer. Each of its processes, from start to end, is called a
 // life, and messages to an earlier life are lost. [Host.Boot] makes an actor system whose actors get one

@@ -1,5 +1,5 @@
-// Package journal is a redo journal: a preallocated file to which frames are appended, each of them durable after one
-// sync. Apps don't need this package.
+// Package journal is not for apps; it is a redo journal: a preallocated file to which frames are appended, each of them
+// durable after one sync.
 //
 //	file, err := journal.CreateFile(path, 16<<20) // once
 //	j, err := journal.Open(file)
