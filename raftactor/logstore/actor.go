@@ -31,12 +31,12 @@ func Props(store Store, cfg Config) *actor.Props {
 		cfg.MaxBatchBytes = 8 << 20
 	}
 	return actor.PropsFromProducer(func() actor.Actor {
-		return &writer{store: store, cfg: cfg, refusals: make(map[string]refusal), waiting: make(map[string]int)}
+		return &persistenceActor{store: store, cfg: cfg, refusals: make(map[string]refusal), waiting: make(map[string]int)}
 	}, actors.Named(actors.NameStore))
 }
 
-// writer collects the writes of all groups while one batch is in flight, and submits them as the next batch.
-type writer struct {
+// persistenceActor collects the writes of all groups while one batch is in flight, and submits them as the next batch.
+type persistenceActor struct {
 	store   Store
 	cfg     Config
 	env     actors.Env
@@ -82,62 +82,62 @@ type flushBatch struct{}
 
 // storeCompletion carries the result of a Submit to the actor. After a restart, results for the earlier instance are ignored.
 type storeCompletion struct {
-	to       *writer
+	to       *persistenceActor
 	answered bool // the writes have their answers
 	Completion
 }
 
-func (w *writer) Receive(ctx actor.Context) {
+func (a *persistenceActor) Receive(ctx actor.Context) {
 	switch msg := ctx.Message().(type) {
 	case *actor.Started:
-		w.start(ctx)
+		a.start(ctx)
 	case *Write:
-		w.write(ctx, msg)
+		a.write(ctx, msg)
 	case *Open:
-		w.open(ctx, msg)
+		a.open(ctx, msg)
 	case *GetStoreStatus:
-		reply(ctx, ctx.Sender(), w.status())
+		reply(ctx, ctx.Sender(), a.status())
 	case *vitals.TakeDisk:
-		reply(ctx, ctx.Sender(), w.takeRecent())
+		reply(ctx, ctx.Sender(), a.takeRecent())
 	case *wiping.Node:
-		reply(ctx, ctx.Sender(), wiping.WaitingFor(w.wipe(ctx, msg)))
+		reply(ctx, ctx.Sender(), wiping.WaitingFor(a.wipe(ctx, msg)))
 	case *wipeDue:
-		w.stepWipe(ctx, msg.round, false)
+		a.stepWipe(ctx, msg.round, false)
 	case *wipeStepped:
-		w.wipeStepped(ctx, msg)
+		a.wipeStepped(ctx, msg)
 	case *flushBatch:
-		w.flushing = false
-		w.submit()
+		a.flushing = false
+		a.submit()
 	case *storeCompletion:
-		if msg.to == w {
-			w.complete(ctx, msg)
+		if msg.to == a {
+			a.complete(ctx, msg)
 		}
 	case *actor.Restarting:
-		w.failWaiting(ctx, ErrInterrupted)
+		a.failWaiting(ctx, ErrInterrupted)
 	case *actor.Stopping:
-		w.failWaiting(ctx, ErrStopped)
+		a.failWaiting(ctx, ErrStopped)
 	}
 }
 
 // start submits an empty batch. Its completion means that the batches of an earlier instance are complete too, so Open can be answered.
-func (w *writer) start(ctx actor.Context) {
+func (a *persistenceActor) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
-	w.env, w.log, w.meter = sys.Env(), sys.Log().Named("store"), newWriterMetrics(sys.Metrics())
-	w.mailbox = actors.MailboxOf(ctx)
+	a.env, a.log, a.meter = sys.Env(), sys.Log().Named("store"), newWriterMetrics(sys.Metrics())
+	a.mailbox = actors.MailboxOf(ctx)
 	self, root := ctx.Self(), ctx.ActorSystem().Root
-	w.store.Attach(func(d Completion) {
-		root.Send(self, &storeCompletion{to: w, answered: w.answerDurable(root, d), Completion: d})
+	a.store.Attach(func(d Completion) {
+		root.Send(self, &storeCompletion{to: a, answered: a.answerDurable(root, d), Completion: d})
 	})
-	w.dispatch(nil)
+	a.dispatch(nil)
 }
 
 // answerDurable answers the writes of a batch that is durable, before the actor learns of it: each commit waits for these answers. It reports whether it
 // did so. The store calls it, on any goroutine. The goroutine that claims the batch answers its writes.
-func (w *writer) answerDurable(root *actor.RootContext, d Completion) bool {
+func (a *persistenceActor) answerDurable(root *actor.RootContext, d Completion) bool {
 	if d.Err != nil || len(d.Refused) > 0 {
 		return false
 	}
-	batch := w.unclaimed.Swap(nil)
+	batch := a.unclaimed.Swap(nil)
 	if batch == nil {
 		return false
 	}
@@ -149,147 +149,147 @@ func (w *writer) answerDurable(root *actor.RootContext, d Completion) bool {
 	return true
 }
 
-func (w *writer) write(ctx actor.Context, msg *Write) {
+func (a *persistenceActor) write(ctx actor.Context, msg *Write) {
 	refuse := func(err error) { reply(ctx, ctx.Sender(), &Written{Group: msg.Group, Token: msg.Token, Err: err}) }
-	if w.failed != nil {
-		refuse(w.failed)
+	if a.failed != nil {
+		refuse(a.failed)
 		return
 	}
-	if r, ok := w.refusals[msg.Group]; ok {
+	if r, ok := a.refusals[msg.Group]; ok {
 		if r.token != msg.Token {
 			refuse(r.err)
 			return
 		}
-		delete(w.refusals, msg.Group)
+		delete(a.refusals, msg.Group)
 	}
 	size := writeBytes(&msg.GroupWrite)
-	if w.queued+size > w.cfg.MaxQueueBytes && len(w.queue) > 0 {
-		w.meter.busy.Add(1)
-		w.refusals[msg.Group] = refusal{msg.Token, ErrBusy}
+	if a.queued+size > a.cfg.MaxQueueBytes && len(a.queue) > 0 {
+		a.meter.busy.Add(1)
+		a.refusals[msg.Group] = refusal{msg.Token, ErrBusy}
 		refuse(ErrBusy)
 		return
 	}
-	w.enqueue(ctx, request{write: msg, group: msg.Group, sender: ctx.Sender(), bytes: size})
+	a.enqueue(ctx, request{write: msg, group: msg.Group, sender: ctx.Sender(), bytes: size})
 }
 
-func (w *writer) open(ctx actor.Context, msg *Open) {
-	delete(w.refusals, msg.Group)
+func (a *persistenceActor) open(ctx actor.Context, msg *Open) {
+	delete(a.refusals, msg.Group)
 	p := request{group: msg.Group, sender: ctx.Sender()}
-	if w.failed != nil || (w.waiting[msg.Group] == 0 && !w.recovering()) {
-		w.answerOpen(ctx, p)
+	if a.failed != nil || (a.waiting[msg.Group] == 0 && !a.recovering()) {
+		a.answerOpen(ctx, p)
 		return
 	}
-	w.enqueue(ctx, p)
+	a.enqueue(ctx, p)
 }
 
 // recovering reports whether the first, empty batch is in flight.
-func (w *writer) recovering() bool { return w.inFlight != nil && w.inFlight.seq == 1 }
+func (a *persistenceActor) recovering() bool { return a.inFlight != nil && a.inFlight.seq == 1 }
 
-func (w *writer) enqueue(ctx actor.Context, p request) {
-	w.queue = append(w.queue, p)
-	w.queued += p.bytes
-	w.waiting[p.group]++
-	w.meter.queued.Set(float64(w.queued))
-	w.scheduleFlush(ctx)
+func (a *persistenceActor) enqueue(ctx actor.Context, p request) {
+	a.queue = append(a.queue, p)
+	a.queued += p.bytes
+	a.waiting[p.group]++
+	a.meter.queued.Set(float64(a.queued))
+	a.scheduleFlush(ctx)
 }
 
 // scheduleFlush submits the next batch after the messages that are in the mailbox now.
-func (w *writer) scheduleFlush(ctx actor.Context) {
+func (a *persistenceActor) scheduleFlush(ctx actor.Context) {
 	switch {
-	case w.inFlight != nil || w.flushing || len(w.queue) == 0:
-	case w.mailbox.UserMessageCount() == 0:
-		w.submit()
+	case a.inFlight != nil || a.flushing || len(a.queue) == 0:
+	case a.mailbox.UserMessageCount() == 0:
+		a.submit()
 	default:
-		w.flushing = true
+		a.flushing = true
 		ctx.Send(ctx.Self(), &flushBatch{})
 	}
 }
 
 // submit submits the next batch, unless one is in flight.
-func (w *writer) submit() {
-	if w.inFlight != nil || len(w.queue) == 0 {
+func (a *persistenceActor) submit() {
+	if a.inFlight != nil || len(a.queue) == 0 {
 		return
 	}
 	n, size := 0, 0
-	for n < len(w.queue) && (n == 0 || size+w.queue[n].bytes <= w.cfg.MaxBatchBytes) {
-		size += w.queue[n].bytes
+	for n < len(a.queue) && (n == 0 || size+a.queue[n].bytes <= a.cfg.MaxBatchBytes) {
+		size += a.queue[n].bytes
 		n++
 	}
-	items := w.queue[:n:n]
-	if w.queue = w.queue[n:]; len(w.queue) == 0 {
-		w.queue = nil
+	items := a.queue[:n:n]
+	if a.queue = a.queue[n:]; len(a.queue) == 0 {
+		a.queue = nil
 	}
-	w.queued -= size
-	w.meter.queued.Set(float64(w.queued))
-	w.meter.bytes.Add(uint64(size))
-	w.recent.Bytes += uint64(size)
-	w.meter.batchBytes.Observe(float64(size))
-	w.dispatch(items)
+	a.queued -= size
+	a.meter.queued.Set(float64(a.queued))
+	a.meter.bytes.Add(uint64(size))
+	a.recent.Bytes += uint64(size)
+	a.meter.batchBytes.Observe(float64(size))
+	a.dispatch(items)
 }
 
-func (w *writer) dispatch(items []request) {
+func (a *persistenceActor) dispatch(items []request) {
 	batch := make([]GroupWrite, 0, len(items))
 	for _, p := range items {
 		if p.write != nil {
 			batch = append(batch, p.write.GroupWrite)
 		}
 	}
-	w.seq++
-	w.inFlight = &inFlight{seq: w.seq, items: items, since: w.env.Boot()}
+	a.seq++
+	a.inFlight = &inFlight{seq: a.seq, items: items, since: a.env.Boot()}
 	if len(batch) > 0 {
-		w.meter.batchWrites.Observe(float64(len(batch)))
+		a.meter.batchWrites.Observe(float64(len(batch)))
 	}
-	w.unclaimed.Store(w.inFlight)
-	w.store.Submit(batch, w.seq)
+	a.unclaimed.Store(a.inFlight)
+	a.store.Submit(batch, a.seq)
 }
 
-func (w *writer) complete(ctx actor.Context, d *storeCompletion) {
-	done := w.inFlight
+func (a *persistenceActor) complete(ctx actor.Context, d *storeCompletion) {
+	done := a.inFlight
 	if done == nil || done.seq != d.Seq {
 		return
 	}
-	w.inFlight = nil
+	a.inFlight = nil
 	switch {
 	case d.Err == nil && len(d.Refused) == 0:
 		if len(done.items) > 0 {
-			took := w.env.Boot() - done.since
-			w.meter.fsync.Observe(took.Seconds())
-			w.syncs.add(took)
-			w.recent.AddSync(took)
+			took := a.env.Boot() - done.since
+			a.meter.fsync.Observe(took.Seconds())
+			a.syncs.add(took)
+			a.recent.AddSync(took)
 		}
 		// The groups have their answers before the next batch begins, which then includes what they write next.
 		if d.answered {
-			w.finishAnswered(ctx, done.items)
+			a.finishAnswered(ctx, done.items)
 		} else {
-			w.answer(ctx, done.items, nil)
+			a.answer(ctx, done.items, nil)
 		}
-		w.scheduleFlush(ctx)
+		a.scheduleFlush(ctx)
 	case d.Err == nil:
-		w.answerRefused(ctx, done.items, d.Refused)
-		w.submit()
+		a.answerRefused(ctx, done.items, d.Refused)
+		a.submit()
 	case errors.Is(d.Err, ErrNoSpace):
-		w.meter.noSpace.Add(1)
-		w.log.Warn("no space left for the log, writes fail until there is", zap.Error(d.Err))
-		w.answer(ctx, done.items, d.Err)
-		w.answer(ctx, w.takeQueue(), d.Err)
+		a.meter.noSpace.Add(1)
+		a.log.Warn("no space left for the log, writes fail until there is", zap.Error(d.Err))
+		a.answer(ctx, done.items, d.Err)
+		a.answer(ctx, a.takeQueue(), d.Err)
 	default:
-		w.meter.fatal.Add(1)
-		w.failed = d.Err
-		w.answer(ctx, done.items, d.Err)
-		w.answer(ctx, w.takeQueue(), d.Err)
+		a.meter.fatal.Add(1)
+		a.failed = d.Err
+		a.answer(ctx, done.items, d.Err)
+		a.answer(ctx, a.takeQueue(), d.Err)
 		panic(actors.Fatal(d.Err))
 	}
 }
 
-func (w *writer) takeQueue() []request {
-	queue := w.queue
-	w.queue, w.queued = nil, 0
-	w.meter.queued.Set(0)
+func (a *persistenceActor) takeQueue() []request {
+	queue := a.queue
+	a.queue, a.queued = nil, 0
+	a.meter.queued.Set(0)
 	return queue
 }
 
 // answerRefused answers a batch of which the store refused some writes, and refuses the waiting writes of the same groups.
-func (w *writer) answerRefused(ctx actor.Context, items []request, refused []Refused) {
+func (a *persistenceActor) answerRefused(ctx actor.Context, items []request, refused []Refused) {
 	errs := make(map[int]error, len(refused))
 	for _, r := range refused {
 		errs[r.Write] = r.Err
@@ -299,82 +299,82 @@ func (w *writer) answerRefused(ctx actor.Context, items []request, refused []Ref
 		var err error
 		if p.write != nil {
 			if err = errs[write]; err != nil {
-				w.meter.refused.Add(1)
-				w.log.Error("write refused", zap.Error(err))
+				a.meter.refused.Add(1)
+				a.log.Error("write refused", zap.Error(err))
 			}
 			write++
 		}
-		w.answer(ctx, items[i:i+1], err)
+		a.answer(ctx, items[i:i+1], err)
 	}
-	for _, p := range w.takeQueue() {
-		if r, held := w.refusals[p.group]; held && p.write != nil {
-			w.answer(ctx, []request{p}, r.err)
+	for _, p := range a.takeQueue() {
+		if r, held := a.refusals[p.group]; held && p.write != nil {
+			a.answer(ctx, []request{p}, r.err)
 			continue
 		}
 		if p.write == nil {
-			delete(w.refusals, p.group)
+			delete(a.refusals, p.group)
 		}
-		w.queue = append(w.queue, p)
-		w.queued += p.bytes
+		a.queue = append(a.queue, p)
+		a.queued += p.bytes
 	}
-	w.meter.queued.Set(float64(w.queued))
+	a.meter.queued.Set(float64(a.queued))
 }
 
 // finishAnswered does what answer does, for a batch whose writes have their answers.
-func (w *writer) finishAnswered(ctx actor.Context, items []request) {
+func (a *persistenceActor) finishAnswered(ctx actor.Context, items []request) {
 	for _, p := range items {
-		w.finish(p.group)
+		a.finish(p.group)
 		if p.write == nil {
-			w.answerOpen(ctx, p)
+			a.answerOpen(ctx, p)
 		}
 	}
 }
 
 // finish counts a request of a group as answered.
-func (w *writer) finish(group string) {
-	if w.waiting[group]--; w.waiting[group] == 0 {
-		delete(w.waiting, group)
+func (a *persistenceActor) finish(group string) {
+	if a.waiting[group]--; a.waiting[group] == 0 {
+		delete(a.waiting, group)
 	}
 }
 
 // answer answers requests in order. If a write failed, later writes of its group are refused until the group starts over.
-func (w *writer) answer(ctx actor.Context, items []request, err error) {
+func (a *persistenceActor) answer(ctx actor.Context, items []request, err error) {
 	for _, p := range items {
-		w.finish(p.group)
+		a.finish(p.group)
 		if p.write == nil {
-			w.answerOpen(ctx, p)
+			a.answerOpen(ctx, p)
 			continue
 		}
-		if _, held := w.refusals[p.group]; err != nil && !held {
-			w.refusals[p.group] = refusal{p.write.Token, err}
+		if _, held := a.refusals[p.group]; err != nil && !held {
+			a.refusals[p.group] = refusal{p.write.Token, err}
 		}
 		reply(ctx, p.sender, &Written{Group: p.group, Token: p.write.Token, Err: err})
 	}
 }
 
-func (w *writer) answerOpen(ctx actor.Context, p request) {
-	delete(w.refusals, p.group)
-	if w.failed != nil {
-		reply(ctx, p.sender, &Opened{Group: p.group, Err: w.failed})
+func (a *persistenceActor) answerOpen(ctx actor.Context, p request) {
+	delete(a.refusals, p.group)
+	if a.failed != nil {
+		reply(ctx, p.sender, &Opened{Group: p.group, Err: a.failed})
 		return
 	}
-	reply(ctx, p.sender, &Opened{Group: p.group, State: w.store.State(p.group)})
+	reply(ctx, p.sender, &Opened{Group: p.group, State: a.store.State(p.group)})
 }
 
 // failWaiting answers all requests when the actor stops. The writes in flight may still become durable.
-func (w *writer) failWaiting(ctx actor.Context, err error) {
-	if w.failed == nil {
-		w.failed = err
+func (a *persistenceActor) failWaiting(ctx actor.Context, err error) {
+	if a.failed == nil {
+		a.failed = err
 	}
-	if w.inFlight != nil {
-		if w.unclaimed.Swap(nil) == nil {
-			w.finishAnswered(ctx, w.inFlight.items) // the batch became durable
+	if a.inFlight != nil {
+		if a.unclaimed.Swap(nil) == nil {
+			a.finishAnswered(ctx, a.inFlight.items) // the batch became durable
 		} else {
-			w.answer(ctx, w.inFlight.items, err)
+			a.answer(ctx, a.inFlight.items, err)
 		}
-		w.inFlight = nil
+		a.inFlight = nil
 	}
-	w.answer(ctx, w.takeQueue(), err)
+	a.answer(ctx, a.takeQueue(), err)
 }
 
 func reply(ctx actor.Context, to *actor.PID, msg any) {

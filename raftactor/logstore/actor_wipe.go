@@ -40,39 +40,39 @@ func (*wipeDue) IgnoreDeadLetterLogging() {}
 func (*wipeStepped) IgnoreDeadLetterLogging() {}
 
 // wipe begins a round unless it is the present one, and returns what it waits for.
-func (w *writer) wipe(ctx actor.Context, m *wiping.Node) (waits string) {
-	if w.round == nil || w.round.number != m.Round {
-		w.round = &wipeRound{number: m.Round}
-		w.stepWipe(ctx, w.round, true)
+func (a *persistenceActor) wipe(ctx actor.Context, m *wiping.Node) (waits string) {
+	if a.round == nil || a.round.number != m.Round {
+		a.round = &wipeRound{number: m.Round}
+		a.stepWipe(ctx, a.round, true)
 	}
 	switch {
-	case w.round.done:
+	case a.round.done:
 		return ""
-	case w.round.err != nil:
-		return "the log store can't be rewritten: " + w.round.err.Error()
+	case a.round.err != nil:
+		return "the log store can't be rewritten: " + a.round.err.Error()
 	}
 	return "the log store is being rewritten"
 }
 
-func (w *writer) stepWipe(ctx actor.Context, round *wipeRound, begin bool) {
-	log, hasFiles := w.store.(wiping.Log)
+func (a *persistenceActor) stepWipe(ctx actor.Context, round *wipeRound, begin bool) {
+	log, hasFiles := a.store.(wiping.Log)
 	switch {
-	case round != w.round:
+	case round != a.round:
 	case !hasFiles:
 		round.done = true
 	default:
-		self, root, since := ctx.Self(), ctx.ActorSystem().Root, w.env.Boot()
+		self, root, since := ctx.Self(), ctx.ActorSystem().Root, a.env.Boot()
 		log.WipeStep(begin, func(done bool, err error) { root.Send(self, &wipeStepped{round, since, done, err}) })
 	}
 }
 
-func (w *writer) wipeStepped(ctx actor.Context, m *wipeStepped) {
+func (a *persistenceActor) wipeStepped(ctx actor.Context, m *wipeStepped) {
 	m.round.done, m.round.err = m.done, m.err
-	pause := min(time.Millisecond+wipePauseFactor*(w.env.Boot()-m.since), wipeRetry)
+	pause := min(time.Millisecond+wipePauseFactor*(a.env.Boot()-m.since), wipeRetry)
 	if m.err != nil {
 		pause = wipeRetry
 	}
 	if !m.done {
-		w.env.After(pause, ctx.Self(), &wipeDue{m.round})
+		a.env.After(pause, ctx.Self(), &wipeDue{m.round})
 	}
 }

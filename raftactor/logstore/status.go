@@ -27,27 +27,27 @@ func (s *syncTimes) add(d time.Duration) {
 	s.next = (s.next + 1) % maxSyncTimes
 }
 
-func (w *writer) status() *StoreStatus {
-	s := &StoreStatus{QueuedBytes: w.queued, Batches: w.syncs.count, Err: w.failed}
-	if sized, ok := w.store.(Sized); ok {
+func (a *persistenceActor) status() *StoreStatus {
+	s := &StoreStatus{QueuedBytes: a.queued, Batches: a.syncs.count, Err: a.failed}
+	if sized, ok := a.store.(Sized); ok {
 		s.Size = sized.Size()
 	}
-	if w.inFlight != nil && len(w.inFlight.items) > 0 {
-		s.InFlight = w.env.Boot() - w.inFlight.since
+	if a.inFlight != nil && len(a.inFlight.items) > 0 {
+		s.InFlight = a.env.Boot() - a.inFlight.since
 	}
-	if n := len(w.syncs.times); n > 0 {
-		sorted := slices.Sorted(slices.Values(w.syncs.times))
+	if n := len(a.syncs.times); n > 0 {
+		sorted := slices.Sorted(slices.Values(a.syncs.times))
 		s.Median, s.P99, s.Worst = sorted[n/2], sorted[n*99/100], sorted[n-1]
 	}
 	return s
 }
 
 // takeRecent also counts the batch in flight, because a disk that hangs completes none.
-func (w *writer) takeRecent() *vitals.Disk {
-	recent := w.recent
-	w.recent = vitals.Disk{}
-	if w.inFlight != nil && len(w.inFlight.items) > 0 {
-		recent.AddSync(w.env.Boot() - w.inFlight.since)
+func (a *persistenceActor) takeRecent() *vitals.Disk {
+	recent := a.recent
+	a.recent = vitals.Disk{}
+	if a.inFlight != nil && len(a.inFlight.items) > 0 {
+		recent.AddSync(a.env.Boot() - a.inFlight.since)
 	}
 	return &recent
 }
