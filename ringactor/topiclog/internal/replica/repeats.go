@@ -16,7 +16,7 @@ import (
 )
 
 // A leader first asks the log's table of writers whether an append is a repeat. If that can't tell, or the storage has
-// none, the leader searches the log backwards, for segments.Window.
+// none, the leader searches the log backwards, for writertable.Window.
 
 // maxQuestions limits the appends that one search is for.
 const maxQuestions = 256
@@ -131,7 +131,8 @@ func summaryOf(b *logpb.Batch) summary {
 	return summary{stampOf(b), b.Begin(), b.End(), writertable.Weight(len(b.Events), b.Count)}
 }
 
-// see reports whether a batch ends the search for the question. The batches come newest first.
+// see compares the append with the next older batch, and reports whether to stop looking for it. That is so if the batch
+// is the append, if it proves that the append was never stored, or if the log has kept no older stamp of the writer.
 func (q *question) see(b *summary, isRemoved bool) bool {
 	if b.stamp == (stamp{q.Writer, q.Sequence}) {
 		q.found = b
@@ -141,7 +142,7 @@ func (q *question) see(b *summary, isRemoved bool) bool {
 	if isRemoved && b.writer == q.Writer {
 		q.kept++
 	}
-	return q.absent || q.kept == segments.StampsPerWriter
+	return q.absent || q.kept == writertable.RemovedPerWriter
 }
 
 // search returns the job that looks for all queued appends that may be repeats.
@@ -207,7 +208,7 @@ type search struct {
 
 func (s *search) run(ctx context.Context, log packedLog) error {
 	start, end := log.Bounds()
-	left := segments.Window
+	left := writertable.Window
 	for high, step := end.Offset, uint64(16); high > start.Offset; {
 		span, err := readSpan(ctx, log, high-min(step, high-start.Offset), high)
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/writertable"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -126,7 +127,7 @@ func TestGoldenDataOfVersion2Opens(t *testing.T) {
 	if err != nil || l.ID() != 12 || status.Safe != 19 || status.OldestMs != 8000 || len(status.Gaps) != 1 || !status.Gaps[0].Accepted || intactRanges(t, l) != "7-15 18-20" {
 		t.Errorf("id %d has %s, and %+v; error %v", l.ID(), intactRanges(t, l), status, err)
 	}
-	if stamps, err := l.Stamps(t.Context()); err != nil || len(stamps.GetBatches()) != StampsPerWriter || stamps.Batches[0].Sequence != 6 {
+	if stamps, err := l.Stamps(t.Context()); err != nil || len(stamps.GetBatches()) != writertable.RemovedPerWriter || stamps.Batches[0].Sequence != 6 {
 		t.Errorf("the stamps are %v; error %v", stamps, err)
 	}
 }

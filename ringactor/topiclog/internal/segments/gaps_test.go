@@ -16,6 +16,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/writertable"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
@@ -341,7 +342,7 @@ func TestStampsOfRemovedBatchesAreBounded(t *testing.T) {
 	must(t, errors.Join(l.Append(t.Context(), batches), l.Sync(t.Context()), l.TruncateStart(t.Context(), batches[502].End()), l.TruncateStart(t.Context(), l.tail.end)))
 	stamps, err := open(t, realSizes(d), 2).Stamps(t.Context())
 	must(t, err)
-	if oldest := stamps.Batches[len(stamps.Batches)-1]; len(stamps.Batches) != maxWriters*StampsPerWriter || oldest.Writer != 1 || oldest.Sequence != 5 || stamps.Since.Offset != 10 {
+	if oldest := stamps.Batches[len(stamps.Batches)-1]; len(stamps.Batches) != maxWriters*writertable.RemovedPerWriter || oldest.Writer != 1 || oldest.Sequence != 5 || stamps.Since.Offset != 10 {
 		t.Errorf("%d stamps since %v end with %v", len(stamps.Batches), stamps.Since, oldest)
 	}
 }

@@ -15,10 +15,9 @@ import (
 // the state file, and the state says where. So it changes in one step with the log's start. A log works without it.
 
 const (
-	// Window is how far back from the end of its log a leader looks for a repeat. Removing batches doesn't shorten it,
-	// because the memo keeps the last StampsPerWriter batches of each of the maxWriters most recent writers.
-	Window                      = writertable.Window
-	StampsPerWriter, maxWriters = 5, 1024
+	// maxWriters is for how many of the most recent writers the memo keeps stamps. With those, removing batches doesn't
+	// shorten the window in which a leader finds a repeat.
+	maxWriters = 1024
 
 	maxMemo = 2 << 20
 )
@@ -98,7 +97,7 @@ func (l *log) keepStamps(ctx context.Context, start cursor) error {
 	if !l.mayUpgrade && !l.state.isVersion2() {
 		return nil
 	}
-	from := max(l.state.start.pos, l.tail.pos-Window)
+	from := max(l.state.start.pos, l.tail.pos-writertable.Window)
 	if from >= start.pos { // what is left fills the window
 		return l.writeMemo(ctx, &logpb.Memo{Gaps: l.gaps})
 	}
@@ -155,7 +154,7 @@ func (r *recentStamps) add(f frame) {
 	if f.time, r.through = 0, f.end(); f.count > 0 {
 		r.frames = append(r.frames, f)
 	}
-	if len(r.frames) >= 2*StampsPerWriter*maxWriters {
+	if len(r.frames) >= 2*writertable.RemovedPerWriter*maxWriters {
 		r.thin()
 	}
 }
@@ -168,7 +167,7 @@ func (r *recentStamps) thin() {
 			r.since = f.end()
 			break
 		}
-		if counts[f.writer] <= StampsPerWriter {
+		if counts[f.writer] <= writertable.RemovedPerWriter {
 			kept--
 			r.frames[kept] = f
 		}

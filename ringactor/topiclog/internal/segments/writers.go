@@ -189,7 +189,7 @@ func (l *log) replayRemoved(ctx context.Context, t *writertable.Table) error {
 		removed = append(removed, writertable.Removed{Writer: b.Writer, Stamp: stampOf(b)})
 	}
 	t.SkipTo(since)
-	t.AddRemoved(removed, StampsPerWriter, start)
+	t.AddRemoved(removed, start)
 	return nil
 }
 

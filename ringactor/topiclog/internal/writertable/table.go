@@ -12,6 +12,9 @@ import (
 const (
 	// StampsPerWriter exceeds the five appends that a producer keeps in flight, so a truncation of those leaves its last sequence.
 	StampsPerWriter = 8
+	// RemovedPerWriter is how many stamps of a writer's removed batches a log keeps outside of its table. It is part of the
+	// stored format: whoever finds fewer concludes that none were left out, so a higher value would let repeats be stored again.
+	RemovedPerWriter = 5
 	// idleWriters is how many writers of each sort stay although a search could no longer find them.
 	idleWriters = 4096
 )
@@ -116,8 +119,8 @@ type Removed struct {
 	Stamp
 }
 
-// AddRemoved moves on to the log's start. It gets the last perWriter batches of each writer up to there, oldest first.
-func (t *Table) AddRemoved(batches []Removed, perWriter int, start topic.Position) {
+// AddRemoved moves on to the log's start. It gets the last RemovedPerWriter batches of each writer up to there, oldest first.
+func (t *Table) AddRemoved(batches []Removed, start topic.Position) {
 	counts := map[uint64]int{}
 	for _, b := range batches {
 		if !isAfter(b.End(), t.through) {
@@ -125,8 +128,8 @@ func (t *Table) AddRemoved(batches []Removed, perWriter int, start topic.Positio
 		}
 		w := t.remember(b.Writer, b.Stamp)
 		counts[b.Writer]++
-		if counts[b.Writer] == perWriter { // earlier ones may have been left out
-			w.stamps = slices.Delete(w.stamps, 0, len(w.stamps)-perWriter)
+		if counts[b.Writer] == RemovedPerWriter { // earlier ones may have been left out
+			w.stamps = slices.Delete(w.stamps, 0, len(w.stamps)-RemovedPerWriter)
 			w.since = w.stamps[0].At
 		}
 	}
