@@ -26,6 +26,8 @@ func (s *replicaSolver) balance() {
 		again = again && s.topics != nil && s.unbalanced()
 		b.next[twiceTheShare] = nil
 	}
+	for !s.spreading && !s.onlyNew && b.evenOutZones() {
+	}
 	for !s.spreading && b.retarget() {
 	}
 }
@@ -271,6 +273,32 @@ func (b *replicaBalancer) moveBelow(c ceiling, goal replicaGoal, cost int) bool 
 		}
 	}
 	return moved
+}
+
+// evenOutZones moves a replica if a zone is still outside its bounds, and reports whether it did. With mixed replication factors, the nodes whose shares were rounded up may
+// be unable to reach their targets together. Any other node of the same rack then stands in, within its own bounds.
+func (b *replicaBalancer) evenOutZones() bool {
+	s := b.s
+	inZone := make([]int, s.zones)
+	rackNeeds := make([]int, len(s.racks))
+	for n := range int32(len(s.nodes)) {
+		if !s.eligible(n) && s.need(n) != 0 { // the others shouldn't make up for a node that is down
+			return false
+		}
+		inZone[s.zone[n]] += s.loads[n]
+		rackNeeds[s.rack[n]] += s.need(n)
+	}
+	isUneven := false
+	for zone, within := range s.zoneBounds {
+		isUneven = isUneven || inZone[zone] < within.low || inZone[zone] > within.high
+	}
+	if !isUneven {
+		return false
+	}
+	canGive := func(n int32) bool { return rackNeeds[s.rack[n]] < 0 && s.loads[n] > s.nodeBounds[n].low }
+	canGet := func(n int32) bool { return rackNeeds[s.rack[n]] > 0 && s.loads[n] < s.nodeBounds[n].high }
+	path, _ := b.shortestPath(replicaGoal{canGive, canGet}, pathSearch{twiceTheShare, true})
+	return b.follow(path)
 }
 
 // retarget looks for another choice of the nodes whose share is rounded up, which saves a move. Only partitions that can't move directly make this possible.

@@ -216,6 +216,29 @@ func TestReplicasFollowWeightsWithTheFewestMoves(t *testing.T) {
 	})
 }
 
+// Nodes 2 and 3 are the first to have their shares rounded up, but there aren't enough partitions to give both two replicas.
+func TestZonesGetTheirSharesWithMixedFactors(t *testing.T) {
+	nodes := []Node{
+		{ID: 1, Zone: "a", Weight: 1, Status: Alive, Drain: true},
+		{ID: 2, Zone: "b", Weight: 2, Status: Alive},
+		{ID: 3, Zone: "c", Weight: 2, Status: Alive},
+		{ID: 4, Zone: "c", Weight: 1, Status: Alive},
+		{ID: 5, Zone: "b", Weight: 1, Status: Alive},
+	}
+	sets := []ReplicaSet{
+		{Name: "t", Index: 0, Factor: 1, Replicas: []uint64{1}},
+		{Name: "t", Index: 1, Factor: 3, Replicas: []uint64{1, 2, 3}},
+	}
+	after := carryOut(t, sets, plan(t, sets, nodes, Unlimited))
+	loads := replicaLoads(after)
+	if loads[2]+loads[5] != 2 || loads[3]+loads[4] != 2 || moved(sets, after) != 2 {
+		t.Errorf("%d moves lead to the loads %v, want 2 moves and 2 replicas in each zone", moved(sets, after), loads)
+	}
+	if moves := plan(t, after, nodes, Unlimited); len(moves) > 0 {
+		t.Errorf("the next plan has %+v", moves)
+	}
+}
+
 // TestReplicaMovesConverge carries out plans a few moves at a time, which finish in any order. With a second topic the ceilings apply, and the first plan no longer has the exact
 // number of moves.
 func TestReplicaMovesConverge(t *testing.T) {
