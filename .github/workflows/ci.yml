@@ -47,7 +47,7 @@ jobs:
       matrix:
         steps: # bash .ci/run --list describes them
           - app_seeds builds tools ring node
-          - hunts scenarios kit
+          - hunts scenarios kit properties
           - docs examples networks processes
           - kafka_clients
           - upgrade_data upgrades
