@@ -3630,6 +3630,26 @@ components:
       type: object
       required: [total]
       description: AddPartitions says how many partitions a topic should have.
+    BackupLogs:
+      properties:
+        topics:
+          items: {$ref: '#/components/schemas/BackupTopic'}
+          type: array
+          description: '`topics` begins with those that have short logs. Beyond 64 topics, one entry with the name "*" sums up the rest.'
+      type: object
+      required: [topics]
+      description: BackupLogs describes the logs in a restore point.
+    BackupTopic:
+      properties:
+        topic: {type: string}
+        logs: {type: integer, description: '`logs` is the number of its partitions.'}
+        events: {type: integer, minimum: 0}
+        bytes: {type: integer, description: '`bytes` is about the room that one copy takes on a disk.'}
+        short: {type: integer, description: '`short` counts the logs that end too early. All others contain every event that was acknowledged before the point''s time.'}
+        missing: {type: integer, minimum: 0, description: '`missing` counts the events that the short logs lack, as far as their ends were known.'}
+      type: object
+      required: [topic, logs, events, bytes]
+      description: BackupTopic describes what a restore point contains of a topic with the setting log.backup=true.
     Blocked:
       properties:
         nodes:
@@ -4140,6 +4160,7 @@ components:
           - producer_stopped
           - topic_retention_off
           - move_lacks_room
+          - backup_short
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -4330,6 +4351,7 @@ components:
         lag: {type: integer, minimum: 0, description: '`lag` counts the events after the committed offsets, in all partitions whose lag is known.'}
         unknown: {type: integer, description: '`unknown` counts the partitions that have an offset, but whose logs haven''t answered.'}
         problem: {type: string, description: '`problem` says why nothing is known about the partitions.'}
+        stopped: {type: string, description: '`stopped` says why the group waits for a reset after a restore. A list of groups leaves it out.'}
         members:
           items: {$ref: '#/components/schemas/KafkaMember'}
           type: array
@@ -5595,6 +5617,7 @@ components:
             encrypted: {type: boolean, description: '`encrypted` says that the cluster encrypts its points.'}
             checked: {type: string, format: date-time, description: '`checked` is when the cluster last finished reading all that the kept points need.'}
             broken: {type: string, description: '`broken` names the kept points that can''t be restored, such as "3 to 7, 12".'}
+            logs: {$ref: '#/components/schemas/BackupLogs', description: '`logs` is absent unless the newest point contains logs.'}
           type: object
           required: [to, every_ms, point, age_ms, overdue]
           description: '`backup` is absent unless the node has the setting backup.to.'
