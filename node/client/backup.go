@@ -40,6 +40,14 @@ type BackupStatus struct {
 	Broken string `json:"broken,omitempty"`
 	// Logs is nil unless the newest point contains logs.
 	Logs *BackupLogs `json:"logs,omitempty"`
+	// Upload is zero unless the next point has been uploading logs for some seconds.
+	Upload BackupUpload `json:"upload,omitzero"`
+}
+
+// BackupUpload is the progress of the logs of a restore point.
+type BackupUpload struct {
+	Bytes      int64  `json:"bytes"`
+	EventsLeft uint64 `json:"events_left"`
 }
 
 // BackupLogs describes the logs in a restore point.

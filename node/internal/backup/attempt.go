@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/backups/policy"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -274,6 +275,7 @@ func (a *attempt) commit(ctx context.Context, name points.Name, cut *view) error
 		}
 		n.Point, n.Claims, n.Unswept = name.String(), nil, sweeps
 		n.Logs.Topics, n.Logs.Short = topics, short
+		n.Logs.Upload = client.BackupUpload{}
 		n.Waived = n.Waived && n.Renew >= n.Ticket // it is meant for the next attempt
 	}), func(ctx actor.Context) {
 		s := a.scheduler

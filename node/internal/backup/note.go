@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/backups/policy"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -78,6 +79,7 @@ func (n *note) claim(token uint64, p policy.Settings, encrypts bool) {
 		n.Incomplete, n.Renew = false, n.Ticket
 	}
 	n.Ticket++
+	n.Logs.Upload = client.BackupUpload{}
 	n.Claims = append(n.Claims[max(len(n.Claims)+1-claimsMax, 0):], token)
 	switch {
 	case !n.Policy.IsZero() && n.Policy.To != p.To:

@@ -26,6 +26,8 @@ type logsNote struct {
 	// Topics describes the newest point, and Short says why its first short log is short.
 	Topics []client.BackupTopic `json:"topics,omitempty"`
 	Short  string               `json:"short,omitempty"`
+	// Upload is the progress of the latest attempt, while that takes long.
+	Upload client.BackupUpload `json:"upload,omitzero"`
 	// Renew is the highest ticket of the points whose logs must not be continued. Logs can be far larger than the groups, so
 	// they aren't uploaded again for a wipe, or for the loss of a group's object.
 	Renew uint64 `json:"renew,omitempty"`

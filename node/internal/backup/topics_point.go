@@ -11,10 +11,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
 // extentsAtOnce is the number of extents that are read and packed while an object is uploaded. It bounds the memory.
 const extentsAtOnce = 4
+
+// uploadNoteInterval is how often a long upload puts its progress into the note.
+const uploadNoteInterval = 10 * time.Second
 
 var (
 	errNoTime         = errors.New("its upload didn't fit into half of backup.every, and goes on with the next point")
@@ -30,6 +34,10 @@ type logUpload struct {
 	logs   []*pointLog
 	// extents is at least the number of extents in all logs.
 	extents int
+
+	uploaded int64
+	notedAt  time.Duration
+	note     func(client.BackupUpload)
 }
 
 // pointLog is one log during an upload.
@@ -68,6 +76,10 @@ func (a *attempt) saveTopics(ctx context.Context, cut *view) error {
 	}
 	env, every := a.scheduler.env, cmp.Or(a.note.Policy.Every, a.Every)
 	u := &logUpload{logReader: logReader{logcopy.NewSource(a.system), a.system, env}, writer: &a.writer, until: env.Boot() + every/2}
+	u.notedAt = env.Boot()
+	u.note = func(progress client.BackupUpload) {
+		_ = a.update(ctx, func(n *note) { n.Logs.Upload = progress }) // the upload goes on without it
+	}
 	for _, key := range cut.logs {
 		saved := cmp.Or(before[key], &points.Log{Log: logcopy.Log{Key: key}})
 		a.logs = append(a.logs, saved)
@@ -250,5 +262,19 @@ func (u *logUpload) store(ctx context.Context, j extentJob, batches packedBatche
 	}
 	u.extents++
 	saved.Put(batches.Start, points.LogExtent{Extent: extent, End: batches.End, Bytes: batches.Bytes, Joins: j.Joins})
+	u.uploaded += extent.Length
+	u.noteProgress()
 	return nil
+}
+
+func (u *logUpload) noteProgress() {
+	if u.env.Boot()-u.notedAt < uploadNoteInterval {
+		return
+	}
+	progress := client.BackupUpload{Bytes: u.uploaded}
+	for _, l := range u.logs {
+		progress.EventsLeft += l.saved.Lacks(l.live.Log)
+	}
+	u.note(progress)
+	u.notedAt = u.env.Boot()
 }

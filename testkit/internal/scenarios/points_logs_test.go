@@ -4,6 +4,7 @@ package scenarios_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
@@ -192,5 +194,26 @@ func TestNothingWaitsForTheUploadOfLogs(t *testing.T) {
 		w.Require("later points finish the upload", w.logOf("large").End.Offset == 80 && w.first.data < 81_000_000, "%+v after %d bytes", w.logOf("large").Log, w.first.data)
 		w.goesOn(w.first, w.key)
 		w.reports()
+	})
+}
+
+func TestLongUploadNotesItsProgress(t *testing.T) {
+	withSavedTopics(t, func(w *savedTopics) {
+		progress := func() client.BackupUpload {
+			var note struct {
+				Logs struct{ Upload client.BackupUpload }
+			}
+			json.Unmarshal(w.View().Table().Config(actors.ReservedPrefix+"backup/schedule").GetValue(), &note)
+			return note.Logs.Upload
+		}
+		w.create("large", topics.Settings{})
+		w.write("large", 40, 1_000_000)
+		w.usual.Every, w.usual.Keep = time.Hour, time.Hour
+		inside.Of(w.World).ScheduleBackups(func(int) config.Backup { return w.usual }, map[string]node.Bucket{firstBucket: &narrowBucket{w.first, 500_000}})
+		w.RunFor(time.Minute)
+		half := progress()
+		w.Require("points: a long upload shows its progress", half.Bytes > 0 && half.EventsLeft > 0 && half.Bytes/1_000_000+int64(half.EventsLeft) == 40, "%+v", half)
+		w.RunFor(time.Minute)
+		w.Require("points: a finished upload shows none", progress() == client.BackupUpload{} && w.logOf("large").End.Offset == 40, "%+v", progress())
 	})
 }

@@ -164,6 +164,9 @@ func backupLine(s *client.BackupStatus) string {
 	if s.Encrypted {
 		line += "; encrypted"
 	}
+	if u := s.Upload; u.Bytes > 0 {
+		line += fmt.Sprintf("; the next point has uploaded %s of logs, with %s left", plural.Bytes(u.Bytes), plural.Of(int64(u.EventsLeft), "event"))
+	}
 	if s.Broken != "" {
 		line += "; broken points: " + s.Broken
 	}
