@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 )
 
-func ExampleWriter() {
+func ExampleEventWriter() {
 	w := httptest.NewRecorder()
 	out := incoming.NewEventWriter(context.Background(), w)
 	defer out.Close()
