@@ -46,8 +46,13 @@ var openUpdate = openWork{
 		}
 		return err
 	},
-	finish:  waitingRun.finish,
-	outcome: sendReview,
+	finish: waitingRun.finish,
+	outcome: func(ctx context.Context, c *appCluster, i item) (int64, error) {
+		if c.isTooOldToRepeat(i) { // the run ends only after its update
+			return 1, hasPhase(ctx, c, i, workflow.Completed)
+		}
+		return sendReview(ctx, c, i)
+	},
 }
 
 func (i item) child() item { return item{"child." + i.key, i.value} }

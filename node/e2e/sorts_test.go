@@ -238,15 +238,24 @@ func checkRequestID(ctx context.Context, c *appCluster, i item) error {
 	return errors.Join(readFrom("counter")(ctx, c, i), c.repeatWrite(ctx, "counter", i))
 }
 
-// repeatWrite sends the request that wrote an item again, unless the test has been so slow that its id may have expired.
+// repeatWrite sends the request that wrote an item again, if that is still safe.
 func (c *appCluster) repeatWrite(ctx context.Context, route string, i item) error {
-	const idRetention = 10 * time.Minute
-	value, _ := c.storedAt.Load(i.key)
-	if at, ok := value.(time.Time); ok && time.Since(at) > idRetention-patience {
-		c.t.Logf("%s is too old to be repeated", i.key)
+	if c.isTooOldToRepeat(i) {
 		return nil
 	}
 	return addTo(route)(ctx, c, i)
+}
+
+// isTooOldToRepeat reports whether the test has been so slow that the id of the item's request may have expired.
+func (c *appCluster) isTooOldToRepeat(i item) bool {
+	const idRetention = 10 * time.Minute
+	value, _ := c.storedAt.Load(i.key)
+	at, ok := value.(time.Time)
+	if !ok || time.Since(at) <= idRetention-patience {
+		return false
+	}
+	c.t.Logf("%s is too old to be repeated", i.key)
+	return true
 }
 
 func startTicks(ctx context.Context, c *appCluster, i item) error {

@@ -78,6 +78,9 @@ var deferredRequest = openWork{
 	},
 	finish: asking("reply", "", 2),
 	outcome: func(ctx context.Context, c *appCluster, i item) (int64, error) {
+		if c.isTooOldToRepeat(i) { // the request would be deferred anew, but the counter shows its one reply
+			return counterOf("")(ctx, c, i)
+		}
 		return c.call(ctx, "defer", i.key, 1, 0)
 	},
 }
