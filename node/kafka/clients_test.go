@@ -4,7 +4,9 @@ package kafka_test
 
 import (
 	"fmt"
+	"io"
 	"math"
+	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -39,6 +41,22 @@ func TestClients(t *testing.T) {
 			c.t = t
 			test(&c)
 		})
+	}
+}
+
+func TestFailedCreationOnFirstUseIsReported(t *testing.T) {
+	c := startCluster(t, func(cfg *node.Config) {
+		cfg.Kafka.CreatePartitions = 1
+		cfg.Partitioning.ReplicationFactor = 4
+	})
+	wantCode(t, "too few nodes", c.dial(0).metadata("orders", true).ErrorCode, kerr.LeaderNotAvailable)
+	response, err := http.Get("http://" + c.nodes[0].AdminAddress() + "/metrics")
+	must(t, err)
+	defer response.Body.Close()
+	metrics, err := io.ReadAll(response.Body)
+	must(t, err)
+	if !strings.Contains(string(metrics), `reason="not_created"} 1`) {
+		t.Error("the refusal isn't counted")
 	}
 }
 

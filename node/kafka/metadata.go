@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -124,7 +125,8 @@ func (c *call) describeOrCreate(reader *freshReader, name string, mayCreate bool
 	err = c.createTopic(c.ctx, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: int32(partitions), ReplicationFactor: -1}, false)
 	if !errors.Is(err, partition.ErrAlreadyExists) {
 		c.audit(name, codeOf(err, kerr.LeaderNotAvailable), "created on first use")
-		if err != nil {
+		if err != nil { // the answer has no place for a text, so only the log can say why
+			c.meters.refused(notCreated, zap.String("remote", c.conn.remote), zap.String("topic", name), zap.Error(err))
 			return d, kerr.LeaderNotAvailable // nodes may yet join
 		}
 	}
