@@ -22,7 +22,7 @@ type KafkaGroup struct {
 	Unknown int `json:"unknown"`
 	// Problem says why nothing is known about the partitions.
 	Problem string `json:"problem,omitempty"`
-	// Stopped says why the group waits for a reset after a restore. A list of groups leaves it out.
+	// Stopped says why the group waits for a reset after a restore.
 	Stopped string `json:"stopped,omitempty"`
 
 	Members    []KafkaMember         `json:"members,omitempty"`

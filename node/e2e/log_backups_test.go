@@ -214,7 +214,8 @@ func (o *savedOrders) logHas(orders []string) {
 	})
 }
 
-// undoDeletion leaves the consumer and the group past the end of the log. Both must stop, even once it has grown past them.
+// undoDeletion leaves the consumer and the group past the end of the log. Both must stop, even once it has grown past them,
+// and was restored a second time.
 func (o *savedOrders) undoDeletion() {
 	first, stop := o.members[0], o.consume(func(error) {})
 	saved := o.placeMany(20)
@@ -222,24 +223,19 @@ func (o *savedOrders) undoDeletion() {
 	point := o.awaitWholePoint()
 	o.hasAll(o.placeMany(40))
 	stop()
-	deleted, err := first.client().Topic(o.t.Context(), "orders")
-	o.must(err)
-	o.must(first.client().DeleteTopic(o.t.Context(), "orders"))
-	o.awaitPoint(first)
-	o.awaitPoint(first)
-	first.stop()
-	o.follow("--only-logs orders --config", o.to+" --at 2026-12-26T09:00:00Z", point)
-	o.run(first)
-	o.ready(first)
-	o.follow("topics create", " ID ", " "+deleted.ID+" ")
+	o.deleteAndAdopt(point)
 	later := o.placeMany(200)
 	o.logHas(slices.Concat(saved, later))
+	o.deleteAndAdopt(o.awaitWholePoint())
 
 	var isRefused atomic.Bool
 	stop = o.consume(func(err error) { isRefused.Store(isRefused.Load() || errors.Is(err, kerr.PolicyViolation)) })
 	o.until("the consumer and the group have stopped", patience, func(context.Context) error {
 		counter, _ := o.try(first, "consumers", "describe", "counter")
 		group, _ := o.try(first, "consumers", "describe", "audit")
+		if status, _ := o.try(first, "status"); !strings.Contains(string(status), "1 Kafka group past the end") {
+			return fmt.Errorf("the status is\n%s", status)
+		}
 		if !isRefused.Load() || !strings.Contains(string(counter), "gone on differently") || !strings.Contains(string(group), "past the end of a restored log") {
 			return fmt.Errorf("the client is refused: %t\n%s\n%s", isRefused.Load(), counter, group)
 		}
@@ -261,4 +257,18 @@ func (o *savedOrders) undoDeletion() {
 		}
 		return nil
 	})
+}
+
+func (o *savedOrders) deleteAndAdopt(point string) {
+	first := o.members[0]
+	deleted, err := first.client().Topic(o.t.Context(), "orders")
+	o.must(err)
+	o.must(first.client().DeleteTopic(o.t.Context(), "orders"))
+	o.awaitPoint(first)
+	o.awaitPoint(first)
+	first.stop()
+	o.follow("--only-logs orders --config", o.to+" --at 2026-12-26T09:00:00Z", point)
+	o.run(first)
+	o.ready(first)
+	o.follow("topics create", " ID ", " "+deleted.ID+" ")
 }

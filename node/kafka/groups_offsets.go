@@ -78,7 +78,7 @@ func (c *call) validOffsets(ctx context.Context, t kmsg.OffsetCommitRequestTopic
 		case len(metadata) > kafkagroups.MaxOffsetMetadata:
 			answers[i].ErrorCode = kerr.OffsetMetadataTooLarge.Code
 		default:
-			valid.Offsets = append(valid.Offsets, &groupspb.Offset{Partition: p.Partition, Offset: p.Offset, Metadata: []byte(metadata), RestoreEpoch: info.restoreEpoch})
+			valid.Offsets = append(valid.Offsets, &groupspb.Offset{Partition: p.Partition, Offset: p.Offset, Metadata: []byte(metadata), Epoch: info.epoch})
 		}
 	}
 	return valid
@@ -157,8 +157,8 @@ func (c *call) readCommitted(r *kmsg.OffsetFetchRequest, into *committed) error 
 	})
 }
 
-// checkRestored refuses to tell a consumer an offset with which it would skip events after a restore. The code is one after
-// which no client resets its position.
+// checkRestored refuses to tell a consumer an offset with which it would skip events after a restore. The code isn't
+// OFFSET_OUT_OF_RANGE, after which clients reset their positions by themselves.
 func (c *call) checkRestored(wanted []kmsg.OffsetFetchRequestTopic, stored *committed) error {
 	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
 	defer cancel()
@@ -176,21 +176,21 @@ func (c *call) checkRestored(wanted []kmsg.OffsetFetchRequestTopic, stored *comm
 			if err != nil && isPassing(err) {
 				return err
 			}
-			if i := len(jobs); err == nil && o.RestoreEpoch != info.restoreEpoch {
+			if i := len(jobs); err == nil && o.Epoch < info.restoreEpoch {
 				isChecked[o] = true
 				jobs = append(jobs, func() {
-					faults[i] = kafkagroups.CheckRestored(ctx, c.logs, info.key(number), info.restoreEpoch, uint64(o.Offset))
+					offset, err := kafkagroups.RestoredOffset(ctx, c.logs, info.key(number), info.restoreEpoch, o)
+					if offset < o.Offset {
+						err = kerr.PolicyViolation
+					}
+					faults[i] = err
 				})
 			}
 		}
 	}
 	faults = make([]error, len(jobs))
 	c.runAll(jobs)
-	err := errors.Join(faults...)
-	if errors.Is(err, kafkagroups.ErrPastRestore) {
-		return kerr.PolicyViolation
-	}
-	return err
+	return errors.Join(faults...)
 }
 
 // offsetCost is the memory that an offset takes on its way into an answer.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
@@ -30,13 +31,17 @@ type topicInfo struct {
 	name, id   string
 	partitions int
 	// hasRecords means that its events have keys, headers and the producer's time.
-	hasRecords   bool
-	settings     map[string]string
-	restoreEpoch uint64
+	hasRecords bool
+	settings   map[string]string
+	// epoch is the highest leader epoch of its partitions.
+	epoch, restoreEpoch uint64
 }
 
 func infoOf(d topic.Description, partitions int) *topicInfo {
-	return &topicInfo{name: d.Name, id: d.ID, partitions: partitions, hasRecords: d.Settings[recordsSetting] == "true", settings: d.Settings, restoreEpoch: d.RestoreEpoch}
+	return &topicInfo{
+		name: d.Name, id: d.ID, partitions: partitions, hasRecords: d.Settings[recordsSetting] == "true", settings: d.Settings,
+		epoch: kafkagroups.HighestEpoch(d.Partitions), restoreEpoch: d.RestoreEpoch,
+	}
 }
 
 func (t *topicInfo) key(partition int32) topic.Key {
@@ -97,15 +102,18 @@ func (ts *topics) apply(deltas []topic.Delta, isFirst bool) {
 			delete(ts.troubled, d.Topic.ID)
 			continue
 		}
-		partitions := 0
+		partitions, epoch := 0, kafkagroups.HighestEpoch(d.Partitions)
 		if old := ts.byName[d.Topic.Name]; old != nil && old.id == d.Topic.ID {
 			partitions = old.partitions
+			epoch = max(epoch, old.epoch)
 		}
 		for _, p := range d.Partitions {
 			partitions = max(partitions, int(p.Key.Partition)+1)
 			ts.noteState(p.Key, p.State)
 		}
-		ts.byName[d.Topic.Name] = infoOf(d.Topic, partitions)
+		info := infoOf(d.Topic, partitions)
+		info.epoch = epoch
+		ts.byName[d.Topic.Name] = info
 	}
 }
 

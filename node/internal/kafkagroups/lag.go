@@ -49,8 +49,8 @@ type survey struct {
 	// outdated lists the offsets whose topics were deleted, in the groups that will soon need their room. Other
 	// groups keep them, because a topic that a repair has lost may still be adopted with its id.
 	outdated []outdatedOffsets
-	// beforeRestore has the places of the offsets that are older than the last restore of their topics.
-	beforeRestore map[place]bool
+	// beforeRestore has, by group, the offsets that are older than the last restore of their topics.
+	beforeRestore map[string]map[place]*groupspb.Offset
 }
 
 type outdatedOffsets struct {
@@ -59,7 +59,7 @@ type outdatedOffsets struct {
 }
 
 func (in *Inspector) newSurvey() *survey {
-	return &survey{Inspector: in, topics: map[string]topic.Description{}, beforeRestore: map[place]bool{}}
+	return &survey{Inspector: in, topics: map[string]topic.Description{}, beforeRestore: map[string]map[place]*groupspb.Offset{}}
 }
 
 func (s *survey) topic(ctx context.Context, name string) (topic.Description, error) {
@@ -87,6 +87,7 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 		return nil, explainRead(group, err)
 	}
 	var rows []client.KafkaGroupPartition
+	s.beforeRestore[group] = map[place]*groupspb.Offset{}
 	for _, t := range stored {
 		if s.topics[t.Topic].ID != t.TopicId {
 			delete(s.topics, t.Topic) // the offsets may be newer than what the survey has read of their topic
@@ -103,8 +104,8 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 		}
 		for _, o := range t.Offsets {
 			if o.Offset >= 0 && int(o.Partition) < len(present.Partitions) {
-				if o.RestoreEpoch != present.RestoreEpoch {
-					s.beforeRestore[place{t.Topic, uint32(o.Partition)}] = true
+				if o.Epoch < present.RestoreEpoch && o.Offset > 0 {
+					s.beforeRestore[group][place{t.Topic, uint32(o.Partition)}] = &groupspb.Offset{Offset: o.Offset, Epoch: o.Epoch}
 				}
 				rows = append(rows, client.KafkaGroupPartition{Topic: t.Topic, Partition: uint32(o.Partition), Offset: new(uint64(o.Offset))}) //nolint:gosec // only partitions that exist are committed
 			}
@@ -176,6 +177,7 @@ func (s *survey) measure(ctx context.Context, groups []client.KafkaGroup) {
 				g.Lag += lag
 			}
 		}
+		s.noteRestores(ctx, g)
 	}
 }
 
@@ -250,7 +252,6 @@ func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGr
 	}
 	measured := []client.KafkaGroup{g}
 	s.measure(ctx, measured)
-	s.noteRestores(ctx, &measured[0])
 	return &measured[0], nil
 }
 

@@ -40,7 +40,7 @@ func (g group) commit(c *groupspb.Commit) Code {
 	g.Format = format
 	for _, t := range c.Topics {
 		for _, o := range t.Offsets {
-			offsetItems.Put(g.turn, offsetName(t.Topic, o.Partition), &groupspb.StoredOffset{TopicId: t.TopicId, Offset: o.Offset, Metadata: o.Metadata, RestoreEpoch: o.RestoreEpoch})
+			offsetItems.Put(g.turn, offsetName(t.Topic, o.Partition), &groupspb.StoredOffset{TopicId: t.TopicId, Offset: o.Offset, Metadata: o.Metadata, Epoch: o.Epoch})
 		}
 	}
 	if len(g.Members) == 0 {
@@ -95,7 +95,7 @@ func (g group) readOffsets(r *groupspb.ReadOffsets) *groupspb.Answer {
 				last = &groupspb.TopicOffsets{Topic: topic, TopicId: stored.TopicId}
 				a.Topics = append(a.Topics, last)
 			}
-			last.Offsets = append(last.Offsets, &groupspb.Offset{Partition: partition, Offset: stored.Offset, Metadata: stored.Metadata, RestoreEpoch: stored.RestoreEpoch})
+			last.Offsets = append(last.Offsets, &groupspb.Offset{Partition: partition, Offset: stored.Offset, Metadata: stored.Metadata, Epoch: stored.Epoch})
 		}
 	}
 	return a

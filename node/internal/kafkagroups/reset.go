@@ -159,12 +159,14 @@ func (s *survey) firstReadable(ctx context.Context, p place, at topiclog.Cursor)
 
 func (s *survey) commitOf(moves []client.KafkaOffsetMove) (topics []*groupspb.TopicOffsets) {
 	var last *groupspb.TopicOffsets
+	var epoch uint64
 	for _, m := range moves {
 		if last.GetTopic() != m.Topic {
 			last = &groupspb.TopicOffsets{Topic: m.Topic, TopicId: s.topics[m.Topic].ID}
 			topics = append(topics, last)
+			epoch = HighestEpoch(s.topics[m.Topic].Partitions)
 		}
-		last.Offsets = append(last.Offsets, &groupspb.Offset{Partition: int32(m.Partition), Offset: int64(m.To), RestoreEpoch: s.topics[m.Topic].RestoreEpoch}) //nolint:gosec // neither gets that large
+		last.Offsets = append(last.Offsets, &groupspb.Offset{Partition: int32(m.Partition), Offset: int64(m.To), Epoch: epoch}) //nolint:gosec // neither gets that large
 	}
 	return topics
 }

@@ -4,48 +4,84 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
-// ErrPastRestore stops a group whose offset lies after the end of a restored log. New events take the offsets of the lost
-// ones, so the group would skip them.
-var ErrPastRestore = errors.New(`the group is past the end of a restored log, and waits for "consumers reset"`)
+// A restore can leave a group past the end of a log. New events then take the offsets of the lost ones, and the group
+// would skip them, so it is stopped instead. Kafka's offsets have no epochs, so each commit stores its topic's.
 
-// CheckRestored is for an offset that was committed under another topic.Description.RestoreEpoch than the present one.
-// Errors: [ErrPastRestore], and those of reading the log.
-func CheckRestored(ctx context.Context, logs *topiclog.Client, key topic.Key, restoreEpoch, offset uint64) error {
-	// No leader had that very epoch, so the log answers with the place up to which its events are older.
-	_, err := logs.Fetch(ctx, key.Topic, key.Partition, topiclog.Cursor{TopicID: key.TopicID, Epoch: restoreEpoch, Offset: offset}, 1, 0)
-	lost, isLost := errors.AsType[*topiclog.LostError](err)
-	if !isLost {
-		return err
+// epochSlack is more than the elections that the committing node may have missed. It is far less than what a restore
+// adds, which raises the epochs to the clock in microseconds.
+const epochSlack = 1 << 16
+
+// HighestEpoch returns what a commit stores for a topic with these partitions.
+func HighestEpoch(partitions []topic.Partition) (epoch uint64) {
+	for i := range partitions {
+		epoch = max(epoch, partitions[i].Epoch)
 	}
-	if lost.Next.Offset < offset {
-		return fmt.Errorf("%w: its offset in %s/%d is %d, and the new events begin at %d", ErrPastRestore, key.Topic, key.Partition, offset, lost.Next.Offset)
-	}
-	return nil
+	return epoch
 }
 
-// noteRestores says so if a restore has stopped a group. The survey must have read only this group's offsets.
+// RestoredOffset is for an offset whose epoch is below its topic's RestoreEpoch. If a restore since the commit has cut the
+// log off before that offset, it returns where the new events begin. Otherwise it returns the offset itself.
+func RestoredOffset(ctx context.Context, logs *topiclog.Client, key topic.Key, restoreEpoch uint64, o *groupspb.Offset) (int64, error) {
+	// No leader had this very epoch, so the log answers with the place up to which its events are older.
+	probe := topiclog.Cursor{TopicID: key.TopicID, Epoch: min(o.Epoch+epochSlack, restoreEpoch), Offset: uint64(o.Offset)}
+	_, err := logs.Fetch(ctx, key.Topic, key.Partition, probe, 1, 0)
+	if lost, isLost := errors.AsType[*topiclog.LostError](err); isLost {
+		return min(int64(lost.Next.Offset), o.Offset), nil
+	}
+	return o.Offset, err
+}
+
+// noteRestores says in which partitions a restore has stopped a group. It asks only logs that have just told their bounds.
 func (s *survey) noteRestores(ctx context.Context, g *client.KafkaGroup) {
+	older := s.beforeRestore[g.Name]
 	var places []place
-	var offsets []uint64
 	for _, p := range g.Partitions {
-		if at := (place{p.Topic, p.Partition}); s.beforeRestore[at] && p.Lag != nil {
+		if at := (place{p.Topic, p.Partition}); older[at] != nil && p.Lag != nil {
 			places = append(places, at)
-			offsets = append(offsets, *p.Offset)
 		}
 	}
-	for _, err := range s.forEach(places, func(i int) error {
-		t := s.topics[places[i].topic]
-		return CheckRestored(ctx, s.logs, t.Partitions[places[i].partition].Key, t.RestoreEpoch, offsets[i])
-	}) {
-		if errors.Is(err, ErrPastRestore) {
-			g.Stopped = err.Error()
-			return
+	stops := make([]string, len(places))
+	s.forEach(places, func(i int) error {
+		at, t := places[i], s.topics[places[i].topic]
+		offset, err := RestoredOffset(ctx, s.logs, t.Partitions[at.partition].Key, t.RestoreEpoch, older[at])
+		if offset < older[at].Offset {
+			stops[i] = fmt.Sprintf("%s/%d at %d", at.topic, at.partition, offset)
+		}
+		return err
+	})
+	stops = slices.DeleteFunc(stops, func(text string) bool { return text == "" })
+	if len(stops) > 0 {
+		g.Stopped = `it is past the end of a restored log, and waits for "consumers reset"; the new events begin in ` + strings.Join(stops, ", ")
+	}
+}
+
+// reportStopped keeps the finding about stopped groups current.
+func (k *keeper) reportStopped(groups []client.KafkaGroup) {
+	stopped := 0
+	for i := range groups {
+		if groups[i].Stopped != "" {
+			stopped++
 		}
 	}
+	if stopped == k.stoppedGroups {
+		return
+	}
+	k.stoppedGroups = stopped
+	p := actors.Problem{Cause: string(client.CauseConsumerStuck), Group: KindName}
+	if stopped > 0 {
+		p.Message = "a restore has left " + plural.Of(stopped, "Kafka group") + " past the end of a log"
+		p.NextStep = `"rivven-node consumers list" says where the new events begin, and "consumers reset" moves a group there`
+	}
+	actors.ReportProblem(k.client.system, p)
 }

@@ -33,6 +33,8 @@ type reviewer struct {
 	reviews   uint64 // that have begun
 	cancel    func() // ends the step that runs
 	isStopped bool
+	// stoppedGroups is how many groups waited for a reset at the last review.
+	stoppedGroups int
 
 	metrics                 actors.Metrics
 	groupCount, memberCount actors.Gauge
@@ -67,6 +69,7 @@ func (k *keeper) stopReviews() {
 		k.cancel()
 		k.groupCount.Set(0)
 		k.memberCount.Set(0)
+		k.reportStopped(nil)
 		k.reportLags(nil)
 	}
 }
@@ -123,6 +126,7 @@ func (k *keeper) measureLags(ctx actor.Context, groups []client.KafkaGroup) {
 			_, _ = k.client.ask(ctx, o.group, o.forget) // the next review tries again
 		}
 		return func(ctx actor.Context) {
+			k.reportStopped(groups)
 			k.reportLags(groups)
 			k.reviewAfter(ctx, reviewInterval)
 		}

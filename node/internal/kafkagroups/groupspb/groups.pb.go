@@ -473,8 +473,8 @@ type StoredOffset struct {
 	TopicId  string                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	Offset   int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	Metadata []byte                 `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// The topic's RestoreEpoch at the time of the commit.
-	RestoreEpoch  uint64 `protobuf:"varint,4,opt,name=restore_epoch,json=restoreEpoch,proto3" json:"restore_epoch,omitempty"`
+	// The highest leader epoch of the topic, as the committing node knew it.
+	Epoch         uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -530,9 +530,9 @@ func (x *StoredOffset) GetMetadata() []byte {
 	return nil
 }
 
-func (x *StoredOffset) GetRestoreEpoch() uint64 {
+func (x *StoredOffset) GetEpoch() uint64 {
 	if x != nil {
-		return x.RestoreEpoch
+		return x.Epoch
 	}
 	return 0
 }
@@ -602,7 +602,7 @@ type Offset struct {
 	Partition     int32                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	Metadata      []byte                 `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	RestoreEpoch  uint64                 `protobuf:"varint,4,opt,name=restore_epoch,json=restoreEpoch,proto3" json:"restore_epoch,omitempty"` // as in StoredOffset
+	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"` // as in StoredOffset
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -658,9 +658,9 @@ func (x *Offset) GetMetadata() []byte {
 	return nil
 }
 
-func (x *Offset) GetRestoreEpoch() uint64 {
+func (x *Offset) GetEpoch() uint64 {
 	if x != nil {
-		return x.RestoreEpoch
+		return x.Epoch
 	}
 	return 0
 }
@@ -1697,21 +1697,21 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\n" +
 	"Assignment\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\x82\x01\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"s\n" +
 	"\fStoredOffset\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1a\n" +
-	"\bmetadata\x18\x03 \x01(\fR\bmetadata\x12#\n" +
-	"\rrestore_epoch\x18\x04 \x01(\x04R\frestoreEpoch\"x\n" +
+	"\bmetadata\x18\x03 \x01(\fR\bmetadata\x12\x14\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"x\n" +
 	"\fTopicOffsets\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x127\n" +
-	"\aoffsets\x18\x03 \x03(\v2\x1d.rivven.kafkagroups.v1.OffsetR\aoffsets\"\x7f\n" +
+	"\aoffsets\x18\x03 \x03(\v2\x1d.rivven.kafkagroups.v1.OffsetR\aoffsets\"p\n" +
 	"\x06Offset\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1a\n" +
-	"\bmetadata\x18\x03 \x01(\fR\bmetadata\x12#\n" +
-	"\rrestore_epoch\x18\x04 \x01(\x04R\frestoreEpoch\"\\\n" +
+	"\bmetadata\x18\x03 \x01(\fR\bmetadata\x12\x14\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"\\\n" +
 	"\x06Caller\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x1e\n" +
