@@ -280,8 +280,10 @@ func TestRestoreOfLogsRefuses(t *testing.T) {
 	if _, isKnown := filesystem.VolumeOf(to.DataDir); isKnown {
 		refuses(t, restoreFile(fileOf(t, 1<<60, ordersPieces()...), to), "which has room for")
 	}
-	to.Logs.Kinds, to.Logs.Without = nil, []string{"*"}
-	check(t, restoreFile(file, to))
+	to.Logs.Without = []string{"order"}
+	refuses(t, restoreFile(file, to), "has no log that matches")
+	to.Logs.Without = []string{"*"}
+	refuses(t, restoreFile(file, to), "leave no log")
 	hasLog(t, to, "")
 }
 

@@ -72,5 +72,8 @@ func (s backupSource) ask(ctx context.Context, key logcopy.Key, export *logpb.Ex
 	if errors.Is(err, partition.ErrNotFound) || errors.Is(err, partition.ErrInvalid) || dispatch.ReasonOf(err) == logpb.ReasonDamaged {
 		return nil, fmt.Errorf("%w: %w", logcopy.ErrLasting, err)
 	}
+	if errors.Is(err, partition.ErrNoLeader) { // its text speaks of a write's effect
+		return nil, &partition.Error{Code: partition.CodeUnavailable, Message: "the partition has no leader"}
+	}
 	return answer, err
 }

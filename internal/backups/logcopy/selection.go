@@ -1,6 +1,7 @@
 package logcopy
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"path"
@@ -62,12 +63,15 @@ func (s Selection) Wants(k Key) bool {
 	return (len(s.only) == 0 || slices.ContainsFunc(s.only, matches)) && !slices.ContainsFunc(s.without, matches)
 }
 
-// checkAgainst refuses a request for logs that the backup doesn't contain.
+// checkAgainst refuses patterns that are probably mistyped. Leaving out all logs is allowed for any backup.
 func (s Selection) checkAgainst(logs []Log) error {
-	for _, p := range s.only {
-		if !slices.ContainsFunc(logs, func(l Log) bool { return p.matches(l.Key) }) {
-			return fmt.Errorf("the backup has no log that matches %q: take one from a time at which the topic existed and had %s=true", p.text, Setting)
+	for _, p := range slices.Concat(s.only, s.without) {
+		if p.text != "*" && !slices.ContainsFunc(logs, func(l Log) bool { return p.matches(l.Key) }) {
+			return fmt.Errorf("the backup has no log that matches %q: \"backup verify\" and \"backup inspect\" list its topics, which are those that had %s=true at its time", p.text, Setting)
 		}
+	}
+	if len(s.only) > 0 && !slices.ContainsFunc(logs, func(l Log) bool { return s.Wants(l.Key) }) {
+		return errors.New("the patterns leave no log of the backup to restore")
 	}
 	return nil
 }

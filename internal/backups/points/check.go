@@ -140,9 +140,14 @@ const probes = 4
 
 // Probe reads one byte from each of a few objects of the point's chains, and returns the first error. It always
 // tries the oldest, because the rules of a bucket go by age. The point's random token picks the others.
-func (r *Reader) Probe(ctx context.Context) error {
+func (r *Reader) Probe(ctx context.Context) error { return r.probe(ctx, r.chainExtents) }
+
+// ProbeLogs is [Reader.Probe] for the logs of topics.
+func (r *Reader) ProbeLogs(ctx context.Context) error { return r.probe(ctx, r.logExtents) }
+
+func (r *Reader) probe(ctx context.Context, extents func(visit func(Extent))) error {
 	ends := map[string]int64{}
-	r.chainExtents(func(e Extent) { ends[e.Object] = max(ends[e.Object], e.end()) })
+	extents(func(e Extent) { ends[e.Object] = max(ends[e.Object], e.end()) })
 	objects := slices.Sorted(maps.Keys(ends))
 	for i := range min(probes, len(objects)) {
 		object := objects[0]

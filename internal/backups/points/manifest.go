@@ -152,6 +152,10 @@ func (m *Manifest) DropLongChains() {
 // extents calls visit with all extents of the point.
 func (m *Manifest) extents(visit func(Extent)) {
 	m.chainExtents(visit)
+	m.logExtents(visit)
+}
+
+func (m *Manifest) logExtents(visit func(Extent)) {
 	for _, l := range m.Logs {
 		for _, e := range l.Extents {
 			visit(e.Extent)

@@ -172,6 +172,11 @@ func (a *attempt) continueFrom(ctx context.Context, last points.Point) error {
 	if last.Ticket > a.note.Logs.Renew {
 		a.logs = before.Logs
 	}
+	if last.Ticket > a.note.Logs.brokenThrough() && points.IsLoss(before.ProbeLogs(ctx)) { // a check finds all that is lost
+		if err := a.update(ctx, func(n *note) { n.Checks.Wanted = true }); err != nil {
+			return err
+		}
+	}
 	if last.Ticket <= a.note.Renew {
 		return nil
 	}

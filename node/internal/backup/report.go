@@ -29,7 +29,7 @@ type meters struct {
 
 func newMeters(m actors.Metrics) meters {
 	return meters{
-		topics:    topicMeters{metrics: m, sums: map[string]*client.BackupTopic{}},
+		topics:    topicMeters{metrics: m},
 		points:    m.Counter("rivven_backup_points_total", "Restore points that this node has written."),
 		errors:    m.Counter("rivven_backup_errors_total", "Steps of restore points that have failed on this node."),
 		uploaded:  m.Counter("rivven_backup_uploaded_bytes_total", "Bytes that this node has written to the destination of backups."),

@@ -9,15 +9,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/logwatch"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 const (
 	// These limits keep the note within the size of a key's value.
 	notedTopicsMax, lostObjectsMax = 64, 128
-	// meteredTopicsMax limits the topics that get their own series while a node runs, because a series can't be removed.
-	meteredTopicsMax = 256
-	// otherTopics stands for all topics beyond a limit.
+	// otherTopics stands for all topics beyond notedTopicsMax.
 	otherTopics = "*"
 )
 
@@ -109,30 +108,26 @@ func shortfallOf(n *logsNote) actors.Problem {
 type topicMeters struct {
 	metrics actors.Metrics
 	shown   []client.BackupTopic
-	// sums has an entry for each series that exists.
-	sums map[string]*client.BackupTopic
 }
 
 func (m *topicMeters) show(topics []client.BackupTopic) {
 	if slices.Equal(topics, m.shown) {
 		return
 	}
+	remover, canRemove := m.metrics.(logwatch.SeriesRemover)
+	for _, old := range m.shown {
+		if canRemove && !slices.ContainsFunc(topics, func(t client.BackupTopic) bool { return t.Topic == old.Topic }) {
+			for _, name := range []string{"rivven_backup_logs", "rivven_backup_log_events", "rivven_backup_log_bytes", "rivven_backup_short_logs", "rivven_backup_missing_events"} {
+				remover.RemoveSeries(name, "topic", old.Topic)
+			}
+		}
+	}
 	m.shown = topics
 	for _, t := range topics {
-		name := t.Topic
-		if m.sums[name] == nil && len(m.sums) >= meteredTopicsMax {
-			name = otherTopics
-		}
-		m.sums[name] = cmp.Or(m.sums[name], &client.BackupTopic{})
-		addUp(m.sums[name], t)
-	}
-	for _, name := range slices.Sorted(maps.Keys(m.sums)) {
-		t := m.sums[name]
-		m.metrics.Gauge("rivven_backup_logs", "Logs of a topic in the newest restore point.", "topic", name).Set(float64(t.Logs))
-		m.metrics.Gauge("rivven_backup_log_events", "Events of a topic in the newest restore point.", "topic", name).Set(float64(t.Events))
-		m.metrics.Gauge("rivven_backup_log_bytes", "Room that a restore of the newest point needs for one copy of a topic.", "topic", name).Set(float64(t.Bytes))
-		m.metrics.Gauge("rivven_backup_short_logs", "Logs of a topic whose ends the newest restore point lacks.", "topic", name).Set(float64(t.Short))
-		m.metrics.Gauge("rivven_backup_missing_events", "Events that the short logs of a topic lack, as far as their ends are known.", "topic", name).Set(float64(t.Missing))
-		*t = client.BackupTopic{} // a topic that leaves the backups shows zeros
+		m.metrics.Gauge("rivven_backup_logs", "Logs of a topic in the newest restore point.", "topic", t.Topic).Set(float64(t.Logs))
+		m.metrics.Gauge("rivven_backup_log_events", "Events of a topic in the newest restore point.", "topic", t.Topic).Set(float64(t.Events))
+		m.metrics.Gauge("rivven_backup_log_bytes", "Room that a restore of the newest point needs for one copy of a topic.", "topic", t.Topic).Set(float64(t.Bytes))
+		m.metrics.Gauge("rivven_backup_short_logs", "Logs of a topic whose ends the newest restore point lacks.", "topic", t.Topic).Set(float64(t.Short))
+		m.metrics.Gauge("rivven_backup_missing_events", "Events that the short logs of a topic lack, as far as their ends are known.", "topic", t.Topic).Set(float64(t.Missing))
 	}
 }

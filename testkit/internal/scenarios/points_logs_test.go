@@ -197,6 +197,23 @@ func TestNothingWaitsForTheUploadOfLogs(t *testing.T) {
 	})
 }
 
+// Checks and sweeps are hours apart with the default for backup.keep.
+func TestLostObjectOfALogIsSampled(t *testing.T) {
+	withSavedTopics(t, func(w *savedTopics) {
+		w.usual.Keep = 7 * 24 * time.Hour
+		w.roll(w.usual, 1, 2, 3)
+		w.create("orders", topics.Settings{})
+		w.write("orders", 10, 100)
+		w.RunFor(2 * pointsEvery)
+		w.first.Harms[w.first.newest().Series+"/data/"+w.logOf("orders").Extents[0].Object] = memory.Deleted
+		w.RunFor(2 * pointsEvery)
+		w.reports(client.CauseBackupDamaged)
+		w.goesOn(w.first, w.key)
+		clear(w.first.Harms)
+		w.roll(config.Backup{}, 1, 2, 3)
+	})
+}
+
 func TestLongUploadNotesItsProgress(t *testing.T) {
 	withSavedTopics(t, func(w *savedTopics) {
 		progress := func() client.BackupUpload {

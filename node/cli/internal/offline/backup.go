@@ -182,7 +182,11 @@ any text. It may end with partitions, as in orders/3 or orders/0-99.`,
 			if len(logs.Only) > 0 {
 				return a.printOnlyLogs(created.Logs)
 			}
-			return a.printNewCluster(created, target)
+			var warnings []string
+			if len(logs.Without) > 0 {
+				warnings = append(warnings, fmt.Sprintf("warning: the logs %q were left out: write them on other nodes with --only-logs before you accept their loss\n", logs.Without))
+			}
+			return a.printNewCluster(created, target, warnings...)
 		},
 	}
 	configFlag(c, &file)
@@ -199,6 +203,9 @@ func (a program) restore(ctx context.Context, source *saved.Source, from string,
 		return nil, command.Usage("%w", err)
 	}
 	if !saved.IsDestination(from) {
+		if target.Logs.SkipDamaged {
+			return nil, command.Usage("--skip-damaged is for restore points: a file must be intact")
+		}
 		err = source.ReadFile(from, func(in io.Reader) (err error) {
 			created, err = recovery.Restore(io.TeeReader(in, &copyProgress{report: a.Progress()}), target)
 			return err

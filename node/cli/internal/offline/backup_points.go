@@ -53,6 +53,9 @@ it lists the offsets of each log.`,
 				return fmt.Errorf("%v: %w", id, err)
 			}
 			verdict, damage := "is intact", error(nil)
+			if slices.ContainsFunc(v.Logs, func(l recovery.Log) bool { return l.Short != "" }) {
+				verdict = "is intact, but has short logs"
+			}
 			if slices.ContainsFunc(v.Logs, func(l recovery.Log) bool { return len(l.Losses) > 0 }) {
 				verdict, damage = "has damaged logs, but intact groups", fmt.Errorf("%v: some events of logs are lost", id)
 			}
