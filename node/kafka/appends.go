@@ -3,9 +3,6 @@ package kafka
 import (
 	"context"
 	"errors"
-	"math"
-	"regexp"
-	"strconv"
 	"sync"
 	"time"
 
@@ -26,8 +23,6 @@ const (
 	countMask  = 1<<epochShift - 1
 	// maxFailed limits the failed batches that a connection remembers. Beyond it, successors wait for the leader to refuse them.
 	maxFailed = 256
-	// probeTimeout limits the question for a writer's last sequence.
-	probeTimeout = time.Second
 )
 
 var (
@@ -180,25 +175,20 @@ func (as *appends) finish(s *server, a *appending) {
 
 // appendOnce stores the batch of an idempotent producer. recent is any earlier stamp in the partition, or zero.
 //
-// A batch doesn't say how often its producer's sequences have wrapped. If the guess from recent is refused, the leader is asked.
+// A batch doesn't say how often its producer's sequences have wrapped. If the guess from recent is wrong, the refusal tells.
 func (a *appending) appendOnce(ctx context.Context, logs *topiclog.Client, recent topiclog.Stamp) (topiclog.Cursor, topiclog.Stamp, error) {
 	if recent.Writer != a.writer {
 		recent.Sequence = 0
 	}
 	stamp := a.stampNear(recent.Sequence)
 	at, err := logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, &stamp, a.records...)
-	mayBeBehind := errors.Is(err, partition.ErrInvalid) && !errors.Is(err, topiclog.ErrUnknownWriter) || errors.Is(err, partition.ErrUnknownOutcome)
-	if !mayBeBehind || ctx.Err() != nil {
-		return at, stamp, err
-	}
-	switch last, ok := a.askLastSequence(ctx, logs); {
-	case ok && last>>epochShift > a.epoch && errors.Is(err, partition.ErrInvalid):
+	switch refused, ok := errors.AsType[*topiclog.StampError](err); {
+	case !ok, ctx.Err() != nil:
+	case refused.Last>>epochShift > a.epoch && errors.Is(err, partition.ErrInvalid):
 		err = errOldEpoch
-	case ok && a.stampNear(last).Sequence != stamp.Sequence:
-		stamp = a.stampNear(last)
+	case refused.Last>>epochShift == a.epoch && a.stampNear(refused.Last).Sequence != stamp.Sequence:
+		stamp = a.stampNear(refused.Last)
 		at, err = logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, &stamp, a.records...)
-	case stamp.Follows == nil && errors.Is(err, partition.ErrInvalid): // the log names this case only for stamps that follow another
-		err = errors.Join(topiclog.ErrOutOfSequence, err)
 	}
 	return at, stamp, err
 }
@@ -210,29 +200,10 @@ func (a *appending) stampNear(sequence uint64) topiclog.Stamp {
 	if sequence>>epochShift == a.epoch && sent+lap/2 > base {
 		base += (sent + lap/2 - base) / lap * lap
 	}
-	first := a.epoch<<epochShift + base
-	stamp := topiclog.Stamp{Writer: a.writer, Sequence: first + a.count}
+	previous := a.epoch<<epochShift + base
+	stamp := topiclog.Stamp{Writer: a.writer, First: previous + 1, Sequence: previous + a.count}
 	if base > 0 {
-		stamp.Follows = &first
+		stamp.Follows = &previous
 	}
 	return stamp
-}
-
-// lastSequence finds the number in a leader's refusal. TestClients fails if that text changes.
-var lastSequence = regexp.MustCompile(`its writer's last is (\d+)`)
-
-// askLastSequence sends an append that can never be stored, because no stamp has the sequence 0 that it must follow.
-func (a *appending) askLastSequence(ctx context.Context, logs *topiclog.Client) (uint64, bool) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	_, err := logs.AppendStamped(ctx, a.key.Topic, a.key.Partition, topiclog.Stamp{Writer: a.writer, Sequence: math.MaxUint64, Follows: new(uint64(0))}, []byte{})
-	if !errors.Is(err, topiclog.ErrOutOfSequence) {
-		return 0, false
-	}
-	match := lastSequence.FindStringSubmatch(err.Error())
-	if match == nil {
-		return 0, false
-	}
-	last, err := strconv.ParseUint(match[1], 10, 64)
-	return last, err == nil
 }

@@ -189,6 +189,8 @@ func repeatsAreStoredOnce(c *cluster) {
 			}
 		}
 	}
+	longer := c.dial(1).produce("r-once", 0, kafka.Batch(from(1, 0), "a", "a", "a", "a"))
+	wantCode(c.t, "the first batch again, with more records", longer.ErrorCode, kerr.NotEnoughReplicas)
 	gap := kafka.Produce("r-once", 0, kafka.Batch(from(1, 9), "a"))
 	gap.TimeoutMillis = 1000
 	w := c.dial(0)

@@ -24,9 +24,9 @@ const (
 	stalledAfter = time.Second
 )
 
-// These errors refuse an append whose [Stamp] has Follows. Both come together with [partition.ErrInvalid].
+// These errors refuse an append whose [Stamp] has Follows or First. Both come together with [partition.ErrInvalid].
 var (
-	// ErrOutOfSequence means that the writer's last append in the log has another sequence than Follows.
+	// ErrOutOfSequence means that the writer's last append in the log has another sequence than Follows, or has reached First.
 	ErrOutOfSequence = errors.New("out of sequence")
 	// ErrUnknownWriter means that the log remembers no append of the writer: its first was never stored, or the log has
 	// forgotten it. A writer that knows the outcomes of all its appends can go on with a stamp without Follows.
@@ -58,7 +58,24 @@ type Stamp struct {
 	// events are then stored only after that append, so a writer can have several in flight. An append that arrives
 	// too early waits for up to five seconds, or half of its time. It needs feature level 8.
 	Follows *uint64
+	// First is optional, and is for a writer that numbers its events: the append covers the numbers from First, which is at
+	// least 1, to Sequence. If it overlaps an earlier append without repeating it, it fails with [ErrOutOfSequence], even
+	// without Follows. A leader below feature level 10 ignores First.
+	First uint64
 }
+
+// StampError wraps the error of an append whose [Stamp] has First, if the leader knows how far the writer has come.
+type StampError struct {
+	// Last is the sequence of the writer's last append, which may not be acknowledged yet.
+	Last uint64
+	Err  error
+}
+
+// Error returns the text of Err.
+func (e *StampError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *StampError) Unwrap() error { return e.Err }
 
 // AppendStamped is like [Client.Append], but stores nothing if the log already has a batch with that stamp. It then returns
 // the cursor of that batch, whatever the events are. Errors: [partition.ErrInvalid] if the writer has gone on to a higher sequence
@@ -76,7 +93,10 @@ func (c *Client) append(ctx context.Context, n dispatch.Name, stamp *Stamp, even
 	if stamp == nil {
 		return c.submit(ctx, &dispatch.Append{Name: n}, c.writer, c.sequence.Add(1), events)
 	}
-	a := &dispatch.Append{Name: n, Stamped: true, After: stamp.After.mark().Position(), AfterIn: stamp.After.TopicID}
+	if stamp.First > stamp.Sequence {
+		return Cursor{}, n.Explain(fmt.Errorf("%w: an append can't begin at sequence %d and end at %d", partition.ErrInvalid, stamp.First, stamp.Sequence))
+	}
+	a := &dispatch.Append{Name: n, Stamped: true, First: stamp.First, After: stamp.After.mark().Position(), AfterIn: stamp.After.TopicID}
 	if stamp.Follows != nil {
 		if a.Follows = new(*stamp.Follows); *a.Follows >= stamp.Sequence {
 			return Cursor{}, n.Explain(fmt.Errorf("%w: sequence %d can't follow %d, because sequences rise", partition.ErrInvalid, stamp.Sequence, *a.Follows))
@@ -122,6 +142,8 @@ func (c *Client) submit(ctx context.Context, a *dispatch.Append, writer, sequenc
 		return Cursor{}, a.Leave(lifetime.ErrStopped)
 	case err != nil:
 		return Cursor{}, a.Leave(err)
+	case a.Err != nil && a.Last != nil:
+		return Cursor{}, &StampError{Last: *a.Last, Err: a.Err}
 	case a.Err != nil:
 		return Cursor{}, a.Err
 	}

@@ -55,6 +55,30 @@ func TestAppendWaitsForTheOneThatItFollows(t *testing.T) {
 	}
 }
 
+func TestOverlappingAppendIsRefused(t *testing.T) {
+	for _, name := range []string{"orders", "own"} {
+		simulate(t, testkit.Scenario{}, func(c *cluster) {
+			c.create(name, topic.Config{Partitions: 1})
+			send := func(first, last uint64) error {
+				_, err := c.logs(c.Node(1)).AppendStamped(c.ctx, name, 0, topiclog.Stamp{Writer: 7, First: first, Sequence: last}, []byte(label(int(last))))
+				return err
+			}
+			for range 2 {
+				c.check(send(1, 2) == nil, "the first append or its repeat has failed")
+				for _, span := range [][2]uint64{{1, 3}, {2, 3}, {1, 1}} {
+					err := send(span[0], span[1])
+					refusal, ok := errors.AsType[*topiclog.StampError](err)
+					c.check(ok && refusal.Last == 2 && errors.Is(err, topiclog.ErrOutOfSequence), "the sequences %v: %v", span, err)
+				}
+				c.elect(name, c.follower(name))
+			}
+			c.check(errors.Is(send(4, 3), partition.ErrInvalid), "an append ends before it begins")
+			c.check(send(3, 3) == nil, "the next append has failed")
+			c.expect(c.Node(1), name, fromStart, label(2), label(3))
+		})
+	}
+}
+
 // Five appends are in flight, as with Kafka's idempotent producers, and each is repeated after three seconds.
 func TestChainOutlastsAnOutage(t *testing.T) {
 	total := await.ScaleLong[uint64](200, 2000)

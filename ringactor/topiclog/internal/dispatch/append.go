@@ -27,9 +27,10 @@ type Append struct {
 	// returns a batch to send instead, or the error with which the append ends.
 	HasRecords bool
 	Convert    func(b *logpb.Batch, toRecords bool) (*logpb.Batch, error)
-	// These three are the fields of logpb.Append.
+	// These four are the fields of logpb.Append.
 	Stamped, OnlyCall bool
 	Follows           *uint64
+	First             uint64
 	// After is a position before any earlier call with this stamp. It counts only in the topic with the id AfterIn.
 	After   topic.Position
 	AfterIn string
@@ -40,6 +41,8 @@ type Append struct {
 	Err     error
 	TopicID string
 	At      topic.Position
+	// Last is the field of the latest logpb.Outcome.
+	Last *uint64
 
 	flags atomic.Uint32
 	last  atomic.Pointer[error]
@@ -113,6 +116,7 @@ func (a *Append) attempt(m *logpb.Append, r Route, end *logpb.Mark, now time.Dur
 	}
 	m.Batch, m.Epoch, m.Repeat = a.Batch, r.Record.LeaderEpoch, a.doubtEpoch != 0
 	m.Stamped, m.OnlyCall, m.Follows = a.Stamped, a.OnlyCall, a.Follows
+	m.First = a.First
 	if a.Follows != nil {
 		m.HoldMs = uint32(min(maxHold, (a.Deadline-now)/2).Milliseconds())
 	}

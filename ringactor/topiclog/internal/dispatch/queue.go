@@ -69,6 +69,8 @@ type flight struct {
 	watchAt time.Duration
 	// isScheduled means that it goes through the exchange, where later requests must not overtake it.
 	isScheduled bool
+	// hasOutcomes means that the answer has a logpb.Outcome for each append.
+	hasOutcomes bool
 }
 
 // Before orders the timers.
@@ -311,7 +313,9 @@ func (q *queue) sendGroup(ctx actor.Context, r Route, group []*Append, fence uin
 		messages[i].TimeoutMs = uint32(min(max(a.Deadline-now, time.Millisecond), time.Hour).Milliseconds())
 		a.isEarly, left = a.Follows != nil && q.stamps[stamp{a.Batch.Writer, *a.Follows}] > 0, max(left, a.Deadline-now)
 	}
-	if len(group) == 1 {
+	// Only an outcome can carry the writer's last sequence.
+	f.hasOutcomes = len(group) > 1 || group[0].First != 0 && r.HasLevel(r.Record.Leader)
+	if !f.hasOutcomes {
 		request.Append = &messages[0]
 	} else {
 		request.Appends = make([]*logpb.Append, len(group))
@@ -361,7 +365,7 @@ func (q *queue) land(ctx actor.Context, f *flight, answer *logpb.Answer, err err
 		q.patience.Ended(a.since, f.sentAt, now)
 		failure := err
 		if err == nil {
-			a.At, failure = outcomeOf(answer, i, len(f.appends))
+			failure = f.takeOutcome(answer, i)
 		}
 		if succeeded = succeeded || failure == nil; failure == nil || !a.judge(failure, f.route.Record.LeaderEpoch) {
 			q.finish(ctx, a, failure)
@@ -386,16 +390,21 @@ func (q *queue) land(ctx actor.Context, f *flight, answer *logpb.Answer, err err
 	}
 }
 
-func outcomeOf(answer *logpb.Answer, index, count int) (topic.Position, error) {
-	if count == 1 {
-		return answer.At.Position(), nil
+// takeOutcome gives one of the flight's appends its result, and returns its error.
+func (f *flight) takeOutcome(answer *logpb.Answer, index int) error {
+	a := f.appends[index]
+	if !f.hasOutcomes {
+		a.At = answer.At.Position()
+		return nil
 	}
-	if len(answer.Outcomes) != count { // its node has been rolled back, and has taken the request for one that asks for the bounds
-		return topic.Position{}, fmt.Errorf("%w: its leader's node has another version now", partition.ErrNoLeader)
+	if len(answer.Outcomes) != len(f.appends) { // its node has been rolled back, and has taken the request for one that asks for the bounds
+		return fmt.Errorf("%w: its leader's node has another version now", partition.ErrNoLeader)
 	}
 	o := answer.Outcomes[index]
+	a.Last = o.Last
 	if o.Code != 0 {
-		return topic.Position{}, &partition.Error{Code: partition.Code(o.Code), Message: o.Message, Reason: o.Reason}
+		return &partition.Error{Code: partition.Code(o.Code), Message: o.Message, Reason: o.Reason}
 	}
-	return topic.Position{Epoch: o.Epoch, Offset: o.Offset}, nil
+	a.At = topic.Position{Epoch: o.Epoch, Offset: o.Offset}
+	return nil
 }

@@ -501,6 +501,8 @@ type Append struct {
 	HoldMs  uint32  `protobuf:"varint,7,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`
 	// No other call has used this stamp, so repeat and floor mean what they do without a stamp.
 	OnlyCall bool `protobuf:"varint,8,opt,name=only_call,json=onlyCall,proto3" json:"only_call,omitempty"`
+	// Unless it is 0, the batch is stored only if its writer's last sequence is lower. A leader below feature level 10 ignores this.
+	First uint64 `protobuf:"varint,9,opt,name=first,proto3" json:"first,omitempty"`
 	// How long its caller will still wait when it arrives. Without it, the timeout of the request counts.
 	TimeoutMs     uint32 `protobuf:"varint,15,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -593,6 +595,13 @@ func (x *Append) GetOnlyCall() bool {
 	return false
 }
 
+func (x *Append) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
 func (x *Append) GetTimeoutMs() uint32 {
 	if x != nil {
 		return x.TimeoutMs
@@ -602,12 +611,14 @@ func (x *Append) GetTimeoutMs() uint32 {
 
 // Outcome is where an append was stored, or else the fields of a Failed.
 type Outcome struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	Code          int32                  `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`
-	Message       string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
-	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Epoch   uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Offset  uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Code    int32                  `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`
+	Message string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	Reason  string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// If an Append with first has failed: its writer's last sequence, if the leader knows it.
+	Last          *uint64 `protobuf:"varint,6,opt,name=last,proto3,oneof" json:"last,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -675,6 +686,13 @@ func (x *Outcome) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Outcome) GetLast() uint64 {
+	if x != nil && x.Last != nil {
+		return *x.Last
+	}
+	return 0
 }
 
 type Read struct {
@@ -2033,7 +2051,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\b_seek_ms\"l\n" +
 	"\x06Export\x12.\n" +
 	"\x05after\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05after\x122\n" +
-	"\athrough\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\athrough\"\xb1\x02\n" +
+	"\athrough\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\athrough\"\xc7\x02\n" +
 	"\x06Append\x12/\n" +
 	"\x05batch\x18\x01 \x01(\v2\x19.rivven.topiclog.v1.BatchR\x05batch\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
@@ -2042,17 +2060,20 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x05floor\x18\x05 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05floor\x12\x1d\n" +
 	"\afollows\x18\x06 \x01(\x04H\x00R\afollows\x88\x01\x01\x12\x17\n" +
 	"\ahold_ms\x18\a \x01(\rR\x06holdMs\x12\x1b\n" +
-	"\tonly_call\x18\b \x01(\bR\bonlyCall\x12\x1d\n" +
+	"\tonly_call\x18\b \x01(\bR\bonlyCall\x12\x14\n" +
+	"\x05first\x18\t \x01(\x04R\x05first\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x0f \x01(\rR\ttimeoutMsB\n" +
 	"\n" +
-	"\b_follows\"}\n" +
+	"\b_follows\"\x9f\x01\n" +
 	"\aOutcome\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xfc\x01\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x17\n" +
+	"\x04last\x18\x06 \x01(\x04H\x00R\x04last\x88\x01\x01B\a\n" +
+	"\x05_last\"\xfc\x01\n" +
 	"\x04Read\x12,\n" +
 	"\x04from\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04from\x12\x1b\n" +
 	"\tmax_bytes\x18\x02 \x01(\rR\bmaxBytes\x12\x1c\n" +
@@ -2275,6 +2296,7 @@ func file_ringactor_topiclog_internal_logpb_log_proto_init() {
 	}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[2].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4].OneofWrappers = []any{}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -100,7 +100,7 @@ func (r *repeated) isFirstAttempt(m *logpb.Append) bool {
 func (ws *writes) isNextOfWriter(ctx actor.Context, w *write) bool {
 	highest, known := ws.writers.highest[w.Batch.Writer]
 	switch {
-	case known && (highest >= w.Batch.Sequence || w.Follows != nil && highest > *w.Follows):
+	case known && (highest >= cmp.Or(w.First, w.Batch.Sequence) || w.Follows != nil && highest > *w.Follows):
 		ws.refuseStamp(ctx, w)
 	case w.Follows == nil, known && highest == *w.Follows:
 		return true
@@ -141,10 +141,22 @@ func (ws *writes) expireHeld(ctx actor.Context, now time.Duration) time.Duration
 	return wakeAt
 }
 
+// noteLast adds the writer's last sequence to the outcomes of an append that wasn't stored.
+func (ws *writes) noteLast(w *write) {
+	highest, known := ws.writers.highest[w.Batch.Writer]
+	for _, c := range w.callers {
+		if known && c.outcome != nil {
+			c.outcome.Last = &highest
+		}
+	}
+}
+
 // refuseStamp tells a writer that its sequence doesn't fit. A deposed leader couldn't know that.
 func (ws *writes) refuseStamp(ctx actor.Context, w *write) {
 	refusal := failure(partition.CodeInvalid, "its writer has already appended with a higher sequence")
 	switch highest, known := ws.writers.highest[w.Batch.Writer]; {
+	case w.Follows == nil && w.First != 0:
+		refusal = because(logpb.ReasonOutOfSequence, partition.CodeInvalid, fmt.Sprintf("the append begins at sequence %d, but its writer's last is %d", w.First, highest))
 	case w.Follows == nil:
 	case known:
 		refusal = because(logpb.ReasonOutOfSequence, partition.CodeInvalid, fmt.Sprintf("the append must follow sequence %d, but its writer's last is %d", *w.Follows, highest))

@@ -180,6 +180,9 @@ func (ws *writes) tell(ctx actor.Context, c caller, stored *logpb.Batch, refusal
 
 // close ends an append, which the caller takes out of its list, and returns who waits for it.
 func (ws *writes) close(w *write) []caller {
+	if w.First != 0 && w.stored == nil {
+		ws.noteLast(w)
+	}
 	callers := w.callers
 	if w.callers = nil; w.stored != nil && !w.isRepeat {
 		ws.uncommittedBytes -= w.weight()
