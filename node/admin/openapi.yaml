@@ -3650,6 +3650,13 @@ components:
       type: object
       required: [topic, logs, events, bytes]
       description: BackupTopic describes what a restore point contains of a topic with the setting log.backup=true.
+    BackupUpload:
+      properties:
+        bytes: {type: integer}
+        events_left: {type: integer, minimum: 0}
+      type: object
+      required: [bytes, events_left]
+      description: BackupUpload is the progress of the logs of a restore point.
     Blocked:
       properties:
         nodes:
@@ -4161,6 +4168,7 @@ components:
           - topic_retention_off
           - move_lacks_room
           - backup_short
+          - kafka_group_stopped
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -4351,7 +4359,7 @@ components:
         lag: {type: integer, minimum: 0, description: '`lag` counts the events after the committed offsets, in all partitions whose lag is known.'}
         unknown: {type: integer, description: '`unknown` counts the partitions that have an offset, but whose logs haven''t answered.'}
         problem: {type: string, description: '`problem` says why nothing is known about the partitions.'}
-        stopped: {type: string, description: '`stopped` says why the group waits for a reset after a restore. A list of groups leaves it out.'}
+        stopped: {type: string, description: '`stopped` says why the group waits for a reset after a restore.'}
         members:
           items: {$ref: '#/components/schemas/KafkaMember'}
           type: array
@@ -5618,6 +5626,7 @@ components:
             checked: {type: string, format: date-time, description: '`checked` is when the cluster last finished reading all that the kept points need.'}
             broken: {type: string, description: '`broken` names the kept points that can''t be restored, such as "3 to 7, 12".'}
             logs: {$ref: '#/components/schemas/BackupLogs', description: '`logs` is absent unless the newest point contains logs.'}
+            upload: {$ref: '#/components/schemas/BackupUpload', description: '`upload` is zero unless the next point has been uploading logs for some seconds.'}
           type: object
           required: [to, every_ms, point, age_ms, overdue]
           description: '`backup` is absent unless the node has the setting backup.to.'

@@ -67,6 +67,7 @@ const (
 	CauseTopicRetentionOff  Cause = "topic_retention_off"  // 70: a restore has turned off the retention of a log
 	CauseMoveLacksRoom      Cause = "move_lacks_room"      // 71: no disk has room for a replica of a log that must move
 	CauseBackupShort        Cause = "backup_short"         // 72: the newest restore point lacks the end of a log
+	CauseKafkaGroupStopped  Cause = "kafka_group_stopped"  // 73: a Kafka group waits for a reset after a restore
 
 	// End of what is generated.
 )

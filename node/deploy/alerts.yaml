@@ -524,6 +524,15 @@ groups:
           description: A restore would lose events that its consumers and actors know of.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenbackupshort
 
+      - alert: RivvenKafkaGroupStopped
+        expr: max by (job) (rivven_health_findings{cause="kafka_group_stopped"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A Kafka group waits for a reset after a restore
+          description: The group's consumers get an error instead of events.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkafkagroupstopped
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

@@ -534,4 +534,13 @@ var (
 			Description: "A restore would lose events that its consumers and actors know of.",
 		},
 	})
+	KafkaGroupStopped = declare(Type{
+		Cause: "kafka_group_stopped", ExitCode: 73, Impact: Advisory, Shared: true,
+		Summary: "a Kafka group waits for a reset after a restore",
+		Link:    "operate/log-backups.md#consumers-that-stop",
+		Alert: &Alert{
+			Name: "RivvenKafkaGroupStopped", For: 5 * time.Minute,
+			Description: "The group's consumers get an error instead of events.",
+		},
+	})
 )

@@ -78,7 +78,7 @@ func (k *keeper) reportStopped(groups []client.KafkaGroup) {
 		return
 	}
 	k.stoppedGroups = stopped
-	p := actors.Problem{Cause: string(client.CauseConsumerStuck), Group: KindName}
+	p := actors.Problem{Cause: string(client.CauseKafkaGroupStopped)}
 	if stopped > 0 {
 		p.Message = "a restore has left " + plural.Of(stopped, "Kafka group") + " past the end of a log"
 		p.NextStep = `"rivven-node consumers list" says where the new events begin, and "consumers reset" moves a group there`
