@@ -43,7 +43,7 @@ func batchOf(epoch, offset uint64, events ...string) logcopy.Batch {
 // ordersPieces is a trimmed log with an election, a compressed batch and an accepted gap.
 func ordersPieces() []logcopy.Piece {
 	milk, salt := batchOf(3, 12, "milk"), batchOf(3, 14, "salt")
-	milk.Events, milk.Compressed = s2.Encode(nil, milk.Events), true
+	milk.Events, milk.Compressed = s2.EncodeSnappy(nil, milk.Events), true
 	salt.Skip = 80
 	first := logcopy.Piece{From: logcopy.Position{Epoch: 1, Offset: 10}, Batches: []logcopy.Batch{batchOf(1, 10, "tea", "")}}
 	return []logcopy.Piece{first, {From: first.End(), Batches: []logcopy.Batch{batchOf(3, 12), milk}}, {From: milk.End(), Batches: []logcopy.Batch{salt}}}
