@@ -176,7 +176,7 @@ func TestDamageIsNamed(t *testing.T) {
 		"missing data":     {"data", nil, ErrMissing},
 		"changed manifest": {"points", func(b []byte) []byte { b[len(b)/2]++; return b }, ErrDamaged},
 		"empty manifest":   {"points", func([]byte) []byte { return nil }, ErrDamaged},
-		"newer manifest":   {"points", func(b []byte) []byte { b[7]++; return b }, ErrNewerFormat},
+		"newer manifest":   {"points", func(b []byte) []byte { b[7] = '9'; return b }, ErrNewerFormat},
 	} {
 		s := &series{t: t, bucket: bucket.Directory(t.TempDir())}
 		s.write(1, time.Hour)
