@@ -13,8 +13,8 @@ import (
 // Every command must be accepted now and then, or the test shows nothing. A rare one may be missing in one round.
 func TestRandomCommandsKeepInvariants(t *testing.T) {
 	applied := map[string]int{}
-	for range 5 {
-		checkRandomCommands(t, applied)
+	for round := range 5 {
+		checkRandomCommands(t, round, applied)
 		if len(neverAccepted(applied)) == 0 {
 			return
 		}
@@ -33,8 +33,9 @@ func neverAccepted(applied map[string]int) (never []string) {
 	return never
 }
 
-func checkRandomCommands(t *testing.T, applied map[string]int) {
+func checkRandomCommands(t *testing.T, round int, applied map[string]int) {
 	rapid.Check(t, func(rt *rapid.T) {
+		rapid.SliceOfN(rapid.Uint64(), 1000*round, 1000*round).Draw(rt, "skipped") // with a fixed seed, all rounds would be the same
 		w := newWorld(t, 4)
 		a, b := orders(), orders()
 		a.Name, b.Name, b.UncleanElection, b.MinIsr = "a", "b", true, 1
