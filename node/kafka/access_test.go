@@ -86,8 +86,26 @@ func TestTLSAndRoles(t *testing.T) {
 	}
 	wantCode(t, "a consumer's typo", wires["consumer"].metadata("orders-typo", true).ErrorCode, kerr.UnknownTopicOrPartition)
 
+	// These two requests have begun when their tokens are revoked.
+	waiting := fetchRequest("orders", wires["admin"].listOffset("orders", -1).Offset)
+	waiting.MaxWaitMillis = 30_000
+	unfinished := kafka.Produce("orders", 0, kafka.Batch(nil, "late"))
+	frame := kafka.Frames(unfinished)
+	wires["consumer"].send(waiting)
+	_, err = wires["producer"].Write(frame[:len(frame)-1])
+	must(t, err)
+	wires["admin"].produce("salaries", 0, kafka.Batch(nil, "a")) // by its end, the server has begun with both
+
 	delete(lines, "consumer")
+	delete(lines, "producer")
 	writeTokens()
+	_, err = wires["producer"].Write(frame[len(frame)-1:])
+	must(t, err)
+	wantCode(t, "an unfinished request", wires["producer"].produced(unfinished).ErrorCode, kerr.TopicAuthorizationFailed)
+	wires["admin"].produce("orders", 0, kafka.Batch(nil, "secret"))
+	if got := wires["consumer"].receive(waiting).(*kmsg.FetchResponse).Topics[0].Partitions[0]; got.ErrorCode != kerr.TopicAuthorizationFailed.Code || len(got.RecordBatches) > 0 {
+		t.Errorf("a waiting fetch gets the code %d and %q", got.ErrorCode, got.RecordBatches)
+	}
 	wantCode(t, "a revoked token", wires["consumer"].fetch(fetchRequest("orders", 0))[0].ErrorCode, kerr.TopicAuthorizationFailed)
 
 	for _, want := range []string{`"path":"Metadata/orders","result":"ok"`, `"path":"DeleteTopics/orders-2","result":"ok"`, `"result":"topic_authorization_failed"`, `"result":"sasl_authentication_failed"`} {

@@ -42,7 +42,7 @@ type appending struct {
 	// Until isSent is set, later batches may add to these. appends.mu guards them. cost is taken from the pool of batches.
 	records    []topiclog.Record
 	buffers    [][]byte // into which the records point
-	size, cost int
+	size, cost int      // size is the most that the records take as events
 	isSent     bool
 
 	// offset and err are final when done is closed.

@@ -24,8 +24,10 @@ const (
 )
 
 const (
-	// maxPlainBytes limits the records of a batch without compression. As events they take no more than that.
+	// maxPlainBytes limits the records of a batch without compression.
 	maxPlainBytes = storage.MaxBytes
+	// maxGrowth is how many bytes more a record can take as an event, which contains its whole time and not just a difference.
+	maxGrowth = 6
 	// maxBatchBytes leaves room for the header, and for records that compression makes larger.
 	maxBatchBytes = maxPlainBytes + 32<<10
 	// recordCost and headerCost are the sizes of a topiclog.Record and a topiclog.Header.

@@ -183,6 +183,7 @@ func (c *call) read(f *frame) (answer func() kmsg.Response, _ error) {
 	if f.err != nil {
 		return nil, f.err
 	}
+	c.reauthenticate()
 	switch kmsg.Key(c.key) {
 	case kmsg.Fetch, kmsg.JoinGroup, kmsg.SyncGroup:
 		c.conn.waiting.Store(c)

@@ -35,6 +35,7 @@ func TestClients(t *testing.T) {
 		"TooLarge": tooLarge, "FetchLimits": fetchLimits, "FetchWaits": fetchWaits, "Offsets": offsets,
 		"Administration": administration, "HiddenTopics": hiddenTopics,
 		"ManySmallTopics": manySmallTopics, "FetchGathers": fetchGathers, "FutureHasNoOffset": futureHasNoOffset,
+		"MergedBatchesFit": mergedBatchesFit,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := *shared
@@ -175,6 +176,20 @@ func pipelineKeepsOrder(c *cluster) {
 	for i, r := range requests {
 		if got := w.produced(r.(*kmsg.ProduceRequest)); got.ErrorCode != 0 || got.Partition != int32(i%2) || got.BaseOffset != int64(i/2*2) {
 			c.t.Fatalf("answer %d is %+v", i, got)
+		}
+	}
+}
+
+// Batches that wait for an earlier one become one append. Small keyed records are larger there than in their batches.
+func mergedBatchesFit(c *cluster) {
+	const batches, records = 400, 300
+	c.create("r-merged", 1)
+	event := topiclog.Event{Key: []byte("12345"), Data: make([]byte, 35), ProducedAt: time.Now()}
+	request := kafka.Produce("r-merged", 0, kafka.BatchOf(nil, slices.Repeat([]topiclog.Event{event}, records)...))
+	request.Topics[0].Partitions = slices.Repeat(request.Topics[0].Partitions, batches)
+	for i, got := range c.dial(0).ask(request).(*kmsg.ProduceResponse).Topics[0].Partitions {
+		if got.ErrorCode != 0 || got.BaseOffset != int64(i*records) {
+			c.t.Fatalf("batch %d has the code %d and the offset %d", i, got.ErrorCode, got.BaseOffset)
 		}
 	}
 }

@@ -45,6 +45,11 @@ func Batch(edit func(*kmsg.RecordBatch), values ...string) []byte {
 	for _, value := range values {
 		events = append(events, topiclog.Event{Data: []byte(value), ProducedAt: time.UnixMilli(1000)})
 	}
+	return BatchOf(edit, events...)
+}
+
+// BatchOf is Batch for events with keys or headers.
+func BatchOf(edit func(*kmsg.RecordBatch), events ...topiclog.Event) []byte {
 	var b kmsg.RecordBatch
 	if err := b.ReadFrom(appendBatch(nil, events)); err != nil {
 		panic(err)

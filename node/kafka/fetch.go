@@ -91,10 +91,21 @@ func (c *call) fetch(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 			isOver = true
 		}
 	}
-	c.answerSize = f.entryBytes + f.size
+	f.conclude()
+}
+
+// conclude hands the events over to the call, unless the client's token was revoked while it waited for them.
+func (f *fetching) conclude() {
+	f.answerSize = f.entryBytes + f.size
+	f.reauthenticate()
 	for _, s := range f.slots {
-		if s.hasEvents() {
-			c.answerParts = append(c.answerParts, s.answer.RecordBatches)
+		if !s.hasEvents() {
+			continue
+		}
+		f.answerParts = append(f.answerParts, s.answer.RecordBatches)
+		if err := f.checkConsume(s.key.Topic); err != nil {
+			s.answer.RecordBatches = []byte{}
+			s.answer.ErrorCode = codeOf(err, nil)
 		}
 	}
 }

@@ -124,8 +124,8 @@ func (p *production) count(f *frame) int {
 
 func (p *production) readTopic(f *frame, t *kmsg.ProduceResponseTopic) {
 	lookup := topicLookup{server: p.server, name: t.Topic, err: p.refusal}
-	if lookup.err == nil && f.err == nil && !p.principal.Role.MayProduce(t.Topic) {
-		lookup.err = p.forbid(kerr.TopicAuthorizationFailed, t.Topic)
+	if lookup.err == nil && f.err == nil {
+		lookup.err = p.checkProduce(t.Topic)
 	}
 	for i := range t.Partitions {
 		answer := &t.Partitions[i]
@@ -178,14 +178,47 @@ func (p *production) fill(a *appending, t *topicInfo, raw []byte) error {
 	if err != nil {
 		return err
 	}
+	p.reauthenticate()
+	if err := p.checkProduce(t.name); err != nil {
+		return err
+	}
 	if limit, err := strconv.Atoi(t.settings[maxBatchSetting]); err == nil && len(raw) > limit {
 		return refuse(kerr.MessageTooLarge, "the batch has %d bytes, and the topic's %s is %d", len(raw), maxBatchSetting, limit)
 	}
 	if state := p.topics.trouble(a.key); state != "" && p.batches.isHalfFull() { // its batches may keep their memory for long
 		return refuse(kerr.NotEnoughReplicas, "the partition is %s", state)
 	}
-	plain, codec := b.Records, b.Attributes&codecMask
-	if codec != codecNone {
+	var headers, cost int
+	err = p.withPlain(&b, func(plain []byte) (err error) {
+		headers, err = checkRecords(plain, int(b.NumRecords), t.hasRecords)
+		if err != nil {
+			return err
+		}
+		cost = callCost + bufferCost(len(plain)) + len(plain) + int(b.NumRecords)*recordCost + headers*headerCost // the log's client makes a copy
+		if p.batches.tryTake(cost) {
+			a.cost = cost
+			a.keep(&b, raw, plain, headers)
+		}
+		return nil
+	})
+	if err != nil || a.cost > 0 {
+		return err
+	}
+	// Waiting with an unpacker would hold up the small batches of other clients, so the batch is decompressed again afterwards.
+	if err := p.batches.take(p.ctx, cost); err != nil {
+		return err
+	}
+	a.cost = cost
+	return p.withPlain(&b, func(plain []byte) error {
+		a.keep(&b, raw, plain, headers)
+		return nil
+	})
+}
+
+// withPlain calls use with the records of a batch without compression. use must neither wait nor keep what was decompressed.
+func (p *production) withPlain(b *kmsg.RecordBatch, use func(plain []byte) error) (err error) {
+	plain := b.Records
+	if codec := b.Attributes & codecMask; codec != codecNone {
 		var u *unpacker
 		select {
 		case u = <-p.unpackers:
@@ -201,23 +234,20 @@ func (p *production) fill(a *appending, t *topicInfo, raw []byte) error {
 	if len(plain) > maxPlainBytes {
 		return errBatchTooLarge
 	}
-	headers, err := checkRecords(plain, int(b.NumRecords), t.hasRecords)
-	if err != nil {
-		return err
-	}
-	cost := callCost + bufferCost(len(plain)) + len(plain) + int(b.NumRecords)*recordCost + headers*headerCost // the log's client makes a copy
-	if err := p.batches.take(p.ctx, cost); err != nil {
-		return err
-	}
-	if codec != codecNone {
+	return use(plain)
+}
+
+// keep decodes the checked records of a batch into memory that the append owns. It takes ownership of raw.
+func (a *appending) keep(b *kmsg.RecordBatch, raw, plain []byte, headers int) {
+	if b.Attributes&codecMask != codecNone {
 		recycle(raw)
 		plain = append(newBuffer(len(plain)), plain...)
 		a.buffers = [][]byte{plain}
 	} else {
 		a.buffers = [][]byte{raw}
 	}
-	a.records, a.size, a.cost = decodeRecords(&b, plain, headers), len(plain), cost
-	return nil
+	a.records = decodeRecords(b, plain, headers)
+	a.size = len(plain) + maxGrowth*len(a.records)
 }
 
 // answer waits for all appends, even if the client wants no answer, so that it can't have more requests open than any other.

@@ -46,6 +46,9 @@ func (c *conn) authenticate() access.Principal {
 	return access.Principal{}
 }
 
+// reauthenticate is called wherever the client can have delayed its request: after reading from it, and after waiting for events.
+func (c *call) reauthenticate() { c.principal = c.conn.authenticate() }
+
 func (c *call) apiVersions(r *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsResponse) {
 	if r.Version > routes[r.Key()].most {
 		out.Version = 0
@@ -112,6 +115,13 @@ func (c *conn) signIn(message []byte) bool {
 func (c *call) mayDescribe(topic string) bool {
 	role := c.principal.Role
 	return role.MayProduce(topic) || role.MayConsume(topic) || role.Allows(access.ReadOnly)
+}
+
+func (c *call) checkProduce(topic string) error {
+	if !c.principal.Role.MayProduce(topic) {
+		return c.forbid(kerr.TopicAuthorizationFailed, topic)
+	}
+	return nil
 }
 
 func (c *call) isAdmin() bool { return c.principal.Role.Allows(access.Admin) }
