@@ -115,11 +115,11 @@ func (a program) backupInspect() *cobra.Command {
 	var source saved.Source
 	c := &cobra.Command{
 		Use: "inspect FILE", Short: "Check a backup and show what it holds and what it lacks", Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(c *cobra.Command, args []string) error {
 			if saved.IsDestination(args[0]) {
 				return command.Usage(`"backup inspect" reads a file: for a bucket or a directory, use "backup list" and "backup verify"`)
 			}
-			return source.ReadFile(args[0], func(in io.Reader) error {
+			return source.ReadFile(c.Context(), args[0], func(in io.Reader) error {
 				summary, err := recovery.Inspect(in)
 				if err != nil {
 					return err
@@ -206,7 +206,7 @@ func (a program) restore(ctx context.Context, source *saved.Source, from string,
 		if target.Logs.SkipDamaged {
 			return nil, command.Usage("--skip-damaged is for restore points: a file must be intact")
 		}
-		err = source.ReadFile(from, func(in io.Reader) (err error) {
+		err = source.ReadFile(ctx, from, func(in io.Reader) (err error) {
 			created, err = recovery.Restore(io.TeeReader(in, &copyProgress{report: a.Progress()}), target)
 			return err
 		})

@@ -34,7 +34,7 @@ func (s *Source) ForRepair(ctx context.Context, program *command.Program, from s
 		return command.Usage("the backup %s must be a file that is not empty: %w", f.Name(), err)
 	}
 	_, packed := recovery.NewReader(f)
-	return s.ReadFile(from, func(in io.Reader) error {
+	return s.ReadFile(ctx, from, func(in io.Reader) error {
 		if packed == nil {
 			return use(f)
 		}

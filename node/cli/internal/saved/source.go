@@ -132,8 +132,8 @@ func readKeys(path string) (packing.Keys, error) {
 	return keys, nil
 }
 
-// ReadFile calls read with the backup in a file, which may be compressed and encrypted.
-func (s *Source) ReadFile(path string, read func(io.Reader) error) error {
+// ReadFile calls read with the backup in a file, which may be compressed and encrypted. Reading fails once ctx has ended.
+func (s *Source) ReadFile(ctx context.Context, path string, read func(io.Reader) error) error {
 	if s.at != "" || s.point != 0 || s.cluster != "" {
 		return command.Usage("--at, --point and --cluster choose among restore points, and %s is no destination", path)
 	}
@@ -146,11 +146,15 @@ func (s *Source) ReadFile(path string, read func(io.Reader) error) error {
 		return command.Usage("read the backup: %w", err)
 	}
 	defer func() { _ = f.Close() }() // it was only read
+	defer context.AfterFunc(ctx, func() { _ = f.Close() })()
 	in, err := keys.Reader(f)
-	if err != nil {
-		return err
+	if err == nil {
+		err = read(in)
 	}
-	return read(in)
+	if err != nil && ctx.Err() != nil { // the error would call the backup truncated
+		return fmt.Errorf("read the backup: %w", context.Cause(ctx))
+	}
+	return err
 }
 
 // Open reads the manifest of the point that the flags choose.
