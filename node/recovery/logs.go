@@ -29,7 +29,8 @@ type LogOptions struct {
 	// Only, unless it is empty, limits the restore to the logs that match these patterns. The node must be stopped, but may
 	// have a state, which stays as it is. No cluster is created, so the result has only NodeID and Logs.
 	Only []string
-	// SkipDamaged restores a log even if its restore point has lost some of its objects. Their events become an accepted gap.
+	// SkipDamaged restores a log even if its restore point has lost some of its objects. Their events become an accepted gap,
+	// or make the log short if they were its last.
 	SkipDamaged bool
 }
 

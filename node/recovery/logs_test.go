@@ -233,6 +233,35 @@ func TestSurvivingCopiesKeepTheirEvents(t *testing.T) {
 	}
 }
 
+// A cluster that was restored without a log has an empty copy with a later epoch, which would lead.
+func TestNewerCopyThatLacksSavedEventsIsReported(t *testing.T) {
+	pieces := ordersPieces()
+	for _, newer := range []logcopy.Piece{
+		{Batches: []logcopy.Batch{batchOf(9, 0)}},
+		{From: pieces[0].From, Batches: []logcopy.Batch{pieces[0].Batches[0], batchOf(9, 12, "a", "b", "c", "d")}},
+	} {
+		to := logTarget(t)
+		check(t, restoreFile(fileOf(t, 0, newer), to))
+		before := contentOf(t, to)
+		refuses(t, restoreFile(fileOf(t, 0, pieces...), to), fmt.Sprintf("without the backup's events from offset %d up to 15", max(newer.Batches[len(newer.Batches)-1].Offset, 10)))
+		hasLog(t, to, before)
+	}
+}
+
+func TestLogThatLosesItsLastObjectIsShort(t *testing.T) {
+	dir, to := t.TempDir(), logTarget(t)
+	writePoint(t, dir)
+	point := openPoint(t, dir)
+	point.Logs[0].Short = ""
+	check(t, os.Remove(filepath.Join(dir, "cluster", "data", point.Logs[0].Extents[2].Object)))
+	to.Logs.SkipDamaged = true
+	result, err := recovery.RestorePoint(t.Context(), point, to)
+	check(t, err)
+	if l := result.Logs[0]; l.End != 13 || l.Short == "" || l.Missing != 4+2 {
+		t.Errorf("the restore reports %+v", l)
+	}
+}
+
 func TestLogBeginsAgainIfTheRetentionHasOvertakenItsBackup(t *testing.T) {
 	to, later := logTarget(t), logcopy.Piece{From: logcopy.Position{Epoch: 3, Offset: 20}, Batches: []logcopy.Batch{batchOf(3, 20, "rice")}}
 	check(t, restoreFile(fileOf(t, 0, ordersPieces()[0], later), to))

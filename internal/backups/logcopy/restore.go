@@ -1,6 +1,7 @@
 package logcopy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ type Folder interface {
 // Copy is an open log. Its changes are durable when they return.
 type Copy interface {
 	End() Position
+	// EpochEnd returns the end of the last batch whose epoch is at most epoch, or the log's start if there is none.
+	EpochEnd(ctx context.Context, epoch uint64) (Position, error)
 	// Reset removes all batches, and lets the log start at a position.
 	Reset(ctx context.Context, start Position) error
 	// Append also accepts the gaps among the batches.
@@ -129,6 +132,13 @@ func (r *Restore) Write(ctx context.Context, l Log, pieces iter.Seq2[Piece, erro
 		err = fill(ctx, c, l.Start, pieces)
 	case c.End().Before(l.End):
 		err = extend(ctx, c, l.Start, pieces)
+	default:
+		err = checkContains(ctx, c, l)
+	}
+	if end := c.End(); end.Offset < l.End.Offset && end.Before(l.End) { // a gap needs a batch after it
+		result.End = end
+		result.Missing += l.End.Offset - end.Offset
+		result.Short = cmp.Or(l.Short, "its last objects are lost")
 	}
 	if err := errors.Join(err, c.Close()); err != nil {
 		return Result{}, fmt.Errorf("%v: %w", l.Key, err)
@@ -177,6 +187,17 @@ func extend(ctx context.Context, c Copy, start Position, pieces iter.Seq2[Piece,
 		if err := c.Append(ctx, rest.Batches); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// checkContains fails if a newer copy has gone on without some of the backup's events, as it does after an accepted
+// loss. That copy would lead, so the events would stay lost. Damage in the copy is left to its node.
+func checkContains(ctx context.Context, c Copy, l Log) error {
+	own, err := c.EpochEnd(ctx, l.End.Epoch)
+	if from := max(own.Offset, l.Start.Offset); err == nil && from < l.End.Offset {
+		return fmt.Errorf("this node has a newer copy, which has gone on without the backup's events from offset %d up to %d: to get those "+
+			"instead of the later ones, move the log's files away on all nodes; to keep the copy, leave the log out with --without-logs", from, l.End.Offset)
 	}
 	return nil
 }

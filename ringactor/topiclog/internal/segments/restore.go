@@ -113,6 +113,11 @@ type restoredLog struct{ log *log }
 
 func (r restoredLog) End() logcopy.Position { return logcopy.Position(r.log.tail.end) }
 
+func (r restoredLog) EpochEnd(ctx context.Context, epoch uint64) (logcopy.Position, error) {
+	end, err := r.log.EpochEnd(ctx, epoch)
+	return logcopy.Position(end), err
+}
+
 func (r restoredLog) Reset(ctx context.Context, start logcopy.Position) error {
 	return r.log.Reset(ctx, topic.Position(start))
 }
