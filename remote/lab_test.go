@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -180,6 +182,10 @@ func take(t testing.TB, from <-chan any) any {
 // inLab runs a test in virtual time and lets what it started come to its end.
 func inLab(t *testing.T, run func(t *testing.T, l *lab)) {
 	t.Helper()
+	// In Go 1.26 the race detector can crash if two threads fire timers of one bubble at once: https://go.dev/issue/78156.
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
 	synctest.Test(t, func(t *testing.T) {
 		// Timers keep virtual time running while a test waits for a message that never comes. The panic shows where it waits.
 		limit := time.AfterFunc(labLimit, func() { panic(fmt.Sprintf("%s has not ended after %v of virtual time", t.Name(), labLimit)) })
