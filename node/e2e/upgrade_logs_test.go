@@ -36,15 +36,17 @@ func upgradeLogsFrom(t *testing.T, last release) {
 	c.enableLogs()
 	c.start(c.members...)
 	settings := logSettings
+	refusal := "ask an upgraded node" // the first release with logs has no route for trims
 	if last.hasLogsVersion2() {
 		settings = compressedLogSettings // the smallest batches stay plain
+		refusal = "nothing was removed"
 	}
 	c.createLogs(len(c.members), settings)
 	load := c.startLogLoad()
 	load.goesOn()
 	c.programs = next
 	out, err := c.try(c.members[0], "topics", "trim", logTopic, "--all", "--dry-run") // an early release refuses it
-	if err != nil && !strings.Contains(string(out), "nothing was removed") {
+	if err != nil && !strings.Contains(string(out), refusal) {
 		t.Errorf("a dry run on the release ends with %v:\n%s", err, out)
 	}
 	for _, log := range load.logs {
