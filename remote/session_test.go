@@ -421,6 +421,30 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
+// A peer that returns may not know this node, and then only this node's messages can bring them together.
+func TestMessagesDialADeadPeerWheneverTheVerdictCame(t *testing.T) {
+	const interval = 100 * time.Millisecond
+	for verdictAfter := time.Duration(0); verdictAfter < 30*time.Second; verdictAfter += 700 * time.Millisecond {
+		w, a, b := pair(t)
+		sendFor := func(d time.Duration) {
+			for range d / interval {
+				a.Root.Send(b.at("x"), text("a vote"))
+				w.runFor(interval)
+			}
+		}
+		sendFor(time.Second)
+		b.crash()
+		sendFor(verdictAfter)
+		a.Root.Send(a.remote.manager, &actors.PeerLiveness{NodeID: 2, Address: "b:1", DeadGeneration: 1})
+		w.settle()
+		got := w.start("b:1", worldIdentity(2, 2)).collect("x")
+		sendFor(backoffLongest + quictransport.DialDeadline)
+		if len(got.Take()) == 0 {
+			t.Errorf("nothing arrives if the verdict came %v after the crash", verdictAfter)
+		}
+	}
+}
+
 // The membership notices a death long before the transport does. Requests to the dead process fail then.
 func TestVerdictEndsWhatWaits(t *testing.T) {
 	w, a, b := pair(t)

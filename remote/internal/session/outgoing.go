@@ -314,6 +314,7 @@ func (out *outgoingConn) logFailure(err error) {
 
 // stopDialing waits until a message is sent to the peer or another peer reconnects. The session ends after a day.
 func (out *outgoingConn) stopDialing() {
+	out.session.peer.InUse.Store(false) // only the message that sets it asks for a connection
 	out.setPhase(PhaseIdle)
 	out.startTimer(deadPeerKept)
 }
