@@ -95,6 +95,6 @@ func TestVerifySaysThatLogsAreMissing(t *testing.T) {
 	shop.DeployWithBackups(dir, topiclog.Topics("*", topiclog.Files("events")))
 	nextPoint(t, shop)
 	t.Chdir(dir)
-	expect("backup verify .", 0, "is intact", `"orders"`, "events of logs")
+	expect("backup verify .", 0, "is intact", `"orders"`, "only the logs of topics with log.backup=true")
 	expect("backup verify . -o json", 0, `"tracked_topics"`)
 }
