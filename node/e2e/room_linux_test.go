@@ -3,6 +3,8 @@
 package e2e
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 
@@ -53,6 +55,12 @@ func TestOperatorSeesThatMovesLackRoom(t *testing.T) {
 		o.mountDisk(logsOf(small), 20)
 		o.run(small)
 		o.wait(o.members[0], 5)
+		o.until("the small node has reported its room", patience, func(context.Context) error {
+			if plan := o.operate("partitions plan"); !strings.Contains(plan, "MISSING") {
+				return errors.New(plan)
+			}
+			return nil
+		})
 		o.awaitHealth()
 		o.operate("wait")
 		if plan := o.operate("partitions plan"); !strings.Contains(plan, "these moves wait") {
