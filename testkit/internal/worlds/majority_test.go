@@ -85,6 +85,8 @@ type changingGroup struct {
 	compacts  bool // it needs a snapshot when it returns
 	powerLoss bool // the survivors start again from what is on their disks
 
+	oneWay time.Duration // the least latency of the network, or 0 for the default
+
 	past  memberHistory
 	peers map[int][]string // of the nodes that have joined: the members at that time
 }
@@ -101,6 +103,7 @@ func newChangingGroup(bare bool, r *rand.Rand) *changingGroup {
 func (g *changingGroup) play(h memberHistory, end func()) error {
 	g.past, g.peers = newMemberHistory(), map[int][]string{}
 	s := testkit.Scenario{For: time.Millisecond, ActorsOnly: g.bare, Configure: g.configure}
+	s.Net.Latency.Min = g.oneWay
 	if g.bare {
 		s.OnReady = g.spawn
 	}
