@@ -50,7 +50,8 @@ func TestLogClientGoesOnWithANewNode(t *testing.T) {
 	}
 	for round := range 4 {
 		registry := prometheus.NewRegistry()
-		n, err := node.Start(ctx, system, f.config(0), node.WithMetrics(registry, registry), node.WithKinds(topiclog.Topics("*", topiclog.Files("events"))))
+		n, err := node.Start(ctx, system, f.config(0), node.WithMetrics(registry, registry), node.WithKinds(topiclog.Topics("*", topiclog.Files("events"))),
+			node.WithLimits(node.Limits{FormAloneAfter: time.Millisecond}))
 		must(err)
 		defer func() { _ = n.Shutdown(ctx) }()
 		must(topics.Ensure(ctx, "orders", topic.Config{Partitions: 1, ReplicationFactor: 1}))

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -69,6 +70,12 @@ func TestSwimnodeJoinsStartSwim(t *testing.T) {
 		n, err := swimnode.Start(ctx, system, alone)
 		stopAtEnd(t, n, err)
 		until(t, "it has joined", time.Minute, func() error { return seesAlive(other, 2) })
+		until(t, "it knows whom to tell that it leaves", time.Minute, func() error {
+			if all, err := n.Members(ctx); err != nil || len(all) < 2 {
+				return errors.Join(err, fmt.Errorf("it knows %v", all))
+			}
+			return nil
+		})
 		system.Root.Send(n.Swim(), &membership.UpdateTags{Tags: map[string]string{"roles": "broker"}})
 		all, err := n.Members(ctx)
 		if !slices.ContainsFunc(all, func(m *membership.Member) bool {
