@@ -16,6 +16,7 @@ import (
 
 // The simulations of package raftnode replace the code that opens the data directory, so this test uses real files.
 func TestRaftnodeRefusesAnOldDataDirectory(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	f, ctx, dirs := newFleet(t, 2), t.Context(), t.TempDir()
 	start := func(i int, dir string) (*raftnode.Node, error) {

@@ -61,6 +61,7 @@ func (m haltsAtZero) Apply(e consensus.Entry) (proto.Message, error) {
 }
 
 func TestStartRaftReportsAHalt(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	faults := make(chan error, 10)
 	nodes := startCounters(t, func(i int, cfg *node.RaftConfig) {
@@ -85,6 +86,7 @@ func TestStartRaftReportsAHalt(t *testing.T) {
 
 // Callers propose without a pause through a follower that shuts down.
 func TestShutdownOfStartRaftLeavesNoOutcomeUnknown(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	nodes := startCounters(t, func(int, *node.RaftConfig) {})
 	follower := nodes[0]

@@ -11,11 +11,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The partition comes back while its old worker is still leaving, and nothing changes in the metadata afterwards. So that
 // worker has to start its own successor.
 func TestPartitionReturnsDuringItsHandover(t *testing.T) {
+	await.Medium(t)
 	const slowCall = 3 * time.Second // less than a worker waits for a call before it hands over
 	var (
 		c       *cluster

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // atOnce allows for the pause between two attempts, and for the turns of the actors.
@@ -166,6 +167,7 @@ func TestOpenCallsEndWithTheirNode(t *testing.T) {
 
 // The node stops at many moments of a burst, so that batches are acknowledged, in flight, and still waiting.
 func TestProducersOutcomesAreTrueWhenItsNodeStops(t *testing.T) {
+	await.Medium(t)
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})
 		var from topiclog.Cursor

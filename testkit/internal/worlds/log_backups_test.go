@@ -23,6 +23,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/memory"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
@@ -55,6 +56,7 @@ type logBackups struct {
 // TestLogBackups writes restore points and files among elections, crashes, trims, a retention, accepted losses, gaps,
 // deleted topics, a failing bucket and a changing writer. It then destroys all disks, and restores one of the backups.
 func TestLogBackups(t *testing.T) {
+	await.Medium(t)
 	y := newTally("counter", "daily-sales", 2)
 	y.notedPartitions = 2
 	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return y.w.Node(int(h.Node)).AppDisk() })

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
@@ -34,6 +35,7 @@ func TestTopics(t *testing.T) {
 
 // TestTopicsWithRecords is TestTopics for events with keys, headers and times.
 func TestTopicsWithRecords(t *testing.T) {
+	await.Medium(t)
 	testkit.Run(t, endingAtRest(testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) {
 		(&topicWorld{hasRecords: true}).vary(r, s, true)
 	}}))
