@@ -288,9 +288,10 @@ func TestJournalAddsNoSyncs(t *testing.T) {
 		logs, callers, size int
 		atMost              float64 // syncs for a write
 	}{
-		"each log writes once in half a ring": {logs: 128, callers: 8, size: 6 << 10, atMost: 1},
-		"two callers":                         {logs: 128, callers: 2, size: 100, atMost: 1},
-		"small writes":                        {logs: 128, callers: 32, size: 100, atMost: 0.2},
+		"each log writes once in half a ring":        {logs: 128, callers: 8, size: 6 << 10, atMost: 1},
+		"each log writes three times in half a ring": {logs: 128, callers: 32, size: 1 << 10, atMost: 0.6},
+		"two callers":  {logs: 128, callers: 2, size: 100, atMost: 1},
+		"small writes": {logs: 128, callers: 32, size: 100, atMost: 0.2},
 	} {
 		host := topic.Host{Node: 1, DataDir: t.TempDir()}
 		synctest.Test(t, func(t *testing.T) {
