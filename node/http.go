@@ -64,14 +64,14 @@ func (r *root) startHTTPServers(actor.Context) error {
 	} else if cfg.Bind != config.AdminOff {
 		address, err := r.http.serve(cfg.Bind, r.adminTLS(cfg.Bind), server.Serve)
 		if err != nil {
-			return fmt.Errorf("admin API: %w", err)
+			return fmt.Errorf("admin API: %w: check the setting admin.bind_address", err)
 		}
 		r.publish(func(f *nodeState) { f.adminAddress = address })
 	}
 	if cfg.HealthBind != "" {
 		address, err := r.http.serve(cfg.HealthBind, nil, server.ServeHealth)
 		if err != nil {
-			return fmt.Errorf("health: %w", err)
+			return fmt.Errorf("health: %w: check the setting admin.health_address", err)
 		}
 		r.publish(func(f *nodeState) { f.healthAddress = address })
 	}

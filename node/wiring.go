@@ -2,7 +2,9 @@ package node
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -90,7 +92,11 @@ func (r *root) startRemote(actor.Context) (err error) {
 	}
 	r.refusals = r.group().WatchRefusals(n.fail)
 	router.Register(n.system.ActorSystem)
-	if r.remote, err = wiring.StartRemote(n.system, settings, WireTypes(), opts...); err != nil {
+	r.remote, err = wiring.StartRemote(n.system, settings, WireTypes(), opts...)
+	if socket, ok := errors.AsType[*net.OpError](err); ok && socket.Op == "listen" {
+		return fmt.Errorf("%w: check the settings bind_address and gossip.bind_port", err)
+	}
+	if err != nil {
 		return err
 	}
 	self := r.remote.Self()
