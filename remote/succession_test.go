@@ -1,10 +1,15 @@
 package remote
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
 
 func TestNewRemoteFollowsOneThatWasShutDown(t *testing.T) {
@@ -26,6 +31,36 @@ func TestNewRemoteFollowsOneThatWasShutDown(t *testing.T) {
 		a.remote = again
 		if resolvers := len(a.ProcessRegistry.RemoteHandlers); resolvers != 1 || a.Address() != address || GetRemote(a.ActorSystem) != again {
 			t.Fatalf("%d resolvers at %s, want that of the new remote at %s", resolvers, a.Address(), address)
+		}
+	}
+}
+
+// A process can start so quickly that a peer gets its Hello before it learns that the old process's connection has ended.
+func TestSuccessorIsAnsweredHoweverLateTheOldConnectionEnds(t *testing.T) {
+	goodbye := &transport.CloseError{Code: transport.CodeShutdown, Remote: true}
+	echoed := fmt.Sprintf("[%v]", text("x"))
+	for name, successor := range map[string]Identity{"the same node": worldIdentity(2, 2), "another node": worldIdentity(3, 1)} {
+		for late := time.Duration(0); late < 20*time.Millisecond; late += time.Millisecond {
+			w, a, b := pair(t)
+			a.collect("echo", func(ctx actor.Context) { ctx.Respond(ctx.Message()) })
+			ask := func(n *worldNode) string {
+				asker := n.collect("asker")
+				n.do(asker, func(ctx actor.Context) { ctx.Request(a.at("echo"), text("x")) })
+				w.runFor(time.Second)
+				return texts(asker.Take())
+			}
+			ask(b)
+
+			old := a.transport.conns[slices.IndexFunc(a.transport.conns, func(c *memConn) bool { return c.dialed })]
+			old.lingers = time.Hour
+			b.Root.RequestWithCustomSender(b.remote.manager, &Drain{Timeout: time.Second}, b.collect("drainer").pid)
+			w.runFor(100 * time.Millisecond)
+			old.ended = true
+			w.after(late, func() { a.transport.handler.Closed(old, goodbye) })
+			b.crash()
+			if got := ask(w.start("b:1", successor)); got != echoed {
+				t.Errorf("%s gets %s, want %s, if the old connection ends %v after its start", name, got, echoed, late)
+			}
 		}
 	}
 }

@@ -72,12 +72,18 @@ func (s *session) rejectReason(info *actors.PeerInfo) *transport.CloseError {
 	switch {
 	case s.drainer.active:
 		return &transport.CloseError{Code: transport.CodeShutdown, Reason: "the node is stopping"}
-	case s.connected != nil && !s.idle && s.connected.NodeID != info.NodeID && s.expectedNode() != info.NodeID:
+	case s.holdsAddress() && s.connected.NodeID != info.NodeID && s.expectedNode() != info.NodeID:
 		return &transport.CloseError{Code: transport.CodeAddress, Reason: info.String() + " claims the address " + info.Address + ", where " + s.connected.String() + " is connected"}
 	case s.hasNewerProcess(info):
 		return &transport.CloseError{Code: transport.CodeStale, Reason: "a newer generation of " + info.String() + " is connected"}
 	}
 	return nil
+}
+
+// holdsAddress reports whether a peer is connected that hasn't said that it stops. The end of its connection may be
+// noticed only after its successor has connected.
+func (s *session) holdsAddress() bool {
+	return s.connected != nil && !s.idle && s.outgoing[transport.KindMain].closing != closePeerLeaves
 }
 
 // hasNewerProcess reports whether a later process of the peer's node is connected. The generation of

@@ -130,6 +130,8 @@ func (m *mainConn) onClosed(ctx actor.Context, out *outgoingConn, was Phase, err
 	s.reportDisconnected(err)
 	s.peer.FailRequests()
 	switch {
+	case out.closing == closeReplaced:
+		m.dial()
 	case s.dead, out.closing == closePeerLeaves, isRefusal(err), hasExited(err):
 		out.onFailed(ctx, err)
 	default:

@@ -34,6 +34,7 @@ const (
 	closeRenew                  // a new connection follows at once
 	closeIdle                   // it is unused: the next message opens another one
 	closePeerLeaves             // the peer asked for it: the next attempt follows after a backoff
+	closeReplaced               // another process has the address now: a new connection follows at once, however this one ends
 )
 
 // outgoingConn is the connection of one kind that this node dials. There is one of each kind, and it may be closed.
@@ -200,7 +201,7 @@ func (out *outgoingConn) finish(code transport.Code, reason string) {
 // onGoAway handles the peer's request to close the connection, either for good or to renew it.
 func (out *outgoingConn) onGoAway(code transport.Code) {
 	switch {
-	case out.phase != PhaseUp:
+	case out.phase != PhaseUp, out.closing == closeReplaced:
 	case code == transport.CodeRenew:
 		out.renew()
 	default:

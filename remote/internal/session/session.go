@@ -268,9 +268,7 @@ func (s *session) updateInfo(info *actors.PeerInfo) {
 	s.peer.FailRequests()
 	for i := range s.outgoing {
 		if out := &s.outgoing[i]; out.phase == PhaseUp || out.phase == PhaseFinishing {
-			if out.phase == PhaseUp {
-				out.closing = closeRenew
-			}
+			out.closing = closeReplaced
 			out.conn.Close(transport.CodeSuperseded, "a newer process of your node is connected")
 		}
 	}
