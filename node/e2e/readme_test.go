@@ -56,10 +56,11 @@ go() {
 			await_lines "$TMPDIR/demo.log" '/leader 2/ { led = 1 } led && /leader [13] .* order/'
 			interrupt "$TMPDIR/demo.log"
 		fi
-		local data=$TMPDIR/${2##*/}
+		local data=$TMPDIR/${2##*/} place
+		case "$*" in *--ephemeral*) ;; *) place=$data ;; esac
 		command go run "$2" version # links it once for both commands
 		set -m # a process group of its own, as terminals make one
-		command go run "$2" dev "${@:4}" --data-dir "$data" > "$data.log" &
+		command go run "$2" dev "${@:4}" ${place:+--data-dir "$place"} > "$data.log" &
 		dev=$!
 		set +m
 		command go run "$2" wait --nodes 3 --timeout 5m
