@@ -78,7 +78,8 @@ var deferredRequest = openWork{
 	},
 	finish: asking("reply", "", 2),
 	outcome: func(ctx context.Context, c *appCluster, i item) (int64, error) {
-		if c.isTooOldToRepeat(i) { // the request would be deferred anew, but the counter shows its one reply
+		// Once its id has expired, a repeat counts as a new request. The counter still shows that the first was answered.
+		if c.isTooOldToRepeat(i) {
 			return counterOf("")(ctx, c, i)
 		}
 		return c.call(ctx, "defer", i.key, 1, 0)

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// StampsPerWriter exceeds the five appends that a producer keeps in flight, so a truncation of those leaves its last sequence.
+	// StampsPerWriter is how many stamps the table keeps for each writer. A producer has at most five appends in flight.
+	// If a truncation removes all five, an older stamp still tells the writer's last sequence.
 	StampsPerWriter = 8
 	// RemovedPerWriter is how many stamps of a writer's removed batches a log keeps outside of its table. It is part of the
 	// stored format: whoever finds fewer concludes that none were left out, so a higher value would let repeats be stored again.
