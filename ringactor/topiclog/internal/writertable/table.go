@@ -13,8 +13,9 @@ const (
 	// StampsPerWriter is how many stamps the table keeps for each writer. A producer has at most five appends in flight.
 	// If a truncation removes all five, an older stamp still tells the writer's last sequence.
 	StampsPerWriter = 8
-	// RemovedPerWriter is how many stamps of a writer's removed batches a log keeps outside of its table. It is part of the
-	// stored format: whoever finds fewer concludes that none were left out, so a higher value would let repeats be stored again.
+	// RemovedPerWriter is how many stamps of a writer's removed batches a log keeps outside of its table.
+	// It is part of the stored format, so never raise it. A log that finds fewer stamps than this assumes that it has them all.
+	// With a higher value it would assume that of older files too, and could store a repeat a second time.
 	RemovedPerWriter = 5
 	// idleWriters is how many writers of each sort stay although a search could no longer find them.
 	idleWriters = 4096
