@@ -52,6 +52,7 @@ RivvenSnapshotsFailing RivvenSplitStuck RivvenStateDiffers RivvenTopicActorFaili
 RivvenTopicCopyDamaged RivvenTopicDiskLow RivvenTopicEventsLost RivvenTopicExpiryWaits RivvenTopicOffline
 RivvenTopicReplicaBehind RivvenTopicRetentionOff RivvenTopicUndeclared RivvenTransactionInDoubt RivvenTransactionsTorn
 RivvenUniqueDuplicates RivvenUniqueMissing RivvenUniqueStale RivvenVersionsDiffer RivvenVotersMissing RivvenWipeOverdue
+RivvenBackupShort RivvenKafkaGroupStopped
 `
 
 // checkPaths checks that the paths which releases have given to their users still lead somewhere, and
