@@ -89,3 +89,28 @@ func TestRequestOfAnEarlierStart(t *testing.T) {
 		t.Fatalf("confirmed %v, want read 2", due)
 	}
 }
+
+func TestAnswerToAnyAttemptCounts(t *testing.T) {
+	const attempts = 100
+	for _, answered := range []int{0, 1, attempts - 1} {
+		var q Queue[string]
+		q.Reset(1)
+		q.Add("early", true, 2*attempts)
+		var contexts [][]byte
+		for now := range uint64(attempts) {
+			q.Expire(now)
+			if !q.CanRequest() {
+				t.Fatalf("the read isn't requested again at %d", now)
+			}
+			contexts = append(contexts, q.Request(now+1))
+		}
+		if len(q.requests) != 1 || q.CanRequest() {
+			t.Fatalf("%d requests are kept; another is due: %v", len(q.requests), q.CanRequest())
+		}
+		q.Add("late", true, 2*attempts)
+		q.Request(2 * attempts)
+		if due, _ := q.Confirm(contexts[answered], 1, 1); !slices.Equal(due, []string{"early"}) {
+			t.Errorf("the answer to attempt %d confirms %v, want the early read", answered, due)
+		}
+	}
+}
