@@ -38,6 +38,7 @@ func init() {
 	mailer{perEvent: 50 * ms, ignoresContext: true}.add("consumer-elections-ignored-context", threeElections)
 	mailer{perEvent: 1900 * ms, partitions: 6}.add("consumer-rolling-restart", rollingRestart)
 	mailer{perEvent: 50 * ms, partitions: 6, options: rarely}.add("consumer-rolling-restart-rare-commits", rollingRestart)
+	mailer{perEvent: 51 * ms}.add("consumer-restart-after-stall", restartAfterStall)
 	patient := []consumer.Option{consumer.Handover(15 * time.Second), consumer.PageBytes(1)}
 	mailer{perEvent: 14 * time.Second, partitions: 3, options: patient}.add("consumer-long-handovers", longHandovers)
 	mailer{perEvent: 50 * ms, mayRepeat: 40}.add("consumer-kill", killedConsumer)
@@ -220,6 +221,25 @@ func rollingRestart(m *mailer) {
 		m.awaitInSync("orders", time.Minute)
 	}
 	m.catchesUp(3 * time.Minute)
+}
+
+// restartAfterStall lets a call with a single event hang while a backlog builds up. That must not pass for a high fixed cost,
+// because the larger pages wouldn't fit into a handover.
+func restartAfterStall(m *mailer) {
+	backlogOf(100, 10*time.Second)(m)
+	usual := m.largestPage
+	m.isHeld = true
+	m.order(0, 1, 16)
+	m.sleep(20 * time.Second)
+	m.order(0, 600, 16)
+	m.isHeld = false
+	m.sleep(5 * time.Second)
+	n := m.leader("orders")
+	m.now(func() { n.Leave(30 * time.Second) })
+	m.await("the node stops", 8*time.Second, func() bool { return !n.Up() })
+	m.restart(n)
+	m.catchesUp(time.Minute)
+	m.check(m.largestPage == usual, "pages have grown from %d events to %d, and %d effects were repeated", usual, m.largestPage, m.repeats)
 }
 
 // longHandovers moves a partition and stops a node, each soon after a call has begun.
