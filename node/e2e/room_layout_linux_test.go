@@ -109,3 +109,36 @@ func TestUndrainRecoversOnNearlyFullDisks(t *testing.T) {
 		o.awaitAppends()
 	})
 }
+
+// Three disks are 72 % full, and three 67 %.
+func TestNewTopicUsesDisksOnBothSidesOfTheMark(t *testing.T) {
+	withFilledDisks(t, 6, 1, 12, 67, func(o *operatedLog) {
+		const room = layoutDiskMiB << 20 * 15 / 16
+		for _, m := range o.members[:3] {
+			free, _ := filesystem.FreeAt(logsOf(m))
+			o.leaveFree(logsOf(m), free-(room-room*67/72))
+		}
+		// Only the layout of a new topic shows that the reports of the disks have reached the controller.
+		var replicas [6]int
+		o.until("the fuller disks get fewer replicas", patience, func(ctx context.Context) error {
+			o.operate("topics create payments --partitions 24")
+			described, err := o.api.Topic(ctx, "payments")
+			o.must(err)
+			o.operate("topics delete payments")
+			clear(replicas[:])
+			for _, p := range described.Partitions {
+				for _, id := range p.Replicas {
+					replicas[id-1]++
+				}
+			}
+			if slices.Max(replicas[:3]) >= slices.Min(replicas[3:]) {
+				return fmt.Errorf("the nodes have %v", replicas)
+			}
+			return nil
+		})
+		t.Logf("the nodes have %v replicas", replicas)
+		if slices.Min(replicas[:]) < 9 {
+			t.Error("want at least 9 on each")
+		}
+	})
+}
