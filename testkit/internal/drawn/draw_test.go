@@ -22,12 +22,16 @@ func draw(seed uint64) Mix {
 	d := drawing{Rand: Random(seed, "mix"), Mix: Mix{Seed: seed}}
 	d.Topic = Topic{Partitions: oneOf(d.Rand, 1, 1, 2, 4, 6), Replicas: oneOf(d.Rand, 1, 2, 3, 3, 3, 3), IsSpread: d.chance(0.3)}
 	switch percent := d.IntN(100); {
-	case percent < 30:
+	case percent < 25:
 		d.steadyWriters()
+	case percent < 33:
+		d.periodicBursts()
 	case percent < 50:
 		d.unevenMachines()
-	case percent < 70:
+	case percent < 66:
 		d.burstAfterIdleness()
+	case percent < 73:
+		d.stalledConsumer()
 	case percent < 96:
 		d.slowConsumer()
 	default:
@@ -142,6 +146,55 @@ func (d *drawing) burstAfterIdleness() {
 	d.bystanders(at + timeout)
 }
 
+// periodicBursts sends bursts that the links can carry in time, as a batch job does. They usually follow a surge that the links can't carry.
+func (d *drawing) periodicBursts() {
+	rate := d.between(800e3, 2.5e6)
+	d.Topic.Replicas = Nodes
+	d.Topic.IsSpread = false // so that the links of one leader carry everything
+	d.Links = Links{RoundTrip: oneOf(d.Rand, 2*ms, 20*ms, 20*ms, 40*ms, 80*ms), Rate: int(rate)}
+	d.machines(0)
+
+	node := oneOf(d.Rand, 1, d.node())
+	timeout := oneOf(d.Rand, second, 2*second, 2*second, 3*second)
+	calls := int(d.between(20, 80))
+	size := int(rate*timeout.Seconds()*d.between(0.35, 0.6)) / calls
+	surge := d.duration(2*timeout, 3*timeout)
+	load := oneOf(d.Rand, 0.5, 1.5, 2, 2)
+	d.Appenders = &Writer{Node: node, Until: surge, Calls: int(load*rate*surge.Seconds()) / size, Events: 1, Size: size, Timeout: timeout}
+
+	const repeats = 5
+	at := surge + timeout
+	period := d.duration(timeout, timeout*5/2)
+	d.Burst = &Writer{Node: node, From: at, Until: at + ms, Repeats: repeats, Period: period, Calls: calls, Events: 1, Size: size, Timeout: timeout}
+	d.Lasts = at + repeats*period + timeout + second
+	if d.chance(0.5) {
+		d.quiet(0, at+repeats*period)
+	}
+}
+
+// stalledConsumer easily keeps up until one call hangs. A backlog builds up meanwhile, and a deployment often comes before it is gone.
+func (d *drawing) stalledConsumer() {
+	d.Topic = Topic{Partitions: oneOf(d.Rand, 1, 1, 2), Replicas: Nodes}
+	d.Links = Links{RoundTrip: oneOf(d.Rand, ms/2, 2*ms, 20*ms), Rate: 12e6}
+	d.machines(0)
+	c := &Consumer{
+		PerCall: oneOf(d.Rand, 0, 0, 20*ms, 200*ms), PerEvent: d.duration(20*ms, 100*ms), Variation: oneOf(d.Rand, Constant, Constant, Fivefold, Outliers),
+		Timeout: time.Minute, PageBytes: 1 << 20, StallAt: d.duration(5*second, 10*second), StallFor: d.duration(5*second, 30*second),
+	}
+	d.Consumer = c
+
+	node := oneOf(d.Rand, 2, 3)
+	resumesAt := c.StallAt + c.StallFor
+	backlog := d.duration(15*second, 30*second)
+	until := resumesAt + backlog
+	d.Lasts = until + 20*second
+	d.Appenders = &Writer{Node: node, Until: until, Calls: int(until.Seconds() * d.between(1, 3)), Events: 1, Size: 50, Timeout: 30 * second}
+	d.Burst = &Writer{Node: node, From: resumesAt - second, Until: resumesAt, Calls: d.Topic.Partitions, Events: int(backlog / c.PerEvent), Size: 50, Timeout: 30 * second}
+	if d.chance(0.8) {
+		d.restart(1, resumesAt+d.duration(2*second, 10*second))
+	}
+}
+
 // slowConsumer has small events and a long life, because its function is the bottleneck.
 func (d *drawing) slowConsumer() {
 	until := d.duration(40*second, 60*second)
@@ -175,6 +228,13 @@ func (d *drawing) slowConsumer() {
 	}
 	if d.chance(0.2) {
 		d.retention(perSecond*float64(size), d.duration(15*second, 40*second))
+	}
+	if d.chance(0.25) {
+		c.StallAt = d.duration(second, until/2)
+		c.StallFor = d.duration(2*second, 20*second)
+	}
+	if d.chance(0.4) {
+		d.restart(oneOf(d.Rand, 1, d.node()), d.duration(10*second, until-10*second))
 	}
 }
 
@@ -242,6 +302,10 @@ func (d *drawing) quiet(from, until time.Duration) {
 func (d *drawing) hiccup(at time.Duration) {
 	trouble := oneOf(d.Rand, NarrowLinks, LongLinks, HeldLinks, StalledDisk, Paused, Election, Restart)
 	d.Hiccups = append(d.Hiccups, Hiccup{Trouble: trouble, Node: d.node(), At: at, For: d.duration(200*ms, 1500*ms)})
+}
+
+func (d *drawing) restart(node int, at time.Duration) {
+	d.Hiccups = append(d.Hiccups, Hiccup{Trouble: Restart, Node: node, At: at, For: d.duration(500*ms, 5*second)})
 }
 
 // retention keeps about what is written in some time.

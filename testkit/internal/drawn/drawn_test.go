@@ -23,7 +23,7 @@ var (
 type release struct{ name, commit string }
 
 // releases are those to compare with, the oldest first.
-var releases = []release{{"0.8", "6618878"}, {"0.9", "03f3ce3"}}
+var releases = []release{{"0.9", "03f3ce3"}, {"0.10", "7ff82bd"}}
 
 // TestDrawnWorkloads fails for each mix in which a sort of caller fares clearly worse than on one of the releases.
 func TestDrawnWorkloads(t *testing.T) {
@@ -107,7 +107,7 @@ func table(versions []version, results []Result) string {
 			lines = append(lines, fmt.Sprintf("%s has failed: %s", versions[i].name, result.Failure))
 		}
 		for sort, f := range result.Figures {
-			lines = append(lines, fmt.Sprintf("%-11s %-3s %6d of %6d served, median %8v, slow %8v, %d busy, %d repeated",
+			lines = append(lines, fmt.Sprintf("%-11s %-4s %6d of %6d served, median %8v, slow %8v, %d busy, %d repeated",
 				sort, versions[i].name, f.Served, f.Offered, f.Median.Round(precision), f.Slow.Round(precision), f.Busy, f.Repeated))
 		}
 	}

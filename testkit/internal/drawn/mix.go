@@ -104,6 +104,9 @@ type Writer struct {
 	From, Until time.Duration
 	// Each of the Calls has so many Events of that Size.
 	Calls, Events, Size int
+	// The writer makes all its calls again so many times, each time one Period later.
+	Repeats int
+	Period  time.Duration
 	// A producer has neither a Timeout nor a MaxOpen. Other writers leave out a call while MaxOpen are open, unless it is 0.
 	Timeout time.Duration
 	MaxOpen int
@@ -132,6 +135,8 @@ type Consumer struct {
 	Variation         Variation
 	Timeout           time.Duration
 	PageBytes         int
+	// The first call that begins at StallAt or later hangs for StallFor.
+	StallAt, StallFor time.Duration
 }
 
 // Sort names those whose figures are counted together.

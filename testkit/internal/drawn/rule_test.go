@@ -19,25 +19,23 @@ func howWorse(mix Mix, sort Sort, now, before Figures, release string) string {
 	few := max(before.Offered/20, 1)
 	// Readers and consumers are offered less if the writers have fared worse, which isn't their loss.
 	missing := min(before.Served, int(before.share()*float64(now.Offered))) - now.Served
-	behind := firstPagesWait(mix, sort, release)
-	missing -= int(float64(before.Served) * float64(behind) / float64(mix.Lasts+1))
 	var own time.Duration
 	if sort == OfConsumer { // it only seems quicker than its function if acknowledgements are late
 		own = mix.Consumer.PerCall
 	}
-	limit := func(d time.Duration) time.Duration { return 2*max(d, own) + 10*ms + behind }
+	limit := func(d time.Duration) time.Duration { return 2*max(d, own) + 10*ms }
 	switch {
 	case now.Repeated > 2*before.Repeated+few:
 		return fmt.Sprintf("%d repeats instead of %d", now.Repeated, before.Repeated)
-	case (needsAPrediction(mix, sort, before) || hasNoRoundTripsToSpare(mix, sort, before, release)) && missing <= before.Served/2:
+	case release == "0.9" && needsAPrediction(mix, sort, before) && missing <= before.Served/2:
 		return ""
 	case missing > few && (missing > before.Served/5 || before.Served == before.Offered):
 		return fmt.Sprintf("%d of %d served instead of %d of %d", now.Served, now.Offered, before.Served, before.Offered)
 	case now.Served > before.Served*11/10: // the times are those of other calls
 		return ""
-	case now.Median > limit(before.Median)+batchWait(mix, sort):
+	case now.Median > limit(before.Median):
 		return fmt.Sprintf("a median of %v instead of %v", now.Median.Round(ms), before.Median.Round(ms))
-	case now.Slow > limit(before.Slow)+batchWait(mix, sort)+handoverWait(mix, sort):
+	case now.Slow > limit(before.Slow):
 		return fmt.Sprintf("a 90th percentile of %v instead of %v", now.Slow.Round(ms), before.Slow.Round(ms))
 	}
 	return ""
@@ -63,14 +61,6 @@ func withHeadStart(sort Sort, now, before Result) Figures {
 
 // Each allowance below is the price of a promise, and a note on upgrading names it.
 
-// batchWait allows for a producer's small batches, which wait for the earlier ones: to the leader and on to the followers.
-func batchWait(mix Mix, sort Sort) time.Duration {
-	if sort != OfProducer || mix.Producer.Events*mix.Producer.Size >= 64<<10 {
-		return 0
-	}
-	return 2 * (mix.Links.RoundTrip + mix.Links.Detour)
-}
-
 // needsAPrediction allows for refusing only after a wait. If a few appends on an overloaded link take up most of their
 // timeout, even one that hasn't waited may be late. 0.9 refused those by an estimate, which also refused bursts on idle links.
 func needsAPrediction(mix Mix, sort Sort, before Figures) bool {
@@ -80,50 +70,6 @@ func needsAPrediction(mix Mix, sort Sort, before Figures) bool {
 	const few = 4
 	took := mix.Links.RoundTrip + time.Duration(few*mix.Appenders.Events*mix.Appenders.Size)*second/time.Duration(mix.Links.Rate)
 	return took > mix.Appenders.Timeout*3/4
-}
-
-// hasNoRoundTripsToSpare allows for the window with which topics share a link, and which 0.8 lacks. It needs round trips to
-// open for a burst, or to tell a longer path from a queue. So calls that came that close to their timeouts may now miss them.
-func hasNoRoundTripsToSpare(mix Mix, sort Sort, before Figures, release string) bool {
-	writer := map[Sort]*Writer{OfAppenders: mix.Appenders, OfBurst: mix.Burst}[sort]
-	if writer == nil || release != "0.8" {
-		return false
-	}
-	roundTrip := mix.Links.RoundTrip + mix.Links.Detour
-	if slices.ContainsFunc(mix.Hiccups, func(h Hiccup) bool { return h.Trouble == LongLinks }) {
-		roundTrip += 300 * ms // as the driver lengthens them
-	}
-	return before.Slow+2*roundTrip > writer.Timeout
-}
-
-// handoverWait allows for a handover, which waits up to four seconds for the running call.
-func handoverWait(mix Mix, sort Sort) time.Duration {
-	if sort != OfConsumer || !slices.ContainsFunc(mix.Hiccups, isMove) {
-		return 0
-	}
-	return min(4*second, 5*(mix.Consumer.PerCall+100*mix.Consumer.PerEvent))
-}
-
-func isMove(h Hiccup) bool { return h.Trouble == Election || h.Trouble == Restart }
-
-// firstPagesWait allows for pages that begin with one event, so that a slow function never times out. Only 0.8 lacks that
-// promise. It returns how far a function with a fixed cost may fall behind: six calls for the start and for each move, and
-// the part of a slow spell that these calls may lose.
-func firstPagesWait(mix Mix, sort Sort, release string) time.Duration {
-	if sort != OfConsumer || release != "0.8" {
-		return 0
-	}
-	ramp := 6 * mix.Consumer.PerCall
-	wait := ramp
-	for _, h := range mix.Hiccups {
-		if isMove(h) {
-			wait += ramp
-		}
-	}
-	if mix.Consumer.Variation == SlowSpell {
-		wait += min(4*ramp, mix.Lasts/6)
-	}
-	return wait
 }
 
 // isRightlyLeftBehind allows for a follower that leaves its in-sync set because it is much slower than the others. It
@@ -137,11 +83,8 @@ func isRightlyLeftBehind(sort Sort, now, before Result) bool {
 func TestWhatIsClearlyWorse(t *testing.T) {
 	all := Figures{Offered: 100, Served: 100, Median: 100 * ms, Slow: 200 * ms}
 	half := Figures{Offered: 100, Served: 50, Median: 100 * ms, Slow: 200 * ms}
-	plain := Mix{Lasts: time.Minute, Links: Links{RoundTrip: 80 * ms}, Producer: &Writer{Events: 1, Size: 64 << 10}, Consumer: &Consumer{PerCall: 100 * ms}}
-	smallBatches, handover := plain, plain
-	smallBatches.Producer = &Writer{Events: 1, Size: 100}
-	handover.Hiccups = []Hiccup{{Trouble: Election}}
-	upload := Mix{Lasts: time.Minute, Consumer: &Consumer{PerCall: second}}
+	plain := Mix{Consumer: &Consumer{PerCall: 100 * ms}}
+	upload := Mix{Consumer: &Consumer{PerCall: second}}
 	for _, c := range []struct {
 		name        string
 		mix         Mix
@@ -161,20 +104,12 @@ func TestWhatIsClearlyWorse(t *testing.T) {
 		{"a longer tail", plain, OfQuiet, Figures{Offered: 100, Served: 100, Slow: 411 * ms}, all, true},
 		{"slower, but more", plain, OfAppenders, Figures{Offered: 100, Served: 60, Median: second}, half, false},
 		{"repeats", plain, OfConsumer, Figures{Offered: 100, Served: 100, Repeated: 6}, all, true},
-		{"small batches wait", smallBatches, OfProducer, Figures{Offered: 100, Served: 100, Median: 300 * ms}, all, false},
-		{"large batches don't", plain, OfProducer, Figures{Offered: 100, Served: 100, Median: 300 * ms}, all, true},
-		{"a handover waits", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 2100 * ms}, all, false},
-		{"but only for the call", handover, OfConsumer, Figures{Offered: 100, Served: 100, Slow: 2200 * ms}, all, true},
-		{"the first pages are small", upload, OfConsumer, Figures{Offered: 100, Served: 86, Median: 8 * second, Slow: 8 * second}, all, false},
-		{"but cost no more time", upload, OfConsumer, Figures{Offered: 100, Served: 100, Median: 9 * second}, all, true},
-		{"and no more events", upload, OfConsumer, Figures{Offered: 100, Served: 84}, all, true},
+		{"twice a consumer's own time", upload, OfConsumer, Figures{Offered: 100, Served: 100, Median: 2 * second}, all, false},
+		{"more than that", upload, OfConsumer, Figures{Offered: 100, Served: 100, Median: 3 * second}, all, true},
 	} {
-		if how := howWorse(c.mix, c.sort, c.now, c.before, "0.8"); (how != "") != c.isWorse {
+		if how := howWorse(c.mix, c.sort, c.now, c.before, "0.9"); (how != "") != c.isWorse {
 			t.Errorf("%s: got %q, want worse to be %t", c.name, how, c.isWorse)
 		}
-	}
-	if howWorse(upload, OfConsumer, Figures{Offered: 100, Served: 100, Median: 3 * second}, all, "0.9") == "" {
-		t.Error("small first pages excuse a delay against a release that has them too")
 	}
 }
 
@@ -187,22 +122,11 @@ func TestOnlyTightTimeoutsOnFullLinksNeedAPrediction(t *testing.T) {
 	if howWorse(mix, OfAppenders, Figures{Offered: 100, Served: 19}, refusing, "0.9") == "" {
 		t.Error("less than half passes")
 	}
+	if howWorse(mix, OfAppenders, half, refusing, "0.10") == "" {
+		t.Error("half as many pass against a release that predicts nothing either")
+	}
 	mix.Appenders.Timeout = 2 * second
 	if howWorse(mix, OfAppenders, half, refusing, "0.9") == "" {
 		t.Error("half as many pass although the timeout leaves time to wait")
-	}
-}
-
-func TestOnlyCallsNearTheirTimeoutsPayForTheWindow(t *testing.T) {
-	mix := Mix{Links: Links{RoundTrip: 150 * ms}, Burst: &Writer{Timeout: 2 * second}}
-	fewer := Figures{Offered: 100, Served: 70}
-	for _, c := range []struct {
-		slow    time.Duration
-		release string
-		isWorse bool
-	}{{1800 * ms, "0.8", false}, {1600 * ms, "0.8", true}, {1800 * ms, "0.9", true}} {
-		if how := howWorse(mix, OfBurst, fewer, Figures{Offered: 100, Served: 100, Slow: c.slow}, c.release); (how != "") != c.isWorse {
-			t.Errorf("against %v on %s: got %q, want worse to be %t", c.slow, c.release, how, c.isWorse)
-		}
 	}
 }

@@ -72,9 +72,10 @@ func (r *run) startCallers() {
 // schedule calls write for each call of a writer, whether or not the earlier ones have returned.
 func (r *run) schedule(sort drawn.Sort, w drawn.Writer, partitions int, write func(p uint32, events [][]byte)) {
 	random := r.random(string(sort))
-	times := make([]time.Duration, w.Calls)
+	times := make([]time.Duration, w.Calls*(1+w.Repeats))
 	for i := range times {
-		times[i] = w.From + time.Duration(random.Int64N(int64(w.Until-w.From)))
+		from := w.From + time.Duration(i/w.Calls)*w.Period
+		times[i] = from + time.Duration(random.Int64N(int64(w.Until-w.From)))
 	}
 	slices.Sort(times)
 	for i, t := range times {
@@ -155,9 +156,14 @@ func (r *run) read(ctx context.Context, c *client, p uint32) {
 
 func (r *run) consumer(c drawn.Consumer) ringactor.Kind {
 	t, slowdown := r.tally(drawn.OfConsumer), r.slowdown(c.Variation)
+	stall := c.StallFor
 	handle := func(ctx context.Context, _ ringactor.Node, page topiclog.Page) error {
 		factor := slowdown()
 		perCall, perEvent := scaled(c.PerCall, factor), scaled(c.PerEvent, factor)
+		if r.Now() >= r.began+c.StallAt {
+			perCall += stall
+			stall = 0
+		}
 		// Sleeping for each event would be costly, so a sleep covers as many as take about 200 ms.
 		step := int(200*time.Millisecond/max(perEvent, time.Microsecond)) + 1
 		for events := range slices.Chunk(page.Events, step) {
