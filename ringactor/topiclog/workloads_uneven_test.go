@@ -20,8 +20,10 @@ func init() {
 	const ms, s = time.Millisecond, time.Second
 	add("burst-after-hiccup-at-leader", fullLink{mbit: 100, roundTrip: 80 * ms}, func(l *fullLink) { l.burstAfterHiccup(l.Node(1)) })
 	add("burst-after-hiccup-at-client", fullLink{mbit: 100, roundTrip: 80 * ms}, func(l *fullLink) { l.burstAfterHiccup(l.Node(2)) })
-	add("bursts-after-surge-at-leader", fullLink{mbit: 20, roundTrip: 20 * ms}, func(l *fullLink) { l.burstsAfterSurge(l.Node(1)) })
-	add("bursts-after-surge-at-client", fullLink{mbit: 20, roundTrip: 20 * ms}, func(l *fullLink) { l.burstsAfterSurge(l.Node(2)) })
+	add("bursts-after-surge-at-leader", fullLink{mbit: 20, roundTrip: 20 * ms}, func(l *fullLink) { l.burstsAfterSurge(l.Node(1), s, 60, 40_000) })
+	add("bursts-after-surge-at-client", fullLink{mbit: 20, roundTrip: 20 * ms}, func(l *fullLink) { l.burstsAfterSurge(l.Node(2), s, 60, 40_000) })
+	// Here even the first append of a burst needs more than a quarter of its time.
+	add("bursts-after-surge-large-appends", fullLink{mbit: 8, roundTrip: 20 * ms}, func(l *fullLink) { l.burstsAfterSurge(l.Node(2), 2*s, 4, 260_000) })
 	add("far-follower-on-busy-machine", fullLink{mbit: 1000, roundTrip: ms, lasts: 15 * s}, (*fullLink).busyMachine)
 	add("throttled-processors", fullLink{mbit: 10_000, roundTrip: ms, lasts: 8 * s}, (*fullLink).throttledProcessors)
 	add("one-slow-disk", fullLink{mbit: 1000, roundTrip: ms, lasts: 12 * s}, (*fullLink).oneSlowDisk)
@@ -105,17 +107,17 @@ func (l *fullLink) burstAfterHiccup(n *testkit.Node) {
 	l.offerWithoutFailure(offer{from: n, partitions: 1, size: 1e6, count: 8, timeout: 2 * time.Second})
 }
 
-// burstsAfterSurge offers twice what the link carries for four seconds. After that, a burst fills the link for one second in
+// burstsAfterSurge offers twice what the link carries for four seconds. After a rest, a burst fills the link for one second in
 // every three. If its appends were still refused as early as in the surge, those refusals would keep the overload alive.
-func (l *fullLink) burstsAfterSurge(n *testkit.Node) {
-	const size, surge, period, timeout = 40_000, 4 * time.Second, 3 * time.Second, 2 * time.Second
+func (l *fullLink) burstsAfterSurge(n *testkit.Node, rest time.Duration, count, size int) {
+	const surge, period, timeout = 4 * time.Second, 3 * time.Second, 2 * time.Second
 	l.createOnFirst("imports", 1, 3)
 	t := l.offer(l.callers("surge"), offer{from: n, partitions: 1, size: size, count: 2 * l.carries(surge) / size, during: surge, timeout: timeout})
 	l.check(t.busy > 0, "the surge was no overload: its appends have ended as %+v", t)
-	l.sleep(time.Second)
+	l.sleep(rest)
 	for range 6 {
 		next := l.Now() + period
-		l.offerWithoutFailure(offer{from: n, partitions: 1, size: size, count: 60, timeout: timeout})
+		l.offerWithoutFailure(offer{from: n, partitions: 1, size: size, count: count, timeout: timeout})
 		l.sleep(next - l.Now())
 	}
 }

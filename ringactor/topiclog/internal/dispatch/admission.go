@@ -57,7 +57,7 @@ func (q *queue) enter(ctx actor.Context, r Route, now time.Duration) (room int) 
 		q.refuseLate(ctx, now)
 	}
 	if room > 0 {
-		q.patience.Moved()
+		q.patience.Moved(now)
 	}
 	return room
 }

@@ -55,7 +55,7 @@ func (a *admission) enter(ctx actor.Context) (room int) {
 		return 0
 	}
 	a.refuseLate(ctx, min(room, orderBytes), now)
-	a.patience.Moved()
+	a.patience.Moved(now)
 	return room
 }
 

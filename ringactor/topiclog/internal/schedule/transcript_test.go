@@ -139,7 +139,7 @@ func (s *story) do(words []string) {
 	case "wait": // TIME
 		s.now += ms(1)
 	case "move":
-		s.patience.Moved()
+		s.patience.Moved(s.now)
 	case "end": // WAITED TOOK
 		s.patience.Ended(s.now-ms(2)-ms(1), s.now-ms(2), s.now)
 	case "judge": // WAITED TIMEOUT
