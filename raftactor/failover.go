@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3"
@@ -30,23 +31,25 @@ type failover struct {
 	quiescence *quiescence
 	clock      *raftClock
 
-	asking  bool            // the leader was asked whether it still leads
-	exited  uint64          // the leader whose process has exited, as the remote says; raft.None: no report
-	checkAt uint64          // in ticks: the earliest time at which a late leader is asked
-	preVote *raftpb.Message // the last request for a pre-vote that RawNode ignored, because it follows a leader
-	turns   elections.Turns
+	askAt     time.Duration   // until then, the last question to the leader is not repeated
+	contested uint64          // the last term in which a voter has refused this replica its vote
+	exited    uint64          // the leader whose process has exited, as the remote says; raft.None: no report
+	checkAt   uint64          // in ticks: the earliest time at which a late leader is asked
+	preVote   *raftpb.Message // the last request for a pre-vote that RawNode ignored, because it follows a leader
+	turns     elections.Turns
 }
 
 // leaderChecked is the answer of a leader to the question whether it still leads. Local message to the group itself.
 type leaderChecked struct {
 	instance, term, leader uint64
+	askAt                  time.Duration // identifies the question
 	leads                  bool
 	unreachable            bool // the question could not be delivered
 	removed                bool // the leader's configuration lacks this replica
 }
 
 func (f *failover) reset() {
-	f.asking, f.exited, f.checkAt, f.preVote, f.turns = false, raft.None, 0, nil, elections.Turns{}
+	*f = failover{groupState: f.groupState, network: f.network, quiescence: f.quiescence, clock: f.clock}
 }
 
 // follows returns the leader that this replica follows, or raft.None.
@@ -65,19 +68,20 @@ func (f *failover) peerExited(ctx actor.Context, replica uint64) {
 	}
 }
 
-// checkLeader asks the leader whether it still leads. Only one question is in progress.
+// checkLeader asks the leader whether it still leads. It may ask again soon, because the leader may exit after a question has
+// reached it. But each question waits for an election timeout, since the leader may be far away.
 func (f *failover) checkLeader(ctx actor.Context) {
 	leader := f.follows()
-	if f.asking || leader == raft.None {
+	if f.env.Boot() < f.askAt || leader == raft.None {
 		return
 	}
 	pid := f.pid(leader, actors.RaftName(f.cfg.Group))
 	if pid == nil {
 		return
 	}
-	f.asking = true
-	checked := &leaderChecked{instance: f.instance, term: f.view.Term, leader: leader}
-	actors.AskClass(actors.Control, ctx, pid, &consensus.GetStatus{}, lateHeartbeats*f.cfg.HeartbeatInterval, func(res any, err error) {
+	f.askAt = f.env.Boot() + lateHeartbeats*f.cfg.HeartbeatInterval
+	checked := &leaderChecked{instance: f.instance, term: f.view.Term, leader: leader, askAt: f.askAt}
+	actors.AskClass(actors.Control, ctx, pid, &consensus.GetStatus{}, f.cfg.ElectionTimeoutMin, func(res any, err error) {
 		status, answered := res.(*consensus.Status)
 		checked.leads = answered && status.GetRole() == consensus.RoleLeader
 		checked.removed = checked.leads && !slices.ContainsFunc(slices.Concat(status.GetVoters(), status.GetLearners()), func(p *consensus.Peer) bool {
@@ -93,7 +97,11 @@ func (f *failover) leaderChecked(ctx actor.Context, m *leaderChecked) {
 	if m.instance != f.instance || f.phase != running {
 		return
 	}
-	f.asking = false
+	if m.askAt == f.askAt {
+		f.askAt = 0
+	} else if m.term != f.view.Term {
+		return // what this replica has heard since is about another leader
+	}
 	switch {
 	case m.removed && m.leader == f.follows():
 		// Its leader sends it nothing, and a learner has no election timeout: without this it would follow the leader for ever.
@@ -181,6 +189,10 @@ func (f *failover) planCampaign(exited uint64) {
 func (f *failover) campaignInTurn(ctx actor.Context) {
 	st := f.node.BasicStatus()
 	if !f.turns.Due(f.ticks, st.GetTerm(), st.Lead != raft.None) || !f.canCampaign() {
+		return
+	}
+	// Another campaign would discard the votes that are on their way. It helps only if the votes may be split.
+	if st.RaftState == raft.StateCandidate && f.contested != st.GetTerm() {
 		return
 	}
 	if err := f.node.Campaign(); err != nil {

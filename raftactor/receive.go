@@ -147,6 +147,11 @@ func (g *group) stepFromPeer(ctx actor.Context, m *raftpb.Message) {
 		if m.GetReject() || !g.failover.turns.Withdrawn(g.ticks) {
 			g.step(m)
 		}
+	case raftpb.MsgVoteResp:
+		if m.GetReject() {
+			g.failover.contested = max(g.failover.contested, m.GetTerm())
+		}
+		g.step(m)
 	case raftpb.MsgAppResp:
 		if m.GetTerm() == g.view.Term {
 			g.appends.Answered(m)

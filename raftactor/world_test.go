@@ -32,8 +32,9 @@ type world struct {
 	classes   map[string]time.Duration                 // when the last message arrives, by sender, receiver and class
 	filter    func(from, to int, m proto.Message) bool // false: lost
 	delay     func(from, to int, m proto.Message) time.Duration
-	refuse    bool // machines run on when a process has exited, and refuse its messages
-	oversized int  // messages that no frame of the remote holds, lost
+	distance  time.Duration // added to each way; unlike delay, it holds up no later message
+	refuse    bool          // machines run on when a process has exited, and refuse its messages
+	oversized int           // messages that no frame of the remote holds, lost
 	log       *zap.Logger
 
 	entries map[uint64]string // what was applied at an index, on whichever node came first
@@ -304,7 +305,7 @@ func (l *link) SendClass(class actors.Class, pid *actor.PID, e *actor.MessageEnv
 		return
 	}
 	path := fmt.Sprint(from.id, to.id, class)
-	w.classes[path] = max(w.classes[path], w.Now()+netLatency+time.Duration(w.rng.Int64N(int64(netLatency))))
+	w.classes[path] = max(w.classes[path], w.Now()+w.distance+netLatency+time.Duration(w.rng.Int64N(int64(netLatency))))
 	if w.delay != nil {
 		w.classes[path] += w.delay(from.id, to.id, m)
 	}
