@@ -14,8 +14,8 @@ type mainConn struct {
 	session        *session
 	wasConnected   bool
 	unusedFailures int // failed attempts in a row during which nothing was sent to the peer
-	// retried is set when an attempt is replaced because another peer connected. That happens once, or frequent connections to others would
-	// keep a slow attempt from succeeding.
+	// retried is set when an attempt is repeated because another peer connected. That happens once, or frequent connections to others would
+	// keep a hopeless attempt from failing.
 	retried bool
 }
 
@@ -32,8 +32,8 @@ func (m *mainConn) dialNow() {
 	}
 }
 
-// redial is called when the peer seems to be reachable, for example after an incoming connection. An attempt that is under way is replaced once it is older
-// than redialAfter, because QUIC repeats its packets at growing intervals. If it succeeds after all, its connection is closed.
+// redial is called when the peer seems to be reachable, for example after an incoming connection. An attempt that is under way is repeated once it is older
+// than redialAfter, because QUIC repeats its packets at growing intervals. On a long link the earlier attempt still succeeds first, and is used.
 func (m *mainConn) redial() {
 	if out := &m.session.outgoing[transport.KindMain]; out.phase == PhaseDialing {
 		out.startTimer(max(redialAfter-(m.session.core.Env.Boot()-out.dialedAt), 0))
@@ -42,11 +42,12 @@ func (m *mainConn) redial() {
 	m.dialNow()
 }
 
-// replaceDial is called by the timer that redial has set.
-func (m *mainConn) replaceDial() {
-	retried := m.retried
+// dialAgain is called by the timer that redial has set. It leaves the earlier attempts under way.
+func (m *mainConn) dialAgain() {
+	out := &m.session.outgoing[transport.KindMain]
+	retried, first := m.retried, out.firstDialID
 	m.dial()
-	m.retried = retried
+	m.retried, out.firstDialID = retried, first
 }
 
 // onRetryNow tries again at once, because another peer has connected: the network may be back.

@@ -43,6 +43,7 @@ type outgoingConn struct {
 	kind         transport.Kind
 	phase        Phase
 	dialID       uint64
+	firstDialID  uint64        // of the attempts that are under way; the first to succeed is used
 	dialedAt     time.Duration // on the boot clock
 	address      string        // the dialed one
 	conn         transport.Conn
@@ -96,7 +97,7 @@ func (s *session) onTimer(msg *phaseTimer) {
 			s.tellManager(&Forget{s.peer})
 		}
 	case PhaseDialing:
-		s.main.replaceDial()
+		s.main.dialAgain()
 	case PhaseHello:
 		out.conn.Close(transport.CodeTimeout, "the Hello was not answered within "+helloDeadline.String())
 	case PhaseFinishing:
@@ -118,6 +119,7 @@ func (out *outgoingConn) dial(address string, expect uint64) {
 	s := out.session
 	out.setPhase(PhaseDialing)
 	out.dialID, out.address, out.conn = s.core.Dials.Add(1), address, nil
+	out.firstDialID = out.dialID
 	out.closing, out.doubtful = closeNone, false
 	out.dialedAt = s.core.Env.Boot()
 	s.core.metrics.dials.Add(1)
@@ -132,8 +134,8 @@ func (out *outgoingConn) dial(address string, expect uint64) {
 }
 
 func (s *session) onDialed(msg *Dialed) {
-	out := s.outgoingDialedAs(msg.Dial)
-	if out == nil || s.drainer.active {
+	out := &s.outgoing[msg.Conn.Kind()]
+	if out.phase != PhaseDialing || msg.Dial < out.firstDialID || s.drainer.active {
 		msg.Conn.Close(transport.CodeDone, "this connection is no longer needed")
 		return
 	}

@@ -17,7 +17,7 @@ import (
 
 const (
 	helloDeadline     = 3 * time.Second        // for the answer to a Hello
-	redialAfter       = 100 * time.Millisecond // the age at which an attempt is replaced when the peer seems to be reachable
+	redialAfter       = 100 * time.Millisecond // the age at which an attempt is repeated when the peer seems to be reachable
 	finishDeadline    = 3 * time.Second        // for the answer to a GoAway
 	heartbeatInterval = 3 * time.Second
 
