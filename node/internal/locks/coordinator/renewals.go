@@ -6,6 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 )
@@ -20,7 +21,7 @@ type renewals struct {
 	waiting []*call
 	sent    []*call
 	busy    bool   // a batch is in flight, or the pause after a failure lasts
-	round   uint64 // answers and timers of earlier rounds are ignored
+	round   uint64 // failures and timers of earlier rounds are ignored
 }
 
 func leasesOf(c *call) []uint64 { return c.request.(*KeepAlive).GetLeases() }
@@ -30,10 +31,10 @@ func (r *renewals) add(ctx actor.Context, c *call) {
 	r.send(ctx)
 }
 
-// sendAgain gives up on the batch in flight.
+// sendAgain repeats the batch in flight, together with the calls that have come meanwhile.
 func (r *renewals) sendAgain(ctx actor.Context) {
 	r.round++
-	r.waiting, r.sent, r.busy = append(r.sent, r.waiting...), nil, false
+	r.waiting, r.sent, r.busy = slices.Concat(r.sent, r.waiting), nil, false
 	r.send(ctx)
 }
 
@@ -66,33 +67,38 @@ func (r *renewals) send(ctx actor.Context) {
 	}
 	r.sent, r.waiting = r.waiting[:n:n], r.waiting[n:]
 	to, message := r.route.To(keeper, batch)
-	r.ask(ctx, to, message, renewalTimeout, func(res any, err error) {
+	sent, overdue := r.sent, r.pause(ctx, renewalTimeout)
+	r.ask(ctx, to, message, keeperTimeout, func(res any, err error) {
+		overdue.Stop()
 		kept, err := consensus.Reply[*KeptAlive](res, err)
+		succeeded := err == nil && len(kept.GetTtlMs()) == len(batch.Leases)
+		if succeeded { // also in an earlier round, because a holder counts from the time at which it has asked
+			r.answer(ctx, sent, kept.GetTtlMs())
+		}
 		switch {
 		case round != r.round:
-		case err != nil || len(kept.GetTtlMs()) != len(batch.Leases):
-			r.pause(ctx, retries.Min)
+		case succeeded:
+			r.sent = nil
+			r.sendAgain(ctx)
 		default:
-			r.answer(ctx, kept.GetTtlMs())
+			r.pause(ctx, retries.Min)
 		}
 	})
 }
 
-func (r *renewals) pause(ctx actor.Context, d time.Duration) {
+func (r *renewals) pause(ctx actor.Context, d time.Duration) actors.Timer {
 	round := r.round
-	r.after(ctx, d, func() {
+	return r.after(ctx, d, func() {
 		if round == r.round {
 			r.sendAgain(ctx)
 		}
 	})
 }
 
-func (r *renewals) answer(ctx actor.Context, ttlMs []uint32) {
-	for _, c := range r.sent {
+func (r *renewals) answer(ctx actor.Context, calls []*call, ttlMs []uint32) {
+	for _, c := range calls {
 		n := len(leasesOf(c))
 		r.reply(ctx, c, ttlMs[:n])
 		ttlMs = ttlMs[n:]
 	}
-	r.sent, r.busy = nil, false
-	r.send(ctx)
 }

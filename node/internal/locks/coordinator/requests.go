@@ -16,8 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-const attemptTimeout = 2500 * time.Millisecond
-
 var retries = backoff.Policy{Min: 20 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // write is the request to apply a command once.
@@ -40,9 +38,13 @@ type requests struct {
 // repeat sends a request until the answer is definite, the call is over or its time is up.
 func repeat[T proto.Message](ctx actor.Context, r *requests, c *call, request *clientsession.Call, then func(T)) {
 	request.Abandoned = func() bool { return c.finished }
-	request.Ask = func(message proto.Message, then func(any, error)) {
-		r.ask(ctx, r.cfg.Meta, actors.WithTrace(c.trace, message), min(attemptTimeout, max(c.deadline-r.env.Boot(), 0)+retries.Min), then)
+	attempts := &clientsession.Attempts{
+		Request: func(message proto.Message, then func(any, error)) {
+			r.ask(ctx, r.cfg.Meta, actors.WithTrace(c.trace, message), max(c.deadline-r.env.Boot(), 0)+retries.Min, then)
+		},
+		After: func(d time.Duration, run func()) actors.Timer { return r.after(ctx, d, run) },
 	}
+	request.Ask = attempts.Ask
 	request.Retry = func(again func()) bool {
 		pause := retries.At(request.Retries)
 		if request.Elsewhere || r.env.Boot()+pause >= c.deadline {

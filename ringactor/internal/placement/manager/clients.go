@@ -21,10 +21,9 @@ import (
 )
 
 const (
-	maxWatchers          = 4_096
-	maxClientCalls       = 4_096
-	clientQuickRetries   = 3
-	clientAttemptTimeout = 2500 * time.Millisecond
+	maxWatchers        = 4_096
+	maxClientCalls     = 4_096
+	clientQuickRetries = 3
 )
 
 var clientRetries = backoff.Policy{Min: 20 * time.Millisecond, Max: 500 * time.Millisecond}
@@ -184,9 +183,13 @@ func (c *topicClients) call(ctx actor.Context, call *clientsession.Call, deadlin
 	}
 	c.calls++
 	env := c.m.env
-	call.Ask = func(message proto.Message, then func(any, error)) {
-		actors.Ask(ctx, c.m.cfg.Meta, message, min(clientAttemptTimeout, max(deadline-env.Boot(), clientRetries.Min)), then)
+	attempts := &clientsession.Attempts{
+		Request: func(message proto.Message, then func(any, error)) {
+			actors.Ask(ctx, c.m.cfg.Meta, message, max(deadline-env.Boot(), clientRetries.Min), then)
+		},
+		After: func(d time.Duration, run func()) actors.Timer { return env.After(d, ctx.Self(), &clientRetry{c, run}) },
 	}
+	call.Ask = attempts.Ask
 	call.Retry = func(again func()) bool {
 		pause := clientRetries.At(call.Retries)
 		// A call that had no effect soon fails back to its caller, who can repeat it on any node. A call with an
