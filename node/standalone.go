@@ -22,12 +22,15 @@ type RaftConfig struct {
 	Group   string
 	Machine func() consensus.Machine // returns a new state machine; called at each start
 	// OnFault, if set, is called on a goroutine of its own when the node keeps running but its replica takes no part in
-	// the group. The error is [consensus.ErrHalted] or [ErrRemoved]. It may call [Node.Shutdown].
+	// the group. The error is [consensus.ErrHalted], [ErrRemoved] or [ErrDiskFull]. It may call [Node.Shutdown].
 	OnFault func(error)
 }
 
 // ErrRemoved is passed to [RaftConfig.OnFault] when the group has removed the node.
 var ErrRemoved = raftwiring.ErrRemoved
+
+// ErrDiskFull is passed to [RaftConfig.OnFault] when the disk has no room for the log. The node goes on once it has.
+var ErrDiskFull = raftwiring.ErrDiskFull
 
 // StartRaft starts a node that runs a single Raft group, on an actor system of its own. [Node.Group] is the group's PID.
 // [Node.WaitReady] returns once the group is formed or joined. [Node.Shutdown] refuses new proposals with

@@ -323,7 +323,7 @@ func (g *group) storeFailed(ctx actor.Context, err error) {
 	g.log.Warn("log store refused a write, the replica starts again from what is durable", zap.Error(err), zap.Duration("after", reopenAfter))
 	g.meter.Reopened.Add(1)
 	if errors.Is(err, logstore.ErrNoSpace) {
-		g.diskFull = true
+		g.diskFull, g.lacksSpace = true, true
 		g.snapshots.limitLogBytes()
 		g.budget.ledger.CompactAll() // the logs share one file
 	}

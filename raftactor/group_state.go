@@ -79,6 +79,8 @@ type groupState struct {
 
 	budget   accounting
 	diskFull bool // no entries are accepted and no votes requested until a snapshot has freed space
+	// lacksSpace is what users are told. diskFull ends before each new attempt, but this lasts until one has succeeded.
+	lacksSpace bool
 
 	mailbox   actor.Mailbox
 	receiving bool // Receive handles a message
@@ -116,9 +118,13 @@ func (r *groupState) reply(ctx actor.Context, to *actor.PID, msg any) {
 	}
 }
 
-// fail answers a request with an error, which names the leader if one is known.
+// fail answers a request with an error, which names the leader if one is known, and a full disk if that may be the cause.
 func (r *groupState) fail(ctx actor.Context, to *actor.PID, code consensus.Code, format string, args ...any) {
-	r.reply(ctx, to, consensus.NewFailed(code, fmt.Sprintf(format, args...), r.leaderPeer()))
+	message := fmt.Sprintf(format, args...)
+	if r.lacksSpace && code != consensus.CodeInvalid && code != consensus.CodeTooLarge {
+		message += fmt.Sprintf("; the disk of node %d is full", r.cfg.NodeID)
+	}
+	r.reply(ctx, to, consensus.NewFailed(code, message, r.leaderPeer()))
 }
 
 // refuse counts a message of a peer that the guard refused, and logs it at most once a second for each reason.

@@ -73,6 +73,7 @@ var roles = map[raft.StateType]consensus.Role{
 func (g *group) status(m *consensus.GetStatus) *consensus.Status {
 	s := &consensus.Status{Group: g.cfg.Group, Self: g.peer(g.cfg.Replica), Halted: strings.ToValidUTF8(g.reason, "?"), NowMs: g.env.Now().UnixMilli()}
 	s.Conflict, s.Damaged = g.conflict.found, g.rebuild.waiting
+	s.DiskFull = g.lacksSpace
 	if g.shortage != "" && g.phase != halted {
 		s.Problems = append(s.Problems, g.shortage)
 	}

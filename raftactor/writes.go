@@ -216,6 +216,9 @@ func (w *logWriter) release(ctx actor.Context) {
 // complete moves the bounds of the log that RawNode sees, and delivers the messages that waited for the write: first those to RawNode itself.
 func (w *logWriter) complete(ctx actor.Context, a *logWrite) {
 	w.budget.account.Stored(a.received)
+	if a.last != 0 || a.restoring { // entries, or the leader's snapshot
+		w.lacksSpace = false
+	}
 	if a.last != 0 {
 		w.storage.Written(a.last, a.entries)
 		w.traces.Reached(traces.Append, a.last, w.view.Term)

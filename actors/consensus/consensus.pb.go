@@ -1010,6 +1010,8 @@ type Status struct {
 	ApplyLagMs int64 `protobuf:"varint,54,opt,name=apply_lag_ms,json=applyLagMs,proto3" json:"apply_lag_ms,omitempty"`
 	// The replica has started, and is still loading its state. It applies nothing until then.
 	Loading bool `protobuf:"varint,56,opt,name=loading,proto3" json:"loading,omitempty"`
+	// The disk had no room for a write to the log, and has taken no entries since.
+	DiskFull bool `protobuf:"varint,57,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
 	// The wall clock of the node, in milliseconds since 1970.
 	NowMs int64 `protobuf:"varint,21,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	// Free bytes on the disk of the log. Not set if that is unknown.
@@ -1233,6 +1235,13 @@ func (x *Status) GetApplyLagMs() int64 {
 func (x *Status) GetLoading() bool {
 	if x != nil {
 		return x.Loading
+	}
+	return false
+}
+
+func (x *Status) GetDiskFull() bool {
+	if x != nil {
+		return x.DiskFull
 	}
 	return false
 }
@@ -1863,7 +1872,7 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\x06lag_ms\x18\b \x01(\x03R\x05lagMs\x12\x1b\n" +
 	"\tsilent_ms\x18\t \x01(\x03R\bsilentMs\x12)\n" +
 	"\x10snapshot_percent\x18\n" +
-	" \x01(\rR\x0fsnapshotPercent\"\xbb\t\n" +
+	" \x01(\rR\x0fsnapshotPercent\"\xd8\t\n" +
 	"\x06Status\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12-\n" +
 	"\x04self\x18\x02 \x01(\v2\x19.rivven.consensus.v1.PeerR\x04self\x12-\n" +
@@ -1895,7 +1904,8 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"entry_term\x185 \x01(\x04R\tentryTerm\x12 \n" +
 	"\fapply_lag_ms\x186 \x01(\x03R\n" +
 	"applyLagMs\x12\x18\n" +
-	"\aloading\x188 \x01(\bR\aloading\x12\x15\n" +
+	"\aloading\x188 \x01(\bR\aloading\x12\x1b\n" +
+	"\tdisk_full\x189 \x01(\bR\bdiskFull\x12\x15\n" +
 	"\x06now_ms\x18\x15 \x01(\x03R\x05nowMs\x12+\n" +
 	"\x0fdisk_free_bytes\x18\x16 \x01(\x04H\x00R\rdiskFreeBytes\x88\x01\x01\x126\n" +
 	"\x15state_disk_free_bytes\x187 \x01(\x04H\x01R\x12stateDiskFreeBytes\x88\x01\x01\x12%\n" +

@@ -720,6 +720,18 @@ func (m *Status) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DiskFull {
+		i--
+		if m.DiskFull {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xc8
+	}
 	if m.Loading {
 		i--
 		if m.Loading {
@@ -1870,6 +1882,9 @@ func (m *Status) SizeVT() (n int) {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.StateDiskFreeBytes))
 	}
 	if m.Loading {
+		n += 3
+	}
+	if m.DiskFull {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -4394,6 +4409,26 @@ func (m *Status) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Loading = bool(v != 0)
+		case 57:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DiskFull", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.DiskFull = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -28,6 +28,10 @@ const drainMax = raftwiring.DrainMax
 // ErrRemoved is the [Node.Fault] of a node that its group has removed.
 var ErrRemoved = raftwiring.ErrRemoved
 
+// ErrDiskFull is the [Node.Fault] of a node whose disk has no room for its log. The errors of requests that fail meanwhile
+// match it too, in addition to the error that says whether they had an effect.
+var ErrDiskFull = raftwiring.ErrDiskFull
+
 // Node is a running replica. Its methods are safe for concurrent use. Those with a context block, so actors send
 // messages to [Node.Group] instead.
 type Node struct {
@@ -96,7 +100,11 @@ func (n *Node) ask(ctx context.Context, request proto.Message) (proto.Message, e
 	if err := n.WaitReady(ctx); err != nil {
 		return nil, err
 	}
-	return consensus.Reply[proto.Message](live.Ask(ctx, n.node.System.ActorSystem, n.Group(), request))
+	answer, err := consensus.Reply[proto.Message](live.Ask(ctx, n.node.System.ActorSystem, n.Group(), request))
+	if err != nil && !errors.Is(err, consensus.ErrRefused) && errors.Is(n.Fault(), ErrDiskFull) {
+		return nil, fmt.Errorf("%w (%w)", err, ErrDiskFull)
+	}
+	return answer, err
 }
 
 // Shutdown refuses new proposals with [consensus.ErrShuttingDown], and waits for the open ones for at most two seconds or
@@ -131,4 +139,5 @@ func (n *Node) Err() error { return n.node.Err() }
 // [consensus.ErrHalted] shows about a second after the replica has halted, for example because Apply has panicked. A
 // replica with damaged files is rebuilt from the leader, so it has this fault only while that takes more than a minute.
 // [ErrRemoved] shows once the node has learned of its removal, which takes up to 15 seconds if it can reach a member.
+// [ErrDiskFull] shows about a second after the disk has refused a write, and ends when the log takes entries again.
 func (n *Node) Fault() error { return n.replica.fault.Get() }

@@ -12,6 +12,9 @@ import (
 // ErrRemoved is the fault of a replica that its group has removed.
 var ErrRemoved = errors.New("this node was removed from its group: to join again, start it with an empty data directory")
 
+// ErrDiskFull is the fault of a replica whose disk has no room for its log.
+var ErrDiskFull = errors.New("the data directory has no room for the log: free space on its disk")
+
 // rebuildGrace is how long a damaged replica may wait for its rebuild before that counts as a fault. Otherwise a
 // supervisor that restarts the node at each fault would never let the rebuild finish.
 const rebuildGrace = time.Minute
@@ -49,6 +52,8 @@ func (f *Fault) update(status *consensus.Status, removed bool, now time.Duration
 		err = fmt.Errorf("%w: %s", consensus.ErrHalted, status.GetHalted())
 	case removed:
 		err = ErrRemoved
+	case status.GetDiskFull():
+		err = ErrDiskFull
 	}
 	isNew := err != nil && (f.err == nil || f.err.Error() != err.Error())
 	f.err = err
