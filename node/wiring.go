@@ -51,6 +51,9 @@ func (r *root) openStorage(actor.Context) error {
 		r.identity.ClusterID = r.node.cfg.Name
 		return nil
 	}
+	if err := r.group().CheckDirectory(r.node.opts.limits.MetadataReplicas); err != nil {
+		return err
+	}
 	r.generations, err = r.group().LoadGenerations(storage.Generations)
 	return err
 }

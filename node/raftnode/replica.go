@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -128,8 +127,8 @@ func (r *replica) openFiles() ([]remote.ConfigOption, error) {
 		return nil, err
 	}
 	g.Store, g.KnownMembers, r.storage.Reader = dir.Store, dir.KnownMembers, dir.Store
-	if stored := dir.Store.Groups(); len(stored) > 0 && !slices.Contains(stored, g.Name) {
-		return nil, fmt.Errorf("%s contains group %s, not %s: use that name, or another data directory", cfg.DataDir, stored[0], g.Name)
+	if err := g.CheckDirectory(0); err != nil {
+		return nil, err
 	}
 	if g.Generations, err = g.LoadGenerations(dir.Generations); err != nil {
 		return nil, err
