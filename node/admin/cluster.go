@@ -55,7 +55,7 @@ func (c *cluster) startSurvey() {
 func (c *cluster) overview(ctx context.Context) *overview {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.RequestTimeout)
 	defer cancel()
-	if c.cfg.Self.ClusterID() != "" {
+	if c.cfg.Self.ClusterID() != "" && c.hasMembership() {
 		if _, err := c.members(ctx); err != nil { // says sooner that the node starts or stops
 			return &overview{err: err}
 		}
@@ -68,8 +68,15 @@ func (c *cluster) overview(ctx context.Context) *overview {
 	return &overview{members: c.withSelf(v.Members), view: v, nodes: v.Records, kinds: v.Kinds, err: v.Err}
 }
 
-// members returns the members that the membership knows. This node is always among them, even before it belongs to a cluster.
+func (c *cluster) hasMembership() bool { return survey.SingleGroup(c.cfg.PIDs.Meta) == "" }
+
+// members returns the members that the membership knows, or else the nodes of the single group.
+// This node is always among them, even before it belongs to a cluster.
 func (c *cluster) members(ctx context.Context) (*membership.Members, error) {
+	if !c.hasMembership() {
+		o := c.overview(ctx)
+		return &membership.Members{Self: c.cfg.Self.ID, Members: o.members}, o.err
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.backend.AttemptTimeout)
 	defer cancel()
 	res, err := live.Ask(ctx, c.cfg.System, c.cfg.PIDs.Swim, &membership.GetMembers{})

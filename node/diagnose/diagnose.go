@@ -67,10 +67,10 @@ func checkQuorum(f Facts) []client.Finding {
 		return one(client.CauseLostQuorum, nil, `start the missing nodes; if their disks are lost for good, see "rivven-node recover plan --help"`, "%s", f.LostQuorum)
 	case f.SilentLeader != 0:
 		return one(client.CauseNoLeader, nil, `ask another node, which can observe more; if this lasts, find the broken link with "rivven-node peers"`,
-			"node %d can't reach node %d, which the others follow as the leader of the metadata", f.Self, f.SilentLeader)
+			"node %d can't reach node %d, which the others follow as the leader of %s", f.Self, f.SilentLeader, f.groupTitle())
 	}
 	return one(client.CauseNoLeader, nil, `wait some seconds for an election; if there is still no leader, look at the connections with "rivven-node peers"`,
-		"node %d knows no leader of the metadata", f.Self)
+		"node %d knows no leader of %s", f.Self, f.groupTitle())
 }
 
 func checkReplicas(f Facts) []client.Finding {
@@ -78,7 +78,7 @@ func checkReplicas(f Facts) []client.Finding {
 	for _, n := range f.Nodes {
 		if n.Replica != nil && n.Replica.Halted != "" {
 			out = append(out, one(client.CauseReplicaHalted, []uint64{n.ID}, fmt.Sprintf(`look at the log of node %d; "rivven-node recover --help" lists the ways to repair a replica`, n.ID),
-				"the metadata's replica on node %d has stopped: %s", n.ID, n.Replica.Halted)...)
+				"%s's replica on node %d has stopped: %s", f.groupTitle(), n.ID, n.Replica.Halted)...)
 		}
 	}
 	return out
@@ -120,6 +120,11 @@ func checkNodes(f Facts) []client.Finding {
 			out = append(out, one(client.CauseNodeDown, []uint64{n.ID},
 				`ask again in ten seconds; if it is still listed as alive, other nodes can reach it, so find the broken link with "rivven-node peers"`,
 				"node %d at %s does not answer at the moment", n.ID, n.Address)...)
+			continue
+		}
+		if f.Group != "" && n.State == client.StateDead {
+			step := fmt.Sprintf(`start it, or remove it for good with "rivven-node raft remove %s --node %d"`, f.Group, n.ID)
+			out = append(out, one(client.CauseNodeDown, []uint64{n.ID}, step, "node %d at %s does not answer", n.ID, n.Address)...)
 			continue
 		}
 		if n.up() && n.State != client.StateSuspect || !n.Registered && !n.Voter || n.State == client.StateLeft && !n.Voter && !holds[n.ID] {

@@ -14,6 +14,9 @@ type Facts struct {
 	Joined   bool     // the node belongs to a cluster
 	Waits    []string // what prevents it from forming or joining one
 
+	// Group is the name of the single group that the node runs in place of the metadata, or "".
+	Group string
+
 	Leader     uint64 // of the metadata group; 0: none is known
 	LostQuorum string // describes the missing voters if a majority of them is down
 	// SilentLeader is a node that doesn't answer this one, but that a quorum follows as the leader of the metadata; or 0.
@@ -28,6 +31,13 @@ type Facts struct {
 	Blocked string
 	// Findings are problems that the caller has found itself, such as those of observed groups.
 	Findings []client.Finding
+}
+
+func (f Facts) groupTitle() string {
+	if f.Group != "" {
+		return "group " + f.Group
+	}
+	return "the metadata"
 }
 
 // Node is one node of the cluster.

@@ -63,6 +63,10 @@ func collect(ctx actor.Context, cfg Config, r *reporter, then func(*View)) {
 		c.readNodes, c.readBlocked, c.findRefusal, c.readTopics, c.readKinds, c.readLeaderZones,
 		c.askForReports, c.askOldNodes, c.addSlowNodes, c.judgeAndRecheck, c.recheckObstacles,
 	}
+	v.singleGroup = SingleGroup(cfg.Meta)
+	if v.singleGroup != "" {
+		steps = c.singleGroupSteps()
+	}
 	var next func()
 	next = func() {
 		switch {
@@ -123,7 +127,7 @@ func (c *collection) askMetadataReplicas(next func()) {
 		askStatus(c.ctx, c.pid(n, c.cfg.Meta.GetId()), func(st *consensus.Status, _ error) {
 			n.meta = st
 			if n.meta != nil && st.GetRole() != consensus.RoleObserver {
-				c.view.addReplica(n, replicaOf(actors.GroupMeta, st))
+				c.view.addReplica(n, replicaOf(c.view.ownGroup(), st))
 			}
 			if st.GetNowMs() != 0 { // read at an unknown moment between question and answer
 				half := (c.env.Boot() - began) / 2

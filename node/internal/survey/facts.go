@@ -38,6 +38,7 @@ func (v *View) Facts() diagnose.Facts {
 	own := v.Meta(v.self)
 	f := diagnose.Facts{
 		Self:       v.self,
+		Group:      v.singleGroup,
 		Joined:     v.local.Joined,
 		Stopping:   v.local.Stopping,
 		Waits:      v.local.Waits,

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
@@ -73,7 +72,7 @@ func (g *Group) inspection() string {
 
 // inState returns the groups in a state, without the metadata, which has findings of its own.
 func (v *View) inState(state client.GroupState) []*Group {
-	return v.filter(func(g *Group) bool { return g.State == state && g.Name != actors.GroupMeta })
+	return v.filter(func(g *Group) bool { return g.State == state && g.Name != v.ownGroup() })
 }
 
 // summarize returns one finding for the groups, or none if there are none.
@@ -134,7 +133,7 @@ func (v *View) stateFindings() []client.Finding {
 	if meta := v.Groups[0]; meta.State == client.GroupUnderReplicated && !meta.lacksOnlyAbsentNodes() {
 		weak = append(weak, meta)
 		if v.local.TargetVoters == 0 {
-			step += `; without the autopilot, replace lost voters of the metadata as "rivven-node raft --help" says`
+			step += `; without the autopilot, replace lost voters of ` + meta.title() + ` as "rivven-node raft --help" says`
 		}
 	}
 	out := slices.Concat(
@@ -219,7 +218,7 @@ func (v *View) replicaFindings() []client.Finding {
 		var example string
 		var nodes []uint64
 		groups := v.filter(func(g *Group) bool {
-			if g.Name == actors.GroupMeta && check.cause == client.CauseReplicaHalted {
+			if g.Name == v.ownGroup() && check.cause == client.CauseReplicaHalted {
 				return false // package diagnose reports it
 			}
 			before := len(nodes)

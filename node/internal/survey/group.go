@@ -67,7 +67,7 @@ func below(s standing) func(member) bool   { return func(m member) bool { return
 
 // judge derives the groups from what was collected.
 func (v *View) judge() {
-	meta := v.observe(&Group{Name: actors.GroupMeta})
+	meta := v.observe(&Group{Name: v.ownGroup()})
 	candidates := count(meta.seen, func(s sighting) bool {
 		return !s.node.record.GetDrain() || slices.Contains(meta.config.GetVoters(), s.Id)
 	})
@@ -114,7 +114,7 @@ func (v *View) metadataCommit() uint64 {
 }
 
 func (v *View) appGroups() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(v.replicas)), func(name string) bool { return !isAppGroup(name) })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(v.replicas)), func(name string) bool { return !isAppGroup(name) || name == v.singleGroup })
 }
 
 // takes reports whether the node can get replicas of a kind.

@@ -38,7 +38,7 @@ func (v *View) doubt() string {
 // Replicas may be placed or replaced once it has.
 func (v *View) unregistered() string {
 	for _, n := range v.nodes {
-		if n.meta != nil && n.isUnregistered() {
+		if n.meta != nil && n.isUnregistered() && v.singleGroup == "" {
 			return fmt.Sprintf("node %d has started, and is not registered yet", n.id)
 		}
 	}

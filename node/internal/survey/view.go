@@ -24,6 +24,7 @@ type View struct {
 	Err error
 
 	self         uint64
+	singleGroup  string // see SingleGroup
 	local        Local
 	nodes        []*node               // members and registered nodes, by id
 	replicas     map[string][]sighting // by group
