@@ -6,6 +6,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -50,14 +51,45 @@ func TestFarLinkToAFollower(t *testing.T) {
 	f.noPanics()
 }
 
+// TestFarLinkReads uses what needs linearizable reads of the metadata, through every node.
+func TestFarLinkReads(t *testing.T) {
+	f := startFarCluster(t, 1, 100e6/8, 1, 2, 3)
+	for _, roundTrip := range []time.Duration{160 * time.Millisecond, 300 * time.Millisecond} {
+		f.oneWay.Store(int64(roundTrip / 2))
+		for i, m := range f.members {
+			began := time.Now()
+			f.command(m, "topics", "elect", "imports", "0", "--node", strconv.Itoa(m.id%3+1))
+			elected := time.Now()
+			f.ensure(f.ports[i], fmt.Sprint("new-", roundTrip, "-", m.id))
+			t.Logf("node %d at %v: elect took %v, and Ensure %v", m.id, roundTrip, elected.Sub(began), time.Since(elected))
+			f.awaitInSync("imports", 3)
+		}
+	}
+	f.noPanics()
+}
+
+func (f *farCluster) ensure(port int, topic string) {
+	f.t.Helper()
+	caller := http.Client{Timeout: 30 * time.Second}
+	res, err := caller.Post(fmt.Sprintf("http://127.0.0.1:%d/topics/%s", port, topic), "", nil)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if body, _ := io.ReadAll(res.Body); res.StatusCode != http.StatusOK {
+		f.t.Fatalf("ensure %s: %s", topic, body)
+	}
+}
+
 // farCluster runs internal/appender, and node 1 leads the topic "imports". Node N listens on 127.0.1.N, but advertises
 // 127.0.2.N, where the test relays its packets.
 type farCluster struct {
 	*eventsRun
 	partitions int
-	// The links from and to the far nodes take 40 ms, and carry rate bytes a second.
-	far  []int
-	rate atomic.Int64
+	// The links from and to the far nodes take oneWay, at first 40 ms, and carry rate bytes a second.
+	far    []int
+	rate   atomic.Int64
+	oneWay atomic.Int64
 	// ways has a link for each sender and receiver.
 	ways [4][4]relayedLink
 }
@@ -66,6 +98,7 @@ func startFarCluster(t *testing.T, partitions int, rate int64, far ...int) *farC
 	t.Helper()
 	f := &farCluster{eventsRun: &eventsRun{example: newExampleOf(t, mustBuild(t, "node/e2e/internal/appender"))}, partitions: partitions, far: far}
 	f.rate.Store(rate)
+	f.oneWay.Store(int64(40 * time.Millisecond))
 	for _, m := range f.members {
 		m.host, m.bind = fmt.Sprint("127.0.2.", m.id), fmt.Sprintf("127.0.1.%d:%d", m.id, m.main)
 		f.relay(m.id, m.main)
@@ -205,7 +238,7 @@ func (f *farCluster) carry(from, to int, r relayed) {
 		l.busyUntil = now
 	}
 	l.busyUntil = l.busyUntil.Add(time.Duration(len(r.packet)**farScale) * time.Second / time.Duration(f.rate.Load()))
-	r.at = l.busyUntil.Add(40 * time.Millisecond)
+	r.at = l.busyUntil.Add(time.Duration(f.oneWay.Load()))
 	select {
 	case l.packets <- r:
 	default:
