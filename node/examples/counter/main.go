@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -42,7 +45,8 @@ func main() {
 	address := flag.String("address", "", "the host:port of this node; the arguments are those of its peers")
 	replaces := flag.Uint64("replaces", 0, "the id of a node whose place this one takes")
 	flag.Parse()
-	ctx := context.Background()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	n, err := raftnode.Start(ctx, actor.NewActorSystem(), raftnode.Config{
 		Address: *address,
 		Peers:   flag.Args(),
@@ -60,7 +64,10 @@ func main() {
 		}
 		fmt.Println("replaced", *replaces, err)
 	}
-	for range time.Tick(time.Second) {
+	for tick := time.Tick(time.Second); ctx.Err() == nil; <-tick {
 		fmt.Println(n.Propose(ctx, wrapperspb.Int64(1)))
+	}
+	if err := n.Shutdown(context.Background()); err != nil {
+		log.Print(err)
 	}
 }

@@ -11,6 +11,9 @@ import (
 	"io"
 	"log"
 	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -108,6 +111,15 @@ func main() {
 		return live.Ask(ctx, system, actor.NewPID(owner.GetAddress(), "owner"), wrapperspb.String(key))
 	})
 	go func() { log.Fatal((&http.Server{Addr: *address, ReadTimeout: 10 * time.Second}).ListenAndServe()) }()
-	<-n.Done()
-	log.Fatal(n.Err())
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, os.Interrupt, syscall.SIGTERM)
+	select {
+	case <-n.Done():
+		err = n.Err()
+	case <-stop:
+		err = n.Shutdown(context.Background())
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
 }

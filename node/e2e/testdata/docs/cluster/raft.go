@@ -1,12 +1,21 @@
 package page
 
 import (
+	"context"
+	"errors"
+	"fmt"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node/raftnode"
 )
 
 func _(e consensus.Entry) (proto.Message, error) {
 	// insert: if consensus.HasUnknownFields(
 	return nil, nil
+}
+
+func _(ctx context.Context, n *raftnode.Node, claim proto.Message) {
+	// insert: var errTaken =
 }
