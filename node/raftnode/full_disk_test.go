@@ -25,13 +25,27 @@ func TestFullDiskIsAFaultUntilThereIsRoom(t *testing.T) {
 				w.must(h.change((*Node).TransferLeadership, leader))
 				h.setQuota(1)
 				w.members[0].works()
-				_ = h.reportsFault(faults, ErrDiskFull, 2*time.Second)
+				_ = h.reportsFault(faults, ErrDiskFull, 5*time.Second)
 				h.setQuota(0)
 				w.RunFor(5 * time.Second)
 				w.must(h.Fault())
 			})
 		})
 	}
+}
+
+func TestBrieflyFullDiskIsNoFault(t *testing.T) {
+	simulate(t, Config{}, func(w *world) {
+		h := w.members[2]
+		w.must(h.change((*Node).TransferLeadership, 1))
+		h.setQuota(1)
+		w.members[0].works()
+		w.RunFor(100 * time.Millisecond)
+		h.setQuota(0)
+		w.require("a write was refused", h.report().GetDiskFull(), "the status names no full disk")
+		w.RunUntil(func() bool { return h.Fault() != nil }, 10*time.Second)
+		w.must(h.Fault())
+	})
 }
 
 func TestErrorsNameTheFullDisk(t *testing.T) {

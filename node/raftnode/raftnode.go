@@ -139,5 +139,5 @@ func (n *Node) Err() error { return n.node.Err() }
 // [consensus.ErrHalted] shows about a second after the replica has halted, for example because Apply has panicked. A
 // replica with damaged files is rebuilt from the leader, so it has this fault only while that takes more than a minute.
 // [ErrRemoved] shows once the node has learned of its removal, which takes up to 15 seconds if it can reach a member.
-// [ErrDiskFull] shows about a second after the disk has refused a write, and ends when the log takes entries again.
+// [ErrDiskFull] shows once the disk has refused writes for about four seconds, and ends when the log takes entries again.
 func (n *Node) Fault() error { return n.replica.fault.Get() }

@@ -19,6 +19,10 @@ var ErrDiskFull = errors.New("the data directory has no room for the log: free s
 // supervisor that restarts the node at each fault would never let the rebuild finish.
 const rebuildGrace = time.Minute
 
+// fullDiskGrace is how long a disk may be full before that counts as a fault. A replica often makes room by shortening its
+// log, and a supervisor shouldn't stop it for that.
+const fullDiskGrace = 4 * time.Second
+
 // Fault holds the reason why a node's replica takes no part in its group. The locator keeps it up to date. It is safe
 // for concurrent use.
 type Fault struct {
@@ -28,6 +32,7 @@ type Fault struct {
 	mu      sync.Mutex // guards the fields below
 	err     error
 	soundAt time.Duration // when the replica was last seen without damage, or first seen at all
+	roomAt  time.Duration // the same for room on its disk
 	seen    bool
 }
 
@@ -42,6 +47,9 @@ func (f *Fault) Get() error {
 func (f *Fault) update(status *consensus.Status, removed bool, now time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if !status.GetDiskFull() || !f.seen {
+		f.roomAt = now
+	}
 	if !status.GetDamaged() || !f.seen {
 		f.soundAt, f.seen = now, true
 	}
@@ -52,7 +60,7 @@ func (f *Fault) update(status *consensus.Status, removed bool, now time.Duration
 		err = fmt.Errorf("%w: %s", consensus.ErrHalted, status.GetHalted())
 	case removed:
 		err = ErrRemoved
-	case status.GetDiskFull():
+	case now-f.roomAt >= fullDiskGrace:
 		err = ErrDiskFull
 	}
 	isNew := err != nil && (f.err == nil || f.err.Error() != err.Error())
