@@ -224,8 +224,10 @@ func (s insideScenario) MayBeDistant() bool {
 
 func (s insideScenario) VaryDistance(r *rand.Rand) { varyDistance(r, s.Scenario) }
 
+func (s insideScenario) VaryContinents() { varyContinents(s.Scenario) }
+
 func (s insideScenario) Replace(with any) {
-	nearby, endsAtRest := s.nearby, s.endsAtRest
+	nearby, notFar, endsAtRest := s.nearby, s.notFar, s.endsAtRest
 	*s.Scenario = with.(Scenario)
-	s.nearby, s.endsAtRest = nearby, endsAtRest
+	s.nearby, s.notFar, s.endsAtRest = nearby, notFar, endsAtRest
 }

@@ -146,9 +146,12 @@ func VaryCluster(r *rand.Rand, s *Scenario) {
 	varyDistance(own, s)
 }
 
+// These are the round trips between zones and between regions.
+const zones, regions = 1500 * time.Microsecond, 60 * time.Millisecond
+
 // varyDistance spreads a quarter of the clusters over zones, and another quarter over regions.
 func varyDistance(r *rand.Rand, s *Scenario) {
-	const zones, regions, sync = 1500 * time.Microsecond, 60 * time.Millisecond, 4 * time.Millisecond
+	const sync = 4 * time.Millisecond
 	roundTrip := oneOf(r, 0, 0, zones, regions)
 	if roundTrip == 0 || s.nearby {
 		return
@@ -174,6 +177,33 @@ func varyDistance(r *rand.Rand, s *Scenario) {
 		c.MaxInflightMsgs = max(c.MaxInflightMsgs, 64)
 	}
 	s.Limits.Snapshots.ChunkBytes = 0
+}
+
+// varyContinents moves half of the clusters that span regions further apart, up to the longest round trip that the manual
+// allows: a third of the election timeout. Many answers then arrive after their question has been repeated.
+// It overrides the scenario's timeouts, so it comes after all else that a world draws.
+func varyContinents(s *Scenario) {
+	const election = time.Second
+	r := rand.New(rand.NewPCG(uint64(s.Chaos.Pause), uint64(s.Chaos.Stall+s.For))) //nolint:gosec // repeatable
+	roundTrip := oneOf(r, 0, 0, election/6, election/3)
+	if roundTrip == 0 || s.notFar || !s.distant || s.Net.Latency.Min < regions/2 {
+		return
+	}
+	s.far = true
+	s.Net.Latency.Min = roundTrip / 2
+	s.Net.Latency.Max += (roundTrip - regions) / 2
+	configure, limit := s.Configure, s.Limits.Raft
+	s.Configure = func(id int, cfg *node.Config) {
+		configure(id, cfg)
+		cfg.Raft.ElectionTimeoutMin = election
+		cfg.Raft.Heartbeat = election / 10
+		cfg.Gossip.ProtocolPeriod = time.Second
+	}
+	s.Limits.Raft = func(c *raftactor.Config) {
+		limit(c)
+		c.MaxInflightMsgs = max(c.MaxInflightMsgs, 256)
+		c.RequestTimeout = max(c.RequestTimeout, 3*election)
+	}
 }
 
 func varyConfig(r *rand.Rand, before func(int, *node.Config)) func(int, *node.Config) {

@@ -107,6 +107,8 @@ type Scenario struct {
 	rewinds      bool             // see savedPlan.Rewinds
 	nearby       bool             // a saved plan rules out zones and regions
 	distant      bool             // see savedPlan.Distant
+	notFar       bool             // a saved plan rules out the longest round trips
+	far          bool             // see savedPlan.Far
 	lowLimits    bool             // the seed may also lower limits that have no setting
 }
 

@@ -102,6 +102,8 @@ type Scenario interface {
 	AddRewinds(add func())
 	// MayBeDistant reports whether the world may span regions. If so, a plan that is saved records that it does.
 	MayBeDistant() bool
+	// VaryContinents gives some worlds that span regions round trips of up to a third of the election timeout. Call it last.
+	VaryContinents()
 	// Replace turns the scenario into another testkit.Scenario. A saved plan still rules out distances.
 	Replace(with any)
 	// VaryDistance may spread the nodes over zones or regions.

@@ -37,6 +37,7 @@ func randomCluster() testkit.Scenario {
 			if r.IntN(2) == 0 { // with more faults, less work gets done
 				varyTiming(r, &s.Chaos)
 			}
+			inside.OfScenario(s).VaryContinents()
 		},
 		Setup: func(w *testkit.World) {
 			reaches(w)

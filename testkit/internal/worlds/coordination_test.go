@@ -25,6 +25,7 @@ func TestCoordination(t *testing.T) {
 		if varyCoordination(r, s); r.IntN(5) == 0 {
 			aimAtLeases(s)
 		}
+		inside.OfScenario(s).VaryContinents()
 	}})
 }
 

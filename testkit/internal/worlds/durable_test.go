@@ -6,12 +6,18 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
 // TestDurable uses all that durable actors offer while nodes crash, pause, are cut off, have wrong
 // clocks, lose their disks, join, drain and leave. Backups are taken meanwhile, and some seeds end
 // with a restore.
-func TestDurable(t *testing.T) { testkit.Run(t, randomDurable(varyCalls)) }
+func TestDurable(t *testing.T) {
+	testkit.Run(t, randomDurable(func(r *rand.Rand, s *testkit.Scenario) {
+		varyCalls(r, s)
+		inside.OfScenario(s).VaryContinents()
+	}))
+}
 
 // TestSums only counts in durable actors.
 func TestSums(t *testing.T) { testkit.Run(t, randomDurable(varySums)) }

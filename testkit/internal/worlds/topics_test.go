@@ -30,6 +30,7 @@ func TestTopics(t *testing.T) {
 	testkit.Run(t, endingAtRest(testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) {
 		varyTopics(r, s, true)
 		drawUnequalDisks(r, s)
+		inside.OfScenario(s).VaryContinents()
 	}}))
 }
 
