@@ -70,8 +70,8 @@ func (c *call) createTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic,
 		return errAssignment
 	case t.NumPartitions == 0 || t.NumPartitions < -1 || t.NumPartitions > metadata.MaxPartitions:
 		return refuse(kerr.InvalidPartitions, "the topic has %d partitions, want 1 to %d", t.NumPartitions, metadata.MaxPartitions)
-	case t.ReplicationFactor == 0 || t.ReplicationFactor < -1 || int(t.ReplicationFactor) > view.members:
-		return refuse(kerr.InvalidReplicationFactor, "the replication factor is %d, and the cluster has %d nodes", t.ReplicationFactor, view.members)
+	case t.ReplicationFactor == 0 || t.ReplicationFactor < -1 || int(t.ReplicationFactor) > view.state.NodeCount():
+		return refuse(kerr.InvalidReplicationFactor, "the replication factor is %d, and the cluster has %d nodes", t.ReplicationFactor, view.state.NodeCount())
 	}
 	cfg, err := configOf(t.Configs)
 	if err != nil {

@@ -88,7 +88,7 @@ type appends struct {
 }
 
 // start takes an append with records or with an error. It returns the append in which the records travel, and how many precede them there.
-func (as *appends) start(s *server, a *appending) (_ *appending, skip int) {
+func (as *appends) start(ctx context.Context, s *server, a *appending) (_ *appending, skip int) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	if as.latest == nil {
@@ -114,7 +114,7 @@ func (as *appends) start(s *server, a *appending) (_ *appending, skip int) {
 	if a.err != nil {
 		as.finish(s, a)
 	} else {
-		go as.run(s, a, previous)
+		go as.run(ctx, s, a, previous)
 	}
 	return a, 0
 }
@@ -124,8 +124,8 @@ func (a *appending) canTake(next *appending) bool {
 }
 
 // run goes on if the client leaves, because one that wants no answers may do so at once.
-func (as *appends) run(s *server, a, previous *appending) {
-	ctx, cancel := context.WithTimeout(s.ctx, a.timeout)
+func (as *appends) run(ctx context.Context, s *server, a, previous *appending) {
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	if previous != nil && !a.isIdempotent {
 		<-previous.done

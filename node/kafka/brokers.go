@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
@@ -42,10 +43,12 @@ type brokerView struct {
 	self broker
 	// isShared means that all nodes advertise the same address.
 	isShared bool
-	// isIsolated means that the node hears nobody, and isMinority that it counts at most half of the members as running.
-	isIsolated, isMinority bool
-	// members counts the nodes that are running or dead.
-	members int
+	// isCutOff means that clients are better off with another node.
+	isCutOff bool
+	// state is the node's copy of the metadata.
+	state metadata.State
+	// isUp says for each known member whether its process runs.
+	isUp map[uint64]bool
 	// patterns match the names of the topics that the running nodes store.
 	patterns []string
 }
@@ -60,6 +63,27 @@ func (v *brokerView) forKey(key string) broker {
 
 func (v *brokerView) has(id int32) bool {
 	return slices.ContainsFunc(v.list, func(b broker) bool { return b.NodeID == id })
+}
+
+// isRunning goes by the metadata for a node that the membership doesn't know yet, or has forgotten.
+func (v *brokerView) isRunning(node uint64) bool {
+	if isUp, isKnown := v.isUp[node]; isKnown {
+		return isUp
+	}
+	return v.state.Node(node).GetState() == metadata.NodeAlive
+}
+
+// reachesMostNodes reports whether most of the nodes that the metadata has last seen alive are still up.
+func (v *brokerView) reachesMostNodes() bool {
+	surplus := 0
+	for n := range v.state.Nodes() {
+		if v.isUp[n.NodeId] {
+			surplus++
+		} else if n.State == metadata.NodeAlive {
+			surplus--
+		}
+	}
+	return surplus > 0
 }
 
 // stores reports whether a new topic with this name would get replicas.
@@ -100,17 +124,22 @@ type brokers struct {
 	members     membership.View
 	isIsolated  bool
 	isWithdrawn bool
+	// exited has the generations of nodes whose processes have ended, which the membership learns only seconds later.
+	exited map[uint64]uint64
+	// state is the node's copy of the metadata, and isOutOfTouch means that the node hears nothing from the majority.
+	state        metadata.State
+	isOutOfTouch bool
 	// hasTwin means that another node has had the same address. It stays set while the others restart.
 	hasTwin bool
 }
 
 func newBrokers(address string) *brokers {
-	b := &brokers{address: address, members: membership.View{}}
+	b := &brokers{address: address, members: membership.View{}, exited: map[uint64]uint64{}}
 	b.publish()
 	return b
 }
 
-// follow returns once the members are known.
+// follow returns once the members and the metadata are known.
 func (b *brokers) follow(ctx context.Context, node kafkalink.Node) error {
 	known := make(chan struct{})
 	markKnown := sync.OnceFunc(func() { close(known) })
@@ -121,7 +150,14 @@ func (b *brokers) follow(ctx context.Context, node kafkalink.Node) error {
 		case *actor.Started:
 			b.announce(node)
 			c.Request(node.Swim(), &membership.Subscribe{})
+			c.Request(c.ActorSystem().NewLocalPID(actors.NameRemote), &actors.SubscribePeers{})
 			return
+		case *actors.PeerDown:
+			if m.Exited && m.Peer != nil {
+				b.exited[m.Peer.NodeID] = m.Peer.Generation
+			}
+		case *actors.PeerUp:
+			delete(b.exited, m.Peer.NodeID)
 		case *membership.Isolated:
 			b.isIsolated = m.Isolated
 		case *membership.Snapshot:
@@ -136,9 +172,34 @@ func (b *brokers) follow(ctx context.Context, node kafkalink.Node) error {
 	}
 	select {
 	case <-known:
-		return nil
 	case <-ctx.Done():
-		return ctx.Err()
+	}
+	next := b.awaitMetadata(ctx, node.System(), &metadataRequest{})
+	go func() {
+		for ctx.Err() == nil {
+			next = b.awaitMetadata(ctx, node.System(), next)
+		}
+	}()
+	return ctx.Err()
+}
+
+type metadataRequest = nodeview.AwaitTopics[metadata.State]
+
+// awaitMetadata publishes the node's next copy of the metadata, and returns the request for the copy after that.
+func (b *brokers) awaitMetadata(ctx context.Context, system *actor.ActorSystem, request *metadataRequest) *metadataRequest {
+	for {
+		res, _ := live.AskWithin(ctx, system, system.NewLocalPID(actors.NameRing), request, 2*nodeview.MaxTopicsWait)
+		if answer, ok := res.(*nodeview.TopicsAnswer[metadata.State]); ok && answer.Err == nil && answer.State != nil {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			b.state = *answer.State
+			b.isOutOfTouch = answer.MayBeStale
+			b.publish()
+			return &metadataRequest{Seen: answer.State, MayBeStale: answer.MayBeStale}
+		}
+		if !sleep(ctx, rewatchPause) {
+			return request
+		}
 	}
 }
 
@@ -160,9 +221,9 @@ func (b *brokers) announce(node kafkalink.Node) {
 }
 
 func (b *brokers) publish() {
-	v := &brokerView{isIsolated: b.isIsolated}
+	v := &brokerView{state: b.state, isUp: map[uint64]bool{}}
 	v.self, _ = brokerAt(brokerID(b.self), b.address)
-	running, dead, areAllTwins := 0, 0, true
+	areAllTwins := true
 	for _, m := range b.members.Sorted() {
 		address := m.Tags[kafkalink.AddressTag]
 		switch {
@@ -173,23 +234,22 @@ func (b *brokers) publish() {
 		default:
 			address = b.address
 		}
-		if m.State == membership.StateDead {
-			dead++
-		}
-		if !m.Up() {
+		generation, hasExited := b.exited[m.NodeId]
+		v.isUp[m.NodeId] = m.Up() && (!hasExited || generation != m.Generation)
+		if !v.isUp[m.NodeId] {
 			continue
 		}
-		running++
 		v.patterns = append(v.patterns, strings.Split(m.Tags[topicsTag], ",")...)
 		if other, ok := brokerAt(brokerID(m.NodeId), address); ok {
+			other.Rack = orNull(cmp.Or(m.Zone(), m.Tags[membership.TagRack])) // Kafka knows only the widest failure domain
 			v.list = append(v.list, other)
 			areAllTwins = areAllTwins && address == b.address
 		}
 	}
 	slices.Sort(v.patterns)
 	v.patterns = slices.Compact(v.patterns)
-	v.members = running + dead
-	v.isMinority = dead > 0 && running <= dead
+	// A node that only lacks the metadata's majority goes on, because the others may lack it too, and logs work without it.
+	v.isCutOff = b.isIsolated || b.isOutOfTouch && !v.reachesMostNodes()
 	v.isShared = b.hasTwin && areAllTwins
 	if v.isShared {
 		v.self.NodeID = sharedID

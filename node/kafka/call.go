@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"encoding/binary"
+	"math"
 	"net"
 	"sync"
 	"time"
@@ -13,10 +14,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/access"
 )
 
-// A route serves one request of the protocol in a range of versions. None of them may be flexible, except for ApiVersions.
+// A route serves one request of the protocol in a range of versions.
 type route struct {
 	name        string
 	least, most int16
+	// firstFlexible is the first version whose headers have tagged fields.
+	firstFlexible int16
 	// handle is nil for Produce, which is read batch by batch.
 	handle func(*call, kmsg.Request, kmsg.Response)
 }
@@ -33,7 +36,16 @@ func on[In kmsg.Request, Out kmsg.Response](least, most int16, handle func(*call
 }
 
 func addRoute(key, least, most int16, handle func(*call, kmsg.Request, kmsg.Response)) {
-	routes[key] = route{name: kmsg.NameForKey(key), least: least, most: most, handle: handle}
+	r := route{name: kmsg.NameForKey(key), least: least, most: most, firstFlexible: math.MaxInt16, handle: handle}
+	request := kmsg.RequestForKey(key)
+	// The answer to ApiVersions keeps the old header, because the client doesn't know our versions yet.
+	for version := most; version >= least && key != kmsg.ApiVersions.Int16(); version-- {
+		request.SetVersion(version)
+		if request.IsFlexible() {
+			r.firstFlexible = version
+		}
+	}
+	routes[key] = r
 }
 
 // call is one request, from its first byte until its answer is written.
@@ -48,6 +60,8 @@ type call struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	began  time.Duration
+	// awake is for changes that go on when the client has gone. It ends if the process stands still, and checkFresh sets it.
+	awake context.Context
 
 	requestMemory, answerMemory claim
 	// answerSize is what the handler expects the encoded answer to take, or 0.
@@ -61,6 +75,7 @@ type call struct {
 type header struct {
 	key, version int16
 	correlation  int32
+	isFlexible   bool
 	// clientID is users' text, so it must not reach the log or a metric.
 	clientID string
 }
@@ -107,7 +122,10 @@ func (c *conn) readRequest() error {
 	if err := c.checkHeader(h, f.left); err != nil {
 		return err
 	}
-	h.clientID = f.string()
+	h.clientID = f.string() // its length is never a varint
+	h.isFlexible = h.version >= routes[h.key].firstFlexible
+	f.isFlexible = h.isFlexible
+	f.skipTags()
 	if f.err != nil {
 		return f.err
 	}
@@ -180,6 +198,9 @@ func (c *call) read(f *frame) (answer func() kmsg.Response, _ error) {
 	} else {
 		c.decode(f, request)
 	}
+	if !isHarmlessWhenLate(kmsg.Key(c.key)) {
+		f.fail(c.checkFresh())
+	}
 	if f.err != nil {
 		return nil, f.err
 	}
@@ -190,6 +211,10 @@ func (c *call) read(f *frame) (answer func() kmsg.Response, _ error) {
 	}
 	return func() kmsg.Response {
 		defer c.conn.waiting.Store(nil)
+		if c.awake != nil {
+			stop := context.AfterFunc(c.awake, c.cancel)
+			defer stop()
+		}
 		response := request.ResponseKind()
 		routes[c.key].handle(c, request, response)
 		return response
@@ -207,7 +232,7 @@ func (c *call) decode(f *frame, request kmsg.Request) {
 	if f.err != nil {
 		return
 	}
-	elements, ok := layout.count(body)
+	body, elements, ok := layout.strip(body)
 	cost := 2*size + elements*elementCost // kmsg copies the strings
 	switch {
 	case !ok:
@@ -239,7 +264,11 @@ func (c *call) run(answer func() kmsg.Response) {
 		return
 	}
 	c.awaitTurn()
-	message := response.AppendTo(kbin.AppendInt32(newBuffer(max(c.answerSize, 256))[:4], c.correlation))
+	message := kbin.AppendInt32(newBuffer(max(c.answerSize, 256))[:4], c.correlation)
+	if c.isFlexible {
+		message = append(message, 0) // no tagged fields
+	}
+	message = response.AppendTo(message)
 	binary.BigEndian.PutUint32(message, uint32(len(message)-4))
 	defer recycle(message)
 	recycle(c.answerParts...)

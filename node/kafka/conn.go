@@ -36,6 +36,10 @@ type conn struct {
 	open chan struct{}
 	// last is the latest request. Only the reading goroutine uses it.
 	last *call
+	// emptyAt is the last time at which no request was known to be queued. Only the reading goroutine uses it.
+	emptyAt time.Time
+	// openedAt is a time of server.now.
+	openedAt time.Duration
 	// waiting is a request that waits for events or for a group, and can be answered early.
 	waiting atomic.Pointer[call]
 	appends appends
@@ -66,6 +70,8 @@ func violate(why reason, format string, args ...any) error {
 func newConn(s *server, socket net.Conn) *conn {
 	c := &conn{server: s, socket: socket, in: bufio.NewReader(socket), remote: socket.RemoteAddr().String(), open: make(chan struct{}, maxPipelined)}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
+	c.emptyAt = time.Now()
+	c.openedAt = s.now()
 	c.requests.pool = s.requests
 	c.answers.pool = s.answers
 	c.mark(&c.activeAt)
@@ -96,7 +102,9 @@ func (c *conn) serve() {
 // readRequests returns nil once the connection is retired.
 func (c *conn) readRequests() error {
 	for {
+		since := time.Now()
 		_, err := c.in.Peek(1)
+		c.noteSilence(since)
 		if !c.setInRequest(err == nil) {
 			return nil
 		}

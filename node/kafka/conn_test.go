@@ -47,7 +47,9 @@ func testTokens(t testing.TB) *access.Tokens {
 }
 
 func serverWithoutNode(tokens *access.Tokens) *server {
-	return newServer(kafkalink.Host{Node: noNode{}, Advertise: "localhost:9092", Tokens: tokens, Log: zap.NewNop(), Metrics: actors.NoMetrics})
+	s := newServer(kafkalink.Host{Node: noNode{}, Advertise: "localhost:9092", Tokens: tokens, Log: zap.NewNop(), Metrics: actors.NoMetrics})
+	close(s.joined)
+	return s
 }
 
 func (s *server) hasRefused(why reason) bool {
@@ -82,6 +84,11 @@ func TestViolationsEndTheConnection(t *testing.T) {
 	sized := func(size uint32, r kmsg.Request) []byte {
 		return append(binary.BigEndian.AppendUint32(nil, size), Frames(r)[4:12]...)
 	}
+	endless := func(start []byte) []byte {
+		frame := binary.AppendUvarint(start, 1<<32-1)
+		binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
+		return frame
+	}
 	lying := Frames(manyPartitions(100))
 	copy(lying[len(lying)-100*16-4:], []byte{0, 0, 6, 0})
 	for name, test := range map[string]struct {
@@ -89,14 +96,17 @@ func TestViolationsEndTheConnection(t *testing.T) {
 		send    []byte
 		want    reason
 	}{
-		"large before signing in": {connect, sized(maxStrangerBytes+100, Produce("t", 0, nil)), tooLarge},
-		"large fetch":             {signedIn, sized(maxRequestBytes+100, manyPartitions(0)), tooLarge},
-		"large produce":           {signedIn, sized(1<<30, Produce("t", 0, nil)), tooLarge},
-		"negative size":           {connect, sized(1<<31, manyPartitions(0)), malformed},
-		"HTTP":                    {connect, []byte("GET / HTTP/1.1\r\n\r\n"), unsupported},
-		"transactions":            {signedIn, Frames(&kmsg.EndTxnRequest{}), unsupported},
-		"an array that lies":      {signedIn, lying, malformed},
-		"too many elements":       {signedIn, Frames(manyPartitions(maxElements)), tooLarge},
+		"large before signing in":   {connect, sized(maxStrangerBytes+100, Produce("t", 0, nil)), tooLarge},
+		"large fetch":               {signedIn, sized(maxRequestBytes+100, manyPartitions(0)), tooLarge},
+		"large produce":             {signedIn, sized(1<<30, Produce("t", 0, nil)), tooLarge},
+		"negative size":             {connect, sized(1<<31, manyPartitions(0)), malformed},
+		"HTTP":                      {connect, []byte("GET / HTTP/1.1\r\n\r\n"), unsupported},
+		"transactions":              {signedIn, Frames(&kmsg.EndTxnRequest{}), unsupported},
+		"an array that lies":        {signedIn, lying, malformed},
+		"too many compact elements": {signedIn, Frames(&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: make([]string, maxElements+1)}), tooLarge},
+		"endless tags in a header":  {signedIn, endless(Frames(&kmsg.ProduceRequest{Version: 9})[:18]), tooLarge},
+		"endless tags in a body":    {signedIn, endless(Frames(&kmsg.FindCoordinatorRequest{Version: 4})[:21]), malformed},
+		"too many elements":         {signedIn, Frames(manyPartitions(maxElements)), tooLarge},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := serverWithoutNode(tokens)
@@ -237,9 +247,11 @@ func TestUnknownOutcomesAndPassingErrorsAreRetriable(t *testing.T) {
 	}
 }
 
-// fill gives each array in a request two elements.
+// fill gives each array in a request two elements, and each struct a tagged field.
 func fill(value reflect.Value) {
 	switch {
+	case value.Type() == reflect.TypeFor[kmsg.Tags]():
+		value.Addr().Interface().(*kmsg.Tags).Set(100, []byte("tagged"))
 	case value.Kind() == reflect.Struct:
 		for i := range value.NumField() {
 			if value.Type().Field(i).IsExported() {
@@ -274,9 +286,10 @@ func TestLayoutsFitAllRoutes(t *testing.T) {
 			continue
 		}
 		body, l := request.AppendTo(nil), layoutOf(request.Key(), request.GetVersion())
-		_, fits := l.count(body)
-		_, fitsLess := l.count(body[:max(len(body)-1, 0)])
-		if request.IsFlexible() || !fits || fitsLess && len(body) > 0 {
+		_, _, fitsLess := l.strip(bytes.Clone(body[:max(len(body)-1, 0)]))
+		stripped, _, fits := l.strip(bytes.Clone(body))
+		isWhole := bytes.Count(stripped, []byte("text")) == bytes.Count(body, []byte("text")) && request.ReadFrom(stripped) == nil
+		if !fits || fitsLess && len(body) > 0 || !isWhole || bytes.Contains(stripped, []byte("tagged")) {
 			t.Errorf("the layout doesn't fit version %d of %s", request.GetVersion(), kmsg.NameForKey(request.Key()))
 		}
 	}
@@ -298,12 +311,15 @@ func FuzzConnection(f *testing.F) {
 	for _, request := range examples() {
 		f.Add(Frames(request))
 	}
+	f.Add(Frames(&kmsg.FetchRequest{Version: 12, MinBytes: 1, MaxWaitMillis: 30_000}, &kmsg.ApiVersionsRequest{}))
 	tokens := testTokens(f)
 	f.Fuzz(func(t *testing.T, input []byte) {
-		s := serverWithoutNode(tokens)
-		newConn(s, script{Reader: bytes.NewReader(input)}).serve()
-		if s.hasRefused(panicked) || s.requests.used != 0 || s.answers.used != 0 {
-			t.Errorf("the refusals are %v, with %d and %d bytes in use", s.meters.loggedAt, s.requests.used, s.answers.used)
-		}
+		synctest.Test(t, func(t *testing.T) { // a Fetch may wait for half a minute
+			s := serverWithoutNode(tokens)
+			newConn(s, script{Reader: bytes.NewReader(input)}).serve()
+			if s.hasRefused(panicked) || s.requests.used != 0 || s.answers.used != 0 {
+				t.Errorf("the refusals are %v, with %d and %d bytes in use", s.meters.loggedAt, s.requests.used, s.answers.used)
+			}
+		})
 	})
 }

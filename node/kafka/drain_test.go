@@ -3,6 +3,7 @@
 package kafka_test
 
 import (
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -84,8 +85,12 @@ func TestOneAddressIsOneBroker(t *testing.T) {
 			brokers := w.brokers()
 			return len(brokers) == 1 && brokers[0].NodeID == 0 && brokers[0].Port == 19092
 		})
-		if p := w.metadata("ready", false).Partitions[0]; p.Leader != 0 {
-			t.Errorf("node %d names the leader %d", i+1, p.Leader)
+		if p := w.metadata("ready", false).Partitions[0]; p.Leader != 0 || len(slices.Compact(slices.Sorted(slices.Values(p.Replicas)))) != 3 {
+			t.Fatalf("node %d names the leader %d and the replicas %v", i+1, p.Leader, p.Replicas) // Terraform would replace the topic
 		}
+		c.until("the leader and two others are in sync", func() bool {
+			p := w.metadata("ready", false).Partitions[0]
+			return len(p.ISR) == 3 && slices.Contains(p.ISR, p.Leader) && p.Replicas[0] == p.Leader && len(p.OfflineReplicas) == 0
+		})
 	}
 }

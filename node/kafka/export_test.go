@@ -36,7 +36,11 @@ func ReadAnswer(from io.Reader, request kmsg.Request) (kmsg.Response, error) {
 		return nil, err
 	}
 	response := request.ResponseKind()
-	return response, response.ReadFrom(message[4:])
+	header := 4
+	if request.IsFlexible() && request.Key() != kmsg.ApiVersions.Int16() {
+		header++
+	}
+	return response, response.ReadFrom(message[header:])
 }
 
 // Batch returns a batch with these values, after edit has changed it. edit may be nil.

@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
-func init() { on(4, 11, (*call).fetch) }
+func init() { on(4, 12, (*call).fetch) }
 
 const (
 	maxFetchBytes = 8 << 20
@@ -49,6 +49,9 @@ type fetching struct {
 	wake  chan struct{}
 	// entryBytes is the size of the answer without events.
 	entryBytes int
+	// A tail may have events on their way to it. So the request trusts a tail only if a read has found the end of the log
+	// there since trustsFrom. A new reader, or one that won't wait, therefore misses nothing that was acknowledged.
+	trustsFrom time.Duration
 
 	// mu guards the rest and answerMemory while partitions are being read.
 	mu sync.Mutex
@@ -65,6 +68,10 @@ func (c *call) fetch(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 		return
 	}
 	f := &fetching{call: c, wake: make(chan struct{}, 1), maxBytes: min(max(int(r.MaxBytes), 0), maxFetchBytes)}
+	f.trustsFrom = c.conn.openedAt
+	if r.MaxWaitMillis <= 0 || r.MinBytes <= 0 {
+		f.trustsFrom = c.began
+	}
 	f.prepare(r, out)
 	defer c.tails.leave(f)
 
@@ -91,6 +98,7 @@ func (c *call) fetch(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 			isOver = true
 		}
 	}
+	f.markRest()
 	f.conclude()
 }
 
@@ -101,6 +109,10 @@ func (f *fetching) conclude() {
 	for _, s := range f.slots {
 		if !s.hasEvents() {
 			continue
+		}
+		if s.answer.HighWatermark < int64(s.offset) { // the leader has stopped answering
+			s.answer.HighWatermark = int64(s.offset)
+			s.answer.LastStableOffset = int64(s.offset)
 		}
 		f.answerParts = append(f.answerParts, s.answer.RecordBatches)
 		if err := f.checkConsume(s.key.Topic); err != nil {
@@ -128,10 +140,10 @@ func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 		answers := make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
 		out.Topics = append(out.Topics, kmsg.FetchResponseTopic{Topic: t.Topic, Partitions: answers})
 		for i, p := range t.Partitions {
-			answers[i] = kmsg.FetchResponseTopicPartition{
-				Partition: p.Partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, PreferredReadReplica: -1,
-				RecordBatches: []byte{}, // some clients can't read null here
-			}
+			answers[i].Default()
+			answers[i].Partition = p.Partition
+			answers[i].HighWatermark = -1
+			answers[i].RecordBatches = []byte{} // some clients can't read null here
 			s := slot{offset: uint64(p.FetchOffset), maxBytes: min(max(int(p.PartitionMaxBytes), 0), storage.MaxBytes), answer: &answers[i]}
 			if info, err := lookup.find(f.ctx, p.Partition); err != nil {
 				f.fail(&s, err)
@@ -167,9 +179,13 @@ func (f *fetching) collect() {
 		if s.isSettled {
 			continue
 		}
-		switch p := f.tails.join(f, s); {
-		case p != nil:
+		switch p, wasAwaited := f.tails.join(f, s); {
+		case wasAwaited:
 			f.add(s, p)
+		case p != nil: // it was read before this request, so the log may have grown since
+			if f.take(s, p) {
+				unread = append(unread, s)
+			}
 		case s.tail == nil:
 			unread = append(unread, s)
 		}
@@ -234,7 +250,7 @@ func (f *fetching) promise(unread *[]*slot) (_ *slot, room int) {
 		return nil, 0
 	}
 	s := (*unread)[0]
-	wanted := max(withOverhead(s.maxBytes), 1)
+	wanted := max(withOverhead(s.maxBytes)-len(s.answer.RecordBatches), 1)
 	room = min(wanted, max(f.maxBytes-f.size-f.promised, 1))
 	if room < wanted && (f.promised > 0 || f.size > 0 && room < minPageBytes) {
 		return nil, 0
@@ -276,30 +292,39 @@ func memoryFor(size int) int { return 2 * bufferCost(size) }
 // events, which count towards min_bytes too.
 func (f *fetching) add(s *slot, p *page) {
 	s.setBounds(p.start, p.end)
+	if p.next < p.end {
+		f.marks.put(s.key, mark{p.start, p.end, f.began})
+	}
+	switch {
+	case p.count > 0 && !f.take(s, p):
+	case p.count == 0 || p.next >= p.end:
+		f.awaitMore(s, p.start)
+	default:
+		f.settle(s) // waiting for min_bytes would only keep the client from the rest
+	}
+}
+
+// take reports whether the answer had room for the events of a page.
+func (f *fetching) take(s *slot, p *page) bool {
 	size := f.size + len(p.batches)
 	isSlotFull := s.hasEvents() && len(s.answer.RecordBatches)+len(p.batches) > withOverhead(s.maxBytes)
 	switch {
-	case p.count == 0:
-		f.awaitMore(s, p.start)
 	case isSlotFull, f.size > 0 && size > f.maxBytes:
 		f.settle(s)
+		return false
 	case memoryFor(size) > allowance && !f.answerMemory.tryGrow(memoryFor(size)):
 		f.lacked = max(f.lacked, len(p.batches), withOverhead(s.maxBytes))
-	default:
-		f.size = size
-		s.take(p)
-		f.meters.fetchedRecords.Add(uint64(p.count))
-		if p.next >= p.end {
-			f.awaitMore(s, p.start)
-		} else {
-			f.settle(s) // waiting for min_bytes would only keep the client from the rest
-		}
+		return false
 	}
+	f.size = size
+	s.take(p)
+	f.meters.fetchedRecords.Add(uint64(p.count))
+	return true
 }
 
 // awaitMore has a tail wait at the slot's offset. start is the first offset of the log.
 func (f *fetching) awaitMore(s *slot, start uint64) {
-	if f.tails.begin(s.key, s.offset, s.maxBytes, start) {
+	if f.tails.begin(s, start, f.began) {
 		f.signal() // the next round joins the tail
 	} else {
 		s.isSettled = true

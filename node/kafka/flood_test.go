@@ -46,6 +46,7 @@ func TestFlood(t *testing.T) {
 	packer.Write(make([]byte, 64<<20))
 	packer.Close()
 	produce := kafka.Frames(kafka.Produce("flooded", 0, kafka.Batch(nil, strings.Repeat("x", 500<<10))))
+	compact := &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: make([]string, 60_000)} // one byte for each element
 	sorts := []struct {
 		frame         []byte
 		repeats, read bool
@@ -55,6 +56,7 @@ func TestFlood(t *testing.T) {
 		{frame: kafka.Frames(fetchRequest("large", make([]int64, 8)...)), repeats: true},
 		{frame: kafka.Frames(kafka.Produce("flooded", 0, kafka.Batch(func(b *kmsg.RecordBatch) { b.Attributes, b.Records = 1, bomb.Bytes() }, "x"))), repeats: true, read: true},
 		{frame: kafka.Frames(fetchRequest("missing", make([]int64, 60_000)...)), repeats: true},
+		{frame: kafka.Frames(compact), repeats: true},
 	}
 
 	before := liveMemory()

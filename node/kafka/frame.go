@@ -14,6 +14,10 @@ type frame struct {
 	conn *conn
 	left int
 	err  error
+	// isFlexible means that lengths are varints, and that each struct ends with tagged fields.
+	isFlexible bool
+	// tags counts the tagged fields so far.
+	tags int
 	// number saves an allocation for each field.
 	number [4]byte
 
@@ -84,6 +88,43 @@ func (f *frame) fixed(size int) []byte {
 func (f *frame) int16() int16 { return int16(binary.BigEndian.Uint16(f.fixed(2))) }
 func (f *frame) int32() int32 { return int32(binary.BigEndian.Uint32(f.fixed(4))) }
 
+func (f *frame) uvarint() int {
+	value := 0
+	for shift := 0; shift < 32; shift += 7 {
+		b := f.fixed(1)[0]
+		value |= int(b&0x7f) << shift
+		if b < 0x80 {
+			return value
+		}
+	}
+	f.fail(violate(malformed, "a varint has more than five bytes"))
+	return 0
+}
+
+// length reads the length of an array or of bytes, and returns 0 for null.
+func (f *frame) length() int {
+	if f.isFlexible {
+		return max(f.uvarint()-1, 0)
+	}
+	return max(int(f.int32()), 0)
+}
+
+// skipTags skips the tagged fields with which a struct ends in a flexible version.
+func (f *frame) skipTags() {
+	if !f.isFlexible {
+		return
+	}
+	count := f.uvarint()
+	f.tags += count
+	if f.tags > maxElements {
+		f.fail(violate(tooLarge, "a request has more than %d tagged fields", maxElements))
+	}
+	for ; count > 0 && f.err == nil; count-- {
+		f.uvarint()
+		f.skip(f.uvarint())
+	}
+}
+
 // batch returns a buffer that the caller should recycle, or nil after an error.
 func (f *frame) batch(size int) []byte {
 	if !f.has(size) {
@@ -108,7 +149,12 @@ func (f *frame) bytes(size int) []byte {
 
 // string returns "" for null, and cuts what is longer than maxNameBytes.
 func (f *frame) string() string {
-	size := max(int(f.int16()), 0)
+	var size int
+	if f.isFlexible {
+		size = f.length()
+	} else {
+		size = max(int(f.int16()), 0)
+	}
 	text := f.bytes(min(size, maxNameBytes))
 	f.skip(size - len(text))
 	return string(text)

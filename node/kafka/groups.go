@@ -173,7 +173,7 @@ func (c *call) leaveGroup(r *kmsg.LeaveGroupRequest, out *kmsg.LeaveGroupRespons
 		members = append(members, callerOf(m.MemberID, m.InstanceID, -1))
 	}
 	// Some clients close their connection without waiting for this answer.
-	codes, err := c.groups.Leave(context.WithoutCancel(c.ctx), r.Group, members...)
+	codes, err := c.groups.Leave(c.awake, r.Group, members...)
 	out.ErrorCode = groupCode(err)
 	for i, code := range codes {
 		out.Members = append(out.Members, kmsg.LeaveGroupResponseMember{MemberID: leavers[i].MemberID, InstanceID: leavers[i].InstanceID, ErrorCode: int16(code)})

@@ -27,7 +27,7 @@ func (c *call) checkConsume(topic string) error {
 // offsetCommit stores all the offsets that are valid in one step.
 func (c *call) offsetCommit(r *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitResponse) {
 	// A client may send its last commit and close the connection without waiting.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), groupsTimeout)
+	ctx, cancel := context.WithTimeout(c.awake, groupsTimeout)
 	defer cancel()
 	err := c.checkGroup(r.Group)
 	var valid []*groupspb.TopicOffsets

@@ -26,15 +26,18 @@ type shape uint8
 
 const (
 	numberShape shape = iota
-	stringShape
-	bytesShape
+	bytesShape        // or a string
 	arrayShape
+	tagsShape
 )
+
+// compactSize stands for a length of a flexible version, which is a varint of at least one byte.
+const compactSize = 1
 
 // layouts caches a layout for each key and version.
 var layouts sync.Map
 
-// layoutOf derives a layout from kmsg's own encoder, so the two can't disagree. The version must not be flexible.
+// layoutOf derives a layout from kmsg's own encoder, so the two can't disagree.
 func layoutOf(key, version int16) layout {
 	if known, ok := layouts.Load([2]int16{key, version}); ok {
 		return known.(layout)
@@ -47,8 +50,9 @@ func layoutOf(key, version int16) layout {
 }
 
 // probe returns the layout of a value within a request. A field belongs to the version if changing it changes the encoding.
+// If the encoding grows by more than the change, the field has appeared among the tagged ones, and has no place of its own.
 func probe(request kmsg.Request, value reflect.Value) (l layout) {
-	if value.Kind() == reflect.Struct {
+	if value.Kind() == reflect.Struct && value.Type() != reflect.TypeFor[kmsg.Tags]() {
 		for i := range value.NumField() {
 			if f := value.Type().Field(i); f.IsExported() && (f.Name != "Version" || value.Addr().Interface() != any(request)) {
 				l = append(l, probe(request, value.Field(i))...)
@@ -57,62 +61,102 @@ func probe(request kmsg.Request, value reflect.Value) (l layout) {
 		return l
 	}
 	before := request.AppendTo(nil)
-	f := change(value)
-	if bytes.Equal(before, request.AppendTo(nil)) {
+	defer value.Set(reflect.ValueOf(value.Interface()))
+	f, growth := change(value)
+	if after := request.AppendTo(nil); bytes.Equal(before, after) || len(after)-len(before) > growth {
 		return nil
 	}
 	if f.shape == arrayShape {
 		f.element = probe(request, value.Index(0))
 	}
+	if f.shape != numberShape && request.IsFlexible() {
+		f.size = compactSize
+	}
 	return layout{f}
 }
 
-// change gives a field another value than its default, and returns how such a field is encoded.
-func change(value reflect.Value) field {
+// change gives a field another value than its default. It returns how such a field is encoded, and by how much that grows.
+func change(value reflect.Value) (_ field, growth int) {
 	switch t := value.Type(); {
 	case value.CanInt():
-		value.SetInt(value.Int() + 1)
+		value.SetInt(value.Int() ^ 1)
 	case t.Kind() == reflect.Bool:
 		value.SetBool(!value.Bool())
+	case t == reflect.TypeFor[[16]byte]():
+		value.Index(0).SetUint(1)
 	case t.Kind() == reflect.String:
 		value.SetString(value.String() + "x")
-		return field{shape: stringShape, size: 2}
+		return field{shape: bytesShape, size: 2}, 1
 	case t == reflect.TypeFor[*string]():
 		value.Set(reflect.ValueOf(new("x")))
-		return field{shape: stringShape, size: 2}
+		return field{shape: bytesShape, size: 2}, 1
 	case t == reflect.TypeFor[[]byte]():
 		value.SetBytes([]byte{1})
-		return field{shape: bytesShape, size: 4}
+		return field{shape: bytesShape, size: 4}, 1
+	case t == reflect.TypeFor[kmsg.Tags]():
+		value.Addr().Interface().(*kmsg.Tags).Set(math.MaxInt8, nil)
+		return field{shape: tagsShape}, 2
 	case t.Kind() == reflect.Slice:
 		value.Set(reflect.MakeSlice(t, 1, 1))
-		return field{shape: arrayShape, size: 4}
+		if element, ok := value.Index(0).Addr().Interface().(interface{ Default() }); ok {
+			element.Default()
+		}
+		return field{shape: arrayShape, size: 4}, math.MaxInt
 	}
-	return field{shape: numberShape, size: int(value.Type().Size())} // other types occur only in flexible versions
+	return field{shape: numberShape, size: int(value.Type().Size())}, 0
 }
 
-// count returns the number of elements in all arrays, and whether the body contains all fields.
-func (l layout) count(body []byte) (elements int, ok bool) {
-	r := kbin.Reader{Src: body}
-	elements = l.skip(&r)
-	return elements, r.Ok()
+// strip removes the tagged fields from a body, in place. The server needs none of them, and kmsg would decode what they
+// contain without limits. strip also returns the number of elements in all arrays, and whether the body is complete.
+func (l layout) strip(body []byte) (stripped []byte, elements int, ok bool) {
+	s := stripper{in: kbin.Reader{Src: body}, out: body[:0]}
+	s.copy(l)
+	return s.out, s.elements, s.in.Ok()
 }
 
-func (l layout) skip(r *kbin.Reader) (elements int) {
+// A stripper's output never overtakes its input, so they can share their memory.
+type stripper struct {
+	in       kbin.Reader
+	out      []byte
+	elements int
+}
+
+func (s *stripper) copy(l layout) {
 	for _, f := range l {
 		switch f.shape {
 		case numberShape:
-			r.Span(f.size)
-		case stringShape:
-			r.Span(max(int(r.Int16()), 0))
+			s.out = append(s.out, s.in.Span(f.size)...)
 		case bytesShape:
-			r.Span(max(int(r.Int32()), 0))
+			size := s.copyLength(f.size)
+			s.out = append(s.out, s.in.Span(size)...)
 		case arrayShape:
-			for left := r.Int32(); left > 0 && r.Ok(); left-- {
-				elements += 1 + f.element.skip(r)
+			for left := s.copyLength(f.size); left > 0 && s.in.Ok(); left-- {
+				s.elements++
+				s.copy(f.element)
 			}
+		case tagsShape:
+			for left := s.in.Uvarint(); left > 0 && s.in.Ok(); left-- {
+				s.in.Uvarint()
+				s.in.Span(int(s.in.Uvarint()))
+			}
+			s.out = append(s.out, 0)
 		}
 	}
-	return elements
+}
+
+// copyLength returns 0 for null.
+func (s *stripper) copyLength(size int) (length int) {
+	before := s.in.Src
+	switch size {
+	case compactSize:
+		length = int(s.in.Uvarint()) - 1
+	case 2:
+		length = int(s.in.Int16())
+	default:
+		length = int(s.in.Int32())
+	}
+	s.out = append(s.out, before[:len(before)-len(s.in.Src)]...)
+	return max(length, 0)
 }
 
 // smallestElement returns the fewest bytes that an element of any array takes.

@@ -57,6 +57,7 @@ const (
 	idle               reason = "idle"
 	stalled            reason = "stalled"
 	cutOff             reason = "cut_off"
+	afterPause         reason = "paused"
 	tooManyTails       reason = "waiting_partitions"
 	notCreated         reason = "not_created"
 	panicked           reason = "panic"
@@ -90,7 +91,7 @@ func newMeters(metrics actors.Metrics, log *zap.Logger) *meters {
 	for key, r := range routes {
 		m.requests[key] = metrics.Counter("rivven_kafka_requests_total", "Requests of Kafka's clients.", "request", r.name)
 	}
-	for _, why := range []reason{tooManyConnections, tooLarge, malformed, unsupported, notSignedIn, forbidden, idle, stalled, cutOff, tooManyTails, notCreated, panicked} {
+	for _, why := range []reason{tooManyConnections, tooLarge, malformed, unsupported, notSignedIn, forbidden, idle, stalled, cutOff, afterPause, tooManyTails, notCreated, panicked} {
 		m.refusals[why] = metrics.Counter("rivven_kafka_refusals_total", "Requests, batches and connections of Kafka's clients that were refused or ended.", "reason", string(why))
 	}
 	return m

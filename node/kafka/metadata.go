@@ -3,7 +3,6 @@ package kafka
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,8 +14,8 @@ import (
 )
 
 func init() {
-	on(0, 8, (*call).metadata)
-	on(0, 2, (*call).findCoordinator)
+	on(0, 12, (*call).metadata)
+	on(0, 4, (*call).findCoordinator)
 }
 
 const (
@@ -29,27 +28,41 @@ const (
 )
 
 func (c *call) findCoordinator(r *kmsg.FindCoordinatorRequest, out *kmsg.FindCoordinatorResponse) {
+	for _, key := range r.CoordinatorKeys {
+		out.Coordinators = append(out.Coordinators, c.coordinatorOf(key, r.CoordinatorType))
+	}
+	if r.Version < 4 {
+		b := c.coordinatorOf(r.CoordinatorKey, r.CoordinatorType)
+		out.ErrorCode, out.ErrorMessage = b.ErrorCode, b.ErrorMessage
+		out.NodeID, out.Host, out.Port = b.NodeID, b.Host, b.Port
+	}
+}
+
+func (c *call) coordinatorOf(key string, sort int8) kmsg.FindCoordinatorResponseCoordinator {
 	err := errTransactions
-	if r.CoordinatorType == 0 {
-		err = c.checkGroup(r.CoordinatorKey)
+	if sort == 0 {
+		err = c.checkGroup(key)
 	}
 	if err != nil {
-		out.ErrorCode, out.ErrorMessage = codeOf(err, nil), messageOf(err)
-		out.NodeID, out.Port = -1, -1
-		return
+		return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorCode: codeOf(err, nil), ErrorMessage: messageOf(err)}
 	}
-	b := c.brokers.view.Load().forKey(r.CoordinatorKey)
-	out.NodeID, out.Host, out.Port = b.NodeID, b.Host, b.Port
+	b := c.brokers.view.Load().forKey(key)
+	return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: b.NodeID, Host: b.Host, Port: b.Port}
+}
+
+// controller names this node if it can, because any node takes the changes of topics.
+func (v *brokerView) controller() int32 {
+	if v.has(v.self.NodeID) {
+		return v.self.NodeID
+	}
+	return v.list[0].NodeID
 }
 
 // metadata reads from the majority rather than from the server's copy of the topics, so that a client sees what it has
 // just changed through another node.
 func (c *call) metadata(r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	view := c.brokers.view.Load()
-	out.Brokers, out.ControllerID = view.list, view.list[0].NodeID
-	if view.has(view.self.NodeID) {
-		out.ControllerID = view.self.NodeID
-	}
+	out.Brokers, out.ControllerID = view.list, view.controller()
 	if c.principal.Role == "" { // it needs a broker to make sense of the answer, but learns nothing about the others
 		out.Brokers, out.ControllerID = []broker{view.self}, view.self.NodeID
 	} else {
@@ -57,19 +70,33 @@ func (c *call) metadata(r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	}
 
 	var names []string
+	var ids [][16]byte
 	for _, t := range r.Topics {
-		if t.Topic != nil {
+		if t.TopicID != [16]byte{} {
+			ids = append(ids, t.TopicID)
+		} else if t.Topic != nil {
 			names = append(names, *t.Topic)
 		}
 	}
 	wantsAll := r.Topics == nil || r.Version == 0 && len(r.Topics) == 0
-	if c.reserve(c.topics.countPartitions(names, wantsAll, c.mayDescribe)*partitionCost) != nil {
+	if c.reserve(c.topics.countPartitions(names, wantsAll || len(ids) > 0, c.mayDescribe)*partitionCost) != nil {
 		return
 	}
-	if wantsAll {
-		out.Topics = c.allTopics(view)
-		return
+	var err error
+	switch {
+	case wantsAll:
+		err = c.eachTopic(func(d topic.Description) { out.Topics = append(out.Topics, c.topicMetadata(view, d.Name, d)) })
+	case len(ids) > 0: // Kafka then ignores the names too
+		out.Topics, err = c.topicsByID(view, ids)
+	default:
+		out.Topics = c.topicsByName(view, names, r.AllowAutoTopicCreation || r.Version < 4)
 	}
+	if err != nil {
+		c.conn.close() // the answer has no place for an error, and a part of the list would look like deletions
+	}
+}
+
+func (c *call) topicsByName(view *brokerView, names []string, mayCreate bool) (found []kmsg.MetadataResponseTopic) {
 	reader := &freshReader{client: c.Node.Topics()}
 	seen := map[string]bool{}
 	for _, name := range names {
@@ -77,14 +104,34 @@ func (c *call) metadata(r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 			continue
 		}
 		seen[name] = true
-		d, err := c.describeOrCreate(reader, name, r.AllowAutoTopicCreation || r.Version < 4)
-		t := view.topicMetadata(name, d)
+		d, err := c.describeOrCreate(reader, name, mayCreate)
+		t := c.topicMetadata(view, name, d)
 		t.ErrorCode = codeOf(err, kerr.LeaderNotAvailable)
-		out.Topics = append(out.Topics, t)
+		found = append(found, t)
 	}
+	return found
 }
 
-func (c *call) allTopics(view *brokerView) (all []kmsg.MetadataResponseTopic) {
+// topicsByID treats a topic that the client may not see as unknown, so that an id doesn't give its name away.
+func (c *call) topicsByID(view *brokerView, ids [][16]byte) (found []kmsg.MetadataResponseTopic, _ error) {
+	places := map[[16]byte]int{}
+	for _, id := range ids {
+		if _, isRepeated := places[id]; !isRepeated {
+			places[id] = len(found)
+			t := kmsg.NewMetadataResponseTopic()
+			t.TopicID, t.ErrorCode = id, kerr.UnknownTopicID.Code
+			found = append(found, t)
+		}
+	}
+	return found, c.eachTopic(func(d topic.Description) {
+		if i, isWanted := places[uuidOf(d.ID)]; isWanted {
+			found[i] = c.topicMetadata(view, d.Name, d)
+		}
+	})
+}
+
+// eachTopic visits the topics that the client may see, in the order of their names.
+func (c *call) eachTopic(visit func(topic.Description)) error {
 	if c.principal.Role == "" {
 		return nil
 	}
@@ -99,16 +146,15 @@ func (c *call) allTopics(view *brokerView) (all []kmsg.MetadataResponseTopic) {
 	for err == nil {
 		for _, d := range list {
 			if d.Tracked && c.mayDescribe(d.Name) {
-				all = append(all, view.topicMetadata(d.Name, d))
+				visit(d)
 			}
 		}
 		if !more {
-			return all
+			return nil
 		}
 		list, more, err = client.List(c.ctx, topic.Page{After: list[len(list)-1].Name})
 	}
-	c.conn.close() // the answer has no place for an error, and a part of the list would look like deletions
-	return nil
+	return err
 }
 
 // describeOrCreate creates a topic only for a client that may write to it. A mistyped name in a consumer creates nothing,
@@ -156,34 +202,4 @@ func (r *freshReader) describe(ctx context.Context, name string) (topic.Descript
 		return d, kerr.LeaderNotAvailable
 	}
 	return d, err
-}
-
-// topicMetadata names a leader for each partition, even while it has none. Any node serves any partition, and waits
-// through a failover, whereas a client would use up its retries.
-func (v *brokerView) topicMetadata(name string, d topic.Description) kmsg.MetadataResponseTopic {
-	t := kmsg.NewMetadataResponseTopic()
-	t.Topic = &name
-	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(d.Partitions))
-	for i, p := range d.Partitions {
-		leader := v.list[i%len(v.list)].NodeID
-		candidates := append([]uint64{p.Leader}, p.InSync...)
-		if j := slices.IndexFunc(candidates, func(node uint64) bool { return node != 0 && v.has(brokerID(node)) }); j >= 0 {
-			leader = brokerID(candidates[j])
-		}
-		t.Partitions[i] = kmsg.MetadataResponseTopicPartition{
-			Partition: int32(i), Leader: leader, LeaderEpoch: noEpoch, Replicas: v.brokerIDs(p.Replicas), ISR: v.brokerIDs(p.InSync),
-		}
-	}
-	return t
-}
-
-func (v *brokerView) brokerIDs(nodes []uint64) []int32 {
-	if v.isShared {
-		return []int32{sharedID}
-	}
-	ids := make([]int32, len(nodes))
-	for i, node := range nodes {
-		ids[i] = brokerID(node)
-	}
-	return ids
 }

@@ -14,8 +14,8 @@ import (
 )
 
 func init() {
-	on(1, 5, (*call).listOffsets)
-	on(0, 1, (*call).deleteRecords)
+	on(1, 6, (*call).listOffsets)
+	on(0, 2, (*call).deleteRecords)
 }
 
 const (

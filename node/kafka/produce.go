@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -15,8 +16,8 @@ import (
 )
 
 func init() {
-	addRoute(kmsg.Produce.Int16(), 0, 8, nil) // versions below 3 have the old format, but librdkafka compresses only if 0 is listed
-	on(0, 1, (*call).initProducerID)
+	addRoute(kmsg.Produce.Int16(), 0, 12, nil) // versions below 3 have the old format, but librdkafka compresses only if 0 is listed
+	on(0, 5, (*call).initProducerID)
 }
 
 const (
@@ -82,6 +83,7 @@ func (c *call) readProduce(f *frame) (answer func() kmsg.Response, _ error) {
 			p.shrink(buffer)
 		}
 		p.readTopic(f, t)
+		f.skipTags()
 	}
 	f.skip(f.left)
 	if f.err != nil {
@@ -112,7 +114,7 @@ func (p *production) readOptions(f *frame) {
 }
 
 func (p *production) count(f *frame) int {
-	count := max(int(f.int32()), 0)
+	count := f.length()
 	if count > p.entriesLeft {
 		f.fail(violate(tooLarge, "Produce has topics or partitions without batches, or more than %d in all", maxEntries))
 		return 0
@@ -128,26 +130,37 @@ func (p *production) readTopic(f *frame, t *kmsg.ProduceResponseTopic) {
 		lookup.err = p.checkProduce(t.Topic)
 	}
 	for i := range t.Partitions {
-		answer := &t.Partitions[i]
-		*answer = kmsg.ProduceResponseTopicPartition{Partition: f.int32(), BaseOffset: -1, LogAppendTime: noTimestamp, LogStartOffset: -1}
-		size := max(int(f.int32()), 0)
-		if f.err != nil {
-			return
+		if f.err == nil {
+			p.readPartition(f, &lookup, &t.Partitions[i])
+			f.skipTags()
 		}
-		info, err := lookup.find(p.ctx, answer.Partition)
-		if err != nil {
-			f.skip(size)
-			setProduceError(answer, err)
-			continue
-		}
-		a := p.readBatch(f, info, answer.Partition, size)
-		if f.err != nil {
-			return
-		}
-		r := receipt{answer: answer}
-		r.append, r.skip = p.conn.appends.start(p.server, a)
-		p.receipts = append(p.receipts, r)
 	}
+}
+
+func (p *production) readPartition(f *frame, lookup *topicLookup, answer *kmsg.ProduceResponseTopicPartition) {
+	answer.Default()
+	answer.Partition = f.int32()
+	answer.BaseOffset = -1
+	size := f.length()
+	if f.err != nil {
+		return
+	}
+	info, err := lookup.find(p.ctx, answer.Partition)
+	if err != nil {
+		f.skip(size)
+		setProduceError(answer, err)
+		return
+	}
+	a := p.readBatch(f, info, answer.Partition, size)
+	ctx := p.server.ctx
+	if p.acks != 0 { // otherwise the client has neither given up nor repeated the batch
+		f.fail(p.checkFresh())
+		ctx = p.awake
+	}
+	a.err = cmp.Or(f.err, a.err) // start gives the memory back
+	r := receipt{answer: answer}
+	r.append, r.skip = p.conn.appends.start(ctx, p.server, a)
+	p.receipts = append(p.receipts, r)
 }
 
 // readBatch returns an append that has either records or an error.
@@ -184,6 +197,9 @@ func (p *production) fill(a *appending, t *topicInfo, raw []byte) error {
 	}
 	if limit, err := strconv.Atoi(t.settings[maxBatchSetting]); err == nil && len(raw) > limit {
 		return refuse(kerr.MessageTooLarge, "the batch has %d bytes, and the topic's %s is %d", len(raw), maxBatchSetting, limit)
+	}
+	if p.acks != 0 && p.isOffline(a.key) { // waiting would hold up the answers for all other partitions
+		return errOffline
 	}
 	if state := p.topics.trouble(a.key); state != "" && p.batches.isHalfFull() { // its batches may keep their memory for long
 		return refuse(kerr.NotEnoughReplicas, "the partition is %s", state)

@@ -10,7 +10,7 @@ import (
 // franz-go takes an orderly end before the first answer for a wrong setting, and fails its records. It retries after a reset.
 func TestNodeThatIsCutOffResetsConnections(t *testing.T) {
 	s := serverWithoutNode(nil)
-	s.brokers.view.Store(&brokerView{isIsolated: true})
+	s.brokers.view.Store(&brokerView{isCutOff: true})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

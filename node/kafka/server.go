@@ -23,6 +23,8 @@ const (
 	drainNotice = time.Second
 	// drainRedirect is how long it then tells its clients to go elsewhere, before it closes their connections.
 	drainRedirect = time.Second
+	// joinPatience is how long a connection waits for a starting node, before its client is sent to another.
+	joinPatience = 3 * time.Second
 	// acceptPause follows an error of the listener, such as a lack of file descriptors.
 	acceptPause = 100 * time.Millisecond
 )
@@ -41,6 +43,10 @@ type server struct {
 	brokers *brokers
 	topics  *topics
 	tails   *tails
+	marks   marks
+	pauses  pauses
+	// joined is closed once the fields above are set, and the node can serve.
+	joined chan struct{}
 
 	requests, batches, answers *pool
 	// unpackers has those that are free, and readers an element for each goroutine that reads for a Fetch request.
@@ -59,23 +65,38 @@ type server struct {
 
 func start(host kafkalink.Host) kafkalink.Server {
 	s := newServer(host)
+	go s.serve()
 	go func() {
-		if host.Node.WaitReady(s.ctx) != nil {
-			return
+		if err := s.join(); err != nil && s.ctx.Err() == nil {
+			s.Log.Error("the server for Kafka's clients can't start", zap.Error(err))
 		}
-		s.logs = topiclog.NewClient(host.Node)
-		s.groups = kafkagroups.NewClient(host.Node.System())
-		s.tails.logs = topiclog.NewClient(host.Node)
-		go s.topics.follow(s.ctx, host.Node.Topics(), s.tails.endAll)
-		if err := s.brokers.follow(s.ctx, host.Node); err != nil {
-			if s.ctx.Err() == nil {
-				s.Log.Error("the server for Kafka's clients can't start", zap.Error(err))
-			}
-			return
-		}
-		s.serve()
 	}()
 	return s
+}
+
+// join lets clients in once the node has read the metadata from its majority. A restarted node is ready before that, but
+// knows no other broker, so its clients would stay with it even if it never reached its peers.
+func (s *server) join() error {
+	if err := s.Node.WaitReady(s.ctx); err != nil {
+		return err
+	}
+	for {
+		if _, err := describe(s.ctx, s.Node.Topics(), "any"); err == nil || errors.Is(err, errNoTopic) {
+			break
+		}
+		if !sleep(s.ctx, acceptPause) {
+			return s.ctx.Err()
+		}
+	}
+	s.logs = topiclog.NewClient(s.Node)
+	s.groups = kafkagroups.NewClient(s.Node.System())
+	s.tails.logs = topiclog.NewClient(s.Node)
+	go s.topics.follow(s.ctx, s.Node.Topics(), s.tails.endAll)
+	if err := s.brokers.follow(s.ctx, s.Node); err != nil {
+		return err
+	}
+	close(s.joined)
+	return nil
 }
 
 func newServer(host kafkalink.Host) *server {
@@ -89,6 +110,7 @@ func newServer(host kafkalink.Host) *server {
 		batches:  newPool("batches", batchesBudget, host.Metrics),
 		answers:  newPool("answers", answersBudget, host.Metrics),
 		conns:    map[*conn]struct{}{},
+		joined:   make(chan struct{}),
 		emptied:  make(chan struct{}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -138,7 +160,14 @@ func (s *server) admit(c *conn) {
 		s.meters.connections.Set(float64(len(s.conns)))
 		go func() {
 			defer s.forget(c)
-			c.serve()
+			select {
+			case <-s.joined:
+				c.serve()
+			case <-time.After(joinPatience):
+				c.end(cutOff)
+			case <-c.ctx.Done():
+				c.close()
+			}
 		}()
 	}
 }
@@ -182,6 +211,8 @@ func (s *server) openConns() []*conn {
 // sweep enforces all timeouts of connections. Deadlines on the sockets wouldn't do, because a timeout depends on whether
 // others are waiting, and a TLS connection can't go on after a write has timed out.
 func (s *server) sweep(now time.Duration) {
+	s.pauses.check(s.ctx)
+	s.marks.expire(now)
 	isCutOff := s.isCutOff()
 	for _, c := range s.openConns() {
 		if isCutOff {
@@ -192,12 +223,7 @@ func (s *server) sweep(now time.Duration) {
 	}
 }
 
-// isCutOff reports whether clients are better off with another node. A node that only lacks the metadata's majority goes on,
-// because the others may lack it too, and logs work without it.
-func (s *server) isCutOff() bool {
-	view := s.brokers.view.Load()
-	return view.isIsolated || view.isMinority && s.topics.mayBeStale.Load()
-}
+func (s *server) isCutOff() bool { return s.brokers.view.Load().isCutOff }
 
 // Drain implements [kafkalink.Server].
 func (s *server) Drain(ctx context.Context) {

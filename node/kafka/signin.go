@@ -15,9 +15,9 @@ import (
 )
 
 func init() {
-	on(0, 3, (*call).apiVersions)
+	on(0, 4, (*call).apiVersions)
 	on(0, 1, (*call).saslHandshake) // librdkafka offers SASL only if version 0 is listed
-	on(0, 1, (*call).saslAuthenticate)
+	on(0, 2, (*call).saslAuthenticate)
 }
 
 const plainMechanism = "PLAIN"

@@ -73,6 +73,8 @@ type tail struct {
 	waiters map[*fetching]struct{}
 	// isWanted means that a request has come since the last check.
 	isWanted bool
+	// checkedAt is when the latest request began that has found the end of the log here.
+	checkedAt time.Duration
 	// page is what the wait has brought. The first request that comes takes it, and others read the log themselves.
 	page *page
 }
@@ -99,12 +101,14 @@ func (ts *tails) find(key topic.Key, offset uint64) *tail {
 	return nil
 }
 
-// begin makes sure that a tail waits at an offset, which a read has just shown to be the end of the log. It fails
+// begin makes sure that a tail waits at a slot's offset, which a read has just shown to be the end of the log. It fails
 // if the node has too many.
-func (ts *tails) begin(key topic.Key, offset uint64, maxBytes int, start uint64) bool {
+func (ts *tails) begin(s *slot, start uint64, checkedAt time.Duration) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	if ts.find(key, offset) != nil {
+	if t := ts.find(s.key, s.offset); t != nil {
+		t.start = max(t.start, start)
+		t.checkedAt = max(t.checkedAt, checkedAt)
 		return true
 	}
 	if ts.count >= maxTails {
@@ -112,21 +116,23 @@ func (ts *tails) begin(key topic.Key, offset uint64, maxBytes int, start uint64)
 		return false
 	}
 	ctx, cancel := context.WithCancel(ts.ctx)
-	t := &tail{key: key, offset: offset, start: start, cancel: cancel, waiters: map[*fetching]struct{}{}}
-	ts.byKey[key] = append(ts.byKey[key], t)
+	t := &tail{key: s.key, offset: s.offset, start: start, checkedAt: checkedAt, cancel: cancel, waiters: map[*fetching]struct{}{}}
+	ts.byKey[s.key] = append(ts.byKey[s.key], t)
 	ts.count++
-	go ts.run(ctx, t, maxBytes)
+	go ts.run(ctx, t, s.maxBytes)
 	return true
 }
 
-// join returns the page that a tail has for a slot. Otherwise it sets the slot's tail to one that is still waiting, or to nil.
-func (ts *tails) join(f *fetching, s *slot) *page {
+// join returns the page that a tail has for a slot, and whether this request has waited for it.
+// Otherwise it sets the slot's tail to one that is still waiting, or to nil.
+func (ts *tails) join(f *fetching, s *slot) (_ *page, wasAwaited bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	t := ts.find(s.key, s.offset)
+	awaited := s.tail
 	s.tail = nil
 	switch {
-	case t == nil:
+	case t == nil, t.page == nil && t.checkedAt < f.trustsFrom:
 	case t.page == nil:
 		t.waiters[f] = struct{}{}
 		t.isWanted = true
@@ -135,9 +141,9 @@ func (ts *tails) join(f *fetching, s *slot) *page {
 	case len(t.page.batches) <= min(withOverhead(s.maxBytes), f.maxBytes-f.size):
 		p := t.page
 		ts.remove(t)
-		return p
+		return p, t == awaited
 	}
-	return nil
+	return nil, false
 }
 
 func (ts *tails) leave(f *fetching) {

@@ -2,11 +2,11 @@ package kafka
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -57,14 +57,19 @@ func (t *topicInfo) check(partition int32) error {
 
 // topics is this node's copy of the tracked topics, so that the usual request asks no actor about them.
 type topics struct {
-	// mayBeStale means that the node hears nothing from the metadata's majority.
-	mayBeStale atomic.Bool
-
 	mu     sync.RWMutex
 	byName map[string]*topicInfo
 	// troubled has the states of the partitions that can't acknowledge a write, by the ids of their topics.
-	troubled map[string]map[uint32]topic.State
+	troubled map[string]map[uint32]trouble
 }
+
+type trouble struct {
+	state topic.State
+	since time.Time
+}
+
+// hasNoLeader is false for a partition that is starting, because that gets its leader in a moment.
+func (t trouble) hasNoLeader() bool { return t.state == topic.Offline || t.state == topic.Recovering }
 
 // follow calls changed for each partition whose assignment has changed.
 func (ts *topics) follow(ctx context.Context, client *topic.Client, changed func(topic.Key)) {
@@ -93,10 +98,9 @@ func (ts *topics) apply(deltas []topic.Delta, isFirst bool) {
 	defer ts.mu.Unlock()
 	if isFirst {
 		ts.byName = map[string]*topicInfo{}
-		ts.troubled = map[string]map[uint32]topic.State{}
+		ts.troubled = map[string]map[uint32]trouble{}
 	}
 	for _, d := range deltas {
-		ts.mayBeStale.Store(d.Topic.MayBeStale)
 		if d.Deleted || !d.Topic.Tracked {
 			delete(ts.byName, d.Topic.Name)
 			delete(ts.troubled, d.Topic.ID)
@@ -122,9 +126,9 @@ func (ts *topics) noteState(key topic.Key, state topic.State) {
 	case state == topic.Online || state == topic.UnderReplicated:
 		delete(states, key.Partition)
 	case states == nil:
-		ts.troubled[key.TopicID] = map[uint32]topic.State{key.Partition: state}
-	default:
-		states[key.Partition] = state
+		ts.troubled[key.TopicID] = map[uint32]trouble{key.Partition: {state, time.Now()}}
+	case states[key.Partition].state != state:
+		states[key.Partition] = trouble{state, time.Now()}
 	}
 }
 
@@ -132,13 +136,26 @@ func (ts *topics) noteState(key topic.Key, state topic.State) {
 func (ts *topics) trouble(key topic.Key) topic.State {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
-	return ts.troubled[key.TopicID][key.Partition]
+	return ts.troubled[key.TopicID][key.Partition].state
 }
 
-// hasNoLeader reports whether a read would only wait. A partition that is starting gets its leader in a moment.
-func (ts *topics) hasNoLeader(key topic.Key) bool {
-	state := ts.trouble(key)
-	return state == topic.Offline || state == topic.Recovering
+// hasNoLeader reports whether a read would only wait.
+func (ts *topics) hasNoLeader(key topic.Key) bool { return ts.timeWithoutLeader(key) > 0 }
+
+func (ts *topics) timeWithoutLeader(key topic.Key) time.Duration {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	if t := ts.troubled[key.TopicID][key.Partition]; t.hasNoLeader() {
+		return max(time.Since(t.since), 1)
+	}
+	return 0
+}
+
+// uuidOf returns a topic's stored id, which survives a restore, as Kafka's id.
+func uuidOf(id string) (uuid [16]byte) {
+	raw, _ := hex.DecodeString(id) // the metadata has encoded it
+	copy(uuid[:], raw)
+	return uuid
 }
 
 // topic returns a tracked topic. If this node knows no such topic, or none with the given partition, it asks the metadata's

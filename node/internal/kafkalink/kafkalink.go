@@ -26,7 +26,7 @@ var Linked *Implementation
 type Implementation struct {
 	// Kinds returns the kinds that a node with a server has to run.
 	Kinds func() []ringactor.Kind
-	// Start returns at once. The server takes its first client when the node is ready.
+	// Start returns at once. The server takes its first client when the node has reached the metadata's majority.
 	Start func(Host) Server
 }
 
