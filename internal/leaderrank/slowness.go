@@ -11,6 +11,9 @@ const TagSlow = "cluster$slow"
 // TagDelay accompanies TagSlow, and says what the slowness costs callers. See [Slowness].
 const TagDelay = "cluster$delay"
 
+// TagSlowLogs accompanies TagSlow if the disk of the node's logs is among the causes. TagSlow names only one of them.
+const TagSlowLogs = "cluster$slow-logs"
+
 // Slowness is a slow node's estimate of what its callers would gain and lose with another leader. Both times are means
 // over all callers. It is zero for a healthy node.
 type Slowness struct {

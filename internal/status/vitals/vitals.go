@@ -1,6 +1,6 @@
 // Package vitals has the signs of health that the parts of a node report.
 //
-// The log store and the router supply measurements to the checkup, which decides whether the node is slower than its
+// The log store, the logs of topics and the router supply measurements to the checkup, which decides whether the node is slower than its
 // peers. The server of a partition tells the status and the hosting whether it handles requests.
 package vitals
 

@@ -18,6 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/node/internal/slowness"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -29,6 +30,9 @@ const (
 	roundTime      = time.Second
 	probesPerRound = 40
 )
+
+// verdictTags are the member tags that the checkup owns.
+var verdictTags = []string{leaderrank.TagSlow, leaderrank.TagDelay, leaderrank.TagSlowLogs}
 
 // WireTypes returns the messages that the actor accepts from other nodes.
 func WireTypes() []proto.Message { return []proto.Message{&Inquiry{}, &Testimony{}, &Probe{}} }
@@ -84,7 +88,24 @@ func (c *checkup) Receive(ctx actor.Context) {
 		}
 	case *nodeview.Members:
 		c.members = m.View
+		c.tellLogs(ctx, m.Changed)
 	}
+}
+
+// tellLogs passes the verdicts of all nodes on to the logs on this one. changed is nil if any member may have changed.
+func (c *checkup) tellLogs(ctx actor.Context, changed *membership.Member) {
+	disks := vitals.LogDisksOf(ctx.ActorSystem())
+	isSlow := func(m *membership.Member) bool { return m.Up() && m.GetTags()[leaderrank.TagSlowLogs] != "" }
+	if changed != nil && isSlow(changed) == disks.IsSlow(changed.GetNodeId()) {
+		return
+	}
+	var slow []uint64
+	for _, m := range c.members.Sorted() {
+		if isSlow(m) {
+			slow = append(slow, m.GetNodeId())
+		}
+	}
+	disks.SetSlow(slow)
 }
 
 // beginRound varies the length of rounds, so that they don't fall into step with a container's throttling.
@@ -138,12 +159,14 @@ func (c *checkup) receive(ctx actor.Context, in *actors.Inbound) {
 		c.send(ctx, actors.Datagram, in.Peer.NodeID, &Testimony{
 			LatenessUs: micros(t.Lateness), UsedUs: micros(t.Used), SyncTimeUs: micros(t.SyncTime), Written: t.Written,
 			RoundTripUs: micros(t.RoundTrip), Sent: t.Sent, Lost: t.Lost, Calls: t.Calls,
+			LogSyncTimeUs: micros(t.Logs.SyncTime), LogSyncs: t.Logs.Syncs, LogWritten: t.Logs.Written,
 		})
 		c.probe(ctx, m.GetProbe())
 	case *Testimony:
 		c.judge.Hear(slowness.Testimony{
 			Witness: in.Peer.NodeID, Lateness: duration(m.GetLatenessUs()), Used: duration(m.GetUsedUs()), SyncTime: duration(m.GetSyncTimeUs()),
 			Written: m.GetWritten(), RoundTrip: duration(m.GetRoundTripUs()), Sent: m.GetSent(), Lost: m.GetLost(), Calls: m.Calls,
+			Logs: slowness.LogTestimony{SyncTime: duration(m.GetLogSyncTimeUs()), Syncs: m.GetLogSyncs(), Written: m.GetLogWritten()},
 		})
 	}
 }
@@ -182,9 +205,13 @@ func (c *checkup) publish(ctx actor.Context, v slowness.Verdict) {
 	var want map[string]string
 	if v.Cause != "" {
 		want = map[string]string{leaderrank.TagSlow: string(v.Cause), leaderrank.TagDelay: v.Tag()}
+		if v.HasSlowLogs {
+			want[leaderrank.TagSlowLogs] = "1"
+		}
 	}
-	if tags := c.members[c.self].GetTags(); tags[leaderrank.TagSlow] != want[leaderrank.TagSlow] || tags[leaderrank.TagDelay] != want[leaderrank.TagDelay] {
-		owns := func(tag string) bool { return tag == leaderrank.TagSlow || tag == leaderrank.TagDelay }
+	tags := c.members[c.self].GetTags()
+	if slices.ContainsFunc(verdictTags, func(tag string) bool { return tags[tag] != want[tag] }) {
+		owns := func(tag string) bool { return slices.Contains(verdictTags, tag) }
 		ctx.Send(ctx.ActorSystem().NewLocalPID(actors.NameSwim), &nodeview.ReplaceTags{Owns: owns, Tags: want})
 	}
 	if v == c.shown {
@@ -205,6 +232,9 @@ func (c *checkup) show(ctx actor.Context) {
 	message := c.shown.Evidence
 	if message != "" && !c.shown.Yields() {
 		message += "; it still leads where no other node would answer sooner"
+	}
+	if c.shown.HasSlowLogs {
+		message += "; logs go on without its replicas where their minimum allows"
 	}
 	actors.ReportProblem(ctx.ActorSystem(), actors.Problem{Cause: finding.NodeSlow.Cause, Message: message, NextStep: slowness.Remedy})
 	for _, cause := range slowness.Causes {

@@ -69,15 +69,19 @@ func (x *Inquiry) GetProbe() []uint64 {
 
 // Testimony is slowness.Testimony.
 type Testimony struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	LatenessUs    uint32                 `protobuf:"varint,1,opt,name=lateness_us,json=latenessUs,proto3" json:"lateness_us,omitempty"`
-	UsedUs        uint32                 `protobuf:"varint,2,opt,name=used_us,json=usedUs,proto3" json:"used_us,omitempty"`
-	SyncTimeUs    uint32                 `protobuf:"varint,3,opt,name=sync_time_us,json=syncTimeUs,proto3" json:"sync_time_us,omitempty"`
-	Written       uint64                 `protobuf:"varint,4,opt,name=written,proto3" json:"written,omitempty"`
-	RoundTripUs   uint32                 `protobuf:"varint,5,opt,name=round_trip_us,json=roundTripUs,proto3" json:"round_trip_us,omitempty"`
-	Sent          uint64                 `protobuf:"varint,6,opt,name=sent,proto3" json:"sent,omitempty"`
-	Lost          uint64                 `protobuf:"varint,7,opt,name=lost,proto3" json:"lost,omitempty"`
-	Calls         *uint64                `protobuf:"varint,8,opt,name=calls,proto3,oneof" json:"calls,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	LatenessUs  uint32                 `protobuf:"varint,1,opt,name=lateness_us,json=latenessUs,proto3" json:"lateness_us,omitempty"`
+	UsedUs      uint32                 `protobuf:"varint,2,opt,name=used_us,json=usedUs,proto3" json:"used_us,omitempty"`
+	SyncTimeUs  uint32                 `protobuf:"varint,3,opt,name=sync_time_us,json=syncTimeUs,proto3" json:"sync_time_us,omitempty"`
+	Written     uint64                 `protobuf:"varint,4,opt,name=written,proto3" json:"written,omitempty"`
+	RoundTripUs uint32                 `protobuf:"varint,5,opt,name=round_trip_us,json=roundTripUs,proto3" json:"round_trip_us,omitempty"`
+	Sent        uint64                 `protobuf:"varint,6,opt,name=sent,proto3" json:"sent,omitempty"`
+	Lost        uint64                 `protobuf:"varint,7,opt,name=lost,proto3" json:"lost,omitempty"`
+	Calls       *uint64                `protobuf:"varint,8,opt,name=calls,proto3,oneof" json:"calls,omitempty"`
+	// These are slowness.LogTestimony.
+	LogSyncTimeUs uint32 `protobuf:"varint,9,opt,name=log_sync_time_us,json=logSyncTimeUs,proto3" json:"log_sync_time_us,omitempty"`
+	LogSyncs      uint64 `protobuf:"varint,10,opt,name=log_syncs,json=logSyncs,proto3" json:"log_syncs,omitempty"`
+	LogWritten    uint64 `protobuf:"varint,11,opt,name=log_written,json=logWritten,proto3" json:"log_written,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -168,6 +172,27 @@ func (x *Testimony) GetCalls() uint64 {
 	return 0
 }
 
+func (x *Testimony) GetLogSyncTimeUs() uint32 {
+	if x != nil {
+		return x.LogSyncTimeUs
+	}
+	return 0
+}
+
+func (x *Testimony) GetLogSyncs() uint64 {
+	if x != nil {
+		return x.LogSyncs
+	}
+	return 0
+}
+
+func (x *Testimony) GetLogWritten() uint64 {
+	if x != nil {
+		return x.LogWritten
+	}
+	return 0
+}
+
 // Probe gives the transport a packet to measure. It has no answer.
 type Probe struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -211,7 +236,7 @@ const file_node_internal_checkup_checkup_proto_rawDesc = "" +
 	"\n" +
 	"#node/internal/checkup/checkup.proto\x12\x11rivven.checkup.v1\"\x1f\n" +
 	"\aInquiry\x12\x14\n" +
-	"\x05probe\x18\x01 \x03(\x04R\x05probe\"\xf2\x01\n" +
+	"\x05probe\x18\x01 \x03(\x04R\x05probe\"\xd9\x02\n" +
 	"\tTestimony\x12\x1f\n" +
 	"\vlateness_us\x18\x01 \x01(\rR\n" +
 	"latenessUs\x12\x17\n" +
@@ -222,7 +247,12 @@ const file_node_internal_checkup_checkup_proto_rawDesc = "" +
 	"\rround_trip_us\x18\x05 \x01(\rR\vroundTripUs\x12\x12\n" +
 	"\x04sent\x18\x06 \x01(\x04R\x04sent\x12\x12\n" +
 	"\x04lost\x18\a \x01(\x04R\x04lost\x12\x19\n" +
-	"\x05calls\x18\b \x01(\x04H\x00R\x05calls\x88\x01\x01B\b\n" +
+	"\x05calls\x18\b \x01(\x04H\x00R\x05calls\x88\x01\x01\x12'\n" +
+	"\x10log_sync_time_us\x18\t \x01(\rR\rlogSyncTimeUs\x12\x1b\n" +
+	"\tlog_syncs\x18\n" +
+	" \x01(\x04R\blogSyncs\x12\x1f\n" +
+	"\vlog_written\x18\v \x01(\x04R\n" +
+	"logWrittenB\b\n" +
 	"\x06_calls\"\a\n" +
 	"\x05ProbeB:Z8github.com/hupe1980/rivven-cluster/node/internal/checkupb\x06proto3"
 

@@ -13,7 +13,7 @@ import (
 
 const sampleTimeout = time.Minute
 
-// sampler turns the counters of the process, the log store, the router and the remote into samples.
+// sampler turns the counters of the process, the log store, the logs of topics, the router and the remote into samples.
 type sampler struct {
 	at    time.Duration // of the last sample
 	used  time.Duration
@@ -34,6 +34,8 @@ func (s *sampler) take(ctx actor.Context, lateness time.Duration, then func(slow
 	if counter, ok := actors.EnvOf(ctx).(interface{ Processors() int }); ok {
 		sample.Processors = counter.Processors()
 	}
+	logs := vitals.LogDisksOf(ctx.ActorSystem()).Take(now)
+	sample.Logs = slowness.DiskSample{Syncs: logs.Syncs, SyncTime: logs.SyncTime(), Busy: logs.Busy(), Written: logs.Bytes}
 	// A sample doesn't wait for the router, whose mailbox may be long.
 	actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(actors.NameRouter), &vitals.TakeCalls{}, sampleTimeout, func(res any, _ error) {
 		calls, _ := res.(vitals.Calls)

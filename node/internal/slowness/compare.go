@@ -12,12 +12,13 @@ type Cause string
 const (
 	Processor Cause = "processor"
 	Disk      Cause = "disk"
+	LogDisk   Cause = "log_disk"
 	Delay     Cause = "link_delay"
 	Loss      Cause = "link_loss"
 )
 
 // Causes begins with the processor, because a starved process also sees slow syncs and round trips.
-var Causes = []Cause{Processor, Disk, Delay, Loss}
+var Causes = []Cause{Processor, Disk, LogDisk, Delay, Loss}
 
 // Remedy tells an operator what to do about a slow node.
 const Remedy = "repair or replace its machine; until it has recovered, other nodes lead in its place where they answer sooner"
@@ -29,6 +30,8 @@ func (c Cause) Symptom() string {
 		return "its processor is starved"
 	case Disk:
 		return "its disk is slow"
+	case LogDisk:
+		return "the disk of its logs is slow"
 	case Delay:
 		return "its links are slow"
 	case Loss:
@@ -69,6 +72,7 @@ type Testimony struct {
 	SyncTime time.Duration
 	Written  uint64  // in a round; 0 if the witness rarely writes
 	Calls    *uint64 // in a round; nil if the witness is of an earlier version
+	Logs     LogTestimony
 	// The rest describes the links to other nodes than the suspect.
 	RoundTrip  time.Duration // of the fastest link; 0 if none is in use
 	Sent, Lost uint64
@@ -77,9 +81,12 @@ type Testimony struct {
 // Testify returns this node's measurements for a suspect, which fills in Witness. They must not all be older
 // than the suspect's trouble, because that may have hit this node too.
 func (j *Judge) Testify(suspect uint64) Testimony {
-	t := Testimony{Lateness: j.lateness.peak(), Used: j.used.mean(), SyncTime: j.syncTime.peak(), Calls: new(j.calls.mean())}
-	if j.syncs.frequent() > 0 && j.syncs.recent().peak() > 0 {
-		t.Written = j.written.mean()
+	t := Testimony{Lateness: j.lateness.peak(), Used: j.used.mean(), SyncTime: j.raft.syncTime.peak(), Calls: new(j.calls.mean())}
+	if j.raft.canTestify() {
+		t.Written = j.raft.written.mean()
+	}
+	if j.logs.canTestify() {
+		t.Logs = j.describeLogs()
 	}
 	var sentLately, lostLately uint64
 	for _, l := range j.links {
@@ -101,7 +108,7 @@ func (j *Judge) Testify(suspect uint64) Testimony {
 // exceeds compares a measurement with a limit. The limits are a third lower for the cause that has
 // made the node slow, so that a node near a limit doesn't keep changing its verdict.
 func exceeds[T time.Duration | float64](j *Judge, c Cause, value, limit T) bool {
-	if j.verdict.Cause == c {
+	if j.verdict.blames(c) {
 		limit -= limit / 3
 	}
 	return value > limit
@@ -113,7 +120,9 @@ func (j *Judge) suspects(c Cause) bool {
 	case Processor:
 		return exceeds(j, c, j.lateness.frequent(), latenessFloor)
 	case Disk:
-		return exceeds(j, c, j.net(j.syncTime.frequent()), syncFloor)
+		return exceeds(j, c, j.net(j.raft.syncTime.frequent()), syncFloor)
+	case LogDisk:
+		return exceeds(j, c, j.net(j.logs.syncTime.frequent()), syncFloor)
 	}
 	used, bad := 0, 0
 	for _, l := range j.links {
@@ -181,9 +190,12 @@ func (j *Judge) compare(c Cause, t Testimony) (outcome, string) {
 		isBusier := j.used.mean() > t.Used && j.processor.explains(processorLimits(j.processors))
 		return j.compareTimes(c, isBusier, here, t.Lateness, latenessFloor), times("timers are late by", here, t.Lateness)
 	case c == Disk && t.Written > 0:
-		here := j.syncTime.frequent()
-		isBusier := j.written.mean() > max(lightWrites, t.Written+t.Written/4)
+		here := j.raft.syncTime.frequent()
+		isBusier := j.raft.written.mean() > max(lightWrites, t.Written+t.Written/4)
 		return j.compareTimes(c, isBusier, j.net(here), t.SyncTime, syncFloor), times("syncs take", here, t.SyncTime)
+	case c == LogDisk && t.Logs.Syncs > 0:
+		here := j.logs.syncTime.frequent()
+		return j.compareTimes(c, j.hasBusierLogs(t.Logs), j.net(here), t.Logs.SyncTime, syncFloor), times("syncs take", here, t.Logs.SyncTime)
 	case c == Delay && l.inUse() && t.RoundTrip > 0:
 		here := l.roundTrip.frequent()
 		return worseIf(j.isBad(c, l) && exceeds(j, c, j.net(here), delayFactor*t.RoundTrip)),

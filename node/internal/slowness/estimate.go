@@ -36,7 +36,9 @@ func (j *Judge) estimate(causes []Cause, peers Peers) leaderrank.Slowness {
 		case Processor: // the node's own work is drawn out, too
 			delay = max(delay, scale(j.lateness.frequent(), trips+(1-own)*min(j.used.mean().Seconds(), 1)))
 		case Disk:
-			delay = max(delay, j.diskDelay(distance))
+			delay = max(delay, j.raft.delay(distance+j.quickestSync(c)))
+		case LogDisk:
+			delay = max(delay, j.logs.delay(distance+j.quickestSync(c)))
 		case Delay:
 			delay = max(delay, scale(j.linkDelay(), trips))
 		case Loss: // a lost packet holds up its stream until it is sent again, and shrinks the congestion window
@@ -89,20 +91,29 @@ func (j *Judge) callShares(peers Peers) (own, inZone float64) {
 	return min(own/all, mostOwnCalls), inZone / all
 }
 
-// diskDelay returns the mean time for which a write still waits for this disk when a follower has stored it. The write waits
-// for the rest of any sync that is under way, and then for its own.
-func (j *Judge) diskDelay(distance time.Duration) time.Duration {
-	var followerSync, busy time.Duration
+// quickestSync returns the best time of any witness for the syncs of Raft, or of the logs.
+func (j *Judge) quickestSync(c Cause) (quickest time.Duration) {
 	for _, t := range j.heard {
-		if t.Written > 0 && (followerSync == 0 || t.SyncTime < followerSync) {
-			followerSync = t.SyncTime
+		took, isKnown := t.SyncTime, t.Written > 0
+		if c == LogDisk {
+			took, isKnown = t.Logs.SyncTime, t.Logs.Syncs > 0
+		}
+		if isKnown && (quickest == 0 || took < quickest) {
+			quickest = took
 		}
 	}
-	for _, d := range j.diskBusy[:troubledRounds] {
-		busy += d / troubledRounds
+	return quickest
+}
+
+// delay returns the mean time for which a write still waits for this disk when a follower has stored it. The write waits
+// for the rest of any sync that is under way, and then for its own.
+func (d *diskHistory) delay(followerTakes time.Duration) time.Duration {
+	var busy time.Duration
+	for _, inRound := range d.busy[:troubledRounds] {
+		busy += inRound / troubledRounds
 	}
-	long, chance := j.syncTime.frequent(), min(busy.Seconds(), 1)
-	late := j.usualSync.frequent() - distance - followerSync
+	long, chance := d.syncTime.frequent(), min(busy.Seconds(), 1)
+	late := d.usualSync.frequent() - followerTakes
 	if late >= 0 {
 		return late + scale(long/2, chance)
 	}
@@ -135,7 +146,7 @@ func (j *Judge) crowding() time.Duration {
 		return overloadDelay
 	}
 	queue := func(use float64) float64 { return min(use, fullUse) / (1 - min(use, fullUse)) } // its length, for random arrivals
-	turn := scale(time.Second, all/float64(max(calls, j.messages.mean(), 1)))
+	turn := scale(time.Second, all/float64(max(calls, j.messages.mean(), j.logs.syncs.mean(), 1)))
 	return min(scale(turn, queue(own+other)-queue(own)), overloadDelay)
 }
 

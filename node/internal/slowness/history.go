@@ -30,6 +30,7 @@ type Sample struct {
 	Written    uint64        // bytes
 	Messages   uint64        // requests and answers from other nodes
 	Calls      uint64        // requests of this node's callers
+	Logs       DiskSample    // of the logs of topics; the syncs and bytes above are Raft's
 	Links      []Link
 }
 
@@ -77,15 +78,37 @@ func (s *series[T]) mean() T { return s.sum() / window }
 
 // history contains a node's samples.
 type history struct {
-	lateness, used, syncTime series[time.Duration]
-	syncs, written, messages series[uint64]
-	// diskBusy is the sum of a round's syncs, and usualSync their mean without the longest.
-	diskBusy, usualSync series[time.Duration]
-	calls               series[uint64]
-	processors          int
-	processor           strain
-	links               []*linkHistory // in the order of the peers' ids
+	lateness, used  series[time.Duration]
+	raft, logs      diskHistory
+	messages, calls series[uint64]
+	processors      int
+	processor       strain
+	links           []*linkHistory // in the order of the peers' ids
 }
+
+type diskHistory struct {
+	syncTime       series[time.Duration]
+	syncs, written series[uint64]
+	// busy is the sum of a round's syncs, and usualSync their mean without the longest.
+	busy, usualSync series[time.Duration]
+}
+
+func (d *diskHistory) add(s DiskSample) {
+	d.syncTime.add(s.SyncTime)
+	d.syncs.add(uint64(s.Syncs))
+	d.written.add(s.Written)
+	d.busy.add(s.Busy)
+	usual := s.SyncTime
+	if s.Syncs > 1 {
+		usual = max(s.Busy-s.SyncTime, 0) / time.Duration(s.Syncs-1)
+	}
+	d.usualSync.add(usual)
+}
+
+func (d *diskHistory) inUse() bool { return d.syncs.frequent() > 0 }
+
+// canTestify reports whether the disk has synced often enough, and lately enough, to show any new trouble.
+func (d *diskHistory) canTestify() bool { return d.inUse() && d.syncs.recent().peak() > 0 }
 
 type linkHistory struct {
 	peer       uint64
@@ -99,17 +122,10 @@ type linkHistory struct {
 func (h *history) add(s Sample) {
 	h.lateness.add(s.Lateness)
 	h.used.add(s.Used)
-	h.syncTime.add(s.SyncTime)
-	h.syncs.add(uint64(s.Syncs))
-	h.written.add(s.Written)
+	h.raft.add(DiskSample{Syncs: s.Syncs, SyncTime: s.SyncTime, Busy: s.DiskBusy, Written: s.Written})
+	h.logs.add(s.Logs)
 	h.messages.add(s.Messages)
 	h.calls.add(s.Calls)
-	h.diskBusy.add(s.DiskBusy)
-	usual := s.SyncTime
-	if s.Syncs > 1 {
-		usual = max(s.DiskBusy-s.SyncTime, 0) / time.Duration(s.Syncs-1)
-	}
-	h.usualSync.add(usual)
 	h.processors = max(s.Processors, 1)
 	h.processor.add(uint64(s.Used), processorLimits(h.processors), h.lateness.highest(1) <= latenessFloor, h.lateness.frequent() > latenessFloor)
 	links := make([]*linkHistory, len(s.Links))
@@ -130,7 +146,7 @@ func (h *history) link(peer uint64) *linkHistory {
 }
 
 func (h *history) hasWork() bool {
-	return h.syncs.frequent() > 0 || h.messages.frequent() >= busyMessages
+	return h.raft.inUse() || h.logs.inUse() || h.messages.frequent() >= busyMessages
 }
 
 // net subtracts what a late processor may have added at both ends of a measured time.

@@ -33,8 +33,12 @@ const (
 type Verdict struct {
 	Cause    Cause
 	Evidence string // for operators, with the measurements
+	// HasSlowLogs means that LogDisk is among the causes, even if Cause names another one.
+	HasSlowLogs bool
 	leaderrank.Slowness
 }
+
+func (v Verdict) blames(c Cause) bool { return c == v.Cause || c == LogDisk && v.HasSlowLogs }
 
 // Peers describes the other live nodes.
 type Peers struct {
@@ -65,6 +69,9 @@ type Judge struct {
 	probation int
 	clearAt   int // when the verdict ends, or has ended
 	reviseAt  int // when the estimate may fall
+
+	// These are strikes and clearAt for the cause LogDisk alone.
+	logStrikes, logsClearAt int
 }
 
 type dated struct {
@@ -93,6 +100,7 @@ func (j *Judge) Round(s Sample, peers func() Peers) (next Inquiry) {
 	}
 	j.asked = next.Witnesses
 	j.update(found)
+	j.updateLogs(found.HasSlowLogs)
 	return next
 }
 
@@ -129,6 +137,7 @@ func (j *Judge) try(suspected []Cause, peers Peers) (found Verdict, next Inquiry
 		j.askAt = j.round + excusedFor
 		return found, next
 	}
+	found.HasSlowLogs = slices.Contains(proven, LogDisk)
 	found.Slowness = j.estimate(proven, peers)
 	// Healthy peers come first. Those with the most traffic share groups with this node, and so have a similar load.
 	weight := func(peer uint64) uint64 {
@@ -153,7 +162,7 @@ func (j *Judge) weigh(c Cause, peers Peers) (result outcome, evidence string) {
 		case one == worse:
 			against, evidence = against+1, text
 		case slices.Contains(peers.Slow, t.Witness): // being like a slow node is no excuse
-			if c == Disk || c == Processor {
+			if c == Disk || c == LogDisk || c == Processor {
 				seconds++
 			}
 		case one == seconded:
@@ -163,7 +172,7 @@ func (j *Judge) weigh(c Cause, peers Peers) (result outcome, evidence string) {
 		}
 	}
 	switch {
-	case against+seconds >= minWitnesses && against > excuses, against > 0 && c == j.verdict.Cause:
+	case against+seconds >= minWitnesses && against > excuses, against > 0 && j.verdict.blames(c):
 		return worse, evidence
 	case excuses > against:
 		return excused, ""

@@ -1,0 +1,50 @@
+package slowness
+
+import "time"
+
+// The logs of topics are measured apart from Raft's log. They may lie on another disk, whose quick syncs would hide the
+// slow ones. And their verdict costs in-sync replicas and not just an election, so load excuses them more readily.
+
+// DiskSample is what some files have asked of their disk in one round.
+type DiskSample struct {
+	Syncs    int
+	SyncTime time.Duration
+	Busy     time.Duration // the sum of all syncs
+	Written  uint64        // bytes
+}
+
+// LogTestimony describes the logs of a witness. It is zero if they rarely write, or if the witness is of an earlier version.
+type LogTestimony struct {
+	SyncTime time.Duration
+	// Syncs and Written are sums over the last rounds. Written includes Raft's bytes, which may go to the same disk.
+	Syncs, Written uint64
+}
+
+func (h *history) describeLogs() LogTestimony {
+	return LogTestimony{SyncTime: h.logs.syncTime.peak(), Syncs: h.logs.syncs.sum(), Written: h.logs.written.sum() + h.raft.written.sum()}
+}
+
+// hasBusierLogs reports whether this node asks more of its disk than a witness does, and enough to explain its slow syncs.
+func (h *history) hasBusierLogs(witness LogTestimony) bool {
+	// Near the limit of a disk, a little more load makes a long queue. So the margin only covers the error of measurement.
+	isMore := func(here, there uint64) bool { return here > there+there/20 }
+	own := h.describeLogs()
+	if isMore(own.Written, witness.Written) && h.logs.written.peak()+h.raft.written.peak() > lightWrites {
+		return true
+	}
+	// At worst, all syncs of a round queue up at once. The witness's disk would take this long for them.
+	queue := time.Duration(h.logs.syncs.peak()) * witness.SyncTime
+	return isMore(own.Syncs, witness.Syncs) && queue > min(h.logs.syncTime.frequent(), time.Second/2)
+}
+
+// updateLogs decides on [Verdict.HasSlowLogs]. It counts its own rounds, so that another cause neither hastens nor prolongs it.
+func (j *Judge) updateLogs(isProven bool) {
+	j.logStrikes++
+	switch {
+	case !isProven:
+		j.logStrikes = 0
+	case j.logStrikes >= convictAfter, j.round <= j.logsClearAt:
+		j.logsClearAt = j.clearAt
+	}
+	j.verdict.HasSlowLogs = j.round < j.logsClearAt
+}
