@@ -19,3 +19,9 @@ func (c *collection) addSlowNodes(next func()) {
 	}
 	next()
 }
+
+// hasSlowLogs reports whether a node has found that the disk of its logs is slow.
+func (v *View) hasSlowLogs(id uint64) bool {
+	n := v.node(id)
+	return n != nil && n.member.GetTags()[leaderrank.TagSlowLogs] != ""
+}

@@ -39,6 +39,9 @@ func (p *trackedPartition) describe(nodes []uint64) string {
 		if progress := p.CopyOn(id).GetProgress(); progress != nil && state == copyBehind {
 			texts[i] = fmt.Sprintf("node %d has reached offset %d of %d", id, progress.Offset, progress.Goal)
 		}
+		if state == copyBehind && p.topic.view.hasSlowLogs(id) {
+			texts[i] += " on a slow disk"
+		}
 		if state == copyUnreachable {
 			texts[i] = fmt.Sprintf("the link between the leader, node %d, and node %d is down", p.Leader, id)
 		}

@@ -52,6 +52,9 @@ func (v *View) missingOfTopics(lacks func(*trackedPartition) bool) string {
 // topicsCatchingUp describes the replicas that this node has yet to bring back in sync. Those that move here don't
 // count, because the cluster is as redundant without them as it was before.
 func (v *View) topicsCatchingUp() string {
+	if v.hasSlowLogs(v.self) {
+		return "" // the logs keep it out of their in-sync sets, so it would never become ready
+	}
 	return v.missingOfTopics(func(p *trackedPartition) bool {
 		return slices.Contains(p.Replicas, v.self) && p.isCatchingUp(v.self) && !slices.Contains(p.Incoming(), v.self)
 	})

@@ -42,6 +42,8 @@ type feed struct {
 	startDueAt time.Duration
 	// It was found much slower than another follower at each look from slowSince to slowAt.
 	slowSince, slowAt time.Duration
+	// isLagging is what the gatekeeper has last said of it. isSidelined keeps it out of the in-sync set for its slow disk.
+	isLagging, isSidelined bool
 
 	want        *exchange.Want // nil unless it stands in the exchange's line
 	grant       *exchange.Granted
@@ -151,7 +153,9 @@ func (fs *feeds) onReport(ctx actor.Context, node uint64, report *logpb.Report) 
 	}
 	f.update(report, l.env.Boot())
 	f.probe, f.damaged = report.Probe, report.Damaged
-	l.onSynced(f.Peer, f.end)
+	if !f.isSidelined || fs.isRequired(f) { // otherwise the watermark would hold writes back to let it rejoin
+		l.onSynced(f.Peer, f.end)
+	}
 	if report.Restarts >= f.round {
 		f.becomeComparing(fs.nextRound())
 		f.toldSafe = 0

@@ -228,7 +228,7 @@ func (f *follower) takeOrders() *job {
 				return err
 			}
 		}
-		return appendAndSync(ctx, log, batches)
+		return f.appendAndSync(ctx, log, batches)
 	}}
 }
 

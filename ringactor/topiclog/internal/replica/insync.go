@@ -29,16 +29,22 @@ type gatekeeper struct {
 
 // CaughtUp implements topic.Replica.
 func (g gatekeeper) CaughtUp(p topic.Peer) error {
-	if f := g.feeds.find(p.Node); f != nil && (g.feeds.isUnwanted(f) || g.feeds.holdsUpAppends(f)) {
-		return cmp.Or(g.Replica.Lagging(p), topic.ErrStale)
+	if f := g.feeds.find(p.Node); f != nil {
+		f.isLagging = f.isSidelined || g.feeds.isUnwanted(f) || g.feeds.holdsUpAppends(f)
+		if f.isLagging {
+			return cmp.Or(g.Replica.Lagging(p), topic.ErrStale)
+		}
 	}
 	return g.Replica.CaughtUp(p)
 }
 
 // Lagging implements topic.Replica.
 func (g gatekeeper) Lagging(p topic.Peer) error {
-	if f := g.feeds.find(p.Node); f != nil && g.feeds.confirmsWhatItGets(f) {
-		return g.CaughtUp(p)
+	if f := g.feeds.find(p.Node); f != nil {
+		if g.feeds.confirmsWhatItGets(f) {
+			return g.CaughtUp(p)
+		}
+		f.isLagging = true
 	}
 	return g.Replica.Lagging(p)
 }
@@ -61,7 +67,8 @@ func (fs *feeds) confirmsWhatItGets(f *feed) bool {
 }
 
 // holdsUpAppends reports whether a required follower has been silent, or much slower than another, for maxLag.
-// The watermark can't see that, because appends wait for the follower before they get their offsets.
+// The watermark can't see that, because appends wait for the follower before they get their offsets. A backlog
+// at its disk counts as lag, whatever the reason, and can't wait for the checkup's verdict (slow_disks.go).
 func (fs *feeds) holdsUpAppends(f *feed) bool {
 	l := fs.l
 	required, _ := l.Required()

@@ -187,10 +187,11 @@ func (l *leader) look(ctx actor.Context, now time.Duration) {
 		l.reads.wake(ctx, l.writes.acknowledge(ctx), high)
 		l.retention.onGrowth()
 	}
+	hasSidelined := l.feeds.sidelineSlowDisks(ctx)
 	switch waits := l.waitsForFollowers(); {
 	case waits && now-l.movedAt < maxWait:
 		l.lookAt = now + quickLook
-	case waits, now < l.watchUntil && l.feeds.anyMissing():
+	case waits, hasSidelined, now < l.watchUntil && l.feeds.anyMissing():
 		l.lookAt = now + slowLook
 	default:
 		l.lookAt = never
@@ -235,7 +236,7 @@ func (l *leader) store(batches []*logpb.Batch, granted int) *job {
 	began := l.env.Boot()
 	return &job{
 		pool: l.poolForAppend(granted), granted: granted,
-		work: func(ctx context.Context, log packedLog) error { return appendAndSync(ctx, log, batches) },
+		work: func(ctx context.Context, log packedLog) error { return l.appendAndSync(ctx, log, batches) },
 		then: func(actor.Context) {
 			l.unstored, l.atDisk = nil, l.env.Boot()-began
 			l.onSynced(l.Self(), l.disk.end)

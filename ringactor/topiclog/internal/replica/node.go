@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
+	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
@@ -31,6 +32,7 @@ type node struct {
 	exchange *actor.PID
 	gate     *exchange.Gate
 	view     *topicview.View
+	disks    *vitals.LogDisks
 	log      *zap.Logger
 
 	writing, sharing, reading pool
@@ -105,6 +107,7 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	n.singleWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "single")
 	n.rests.gauge = m.Gauge("rivven_topiclog_read_ahead_bytes", "Memory of the events that are kept for readers whose pages are smaller than a batch; at most 64 MiB.")
 	n.gate = exchange.GateOf(ctx.ActorSystem())
+	n.disks = vitals.LogDisksOf(ctx.ActorSystem())
 	const syncs = "Syncs of the files of logs, and of the journal that their small writes share."
 	n.logSyncs = m.Counter("rivven_topiclog_syncs_total", syncs, "file", "log")
 	n.journalSyncs = m.Counter("rivven_topiclog_syncs_total", syncs, "file", "journal")

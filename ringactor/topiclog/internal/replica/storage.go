@@ -38,12 +38,18 @@ type packedLog interface {
 }
 
 // appendAndSync leaves out the batches that an earlier attempt has stored before the disk was full.
-func appendAndSync(ctx context.Context, log packedLog, batches []*logpb.Batch) error {
+func (r *replica) appendAndSync(ctx context.Context, log packedLog, batches []*logpb.Batch) error {
 	for _, end := log.Bounds(); len(batches) > 0 && storage.Compare(batches[0].End(), end) <= 0; {
 		batches = batches[1:]
 	}
 	if len(batches) == 0 {
 		return nil
+	}
+	// The write is timed too, because it may wait for the disk as well. An own storage may not use this node's disk at all.
+	if r.disk.isFiles {
+		began := r.env.Boot()
+		r.node.disks.BeginSync(roomFor(batches...), began)
+		defer func() { r.node.disks.EndSync(began, r.env.Boot()) }()
 	}
 	err := log.AppendPacked(ctx, batches)
 	if err != nil && !errors.Is(err, segments.ErrFull) {
