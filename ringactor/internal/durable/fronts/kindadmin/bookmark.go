@@ -22,14 +22,14 @@ func cursorOf(b *protocol.Bookmark) string {
 	if b == nil {
 		return ""
 	}
-	encoded, _ := b.MarshalVT() // encoding a bookmark never fails
+	encoded, _ := proto.Marshal(b) // encoding a bookmark never fails
 	return base64.RawURLEncoding.EncodeToString(encoded)
 }
 
 func (k Kind) bookmarkOf(cursor string) (*protocol.Bookmark, error) {
 	b := &protocol.Bookmark{}
 	encoded, err := base64.RawURLEncoding.DecodeString(cursor)
-	if err != nil || b.UnmarshalVT(encoded) != nil || !k.isValid(b) {
+	if err != nil || proto.Unmarshal(encoded, b) != nil || !k.isValid(b) {
 		return nil, invalid(`after is %.50q, want the "next" of the page before`, cursor)
 	}
 	return b, nil

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
@@ -41,7 +43,7 @@ func (k Kind) Export(ctx context.Context, prefix, cursor string) (*Exported, err
 			return nil, err
 		}
 		out.Lines = append(out.Lines, listOf(page.GetRecords(), lineOf)...)
-		size += page.SizeVT()
+		size += proto.Size(page)
 		at = k.advance(at, page.GetNext())
 	}
 	out.Next = cursorOf(at)

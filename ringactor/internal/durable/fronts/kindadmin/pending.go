@@ -106,7 +106,7 @@ func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit
 			out.Pending = append(out.Pending, pendingOf(at.Partition, view))
 		}
 		left -= len(list.GetPending())
-		size += list.SizeVT()
+		size += proto.Size(list)
 		if at.After = list.GetNext(); at.After == nil {
 			at = s.advance(at, nil)
 		}

@@ -63,7 +63,7 @@ func (x Purge) Continue(ctx context.Context, cursor string) (*Purged, error) {
 	p := &purge{Purge: x, cursor: &protocol.PurgeCursor{}, out: &Purged{}}
 	p.out.Purged = inspection.Purged{Removed: map[inspection.Place]uint64{}, Unreached: []string{}, Paused: true}
 	encoded, err := base64.RawURLEncoding.DecodeString(cursor)
-	if err != nil || p.cursor.UnmarshalVT(encoded) != nil || !p.hasValidCursor() {
+	if err != nil || proto.Unmarshal(encoded, p.cursor) != nil || !p.hasValidCursor() {
 		return nil, invalid(`after is %.50q, want the "next" of the page before`, cursor)
 	}
 	if err := checkText("key", p.key); err != nil {
@@ -74,7 +74,7 @@ func (x Purge) Continue(ctx context.Context, cursor string) (*Purged, error) {
 		return nil, err
 	}
 	if p.cursor.Phase != protocol.PurgeCursor_PHASE_DONE {
-		encoded, _ = p.cursor.MarshalVT() // encoding a cursor never fails
+		encoded, _ = proto.Marshal(p.cursor) // encoding a cursor never fails
 		p.out.Next = base64.RawURLEncoding.EncodeToString(encoded)
 	}
 	return p.out, nil

@@ -250,7 +250,7 @@ func (l *limiter) read(ctx actor.Context) {
 
 func (l *limiter) write(ctx actor.Context, note *limits.Note, saved func()) {
 	sentAt := l.env.Boot()
-	value, _ := note.MarshalVT() // can't fail, because a note contains only numbers
+	value, _ := proto.Marshal(note) // can't fail, because a note contains only numbers
 	command := &metadata.SetConfig{Key: limits.NotePrefix + l.id.Key, Value: value, ExpectedRevision: new(l.revision)}
 	l.ask(ctx, consensus.NewPropose(command), func(res any, err error) error {
 		changed, err := consensus.Reply[*metadata.ConfigChanged](res, err)

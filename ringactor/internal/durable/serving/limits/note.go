@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // Permits are never stored, so none can leak. A limit's note, its record in the metadata, only says which nodes may
@@ -35,7 +37,7 @@ type saving struct {
 // ParseNote decodes a stored note. Empty input gives the note of a limit that was never used.
 func ParseNote(stored []byte) (*Note, error) {
 	n := &Note{}
-	if err := n.UnmarshalVT(stored); err != nil {
+	if err := proto.Unmarshal(stored, n); err != nil {
 		return nil, fmt.Errorf("the note of the limit is malformed: %w", err)
 	}
 	if n.GetVersion() > noteVersion {

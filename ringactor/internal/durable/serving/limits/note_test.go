@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // firstNote is version 1 of the stored format. Never change it.
@@ -30,7 +32,7 @@ func TestAStoredNoteOpens(t *testing.T) {
 }
 
 func TestANoteOfALaterVersionIsRefused(t *testing.T) {
-	stored, _ := (&Note{Version: noteVersion + 1}).MarshalVT()
+	stored, _ := proto.Marshal(&Note{Version: noteVersion + 1})
 	if _, err := ParseNote(stored); err == nil || !strings.Contains(err.Error(), "upgrade") {
 		t.Errorf("got %v", err)
 	}

@@ -1,6 +1,7 @@
 package views
 
 import (
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
@@ -40,7 +41,7 @@ func listOpen[R store.Record](v *Partition, m *protocol.ListPending, t *store.Ta
 			view.Message = v.showMessage(message)
 		}
 		out.Pending = append(out.Pending, view)
-		size += view.SizeVT()
+		size += proto.Size(view)
 	}
 	return out
 }

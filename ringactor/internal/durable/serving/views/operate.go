@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/epochs"
@@ -94,7 +95,7 @@ func (v *Partition) readHistory(m *protocol.ReadHistory) *protocol.HistoryPage {
 		}
 		view := v.showTurn(x)
 		page.Turns = append(page.Turns, view)
-		size += view.SizeVT()
+		size += proto.Size(view)
 	}
 	return page
 }

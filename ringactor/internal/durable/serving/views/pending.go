@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
@@ -138,7 +139,7 @@ func (v *Partition) listPending(m *protocol.ListPending) *protocol.PendingList {
 		}
 		view := v.describeWork(p, v.viewOf(p))
 		list.Pending = append(list.Pending, view)
-		size += view.SizeVT()
+		size += proto.Size(view)
 		return true
 	})
 	return list

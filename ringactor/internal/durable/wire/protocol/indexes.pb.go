@@ -764,7 +764,7 @@ var File_ringactor_internal_durable_wire_protocol_indexes_proto protoreflect.Fil
 
 const file_ringactor_internal_durable_wire_protocol_indexes_proto_rawDesc = "" +
 	"\n" +
-	"6ringactor/internal/durable/wire/protocol/indexes.proto\x12\x11rivven.effects.v1\x1a6ringactor/internal/durable/wire/protocol/inspect.proto\"\xe0\x02\n" +
+	"6ringactor/internal/durable/wire/protocol/indexes.proto\x12\x11rivven.effects.v1\x1a6ringactor/internal/durable/wire/protocol/records.proto\"\xe0\x02\n" +
 	"\n" +
 	"QueryIndex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -872,7 +872,7 @@ func file_ringactor_internal_durable_wire_protocol_indexes_proto_init() {
 	if File_ringactor_internal_durable_wire_protocol_indexes_proto != nil {
 		return
 	}
-	file_ringactor_internal_durable_wire_protocol_inspect_proto_init()
+	file_ringactor_internal_durable_wire_protocol_records_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -76,121 +76,7 @@ func (x Ref_List) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Ref_List.Descriptor instead.
 func (Ref_List) EnumDescriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{1, 0}
-}
-
-// Existing says what becomes of a record whose key has a state, items or reminders.
-type ImportKeys_Existing int32
-
-const (
-	ImportKeys_EXISTING_REFUSE    ImportKeys_Existing = 0
-	ImportKeys_EXISTING_SKIP      ImportKeys_Existing = 1
-	ImportKeys_EXISTING_OVERWRITE ImportKeys_Existing = 2
-)
-
-// Enum value maps for ImportKeys_Existing.
-var (
-	ImportKeys_Existing_name = map[int32]string{
-		0: "EXISTING_REFUSE",
-		1: "EXISTING_SKIP",
-		2: "EXISTING_OVERWRITE",
-	}
-	ImportKeys_Existing_value = map[string]int32{
-		"EXISTING_REFUSE":    0,
-		"EXISTING_SKIP":      1,
-		"EXISTING_OVERWRITE": 2,
-	}
-)
-
-func (x ImportKeys_Existing) Enum() *ImportKeys_Existing {
-	p := new(ImportKeys_Existing)
-	*p = x
-	return p
-}
-
-func (x ImportKeys_Existing) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (ImportKeys_Existing) Descriptor() protoreflect.EnumDescriptor {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_enumTypes[1].Descriptor()
-}
-
-func (ImportKeys_Existing) Type() protoreflect.EnumType {
-	return &file_ringactor_internal_durable_wire_protocol_inspect_proto_enumTypes[1]
-}
-
-func (x ImportKeys_Existing) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use ImportKeys_Existing.Descriptor instead.
-func (ImportKeys_Existing) EnumDescriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{26, 0}
-}
-
-// Payload is a state or a message of the app.
-type Payload struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The full name. Empty for a state whose type the leader doesn't know.
-	Type string `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
-	// Compact protobuf JSON.
-	Json []byte `protobuf:"bytes,2,opt,name=json,proto3" json:"json,omitempty"`
-	// The encoding, where JSON can't hold all of it.
-	Binary        []byte `protobuf:"bytes,3,opt,name=binary,proto3,oneof" json:"binary,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Payload) Reset() {
-	*x = Payload{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[0]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Payload) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Payload) ProtoMessage() {}
-
-func (x *Payload) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[0]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Payload.ProtoReflect.Descriptor instead.
-func (*Payload) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{0}
-}
-
-func (x *Payload) GetType() string {
-	if x != nil {
-		return x.Type
-	}
-	return ""
-}
-
-func (x *Payload) GetJson() []byte {
-	if x != nil {
-		return x.Json
-	}
-	return nil
-}
-
-func (x *Payload) GetBinary() []byte {
-	if x != nil {
-		return x.Binary
-	}
-	return nil
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{0, 0}
 }
 
 // Ref names a message, an activity or a reminder, and its position among all of them.
@@ -208,7 +94,7 @@ type Ref struct {
 
 func (x *Ref) Reset() {
 	*x = Ref{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[1]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -220,7 +106,7 @@ func (x *Ref) String() string {
 func (*Ref) ProtoMessage() {}
 
 func (x *Ref) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[1]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -233,7 +119,7 @@ func (x *Ref) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ref.ProtoReflect.Descriptor instead.
 func (*Ref) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{1}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Ref) GetList() Ref_List {
@@ -292,7 +178,7 @@ type Bookmark struct {
 
 func (x *Bookmark) Reset() {
 	*x = Bookmark{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[2]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -304,7 +190,7 @@ func (x *Bookmark) String() string {
 func (*Bookmark) ProtoMessage() {}
 
 func (x *Bookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[2]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -317,7 +203,7 @@ func (x *Bookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bookmark.ProtoReflect.Descriptor instead.
 func (*Bookmark) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{2}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Bookmark) GetPartition() uint32 {
@@ -406,7 +292,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[3]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -418,7 +304,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[3]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -431,7 +317,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Step) GetStage() uint32 {
@@ -474,7 +360,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[4]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -486,7 +372,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[4]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -499,7 +385,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListKeys) GetPrefix() string {
@@ -533,7 +419,7 @@ type KeyList struct {
 
 func (x *KeyList) Reset() {
 	*x = KeyList{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[5]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +431,7 @@ func (x *KeyList) String() string {
 func (*KeyList) ProtoMessage() {}
 
 func (x *KeyList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[5]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +444,7 @@ func (x *KeyList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyList.ProtoReflect.Descriptor instead.
 func (*KeyList) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *KeyList) GetKeys() []*KeySize {
@@ -587,7 +473,7 @@ type KeySize struct {
 
 func (x *KeySize) Reset() {
 	*x = KeySize{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[6]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -599,7 +485,7 @@ func (x *KeySize) String() string {
 func (*KeySize) ProtoMessage() {}
 
 func (x *KeySize) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[6]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -612,7 +498,7 @@ func (x *KeySize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySize.ProtoReflect.Descriptor instead.
 func (*KeySize) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *KeySize) GetKey() string {
@@ -646,7 +532,7 @@ type ShowState struct {
 
 func (x *ShowState) Reset() {
 	*x = ShowState{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[7]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +544,7 @@ func (x *ShowState) String() string {
 func (*ShowState) ProtoMessage() {}
 
 func (x *ShowState) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[7]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +557,7 @@ func (x *ShowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowState.ProtoReflect.Descriptor instead.
 func (*ShowState) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ShowState) GetKey() string {
@@ -691,7 +577,7 @@ type ShowCollections struct {
 
 func (x *ShowCollections) Reset() {
 	*x = ShowCollections{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[8]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +589,7 @@ func (x *ShowCollections) String() string {
 func (*ShowCollections) ProtoMessage() {}
 
 func (x *ShowCollections) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[8]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +602,7 @@ func (x *ShowCollections) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowCollections.ProtoReflect.Descriptor instead.
 func (*ShowCollections) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ShowCollections) GetKey() string {
@@ -735,7 +621,7 @@ type CollectionList struct {
 
 func (x *CollectionList) Reset() {
 	*x = CollectionList{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[9]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +633,7 @@ func (x *CollectionList) String() string {
 func (*CollectionList) ProtoMessage() {}
 
 func (x *CollectionList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[9]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +646,7 @@ func (x *CollectionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectionList.ProtoReflect.Descriptor instead.
 func (*CollectionList) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CollectionList) GetCollections() []*CollectionView {
@@ -783,7 +669,7 @@ type ReadCollection struct {
 
 func (x *ReadCollection) Reset() {
 	*x = ReadCollection{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[10]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -795,7 +681,7 @@ func (x *ReadCollection) String() string {
 func (*ReadCollection) ProtoMessage() {}
 
 func (x *ReadCollection) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[10]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -808,7 +694,7 @@ func (x *ReadCollection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCollection.ProtoReflect.Descriptor instead.
 func (*ReadCollection) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReadCollection) GetKey() string {
@@ -839,154 +725,6 @@ func (x *ReadCollection) GetLimit() uint32 {
 	return 0
 }
 
-// CollectionView is a collection with some of its items. In a KeyRecord it has no figures.
-type CollectionView struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Type          string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
-	Numbered      bool                   `protobuf:"varint,3,opt,name=numbered,proto3" json:"numbered,omitempty"`
-	Count         uint64                 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
-	Bytes         uint64                 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Items         []*NamedValue          `protobuf:"bytes,6,rep,name=items,proto3" json:"items,omitempty"`
-	More          bool                   `protobuf:"varint,7,opt,name=more,proto3" json:"more,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CollectionView) Reset() {
-	*x = CollectionView{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CollectionView) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CollectionView) ProtoMessage() {}
-
-func (x *CollectionView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CollectionView.ProtoReflect.Descriptor instead.
-func (*CollectionView) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{11}
-}
-
-func (x *CollectionView) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *CollectionView) GetType() string {
-	if x != nil {
-		return x.Type
-	}
-	return ""
-}
-
-func (x *CollectionView) GetNumbered() bool {
-	if x != nil {
-		return x.Numbered
-	}
-	return false
-}
-
-func (x *CollectionView) GetCount() uint64 {
-	if x != nil {
-		return x.Count
-	}
-	return 0
-}
-
-func (x *CollectionView) GetBytes() uint64 {
-	if x != nil {
-		return x.Bytes
-	}
-	return 0
-}
-
-func (x *CollectionView) GetItems() []*NamedValue {
-	if x != nil {
-		return x.Items
-	}
-	return nil
-}
-
-func (x *CollectionView) GetMore() bool {
-	if x != nil {
-		return x.More
-	}
-	return false
-}
-
-// NamedValue is an item of a collection.
-type NamedValue struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// A number is decimal.
-	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Without its type.
-	Value         *Payload `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *NamedValue) Reset() {
-	*x = NamedValue{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[12]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *NamedValue) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*NamedValue) ProtoMessage() {}
-
-func (x *NamedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[12]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
-func (*NamedValue) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{12}
-}
-
-func (x *NamedValue) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *NamedValue) GetValue() *Payload {
-	if x != nil {
-		return x.Value
-	}
-	return nil
-}
-
 // Selection selects messages, activities and reminders. An empty field selects all.
 type Selection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1004,7 +742,7 @@ type Selection struct {
 
 func (x *Selection) Reset() {
 	*x = Selection{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[13]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +754,7 @@ func (x *Selection) String() string {
 func (*Selection) ProtoMessage() {}
 
 func (x *Selection) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[13]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +767,7 @@ func (x *Selection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Selection.ProtoReflect.Descriptor instead.
 func (*Selection) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Selection) GetKey() string {
@@ -1079,7 +817,7 @@ type ListItems struct {
 
 func (x *ListItems) Reset() {
 	*x = ListItems{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[14]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +829,7 @@ func (x *ListItems) String() string {
 func (*ListItems) ProtoMessage() {}
 
 func (x *ListItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[14]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +842,7 @@ func (x *ListItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListItems.ProtoReflect.Descriptor instead.
 func (*ListItems) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListItems) GetSelection() *Selection {
@@ -1139,7 +877,7 @@ type ItemList struct {
 
 func (x *ItemList) Reset() {
 	*x = ItemList{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[15]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +889,7 @@ func (x *ItemList) String() string {
 func (*ItemList) ProtoMessage() {}
 
 func (x *ItemList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[15]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +902,7 @@ func (x *ItemList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ItemList.ProtoReflect.Descriptor instead.
 func (*ItemList) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ItemList) GetPending() []*PendingView {
@@ -1218,7 +956,7 @@ type PendingView struct {
 
 func (x *PendingView) Reset() {
 	*x = PendingView{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[16]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +968,7 @@ func (x *PendingView) String() string {
 func (*PendingView) ProtoMessage() {}
 
 func (x *PendingView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[16]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +981,7 @@ func (x *PendingView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingView.ProtoReflect.Descriptor instead.
 func (*PendingView) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PendingView) GetRef() *Ref {
@@ -1434,7 +1172,7 @@ type ResolveItems struct {
 
 func (x *ResolveItems) Reset() {
 	*x = ResolveItems{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[17]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1184,7 @@ func (x *ResolveItems) String() string {
 func (*ResolveItems) ProtoMessage() {}
 
 func (x *ResolveItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[17]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1197,7 @@ func (x *ResolveItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveItems.ProtoReflect.Descriptor instead.
 func (*ResolveItems) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResolveItems) GetSelection() *Selection {
@@ -1494,7 +1232,7 @@ type ResolvedItems struct {
 
 func (x *ResolvedItems) Reset() {
 	*x = ResolvedItems{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[18]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1506,7 +1244,7 @@ func (x *ResolvedItems) String() string {
 func (*ResolvedItems) ProtoMessage() {}
 
 func (x *ResolvedItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[18]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1519,7 +1257,7 @@ func (x *ResolvedItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedItems.ProtoReflect.Descriptor instead.
 func (*ResolvedItems) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResolvedItems) GetCount() uint32 {
@@ -1547,7 +1285,7 @@ type Resolve struct {
 
 func (x *Resolve) Reset() {
 	*x = Resolve{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[19]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1297,7 @@ func (x *Resolve) String() string {
 func (*Resolve) ProtoMessage() {}
 
 func (x *Resolve) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[19]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1310,7 @@ func (x *Resolve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resolve.ProtoReflect.Descriptor instead.
 func (*Resolve) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{19}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Resolve) GetNumber() uint64 {
@@ -1600,7 +1338,7 @@ type ResolveReminder struct {
 
 func (x *ResolveReminder) Reset() {
 	*x = ResolveReminder{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[20]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1612,7 +1350,7 @@ func (x *ResolveReminder) String() string {
 func (*ResolveReminder) ProtoMessage() {}
 
 func (x *ResolveReminder) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[20]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1625,7 +1363,7 @@ func (x *ResolveReminder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveReminder.ProtoReflect.Descriptor instead.
 func (*ResolveReminder) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{20}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResolveReminder) GetRef() *Ref {
@@ -1642,222 +1380,6 @@ func (x *ResolveReminder) GetDrop() bool {
 	return false
 }
 
-// DeleteKey removes the state, the items and the reminders of a key. It has no answer but a failure.
-type DeleteKey struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteKey) Reset() {
-	*x = DeleteKey{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[21]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteKey) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteKey) ProtoMessage() {}
-
-func (x *DeleteKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[21]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteKey.ProtoReflect.Descriptor instead.
-func (*DeleteKey) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{21}
-}
-
-func (x *DeleteKey) GetKey() string {
-	if x != nil {
-		return x.Key
-	}
-	return ""
-}
-
-// KeyRecord is a line of an export.
-type KeyRecord struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Key       string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	State     *Payload               `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	Reminders []*ReminderRecord      `protobuf:"bytes,3,rep,name=reminders,proto3" json:"reminders,omitempty"`
-	// It only has further reminders and items of the record before it.
-	Continues     bool              `protobuf:"varint,4,opt,name=continues,proto3" json:"continues,omitempty"`
-	Collections   []*CollectionView `protobuf:"bytes,5,rep,name=collections,proto3" json:"collections,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *KeyRecord) Reset() {
-	*x = KeyRecord{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[22]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *KeyRecord) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*KeyRecord) ProtoMessage() {}
-
-func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[22]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
-func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{22}
-}
-
-func (x *KeyRecord) GetKey() string {
-	if x != nil {
-		return x.Key
-	}
-	return ""
-}
-
-func (x *KeyRecord) GetState() *Payload {
-	if x != nil {
-		return x.State
-	}
-	return nil
-}
-
-func (x *KeyRecord) GetReminders() []*ReminderRecord {
-	if x != nil {
-		return x.Reminders
-	}
-	return nil
-}
-
-func (x *KeyRecord) GetContinues() bool {
-	if x != nil {
-		return x.Continues
-	}
-	return false
-}
-
-func (x *KeyRecord) GetCollections() []*CollectionView {
-	if x != nil {
-		return x.Collections
-	}
-	return nil
-}
-
-type ReminderRecord struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	DueMs    int64                  `protobuf:"varint,2,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
-	Relative bool                   `protobuf:"varint,3,opt,name=relative,proto3" json:"relative,omitempty"`
-	EveryMs  int64                  `protobuf:"varint,4,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
-	Cron     string                 `protobuf:"bytes,5,opt,name=cron,proto3" json:"cron,omitempty"`
-	Message  *Payload               `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
-	// The plain.Writer of the message, if it was stored with one.
-	Writer        string `protobuf:"bytes,7,opt,name=writer,proto3" json:"writer,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ReminderRecord) Reset() {
-	*x = ReminderRecord{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[23]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ReminderRecord) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ReminderRecord) ProtoMessage() {}
-
-func (x *ReminderRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[23]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ReminderRecord.ProtoReflect.Descriptor instead.
-func (*ReminderRecord) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{23}
-}
-
-func (x *ReminderRecord) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *ReminderRecord) GetDueMs() int64 {
-	if x != nil {
-		return x.DueMs
-	}
-	return 0
-}
-
-func (x *ReminderRecord) GetRelative() bool {
-	if x != nil {
-		return x.Relative
-	}
-	return false
-}
-
-func (x *ReminderRecord) GetEveryMs() int64 {
-	if x != nil {
-		return x.EveryMs
-	}
-	return 0
-}
-
-func (x *ReminderRecord) GetCron() string {
-	if x != nil {
-		return x.Cron
-	}
-	return ""
-}
-
-func (x *ReminderRecord) GetMessage() *Payload {
-	if x != nil {
-		return x.Message
-	}
-	return nil
-}
-
-func (x *ReminderRecord) GetWriter() string {
-	if x != nil {
-		return x.Writer
-	}
-	return ""
-}
-
 // ExportKeys asks for the next records. The answer is ExportPage.
 type ExportKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1869,7 +1391,7 @@ type ExportKeys struct {
 
 func (x *ExportKeys) Reset() {
 	*x = ExportKeys{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[24]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1881,7 +1403,7 @@ func (x *ExportKeys) String() string {
 func (*ExportKeys) ProtoMessage() {}
 
 func (x *ExportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[24]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1894,7 +1416,7 @@ func (x *ExportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeys.ProtoReflect.Descriptor instead.
 func (*ExportKeys) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{24}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExportKeys) GetPrefix() string {
@@ -1922,7 +1444,7 @@ type ExportPage struct {
 
 func (x *ExportPage) Reset() {
 	*x = ExportPage{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[25]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +1456,7 @@ func (x *ExportPage) String() string {
 func (*ExportPage) ProtoMessage() {}
 
 func (x *ExportPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[25]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +1469,7 @@ func (x *ExportPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportPage.ProtoReflect.Descriptor instead.
 func (*ExportPage) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{25}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ExportPage) GetRecords() []*KeyRecord {
@@ -1962,79 +1484,6 @@ func (x *ExportPage) GetNext() *Bookmark {
 		return x.Next
 	}
 	return nil
-}
-
-// ImportKeys stores records of different keys, up to the first that fails. The answer is
-// ImportedKeys.
-type ImportKeys struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Records  []*KeyRecord           `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
-	Existing ImportKeys_Existing    `protobuf:"varint,2,opt,name=existing,proto3,enum=rivven.effects.v1.ImportKeys_Existing" json:"existing,omitempty"`
-	// Nothing is stored.
-	Check bool `protobuf:"varint,3,opt,name=check,proto3" json:"check,omitempty"`
-	// With check: if all records pass, the leader may store them at once. It needn't, and an older
-	// one never does.
-	ThenStore     bool `protobuf:"varint,4,opt,name=then_store,json=thenStore,proto3" json:"then_store,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ImportKeys) Reset() {
-	*x = ImportKeys{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[26]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ImportKeys) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ImportKeys) ProtoMessage() {}
-
-func (x *ImportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[26]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ImportKeys.ProtoReflect.Descriptor instead.
-func (*ImportKeys) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{26}
-}
-
-func (x *ImportKeys) GetRecords() []*KeyRecord {
-	if x != nil {
-		return x.Records
-	}
-	return nil
-}
-
-func (x *ImportKeys) GetExisting() ImportKeys_Existing {
-	if x != nil {
-		return x.Existing
-	}
-	return ImportKeys_EXISTING_REFUSE
-}
-
-func (x *ImportKeys) GetCheck() bool {
-	if x != nil {
-		return x.Check
-	}
-	return false
-}
-
-func (x *ImportKeys) GetThenStore() bool {
-	if x != nil {
-		return x.ThenStore
-	}
-	return false
 }
 
 type ImportedKeys struct {
@@ -2057,7 +1506,7 @@ type ImportedKeys struct {
 
 func (x *ImportedKeys) Reset() {
 	*x = ImportedKeys{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[27]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +1518,7 @@ func (x *ImportedKeys) String() string {
 func (*ImportedKeys) ProtoMessage() {}
 
 func (x *ImportedKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[27]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +1531,7 @@ func (x *ImportedKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedKeys.ProtoReflect.Descriptor instead.
 func (*ImportedKeys) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{27}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ImportedKeys) GetDone() uint32 {
@@ -2153,7 +1602,7 @@ type UnknownField struct {
 
 func (x *UnknownField) Reset() {
 	*x = UnknownField{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[28]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2165,7 +1614,7 @@ func (x *UnknownField) String() string {
 func (*UnknownField) ProtoMessage() {}
 
 func (x *UnknownField) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[28]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2178,7 +1627,7 @@ func (x *UnknownField) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnknownField.ProtoReflect.Descriptor instead.
 func (*UnknownField) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{28}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UnknownField) GetField() string {
@@ -2204,7 +1653,7 @@ type GetStats struct {
 
 func (x *GetStats) Reset() {
 	*x = GetStats{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[29]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +1665,7 @@ func (x *GetStats) String() string {
 func (*GetStats) ProtoMessage() {}
 
 func (x *GetStats) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[29]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +1678,7 @@ func (x *GetStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStats.ProtoReflect.Descriptor instead.
 func (*GetStats) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{29}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{22}
 }
 
 type Stats struct {
@@ -2259,7 +1708,7 @@ type Stats struct {
 
 func (x *Stats) Reset() {
 	*x = Stats{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[30]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2271,7 +1720,7 @@ func (x *Stats) String() string {
 func (*Stats) ProtoMessage() {}
 
 func (x *Stats) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[30]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2284,7 +1733,7 @@ func (x *Stats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stats.ProtoReflect.Descriptor instead.
 func (*Stats) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{30}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Stats) GetKeys() uint64 {
@@ -2395,7 +1844,7 @@ type KeyTurns struct {
 
 func (x *KeyTurns) Reset() {
 	*x = KeyTurns{}
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[31]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +1856,7 @@ func (x *KeyTurns) String() string {
 func (*KeyTurns) ProtoMessage() {}
 
 func (x *KeyTurns) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[31]
+	mi := &file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +1869,7 @@ func (x *KeyTurns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTurns.ProtoReflect.Descriptor instead.
 func (*KeyTurns) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{31}
+	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KeyTurns) GetKey() string {
@@ -2441,12 +1890,7 @@ var File_ringactor_internal_durable_wire_protocol_inspect_proto protoreflect.Fil
 
 const file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDesc = "" +
 	"\n" +
-	"6ringactor/internal/durable/wire/protocol/inspect.proto\x12\x11rivven.effects.v1\"Y\n" +
-	"\aPayload\x12\x12\n" +
-	"\x04type\x18\x01 \x01(\tR\x04type\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\x12\x1b\n" +
-	"\x06binary\x18\x03 \x01(\fH\x00R\x06binary\x88\x01\x01B\t\n" +
-	"\a_binary\"\x8a\x02\n" +
+	"6ringactor/internal/durable/wire/protocol/inspect.proto\x12\x11rivven.effects.v1\x1a6ringactor/internal/durable/wire/protocol/records.proto\"\x8a\x02\n" +
 	"\x03Ref\x12/\n" +
 	"\x04list\x18\x01 \x01(\x0e2\x1b.rivven.effects.v1.Ref.ListR\x04list\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x15\n" +
@@ -2502,19 +1946,7 @@ const file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDesc = "" +
 	"collection\x18\x02 \x01(\tR\n" +
 	"collection\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xc9\x01\n" +
-	"\x0eCollectionView\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04type\x18\x02 \x01(\tR\x04type\x12\x1a\n" +
-	"\bnumbered\x18\x03 \x01(\bR\bnumbered\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x14\n" +
-	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\x123\n" +
-	"\x05items\x18\x06 \x03(\v2\x1d.rivven.effects.v1.NamedValueR\x05items\x12\x12\n" +
-	"\x04more\x18\a \x01(\bR\x04more\"R\n" +
-	"\n" +
-	"NamedValue\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
-	"\x05value\x18\x02 \x01(\v2\x1a.rivven.effects.v1.PayloadR\x05value\"m\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"m\n" +
 	"\tSelection\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05place\x18\x02 \x01(\tR\x05place\x12\x12\n" +
@@ -2574,23 +2006,7 @@ const file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDesc = "" +
 	"\x04drop\x18\x02 \x01(\bR\x04drop\"O\n" +
 	"\x0fResolveReminder\x12(\n" +
 	"\x03ref\x18\x01 \x01(\v2\x16.rivven.effects.v1.RefR\x03ref\x12\x12\n" +
-	"\x04drop\x18\x02 \x01(\bR\x04drop\"\x1d\n" +
-	"\tDeleteKey\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\"\xf3\x01\n" +
-	"\tKeyRecord\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
-	"\x05state\x18\x02 \x01(\v2\x1a.rivven.effects.v1.PayloadR\x05state\x12?\n" +
-	"\treminders\x18\x03 \x03(\v2!.rivven.effects.v1.ReminderRecordR\treminders\x12\x1c\n" +
-	"\tcontinues\x18\x04 \x01(\bR\tcontinues\x12C\n" +
-	"\vcollections\x18\x05 \x03(\v2!.rivven.effects.v1.CollectionViewR\vcollections\"\xd4\x01\n" +
-	"\x0eReminderRecord\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
-	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12\x1a\n" +
-	"\brelative\x18\x03 \x01(\bR\brelative\x12\x19\n" +
-	"\bevery_ms\x18\x04 \x01(\x03R\aeveryMs\x12\x12\n" +
-	"\x04cron\x18\x05 \x01(\tR\x04cron\x124\n" +
-	"\amessage\x18\x06 \x01(\v2\x1a.rivven.effects.v1.PayloadR\amessage\x12\x16\n" +
-	"\x06writer\x18\a \x01(\tR\x06writer\"U\n" +
+	"\x04drop\x18\x02 \x01(\bR\x04drop\"U\n" +
 	"\n" +
 	"ExportKeys\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12/\n" +
@@ -2598,18 +2014,7 @@ const file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDesc = "" +
 	"\n" +
 	"ExportPage\x126\n" +
 	"\arecords\x18\x01 \x03(\v2\x1c.rivven.effects.v1.KeyRecordR\arecords\x12/\n" +
-	"\x04next\x18\x02 \x01(\v2\x1b.rivven.effects.v1.BookmarkR\x04next\"\x89\x02\n" +
-	"\n" +
-	"ImportKeys\x126\n" +
-	"\arecords\x18\x01 \x03(\v2\x1c.rivven.effects.v1.KeyRecordR\arecords\x12B\n" +
-	"\bexisting\x18\x02 \x01(\x0e2&.rivven.effects.v1.ImportKeys.ExistingR\bexisting\x12\x14\n" +
-	"\x05check\x18\x03 \x01(\bR\x05check\x12\x1d\n" +
-	"\n" +
-	"then_store\x18\x04 \x01(\bR\tthenStore\"J\n" +
-	"\bExisting\x12\x13\n" +
-	"\x0fEXISTING_REFUSE\x10\x00\x12\x11\n" +
-	"\rEXISTING_SKIP\x10\x01\x12\x16\n" +
-	"\x12EXISTING_OVERWRITE\x10\x02\"\x85\x02\n" +
+	"\x04next\x18\x02 \x01(\v2\x1b.rivven.effects.v1.BookmarkR\x04next\"\x85\x02\n" +
 	"\fImportedKeys\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\rR\x04done\x12\x18\n" +
 	"\askipped\x18\x02 \x03(\rR\askipped\x12\x12\n" +
@@ -2660,79 +2065,66 @@ func file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescGZIP() [
 	return file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDescData
 }
 
-var file_ringactor_internal_durable_wire_protocol_inspect_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_ringactor_internal_durable_wire_protocol_inspect_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_ringactor_internal_durable_wire_protocol_inspect_proto_goTypes = []any{
-	(Ref_List)(0),            // 0: rivven.effects.v1.Ref.List
-	(ImportKeys_Existing)(0), // 1: rivven.effects.v1.ImportKeys.Existing
-	(*Payload)(nil),          // 2: rivven.effects.v1.Payload
-	(*Ref)(nil),              // 3: rivven.effects.v1.Ref
-	(*Bookmark)(nil),         // 4: rivven.effects.v1.Bookmark
-	(*Step)(nil),             // 5: rivven.effects.v1.Step
-	(*ListKeys)(nil),         // 6: rivven.effects.v1.ListKeys
-	(*KeyList)(nil),          // 7: rivven.effects.v1.KeyList
-	(*KeySize)(nil),          // 8: rivven.effects.v1.KeySize
-	(*ShowState)(nil),        // 9: rivven.effects.v1.ShowState
-	(*ShowCollections)(nil),  // 10: rivven.effects.v1.ShowCollections
-	(*CollectionList)(nil),   // 11: rivven.effects.v1.CollectionList
-	(*ReadCollection)(nil),   // 12: rivven.effects.v1.ReadCollection
-	(*CollectionView)(nil),   // 13: rivven.effects.v1.CollectionView
-	(*NamedValue)(nil),       // 14: rivven.effects.v1.NamedValue
-	(*Selection)(nil),        // 15: rivven.effects.v1.Selection
-	(*ListItems)(nil),        // 16: rivven.effects.v1.ListItems
-	(*ItemList)(nil),         // 17: rivven.effects.v1.ItemList
-	(*PendingView)(nil),      // 18: rivven.effects.v1.PendingView
-	(*ResolveItems)(nil),     // 19: rivven.effects.v1.ResolveItems
-	(*ResolvedItems)(nil),    // 20: rivven.effects.v1.ResolvedItems
-	(*Resolve)(nil),          // 21: rivven.effects.v1.Resolve
-	(*ResolveReminder)(nil),  // 22: rivven.effects.v1.ResolveReminder
-	(*DeleteKey)(nil),        // 23: rivven.effects.v1.DeleteKey
-	(*KeyRecord)(nil),        // 24: rivven.effects.v1.KeyRecord
-	(*ReminderRecord)(nil),   // 25: rivven.effects.v1.ReminderRecord
-	(*ExportKeys)(nil),       // 26: rivven.effects.v1.ExportKeys
-	(*ExportPage)(nil),       // 27: rivven.effects.v1.ExportPage
-	(*ImportKeys)(nil),       // 28: rivven.effects.v1.ImportKeys
-	(*ImportedKeys)(nil),     // 29: rivven.effects.v1.ImportedKeys
-	(*UnknownField)(nil),     // 30: rivven.effects.v1.UnknownField
-	(*GetStats)(nil),         // 31: rivven.effects.v1.GetStats
-	(*Stats)(nil),            // 32: rivven.effects.v1.Stats
-	(*KeyTurns)(nil),         // 33: rivven.effects.v1.KeyTurns
+	(Ref_List)(0),           // 0: rivven.effects.v1.Ref.List
+	(*Ref)(nil),             // 1: rivven.effects.v1.Ref
+	(*Bookmark)(nil),        // 2: rivven.effects.v1.Bookmark
+	(*Step)(nil),            // 3: rivven.effects.v1.Step
+	(*ListKeys)(nil),        // 4: rivven.effects.v1.ListKeys
+	(*KeyList)(nil),         // 5: rivven.effects.v1.KeyList
+	(*KeySize)(nil),         // 6: rivven.effects.v1.KeySize
+	(*ShowState)(nil),       // 7: rivven.effects.v1.ShowState
+	(*ShowCollections)(nil), // 8: rivven.effects.v1.ShowCollections
+	(*CollectionList)(nil),  // 9: rivven.effects.v1.CollectionList
+	(*ReadCollection)(nil),  // 10: rivven.effects.v1.ReadCollection
+	(*Selection)(nil),       // 11: rivven.effects.v1.Selection
+	(*ListItems)(nil),       // 12: rivven.effects.v1.ListItems
+	(*ItemList)(nil),        // 13: rivven.effects.v1.ItemList
+	(*PendingView)(nil),     // 14: rivven.effects.v1.PendingView
+	(*ResolveItems)(nil),    // 15: rivven.effects.v1.ResolveItems
+	(*ResolvedItems)(nil),   // 16: rivven.effects.v1.ResolvedItems
+	(*Resolve)(nil),         // 17: rivven.effects.v1.Resolve
+	(*ResolveReminder)(nil), // 18: rivven.effects.v1.ResolveReminder
+	(*ExportKeys)(nil),      // 19: rivven.effects.v1.ExportKeys
+	(*ExportPage)(nil),      // 20: rivven.effects.v1.ExportPage
+	(*ImportedKeys)(nil),    // 21: rivven.effects.v1.ImportedKeys
+	(*UnknownField)(nil),    // 22: rivven.effects.v1.UnknownField
+	(*GetStats)(nil),        // 23: rivven.effects.v1.GetStats
+	(*Stats)(nil),           // 24: rivven.effects.v1.Stats
+	(*KeyTurns)(nil),        // 25: rivven.effects.v1.KeyTurns
+	(*CollectionView)(nil),  // 26: rivven.effects.v1.CollectionView
+	(*Payload)(nil),         // 27: rivven.effects.v1.Payload
+	(*KeyRecord)(nil),       // 28: rivven.effects.v1.KeyRecord
 }
 var file_ringactor_internal_durable_wire_protocol_inspect_proto_depIdxs = []int32{
 	0,  // 0: rivven.effects.v1.Ref.list:type_name -> rivven.effects.v1.Ref.List
-	3,  // 1: rivven.effects.v1.Bookmark.after:type_name -> rivven.effects.v1.Ref
-	4,  // 2: rivven.effects.v1.Bookmark.later:type_name -> rivven.effects.v1.Bookmark
-	5,  // 3: rivven.effects.v1.Bookmark.step:type_name -> rivven.effects.v1.Step
-	8,  // 4: rivven.effects.v1.KeyList.keys:type_name -> rivven.effects.v1.KeySize
-	13, // 5: rivven.effects.v1.CollectionList.collections:type_name -> rivven.effects.v1.CollectionView
-	14, // 6: rivven.effects.v1.CollectionView.items:type_name -> rivven.effects.v1.NamedValue
-	2,  // 7: rivven.effects.v1.NamedValue.value:type_name -> rivven.effects.v1.Payload
-	15, // 8: rivven.effects.v1.ListItems.selection:type_name -> rivven.effects.v1.Selection
-	3,  // 9: rivven.effects.v1.ListItems.after:type_name -> rivven.effects.v1.Ref
-	18, // 10: rivven.effects.v1.ItemList.pending:type_name -> rivven.effects.v1.PendingView
-	3,  // 11: rivven.effects.v1.ItemList.next:type_name -> rivven.effects.v1.Ref
-	3,  // 12: rivven.effects.v1.PendingView.ref:type_name -> rivven.effects.v1.Ref
-	2,  // 13: rivven.effects.v1.PendingView.message:type_name -> rivven.effects.v1.Payload
-	15, // 14: rivven.effects.v1.ResolveItems.selection:type_name -> rivven.effects.v1.Selection
-	4,  // 15: rivven.effects.v1.ResolveItems.from:type_name -> rivven.effects.v1.Bookmark
-	4,  // 16: rivven.effects.v1.ResolvedItems.next:type_name -> rivven.effects.v1.Bookmark
-	3,  // 17: rivven.effects.v1.ResolveReminder.ref:type_name -> rivven.effects.v1.Ref
-	2,  // 18: rivven.effects.v1.KeyRecord.state:type_name -> rivven.effects.v1.Payload
-	25, // 19: rivven.effects.v1.KeyRecord.reminders:type_name -> rivven.effects.v1.ReminderRecord
-	13, // 20: rivven.effects.v1.KeyRecord.collections:type_name -> rivven.effects.v1.CollectionView
-	2,  // 21: rivven.effects.v1.ReminderRecord.message:type_name -> rivven.effects.v1.Payload
-	4,  // 22: rivven.effects.v1.ExportKeys.from:type_name -> rivven.effects.v1.Bookmark
-	24, // 23: rivven.effects.v1.ExportPage.records:type_name -> rivven.effects.v1.KeyRecord
-	4,  // 24: rivven.effects.v1.ExportPage.next:type_name -> rivven.effects.v1.Bookmark
-	24, // 25: rivven.effects.v1.ImportKeys.records:type_name -> rivven.effects.v1.KeyRecord
-	1,  // 26: rivven.effects.v1.ImportKeys.existing:type_name -> rivven.effects.v1.ImportKeys.Existing
-	30, // 27: rivven.effects.v1.ImportedKeys.unknown_fields:type_name -> rivven.effects.v1.UnknownField
-	33, // 28: rivven.effects.v1.Stats.hot_keys:type_name -> rivven.effects.v1.KeyTurns
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	1,  // 1: rivven.effects.v1.Bookmark.after:type_name -> rivven.effects.v1.Ref
+	2,  // 2: rivven.effects.v1.Bookmark.later:type_name -> rivven.effects.v1.Bookmark
+	3,  // 3: rivven.effects.v1.Bookmark.step:type_name -> rivven.effects.v1.Step
+	6,  // 4: rivven.effects.v1.KeyList.keys:type_name -> rivven.effects.v1.KeySize
+	26, // 5: rivven.effects.v1.CollectionList.collections:type_name -> rivven.effects.v1.CollectionView
+	11, // 6: rivven.effects.v1.ListItems.selection:type_name -> rivven.effects.v1.Selection
+	1,  // 7: rivven.effects.v1.ListItems.after:type_name -> rivven.effects.v1.Ref
+	14, // 8: rivven.effects.v1.ItemList.pending:type_name -> rivven.effects.v1.PendingView
+	1,  // 9: rivven.effects.v1.ItemList.next:type_name -> rivven.effects.v1.Ref
+	1,  // 10: rivven.effects.v1.PendingView.ref:type_name -> rivven.effects.v1.Ref
+	27, // 11: rivven.effects.v1.PendingView.message:type_name -> rivven.effects.v1.Payload
+	11, // 12: rivven.effects.v1.ResolveItems.selection:type_name -> rivven.effects.v1.Selection
+	2,  // 13: rivven.effects.v1.ResolveItems.from:type_name -> rivven.effects.v1.Bookmark
+	2,  // 14: rivven.effects.v1.ResolvedItems.next:type_name -> rivven.effects.v1.Bookmark
+	1,  // 15: rivven.effects.v1.ResolveReminder.ref:type_name -> rivven.effects.v1.Ref
+	2,  // 16: rivven.effects.v1.ExportKeys.from:type_name -> rivven.effects.v1.Bookmark
+	28, // 17: rivven.effects.v1.ExportPage.records:type_name -> rivven.effects.v1.KeyRecord
+	2,  // 18: rivven.effects.v1.ExportPage.next:type_name -> rivven.effects.v1.Bookmark
+	22, // 19: rivven.effects.v1.ImportedKeys.unknown_fields:type_name -> rivven.effects.v1.UnknownField
+	25, // 20: rivven.effects.v1.Stats.hot_keys:type_name -> rivven.effects.v1.KeyTurns
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_durable_wire_protocol_inspect_proto_init() }
@@ -2740,16 +2132,16 @@ func file_ringactor_internal_durable_wire_protocol_inspect_proto_init() {
 	if File_ringactor_internal_durable_wire_protocol_inspect_proto != nil {
 		return
 	}
-	file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[0].OneofWrappers = []any{}
-	file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[16].OneofWrappers = []any{}
-	file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[30].OneofWrappers = []any{}
+	file_ringactor_internal_durable_wire_protocol_records_proto_init()
+	file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[13].OneofWrappers = []any{}
+	file_ringactor_internal_durable_wire_protocol_inspect_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDesc), len(file_ringactor_internal_durable_wire_protocol_inspect_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   32,
+			NumEnums:      1,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -992,7 +992,7 @@ var File_ringactor_internal_durable_wire_protocol_locks_proto protoreflect.FileD
 
 const file_ringactor_internal_durable_wire_protocol_locks_proto_rawDesc = "" +
 	"\n" +
-	"4ringactor/internal/durable/wire/protocol/locks.proto\x12\x11rivven.effects.v1\x1a actors/partition/partition.proto\x1a6ringactor/internal/durable/wire/protocol/inspect.proto\">\n" +
+	"4ringactor/internal/durable/wire/protocol/locks.proto\x12\x11rivven.effects.v1\x1a actors/partition/partition.proto\x1a6ringactor/internal/durable/wire/protocol/records.proto\">\n" +
 	"\aAborted\x123\n" +
 	"\x06failed\x18\x01 \x01(\v2\x1b.rivven.partition.v1.FailedR\x06failed\"\xba\x01\n" +
 	"\x06ForKey\x126\n" +
@@ -1116,7 +1116,7 @@ func file_ringactor_internal_durable_wire_protocol_locks_proto_init() {
 	if File_ringactor_internal_durable_wire_protocol_locks_proto != nil {
 		return
 	}
-	file_ringactor_internal_durable_wire_protocol_inspect_proto_init()
+	file_ringactor_internal_durable_wire_protocol_records_proto_init()
 	file_ringactor_internal_durable_wire_protocol_locks_proto_msgTypes[1].OneofWrappers = []any{
 		(*ForKey_Delete)(nil),
 		(*ForKey_Import)(nil),

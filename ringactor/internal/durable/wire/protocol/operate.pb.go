@@ -1188,7 +1188,7 @@ var File_ringactor_internal_durable_wire_protocol_operate_proto protoreflect.Fil
 
 const file_ringactor_internal_durable_wire_protocol_operate_proto_rawDesc = "" +
 	"\n" +
-	"6ringactor/internal/durable/wire/protocol/operate.proto\x12\x11rivven.effects.v1\x1a6ringactor/internal/durable/wire/protocol/inspect.proto\"Q\n" +
+	"6ringactor/internal/durable/wire/protocol/operate.proto\x12\x11rivven.effects.v1\x1a6ringactor/internal/durable/wire/protocol/inspect.proto\x1a6ringactor/internal/durable/wire/protocol/records.proto\"Q\n" +
 	"\bSetPause\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06paused\x18\x02 \x01(\bR\x06paused\x12\x1b\n" +
@@ -1348,6 +1348,7 @@ func file_ringactor_internal_durable_wire_protocol_operate_proto_init() {
 		return
 	}
 	file_ringactor_internal_durable_wire_protocol_inspect_proto_init()
+	file_ringactor_internal_durable_wire_protocol_records_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
