@@ -102,7 +102,8 @@ func (ch *checks) await(e eventual) {
 	}
 }
 
-// Sometimes records whether something was true at least once. In a run of 20 seeds or more, the test fails if it never was.
+// Sometimes records whether something was true at least once. If it never was in a run of 20 seeds or more, the run goes on
+// with further seeds until it is. The test fails if 200 seeds aren't enough.
 func (w *World) Sometimes(name string, ok bool) {
 	w.sometimes[name] = w.sometimes[name] || ok
 }

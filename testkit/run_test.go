@@ -230,9 +230,9 @@ func TestPlanted(t *testing.T) {
 			if mode == "moody" && runs.Add(1)%2 == 0 {
 				w.At(time.Second, func() { w.Record(Event{Kind: "mood"}) })
 			}
-			w.Sometimes("never hit", mode == "")
+			w.Sometimes("never hit", mode == "" || mode == "rare" && w.Seed() == 27)
 			w.Invariant("the number never goes back", func(View) error {
-				if now < high && mode != "moody" && mode != "sometimes" {
+				if now < high && mode != "moody" && mode != "sometimes" && mode != "rare" {
 					return fmt.Errorf("%d after %d", now, high)
 				}
 				high = now
@@ -396,5 +396,12 @@ func TestBudgetEndsSeeds(t *testing.T) {
 	out, ok := planted(t, t.TempDir(), "fixed", "-testkit.seeds=100000", "-testkit.budget=1ms", "-test.parallel=1")
 	if !ok || !strings.Contains(out, "seeds=1 ") {
 		t.Fatalf("a budget of 1 ms:\n%s", out)
+	}
+}
+
+func TestARareEventGetsFurtherSeeds(t *testing.T) {
+	await.Medium(t)
+	if out, ok := planted(t, t.TempDir(), "rare", "-testkit.seeds=20", "-test.v"); !ok || !strings.Contains(out, "within 7 further seeds") {
+		t.Fatal(out)
 	}
 }
