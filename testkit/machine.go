@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
-// Machine describes an app's state machine for a [MachineScenario]. Command and Query must take all their randomness
+// Machine describes an app's state machine for a [MachineScenario]. Its functions must take all their randomness
 // from r, or a seed can't be repeated.
 type Machine struct {
 	// New returns an empty state machine, as Config.Machine of package raftnode does. Required.
@@ -21,6 +21,13 @@ type Machine struct {
 	// commands, so together they should show all of the state. The same state must always give the same answer, so a
 	// list must be sorted. It may be nil for a machine without queries.
 	Query func(r *rand.Rand) proto.Message
+
+	// CommandAfter is optional. It returns a command that uses what an earlier reply contains, such as a token or an id.
+	// The kit calls it for about half of the commands, with a command or a query that has succeeded. That is usually a
+	// recent one, but can be old or come several times. Return nil if nothing follows from it, and the kit calls Command.
+	CommandAfter func(r *rand.Rand, request, reply proto.Message) proto.Message
+	// QueryAfter does the same for queries. It is used only if Query is set too.
+	QueryAfter func(r *rand.Rand, request, reply proto.Message) proto.Message
 }
 
 // MachineScenario returns a scenario that tests a state machine on the nodes of package raftnode. Give it to [Run].

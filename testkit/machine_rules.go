@@ -167,25 +167,29 @@ func (c *rulesCheck) draw(field string, f func(*rand.Rand) proto.Message) proto.
 func (c *rulesCheck) record() {
 	m, index := c.New(), uint64(1)
 	checker, _ := c.New().(consensus.Checker)
+	requests := machineRequests{machine: c.Machine}
 	for i := range transcriptRounds {
 		var r round
 		for range min(i, 1) * commandsPerRound {
-			command := c.draw("Command", c.Command)
+			command := c.draw("Command", requests.command)
 			if command == nil {
 				return
 			}
 			if checker == nil || checker.Check(command) == nil {
 				index++
-				r.commands = append(r.commands, c.recordCommand(m, consensus.Entry{Group: machineGroup, Index: index, Term: 1, Command: command}))
+				x := c.recordCommand(m, consensus.Entry{Group: machineGroup, Index: index, Term: 1, Command: command})
+				r.commands = append(r.commands, x)
+				requests.remember(x)
 			}
 		}
 		for c.Query != nil && len(r.queries) < queriesPerRound {
-			query := c.draw("Query", c.Query)
+			query := c.draw("Query", requests.query)
 			if query == nil {
 				return
 			}
 			r.queries = append(r.queries, c.recordQuery(m, query))
 		}
+		requests.remember(r.queries[:min(len(r.queries), recentReplies)]...) // all of them would crowd out the commands
 		c.transcript = append(c.transcript, r)
 	}
 }
@@ -216,7 +220,7 @@ func (c *rulesCheck) expect(m consensus.Machine, operations []operation, r rule,
 			return
 		}
 		if got := x.putTo(m); !got.equal(x.reply) {
-			c.fail(r, "%s, %v returns %v instead of %v", when, x, got, x.reply)
+			c.fail(r, "%s, %v returns %s", when, x, got.insteadOf(x.reply))
 		}
 	}
 }

@@ -59,10 +59,11 @@ func (f *memoryFile) Write(b []byte) error {
 // machineRun is the run of a [Machine] in one world.
 type machineRun struct {
 	Machine
-	world   *World
-	log     []consensus.Entry // the commands, as the first replica applied them
-	answers []machineAnswer
-	resting bool // the clients begin no requests
+	world    *World
+	log      []consensus.Entry // the commands, as the first replica applied them
+	answers  []machineAnswer
+	requests machineRequests
+	resting  bool // the clients begin no requests
 }
 
 // machineAnswer is a node's reply to a query at an index of the log, or to the command at that index.
@@ -75,7 +76,7 @@ type machineAnswer struct {
 // newMachineRun fails the seed if the scenario or the machine is wrong.
 func newMachineRun(w *World) *machineRun {
 	s, p := w.scenario, w.scenario.Chaos
-	m := &machineRun{Machine: *s.machine, world: w}
+	m := &machineRun{Machine: *s.machine, world: w, requests: machineRequests{machine: *s.machine}}
 	switch {
 	case m.New == nil || m.Command == nil:
 		w.failWorld("a Machine needs New and Command")
@@ -122,10 +123,10 @@ func (m *machineRun) request(c *Client, n *Node, done func(Outcome)) {
 	var x operation
 	var message proto.Message
 	if m.Query != nil && c.rand.IntN(3) == 0 {
-		x.query = proto.Clone(m.Query(c.rand))
+		x.query = proto.Clone(m.requests.query(c.rand))
 		message = consensus.NewQuery(x.query)
 	} else {
-		x.entry.Command = proto.Clone(m.Command(c.rand))
+		x.entry.Command = proto.Clone(m.requests.command(c.rand))
 		message = consensus.NewPropose(x.entry.Command)
 	}
 	c.Do(n, actors.RaftName(machineGroup), message, x, func(answer any, err error) (any, Outcome) {
@@ -135,6 +136,7 @@ func (m *machineRun) request(c *Client, n *Node, done func(Outcome)) {
 		}
 		x.reply = reply{message: result}
 		m.answers = append(m.answers, machineAnswer{x, n.ID(), indexOf(answer)})
+		m.requests.remember(x)
 		return x.reply, OK
 	}, done)
 }
@@ -205,7 +207,7 @@ func (m *machineRun) queryAll() {
 	index := m.last()
 	for _, n := range w.nodes {
 		for i := 0; i < queriesPerRound && m.Query != nil && n.Up() && w.Failure() == nil; i++ {
-			x := operation{query: proto.Clone(m.Query(r))}
+			x := operation{query: proto.Clone(m.requests.query(r))}
 			answer, err := n.Ask(actors.RaftName(machineGroup), consensus.NewStaleQuery(x.query), load.ClientTimeout)
 			x.reply = replyOf(consensus.Reply[proto.Message](answer, err))
 			if m.last() == index { // otherwise the test has clients of its own
@@ -235,8 +237,8 @@ func (m *machineRun) checkAnswers() {
 			want.reason = consensus.FailedFrom(errors.New(want.reason)).GetMessage() // as it is sent
 		}
 		if !a.reply.equal(want) {
-			m.world.Fail(sameAsTheLog, "at index %d, node %d answers %v with %v, but a machine that has applied the whole log returns %v; "+
-				"either Apply isn't deterministic, or a snapshot has lost a part of the state", a.index, a.node, a.operation, a.reply, want)
+			m.world.Fail(sameAsTheLog, "at index %d, node %d answers %v with %s, unlike a machine that has applied the whole log; "+
+				"either Apply isn't deterministic, or a snapshot has lost a part of the state", a.index, a.node, a.operation, a.reply.insteadOf(want))
 			return
 		}
 	}
