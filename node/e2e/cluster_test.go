@@ -78,6 +78,7 @@ type member struct {
 	binary      string // path of rivven-node; "" builds this version
 	host        string // of the main address; "" is 127.0.0.1
 	bind        string // "" is the main address
+	moreYAML    string // further keys below "cluster"
 
 	mu      sync.Mutex
 	process *exec.Cmd
@@ -161,7 +162,7 @@ func (m *member) yaml() string {
 	fmt.Fprintf(&b, "  gossip:\n    bind_port: %d\n    protocol_period_ms: 300\n    suspect_timeout_ms: 1500\n", m.gossip)
 	fmt.Fprintf(&b, "  partitioning:\n    replication_factor: 3\n    failover_grace_ms: 1000\n")
 	fmt.Fprintf(&b, "  admin:\n    bind_address: \"127.0.0.1:%d\"\n", m.admin)
-	return b.String()
+	return b.String() + m.moreYAML
 }
 
 func quoted(list []string) string {

@@ -162,6 +162,9 @@ func (r release) checkOut(t *testing.T, kills ...killPoint) (tree string) {
 	if r.hasLogs() {
 		share("logs.go")
 	}
+	if r.hasKafka() {
+		share("kafka.go")
+	}
 	for _, k := range kills {
 		k.insert(t, tree)
 	}

@@ -146,11 +146,12 @@ func (r release) recordJournals(t *testing.T) {
 		})
 	}
 
+	const lingering = 5 * time.Minute // so long the batches of a small trim stay in the files
 	emptied := appLog{c, logWithWriterTable}
 	c.must(emptied.append(0, journaledEvents))
 	c.must(emptied.trim(journaledEvents))
 	for _, m := range survivors {
-		c.until(fmt.Sprint("node ", m.id, " has emptied its copy"), patience, func(context.Context) error {
+		c.until(fmt.Sprint("node ", m.id, " has emptied its copy"), lingering+patience, func(context.Context) error {
 			if _, content := m.logFile(logWithWriterTable, "head"); bytes.Contains(content, eventPrefix(logWithWriterTable, tableOnlyOffset)) {
 				return errors.New("its segment still contains the batch")
 			}

@@ -23,13 +23,21 @@ const (
 
 var logSettings = client.TopicSettings{"log.max_age": "7d", "log.max_bytes": "1GiB", "owner": "billing"}
 
-// recordedLogs has the bounds of each recorded partition. The first has several segments, and begins inside one of
+type logBounds struct{ start, end int64 }
+
+// recordedLogs returns the bounds of each recorded partition. The first has several segments, and begins inside one of
 // them. The others are small, emptied and unused.
-var recordedLogs = []struct{ start, end int64 }{{160, 500}, {0, 10}, {10, 10}, {0, 0}}
+func (r release) recordedLogs() []logBounds {
+	first := logBounds{160, 500}
+	if r.level >= 10 { // segments get small only after a trim that is too large to linger
+		first = logBounds{760, 1100}
+	}
+	return []logBounds{first, {0, 10}, {10, 10}, {0, 0}}
+}
 
 // unsyncedAppend kills the node when it has written a further batch to the first partition.
 var unsyncedAppend = killPoint{
-	name: "unsynced-append", file: "ringactor/topiclog/internal/segments/log.go", function: "func (l *log) Sync(", when: "l.tail.end.Offset > 500",
+	name: "unsynced-append", file: "ringactor/topiclog/internal/segments/log.go", function: "func (l *log) Sync(", when: "l.tail.end.Offset > 1100",
 }
 
 // logsArchive has the data directories "stopped" and "torn". In the latter, the first partition ends in a part of a batch.
@@ -61,7 +69,7 @@ func TestReleasedLogsGoOn(t *testing.T) {
 				for round := range int64(2) {
 					c.startAfter(time.Duration(2+round) * time.Minute)
 					c.hasLogSettings(logSettings)
-					for partition, bounds := range recordedLogs {
+					for partition, bounds := range r.recordedLogs() {
 						log, end := appLog{c, partition}, bounds.end+round*more
 						if end > bounds.start || end > 0 && r.hasLogsVersion2() { // which keeps the stamps of an emptied log
 							c.must(log.append(end-logBatch, end))
@@ -86,14 +94,14 @@ func (r release) recordLogs(t *testing.T) {
 	c.enableLogs()
 	m.environment = append(m.environment, killEnvironment+"="+unsyncedAppend.name)
 	c.startAfter(0)
-	c.createLogs(len(recordedLogs), logSettings)
+	c.createLogs(len(r.recordedLogs()), logSettings)
 	first := appLog{c, 0}
-	c.must(first.append(0, 10))
-	c.must(first.trim(logBatch)) // from now on its segments are small
-	c.must(first.append(10, 300))
+	c.must(first.append(0, 610))
+	c.must(first.trim(600)) // from now on its segments are small
+	c.must(first.append(610, 900))
 	c.stop(m) // for a second epoch
 	c.startAfter(30 * time.Second)
-	for partition, bounds := range recordedLogs {
+	for partition, bounds := range r.recordedLogs() {
 		log := appLog{c, partition}
 		end, err := log.ask("log-end", 0, 0)
 		c.must(err)
@@ -106,7 +114,7 @@ func (r release) recordLogs(t *testing.T) {
 	m.keepDataDir(filepath.Join(out, "stopped"))
 
 	c.startAfter(time.Minute)
-	if _, err := c.call(t.Context(), "log-append", "0", 0, recordedLogs[0].end); err == nil || m.wait(patience) != -1 {
+	if _, err := c.call(t.Context(), "log-append", "0", 0, r.recordedLogs()[0].end); err == nil || m.wait(patience) != -1 {
 		t.Fatalf("the process is not killed in its append: %v", err)
 	}
 	files := m.segmentsOfFirstLog()

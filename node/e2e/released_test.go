@@ -42,6 +42,7 @@ var releases = []release{
 	{commit: "8e39378", level: 7, kills: killPointsOf8e39378},
 	{commit: "6618878", level: 8, kills: killPointsOf8e39378}, // those functions haven't moved
 	{commit: "03f3ce3", level: 9, kills: killPointsOf8e39378},
+	{commit: "7ff82bd", level: 10, kills: killPointsOf8e39378},
 }
 
 func (r release) hasSagas() bool  { return r.level >= 4 }
@@ -58,6 +59,9 @@ func (r release) hasLogsVersion2() bool { return r.level >= 8 }
 
 // hasJournal reports whether the release's logs share a journal, keep tables of writers, and remember their elections.
 func (r release) hasJournal() bool { return r.level >= 9 }
+
+// hasKafka reports whether the release has records, Kafka's groups, and backups with logs.
+func (r release) hasKafka() bool { return r.level >= 10 }
 
 // enableParts lets the app run internal/app/sagas.go and topics.go, if the release is tested with them.
 func (c *appCluster) enableParts(r release) {

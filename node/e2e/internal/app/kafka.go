@@ -1,0 +1,3 @@
+package main
+
+import _ "github.com/hupe1980/rivven-cluster/node/kafka" // unlike rivven-node, this program can serve Kafka's clients with a shifted clock
