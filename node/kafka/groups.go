@@ -1,15 +1,18 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
 )
@@ -17,14 +20,17 @@ import (
 // groupsTimeout limits a request that asks many groups or topics. Package kafkagroups limits each single question.
 const groupsTimeout = 15 * time.Second
 
+// classicType is Kafka's name for the only type of groups that we have.
+const classicType = "classic"
+
 func init() {
-	on(0, 5, (*call).joinGroup)
-	on(0, 3, (*call).syncGroup)
-	on(0, 3, (*call).heartbeat)
-	on(0, 3, (*call).leaveGroup)
-	on(0, 4, (*call).describeGroups)
-	on(0, 2, (*call).listGroups)
-	on(0, 1, (*call).deleteGroups)
+	on(0, 9, (*call).joinGroup)
+	on(0, 5, (*call).syncGroup)
+	on(0, 4, (*call).heartbeat)
+	on(0, 5, (*call).leaveGroup)
+	on(0, 6, (*call).describeGroups)
+	on(0, 5, (*call).listGroups)
+	on(0, 2, (*call).deleteGroups)
 }
 
 // groupCode returns Kafka's code for the error of a request about a group. Whatever isn't a definite answer becomes
@@ -69,6 +75,18 @@ func (c *call) checkGroup(group string) error {
 	return nil
 }
 
+// mayDescribeGroup reports whether the client may find a group, and see its members and offsets.
+func (c *call) mayDescribeGroup(group string) bool {
+	return c.principal.Role.MayUseGroup(group) || c.principal.Role.Allows(access.ReadOnly)
+}
+
+func (c *call) checkDescribeGroup(group string) error {
+	if !c.mayDescribeGroup(group) {
+		return c.forbid(kerr.GroupAuthorizationFailed, group)
+	}
+	return nil
+}
+
 // checkRebalance is checkGroup for the requests that wait, which a draining node sends elsewhere. It serves the others
 // until it closes their connections, because some clients give up a commit or their session when they are redirected.
 func (c *call) checkRebalance(group string) error {
@@ -94,16 +112,17 @@ func (c *call) growAnswer(bytes int) error {
 var errNoRoomForAnswer = errors.New("the node has no memory for the answer")
 
 func (c *call) joinGroup(r *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) {
-	out.Generation, out.MemberID, out.Protocol = -1, r.MemberID, new("")
+	out.Generation, out.MemberID = -1, r.MemberID
 	out.ErrorCode = groupCode(c.checkRebalance(r.Group))
 	if out.ErrorCode != 0 {
 		return
 	}
 	j := kafkagroups.Join{
 		Member: r.MemberID, Instance: orEmpty(r.InstanceID), Client: c.clientID, Host: "/" + c.host(), ProtocolType: r.ProtocolType,
-		Session:         time.Duration(r.SessionTimeoutMillis) * time.Millisecond,
-		Rebalance:       time.Duration(r.RebalanceTimeoutMillis) * time.Millisecond,
-		WantsInvitation: r.Version >= 4,
+		Session:           time.Duration(r.SessionTimeoutMillis) * time.Millisecond,
+		Rebalance:         time.Duration(r.RebalanceTimeoutMillis) * time.Millisecond,
+		WantsInvitation:   r.Version >= 4,
+		CanSkipAssignment: r.Version >= 9,
 	}
 	if r.Version == 0 {
 		j.Rebalance = j.Session
@@ -122,7 +141,9 @@ func (c *call) joinGroup(r *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) 
 	if err != nil {
 		return
 	}
-	out.Generation, out.Protocol, out.LeaderID = a.Generation, &a.Protocol, a.Leader
+	out.Generation = a.Generation
+	out.ProtocolType, out.Protocol = &a.ProtocolType, &a.Protocol
+	out.LeaderID, out.SkipAssignment = a.Leader, a.SkipsAssignment
 	for _, m := range a.Members {
 		out.Members = append(out.Members, kmsg.JoinGroupResponseMember{MemberID: m.Id, InstanceID: orNull(m.Instance), ProtocolMetadata: m.Metadata})
 	}
@@ -130,11 +151,7 @@ func (c *call) joinGroup(r *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) 
 
 // hashTopics hashes the topics with which a consumer's metadata begins, whatever their order.
 func hashTopics(metadata []byte) (sum uint64) {
-	r := kbin.Reader{Src: metadata}
-	r.Int16() // the version
-	for left := r.Int32(); left > 0 && r.Ok(); left-- {
-		sum += xxhash.Sum64(r.Span(int(r.Int16())))
-	}
+	kafkagroups.VisitSubscription(metadata, func(topic []byte) { sum += xxhash.Sum64(topic) })
 	return sum
 }
 
@@ -143,12 +160,16 @@ func (c *call) syncGroup(r *kmsg.SyncGroupRequest, out *kmsg.SyncGroupResponse) 
 	if out.ErrorCode != 0 {
 		return
 	}
-	s := &groupspb.Sync{Caller: callerOf(r.MemberID, r.InstanceID, r.Generation)}
+	s := &groupspb.Sync{Caller: callerOf(r.MemberID, r.InstanceID, r.Generation), ProtocolType: orEmpty(r.ProtocolType), Protocol: orEmpty(r.Protocol)}
 	for _, a := range r.GroupAssignment {
 		s.Assignments = append(s.Assignments, &groupspb.Assignment{Member: a.MemberID, Data: a.MemberAssignment})
 	}
 	a, err := c.groups.Sync(c.ctx, r.Group, s)
 	out.ErrorCode, out.MemberAssignment = groupCode(err), a.GetAssignment()
+	if err == nil { // a group on an older node doesn't name its protocol
+		out.ProtocolType = cmp.Or(orNull(a.ProtocolType), r.ProtocolType)
+		out.Protocol = cmp.Or(orNull(a.Protocol), r.Protocol)
+	}
 }
 
 func (c *call) heartbeat(r *kmsg.HeartbeatRequest, out *kmsg.HeartbeatResponse) {
@@ -195,20 +216,27 @@ func (c *call) describeGroups(r *kmsg.DescribeGroupsRequest, out *kmsg.DescribeG
 			err = c.describeGroup(ctx, &g, &bytes)
 		}
 		g.ErrorCode = groupCode(err)
+		if err == nil && r.IncludeAuthorizedOperations {
+			g.AuthorizedOperations = c.groupOperations(name)
+		}
 		out.Groups = append(out.Groups, g)
 	}
 }
 
 // describeGroup fills in a group, and adds its size to bytes.
 func (c *call) describeGroup(ctx context.Context, g *kmsg.DescribeGroupsResponseGroup, bytes *int) error {
-	if err := c.checkGroup(g.Group); err != nil {
+	if err := c.checkDescribeGroup(g.Group); err != nil {
 		return err
 	}
 	a, err := c.groups.Describe(ctx, g.Group)
 	if errors.Is(err, kafkagroups.NoSuchGroup) {
 		g.State = "Dead"
-		return nil
-	} else if err != nil {
+		if c.version < 6 {
+			return nil
+		}
+		g.ErrorMessage = new("the group " + g.Group + " doesn't exist")
+	}
+	if err != nil {
 		return err
 	}
 	for _, m := range a.Members {
@@ -230,7 +258,7 @@ func (c *call) describeGroup(ctx context.Context, g *kmsg.DescribeGroupsResponse
 }
 
 // listGroups names only the groups that FindCoordinator sends to this node, because clients ask all brokers and join the answers.
-func (c *call) listGroups(_ *kmsg.ListGroupsRequest, out *kmsg.ListGroupsResponse) {
+func (c *call) listGroups(r *kmsg.ListGroupsRequest, out *kmsg.ListGroupsResponse) {
 	const scanBytes = 4 << 20 // what a scan holds at a time
 	if c.principal.Role == "" {
 		out.ErrorCode = groupCode(c.forbid(kerr.ClusterAuthorizationFailed, ""))
@@ -239,17 +267,33 @@ func (c *call) listGroups(_ *kmsg.ListGroupsRequest, out *kmsg.ListGroupsRespons
 	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
 	defer cancel()
 	view := c.brokers.view.Load()
+	isWanted := wantedPhases(r)
 	err := c.reserve(scanBytes + kafkagroups.MaxGroups*elementCost)
 	if err == nil {
 		err = c.groups.List(ctx, func(name string, g *groupspb.Group) {
-			if view.forKey(name).NodeID == view.self.NodeID && c.principal.Role.MayUseGroup(name) {
-				out.Groups = append(out.Groups, kmsg.ListGroupsResponseGroup{Group: name, ProtocolType: g.ProtocolType})
+			if isWanted[g.Phase] && view.forKey(name).NodeID == view.self.NodeID && c.mayDescribeGroup(name) {
+				out.Groups = append(out.Groups, kmsg.ListGroupsResponseGroup{
+					Group: name, ProtocolType: g.ProtocolType, GroupState: kafkagroups.StateOf(g.Phase), GroupType: classicType,
+				})
 			}
 		})
 	}
 	if err != nil {
 		out.Groups, out.ErrorCode = nil, kerr.CoordinatorLoadInProgress.Code
 	}
+}
+
+// wantedPhases applies the filters once, because they can be long.
+func wantedPhases(r *kmsg.ListGroupsRequest) map[groupspb.Phase]bool {
+	passes := func(filter []string, name string) bool {
+		return len(filter) == 0 || slices.ContainsFunc(filter, func(s string) bool { return strings.EqualFold(strings.TrimSpace(s), name) })
+	}
+	isWanted := map[groupspb.Phase]bool{}
+	for number := range groupspb.Phase_name {
+		phase := groupspb.Phase(number)
+		isWanted[phase] = passes(r.TypesFilter, classicType) && passes(r.StatesFilter, kafkagroups.StateOf(phase))
+	}
+	return isWanted
 }
 
 func (c *call) deleteGroups(r *kmsg.DeleteGroupsRequest, out *kmsg.DeleteGroupsResponse) {

@@ -4,17 +4,20 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
 )
 
 func init() {
-	on(0, 7, (*call).offsetCommit)
-	on(0, 5, (*call).offsetFetch)
+	on(0, 9, (*call).offsetCommit)
+	on(0, 9, (*call).offsetFetch)
+	on(0, 0, (*call).offsetDelete)
 }
 
 func (c *call) checkConsume(topic string) error {
@@ -84,41 +87,128 @@ func (c *call) validOffsets(ctx context.Context, t kmsg.OffsetCommitRequestTopic
 	return valid
 }
 
+// offsetDelete removes all the offsets that it may in one step.
+func (c *call) offsetDelete(r *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDeleteResponse) {
+	out.ErrorCode = groupCode(c.checkGroup(r.Group))
+	if out.ErrorCode != 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
+	defer cancel()
+	var valid []*groupspb.TopicPartitions
+	var open [][]kmsg.OffsetDeleteResponseTopicPartition // the answers for each of valid
+	for _, t := range r.Topics {
+		lookup := topicLookup{server: c.server, name: t.Topic, err: c.checkConsume(t.Topic)}
+		found := &groupspb.TopicPartitions{Topic: t.Topic}
+		answers := make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			_, err := lookup.find(ctx, p.Partition)
+			if isPassing(err) { // clients repeat only whole requests
+				out.ErrorCode, out.Topics = groupCode(err), nil
+				return
+			}
+			answers[i].Partition, answers[i].ErrorCode = p.Partition, groupCode(err)
+			if err == nil {
+				found.Partitions = append(found.Partitions, p.Partition)
+			}
+		}
+		out.Topics = append(out.Topics, kmsg.OffsetDeleteResponseTopic{Topic: t.Topic, Partitions: answers})
+		if len(found.Partitions) > 0 {
+			valid = append(valid, found)
+			open = append(open, answers)
+		}
+	}
+	codes, err := c.groups.DeleteOffsets(ctx, r.Group, valid...)
+	if err != nil {
+		out.ErrorCode, out.Topics = groupCode(err), nil
+		c.audit(r.Group, out.ErrorCode, "")
+	}
+	for i, code := range codes {
+		for j, p := range open[i] {
+			open[i][j].ErrorCode = cmp.Or(p.ErrorCode, int16(code))
+		}
+		c.audit(r.Group, int16(code), fmt.Sprintf("%d of the partitions of %s", len(valid[i].Partitions), valid[i].Topic))
+	}
+}
+
 // committed holds the offsets that a group has stored for the topics that exist. The topics are sorted by name.
 type committed struct {
-	topics  []kmsg.OffsetFetchRequestTopic
+	topics  []kmsg.OffsetFetchRequestGroupTopic
 	offsets map[string]map[int32]*groupspb.Offset
-	bytes   int
+	// bytes includes the earlier groups of the request.
+	bytes int
 }
 
 // offsetFetch says "no offset" only if it is sure, because a client then jumps to the start or the end.
 func (c *call) offsetFetch(r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResponse) {
-	stored := committed{offsets: map[string]map[int32]*groupspb.Offset{}}
-	err := c.checkGroup(r.Group)
-	if err == nil && (r.Topics == nil || len(r.Topics) > 0) {
-		err = c.readCommitted(r, &stored)
+	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
+	defer cancel()
+	hasOneGroup := r.Version < 8
+	if hasOneGroup {
+		r.Groups = []kmsg.OffsetFetchRequestGroup{onlyGroupOf(r)}
 	}
-	if err == nil {
-		err = c.checkRestored(r.Topics, &stored)
+	var stored committed
+	for _, g := range r.Groups {
+		stored = committed{offsets: map[string]map[int32]*groupspb.Offset{}, bytes: stored.bytes}
+		err := c.checkDescribeGroup(g.Group)
+		if err == nil && (g.Topics == nil || len(g.Topics) > 0) {
+			err = c.readCommitted(ctx, g, &stored)
+		}
+		if err == nil {
+			err = c.checkRestored(ctx, g.Topics, &stored)
+		}
+		if isPassing(err) {
+			// No code makes all clients ask again. After NOT_COORDINATOR, librdkafka keeps its partitions but never reads them.
+			c.conn.close()
+			return
+		}
+		out.Groups = append(out.Groups, c.answerOffsets(g, &stored, err))
 	}
-	if isPassing(err) {
-		// No code makes all clients ask again. After NOT_COORDINATOR, librdkafka keeps its partitions but never reads them.
-		c.conn.close()
-		return
+	if hasOneGroup {
+		setOnlyGroup(out, out.Groups[0])
 	}
-	wanted := r.Topics
+}
+
+func onlyGroupOf(r *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
+	g := kmsg.OffsetFetchRequestGroup{Group: r.Group}
+	if r.Topics != nil { // nil asks for all topics
+		g.Topics = make([]kmsg.OffsetFetchRequestGroupTopic, len(r.Topics))
+	}
+	for i, t := range r.Topics {
+		g.Topics[i].Topic, g.Topics[i].Partitions = t.Topic, t.Partitions
+	}
+	return g
+}
+
+func setOnlyGroup(out *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup) {
+	out.ErrorCode, out.Groups = g.ErrorCode, nil
+	for _, t := range g.Topics {
+		partitions := make([]kmsg.OffsetFetchResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			partitions[i] = kmsg.OffsetFetchResponseTopicPartition(p)
+		}
+		out.Topics = append(out.Topics, kmsg.OffsetFetchResponseTopic{Topic: t.Topic, Partitions: partitions})
+	}
+}
+
+func (c *call) maySeeOffsets(topic string) bool {
+	return c.principal.Role.MayConsume(topic) || c.principal.Role.Allows(access.ReadOnly)
+}
+
+func (c *call) answerOffsets(g kmsg.OffsetFetchRequestGroup, stored *committed, err error) kmsg.OffsetFetchResponseGroup {
+	wanted := g.Topics
 	if wanted == nil && err == nil {
 		wanted = stored.topics
 	}
-	out.ErrorCode = groupCode(err)
+	out := kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: groupCode(err)}
 	for _, t := range wanted {
-		answer := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
+		answer := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
 		code := out.ErrorCode // the oldest versions have only the codes of the partitions
-		if code == 0 {
-			code = groupCode(c.checkConsume(t.Topic))
+		if code == 0 && !c.maySeeOffsets(t.Topic) {
+			code = groupCode(c.forbid(kerr.TopicAuthorizationFailed, t.Topic))
 		}
 		for _, number := range t.Partitions {
-			p := kmsg.OffsetFetchResponseTopicPartition{Partition: number, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: code}
+			p := kmsg.OffsetFetchResponseGroupTopicPartition{Partition: number, Offset: -1, LeaderEpoch: noEpoch, Metadata: new(""), ErrorCode: code}
 			if o := stored.offsets[t.Topic][number]; o != nil && code == 0 {
 				p.Offset, p.Metadata = o.Offset, new(string(o.Metadata))
 				o.Metadata = nil // or a small request could repeat a partition, and get a huge answer
@@ -127,17 +217,16 @@ func (c *call) offsetFetch(r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResp
 		}
 		out.Topics = append(out.Topics, answer)
 	}
+	return out
 }
 
-func (c *call) readCommitted(r *kmsg.OffsetFetchRequest, into *committed) error {
-	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
-	defer cancel()
+func (c *call) readCommitted(ctx context.Context, g kmsg.OffsetFetchRequestGroup, into *committed) error {
 	var names []string
-	for _, t := range r.Topics {
+	for _, t := range g.Topics {
 		names = append(names, t.Topic)
 	}
-	return c.groups.Offsets(ctx, r.Group, names, func(t *groupspb.TopicOffsets) error {
-		if !c.principal.Role.MayConsume(t.Topic) {
+	return c.groups.Offsets(ctx, g.Group, names, func(t *groupspb.TopicOffsets) error {
+		if !c.maySeeOffsets(t.Topic) {
 			return nil
 		}
 		if isPresent, err := c.hasID(ctx, t.Topic, t.TopicId); !isPresent {
@@ -145,7 +234,8 @@ func (c *call) readCommitted(r *kmsg.OffsetFetchRequest, into *committed) error 
 		}
 		if into.offsets[t.Topic] == nil {
 			into.offsets[t.Topic] = map[int32]*groupspb.Offset{}
-			into.topics = append(into.topics, kmsg.OffsetFetchRequestTopic{Topic: t.Topic})
+			into.topics = append(into.topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic})
+			into.bytes += offsetCost + len(t.Topic)
 		}
 		last := &into.topics[len(into.topics)-1]
 		for _, o := range t.Offsets {
@@ -159,9 +249,7 @@ func (c *call) readCommitted(r *kmsg.OffsetFetchRequest, into *committed) error 
 
 // checkRestored refuses to tell a consumer an offset with which it would skip events after a restore. The code isn't
 // OFFSET_OUT_OF_RANGE, after which clients reset their positions by themselves.
-func (c *call) checkRestored(wanted []kmsg.OffsetFetchRequestTopic, stored *committed) error {
-	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
-	defer cancel()
+func (c *call) checkRestored(ctx context.Context, wanted []kmsg.OffsetFetchRequestGroupTopic, stored *committed) error {
 	var jobs []func()
 	var faults []error
 	isChecked := map[*groupspb.Offset]bool{} // a request may repeat a partition

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/hupe1980/rivven-cluster/node"
@@ -140,6 +141,42 @@ func TestGroupsSurviveTheLossOfEachNode(t *testing.T) {
 	}
 }
 
+// A returning leader learns that it leads from JoinGroup 9. Before that version, franz-go infers it from the leader's id.
+func TestRestartedStaticMembersReadAddedPartitions(t *testing.T) {
+	for _, version := range []int16{5, 9} {
+		t.Run(fmt.Sprint("JoinGroup ", version), func(t *testing.T) {
+			c := startCluster(t, nil)
+			c.create("orders", 2)
+			versions := kversion.Stable()
+			versions.SetMaxKeyVersion(kmsg.JoinGroup.Int16(), version)
+			h := &handled{counts: map[string]int{}}
+			start := func(pod int) (stop func()) {
+				assigned, note := context.WithCancel(c.ctx)
+				defer note()
+				stop = c.member(h, kgo.InstanceID(fmt.Sprint("pod-", pod)), kgo.MaxVersions(versions), kgo.MetadataMaxAge(200*time.Millisecond),
+					kgo.Balancers(kgo.RangeBalancer()), kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { note() }))
+				<-assigned.Done()
+				return stop
+			}
+			stops := []func(){start(0), start(1)}
+			before := c.awaitGroup(0, 2).Generation
+			for pod, stop := range stops {
+				stop()
+				start(pod)
+			}
+			if after := c.awaitGroup(0, 2).Generation; after != before {
+				t.Errorf("the restarts have caused a rebalance, from generation %d to %d", before, after)
+			}
+			must(t, c.nodes[0].Topics().AddPartitions(c.ctx, "orders", 4))
+			producer := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			for p := range int32(4) {
+				must(t, producer.ProduceSync(c.ctx, &kgo.Record{Topic: "orders", Partition: p, Value: fmt.Append(nil, p)}).FirstErr())
+			}
+			c.until("the group reads all four partitions", func() bool { return h.distinct() == 4 })
+		})
+	}
+}
+
 func commitRequest(group, name string, offset int64, metadata string) *kmsg.OffsetCommitRequest {
 	return &kmsg.OffsetCommitRequest{Version: 7, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 		{Topic: name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, Metadata: &metadata}}},
@@ -171,6 +208,15 @@ func (w wire) describeGroup(group string) kmsg.DescribeGroupsResponseGroup {
 
 func (w wire) deleteGroup(group string) int16 {
 	return w.ask(&kmsg.DeleteGroupsRequest{Groups: []string{group}}).(*kmsg.DeleteGroupsResponse).Groups[0].ErrorCode
+}
+
+func (w wire) deleteOffset(group, name string) int16 {
+	topics := []kmsg.OffsetDeleteRequestTopic{{Topic: name, Partitions: make([]kmsg.OffsetDeleteRequestTopicPartition, 1)}}
+	answer := w.ask(&kmsg.OffsetDeleteRequest{Group: group, Topics: topics}).(*kmsg.OffsetDeleteResponse)
+	if answer.ErrorCode != 0 {
+		return answer.ErrorCode
+	}
+	return answer.Topics[0].Partitions[0].ErrorCode
 }
 
 func TestRequestsOfGroups(t *testing.T) {
@@ -239,8 +285,9 @@ func TestNodeWithoutAMajorityDoesNotSayThatThereIsNoOffset(t *testing.T) {
 
 func TestRolesNameBothGroupsAndTopics(t *testing.T) {
 	tokens := filepath.Join(t.TempDir(), "tokens")
-	must(t, os.WriteFile(tokens, []byte("admin root root-s3cret\nkafka:consume=orders;groups=billing- billing billing-s3cret\n"), 0o600))
-	c := startCluster(t, func(cfg *node.Config) { cfg.Admin.TokenFile = tokens })
+	must(t, os.WriteFile(tokens, []byte("admin root root-s3cret\nread-only watcher watcher-s3cret\nkafka:consume=orders;groups=billing- billing billing-s3cret\n"), 0o600))
+	audit := filepath.Join(t.TempDir(), "audit")
+	c := startCluster(t, func(cfg *node.Config) { cfg.Admin.TokenFile, cfg.Admin.AuditFile = tokens, audit })
 	c.create("orders", 1)
 	c.create("salaries", 1)
 	signIn := func(token string) wire {
@@ -273,12 +320,39 @@ func TestRolesNameBothGroupsAndTopics(t *testing.T) {
 		"leave":     w.ask(&kmsg.LeaveGroupRequest{Group: other}).(*kmsg.LeaveGroupResponse).ErrorCode,
 		"describe":  w.describeGroup(other).ErrorCode,
 		"delete":    w.deleteGroup(other),
+		"forget":    w.deleteOffset(other, "orders"),
 	} {
 		wantCode(t, what+" in another group", code, kerr.GroupAuthorizationFailed)
 	}
 	for _, g := range w.ask(&kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse).Groups {
 		if g.Group != "billing-1" {
 			t.Errorf("it sees the group %s", g.Group)
+		}
+	}
+	both := w.ask(&kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: "billing-1"}, {Group: other}}}).(*kmsg.OffsetFetchResponse).Groups
+	if len(both[0].Topics) != 1 || len(both[1].Topics) != 0 || both[1].ErrorCode != kerr.GroupAuthorizationFailed.Code {
+		t.Errorf("of two groups it sees %+v", both)
+	}
+	wantCode(t, "deleting an offset in another topic", w.deleteOffset("billing-1", "salaries"), kerr.TopicAuthorizationFailed)
+	wantCode(t, "deleting its own offset", w.deleteOffset("billing-1", "orders"), nil)
+	c.until("the deletion is audited", func() bool {
+		text, _ := os.ReadFile(audit)
+		return strings.Contains(string(text), `"path":"OffsetDelete/billing-1","result":"ok"`)
+	})
+
+	watcher := signIn("watcher-s3cret")
+	wantCode(t, "a watcher's search", watcher.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: other}).(*kmsg.FindCoordinatorResponse).ErrorCode, nil)
+	if watcher.committed(5, "billing-1", "salaries").Offset != 7 || len(watcher.ask(&kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse).Groups) == 0 {
+		t.Error("a watcher doesn't see the groups and their offsets")
+	}
+	for _, code := range []int16{watcher.commit(other, "orders", 1, ""), watcher.deleteOffset(other, "orders"), watcher.deleteGroup(other)} {
+		wantCode(t, "a watcher's change", code, kerr.GroupAuthorizationFailed)
+	}
+	const read, remove, describe = 1 << kmsg.ACLOperationRead, 1 << kmsg.ACLOperationDelete, 1 << kmsg.ACLOperationDescribe
+	for asker, want := range map[wire]int32{watcher: describe, w: read | remove | describe} {
+		answer := asker.ask(&kmsg.DescribeGroupsRequest{Version: 6, Groups: []string{"billing-1"}, IncludeAuthorizedOperations: true})
+		if got := answer.(*kmsg.DescribeGroupsResponse).Groups[0].AuthorizedOperations; got != want {
+			t.Errorf("the operations are %b, want %b", got, want)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (c *call) findCoordinator(r *kmsg.FindCoordinatorRequest, out *kmsg.FindCoo
 func (c *call) coordinatorOf(key string, sort int8) kmsg.FindCoordinatorResponseCoordinator {
 	err := errTransactions
 	if sort == 0 {
-		err = c.checkGroup(key)
+		err = c.checkDescribeGroup(key)
 	}
 	if err != nil {
 		return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorCode: codeOf(err, nil), ErrorMessage: messageOf(err)}
@@ -94,6 +94,7 @@ func (c *call) metadata(r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	if err != nil {
 		c.conn.close() // the answer has no place for an error, and a part of the list would look like deletions
 	}
+	c.addOperations(r, out)
 }
 
 func (c *call) topicsByName(view *brokerView, names []string, mayCreate bool) (found []kmsg.MetadataResponseTopic) {

@@ -1,6 +1,7 @@
 package kafkagroups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,6 +117,8 @@ type Join struct {
 	Subscription uint64
 	// WantsInvitation says that the client understands [MemberIDRequired].
 	WantsInvitation bool
+	// CanSkipAssignment says that the client can lead without assigning.
+	CanSkipAssignment bool
 }
 
 func (j Join) check() error {
@@ -149,7 +152,10 @@ func (j Join) message(newID string) *groupspb.Join {
 		RebalanceMs: int32(max(j.Rebalance, MinSession).Milliseconds()), //nolint:gosec // it has 32 bits on the wire
 	}
 	if j.Member == "" {
-		m.Id = m.Client + "-" + newID
+		// An older static client recognizes by this prefix that the leader's id was once its own.
+		prefix := cmp.Or(m.Instance, m.Client)
+		prefix = prefix[:min(len(prefix), MaxName-len(newID)-1)]
+		m.Id = strings.ToValidUTF8(prefix, "") + "-" + newID
 	}
 	metadata, largest := &groupspb.Metadata{}, 0
 	for _, p := range j.Protocols {
@@ -158,7 +164,10 @@ func (j Join) message(newID string) *groupspb.Join {
 		largest = max(largest, len(p.Metadata))
 	}
 	m.Bytes = int32(proto.Size(m) + largest) //nolint:gosec // check has limited it
-	return &groupspb.Join{Member: m, IsNew: j.Member == "", WantsInvitation: j.WantsInvitation, ProtocolType: j.ProtocolType, Metadata: metadata}
+	return &groupspb.Join{
+		Member: m, IsNew: j.Member == "", ProtocolType: j.ProtocolType, Metadata: metadata,
+		WantsInvitation: j.WantsInvitation, CanSkipAssignment: j.CanSkipAssignment,
+	}
 }
 
 // Join waits until the group has its next generation. With [MemberIDRequired] it also returns an answer, which has the id.
@@ -192,6 +201,9 @@ func (c *Client) Sync(ctx context.Context, group string, s *groupspb.Sync) (*gro
 	if err := checkCaller(group, s.Caller); err != nil {
 		return nil, err
 	}
+	if !areTexts(s.ProtocolType, s.Protocol) {
+		return nil, InconsistentProtocol
+	}
 	bytes := 0
 	for _, a := range s.Assignments {
 		if !areTexts(a.Member) {
@@ -210,10 +222,14 @@ func (c *Client) Heartbeat(ctx context.Context, group string, who *groupspb.Call
 	if err := checkCaller(group, who); err != nil {
 		return err
 	}
-	// If the keeper doesn't answer, it is being replaced, and its successor begins all sessions again.
-	_, _ = c.call(ctx, c.keeper.PID(""), &ringactor.Call{Message: &groupspb.Renew{Group: group, Member: who.Member}, Timeout: renewTimeout})
+	c.renew(ctx, group, who.Member)
 	_, err := c.ask(ctx, group, &groupspb.Heartbeat{Caller: who})
 	return err
+}
+
+func (c *Client) renew(ctx context.Context, group, member string) {
+	// If the keeper doesn't answer, it is being replaced, and its successor begins all sessions again.
+	_, _ = c.call(ctx, c.keeper.PID(""), &ringactor.Call{Message: &groupspb.Renew{Group: group, Member: member}, Timeout: renewTimeout})
 }
 
 // Leave removes members, and returns a code for each.
@@ -231,6 +247,7 @@ func (c *Client) Leave(ctx context.Context, group string, members ...*groupspb.C
 }
 
 // Commit stores all offsets or none. The caller has checked their topics, their partitions and the size of their metadata.
+// A member's commit renews its session, because some clients send no heartbeats while they work through a batch.
 func (c *Client) Commit(ctx context.Context, group string, who *groupspb.Caller, topics ...*groupspb.TopicOffsets) error {
 	if err := checkCaller(group, who); err != nil {
 		return err
@@ -249,7 +266,25 @@ func (c *Client) Commit(ctx context.Context, group string, who *groupspb.Caller,
 	if errors.Is(err, ringactor.ErrTooLarge) {
 		return TooManyOffsets
 	}
+	if err == nil && who.Member != "" { // nobody waits for this, or the loss of the keeper would slow down all commits
+		live.Ahead(c.system, func() (struct{}, error) {
+			c.renew(context.WithoutCancel(ctx), group, who.Member)
+			return struct{}{}, nil
+		})
+	}
 	return err
+}
+
+// DeleteOffsets removes offsets in topics that exist, and returns a code for each topic.
+func (c *Client) DeleteOffsets(ctx context.Context, group string, topics ...*groupspb.TopicPartitions) ([]int32, error) {
+	a, err := c.ask(ctx, group, &groupspb.DeleteOffsets{Topics: topics})
+	switch {
+	case errors.Is(err, ringactor.ErrTooLarge):
+		return nil, TooManyOffsets
+	case errors.Is(err, ringactor.ErrInvalid): // the group's leader runs a version that doesn't know the message
+		return nil, Unsupported
+	}
+	return a.GetCodes(), err
 }
 
 // Offsets calls visit for the offsets in some topics, or in all if none is named. They come in the order of their topics and

@@ -173,6 +173,34 @@ func TestOffsetsAreLimitedAndReadInPages(t *testing.T) {
 	}
 }
 
+func TestAllOffsetsOfAFullGroupAreDeletedAtOnce(t *testing.T) {
+	g := newAlone(t)
+	all := &groupspb.TopicPartitions{Topic: "orders"}
+	full := &groupspb.TopicOffsets{Topic: "orders"}
+	for p := range int32(kafkagroups.MaxOffsets) {
+		all.Partitions = append(all.Partitions, p)
+		full.Offsets = append(full.Offsets, &groupspb.Offset{Partition: p})
+	}
+	g.commit(outsider, 0, full)
+	g.expect(&groupspb.DeleteOffsets{Topics: []*groupspb.TopicPartitions{all}}, 0)
+	g.Advance(time.Hour) // a group without offsets isn't kept for days
+	g.expect(&groupspb.Describe{}, kafkagroups.NoSuchGroup)
+}
+
+func FuzzSubscription(f *testing.F) {
+	whole := "\x00\x01" + "\x00\x00\x00\x02" + "\x00\x01a" + "\x00\x02bc"
+	for end := range len(whole) + 1 {
+		f.Add(whole[:end])
+	}
+	f.Fuzz(func(t *testing.T, metadata string) {
+		var topics []string
+		isComplete := kafkagroups.VisitSubscription([]byte(metadata), func(topic []byte) { topics = append(topics, string(topic)) })
+		if len(topics) > len(metadata)/2 || strings.HasPrefix(whole, metadata) && isComplete != slices.Equal(topics, []string{"a", "bc"}) {
+			t.Errorf("%q has the topics %q, and is complete: %v", metadata, topics, isComplete)
+		}
+	})
+}
+
 func FuzzAssigned(f *testing.F) {
 	whole := []byte("\x00\x01" + "\x00\x00\x00\x02" + "\x00\x01a\x00\x00\x00\x01\x00\x00\x00\x07" + "\x00\x01b\x00\x00\x00\x01\x00\x00\x00\x09")
 	all := func(assignment []byte) (found []string) {

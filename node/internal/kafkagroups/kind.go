@@ -74,6 +74,7 @@ const (
 	InvalidSession       Code = 26
 	Rebalancing          Code = 27
 	TooManyOffsets       Code = 28
+	Unsupported          Code = 35
 	InvalidRequest       Code = 42
 	TooManyGroups        Code = 44 // POLICY_VIOLATION
 	NotEmpty             Code = 68
@@ -81,6 +82,7 @@ const (
 	MemberIDRequired     Code = 79
 	GroupFull            Code = 81
 	Fenced               Code = 82
+	Subscribed           Code = 86
 )
 
 func (c Code) Error() string {
@@ -129,6 +131,8 @@ func handle(t *ringactor.Turn, state *groupspb.Group, message proto.Message) (pr
 		return answerWith(g.commit(m)), nil
 	case *groupspb.ReadOffsets:
 		return g.readOffsets(m), nil
+	case *groupspb.DeleteOffsets:
+		return g.deleteOffsets(m.Topics), nil
 	case *groupspb.ForgetTopic:
 		g.forgetTopic(m)
 	case *groupspb.Describe:

@@ -91,8 +91,11 @@ func (g group) join(j *groupspb.Join) *groupspb.Answer {
 	}
 	m.AnsweredMs = g.now()
 	a := g.joined(m)
-	// A static leader that has returned isn't told that it leads, or it would assign, which a stable group ignores.
-	if old.Id != m.Id {
+	switch {
+	case old.Id == m.Id:
+	case j.CanSkipAssignment: // a static leader that has returned must know that it leads, because only leaders look for new partitions
+		a.SkipsAssignment = m.Id == g.Leader
+	default: // an older client would assign, which a stable group ignores
 		a.Leader, a.Members = formerLeader, nil
 	}
 	return a

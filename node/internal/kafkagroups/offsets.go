@@ -1,6 +1,7 @@
 package kafkagroups
 
 import (
+	"encoding/binary"
 	"fmt"
 	"iter"
 	"strconv"
@@ -99,6 +100,67 @@ func (g group) readOffsets(r *groupspb.ReadOffsets) *groupspb.Answer {
 		}
 	}
 	return a
+}
+
+// deleteOffsets spares the topics that members read, because their next commits would bring the offsets back.
+func (g group) deleteOffsets(topics []*groupspb.TopicPartitions) *groupspb.Answer {
+	switch {
+	case !g.exists():
+		return answerWith(NoSuchGroup)
+	case len(g.Members) > 0 && g.ProtocolType != ConsumerProtocol:
+		return answerWith(NotEmpty)
+	}
+	subscribed, areKnown := g.subscriptions()
+	a := &groupspb.Answer{Codes: make([]int32, len(topics))}
+	for i, t := range topics {
+		if subscribed[t.Topic] || !areKnown {
+			a.Codes[i] = int32(Subscribed)
+			continue
+		}
+		for _, partition := range t.Partitions {
+			offsetItems.Delete(g.turn, offsetName(t.Topic, partition))
+		}
+	}
+	if len(g.Members) == 0 && offsetItems.Len(g.turn) == 0 {
+		g.retain()
+	}
+	return a
+}
+
+// subscriptions returns the topics of all members, unless the metadata of one is malformed.
+func (g group) subscriptions() (topics map[string]bool, areKnown bool) {
+	topics = map[string]bool{}
+	for _, m := range g.Members {
+		stored, _ := metadataItems.Get(g.turn, m.Id)
+		for _, metadata := range stored.GetByProtocol() {
+			if !VisitSubscription(metadata, func(topic []byte) { topics[string(topic)] = true }) {
+				return nil, false
+			}
+		}
+	}
+	return topics, true
+}
+
+// VisitSubscription calls visit for each topic in a consumer's metadata, and reports whether their list is complete.
+// The list follows a version of two bytes. A client has written it, so no length is trusted.
+func VisitSubscription(metadata []byte, visit func(topic []byte)) bool {
+	const headBytes = 2 + 4
+	if len(metadata) < headBytes {
+		return false
+	}
+	rest := metadata[headBytes:]
+	for left := binary.BigEndian.Uint32(metadata[2:]); left > 0; left-- {
+		if len(rest) < 2 {
+			return false
+		}
+		end := 2 + int(binary.BigEndian.Uint16(rest))
+		if len(rest) < end {
+			return false
+		}
+		visit(rest[2:end])
+		rest = rest[end:]
+	}
+	return true
 }
 
 // forgetTopic stops after a few MiB, because a turn can't read more. The keeper's next review goes on.

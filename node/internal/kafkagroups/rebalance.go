@@ -112,6 +112,9 @@ func (g group) sync(s *groupspb.Sync) *groupspb.Answer {
 	if code := g.check(s.Caller, groupspb.Phase_PHASE_JOINING); code != 0 {
 		return answerWith(code)
 	}
+	if s.ProtocolType != "" && s.ProtocolType != g.ProtocolType || s.Protocol != "" && s.Protocol != g.Protocol {
+		return answerWith(InconsistentProtocol)
+	}
 	m := g.member(s.Caller.Member)
 	switch {
 	case g.Phase == groupspb.Phase_PHASE_STABLE:
@@ -139,7 +142,7 @@ func (g group) assign(assignments []*groupspb.Assignment) {
 }
 
 func (g group) synced(m *groupspb.Member) *groupspb.Answer {
-	return &groupspb.Answer{Assignment: g.assignmentOf(m)}
+	return &groupspb.Answer{Assignment: g.assignmentOf(m), ProtocolType: g.ProtocolType, Protocol: g.Protocol}
 }
 
 // answerSync does nothing unless the member waits for its assignment.

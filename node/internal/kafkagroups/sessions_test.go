@@ -116,6 +116,23 @@ func TestDeadMemberIsRemovedAfterItsSession(t *testing.T) {
 	})
 }
 
+// kafkajs sends no heartbeats while its app works through a batch, but the app commits.
+func TestOnlyAcceptedCommitsRenewTheSession(t *testing.T) {
+	play(t, func(w *testkit.World) {
+		busy, stale := settleAlone(w, "busy", joining("ann")), settleAlone(w, "stale", joining("bob"))
+		stale.Generation++
+		for offset := range int64(10) {
+			w.RunFor(session / 2)
+			err := via(w, 3).Commit(context.Background(), "busy", busy, offsetsAt(0, offset))
+			w.Require("a member that commits stays", err == nil, "%v", err)
+			_ = via(w, 3).Commit(context.Background(), "stale", stale, offsetsAt(0, offset))
+		}
+		w.Require("a refused commit renews nothing", membersOf(w, "stale") == 0, "the member is still there")
+		w.RunFor(session + time.Second)
+		w.Require("a dead member is removed", membersOf(w, "busy") == 0, "it is still there")
+	})
+}
+
 // Each node is lost in turn, so the keeper and the leader of the groups are among them.
 func TestFailoversRemoveOnlyDeadMembers(t *testing.T) {
 	for name, lose := range map[string]func(*testkit.World, *testkit.Node){
@@ -179,7 +196,9 @@ func TestLimitsHaveTheirCodes(t *testing.T) {
 		refuses("g", kafkagroups.InvalidSession, func(j *kafkagroups.Join) { j.Session = time.Hour })
 		refuses("g", kafkagroups.UnknownMember, func(j *kafkagroups.Join) { j.Member = "\xff" })
 		refuses("g", kafkagroups.TooLarge, func(j *kafkagroups.Join) { j.Protocols[0].Metadata = make([]byte, 1<<20) })
-		settleAlone(w, "g", joining("\xff"+strings.Repeat("é", 200)))
+		longest := joining("\xff" + strings.Repeat("é", 200))
+		longest.Instance = "x" + strings.Repeat("é", kafkagroups.MaxName/2)
+		settleAlone(w, "g", longest)
 
 		open := kafkagroups.MaxGroups - 1
 		for i := range open {

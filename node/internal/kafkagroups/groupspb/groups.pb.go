@@ -735,8 +735,10 @@ type Join struct {
 	WantsInvitation bool      `protobuf:"varint,3,opt,name=wants_invitation,json=wantsInvitation,proto3" json:"wants_invitation,omitempty"`
 	ProtocolType    string    `protobuf:"bytes,4,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
 	Metadata        *Metadata `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The client understands Answer.skips_assignment.
+	CanSkipAssignment bool `protobuf:"varint,6,opt,name=can_skip_assignment,json=canSkipAssignment,proto3" json:"can_skip_assignment,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Join) Reset() {
@@ -804,10 +806,20 @@ func (x *Join) GetMetadata() *Metadata {
 	return nil
 }
 
+func (x *Join) GetCanSkipAssignment() bool {
+	if x != nil {
+		return x.CanSkipAssignment
+	}
+	return false
+}
+
 type Sync struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Caller        *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
-	Assignments   []*Assignment          `protobuf:"bytes,2,rep,name=assignments,proto3" json:"assignments,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Caller      *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	Assignments []*Assignment          `protobuf:"bytes,2,rep,name=assignments,proto3" json:"assignments,omitempty"`
+	// These must be the group's, unless they are empty.
+	ProtocolType  string `protobuf:"bytes,3,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
+	Protocol      string `protobuf:"bytes,4,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -854,6 +866,20 @@ func (x *Sync) GetAssignments() []*Assignment {
 		return x.Assignments
 	}
 	return nil
+}
+
+func (x *Sync) GetProtocolType() string {
+	if x != nil {
+		return x.ProtocolType
+	}
+	return ""
+}
+
+func (x *Sync) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
 }
 
 type Heartbeat struct {
@@ -1113,6 +1139,103 @@ func (x *ForgetTopic) GetTopicId() string {
 	return ""
 }
 
+// DeleteOffsets removes the offsets of some partitions, in the topics to which no member subscribes.
+type DeleteOffsets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topics        []*TopicPartitions     `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteOffsets) Reset() {
+	*x = DeleteOffsets{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteOffsets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteOffsets) ProtoMessage() {}
+
+func (x *DeleteOffsets) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteOffsets.ProtoReflect.Descriptor instead.
+func (*DeleteOffsets) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *DeleteOffsets) GetTopics() []*TopicPartitions {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+type TopicPartitions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partitions    []int32                `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicPartitions) Reset() {
+	*x = TopicPartitions{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicPartitions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicPartitions) ProtoMessage() {}
+
+func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicPartitions.ProtoReflect.Descriptor instead.
+func (*TopicPartitions) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *TopicPartitions) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *TopicPartitions) GetPartitions() []int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
 type Describe struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	WithMembers   bool                   `protobuf:"varint,1,opt,name=with_members,json=withMembers,proto3" json:"with_members,omitempty"`
@@ -1122,7 +1245,7 @@ type Describe struct {
 
 func (x *Describe) Reset() {
 	*x = Describe{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1257,7 @@ func (x *Describe) String() string {
 func (*Describe) ProtoMessage() {}
 
 func (x *Describe) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1270,7 @@ func (x *Describe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Describe.ProtoReflect.Descriptor instead.
 func (*Describe) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{16}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Describe) GetWithMembers() bool {
@@ -1165,7 +1288,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +1300,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +1313,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{17}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{19}
 }
 
 // Expire says that the keeper has heard nothing from a member for its whole session.
@@ -1203,7 +1326,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1338,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1351,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{18}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Expire) GetMember() string {
@@ -1247,7 +1370,7 @@ type PhaseOver struct {
 
 func (x *PhaseOver) Reset() {
 	*x = PhaseOver{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1259,7 +1382,7 @@ func (x *PhaseOver) String() string {
 func (*PhaseOver) ProtoMessage() {}
 
 func (x *PhaseOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1395,7 @@ func (x *PhaseOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseOver.ProtoReflect.Descriptor instead.
 func (*PhaseOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{19}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
 }
 
 type RetentionOver struct {
@@ -1283,7 +1406,7 @@ type RetentionOver struct {
 
 func (x *RetentionOver) Reset() {
 	*x = RetentionOver{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1418,7 @@ func (x *RetentionOver) String() string {
 func (*RetentionOver) ProtoMessage() {}
 
 func (x *RetentionOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1431,7 @@ func (x *RetentionOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionOver.ProtoReflect.Descriptor instead.
 func (*RetentionOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{20}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
 }
 
 // Answer is the answer to every message.
@@ -1324,19 +1447,21 @@ type Answer struct {
 	Member       string        `protobuf:"bytes,7,opt,name=member,proto3" json:"member,omitempty"`
 	Members      []*MemberView `protobuf:"bytes,8,rep,name=members,proto3" json:"members,omitempty"`
 	Assignment   []byte        `protobuf:"bytes,9,opt,name=assignment,proto3" json:"assignment,omitempty"`
-	// One code for each member of a Leave.
+	// One code for each member of a Leave, or for each topic of a DeleteOffsets.
 	Codes  []int32         `protobuf:"varint,10,rep,packed,name=codes,proto3" json:"codes,omitempty"`
 	Topics []*TopicOffsets `protobuf:"bytes,11,rep,name=topics,proto3" json:"topics,omitempty"`
 	Next   string          `protobuf:"bytes,12,opt,name=next,proto3" json:"next,omitempty"`
 	// How long a member that was to expire may still be silent. It is 0 if the member is gone.
-	RemainingMs   int32 `protobuf:"varint,13,opt,name=remaining_ms,json=remainingMs,proto3" json:"remaining_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RemainingMs int32 `protobuf:"varint,13,opt,name=remaining_ms,json=remainingMs,proto3" json:"remaining_ms,omitempty"`
+	// The member leads, but the generation already has its assignments.
+	SkipsAssignment bool `protobuf:"varint,14,opt,name=skips_assignment,json=skipsAssignment,proto3" json:"skips_assignment,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1348,7 +1473,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1361,7 +1486,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Answer) GetCode() int32 {
@@ -1455,6 +1580,13 @@ func (x *Answer) GetRemainingMs() int32 {
 	return 0
 }
 
+func (x *Answer) GetSkipsAssignment() bool {
+	if x != nil {
+		return x.SkipsAssignment
+	}
+	return false
+}
+
 type MemberView struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1469,7 +1601,7 @@ type MemberView struct {
 
 func (x *MemberView) Reset() {
 	*x = MemberView{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1481,7 +1613,7 @@ func (x *MemberView) String() string {
 func (*MemberView) ProtoMessage() {}
 
 func (x *MemberView) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1494,7 +1626,7 @@ func (x *MemberView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberView.ProtoReflect.Descriptor instead.
 func (*MemberView) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MemberView) GetId() string {
@@ -1551,7 +1683,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1563,7 +1695,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,7 +1708,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Admit) GetGroup() string {
@@ -1611,7 +1743,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1755,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1768,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Renew) GetGroup() string {
@@ -1717,16 +1849,19 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x05R\n" +
-	"generation\"\xe1\x01\n" +
+	"generation\"\x91\x02\n" +
 	"\x04Join\x125\n" +
 	"\x06member\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.MemberR\x06member\x12\x15\n" +
 	"\x06is_new\x18\x02 \x01(\bR\x05isNew\x12)\n" +
 	"\x10wants_invitation\x18\x03 \x01(\bR\x0fwantsInvitation\x12#\n" +
 	"\rprotocol_type\x18\x04 \x01(\tR\fprotocolType\x12;\n" +
-	"\bmetadata\x18\x05 \x01(\v2\x1f.rivven.kafkagroups.v1.MetadataR\bmetadata\"\x82\x01\n" +
+	"\bmetadata\x18\x05 \x01(\v2\x1f.rivven.kafkagroups.v1.MetadataR\bmetadata\x12.\n" +
+	"\x13can_skip_assignment\x18\x06 \x01(\bR\x11canSkipAssignment\"\xc3\x01\n" +
 	"\x04Sync\x125\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\x12C\n" +
-	"\vassignments\x18\x02 \x03(\v2!.rivven.kafkagroups.v1.AssignmentR\vassignments\"B\n" +
+	"\vassignments\x18\x02 \x03(\v2!.rivven.kafkagroups.v1.AssignmentR\vassignments\x12#\n" +
+	"\rprotocol_type\x18\x03 \x01(\tR\fprotocolType\x12\x1a\n" +
+	"\bprotocol\x18\x04 \x01(\tR\bprotocol\"B\n" +
 	"\tHeartbeat\x125\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\"@\n" +
 	"\x05Leave\x127\n" +
@@ -1741,14 +1876,21 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x01(\tR\x04from\">\n" +
 	"\vForgetTopic\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
-	"\btopic_id\x18\x02 \x01(\tR\atopicId\"-\n" +
+	"\btopic_id\x18\x02 \x01(\tR\atopicId\"O\n" +
+	"\rDeleteOffsets\x12>\n" +
+	"\x06topics\x18\x01 \x03(\v2&.rivven.kafkagroups.v1.TopicPartitionsR\x06topics\"G\n" +
+	"\x0fTopicPartitions\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x03(\x05R\n" +
+	"partitions\"-\n" +
 	"\bDescribe\x12!\n" +
 	"\fwith_members\x18\x01 \x01(\bR\vwithMembers\"\b\n" +
 	"\x06Delete\" \n" +
 	"\x06Expire\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\"\v\n" +
 	"\tPhaseOver\"\x0f\n" +
-	"\rRetentionOver\"\xc8\x03\n" +
+	"\rRetentionOver\"\xf3\x03\n" +
 	"\x06Answer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -1767,7 +1909,8 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	" \x03(\x05R\x05codes\x12;\n" +
 	"\x06topics\x18\v \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x12\n" +
 	"\x04next\x18\f \x01(\tR\x04next\x12!\n" +
-	"\fremaining_ms\x18\r \x01(\x05R\vremainingMs\"\xa0\x01\n" +
+	"\fremaining_ms\x18\r \x01(\x05R\vremainingMs\x12)\n" +
+	"\x10skips_assignment\x18\x0e \x01(\bR\x0fskipsAssignment\"\xa0\x01\n" +
 	"\n" +
 	"MemberView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
@@ -1805,34 +1948,36 @@ func file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP() []byte {
 }
 
 var file_node_internal_kafkagroups_groupspb_groups_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_node_internal_kafkagroups_groupspb_groups_proto_goTypes = []any{
-	(Phase)(0),            // 0: rivven.kafkagroups.v1.Phase
-	(*Group)(nil),         // 1: rivven.kafkagroups.v1.Group
-	(*Member)(nil),        // 2: rivven.kafkagroups.v1.Member
-	(*Invitation)(nil),    // 3: rivven.kafkagroups.v1.Invitation
-	(*Metadata)(nil),      // 4: rivven.kafkagroups.v1.Metadata
-	(*Assignment)(nil),    // 5: rivven.kafkagroups.v1.Assignment
-	(*StoredOffset)(nil),  // 6: rivven.kafkagroups.v1.StoredOffset
-	(*TopicOffsets)(nil),  // 7: rivven.kafkagroups.v1.TopicOffsets
-	(*Offset)(nil),        // 8: rivven.kafkagroups.v1.Offset
-	(*Caller)(nil),        // 9: rivven.kafkagroups.v1.Caller
-	(*Join)(nil),          // 10: rivven.kafkagroups.v1.Join
-	(*Sync)(nil),          // 11: rivven.kafkagroups.v1.Sync
-	(*Heartbeat)(nil),     // 12: rivven.kafkagroups.v1.Heartbeat
-	(*Leave)(nil),         // 13: rivven.kafkagroups.v1.Leave
-	(*Commit)(nil),        // 14: rivven.kafkagroups.v1.Commit
-	(*ReadOffsets)(nil),   // 15: rivven.kafkagroups.v1.ReadOffsets
-	(*ForgetTopic)(nil),   // 16: rivven.kafkagroups.v1.ForgetTopic
-	(*Describe)(nil),      // 17: rivven.kafkagroups.v1.Describe
-	(*Delete)(nil),        // 18: rivven.kafkagroups.v1.Delete
-	(*Expire)(nil),        // 19: rivven.kafkagroups.v1.Expire
-	(*PhaseOver)(nil),     // 20: rivven.kafkagroups.v1.PhaseOver
-	(*RetentionOver)(nil), // 21: rivven.kafkagroups.v1.RetentionOver
-	(*Answer)(nil),        // 22: rivven.kafkagroups.v1.Answer
-	(*MemberView)(nil),    // 23: rivven.kafkagroups.v1.MemberView
-	(*Admit)(nil),         // 24: rivven.kafkagroups.v1.Admit
-	(*Renew)(nil),         // 25: rivven.kafkagroups.v1.Renew
+	(Phase)(0),              // 0: rivven.kafkagroups.v1.Phase
+	(*Group)(nil),           // 1: rivven.kafkagroups.v1.Group
+	(*Member)(nil),          // 2: rivven.kafkagroups.v1.Member
+	(*Invitation)(nil),      // 3: rivven.kafkagroups.v1.Invitation
+	(*Metadata)(nil),        // 4: rivven.kafkagroups.v1.Metadata
+	(*Assignment)(nil),      // 5: rivven.kafkagroups.v1.Assignment
+	(*StoredOffset)(nil),    // 6: rivven.kafkagroups.v1.StoredOffset
+	(*TopicOffsets)(nil),    // 7: rivven.kafkagroups.v1.TopicOffsets
+	(*Offset)(nil),          // 8: rivven.kafkagroups.v1.Offset
+	(*Caller)(nil),          // 9: rivven.kafkagroups.v1.Caller
+	(*Join)(nil),            // 10: rivven.kafkagroups.v1.Join
+	(*Sync)(nil),            // 11: rivven.kafkagroups.v1.Sync
+	(*Heartbeat)(nil),       // 12: rivven.kafkagroups.v1.Heartbeat
+	(*Leave)(nil),           // 13: rivven.kafkagroups.v1.Leave
+	(*Commit)(nil),          // 14: rivven.kafkagroups.v1.Commit
+	(*ReadOffsets)(nil),     // 15: rivven.kafkagroups.v1.ReadOffsets
+	(*ForgetTopic)(nil),     // 16: rivven.kafkagroups.v1.ForgetTopic
+	(*DeleteOffsets)(nil),   // 17: rivven.kafkagroups.v1.DeleteOffsets
+	(*TopicPartitions)(nil), // 18: rivven.kafkagroups.v1.TopicPartitions
+	(*Describe)(nil),        // 19: rivven.kafkagroups.v1.Describe
+	(*Delete)(nil),          // 20: rivven.kafkagroups.v1.Delete
+	(*Expire)(nil),          // 21: rivven.kafkagroups.v1.Expire
+	(*PhaseOver)(nil),       // 22: rivven.kafkagroups.v1.PhaseOver
+	(*RetentionOver)(nil),   // 23: rivven.kafkagroups.v1.RetentionOver
+	(*Answer)(nil),          // 24: rivven.kafkagroups.v1.Answer
+	(*MemberView)(nil),      // 25: rivven.kafkagroups.v1.MemberView
+	(*Admit)(nil),           // 26: rivven.kafkagroups.v1.Admit
+	(*Renew)(nil),           // 27: rivven.kafkagroups.v1.Renew
 }
 var file_node_internal_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
 	0,  // 0: rivven.kafkagroups.v1.Group.phase:type_name -> rivven.kafkagroups.v1.Phase
@@ -1847,14 +1992,15 @@ var file_node_internal_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
 	9,  // 9: rivven.kafkagroups.v1.Leave.members:type_name -> rivven.kafkagroups.v1.Caller
 	9,  // 10: rivven.kafkagroups.v1.Commit.caller:type_name -> rivven.kafkagroups.v1.Caller
 	7,  // 11: rivven.kafkagroups.v1.Commit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	0,  // 12: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
-	23, // 13: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
-	7,  // 14: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	18, // 12: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	0,  // 13: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
+	25, // 14: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
+	7,  // 15: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_kafkagroups_groupspb_groups_proto_init() }
@@ -1868,7 +2014,7 @@ func file_node_internal_kafkagroups_groupspb_groups_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc), len(file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,59 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/access"
+)
+
+// Tools ask which operations of Kafka's ACLs they may use, to hide what would fail. The answers have a bit for each
+// operation, and follow from the client's role. An admin gets all bits, as on a broker without ACLs.
+const (
+	readBit            = 1 << kmsg.ACLOperationRead
+	writeBit           = 1 << kmsg.ACLOperationWrite
+	createBit          = 1 << kmsg.ACLOperationCreate
+	deleteBit          = 1 << kmsg.ACLOperationDelete
+	alterBit           = 1 << kmsg.ACLOperationAlter
+	describeBit        = 1 << kmsg.ACLOperationDescribe
+	clusterActionBit   = 1 << kmsg.ACLOperationClusterAction
+	describeConfigsBit = 1 << kmsg.ACLOperationDescribeConfigs
+	alterConfigsBit    = 1 << kmsg.ACLOperationAlterConfigs
+	idempotentWriteBit = 1 << kmsg.ACLOperationIdempotentWrite
+)
+
+func bitsIf(isAllowed bool, bits int32) int32 {
+	if isAllowed {
+		return bits
+	}
+	return 0
+}
+
+func (c *call) topicOperations(topic string) int32 {
+	return bitsIf(c.mayDescribe(topic), describeBit|describeConfigsBit) |
+		bitsIf(c.principal.Role.MayConsume(topic), readBit) |
+		bitsIf(c.principal.Role.MayProduce(topic), writeBit) |
+		bitsIf(c.isAdmin(), createBit|deleteBit|alterBit|alterConfigsBit)
+}
+
+func (c *call) groupOperations(group string) int32 {
+	return bitsIf(c.mayDescribeGroup(group), describeBit) |
+		bitsIf(c.principal.Role.MayUseGroup(group), readBit|deleteBit) |
+		bitsIf(c.isAdmin(), describeConfigsBit|alterConfigsBit)
+}
+
+func (c *call) clusterOperations() int32 {
+	return bitsIf(c.principal.Role != "", describeConfigsBit|idempotentWriteBit) |
+		bitsIf(c.principal.Role.Allows(access.ReadOnly), describeBit) |
+		bitsIf(c.isAdmin(), createBit|alterBit|alterConfigsBit|clusterActionBit)
+}
+
+func (c *call) addOperations(r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
+	if r.IncludeClusterAuthorizedOperations {
+		out.AuthorizedOperations = c.clusterOperations()
+	}
+	for i, t := range out.Topics {
+		if r.IncludeTopicAuthorizedOperations && t.Topic != nil {
+			out.Topics[i].AuthorizedOperations = c.topicOperations(*t.Topic)
+		}
+	}
+}
