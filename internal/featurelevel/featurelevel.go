@@ -175,3 +175,12 @@ const (
 	// LogBackups adds the setting log.backup, and lets a backup read the batches of a log from its leader.
 	LogBackups = 10
 )
+
+// Level 11.
+const (
+	// KafkaBatches adds log.compression=producer, with which a log stores Kafka's batches as they come. Logs with records and
+	// restore points with logs get formats that older versions refuse.
+	KafkaBatches = 11
+	// Compaction adds topics that keep only the last record of each key.
+	Compaction = 11
+)

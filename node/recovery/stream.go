@@ -17,8 +17,9 @@ import (
 //
 // header (group data* sum)* log* end
 //
-// The bodies of header, group, sum and end are JSON. Each log frame is a record of package logcopy. Only a backup with logs has the
-// second version, so that earlier releases can read all others.
+// The bodies of header, group, sum and end are JSON. Each log frame is a record of package logcopy. Only a backup with logs has a
+// later version, so that earlier releases can read all others. The third differs from the second only in that its logs may contain
+// batches which release 0.10 would restore, but couldn't read.
 const (
 	streamMagic      = "RVBACK01"
 	streamFormat     = 1
@@ -26,8 +27,10 @@ const (
 	maxFrameBytes    = 1 << 20
 	maxJSONBytes     = 256 << 10
 
-	streamMagicWithLogs  = "RVBACK02"
-	streamFormatWithLogs = 2
+	streamMagicWithLogs  = "RVBACK03"
+	streamFormatWithLogs = 3
+	streamMagic2         = "RVBACK02"
+	streamFormat2        = 2
 )
 
 type frameKind byte

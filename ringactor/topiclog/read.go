@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/record"
@@ -49,20 +50,24 @@ type Page struct {
 //
 // Errors: those of [Client.Read]. If ctx has no deadline, Fetch waits for a leader for 30 seconds.
 func (c *Client) Fetch(ctx context.Context, topic string, partition uint32, from Cursor, maxBytes int, wait time.Duration) (Page, error) {
-	n := dispatch.Name{Topic: topic, Partition: partition}
+	page, _, err := c.fetchPage(ctx, dispatch.Name{Topic: topic, Partition: partition}, from, maxBytes, wait, false)
+	return page, err
+}
+
+func (c *Client) fetchPage(ctx context.Context, n dispatch.Name, from Cursor, maxBytes int, wait time.Duration, keepsKafka bool) (Page, []kafkabatch.Stored, error) {
 	defer c.readers.Add(-1)
 	if err := c.addReader(n); err != nil {
-		return Page{}, err
+		return Page{}, nil, err
 	}
 	var borrowed loan
 	defer c.pages.repay(&borrowed)
 	until := c.node.Env.Boot() + min(max(wait, 0), math.MaxInt64/2)
 	for {
 		timeout := min(live.Remaining(ctx, dispatch.DefaultTimeout), math.MaxInt64/2)
-		f := &fetch{call: c.newCall(n, timeout), from: from, maxBytes: min(max(maxBytes, 0), storage.MaxBytes), loan: &borrowed, waitUntil: until}
+		f := &fetch{call: c.newCall(n, timeout), from: from, maxBytes: min(max(maxBytes, 0), storage.MaxBytes), loan: &borrowed, waitUntil: until, keepsKafka: keepsKafka}
 		page, err := f.run(ctx)
-		if from = page.Next; err != nil || len(page.Events) > 0 || c.node.Env.Boot() >= until && from.Offset >= page.End.Offset {
-			return page, err
+		if from = page.Next; err != nil || len(page.Events)+len(f.kept) > 0 || c.node.Env.Boot() >= until && from.Offset >= page.End.Offset {
+			return page, f.kept, err
 		}
 	}
 }
@@ -167,6 +172,9 @@ type fetch struct {
 	waitUntil time.Duration
 	// needsLeader rules out a page that doesn't know the end of the log, and goesOn means that the result is such a page.
 	needsLeader, goesOn bool
+	// With keepsKafka, whole batches of Kafka's go into kept instead of the page.
+	keepsKafka bool
+	kept       []kafkabatch.Stored
 	// copiesAt is when the followers may be asked again.
 	copiesAt  time.Duration
 	hasFailed bool
@@ -194,8 +202,10 @@ func (f *fetch) run(ctx context.Context) (Page, error) {
 		end++
 	}
 	for _, packed := range answer.Batches {
-		count += int(min(packed.Count, storage.MaxEvents))
-		f.size += packed.Weight()
+		if !f.keepsKafka || !packed.IsKafka() {
+			count += int(min(packed.Count, storage.MaxEvents))
+		}
+		f.size += packed.WeightFor(f.keepsKafka)
 	}
 	if page.Events = f.spare[:0]; f.spare == nil {
 		page.Events = make([]Event, 0, min(count, storage.MaxEvents))
@@ -213,6 +223,15 @@ func (f *fetch) unpack(page *Page, batches []*logpb.Batch, end uint64) error {
 	var parser record.Parser[Header]
 	hasRecords := f.route.HasRecords()
 	for _, packed := range batches {
+		if f.keepsKafka && packed.IsKafka() && packed.Offset == page.Next.Offset {
+			kept, err := packed.AppendKafka(f.kept)
+			if err != nil {
+				return err
+			}
+			f.kept = kept
+			page.Next.Epoch, page.Next.Offset = packed.Epoch, packed.End().Offset
+			continue
+		}
 		batch, err := packed.Unpack()
 		if err != nil || batch.Offset != page.Next.Offset {
 			return cmp.Or(err, errors.New("its leader has answered with other events than were asked for"))
@@ -224,7 +243,7 @@ func (f *fetch) unpack(page *Page, batches []*logpb.Batch, end uint64) error {
 			page.Events = append(page.Events, Event{Data: data, Offset: page.Next.Offset, Time: written, Next: next, Behind: end - next.Offset})
 			if hasRecords && !page.Events[last].unwrap(&parser) {
 				page.Events = slices.Delete(page.Events, last, last+1)
-				if last > 0 {
+				if last+len(f.kept) > 0 {
 					return nil
 				}
 				return &LostError{Why: fmt.Sprintf("the event at offset %d is not a record that this version can read", page.Next.Offset), Next: next}
@@ -297,7 +316,7 @@ func leavesEventsOut(a *logpb.Answer) bool {
 
 func (f *fetch) request(wait time.Duration) *logpb.Request {
 	size := max(f.share(), f.loan.bytes)
-	read := &logpb.Read{MaxBytes: uint32(size), WaitMs: new(uint32((wait + time.Millisecond - 1).Milliseconds()))}
+	read := &logpb.Read{MaxBytes: uint32(size), KeepsKafka: f.keepsKafka, WaitMs: new(uint32((wait + time.Millisecond - 1).Milliseconds()))}
 	if f.from != (Cursor{}) {
 		read.From = f.from.mark()
 	}

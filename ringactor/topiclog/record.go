@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
@@ -132,16 +133,26 @@ func (r *Record) appendTo(body []byte, isWrapped bool) []byte {
 	return append(body, r.Data...)
 }
 
-// content is what one append stores: either bare values or records.
+// content is what one append stores: bare values, records, or Kafka's batches.
 type content struct {
 	values  [][]byte
 	records []Record
+	kafka   []kafkabatch.Checked
 }
 
-func (c content) count() int { return len(c.values) + len(c.records) }
+func (c content) count() int {
+	count := len(c.values) + len(c.records)
+	for _, b := range c.kafka {
+		count += b.Count()
+	}
+	return count
+}
 
 // measure decides whether the events are wrapped for a topic, and returns their size.
 func (c content) measure(f form) (size int, isWrapped bool, _ error) {
+	if len(c.kafka) > 0 { // if the topic has just been replaced by a plain one, convertBatch unwraps them
+		f = formRecords
+	}
 	if f != formPlain {
 		size = c.size(true)
 	}
@@ -165,11 +176,17 @@ func (c content) size(isWrapped bool) (size int) {
 	for i := range c.records {
 		size += c.records[i].size(isWrapped)
 	}
+	for _, b := range c.kafka {
+		size += b.EventBytes
+	}
 	return size
 }
 
 // encode takes the results of measure.
 func (c content) encode(size int, isWrapped, compress bool) *logpb.Batch {
+	if len(c.kafka) > 0 {
+		return logpb.WrapKafka(c.kafka)
+	}
 	return logpb.Build(c.count(), compress, func(body []byte) []byte {
 		body = slices.Grow(body, size+3*c.count())
 		for _, value := range c.values {

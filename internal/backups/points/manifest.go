@@ -18,7 +18,8 @@ import (
 //
 // Only a manifest with the logs of topics has the second version. An older release would take their objects for unused
 // ones, and delete them.
-const manifestMagic, manifestMagicWithLogs = "RVPOIN01", "RVPOIN02"
+// The third version differs only in that its logs may contain batches which release 0.10 would restore, but couldn't read.
+const manifestMagic, manifestMagicWithLogs, manifestMagic3 = "RVPOIN01", "RVPOIN02", "RVPOIN03"
 
 // The errors of points that can't be read.
 var (
@@ -44,6 +45,8 @@ type Manifest struct {
 	Chains []*Chain `json:"chains"`
 	// Logs has the partitions of the topics with log.backup=true, sorted by topic and partition.
 	Logs []*Log `json:"logs,omitempty"`
+	// HasNewBatches gives a manifest with logs the third version.
+	HasNewBatches bool `json:"new_batches,omitempty"`
 }
 
 // Chain is a snapshot of a group, and every entry after it up to the point.
@@ -184,6 +187,9 @@ func (m *Manifest) encode() ([]byte, error) {
 }
 
 func (m *Manifest) magic() string {
+	if len(m.Logs) > 0 && m.HasNewBatches {
+		return manifestMagic3
+	}
 	if len(m.Logs) > 0 {
 		return manifestMagicWithLogs
 	}
@@ -193,18 +199,14 @@ func (m *Manifest) magic() string {
 // decodeManifest returns errors that wrap ErrDamaged or ErrNewerFormat.
 func decodeManifest(data []byte) (*Manifest, error) {
 	const version = len(manifestMagic) - 2
-	packed, current := bytes.CutPrefix(data, []byte(manifestMagic))
-	if !current {
-		packed, current = bytes.CutPrefix(data, []byte(manifestMagicWithLogs))
-	}
 	switch {
 	case len(data) < len(manifestMagic) || string(data[:version]) != manifestMagic[:version]:
 		return nil, fmt.Errorf("%w: it does not start like a manifest", ErrDamaged)
-	case !current:
-		return nil, fmt.Errorf("%w, %q, and this version reads up to %q: use the version that wrote it", ErrNewerFormat, data[version:len(manifestMagic)], manifestMagicWithLogs[version:])
+	case !slices.Contains([]string{manifestMagic, manifestMagicWithLogs, manifestMagic3}, string(data[:len(manifestMagic)])):
+		return nil, fmt.Errorf("%w, %q, and this version reads up to %q: use the version that wrote it", ErrNewerFormat, data[version:len(manifestMagic)], manifestMagic3[version:])
 	}
 	m := &Manifest{}
-	text, err := packing.Keys(nil).Unpack(packed)
+	text, err := packing.Keys(nil).Unpack(data[len(manifestMagic):])
 	if err == nil {
 		err = json.Unmarshal(text, m)
 	}

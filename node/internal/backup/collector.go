@@ -52,6 +52,9 @@ type collector struct {
 	metadata     metadata.State
 	metadataRef  *logstore.SnapshotRef
 	metadataData []byte
+
+	// allowsNewBatches means that no node runs release 0.10 or an older one, so the logs may have batches that those can't read.
+	allowsNewBatches bool
 }
 
 // group is what the collector knows of one Raft group.

@@ -59,7 +59,9 @@ func (c *collector) findNodes(ctx actor.Context, done func(error)) {
 			done(fmt.Errorf("read the nodes: %w", err))
 			return
 		}
+		c.allowsNewBatches = true
 		for _, n := range list.GetNodes() {
+			c.allowsNewBatches = c.allowsNewBatches && n.GetFeatureLevel() >= featurelevel.KafkaBatches
 			if n.GetFeatureLevel() < featurelevel.ShortHolds {
 				done(fmt.Errorf("node %d runs a version without backups on a schedule: upgrade it", n.GetNodeId()))
 				return

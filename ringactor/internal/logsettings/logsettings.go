@@ -59,8 +59,8 @@ func Parse(settings map[string]string) (Retention, error) {
 				return Retention{}, fmt.Errorf("the setting %s is %.50q: want true or false", key, settings[key])
 			}
 		case Compression:
-			if r.Compress = settings[key] == "s2"; !r.Compress && settings[key] != "none" {
-				return Retention{}, fmt.Errorf("the setting %s is %.50q: want none or s2", key, settings[key])
+			if r.Compress = Compresses(settings[key]); !r.Compress && settings[key] != "none" {
+				return Retention{}, fmt.Errorf("the setting %s is %.50q: want none, s2 or producer", key, settings[key])
 			}
 		}
 		if err != nil {
@@ -69,6 +69,12 @@ func Parse(settings map[string]string) (Retention, error) {
 	}
 	return r, nil
 }
+
+// asProduced is like s2, except that the batches of Kafka's clients are stored as they come.
+const asProduced = "producer"
+
+// Compresses reports whether a value of [Compression] asks for S2.
+func Compresses(value string) bool { return value == "s2" || value == asProduced }
 
 // CheckKey refuses a key that begins with "log.", in upper or lower case, unless this version knows it.
 func CheckKey(key string) error {
@@ -82,6 +88,9 @@ func CheckKey(key string) error {
 // Level returns the feature level that a valid setting needs, or 0 if every version with settings can read it. A leader
 // that can't read one of the library's settings ignores them all.
 func Level(key, value string) uint32 {
+	if key == Compression && value == asProduced {
+		return featurelevel.KafkaBatches
+	}
 	if key == Records {
 		return featurelevel.Records
 	}

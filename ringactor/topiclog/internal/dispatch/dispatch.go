@@ -216,7 +216,7 @@ func (d *Dispatcher) FindRefreshed(n Name, res any) (Route, error) {
 func (d *Dispatcher) Compresses(name string) bool {
 	table := d.View.Table()
 	return table.Level >= featurelevel.LogRepair && slices.ContainsFunc(table.State.Topic(name).GetSettings(), func(s *metadata.TopicSetting) bool {
-		return s.Key == logsettings.Compression && s.Value == "s2"
+		return s.Key == logsettings.Compression && logsettings.Compresses(s.Value)
 	})
 }
 

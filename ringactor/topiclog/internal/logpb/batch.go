@@ -98,15 +98,20 @@ func Build(count int, compress bool, fill func(body []byte) []byte) *Batch {
 
 // Compress gives a plain batch a compressed body in new memory, if that saves an eighth.
 func (x *Batch) Compress() {
-	if len(x.Events) < minCompressed {
-		return
-	}
 	buffer := scratch.Get().(*[]byte)
 	defer scratch.Put(buffer)
-	*buffer = s2.EncodeSnappy((*buffer)[:cap(*buffer)], x.Events)
-	if len(*buffer) <= len(x.Events)/8*7 {
+	if shrink(buffer, x.Events) {
 		x.Events, x.Compressed = slices.Clone(*buffer), true
 	}
+}
+
+// shrink compresses some bytes into a buffer, and reports whether that was worth it.
+func shrink(buffer *[]byte, plain []byte) bool {
+	if len(plain) < minCompressed {
+		return false
+	}
+	*buffer = s2.EncodeSnappy((*buffer)[:cap(*buffer)], plain)
+	return len(*buffer) <= len(plain)/8*7
 }
 
 // Weight is the size of the body without compression. All limits of memory count it, because a reader or an app's
@@ -129,6 +134,9 @@ func (x *Batch) plain(buffer []byte) ([]byte, error) {
 	if !x.GetCompressed() {
 		return x.GetEvents(), nil
 	}
+	if x.IsKafka() {
+		return x.translateKafka(buffer)
+	}
 	body, err := s2.Decode(buffer, x.Events)
 	if err != nil {
 		return nil, errMalformed
@@ -136,8 +144,8 @@ func (x *Batch) plain(buffer []byte) ([]byte, error) {
 	return body, nil
 }
 
-// split checks a plain body, and fills events unless that is nil.
-func split(body []byte, count uint32, events [][]byte) error {
+// split checks a plain body, and fills events and calls visit unless they are nil.
+func split(body []byte, count uint32, events [][]byte, visit func(event []byte)) error {
 	total := 0
 	for i := range count {
 		length, n := binary.Uvarint(body)
@@ -149,6 +157,9 @@ func split(body []byte, count uint32, events [][]byte) error {
 		if events != nil {
 			events[i] = body[n:end:end]
 		}
+		if visit != nil {
+			visit(body[n:end])
+		}
 		body, total = body[end:], total+int(length)
 	}
 	if len(body) > 0 || total > storage.MaxBytes {
@@ -158,7 +169,9 @@ func split(body []byte, count uint32, events [][]byte) error {
 }
 
 // Check returns the error that Unpack would, without keeping any memory.
-func (x *Batch) Check() error {
+func (x *Batch) Check() error { return x.visit(nil) }
+
+func (x *Batch) visit(visit func(event []byte)) error {
 	buffer := scratch.Get().(*[]byte)
 	defer scratch.Put(buffer)
 	body, err := x.plain((*buffer)[:cap(*buffer)])
@@ -168,7 +181,7 @@ func (x *Batch) Check() error {
 	if x.GetCompressed() {
 		*buffer = body
 	}
-	return split(body, x.GetCount(), nil)
+	return split(body, x.GetCount(), nil, visit)
 }
 
 // Unpack returns the batch. Unless it is compressed, its events share the message's memory.
@@ -181,7 +194,7 @@ func (x *Batch) Unpack() (storage.Batch, error) {
 	if x.GetCount() > 0 {
 		b.Events = make([][]byte, x.Count)
 	}
-	return b, split(body, x.GetCount(), b.Events)
+	return b, split(body, x.GetCount(), b.Events, nil)
 }
 
 // Begin returns the position before the batch's first event.

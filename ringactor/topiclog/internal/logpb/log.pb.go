@@ -135,10 +135,12 @@ type Batch struct {
 	Sequence uint64                 `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Count    uint32                 `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
 	Events   []byte                 `protobuf:"bytes,7,opt,name=events,proto3" json:"events,omitempty"` // each after its length as a varint
-	// The events are one block of S2. It needs feature level 8, like the next field.
+	// The events are one block of S2, or Kafka's batches (kafka.go). It needs feature level 8, like the next field.
 	Compressed bool `protobuf:"varint,8,opt,name=compressed,proto3" json:"compressed,omitempty"`
 	// A gap of so many bytes lies between this batch and the previous one.
-	Skip          int64 `protobuf:"varint,9,opt,name=skip,proto3" json:"skip,omitempty"`
+	Skip int64 `protobuf:"varint,9,opt,name=skip,proto3" json:"skip,omitempty"`
+	// The highest time of its records, or 0 if it has to be read from them. It spares followers the decompression, and isn't stored.
+	LatestMs      int64 `protobuf:"varint,10,opt,name=latest_ms,json=latestMs,proto3" json:"latest_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -236,6 +238,13 @@ func (x *Batch) GetSkip() int64 {
 	return 0
 }
 
+func (x *Batch) GetLatestMs() int64 {
+	if x != nil {
+		return x.LatestMs
+	}
+	return 0
+}
+
 // Request is what a client asks a partition's leader. If it names no operation, it only asks for the bounds.
 // The answer is an Answer or a Failed. A leader below feature level 8 knows only the first five fields.
 type Request struct {
@@ -267,7 +276,9 @@ type Request struct {
 	Dispatcher uint64 `protobuf:"fixed64,16,opt,name=dispatcher,proto3" json:"dispatcher,omitempty"`
 	Fence      uint64 `protobuf:"varint,17,opt,name=fence,proto3" json:"fence,omitempty"`
 	// It needs feature level 10.
-	Export        *Export `protobuf:"bytes,18,opt,name=export,proto3" json:"export,omitempty"`
+	Export *Export `protobuf:"bytes,18,opt,name=export,proto3" json:"export,omitempty"`
+	// A leader below feature level 11 answers with the bounds alone.
+	SkipOlder     *SkipOlder `protobuf:"bytes,19,opt,name=skip_older,json=skipOlder,proto3" json:"skip_older,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -428,6 +439,67 @@ func (x *Request) GetExport() *Export {
 	return nil
 }
 
+func (x *Request) GetSkipOlder() *SkipOlder {
+	if x != nil {
+		return x.SkipOlder
+	}
+	return nil
+}
+
+// SkipOlder asks how far the records from an offset on are older than a time, by their producers' clocks. The answer's at may
+// fall short of that, because a leader reads only a few megabytes at once.
+type SkipOlder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	Ms            int64                  `protobuf:"varint,2,opt,name=ms,proto3" json:"ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SkipOlder) Reset() {
+	*x = SkipOlder{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SkipOlder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SkipOlder) ProtoMessage() {}
+
+func (x *SkipOlder) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SkipOlder.ProtoReflect.Descriptor instead.
+func (*SkipOlder) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SkipOlder) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *SkipOlder) GetMs() int64 {
+	if x != nil {
+		return x.Ms
+	}
+	return 0
+}
+
 // Export asks for the batches of a log as they are stored, for a backup.
 type Export struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -442,7 +514,7 @@ type Export struct {
 
 func (x *Export) Reset() {
 	*x = Export{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +526,7 @@ func (x *Export) String() string {
 func (*Export) ProtoMessage() {}
 
 func (x *Export) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +539,7 @@ func (x *Export) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Export.ProtoReflect.Descriptor instead.
 func (*Export) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Export) GetAfter() *Mark {
@@ -511,7 +583,7 @@ type Append struct {
 
 func (x *Append) Reset() {
 	*x = Append{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -523,7 +595,7 @@ func (x *Append) String() string {
 func (*Append) ProtoMessage() {}
 
 func (x *Append) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -536,7 +608,7 @@ func (x *Append) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Append.ProtoReflect.Descriptor instead.
 func (*Append) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Append) GetBatch() *Batch {
@@ -625,7 +697,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +709,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +722,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Outcome) GetEpoch() uint64 {
@@ -710,14 +782,16 @@ type Read struct {
 	High *Mark `protobuf:"bytes,6,opt,name=high,proto3" json:"high,omitempty"`
 	// The reader can ask again with a higher max_bytes, so it prefers a page without events to a part of a batch.
 	// A leader below feature level 9 ignores this.
-	CanGrow       bool `protobuf:"varint,7,opt,name=can_grow,json=canGrow,proto3" json:"can_grow,omitempty"`
+	CanGrow bool `protobuf:"varint,7,opt,name=can_grow,json=canGrow,proto3" json:"can_grow,omitempty"`
+	// The reader doesn't unpack Kafka's batches, so max_bytes counts them with their compression.
+	KeepsKafka    bool `protobuf:"varint,8,opt,name=keeps_kafka,json=keepsKafka,proto3" json:"keeps_kafka,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -729,7 +803,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -742,7 +816,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Read) GetFrom() *Mark {
@@ -794,6 +868,13 @@ func (x *Read) GetCanGrow() bool {
 	return false
 }
 
+func (x *Read) GetKeepsKafka() bool {
+	if x != nil {
+		return x.KeepsKafka
+	}
+	return false
+}
+
 type Answer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Start *Mark                  `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
@@ -812,13 +893,14 @@ type Answer struct {
 	Gap           *Gap   `protobuf:"bytes,9,opt,name=gap,proto3" json:"gap,omitempty"`
 	Patch         *Patch `protobuf:"bytes,10,opt,name=patch,proto3" json:"patch,omitempty"`
 	Bytes         int64  `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"` // of the whole log, for an Export
+	Peak          uint64 `protobuf:"varint,12,opt,name=peak,proto3" json:"peak,omitempty"`   // for SkipOlder: an offset that probably lies shortly before the highest time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +912,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +925,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Answer) GetStart() *Mark {
@@ -923,6 +1005,13 @@ func (x *Answer) GetBytes() int64 {
 	return 0
 }
 
+func (x *Answer) GetPeak() uint64 {
+	if x != nil {
+		return x.Peak
+	}
+	return 0
+}
+
 // Place is a Mark with its distance in bytes from the beginning of one copy. The distance between two marks is the same in all copies.
 type Place struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -934,7 +1023,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -946,7 +1035,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -959,7 +1048,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Place) GetMark() *Mark {
@@ -993,7 +1082,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1005,7 +1094,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1018,7 +1107,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Gap) GetFrom() *Place {
@@ -1070,7 +1159,7 @@ type Mend struct {
 
 func (x *Mend) Reset() {
 	*x = Mend{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1171,7 @@ func (x *Mend) String() string {
 func (*Mend) ProtoMessage() {}
 
 func (x *Mend) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1184,7 @@ func (x *Mend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mend.ProtoReflect.Descriptor instead.
 func (*Mend) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Mend) GetGap() *Gap {
@@ -1136,7 +1225,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +1237,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +1250,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Patch) GetBatches() []*Batch {
@@ -1214,7 +1303,7 @@ type Stamps struct {
 
 func (x *Stamps) Reset() {
 	*x = Stamps{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1315,7 @@ func (x *Stamps) String() string {
 func (*Stamps) ProtoMessage() {}
 
 func (x *Stamps) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1328,7 @@ func (x *Stamps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamps.ProtoReflect.Descriptor instead.
 func (*Stamps) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Stamps) GetBatches() []*Batch {
@@ -1274,7 +1363,7 @@ type Memo struct {
 
 func (x *Memo) Reset() {
 	*x = Memo{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1286,7 +1375,7 @@ func (x *Memo) String() string {
 func (*Memo) ProtoMessage() {}
 
 func (x *Memo) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1299,7 +1388,7 @@ func (x *Memo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Memo.ProtoReflect.Descriptor instead.
 func (*Memo) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Memo) GetStamps() *Stamps {
@@ -1350,7 +1439,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1362,7 +1451,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1375,7 +1464,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Frame) GetNode() uint64 {
@@ -1509,7 +1598,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1610,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1623,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Part) GetSlot() uint32 {
@@ -1569,7 +1658,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1581,7 +1670,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1594,7 +1683,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Reply) GetTickets() []uint64 {
@@ -1625,7 +1714,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1637,7 +1726,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1650,7 +1739,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Receipt) GetSession() uint64 {
@@ -1695,7 +1784,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1707,7 +1796,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1720,7 +1809,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Note) GetTopicId() string {
@@ -1787,7 +1876,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1799,7 +1888,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1812,7 +1901,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{19}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Order) GetRound() uint64 {
@@ -1919,7 +2008,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2020,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1944,7 +2033,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{20}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Report) GetId() uint64 {
@@ -2010,7 +2099,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"+ringactor/topiclog/internal/logpb/log.proto\x12\x12rivven.topiclog.v1\"4\n" +
 	"\x04Mark\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\x04R\x06offset\"\xdf\x01\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\"\xfc\x01\n" +
 	"\x05Batch\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
@@ -2022,7 +2111,9 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\n" +
 	"compressed\x18\b \x01(\bR\n" +
 	"compressed\x12\x12\n" +
-	"\x04skip\x18\t \x01(\x03R\x04skip\"\xfd\x04\n" +
+	"\x04skip\x18\t \x01(\x03R\x04skip\x12\x1b\n" +
+	"\tlatest_ms\x18\n" +
+	" \x01(\x03R\blatestMs\"\xbb\x05\n" +
 	"\aRequest\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x122\n" +
@@ -2046,9 +2137,14 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"dispatcher\x18\x10 \x01(\x06R\n" +
 	"dispatcher\x12\x14\n" +
 	"\x05fence\x18\x11 \x01(\x04R\x05fence\x122\n" +
-	"\x06export\x18\x12 \x01(\v2\x1a.rivven.topiclog.v1.ExportR\x06exportB\n" +
+	"\x06export\x18\x12 \x01(\v2\x1a.rivven.topiclog.v1.ExportR\x06export\x12<\n" +
 	"\n" +
-	"\b_seek_ms\"l\n" +
+	"skip_older\x18\x13 \x01(\v2\x1d.rivven.topiclog.v1.SkipOlderR\tskipOlderB\n" +
+	"\n" +
+	"\b_seek_ms\"/\n" +
+	"\tSkipOlder\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02ms\x18\x02 \x01(\x03R\x02ms\"l\n" +
 	"\x06Export\x12.\n" +
 	"\x05after\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05after\x122\n" +
 	"\athrough\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\athrough\"\xc7\x02\n" +
@@ -2073,7 +2169,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x17\n" +
 	"\x04last\x18\x06 \x01(\x04H\x00R\x04last\x88\x01\x01B\a\n" +
-	"\x05_last\"\xfc\x01\n" +
+	"\x05_last\"\x9d\x02\n" +
 	"\x04Read\x12,\n" +
 	"\x04from\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04from\x12\x1b\n" +
 	"\tmax_bytes\x18\x02 \x01(\rR\bmaxBytes\x12\x1c\n" +
@@ -2081,9 +2177,11 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\bhas_copy\x18\x04 \x01(\bR\ahasCopy\x12\x1b\n" +
 	"\tfrom_copy\x18\x05 \x01(\bR\bfromCopy\x12,\n" +
 	"\x04high\x18\x06 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04high\x12\x19\n" +
-	"\bcan_grow\x18\a \x01(\bR\acanGrowB\n" +
+	"\bcan_grow\x18\a \x01(\bR\acanGrow\x12\x1f\n" +
+	"\vkeeps_kafka\x18\b \x01(\bR\n" +
+	"keepsKafkaB\n" +
 	"\n" +
-	"\b_wait_ms\"\xb6\x03\n" +
+	"\b_wait_ms\"\xca\x03\n" +
 	"\x06Answer\x12.\n" +
 	"\x05start\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05start\x12*\n" +
 	"\x03end\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x03end\x12(\n" +
@@ -2096,7 +2194,8 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x03gap\x18\t \x01(\v2\x17.rivven.topiclog.v1.GapR\x03gap\x12/\n" +
 	"\x05patch\x18\n" +
 	" \x01(\v2\x19.rivven.topiclog.v1.PatchR\x05patch\x12\x14\n" +
-	"\x05bytes\x18\v \x01(\x03R\x05bytes\"G\n" +
+	"\x05bytes\x18\v \x01(\x03R\x05bytes\x12\x12\n" +
+	"\x04peak\x18\f \x01(\x04R\x04peak\"G\n" +
 	"\x05Place\x12,\n" +
 	"\x04mark\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04mark\x12\x10\n" +
 	"\x03pos\x18\x02 \x01(\x03R\x03pos\"\xbc\x01\n" +
@@ -2206,87 +2305,89 @@ func file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_topiclog_internal_logpb_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_ringactor_topiclog_internal_logpb_log_proto_goTypes = []any{
-	(Room)(0),       // 0: rivven.topiclog.v1.Room
-	(*Mark)(nil),    // 1: rivven.topiclog.v1.Mark
-	(*Batch)(nil),   // 2: rivven.topiclog.v1.Batch
-	(*Request)(nil), // 3: rivven.topiclog.v1.Request
-	(*Export)(nil),  // 4: rivven.topiclog.v1.Export
-	(*Append)(nil),  // 5: rivven.topiclog.v1.Append
-	(*Outcome)(nil), // 6: rivven.topiclog.v1.Outcome
-	(*Read)(nil),    // 7: rivven.topiclog.v1.Read
-	(*Answer)(nil),  // 8: rivven.topiclog.v1.Answer
-	(*Place)(nil),   // 9: rivven.topiclog.v1.Place
-	(*Gap)(nil),     // 10: rivven.topiclog.v1.Gap
-	(*Mend)(nil),    // 11: rivven.topiclog.v1.Mend
-	(*Patch)(nil),   // 12: rivven.topiclog.v1.Patch
-	(*Stamps)(nil),  // 13: rivven.topiclog.v1.Stamps
-	(*Memo)(nil),    // 14: rivven.topiclog.v1.Memo
-	(*Frame)(nil),   // 15: rivven.topiclog.v1.Frame
-	(*Part)(nil),    // 16: rivven.topiclog.v1.Part
-	(*Reply)(nil),   // 17: rivven.topiclog.v1.Reply
-	(*Receipt)(nil), // 18: rivven.topiclog.v1.Receipt
-	(*Note)(nil),    // 19: rivven.topiclog.v1.Note
-	(*Order)(nil),   // 20: rivven.topiclog.v1.Order
-	(*Report)(nil),  // 21: rivven.topiclog.v1.Report
+	(Room)(0),         // 0: rivven.topiclog.v1.Room
+	(*Mark)(nil),      // 1: rivven.topiclog.v1.Mark
+	(*Batch)(nil),     // 2: rivven.topiclog.v1.Batch
+	(*Request)(nil),   // 3: rivven.topiclog.v1.Request
+	(*SkipOlder)(nil), // 4: rivven.topiclog.v1.SkipOlder
+	(*Export)(nil),    // 5: rivven.topiclog.v1.Export
+	(*Append)(nil),    // 6: rivven.topiclog.v1.Append
+	(*Outcome)(nil),   // 7: rivven.topiclog.v1.Outcome
+	(*Read)(nil),      // 8: rivven.topiclog.v1.Read
+	(*Answer)(nil),    // 9: rivven.topiclog.v1.Answer
+	(*Place)(nil),     // 10: rivven.topiclog.v1.Place
+	(*Gap)(nil),       // 11: rivven.topiclog.v1.Gap
+	(*Mend)(nil),      // 12: rivven.topiclog.v1.Mend
+	(*Patch)(nil),     // 13: rivven.topiclog.v1.Patch
+	(*Stamps)(nil),    // 14: rivven.topiclog.v1.Stamps
+	(*Memo)(nil),      // 15: rivven.topiclog.v1.Memo
+	(*Frame)(nil),     // 16: rivven.topiclog.v1.Frame
+	(*Part)(nil),      // 17: rivven.topiclog.v1.Part
+	(*Reply)(nil),     // 18: rivven.topiclog.v1.Reply
+	(*Receipt)(nil),   // 19: rivven.topiclog.v1.Receipt
+	(*Note)(nil),      // 20: rivven.topiclog.v1.Note
+	(*Order)(nil),     // 21: rivven.topiclog.v1.Order
+	(*Report)(nil),    // 22: rivven.topiclog.v1.Report
 }
 var file_ringactor_topiclog_internal_logpb_log_proto_depIdxs = []int32{
-	5,  // 0: rivven.topiclog.v1.Request.append:type_name -> rivven.topiclog.v1.Append
-	7,  // 1: rivven.topiclog.v1.Request.read:type_name -> rivven.topiclog.v1.Read
+	6,  // 0: rivven.topiclog.v1.Request.append:type_name -> rivven.topiclog.v1.Append
+	8,  // 1: rivven.topiclog.v1.Request.read:type_name -> rivven.topiclog.v1.Read
 	1,  // 2: rivven.topiclog.v1.Request.trim:type_name -> rivven.topiclog.v1.Mark
-	5,  // 3: rivven.topiclog.v1.Request.appends:type_name -> rivven.topiclog.v1.Append
-	11, // 4: rivven.topiclog.v1.Request.mend:type_name -> rivven.topiclog.v1.Mend
-	4,  // 5: rivven.topiclog.v1.Request.export:type_name -> rivven.topiclog.v1.Export
-	1,  // 6: rivven.topiclog.v1.Export.after:type_name -> rivven.topiclog.v1.Mark
-	1,  // 7: rivven.topiclog.v1.Export.through:type_name -> rivven.topiclog.v1.Mark
-	2,  // 8: rivven.topiclog.v1.Append.batch:type_name -> rivven.topiclog.v1.Batch
-	1,  // 9: rivven.topiclog.v1.Append.floor:type_name -> rivven.topiclog.v1.Mark
-	1,  // 10: rivven.topiclog.v1.Read.from:type_name -> rivven.topiclog.v1.Mark
-	1,  // 11: rivven.topiclog.v1.Read.high:type_name -> rivven.topiclog.v1.Mark
-	1,  // 12: rivven.topiclog.v1.Answer.start:type_name -> rivven.topiclog.v1.Mark
-	1,  // 13: rivven.topiclog.v1.Answer.end:type_name -> rivven.topiclog.v1.Mark
-	1,  // 14: rivven.topiclog.v1.Answer.at:type_name -> rivven.topiclog.v1.Mark
-	2,  // 15: rivven.topiclog.v1.Answer.batches:type_name -> rivven.topiclog.v1.Batch
-	6,  // 16: rivven.topiclog.v1.Answer.outcomes:type_name -> rivven.topiclog.v1.Outcome
-	10, // 17: rivven.topiclog.v1.Answer.gap:type_name -> rivven.topiclog.v1.Gap
-	12, // 18: rivven.topiclog.v1.Answer.patch:type_name -> rivven.topiclog.v1.Patch
-	1,  // 19: rivven.topiclog.v1.Place.mark:type_name -> rivven.topiclog.v1.Mark
-	9,  // 20: rivven.topiclog.v1.Gap.from:type_name -> rivven.topiclog.v1.Place
-	9,  // 21: rivven.topiclog.v1.Gap.to:type_name -> rivven.topiclog.v1.Place
-	9,  // 22: rivven.topiclog.v1.Gap.next:type_name -> rivven.topiclog.v1.Place
-	10, // 23: rivven.topiclog.v1.Mend.gap:type_name -> rivven.topiclog.v1.Gap
-	9,  // 24: rivven.topiclog.v1.Mend.anchors:type_name -> rivven.topiclog.v1.Place
-	1,  // 25: rivven.topiclog.v1.Mend.writers_at:type_name -> rivven.topiclog.v1.Mark
-	2,  // 26: rivven.topiclog.v1.Patch.batches:type_name -> rivven.topiclog.v1.Batch
-	2,  // 27: rivven.topiclog.v1.Stamps.batches:type_name -> rivven.topiclog.v1.Batch
-	1,  // 28: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
-	13, // 29: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
-	10, // 30: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
-	19, // 31: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
-	18, // 32: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
-	18, // 33: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
-	18, // 34: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
-	17, // 35: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
-	16, // 36: rivven.topiclog.v1.Frame.part:type_name -> rivven.topiclog.v1.Part
-	3,  // 37: rivven.topiclog.v1.Frame.request:type_name -> rivven.topiclog.v1.Request
-	8,  // 38: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
-	20, // 39: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
-	21, // 40: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
-	1,  // 41: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
-	2,  // 42: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
-	1,  // 43: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 44: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 45: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
-	13, // 46: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
-	1,  // 47: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
-	1,  // 48: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
-	0,  // 49: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
-	50, // [50:50] is the sub-list for method output_type
-	50, // [50:50] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	6,  // 3: rivven.topiclog.v1.Request.appends:type_name -> rivven.topiclog.v1.Append
+	12, // 4: rivven.topiclog.v1.Request.mend:type_name -> rivven.topiclog.v1.Mend
+	5,  // 5: rivven.topiclog.v1.Request.export:type_name -> rivven.topiclog.v1.Export
+	4,  // 6: rivven.topiclog.v1.Request.skip_older:type_name -> rivven.topiclog.v1.SkipOlder
+	1,  // 7: rivven.topiclog.v1.Export.after:type_name -> rivven.topiclog.v1.Mark
+	1,  // 8: rivven.topiclog.v1.Export.through:type_name -> rivven.topiclog.v1.Mark
+	2,  // 9: rivven.topiclog.v1.Append.batch:type_name -> rivven.topiclog.v1.Batch
+	1,  // 10: rivven.topiclog.v1.Append.floor:type_name -> rivven.topiclog.v1.Mark
+	1,  // 11: rivven.topiclog.v1.Read.from:type_name -> rivven.topiclog.v1.Mark
+	1,  // 12: rivven.topiclog.v1.Read.high:type_name -> rivven.topiclog.v1.Mark
+	1,  // 13: rivven.topiclog.v1.Answer.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 14: rivven.topiclog.v1.Answer.end:type_name -> rivven.topiclog.v1.Mark
+	1,  // 15: rivven.topiclog.v1.Answer.at:type_name -> rivven.topiclog.v1.Mark
+	2,  // 16: rivven.topiclog.v1.Answer.batches:type_name -> rivven.topiclog.v1.Batch
+	7,  // 17: rivven.topiclog.v1.Answer.outcomes:type_name -> rivven.topiclog.v1.Outcome
+	11, // 18: rivven.topiclog.v1.Answer.gap:type_name -> rivven.topiclog.v1.Gap
+	13, // 19: rivven.topiclog.v1.Answer.patch:type_name -> rivven.topiclog.v1.Patch
+	1,  // 20: rivven.topiclog.v1.Place.mark:type_name -> rivven.topiclog.v1.Mark
+	10, // 21: rivven.topiclog.v1.Gap.from:type_name -> rivven.topiclog.v1.Place
+	10, // 22: rivven.topiclog.v1.Gap.to:type_name -> rivven.topiclog.v1.Place
+	10, // 23: rivven.topiclog.v1.Gap.next:type_name -> rivven.topiclog.v1.Place
+	11, // 24: rivven.topiclog.v1.Mend.gap:type_name -> rivven.topiclog.v1.Gap
+	10, // 25: rivven.topiclog.v1.Mend.anchors:type_name -> rivven.topiclog.v1.Place
+	1,  // 26: rivven.topiclog.v1.Mend.writers_at:type_name -> rivven.topiclog.v1.Mark
+	2,  // 27: rivven.topiclog.v1.Patch.batches:type_name -> rivven.topiclog.v1.Batch
+	2,  // 28: rivven.topiclog.v1.Stamps.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 29: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
+	14, // 30: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
+	11, // 31: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
+	20, // 32: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
+	19, // 33: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
+	19, // 34: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
+	19, // 35: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
+	18, // 36: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
+	17, // 37: rivven.topiclog.v1.Frame.part:type_name -> rivven.topiclog.v1.Part
+	3,  // 38: rivven.topiclog.v1.Frame.request:type_name -> rivven.topiclog.v1.Request
+	9,  // 39: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
+	21, // 40: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
+	22, // 41: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
+	1,  // 42: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
+	2,  // 43: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 44: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 45: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 46: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
+	14, // 47: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
+	1,  // 48: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 49: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
+	0,  // 50: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
+	51, // [51:51] is the sub-list for method output_type
+	51, // [51:51] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_topiclog_internal_logpb_log_proto_init() }
@@ -2295,16 +2396,16 @@ func file_ringactor_topiclog_internal_logpb_log_proto_init() {
 		return
 	}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[2].OneofWrappers = []any{}
-	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6].OneofWrappers = []any{}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc), len(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,5 +1,5 @@
-// Package record encodes the events of topics with log.records=true. Only clients use it: to a replica and its
-// storage, a record is an event like any other.
+// Package record encodes the events of topics with log.records=true. To a replica and its storage a record is
+// an event like any other, except that they note its time.
 //
 // This is a stored format. Lengths and numbers are unsigned varints.
 //
@@ -98,6 +98,15 @@ func (r *Record[H]) Append(to []byte) []byte {
 		to[first] |= flagNull
 	}
 	return append(to, r.Data...)
+}
+
+// TimeOf returns the producer's time of an encoded record in milliseconds, if it has one.
+func TimeOf(event []byte) (ms int64, ok bool) {
+	if len(event) == 0 || event[0]&(versionMask|flagTime) != version1|flagTime {
+		return 0, false
+	}
+	ms, n := binary.Varint(event[1:])
+	return ms, n > 0
 }
 
 // Parser reads the records of one page. Keys and values share the page's memory.

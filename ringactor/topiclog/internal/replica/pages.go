@@ -23,7 +23,7 @@ func pageOf(batches []*logpb.Batch, q query, high uint64) (page []*logpb.Batch, 
 		if b.End().Offset <= from {
 			continue
 		}
-		size := batchOverhead + b.Weight()
+		size := batchOverhead + b.WeightFor(q.keepsKafka)
 		if len(page) > 0 && b.End().Offset-page[0].Offset > storage.MaxEvents { // a reader needs memory even for an empty event
 			break
 		}
@@ -44,7 +44,7 @@ func pageOf(batches []*logpb.Batch, q query, high uint64) (page []*logpb.Batch, 
 		}
 		page = append(page, b)
 		from = b.End().Offset
-		maxBytes -= batchOverhead + b.Weight()
+		maxBytes -= batchOverhead + b.WeightFor(q.keepsKafka)
 	}
 	return page, cut, nil
 }
@@ -90,6 +90,8 @@ type errand struct {
 	page   []*logpb.Batch
 	// mustGrow stands for errMustGrow.
 	mustGrow bool
+	// peak is a result of SkipOlder.
+	peak uint64
 }
 
 // errands is one job for several readers.
@@ -109,10 +111,13 @@ func (es *errands) run(ctx context.Context, log packedLog) (err error) {
 		case e.seekMs != nil:
 			e.from, err = log.FindTime(ctx, time.UnixMilli(*e.seekMs))
 			size += jobPageBytes / 8
+		case e.skip != nil:
+			e.from.Offset, e.peak, err = log.SkipOlder(ctx, e.skip.From, e.skip.Ms)
+			size += jobPageBytes
 		case !e.isChecked:
 			e.parted, err = findCursor(ctx, log, e.from)
 		}
-		if err == nil && e.seekMs == nil && e.parted == nil && e.from.Offset < e.high && !e.hasCopy {
+		if err == nil && !e.isSearch() && e.parted == nil && e.from.Offset < e.high && !e.hasCopy {
 			e.page, err = es.read(ctx, log, e)
 		}
 		if errors.Is(err, errMustGrow) {
@@ -135,7 +140,7 @@ func (es *errands) read(ctx context.Context, log packedLog, e *errand) ([]*logpb
 	}
 	page, cut, err := pageOf(es.last, e.query, e.high)
 	if len(page) == 0 && err == nil {
-		if es.last, err = log.ReadPacked(ctx, from, e.maxBytes); err == nil {
+		if es.last, err = readBatches(ctx, log, e); err == nil {
 			page, cut, err = pageOf(es.last, e.query, e.high)
 		}
 	}
@@ -146,6 +151,32 @@ func (es *errands) read(ctx context.Context, log packedLog, e *errand) ([]*logpb
 		es.rests.put(es.history, *cut, page[0].End().Offset)
 	}
 	return page, nil
+}
+
+// readBatches returns about enough for a page. A log counts bytes without compression, so a page of Kafka's batches takes several reads.
+func readBatches(ctx context.Context, log packedLog, e *errand) (all []*logpb.Batch, _ error) {
+	const maxReads = 16
+	from, room := e.from.Offset, e.maxBytes
+	for range maxReads {
+		batches, err := log.ReadPacked(ctx, from, e.maxBytes)
+		switch {
+		case len(all) > 0 && errors.Is(err, storage.ErrDamaged): // the next page reports it
+			return all, nil
+		case err != nil || !e.keepsKafka:
+			return batches, err
+		}
+		size := 0
+		for _, b := range batches {
+			size += batchOverhead + b.WeightFor(true)
+			from = b.End().Offset
+		}
+		all = append(all, batches...)
+		room -= size
+		if size == 0 || room < size || from >= min(e.high, e.from.Offset+storage.MaxEvents) {
+			break
+		}
+	}
+	return all, nil
 }
 
 // findCursor returns nil if the log contains a position. Otherwise a loss was accepted, and it returns the latest

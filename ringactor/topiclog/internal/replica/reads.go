@@ -50,13 +50,16 @@ type reads struct {
 type query struct {
 	from     topic.Position
 	maxBytes int
-	// seekMs is nil unless the caller only looks for a time.
+	// seekMs is nil unless the caller only looks for a leader's time, and skip unless it looks for a producer's.
 	seekMs *int64
+	skip   *logpb.SkipOlder
 	// isChecked means that from is known to lie in this log, and hasCopy that the reader's node has the events too.
 	isChecked, hasCopy bool
-	// canGrow is the field of logpb.Read. isRemote means that the reader is on another node.
-	canGrow, isRemote bool
+	// canGrow and keepsKafka are the fields of logpb.Read. isRemote means that the reader is on another node.
+	canGrow, keepsKafka, isRemote bool
 }
+
+func (q *query) isSearch() bool { return q.seekMs != nil || q.skip != nil }
 
 type reader struct {
 	exchange.Caller
@@ -89,8 +92,8 @@ func (rs *reads) admit(ctx actor.Context, m *logpb.Request) {
 	r := &reader{
 		Caller: exchange.CallerOf(ctx, m, now), request: read, fromStart: read.GetFrom() == nil,
 		query: query{
-			from: read.GetFrom().Position(), maxBytes: int(min(read.GetMaxBytes(), logpb.MaxPage)), seekMs: m.SeekMs,
-			isChecked: read.GetHigh() != nil, hasCopy: read.GetHasCopy(), canGrow: read.GetCanGrow(), isRemote: m.Node != 0,
+			from: read.GetFrom().Position(), maxBytes: int(min(read.GetMaxBytes(), logpb.MaxPage)), seekMs: m.SeekMs, skip: m.SkipOlder,
+			isChecked: read.GetHigh() != nil, hasCopy: read.GetHasCopy(), canGrow: read.GetCanGrow(), keepsKafka: read.GetKeepsKafka(), isRemote: m.Node != 0,
 		},
 		waitUntil: now + min(time.Duration(read.GetWaitMs())*time.Millisecond, logpb.LongPark),
 	}
@@ -155,7 +158,7 @@ func (rs *reads) place(ctx actor.Context, r *reader) {
 	l, high, ok := rs.check(ctx, r)
 	switch r.since = rs.r.env.Boot(); {
 	case !ok:
-	case r.seekMs != nil, !r.isChecked, r.from.Offset < high && !r.hasCopy:
+	case r.isSearch(), !r.isChecked, r.from.Offset < high && !r.hasCopy:
 		rs.queued = append(rs.queued, r)
 	case r.from.Offset < high:
 		answer := rs.bounds(r)
@@ -249,6 +252,11 @@ func (rs *reads) onErrand(ctx actor.Context, r *reader, e *errand) {
 		rs.finish(ctx, r, rs.bounds(r))
 	case e.parted != nil:
 		rs.finishConfirmed(ctx, l, r, l.parted(*e.parted))
+	case r.skip != nil:
+		answer := rs.bounds(r)
+		answer.At = &logpb.Mark{Offset: min(e.from.Offset, l.high)}
+		answer.Peak = e.peak
+		rs.finish(ctx, r, answer)
 	case r.seekMs != nil:
 		if r.from = e.from; r.from.Offset >= l.high {
 			r.from = l.committed()
@@ -328,7 +336,7 @@ func (rs *reads) wake(ctx actor.Context, passed []*logpb.Batch, high uint64) {
 		first := woken[0]
 		page, _, err := pageOf(passed, first.query, high)
 		isLarge := sizeOf(page) > smallPage
-		for ; len(woken) > 0 && order(first, woken[0]) == 0; woken = woken[1:] {
+		for ; len(woken) > 0 && order(first, woken[0]) == 0 && first.keepsKafka == woken[0].keepsKafka; woken = woken[1:] {
 			r := woken[0]
 			switch rs.parked.Remove(r); {
 			case errors.Is(err, errMustGrow) && r.canGrow && !r.hasCopy:

@@ -177,7 +177,7 @@ func (r *replica) onRequest(ctx actor.Context, m *logpb.Request) {
 		r.decline(ctx)
 	case m.Mend != nil:
 		r.mending.help(ctx, m)
-	case m.Read != nil || m.SeekMs != nil:
+	case m.Read != nil || m.SeekMs != nil || m.SkipOlder != nil:
 		r.reads.admit(ctx, m)
 	case r.leading() == nil:
 		r.decline(ctx)
@@ -224,6 +224,8 @@ func (r *replica) records() (*metadata.Topic, *metadata.Partition) {
 
 // hasLevel reports whether all nodes know the second version of the files, and the messages that came with it.
 func (r *replica) hasLevel() bool { return r.node.view.Table().Level >= featurelevel.LogRepair }
+
+func (r *replica) allowsKafka() bool { return r.node.view.Table().Level >= featurelevel.KafkaBatches }
 
 // keepsWriters reports whether the log has a table of writers.
 func (r *replica) keepsWriters() bool {
@@ -298,6 +300,7 @@ func (r *replica) advance(ctx actor.Context) {
 			j.safe, j.hasLevel = r.safe, r.hasLevel()
 			j.keepsWriters, j.writers = r.keepsWriters(), r.disk.Writers.Count
 			j.mayLinger = r.disk.isFiles && r.node.view.Table().Level >= featurelevel.LingeringTrims
+			j.allowsKafka = r.allowsKafka()
 			j.journal = r.journal.owner(r.env.Boot())
 			r.disk.begin(ctx, j)
 		}

@@ -28,6 +28,7 @@ type packedLog interface {
 	ReadPacked(ctx context.Context, offset uint64, maxBytes int) ([]*logpb.Batch, error)
 	ReadAfter(ctx context.Context, from topic.Position, maxBytes int) ([]*logpb.Batch, error)
 	FindTime(ctx context.Context, t time.Time) (topic.Position, error)
+	SkipOlder(ctx context.Context, from uint64, ms int64) (next, peak uint64, err error)
 	StartFor(ctx context.Context, offset uint64) (topic.Position, error)
 	Stamps(ctx context.Context) (*logpb.Stamps, error)
 	Handover(ctx context.Context) (*logpb.Stamps, error)
@@ -112,6 +113,10 @@ func (l ownLog) Read(ctx context.Context, offset uint64, maxBytes int) ([]storag
 }
 
 func (ownLog) AllowVersion2() {}
+
+func (ownLog) SkipOlder(_ context.Context, from uint64, _ int64) (next, peak uint64, _ error) {
+	return from, 0, nil
+}
 
 func (ownLog) KeepLandmarks() {}
 

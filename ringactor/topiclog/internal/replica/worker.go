@@ -45,6 +45,8 @@ type job struct {
 	writers      writertable.Count
 	// mayLinger means that trimmed batches may stay in the files for a while.
 	mayLinger bool
+	// allowsKafka means that all nodes can read Kafka's batches.
+	allowsKafka bool
 	// journal is nil unless the log may use the journal.
 	journal segments.JournalOwner
 
@@ -135,6 +137,9 @@ func (w *worker) run(ctx context.Context, j *job) error {
 	}
 	if files, ok := w.log.(segments.Log); ok && j.mayLinger {
 		files.AllowLingering()
+		if j.allowsKafka {
+			files.AllowKafka()
+		}
 	}
 	if w.log != nil {
 		w.log.UseJournal(j.journal)

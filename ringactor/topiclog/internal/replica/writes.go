@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
 
@@ -48,6 +49,8 @@ type write struct {
 	first   [1]caller
 	size    int
 	since   time.Duration
+	// times is zero unless the topic has records.
+	times logpb.Times
 	// deadline is when its last caller stops waiting, and placedAt when it got its offsets, or 0.
 	deadline, placedAt time.Duration
 	// isNew means that the log doesn't contain the batch. isRepeat means that it did when the request came.
@@ -138,12 +141,21 @@ func (ws *writes) refusal(w *write, size int) *partition.Failed {
 		return failure(partition.CodeUnavailable, "its replicas have not stored earlier events for "+maxWait.String())
 	case total > maxWaitingBytes, total > maxWaitingBytes*3/4 && ws.bytes >= smallShare:
 		return l.node.busy("too many appends are waiting on its leader's node")
-	case w.Batch.Compressed && !l.hasLevel():
+	case w.Batch.Compressed && !l.hasLevel(), w.Batch.IsKafka() && !l.allowsKafka():
 		return failure(partition.CodeUnavailable, "its leader knows a node that can't read compressed events")
-	case w.Batch.Check() != nil:
+	case w.check(logsettings.HasRecordsHex(l.disk.key.TopicID)) != nil:
 		return malformed()
 	}
 	return nil
+}
+
+// check reads the events once, for all replicas.
+func (w *write) check(hasRecords bool) (err error) {
+	if !hasRecords {
+		return w.Batch.Check()
+	}
+	w.times, err = w.Batch.CheckRecords()
+	return err
 }
 
 // noRoom lets the caller try again if the partition is about to get a leader with room.
@@ -232,6 +244,7 @@ func (ws *writes) nextJob(ctx actor.Context) *job {
 		used += b.WireSize()
 		w.placedAt = l.env.Boot()
 		w.stored = &logpb.Batch{Epoch: l.epoch, Offset: next, Time: now, Writer: b.Writer, Sequence: b.Sequence, Count: b.Count, Events: b.Events, Compressed: b.Compressed}
+		w.stored.LatestMs = w.times.Latest(now)
 		batches, ws.placed = append(batches, w.stored), append(ws.placed, w)
 		next, size, ws.uncommittedBytes = w.stored.End().Offset, size+w.weight(), ws.uncommittedBytes+w.weight()
 		if w.Stamped {

@@ -26,6 +26,8 @@ type Log interface {
 	Attach(system *actor.ActorSystem) *room.Disk
 	// AllowVersion2 lets the log use the second version of the format from its next change on.
 	AllowVersion2()
+	// AllowKafka lets a log with records take the format for Kafka's batches, and note its records' times.
+	AllowKafka()
 	// KeepLandmarks lets the log store where its epochs have ended.
 	KeepLandmarks()
 	// AllowLingering lets TruncateStart leave a few trimmed batches in the files, which saves most of its syncs.
@@ -45,6 +47,9 @@ type Log interface {
 	ReadAfter(ctx context.Context, from topic.Position, maxBytes int) ([]*logpb.Batch, error)
 	// FindTime returns the position before the first event that wasn't written before a time, or that is in a gap.
 	FindTime(ctx context.Context, t time.Time) (topic.Position, error)
+	// SkipOlder returns an offset up to which the records from the given one on are older than a time, by their producers' clocks.
+	// It reads only a few megabytes, so call it until it gets no further. peak probably lies shortly before the highest time.
+	SkipOlder(ctx context.Context, from uint64, ms int64) (next, peak uint64, err error)
 	// StartFor returns the last position up to an offset at which a batch with events ends.
 	StartFor(ctx context.Context, offset uint64) (topic.Position, error)
 	// Stamps returns what the log remembers of the writers before its start, or nil.
@@ -138,6 +143,9 @@ func (l *log) Attach(system *actor.ActorSystem) *room.Disk {
 
 // AllowVersion2 implements [Log].
 func (l *log) AllowVersion2() { l.mayUpgrade = true }
+
+// AllowKafka implements [Log].
+func (l *log) AllowKafka() { l.mayHoldKafka = true }
 
 // Settle implements [Log].
 func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) {

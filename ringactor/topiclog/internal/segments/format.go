@@ -19,11 +19,14 @@ const (
 	segmentMagic   = "RVTSEG01"
 	writersMagic   = "RVTWRT01"
 	landmarksMagic = "RVTMRK01"
+	timesMagic     = "RVTTIM01"
 	brokerMagic    = "events1\n" // of the example broker, whose files are refused
 
 	// A log with records has recordsDigit in place of the 0 in these magics, as in RVTLOG12, and is otherwise the same.
 	// Older releases refuse it, because they would pass its events off as plain ones.
 	recordsDigit, recordsDigitAt = "1", 6
+	// It has kafkaDigit instead once it may contain Kafka's batches, which release 0.10 would take for damage.
+	kafkaDigit = "2"
 
 	slotSize          = 512
 	headSize          = 2 * slotSize
@@ -31,6 +34,7 @@ const (
 	stateSize4        = stateSize2 + 3*8
 	segmentHeaderSize = 8 + 5*8 + 4
 	writersHeaderSize = 8 + 3*8 + 4
+	stretchSize       = 8 + 5*8 + 4
 	frameHeaderSize   = 72
 
 	flagCut, flagSettled, flagJournaled = 1, 2, 4
@@ -76,6 +80,8 @@ type state struct {
 	settled bool
 	// hasRecords repeats what the topic's id says.
 	hasRecords bool
+	// allowsKafka means that a log with records may contain Kafka's batches, and have a file with its records' times.
+	allowsKafka bool
 
 	// The remaining fields belong to version 2. saves counts the changes of the state, and is 0 in version 1.
 	saves uint64
@@ -103,17 +109,20 @@ func (s *state) isVersion2() bool { return s.saves > 0 }
 
 // magic returns the variant of a head's magic that this state has.
 func (s *state) magic(plain string) string {
-	if !s.hasRecords {
-		return plain
+	switch {
+	case s.allowsKafka:
+		return plain[:recordsDigitAt] + kafkaDigit + plain[recordsDigitAt+1:]
+	case s.hasRecords:
+		return plain[:recordsDigitAt] + recordsDigit + plain[recordsDigitAt+1:]
 	}
-	return plain[:recordsDigitAt] + recordsDigit + plain[recordsDigitAt+1:]
+	return plain
 }
 
 // isKnownHeadMagic reports whether this program can read a head with that magic.
 func isKnownHeadMagic(magic string) bool {
-	records := state{hasRecords: true}
+	records, kafka := state{hasRecords: true}, state{allowsKafka: true}
 	return slices.ContainsFunc([]string{headMagic, headMagic2, headMagic3, headMagic4}, func(plain string) bool {
-		return magic == plain || magic == records.magic(plain)
+		return magic == plain || magic == records.magic(plain) || magic == kafka.magic(plain)
 	})
 }
 
@@ -175,7 +184,8 @@ func decodeCursor(f []uint64) cursor {
 func decodeState(data []byte) (s state, ok bool) {
 	var f [24]uint64
 	isVersion3, size := false, stateSize2
-	s.hasRecords = len(data) > recordsDigitAt && data[recordsDigitAt] == recordsDigit[0]
+	s.allowsKafka = len(data) > recordsDigitAt && data[recordsDigitAt] == kafkaDigit[0]
+	s.hasRecords = s.allowsKafka || len(data) > recordsDigitAt && data[recordsDigitAt] == recordsDigit[0]
 	switch {
 	case decodeRecord(data, s.magic(headMagic4), f[:]):
 		isVersion3, size = f[15]&flagJournaled != 0, stateSize4
@@ -189,7 +199,7 @@ func decodeState(data []byte) (s state, ok bool) {
 		start: decodeCursor(f[7:]), check: decodeCursor(f[10:]), synced: int64(f[13]), run: uint32(f[14]),
 		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0, journaled: f[15]&flagJournaled != 0,
 		isVersion3: isVersion3, saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
-		trimmed: decodeCursor(f[21:]), hasRecords: s.hasRecords,
+		trimmed: decodeCursor(f[21:]), hasRecords: s.hasRecords, allowsKafka: s.allowsKafka,
 	}
 	if s.isVersion2() {
 		s.landmarks = decodeLandmarks(data, size)

@@ -85,13 +85,20 @@ func (l *log) restoreSlots(ctx context.Context) error {
 	return l.writeSlots(ctx)
 }
 
-// upgrade turns a log of version 1 into one of version 2. Its frames stay as they are. Errors: [ErrFull].
+// upgrade turns a log of version 1 into one of version 2, and prepares a log with records for Kafka's batches.
+// Its frames stay as they are. Errors: [ErrFull].
 func (l *log) upgrade(ctx context.Context) error {
+	allowsKafka := l.state.allowsKafka || l.state.hasRecords && l.mayHoldKafka
 	if l.state.isVersion2() {
-		return nil
+		if l.state.allowsKafka == allowsKafka {
+			return nil
+		}
+		l.state.allowsKafka = true
+		return l.save(ctx)
 	}
 	next, data := l.state, make([]byte, headSize)
 	next.saves, next.settled = 1, false
+	next.allowsKafka = allowsKafka
 	copy(data, next.encode())
 	err := l.files.Create(ctx, l.stateName())
 	if err == nil {
@@ -303,6 +310,11 @@ func (l *log) clear(ctx context.Context, found headCondition, seen bool) error {
 	}
 	if err := l.removeSnapshots(ctx, anySnapshot); err != nil {
 		return err
+	}
+	if l.state.hasRecords {
+		if err := l.files.Remove(ctx, l.timesName()); err != nil {
+			return err
+		}
 	}
 	return l.files.Remove(ctx, l.stateName())
 }

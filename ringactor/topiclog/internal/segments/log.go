@@ -49,9 +49,9 @@ type log struct {
 	// err ends the log's use. What the files show after a failed change may not be what the disk has.
 	err error
 
-	mayUpgrade, allowsLingering bool
-	room                        *room.Disk
-	onClosed                    func() // nil until Attach
+	mayUpgrade, allowsLingering, mayHoldKafka bool
+	room                                      *room.Disk
+	onClosed                                  func() // nil until Attach
 	// gaps has those that were found, in order. A change replaces the slice, and sets gapsChanged until it is saved.
 	gaps        []*logpb.Gap
 	gapsChanged bool
@@ -66,8 +66,10 @@ type log struct {
 	served  []servedPatch
 	// oldestMs is the time of the first event, or 0 if it has to be looked up.
 	oldestMs int64
-	writers  writers
-	sharing  sharing
+	// newest is the stretch at the end of the log.
+	newest  growingStretch
+	writers writers
+	sharing sharing
 }
 
 // segment reaches up to the next one. So it takes the place of a file that was missing when the log was opened.
@@ -155,6 +157,7 @@ func (l *log) prepareFor(ctx context.Context, end topic.Position, batches []*log
 	if err := checkBatches(end, batches); err != nil {
 		return err
 	}
+	l.mayHoldKafka = l.mayHoldKafka || slices.ContainsFunc(batches, (*logpb.Batch).IsKafka) // the leader has known the level first
 	if slices.ContainsFunc(batches, func(b *logpb.Batch) bool { return b.Compressed || b.Skip > 0 || b.Count > 0 && l.mayUpgrade }) {
 		return l.upgrade(ctx)
 	}
@@ -213,8 +216,10 @@ func (l *log) write(ctx context.Context, batches []*logpb.Batch) (rest []*logpb.
 		}
 		return nil, l.takeBack(ctx, err)
 	}
+	before := l.tail.end
 	l.tail, l.beforeTail = tail, beforeTail
 	l.sharing.onWrite(data)
+	l.noteTimes(ctx, before, all[:len(all)-len(batches)])
 	return batches, nil
 }
 

@@ -13,12 +13,13 @@ import (
 )
 
 // Names are a part of the stored format. A log has the files FOLDER/TOPICID-PARTITION.head, .state, .NUMBER.seg,
-// .0.writers and .1.writers. A bad block may add .new and .NUMBER.aside, which alone make no log.
+// .0.writers, .1.writers and .times. A bad block may add .new and .NUMBER.aside, which alone make no log.
 const (
 	headSuffix    = "head"
 	stateSuffix   = "state"
 	segmentSuffix = ".seg"
 	writersSuffix = ".writers"
+	timesSuffix   = "times"
 	draftSuffix   = "new"
 	asideSuffix   = ".aside"
 	brokerSuffix  = "log"
@@ -29,7 +30,7 @@ const (
 
 var (
 	topicID    = regexp.MustCompile(`^[0-9a-z]{1,64}$`)
-	fileName   = regexp.MustCompile(`^([0-9a-z]{1,64})-(\d+)\.(head|state|log|\d+\.seg|[01]\.writers)$`)
+	fileName   = regexp.MustCompile(`^([0-9a-z]{1,64})-(\d+)\.(head|state|times|log|\d+\.seg|[01]\.writers)$`)
 	unportable = regexp.MustCompile(`[A-Z]|^\.|\.$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)`)
 )
 

@@ -67,6 +67,7 @@ func (f *restoredFolder) Open(ctx context.Context, key logcopy.Key, id uint64) (
 	// would forget them when its node starts.
 	l.AllowVersion2()
 	l.KeepLandmarks()
+	l.AllowKafka() // the restored cluster begins with this version
 	l.KeepWriters(new(writertable.Budget).Limit(writertable.Count{}))
 	if l.tail.end == (topic.Position{}) {
 		if err := l.files.Create(ctx, l.prefix+restoringSuffix); err != nil {

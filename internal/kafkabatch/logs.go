@@ -1,0 +1,46 @@
+package kafkabatch
+
+import (
+	"context"
+	"math"
+	"time"
+)
+
+// Checked is a batch that every consumer can read. Its offsets are consecutive, each record has a time, and the header
+// names the highest. A log trusts that, so one that isn't true would stop all consumers of its partition.
+type Checked struct {
+	Batch
+	// EventBytes is at least the size of the batch, and at least the size of its records as events.
+	EventBytes int
+}
+
+// Stored is a batch that was read from a log. Other readers may share its memory.
+type Stored struct {
+	// Batch still contains the offset that its producer has sent.
+	Batch
+	Offset uint64
+}
+
+// Found is the result of a search by time.
+type Found struct {
+	Offset uint64
+	Millis int64
+}
+
+// HighestTime makes [Logs.FindTime] look for the highest time in the log.
+const HighestTime = math.MinInt64
+
+// Logs is what a topiclog.Client does only for the server for Kafka's clients. Its parameters are the types of that package.
+type Logs[Stamp, Cursor, Page any] interface {
+	// Append is like AppendRecords, and stores the batches as they are. The topic must have records and log.compression=producer.
+	Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, batches []Checked) (Cursor, error)
+	// Fetch is like the client's, but leaves whole batches from Append as they are, and counts their compressed size.
+	// They and the page's events are consecutive together.
+	Fetch(ctx context.Context, topic string, partition uint32, from Cursor, maxBytes int, wait time.Duration) (Page, []Stored, error)
+	// FindTime returns the first event whose producer's time isn't before millis, or nil. An event without that time has the leader's.
+	FindTime(ctx context.Context, topic string, partition uint32, millis int64) (*Found, error)
+}
+
+// LogsOf is a function from a *topiclog.Client to its [Logs], whose type this layer can't name. Package topiclog sets
+// it, so that it needn't export anything that apps don't need.
+var LogsOf any

@@ -1,0 +1,206 @@
+package segments
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+// Producers give their records any times, so a search by those can't bisect. A log with records therefore notes the highest
+// time of each stretch of a few megabytes, and a search passes over the stretches that are too old.
+//
+// The file of stretches is only a cache, and is never synced. Each entry has its own checksum, and is true of every log that
+// contains its end, because such logs have the same batches up to there. So truncations, crashes and mending needn't know
+// the file. What no valid entry covers is read by the first search that comes to it, which adds the entry.
+
+// maxStretches limits the file to 52 KiB. When it is full, the smallest neighbours are joined.
+const maxStretches = 1024
+
+// A stretch covers the events from an offset up to a position.
+type stretch struct {
+	from   uint64
+	end    topic.Position
+	latest int64
+}
+
+// growingStretch is a stretch that isn't in the file yet. weight is its size without compression.
+type growingStretch struct {
+	stretch
+	weight int64
+}
+
+func stretchAfter(at topic.Position) growingStretch {
+	return growingStretch{stretch: stretch{from: at.Offset, end: at, latest: logpb.NoTime}}
+}
+
+func (s *growingStretch) add(b *logpb.Batch) {
+	s.end = b.End()
+	s.latest = max(s.latest, b.Latest())
+	s.weight += int64(frameHeaderSize + b.Weight())
+}
+
+func (l *log) timesName() string { return l.prefix + timesSuffix }
+
+// noteTimes is called with batches that were just written after a position.
+func (l *log) noteTimes(ctx context.Context, after topic.Position, batches []*logpb.Batch) {
+	if !l.state.allowsKafka {
+		return
+	}
+	if l.newest.end != after || l.newest.weight == 0 { // the log was opened, truncated or reset, or has a gap
+		l.newest = stretchAfter(after)
+	}
+	for _, b := range batches {
+		l.newest.add(b)
+	}
+	if l.newest.weight >= l.store.checkpointBytes {
+		l.saveStretch(ctx, l.newest.stretch)
+		l.newest = growingStretch{}
+	}
+}
+
+// saveStretch ignores errors, because they only cost a later search some reading.
+func (l *log) saveStretch(ctx context.Context, s stretch) {
+	if !l.state.allowsKafka || l.room.Full() {
+		return
+	}
+	size, err := l.files.size(ctx, l.timesName())
+	if errors.Is(err, fs.ErrNotExist) {
+		err = l.files.Create(ctx, l.timesName())
+	}
+	list, at := []stretch{s}, size/stretchSize*stretchSize
+	if err == nil && at >= maxStretches*stretchSize {
+		list, at = append(joinStretches(l.loadStretches(ctx), maxStretches/2), s), 0
+		err = l.files.Truncate(ctx, l.timesName(), 0)
+	}
+	if err != nil {
+		return
+	}
+	var data []byte
+	for _, s := range list {
+		data = append(data, encodeRecord(timesMagic, l.state.salt, s.from, s.end.Epoch, s.end.Offset, uint64(s.latest))...)
+	}
+	_ = l.files.note(ctx, l.timesName(), at, data)
+}
+
+// loadStretches returns the valid stretches that reach beyond the log's start, ordered by their beginnings. They may overlap.
+func (l *log) loadStretches(ctx context.Context) []stretch {
+	data := make([]byte, maxStretches*stretchSize)
+	size, _, _ := l.files.read(ctx, l.timesName(), 0, data) // what can't be read has no valid checksum
+	list := []stretch{l.newest.stretch}
+	for entry := range slices.Chunk(data[:size], stretchSize) {
+		var f [5]uint64
+		if decodeRecord(entry, timesMagic, f[:]) && f[0] == l.state.salt {
+			list = append(list, stretch{f[1], topic.Position{Epoch: f[2], Offset: f[3]}, int64(f[4])})
+		}
+	}
+	epochEnds := map[uint64]topic.Position{}
+	list = slices.DeleteFunc(list, func(s stretch) bool {
+		if s.end.Offset <= max(s.from, l.start().end.Offset) {
+			return true
+		}
+		end, isKnown := epochEnds[s.end.Epoch]
+		if !isKnown {
+			end = l.reachOf(ctx, s.end.Epoch)
+			epochEnds[s.end.Epoch] = end
+		}
+		return end.Epoch != s.end.Epoch || end.Offset < s.end.Offset
+	})
+	slices.SortStableFunc(list, func(a, b stretch) int { return cmp.Compare(a.from, b.from) })
+	return list
+}
+
+// reachOf returns the end of the last intact batch up to an epoch, or zero if that can't be found.
+func (l *log) reachOf(ctx context.Context, epoch uint64) topic.Position {
+	if epoch >= l.tail.end.Epoch {
+		return l.tail.end
+	}
+	b, _ := l.searchEnd(ctx, func(p topic.Position) bool { return p.Epoch > epoch })
+	return b.before.end
+}
+
+// joinStretches shortens an ordered list to a length, by joining the neighbours that have the fewest events together.
+func joinStretches(list []stretch, length int) []stretch {
+	for len(list) > length {
+		best := -1
+		events := func(i int) uint64 { return max(list[i].end.Offset, list[i+1].end.Offset) - list[i].from }
+		for i := range len(list) - 1 {
+			if list[i+1].from <= list[i].end.Offset && (best < 0 || events(i) < events(best)) {
+				best = i
+			}
+		}
+		if best < 0 { // no two touch
+			return list[len(list)-length:]
+		}
+		first, second := &list[best], list[best+1]
+		first.latest = max(first.latest, second.latest)
+		if second.end.Offset > first.end.Offset {
+			first.end = second.end
+		}
+		list = slices.Delete(list, best+1, best+2)
+	}
+	return list
+}
+
+// SkipOlder implements [Log].
+func (l *log) SkipOlder(ctx context.Context, from uint64, ms int64) (next, peak uint64, _ error) {
+	next = from
+	err := l.change(ctx, func() (err error) {
+		start, uncoveredTo, highest := l.start().end.Offset, l.tail.end.Offset, int64(logpb.NoTime)
+		if !l.state.hasRecords || from < start {
+			return nil
+		}
+		if _, err := l.tryUpgrade(ctx); err != nil { // or an idle log from an older release would be read again each time
+			return err
+		}
+		for _, s := range l.loadStretches(ctx) {
+			if s.from >= start && s.latest > highest {
+				peak, highest = s.from, s.latest
+			}
+			switch {
+			case s.end.Offset <= next:
+			case s.from <= next && s.latest < ms:
+				next = s.end.Offset
+			default:
+				uncoveredTo = min(uncoveredTo, s.from)
+			}
+		}
+		if next < l.tail.end.Offset {
+			next, err = l.scanOlder(ctx, next, uncoveredTo, ms)
+		}
+		return err
+	})
+	return next, peak, err
+}
+
+// scanOlder reads at most one stretch, and returns the offset up to which the batches are older than a time. It stops at damage,
+// which the caller's read then reports. No stretch covers the events up to uncoveredTo, so it saves what it learns about those.
+func (l *log) scanOlder(ctx context.Context, from, uncoveredTo uint64, ms int64) (uint64, error) {
+	pos, err := l.locate(ctx, from)
+	scanned := stretchAfter(topic.Position{Offset: from})
+	isNew := from < uncoveredTo
+	for err == nil && scanned.weight < l.store.checkpointBytes && (!isNew || scanned.end.Offset < uncoveredTo) {
+		var batches []*logpb.Batch
+		batches, pos, err = l.read(ctx, pos, int(min(l.store.checkpointBytes/4, storage.MaxBytes)))
+		if len(batches) == 0 {
+			return scanned.end.Offset, err
+		}
+		for _, b := range batches {
+			passed := scanned.end.Offset
+			scanned.add(b)
+			if scanned.latest >= ms || b.Offset > passed {
+				return passed, nil
+			}
+		}
+	}
+	// A small rest at the end of the log is cheap to read again.
+	if err == nil && isNew && scanned.end.Offset < l.tail.end.Offset {
+		l.saveStretch(ctx, scanned.stretch)
+	}
+	return scanned.end.Offset, err
+}

@@ -1,0 +1,26 @@
+package topiclog
+
+import (
+	"context"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
+)
+
+func init() {
+	kafkabatch.LogsOf = func(c *Client) kafkabatch.Logs[Stamp, Cursor, Page] { return kafkaLogs{c} }
+}
+
+// kafkaLogs is the part of a client that only the server for Kafka's clients uses.
+type kafkaLogs struct{ client *Client }
+
+// Append implements [kafkabatch.Logs].
+func (k kafkaLogs) Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, batches []kafkabatch.Checked) (Cursor, error) {
+	return k.client.append(ctx, dispatch.Name{Topic: topic, Partition: partition}, stamp, content{kafka: batches})
+}
+
+// Fetch implements [kafkabatch.Logs].
+func (k kafkaLogs) Fetch(ctx context.Context, topic string, partition uint32, from Cursor, maxBytes int, wait time.Duration) (Page, []kafkabatch.Stored, error) {
+	return k.client.fetchPage(ctx, dispatch.Name{Topic: topic, Partition: partition}, from, maxBytes, wait, true)
+}
