@@ -183,4 +183,6 @@ const (
 	KafkaBatches = 11
 	// Compaction adds topics that keep only the last record of each key.
 	Compaction = 11
+	// KafkaSettings adds the settings that begin with "log.kafka.", which store what Kafka's clients have given a topic.
+	KafkaSettings = 11
 )

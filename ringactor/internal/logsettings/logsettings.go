@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
 )
 
@@ -49,6 +50,11 @@ func Parse(settings map[string]string) (Retention, error) {
 		if err != nil {
 			return Retention{}, err
 		}
+		if s := kafkasettings.StoredAt(key); s != nil {
+			if _, err := s.Parse(settings[key]); err != nil {
+				return Retention{}, fmt.Errorf("the setting %s is %.50q: %w", key, settings[key], err)
+			}
+		}
 		switch key {
 		case MaxAge:
 			r.MaxAge, err = parseAge(settings[key])
@@ -79,7 +85,7 @@ func Compresses(value string) bool { return value == "s2" || value == asProduced
 // CheckKey refuses a key that begins with "log.", in upper or lower case, unless this version knows it.
 func CheckKey(key string) error {
 	known := []string{MaxAge, MaxBytes, Compression, Protected, Records, Backup}
-	if !slices.Contains(known, key) && strings.HasPrefix(strings.ToLower(key), prefix) {
+	if !slices.Contains(known, key) && kafkasettings.StoredAt(key) == nil && strings.HasPrefix(strings.ToLower(key), prefix) {
 		return fmt.Errorf("the setting %.50q is unknown: keys that begin with %q belong to the library, which has %s", key, prefix, strings.Join(known, ", "))
 	}
 	return nil
@@ -90,6 +96,9 @@ func CheckKey(key string) error {
 func Level(key, value string) uint32 {
 	if key == Compression && value == asProduced {
 		return featurelevel.KafkaBatches
+	}
+	if kafkasettings.StoredAt(key) != nil {
+		return featurelevel.KafkaSettings
 	}
 	if key == Records {
 		return featurelevel.Records

@@ -35,6 +35,10 @@ func TestBadSettingSetsNoLimitAtAll(t *testing.T) {
 		"log.max_ago": {"7d"},
 		"Log.max_age": {"7d"},
 		"log.":        {""},
+
+		"log.kafka.segment.ms":            {"", "0", "1h"},
+		"log.kafka.remote.storage.enable": {"true"},
+		"log.kafka.unknown":               {"1"},
 	} {
 		for _, value := range values {
 			settings := map[string]string{MaxAge: "1h", MaxBytes: "1GB"}
@@ -60,6 +64,7 @@ func TestNewSettingsNeedTheirLevel(t *testing.T) {
 		{MaxAge, "1w", Retention{MaxAge: 7 * day}, 8},
 		{MaxAge, "1.5W2d12H", Retention{MaxAge: 13 * day}, 8},
 		{Compression, "s2", Retention{Compress: true}, 8},
+		{"log.kafka.retention.ms", "1000", Retention{}, 11},
 		{Protected, "false", Retention{}, 9},
 		{Compression, "none", Retention{}, 8},
 	} {
@@ -95,6 +100,13 @@ func TestSettingsWithoutEffectGetAWarning(t *testing.T) {
 		MaxAge:             {OwnProtocol: noLog, Untracked: noLog},
 		Compression:        {OwnProtocol: noLog, Untracked: noLog},
 		"owner":            {},
+
+		"min.insync.replicas":            {Log: "(--min-in-sync)", Untracked: noLog},
+		"unclean.leader.election.enable": {Log: "(--unclean-election)", Untracked: noLog},
+		"message.timestamp.type":         {Log: "log.kafka.message.timestamp.type", Untracked: noLog},
+		"segment.bytes":                  {Log: "nothing like it", Untracked: noLog},
+		"max.message.bytes":              {Untracked: noLog},
+		"log.kafka.segment.ms":           {},
 	} {
 		for storage, ending := range want {
 			got := strings.Join(Warnings(map[string]string{key: "1"}, Storage(storage)), "")

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 )
 
 // Storage says who stores a topic's data, and so who reads its settings.
@@ -34,8 +36,14 @@ var withoutPunctuation = strings.NewReplacer(".", "", "_", "", "-", "")
 func Warnings(settings map[string]string, storage Storage) (warnings []string) {
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		meant := lookalikes[strings.TrimPrefix(withoutPunctuation.Replace(strings.ToLower(key)), "log")]
+		inKafka := kafkasettings.Named(key)
+		if inKafka != nil && storage == Log {
+			meant = inKafka.Ours()
+		}
 		switch {
-		case meant == "", key == meant && storage == Log, key != meant && storage == OwnProtocol:
+		case meant == "" && inKafka != nil && storage == Log:
+			warnings = append(warnings, fmt.Sprintf("the setting %s has no effect unless your app reads it: it is Kafka's, and a replicated log has nothing like it", key))
+		case meant == "" && inKafka == nil, key == meant && storage == Log, key != meant && storage == OwnProtocol:
 		case storage == Log:
 			warnings = append(warnings, fmt.Sprintf("the setting %s has no effect unless your app reads it: a replicated log goes by %s", key, meant))
 		default:
