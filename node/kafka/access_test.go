@@ -74,6 +74,8 @@ func TestTLSAndRoles(t *testing.T) {
 		{"fetch", "admin consumer", func(w wire) int16 { return w.fetch(fetchRequest("orders", 0))[0].ErrorCode }},
 		{"fetch another", "admin", func(w wire) int16 { return w.fetch(fetchRequest("salaries", 0))[0].ErrorCode }},
 		{"create", "admin", func(w wire) int16 { return w.createTopic("orders-2", 3) }},
+		{"alter", "admin", func(w wire) int16 { return w.alter("orders", "segment.ms=5") }},
+		{"replace", "admin", func(w wire) int16 { return w.replace("orders") }},
 		{"delete", "admin", func(w wire) int16 { return w.deleteTopic("orders-2") }},
 	} {
 		for name, w := range wires {
@@ -84,6 +86,7 @@ func TestTLSAndRoles(t *testing.T) {
 			wantCode(t, name+": "+test.what, test.code(w), want)
 		}
 	}
+	checkAdminRoles(c, wires)
 	wantCode(t, "a consumer's typo", wires["consumer"].metadata("orders-typo", true).ErrorCode, kerr.UnknownTopicOrPartition)
 
 	// These two requests have begun when their tokens are revoked.
@@ -108,7 +111,7 @@ func TestTLSAndRoles(t *testing.T) {
 	}
 	wantCode(t, "a revoked token", wires["consumer"].fetch(fetchRequest("orders", 0))[0].ErrorCode, kerr.TopicAuthorizationFailed)
 
-	for _, want := range []string{`"path":"Metadata/orders","result":"ok"`, `"path":"DeleteTopics/orders-2","result":"ok"`, `"result":"topic_authorization_failed"`, `"result":"sasl_authentication_failed"`} {
+	for _, want := range []string{`set segment.ms=5`, `"path":"DeleteTopics/orders-3","result":"ok"`, `"path":"Metadata/orders","result":"ok"`, `"path":"DeleteTopics/orders-2","result":"ok"`, `"result":"topic_authorization_failed"`, `"result":"sasl_authentication_failed"`} {
 		c.until("the audit stream has "+want, func() bool {
 			text, _ := os.ReadFile(auditFile)
 			return strings.Contains(string(text), want)

@@ -169,7 +169,7 @@ func (c *call) describeOrCreate(reader *freshReader, name string, mayCreate bool
 	if !errors.Is(err, errNoTopic) || !mayCreate || partitions == 0 || !c.principal.Role.MayProduce(name) || !c.brokers.view.Load().stores(name) {
 		return d, err
 	}
-	err = c.createTopic(c.ctx, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: int32(partitions), ReplicationFactor: -1}, false)
+	_, err = c.createTopic(c.ctx, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: int32(partitions), ReplicationFactor: -1}, false)
 	if !errors.Is(err, partition.ErrAlreadyExists) {
 		c.audit(name, codeOf(err, kerr.LeaderNotAvailable), "created on first use")
 		if err != nil { // the answer has no place for a text, so only the log can say why

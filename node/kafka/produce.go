@@ -64,6 +64,8 @@ type receipt struct {
 	append *appending
 	// skip is the number of records in the append that belong to earlier batches.
 	skip int
+	// wantsTime means that the answer names the leader's time.
+	wantsTime bool
 }
 
 func (c *call) readProduce(f *frame) (answer func() kmsg.Response, _ error) {
@@ -158,7 +160,7 @@ func (p *production) readPartition(f *frame, lookup *topicLookup, answer *kmsg.P
 		ctx = p.awake
 	}
 	a.err = cmp.Or(f.err, a.err) // start gives the memory back
-	r := receipt{answer: answer}
+	r := receipt{answer: answer, wantsTime: info.times.usesAppendTime}
 	r.append, r.skip = p.conn.appends.start(ctx, p.server, a)
 	p.receipts = append(p.receipts, r)
 }
@@ -174,6 +176,9 @@ func (p *production) readBatch(f *frame, t *topicInfo, partition int32, size int
 		a.err = errBatchTooLarge
 	} else if raw := f.batch(size); f.err == nil {
 		a.err = p.fill(a, t, raw)
+	}
+	if a.err == nil {
+		a.err = t.times.apply(a.records)
 	}
 	switch {
 	case errors.Is(a.err, kerr.MessageTooLarge):
@@ -279,6 +284,7 @@ func (p *production) answer() kmsg.Response {
 	if p.acks == 0 {
 		return nil
 	}
+	p.addAppendTimes()
 	return p.response
 }
 

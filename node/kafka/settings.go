@@ -2,145 +2,137 @@ package kafka
 
 import (
 	"cmp"
-	"maps"
+	"errors"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// These keys are stored in a topic's settings.
 const (
-	maxAgeSetting      = "log.max_age"
-	maxBytesSetting    = "log.max_bytes"
-	compressionSetting = "log.compression"
-	// maxBatchSetting has Kafka's name, because only this server reads it.
-	maxBatchSetting = "max.message.bytes"
+	// ourPrefix begins the keys of our own settings, which clients may give beside Kafka's.
+	ourPrefix       = "log."
+	maxBatchSetting = kafkasettings.MaxMessageBytes
 )
 
-const (
-	// defaultMaxBatch is Kafka's default for maxBatchSetting, and the most that a topic can have here.
-	defaultMaxBatch = maxPlainBytes + lengthEnd
-	// The log takes smaller limits for slips.
-	minRetentionMillis, minRetentionBytes = 1000, 1 << 10
-)
+// An edit is what any request does to one setting. Only a deletion has no value.
+type edit = kmsg.IncrementalAlterConfigsRequestResourceConfig
 
-// configOf turns Kafka's settings into ours. It refuses those that it couldn't honour, and passes our own on as they are.
-func configOf(configs []kmsg.CreateTopicsRequestTopicConfig) (topic.Config, error) {
-	settings := topic.Settings{recordsSetting: "true", compressionSetting: "s2"}
-	cfg := topic.Config{Settings: &settings}
-	var timestamps string
+func settingsOf(d topic.Description) kafkasettings.Topic {
+	return kafkasettings.Topic{Settings: d.Settings, ReplicationFactor: d.ReplicationFactor, MinInSync: d.MinInSync, UncleanElection: d.UncleanElection}
+}
+
+// newSettings returns the settings of a new topic in a cluster with a feature level.
+func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, level uint32) (*kafkasettings.Change, error) {
+	change := kafkasettings.New(factor).Change()
+	var edits []edit
 	for _, c := range configs {
-		if c.Value == nil { // the default
-			continue
-		}
-		value := *c.Value
-		number, notNumber := strconv.ParseInt(value, 10, 64)
-		isAtLeast := func(least int64) bool { return notNumber == nil && number >= least }
-		switch name := c.Name; {
-		case strings.HasPrefix(name, "log."):
-			settings[name] = value
-		case value == "-1" && (name == "retention.ms" || name == "retention.bytes"), name == "cleanup.policy" && value == "delete":
-		case name == "retention.ms" && isAtLeast(minRetentionMillis):
-			if number <= int64(maxAge/time.Millisecond) {
-				settings[maxAgeSetting] = (time.Duration(number) * time.Millisecond).String()
-			}
-		case name == "retention.bytes" && isAtLeast(minRetentionBytes):
-			settings[maxBytesSetting] = value + "B"
-		case name == "min.insync.replicas" && isAtLeast(1) && number < 1<<15:
-			cfg.MinInSync = int(number)
-		case name == maxBatchSetting && isAtLeast(0) && number <= defaultMaxBatch:
-			settings[name] = value
-		case name == "compression.type" && value == "uncompressed":
-			settings[compressionSetting] = "none"
-		case name == "compression.type" && slices.Contains([]string{"producer", "gzip", "snappy", "lz4", "zstd"}, value):
-		case name == "unclean.leader.election.enable" && (value == "true" || value == "false"):
-			cfg.UncleanElection = value == "true"
-		case name == "message.timestamp.type":
-			timestamps = value
+		switch {
+		case c.Value == nil: // the default
+		case c.Name == recordsSetting: // it decides which timestamps the topic can have
+			change.Put(c.Name, *c.Value)
 		default:
-			return cfg, refuse(kerr.InvalidConfig, "%.100s=%.100s isn't supported: %s", name, value, cmp.Or(hints[name], supportedSettings))
+			edits = append(edits, edit{Name: c.Name, Value: c.Value})
 		}
 	}
-	if timestamps != "" && timestamps != timestampType(settings) {
-		return cfg, refuse(kerr.InvalidConfig, "message.timestamp.type=%.100s isn't supported: it is CreateTime, or LogAppendTime with %s=false", timestamps, recordsSetting)
+	err := applyEdits(change, edits)
+	if level < featurelevel.KafkaSettings { // a refusal would break the clients that create topics during an upgrade
+		change.DropIneffective()
 	}
-	return cfg, nil
+	return change, err
 }
 
-// maxAge is the longest retention that isn't taken for "for ever", which some tools write as the largest number.
-const maxAge = 200 * 365 * 24 * time.Hour
-
-const supportedSettings = "a topic takes retention.ms, retention.bytes, min.insync.replicas, compression.type, max.message.bytes and unclean.leader.election.enable"
-
-var hints = map[string]string{
-	"cleanup.policy":  "this server has no compaction",
-	"retention.ms":    "want -1, or at least 1000",
-	"retention.bytes": "want -1, or at least 1024",
-	maxBatchSetting:   "want at most " + strconv.Itoa(defaultMaxBatch),
-}
-
-func timestampType(settings map[string]string) string {
-	if settings[recordsSetting] == "true" {
-		return "CreateTime"
+// applyEdits lets our own keys win over their twins in Kafka.
+func applyEdits(change *kafkasettings.Change, edits []edit) error {
+	if len(edits) > len(kafkasettings.All)+metadata.MaxTopicSettings {
+		return refuse(kerr.InvalidConfig, "the request has %d settings for one topic, which is more than there are", len(edits))
 	}
-	return "LogAppendTime"
-}
-
-type config = kmsg.DescribeConfigsResponseResourceConfig
-
-func configsOf(defaults, own map[string]string, source kmsg.ConfigSource) (configs []config) {
-	all := maps.Clone(defaults)
-	maps.Copy(all, own)
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		c := config{Name: name, Value: new(all[name]), ReadOnly: true, Source: source}
-		if _, isOwn := own[name]; !isOwn {
-			c.IsDefault, c.Source = true, kmsg.ConfigSourceDefaultConfig
+	for _, wantsOurs := range []bool{false, true} {
+		for _, e := range edits {
+			if strings.HasPrefix(e.Name, ourPrefix) != wantsOurs {
+				continue
+			}
+			value := *cmp.Or(e.Value, new(""))
+			if err := applyEdit(change, e.Op, e.Name, value); err != nil {
+				return refuse(kerr.InvalidConfig, "%.60s=%.60s: %v", e.Name, value, err)
+			}
 		}
-		configs = append(configs, c)
 	}
-	return configs
+	if len(change.Settings) > metadata.MaxTopicSettings { // some tools send back all that they were shown
+		change.DropDefaults()
+	}
+	if len(change.Settings) > metadata.MaxTopicSettings {
+		return refuse(kerr.InvalidConfig, "the topic would store %d settings, want at most %d", len(change.Settings), metadata.MaxTopicSettings)
+	}
+	return nil
 }
 
-// topicConfigs returns only Kafka's settings, so that a tool can create a topic like this one from them.
-func topicConfigs(d topic.Description) []config {
-	defaults := map[string]string{
-		"cleanup.policy": "delete", "compression.type": "producer", "retention.ms": "-1", "retention.bytes": "-1",
-		maxBatchSetting: strconv.Itoa(defaultMaxBatch), "unclean.leader.election.enable": "false", "message.timestamp.type": timestampType(d.Settings),
+func applyEdit(change *kafkasettings.Change, op kmsg.IncrementalAlterConfigOp, name, value string) error {
+	s, isOurs := kafkasettings.Named(name), strings.HasPrefix(name, ourPrefix)
+	switch {
+	case len(value) > metadata.MaxTopicSettingValue:
+		return errors.New("the value has more than 1 KiB")
+	case op == kmsg.IncrementalAlterConfigOpDelete: // as in Kafka, an unknown name is no error here
+		if isOurs {
+			change.Remove(name)
+		} else if s != nil {
+			change.Reset(s)
+		}
+		return nil
+	case isOurs && op == kmsg.IncrementalAlterConfigOpSet:
+		if name != recordsSetting || change.Settings[name] != value { // that one can be repeated, but not written
+			change.Put(name, value)
+		}
+		return nil
+	case s == nil:
+		return errors.New("a topic in Kafka has no such setting")
+	case op == kmsg.IncrementalAlterConfigOpAppend:
+		return change.EditList(s, value, "")
+	case op == kmsg.IncrementalAlterConfigOpSubtract:
+		return change.EditList(s, "", value)
 	}
-	own := map[string]string{"min.insync.replicas": strconv.Itoa(d.MinInSync)}
-	if age, err := spelling.Duration(d.Settings[maxAgeSetting]); err == nil && age > 0 {
-		own["retention.ms"] = strconv.FormatInt(age.Milliseconds(), 10)
-	}
-	if size, err := spelling.Size(d.Settings[maxBytesSetting]); err == nil && size > 0 {
-		own["retention.bytes"] = strconv.FormatInt(size, 10)
-	}
-	if d.Settings[compressionSetting] != "s2" {
-		own["compression.type"] = "uncompressed"
-	}
-	if limit := d.Settings[maxBatchSetting]; limit != "" {
-		own[maxBatchSetting] = limit
-	}
-	if d.UncleanElection {
-		own["unclean.leader.election.enable"] = "true"
-	}
-	return configsOf(defaults, own, kmsg.ConfigSourceDynamicTopicConfig)
+	return change.Set(s, value)
 }
 
-func brokerConfigs(createPartitions int) []config {
-	return configsOf(
-		map[string]string{"message.max.bytes": strconv.Itoa(defaultMaxBatch)},
-		map[string]string{"auto.create.topics.enable": strconv.FormatBool(createPartitions > 0), "num.partitions": strconv.Itoa(max(createPartitions, 1))},
-		kmsg.ConfigSourceStaticBrokerConfig)
+// checkEdits refuses what is wrong with a request to alter settings, whatever the topic is.
+func checkEdits(edits []edit) error {
+	distinct, _ := withoutRepeats(edits, func(e edit) string { return e.Name })
+	switch {
+	case len(distinct) < len(edits):
+		return refuse(kerr.InvalidRequest, "a setting is given twice")
+	case slices.ContainsFunc(edits, func(e edit) bool { return e.Op < 0 || e.Op > kmsg.IncrementalAlterConfigOpSubtract }):
+		return refuse(kerr.InvalidRequest, "an operation is unknown")
+	case slices.ContainsFunc(edits, func(e edit) bool { return e.Value == nil && e.Op != kmsg.IncrementalAlterConfigOpDelete }):
+		return refuse(kerr.InvalidRequest, "a setting has no value")
+	}
+	return nil
 }
 
-// selectConfigs returns all of them if no name is given.
-func selectConfigs(configs []config, names []string) []config {
-	return slices.DeleteFunc(configs, func(c config) bool { return len(names) > 0 && !slices.Contains(names, c.Name) })
+// updateOf returns the zero Update if there is nothing to do.
+func updateOf(change *kafkasettings.Change) (u topic.Update) {
+	if removed := change.Removed(); len(removed)+len(change.Written) > 0 {
+		u.Settings = &topic.SettingsChange{Set: change.Written, Remove: removed}
+	}
+	if change.SetsMinInSync {
+		u.MinInSync = change.MinInSync
+	}
+	if change.SetsUncleanElection {
+		u.UncleanElection = &change.UncleanElection
+	}
+	return u
+}
+
+// asConfigError gives the cluster's refusal of a setting its code.
+func asConfigError(err error) error {
+	if errors.Is(err, partition.ErrInvalid) {
+		return refuse(kerr.InvalidConfig, "%v", err)
+	}
+	return err
 }

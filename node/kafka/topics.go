@@ -33,6 +33,7 @@ type topicInfo struct {
 	// hasRecords means that its events have keys, headers and the producer's time.
 	hasRecords bool
 	settings   map[string]string
+	times      timeRules
 	// epoch is the highest leader epoch of its partitions.
 	epoch, restoreEpoch uint64
 }
@@ -40,7 +41,7 @@ type topicInfo struct {
 func infoOf(d topic.Description, partitions int) *topicInfo {
 	return &topicInfo{
 		name: d.Name, id: d.ID, partitions: partitions, hasRecords: d.Settings[recordsSetting] == "true", settings: d.Settings,
-		epoch: kafkagroups.HighestEpoch(d.Partitions), restoreEpoch: d.RestoreEpoch,
+		epoch: kafkagroups.HighestEpoch(d.Partitions), restoreEpoch: d.RestoreEpoch, times: timeRulesOf(d.Settings),
 	}
 }
 

@@ -39,6 +39,11 @@ type Report struct {
 	Disks    []client.Disk                `json:"disks,omitempty"`
 	Replicas map[uint32]client.LogReplica `json:"replicas,omitempty"` // by partition
 	Bytes    int64                        `json:"bytes,omitempty"`    // of all topics
+
+	// Paths has a directory for the name of each disk. Older versions send neither this field nor the next.
+	Paths map[string]string `json:"paths,omitempty"`
+	// Disk names the disk of the Replicas, unless an app's own storage keeps them.
+	Disk string `json:"disk,omitempty"`
 }
 
 // Answer returns the Report for a Query, or nil if that can't be decoded. It doesn't block.
@@ -55,13 +60,18 @@ func (m *Monitor) report(q Query) (out Report) {
 		for _, r := range m.replicas.Replicas(q.Topic, q.TopicID) {
 			if r.Partition >= q.From && int(r.Partition-q.From) < min(q.limit(), MaxPartitions) {
 				out.Replicas[r.Partition] = replicaOf(m.node, &r.State)
+				if out.Disk == "" && r.Disk != nil {
+					out.Disk = diskName(r.Disk.State())
+				}
 			}
 		}
 		return out
 	}
+	out.Paths = map[string]string{}
 	for _, disk := range m.disks.All() {
 		if d := disk.State(); d.Size > 0 {
 			out.Disks = append(out.Disks, client.Disk{Node: m.node, Name: diskName(d), Size: d.Size, Free: d.Free, Room: d.Room, Full: d.Full})
+			out.Paths[diskName(d)] = d.Dir
 		}
 	}
 	m.mu.Lock()

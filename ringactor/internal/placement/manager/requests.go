@@ -145,7 +145,10 @@ func (r *topicRequests) makeCreationRepeatable(request *topicRequest, first *par
 // makeDeletionRepeatable prepares the request's second attempt, which carries the id of the topic to delete, and sends the first one. The id comes from the metadata
 // group: this node's cache may still have a topic that was deleted before the request, and the second attempt would report that deletion as its own.
 func (r *topicRequests) makeDeletionRepeatable(ctx actor.Context, request *topicRequest, first *partition.DeleteTopic) {
-	if r.m.cache.state.Topic(first.GetName()) == nil {
+	if len(first.GetId()) > 0 { // the caller has said which topic it means
+		request.retry = first
+	}
+	if request.retry != nil || r.m.cache.state.Topic(first.GetName()) == nil {
 		r.send(ctx, request)
 		return
 	}

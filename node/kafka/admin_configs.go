@@ -1,0 +1,309 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+)
+
+func init() {
+	on(0, 4, (*call).describeConfigs)
+	on(0, 2, (*call).alterConfigs)
+	on(0, 1, (*call).incrementalAlterConfigs)
+}
+
+const (
+	// maxConfigsBytes limits the memory for the settings in one answer, which can be a thousand times as large as its request.
+	maxConfigsBytes = answersBudget / 2
+	// configsCost is the most that the settings of one topic take of that, and configCost is one setting before it is encoded.
+	configsCost, configCost = 40 << 10, 256
+)
+
+var (
+	errNoSettings     = refuse(kerr.InvalidRequest, "only topics and brokers have settings")
+	errTooManyConfigs = refuse(kerr.PolicyViolation, "the answer is full: ask for fewer topics")
+)
+
+type (
+	config  = kmsg.DescribeConfigsResponseResourceConfig
+	synonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
+)
+
+// configsRoom is the memory that an answer has left for settings.
+type configsRoom int
+
+func (c *call) reserveConfigs(topics int) (configsRoom, error) {
+	bytes := min(topics*configsCost, maxConfigsBytes)
+	return configsRoom(bytes), c.reserve(bytes)
+}
+
+// take returns an error from the moment that something hasn't fitted.
+func (r *configsRoom) take(bytes int) error {
+	if *r >= 0 {
+		*r -= configsRoom(bytes)
+	}
+	if *r < 0 {
+		return errTooManyConfigs
+	}
+	return nil
+}
+
+// encodedSize returns the most that some settings take in any version of an answer.
+func encodedSize(configs []config) (size int) {
+	for _, c := range configs {
+		size += 14 + len(c.Name) + len(*c.Value) + len(*cmp.Or(c.Documentation, new("")))
+		for _, s := range c.ConfigSynonyms {
+			size += 6 + len(s.Name) + len(*s.Value)
+		}
+	}
+	return size
+}
+
+// describing is one DescribeConfigs request.
+type describing struct {
+	*call
+	request *kmsg.DescribeConfigsRequest
+	reader  freshReader
+	room    configsRoom
+	// lists lets topics with the same settings share their memory, because tools ask for all topics at once.
+	lists map[string][]config
+}
+
+func (c *call) describeConfigs(r *kmsg.DescribeConfigsRequest, out *kmsg.DescribeConfigsResponse) {
+	room, err := c.reserveConfigs(len(r.Resources))
+	if err != nil {
+		return
+	}
+	d := &describing{call: c, request: r, reader: freshReader{client: c.Node.Topics()}, room: room, lists: map[string][]config{}}
+	for _, wanted := range r.Resources {
+		configs, err := d.configsOf(wanted)
+		out.Resources = append(out.Resources, kmsg.DescribeConfigsResponseResource{
+			ResourceType: wanted.ResourceType, ResourceName: wanted.ResourceName, Configs: configs,
+			ErrorCode: codeOf(err, kerr.RequestTimedOut), ErrorMessage: messageOf(err),
+		})
+		c.answerSize += adminEntryBytes + len(wanted.ResourceName) + encodedSize(configs)
+	}
+	if d.room < 0 {
+		c.meters.refused(tooLarge)
+	}
+}
+
+func (d *describing) configsOf(wanted kmsg.DescribeConfigsRequestResource) ([]config, error) {
+	name, names := wanted.ResourceName, wanted.ConfigNames
+	switch isTopic := wanted.ResourceType == kmsg.ConfigResourceTypeTopic; {
+	case isTopic && !d.mayDescribe(name):
+		return nil, d.forbid(kerr.TopicAuthorizationFailed, name)
+	case d.principal.Role == "":
+		return nil, d.forbid(kerr.ClusterAuthorizationFailed, "")
+	case d.room < 0:
+		return nil, errTooManyConfigs
+	case isTopic:
+		found, err := d.reader.describe(d.ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		t := settingsOf(found)
+		return d.list(fmt.Sprintf("%#v", t), names, func() []config { return append(topicConfigs(t), ourConfigs(t, names)...) })
+	case wanted.ResourceType != kmsg.ConfigResourceTypeBroker:
+		return nil, errNoSettings
+	case name == "": // it stands for what has been changed for all brokers while they run
+		return nil, nil
+	}
+	if _, err := strconv.ParseUint(name, 10, 31); err != nil {
+		return nil, refuse(kerr.InvalidRequest, "the name of a broker is its id")
+	}
+	return d.list("broker", names, d.brokerConfigs)
+}
+
+// list returns the named settings, or all without names. Calls with the same key must build the same settings.
+func (d *describing) list(key string, names []string, build func() []config) ([]config, error) {
+	configs, isKnown := d.lists[key]
+	cost := 0
+	if !isKnown || len(names) > 0 {
+		configs = d.selectConfigs(build(), names)
+		cost = len(key) + len(configs)*configCost
+	}
+	if len(names) == 0 {
+		d.lists[key] = configs
+	}
+	if err := d.room.take(cost + bufferCost(encodedSize(configs))); err != nil {
+		return nil, err
+	}
+	return configs, nil
+}
+
+func (d *describing) selectConfigs(all []config, names []string) (selected []config) {
+	for _, c := range all {
+		if !d.request.IncludeSynonyms {
+			c.ConfigSynonyms = nil
+		}
+		if !d.request.IncludeDocumentation {
+			c.Documentation = nil
+		}
+		if len(names) == 0 || slices.Contains(names, c.Name) {
+			selected = append(selected, c)
+		}
+	}
+	return selected
+}
+
+func newConfig(name, value string, of kafkasettings.Type, source kmsg.ConfigSource) config {
+	c := config{Name: name, Value: &value, ConfigType: kmsg.ConfigType(of), Source: source, IsDefault: source == kmsg.ConfigSourceDefaultConfig}
+	if !c.IsDefault {
+		c.ConfigSynonyms = []synonym{{Name: name, Value: &value, Source: source}}
+	}
+	return c
+}
+
+// topicConfigs returns only Kafka's settings, so that a tool can create a topic like this one from them, even in Kafka.
+func topicConfigs(t kafkasettings.Topic) (configs []config) {
+	for _, s := range kafkasettings.All {
+		value, isOwn := t.Get(s)
+		source := kmsg.ConfigSourceDefaultConfig
+		if isOwn {
+			source = kmsg.ConfigSourceDynamicTopicConfig
+		}
+		c := newConfig(s.Name, value, s.Type(), source)
+		if s.BrokerName != "" {
+			c.ConfigSynonyms = append(c.ConfigSynonyms, synonym{Name: s.BrokerName, Value: new(t.Default(s)), Source: kmsg.ConfigSourceDefaultConfig})
+		}
+		c.Documentation = new("It is stored, and changes nothing.")
+		if s.Ours() != "" {
+			c.Documentation = new("It takes effect as " + s.Ours() + ".")
+		}
+		configs = append(configs, c)
+	}
+	slices.SortFunc(configs, func(a, b config) int { return cmp.Compare(a.Name, b.Name) })
+	return configs
+}
+
+// ourConfigs returns those of our own settings that a client has asked for by name.
+func ourConfigs(t kafkasettings.Topic, names []string) (configs []config) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if value, isSet := t.Settings[name]; isSet && strings.HasPrefix(name, ourPrefix) {
+			configs = append(configs, newConfig(name, value, kafkasettings.String, kmsg.ConfigSourceDynamicTopicConfig))
+		}
+	}
+	return configs
+}
+
+// brokerConfigs says what a new topic gets, under the names of a broker's settings.
+func (c *call) brokerConfigs() []config {
+	const static, standard = kmsg.ConfigSourceStaticBrokerConfig, kmsg.ConfigSourceDefaultConfig
+	cfg := c.Node.Config()
+	t := kafkasettings.New(cfg.Partitioning.ReplicationFactor)
+	configs := []config{
+		newConfig("auto.create.topics.enable", strconv.FormatBool(cfg.Kafka.CreatePartitions > 0), kafkasettings.Boolean, static),
+		newConfig("num.partitions", strconv.Itoa(max(cfg.Kafka.CreatePartitions, 1)), kafkasettings.Int, static),
+		newConfig("default.replication.factor", strconv.Itoa(t.ReplicationFactor), kafkasettings.Int, static),
+		newConfig("log.retention.ms", t.Default(kafkasettings.Named("retention.ms")), kafkasettings.Long, standard),
+	}
+	for _, s := range kafkasettings.All {
+		if s.BrokerName != "" {
+			configs = append(configs, newConfig(s.BrokerName, t.Default(s), s.Type(), standard))
+		}
+	}
+	for i := range configs {
+		configs[i].ReadOnly = true
+	}
+	return configs
+}
+
+type (
+	alteration = kmsg.IncrementalAlterConfigsRequestResource
+	altered    = kmsg.IncrementalAlterConfigsResponseResource
+)
+
+// alterOptions apply to all topics of a request.
+type alterOptions struct {
+	// resetsOthers gives those of Kafka's settings their defaults that the request doesn't name. It keeps all other keys.
+	resetsOthers bool
+	onlyChecks   bool
+}
+
+func (c *call) alterConfigs(r *kmsg.AlterConfigsRequest, out *kmsg.AlterConfigsResponse) {
+	all := make([]alteration, len(r.Resources))
+	for i, resource := range r.Resources {
+		all[i] = alteration{ResourceType: resource.ResourceType, ResourceName: resource.ResourceName}
+		for _, given := range resource.Configs {
+			all[i].Configs = append(all[i].Configs, edit{Name: given.Name, Value: given.Value})
+		}
+	}
+	for _, answer := range c.alterAll(all, alterOptions{resetsOthers: true, onlyChecks: r.ValidateOnly}) {
+		out.Resources = append(out.Resources, kmsg.AlterConfigsResponseResource(answer))
+	}
+}
+
+func (c *call) incrementalAlterConfigs(r *kmsg.IncrementalAlterConfigsRequest, out *kmsg.IncrementalAlterConfigsResponse) {
+	out.Resources = c.alterAll(r.Resources, alterOptions{onlyChecks: r.ValidateOnly})
+}
+
+func (c *call) alterAll(all []alteration, options alterOptions) []altered {
+	ctx, cancel := context.WithTimeout(c.ctx, alterTimeout)
+	defer cancel()
+	_, checkOnce := withoutRepeats(all, func(a alteration) string { return a.ResourceType.String() + "/" + a.ResourceName })
+	answers := make([]altered, len(all))
+	for i, a := range all {
+		var err error
+		switch {
+		case a.ResourceType == kmsg.ConfigResourceTypeTopic:
+			err = c.change(a.ResourceName, summaryOf(a.Configs), options.onlyChecks, func() error {
+				if err := cmp.Or(checkOnce(a), checkEdits(a.Configs)); err != nil {
+					return err
+				}
+				return c.alterTopic(ctx, a, options)
+			})
+		case !c.isAdmin():
+			err = c.forbid(kerr.ClusterAuthorizationFailed, "")
+		case a.ResourceType == kmsg.ConfigResourceTypeBroker:
+			err = refuse(kerr.InvalidRequest, "a broker's settings come from its node's configuration")
+		default:
+			err = errNoSettings
+		}
+		answers[i] = altered{ResourceType: a.ResourceType, ResourceName: a.ResourceName, ErrorCode: codeOf(err, kerr.RequestTimedOut), ErrorMessage: messageOf(err)}
+	}
+	return answers
+}
+
+func (c *call) alterTopic(ctx context.Context, a alteration, options alterOptions) error {
+	d, err := describe(ctx, c.Node.Topics(), a.ResourceName)
+	if err != nil {
+		return err
+	}
+	change := settingsOf(d).Change()
+	if options.resetsOthers {
+		for _, s := range kafkasettings.All {
+			change.Reset(s)
+		}
+	}
+	if err := applyEdits(change, a.Configs); err != nil {
+		return err
+	}
+	update := updateOf(change)
+	if options.onlyChecks || update == (topic.Update{}) {
+		return nil
+	}
+	return asConfigError(c.Node.Topics().Update(ctx, d.Name, update))
+}
+
+// summaryOf describes edits for the audit stream.
+func summaryOf(edits []edit) string {
+	var parts []string
+	for _, e := range edits[:min(len(edits), len(kafkasettings.All))] {
+		part := fmt.Sprintf("%s %.60s", strings.ToLower(e.Op.String()), e.Name)
+		if e.Value != nil {
+			part += fmt.Sprintf("=%.40s", *e.Value)
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, ", ")
+}
