@@ -52,7 +52,9 @@ func parseBatch(raw []byte) (b kmsg.RecordBatch, _ error) {
 		return kmsg.RecordBatch{}, refuse(kerr.InvalidRecord, "a partition takes exactly one batch of records in each request")
 	case crc32.Checksum(raw[checksumEnd:], castagnoli) != uint32(b.CRC):
 		return kmsg.RecordBatch{}, refuse(kerr.CorruptMessage, "the checksum of the batch is wrong")
-	case b.Attributes&(transactionalFlag|controlFlag) != 0:
+	case b.Attributes&controlFlag != 0:
+		return b, refuse(kerr.InvalidRecord, "a client can't write control records")
+	case b.Attributes&transactionalFlag != 0:
 		return b, errTransactions
 	case b.NumRecords > storage.MaxEvents:
 		return b, errBatchTooLarge

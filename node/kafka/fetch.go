@@ -31,10 +31,11 @@ const (
 
 // A slot is one partition of a Fetch request.
 type slot struct {
-	key      topic.Key
-	offset   uint64
-	maxBytes int
-	answer   *kmsg.FetchResponseTopicPartition
+	key topic.Key
+	// first is the offset that the client has asked for, and offset the next one to read.
+	first, offset uint64
+	maxBytes      int
+	answer        *kmsg.FetchResponseTopicPartition
 	// isSettled means that nothing more can be done for the partition in this request.
 	isSettled bool
 	// tail is where the request waits for the partition's next event, or nil.
@@ -63,7 +64,7 @@ type fetching struct {
 }
 
 func (c *call) fetch(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
-	if r.SessionID != 0 { // the server begins none
+	if r.SessionID != 0 && r.SessionEpoch > 0 { // the server begins no session, but a client may end or replace one
 		out.ErrorCode = kerr.FetchSessionIDNotFound.Code
 		return
 	}
@@ -102,7 +103,8 @@ func (c *call) fetch(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	f.conclude()
 }
 
-// conclude hands the events over to the call, unless the client's token was revoked while it waited for them.
+// conclude hands the events over to the call, unless the client's token was revoked while it waited for them, or they
+// were deleted after a tail had read them.
 func (f *fetching) conclude() {
 	f.answerSize = f.entryBytes + f.size
 	f.reauthenticate()
@@ -115,7 +117,12 @@ func (f *fetching) conclude() {
 			s.answer.LastStableOffset = int64(s.offset)
 		}
 		f.answerParts = append(f.answerParts, s.answer.RecordBatches)
-		if err := f.checkConsume(s.key.Topic); err != nil {
+		err := f.checkConsume(s.key.Topic)
+		if err == nil && (s.answer.ErrorCode == kerr.OffsetOutOfRange.Code || s.answer.LogStartOffset > int64(s.first)) {
+			err = kerr.OffsetOutOfRange
+		}
+		if err != nil {
+			s.answer.LogStartOffset, s.answer.HighWatermark, s.answer.LastStableOffset = -1, -1, -1
 			s.answer.RecordBatches = []byte{}
 			s.answer.ErrorCode = codeOf(err, nil)
 		}
@@ -144,7 +151,8 @@ func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 			answers[i].Partition = p.Partition
 			answers[i].HighWatermark = -1
 			answers[i].RecordBatches = []byte{} // some clients can't read null here
-			s := slot{offset: uint64(p.FetchOffset), maxBytes: min(max(int(p.PartitionMaxBytes), 0), storage.MaxBytes), answer: &answers[i]}
+			s := slot{first: uint64(p.FetchOffset), maxBytes: min(max(int(p.PartitionMaxBytes), 0), storage.MaxBytes), answer: &answers[i]}
+			s.offset = s.first
 			if info, err := lookup.find(f.ctx, p.Partition); err != nil {
 				f.fail(&s, err)
 			} else if p.FetchOffset < 0 {
@@ -157,9 +165,9 @@ func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	}
 }
 
-// fail leaves the error to the next request if the slot has events, because a client would drop them.
+// fail leaves the error to the next request if the slot has events that still exist, because a client would drop them.
 func (f *fetching) fail(s *slot, err error) {
-	if !s.hasEvents() {
+	if !s.hasEvents() || errors.Is(err, kerr.OffsetOutOfRange) {
 		s.answer.ErrorCode = codeOf(err, kerr.NotLeaderForPartition)
 	}
 	f.settle(s)

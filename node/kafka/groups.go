@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -160,15 +159,18 @@ func (c *call) syncGroup(r *kmsg.SyncGroupRequest, out *kmsg.SyncGroupResponse) 
 	if out.ErrorCode != 0 {
 		return
 	}
+	if r.Version >= 5 && (r.ProtocolType == nil || r.Protocol == nil) {
+		out.ErrorCode = kerr.InconsistentGroupProtocol.Code
+		return
+	}
 	s := &groupspb.Sync{Caller: callerOf(r.MemberID, r.InstanceID, r.Generation), ProtocolType: orEmpty(r.ProtocolType), Protocol: orEmpty(r.Protocol)}
 	for _, a := range r.GroupAssignment {
 		s.Assignments = append(s.Assignments, &groupspb.Assignment{Member: a.MemberID, Data: a.MemberAssignment})
 	}
 	a, err := c.groups.Sync(c.ctx, r.Group, s)
 	out.ErrorCode, out.MemberAssignment = groupCode(err), a.GetAssignment()
-	if err == nil { // a group on an older node doesn't name its protocol
-		out.ProtocolType = cmp.Or(orNull(a.ProtocolType), r.ProtocolType)
-		out.Protocol = cmp.Or(orNull(a.Protocol), r.Protocol)
+	if err == nil {
+		out.ProtocolType, out.Protocol = r.ProtocolType, r.Protocol
 	}
 }
 

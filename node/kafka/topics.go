@@ -174,6 +174,8 @@ func (s *server) topic(ctx context.Context, name string, partition int32) (*topi
 		return infoOf(d, len(d.Partitions)), nil
 	case t != nil:
 		return t, nil
+	case errors.Is(err, kerr.InvalidTopicException): // Kafka checks a name only where it could create the topic
+		return nil, errNoTopic
 	}
 	return nil, err
 }

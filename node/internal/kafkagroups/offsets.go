@@ -28,6 +28,9 @@ func parseOffsetName(name string) (topic string, partition int32) {
 // partitions up. A member's commit of unchanged offsets writes nothing.
 func (g group) commit(c *groupspb.Commit) Code {
 	if isOutsider := c.Caller.GetGeneration() < 0; !isOutsider || len(g.Members) > 0 {
+		if !g.exists() {
+			return IllegalGeneration
+		}
 		if code := g.check(c.Caller, groupspb.Phase_PHASE_SYNCING); code != 0 {
 			return code
 		}

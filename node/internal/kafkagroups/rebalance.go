@@ -142,7 +142,7 @@ func (g group) assign(assignments []*groupspb.Assignment) {
 }
 
 func (g group) synced(m *groupspb.Member) *groupspb.Answer {
-	return &groupspb.Answer{Assignment: g.assignmentOf(m), ProtocolType: g.ProtocolType, Protocol: g.Protocol}
+	return &groupspb.Answer{Assignment: g.assignmentOf(m)}
 }
 
 // answerSync does nothing unless the member waits for its assignment.
