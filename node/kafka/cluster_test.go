@@ -37,11 +37,19 @@ type cluster struct {
 // startCluster returns once a topic can have three replicas. configure may be nil.
 func startCluster(t testing.TB, configure func(cfg *node.Config)) *cluster {
 	t.Helper()
+	return startNodes(t, 3, configure)
+}
+
+func startNodes(t testing.TB, count int, configure func(cfg *node.Config)) *cluster {
+	t.Helper()
 	ca, err := certs.NewCA("rivven", time.Now(), time.Hour)
 	must(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
-	c := &cluster{t: t, ctx: ctx, ca: ca, nodes: make([]*node.Node, 3)}
-	peers := []string{freeUDPAddress(t), freeUDPAddress(t), freeUDPAddress(t)}
+	c := &cluster{t: t, ctx: ctx, ca: ca, nodes: make([]*node.Node, count)}
+	var peers []string
+	for range count {
+		peers = append(peers, freeUDPAddress(t))
+	}
 	for i, address := range peers {
 		cfg := node.Config{
 			ID: uint64(i + 1), NodeName: fmt.Sprint("node", i+1), Bind: address, Peers: peers, DataDir: t.TempDir(),
@@ -66,7 +74,7 @@ func startCluster(t testing.TB, configure func(cfg *node.Config)) *cluster {
 	}
 	for _, n := range c.nodes {
 		must(t, n.WaitReady(ctx))
-		must(t, n.Topics().Ensure(ctx, "ready", topic.Config{Partitions: 1, ReplicationFactor: 3}))
+		must(t, n.Topics().Ensure(ctx, "ready", topic.Config{Partitions: 1, ReplicationFactor: count}))
 	}
 	return c
 }

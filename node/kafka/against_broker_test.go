@@ -1,0 +1,107 @@
+//go:build long
+
+package kafka_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// brokerProperties differ from Kafka's defaults where a single broker needs that, where the manual names another
+// default, and where they only save time.
+const brokerProperties = `
+process.roles=broker,controller
+node.id=1
+listeners=SASL_PLAINTEXT://%[1]s,CONTROLLER://%[2]s
+controller.quorum.voters=1@%[2]s
+controller.listener.names=CONTROLLER
+listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT
+inter.broker.listener.name=SASL_PLAINTEXT
+sasl.enabled.mechanisms=PLAIN
+sasl.mechanism.inter.broker.protocol=PLAIN
+listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="any" password="any" user_any="any";
+log.dirs=%[3]s
+offsets.topic.replication.factor=1
+offsets.topic.num.partitions=1
+auto.create.topics.enable=false
+group.initial.rebalance.delay.ms=0
+group.coordinator.append.linger.ms=0
+controller.quorum.append.linger.ms=0
+broker.session.timeout.ms=600000
+`
+
+// startKafka returns the address of a real broker.
+func startKafka(t *testing.T) string {
+	libs := os.Getenv("KAFKA_LIBS")
+	if libs == "" {
+		const reason = `KAFKA_LIBS must name a folder with Kafka's jars: "bash .ci/run kafka" installs them`
+		if os.Getenv("RIVVEN_REQUIRE_PROGRAMS") != "" {
+			t.Fatal(reason)
+		}
+		t.Skip(reason)
+	}
+	for range 3 { // another process can take a free port while Java starts
+		if address, isRunning := launchKafka(t, libs); isRunning {
+			return address
+		}
+	}
+	t.Fatal("Kafka doesn't start")
+	return ""
+}
+
+func launchKafka(t *testing.T, libs string) (address string, isRunning bool) {
+	address = freeBrokerAddress(t)
+	dir := t.TempDir()
+	file := filepath.Join(dir, "server.properties")
+	must(t, os.WriteFile(file, fmt.Appendf(nil, brokerProperties, address, freeBrokerAddress(t), filepath.ToSlash(dir)+"/logs"), 0o600))
+	java := exec.Command("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g", "-cp", filepath.Join(libs, "*"), "testdata/Broker.java", file)
+	java.Stderr = t.Output()
+	input, err := java.StdinPipe()
+	must(t, err)
+	must(t, java.Start())
+	ended, end := context.WithCancel(context.Background())
+	go func() {
+		defer end()
+		java.Wait()
+	}()
+	t.Cleanup(func() {
+		input.Close()
+		<-ended.Done()
+	})
+	eventually(func() bool {
+		_, err = offeredVersions(address)
+		return err == nil || ended.Err() != nil
+	})
+	return address, err == nil
+}
+
+func freeBrokerAddress(t *testing.T) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer listener.Close()
+	return listener.Addr().String()
+}
+
+func offeredVersions(address string) (map[kmsg.Key]versionRange, error) {
+	socket, err := net.Dial("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	defer socket.Close()
+	answer, err := exchange(socket, "test", &kmsg.ApiVersionsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	offered := map[kmsg.Key]versionRange{}
+	for _, k := range answer.(*kmsg.ApiVersionsResponse).ApiKeys {
+		offered[kmsg.Key(k.ApiKey)] = versionRange{k.MinVersion, k.MaxVersion}
+	}
+	return offered, nil
+}

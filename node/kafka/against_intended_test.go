@@ -1,0 +1,134 @@
+//go:build long
+
+package kafka_test
+
+// An intention allows the differences that fit all of its patterns, which are written as the test reports them. In a
+// pattern, * stands for any text and | separates alternatives. An empty pattern fits everything.
+type intention struct {
+	step, field, kafka, we string
+	reason                 string
+}
+
+// intended lists where we answer differently from Kafka on purpose. The manual names the differences that a user can
+// notice. An entry that fits no difference fails the test.
+var intended = []intention{
+	// What we don't have.
+	{
+		field: "ApiVersions.ApiKeys[*]|ApiVersions.*Features[*]", we: "absent",
+		reason: "We serve a closed list of requests, and have none of the features that Kafka's brokers agree on.",
+	},
+	{
+		field:  "ApiVersions.ApiKeys[*].M*Version|ApiVersions.FinalizedFeaturesEpoch",
+		reason: "We still serve old versions that Kafka has dropped, and the newest ones are for features that we lack.",
+	},
+	{
+		field: "*.LeaderEpoch", we: "-1",
+		reason: "Our epochs have 64 bits. With -1, clients leave out their checks for truncation.",
+	},
+	{
+		field: "Metadata.Topics[__consumer_offsets]", we: "absent",
+		reason: "Groups keep their offsets in durable actors.",
+	},
+	{
+		field: "*.ErrorMessage", kafka: "null", we: "text",
+		reason: "We explain more of our refusals.",
+	},
+	{
+		step: "sign-in: the password|metadata: coordinators", field: "*.ErrorMessage", we: "null",
+		reason: "Kafka sends a placeholder with its success, which no client reads.",
+	},
+	{
+		step: "idempotence: transactions", we: "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
+		reason: "There are no transactions, and clients give up at once after this code.",
+	},
+	{
+		field: "Fetch.SessionID", we: "0",
+		reason: "A broker may decline a session. We always do, because an idle partition costs a fetch only a lookup.",
+	},
+
+	// Records.
+	{
+		field: "Produce.*.LogStartOffset", we: "-1",
+		reason: "An append doesn't return the start of its log, and clients don't need it.",
+	},
+	{
+		field: "Fetch.*.Records[*].ProducerID", we: "-1",
+		reason: "An event doesn't name its producer. Consumers need that only for transactions.",
+	},
+	{
+		field: "Fetch.*.Records[*].Codec", we: "0",
+		reason: "The log stores events rather than the producer's batches, and consumers get them without compression.",
+	},
+	{
+		step: "codecs: a large batch that compresses well", kafka: "0", we: "MESSAGE_TOO_LARGE",
+		reason: "An append is limited by its size without compression.",
+	},
+	{
+		step: "fetch: room for less than a batch", field: "*.Records[1]|*.Records[2]", we: "absent",
+		reason: "A fetch that has no room for a batch gets at least one record, where Kafka sends the whole batch.",
+	},
+	{
+		step: "list-offsets: between two records", field: "*[0].Offset|*[0].Timestamp",
+		reason: "The log's index has the leaders' times, and not the producers'.",
+	},
+	{
+		step: "produce: no timestamp", field: "*.Timestamp|*.TimestampType", we: "now|1",
+		reason: "An event without a producer's time shows the leader's, like those that Go code appends.",
+	},
+	{
+		step: "produce: a timestamp of tomorrow", kafka: "INVALID_TIMESTAMP", we: "0",
+		reason: "Such a record would delay Kafka's retention, but ours goes by the leader's clock.",
+	},
+	{
+		step: "delete-records: within a batch", field: "*.LowWatermark", kafka: "3", we: "2",
+		reason: "The log removes only whole batches.",
+	},
+	{
+		step: "idempotence: * again|drawn-records-*", field: "Produce.*.LogAppendTime", we: "-1",
+		reason: "Kafka answers a repeated batch with the producer's own time. We give the same answer as the first time.",
+	},
+	{
+		step: "idempotence: a gap", kafka: "OUT_OF_ORDER_SEQUENCE_NUMBER", we: "NOT_ENOUGH_REPLICAS",
+		reason: "After Kafka's code, clients send their open batches under a new epoch, even those that may be stored.",
+	},
+	{
+		step: "idempotence: an unknown producer", field: "*.ErrorCode", kafka: "0",
+		reason: "Kafka takes any sequence, and so loses records when a second batch overtakes a refused first one.",
+	},
+	{
+		step: "bad-batches: no gzip", kafka: "UNKNOWN_SERVER_ERROR", we: "INVALID_RECORD",
+		reason: "Kafka has no code for a batch that it can't decompress, although the fault is the client's.",
+	},
+	{
+		step: "list-offsets: a partition twice", kafka: "INVALID_REQUEST|absent",
+		reason: "Kafka refuses this, but answering both questions harms nobody.",
+	},
+
+	// Groups.
+	{
+		step: "rebalances: in a rebalance|drawn-group-*", field: "DescribeGroups.*.MemberAssignment", we: `""`,
+		reason: "The old assignments no longer say who reads a partition, so we hide them during a rebalance.",
+	},
+	{
+		step: "static-members: a return with other topics", field: "*.Generation|*.SkipAssignment|*.LeaderID|*.Members[*]",
+		reason: "We rebalance. On Kafka the member keeps its old assignment, and doesn't read its new topics.",
+	},
+	{
+		step: "unused-id: the rebalance", kafka: `"PreparingRebalance"`, we: `"CompletingRebalance"`,
+		reason: "A rebalance doesn't wait for a client that only has an id, or an answer that a failover loses would stall the group for a session.",
+	},
+	{
+		field: "OffsetCommit.*", kafka: "GROUP_ID_NOT_FOUND", we: "ILLEGAL_GENERATION",
+		reason: "Kafka's code from version 9 on came with its newer group protocol. We keep that of the older versions, after which a member joins again.",
+	},
+	{
+		step: "bad-joins: a session of five seconds", kafka: "INVALID_SESSION_TIMEOUT",
+		reason: "Sessions may be as short as a second, because no setting could lower Kafka's minimum of six.",
+	},
+	{
+		step: "bad-joins: a long name|offsets: no group", we: "INVALID_GROUP_ID",
+		reason: "A group's name is the key of an actor, and has 1 to 255 bytes.",
+	},
+
+	// Topics and their settings.
+}
