@@ -88,7 +88,7 @@ func (c *call) describeConfigs(r *kmsg.DescribeConfigsRequest, out *kmsg.Describ
 		configs, err := d.configsOf(wanted)
 		out.Resources = append(out.Resources, kmsg.DescribeConfigsResponseResource{
 			ResourceType: wanted.ResourceType, ResourceName: wanted.ResourceName, Configs: configs,
-			ErrorCode: codeOf(err, kerr.RequestTimedOut), ErrorMessage: messageOf(err),
+			ErrorCode: codeOf(err, kerr.RequestTimedOut), ErrorMessage: cmp.Or(messageOf(err), new("")),
 		})
 		c.answerSize += adminEntryBytes + len(wanted.ResourceName) + encodedSize(configs)
 	}
@@ -286,6 +286,9 @@ func (c *call) alterTopic(ctx context.Context, a alteration, options alterOption
 		}
 	}
 	if err := applyEdits(change, a.Configs); err != nil {
+		return err
+	}
+	if err := checkLevel(change, c.brokers.view.Load().state.MinFeatureLevel()); err != nil {
 		return err
 	}
 	update := updateOf(change)

@@ -46,7 +46,17 @@ func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, leve
 	if level < featurelevel.KafkaSettings { // a refusal would break the clients that create topics during an upgrade
 		change.DropIneffective()
 	}
-	return change, err
+	return change, cmp.Or(err, checkLevel(change, level))
+}
+
+// checkLevel says in the client's terms what the cluster would refuse, also if the client only wants a change checked.
+func checkLevel(change *kafkasettings.Change, level uint32) error {
+	for key, value := range change.Written {
+		if s := kafkasettings.StoredAt(key); s != nil && level < featurelevel.KafkaSettings {
+			return refuse(kerr.InvalidConfig, "%s=%.60s needs feature level %d: upgrade all nodes first", s.Name, value, featurelevel.KafkaSettings)
+		}
+	}
+	return nil
 }
 
 // applyEdits lets our own keys win over their twins in Kafka.

@@ -22,8 +22,4 @@ func TestTopicsAreCreatedAsBeforeDuringAnUpgrade(t *testing.T) {
 	if got, err := newSettings(configs, 3, featurelevel.KafkaSettings-1); err != nil || !maps.Equal(got.Settings, want) {
 		t.Errorf("got %v and error %v, want %v", got.Settings, err, want)
 	}
-	promise := []kmsg.CreateTopicsRequestTopicConfig{{Name: "message.timestamp.type", Value: new("LogAppendTime")}}
-	if got, _ := newSettings(promise, 3, featurelevel.KafkaSettings-1); !timeRulesOf(got.Settings).usesAppendTime {
-		t.Error("LogAppendTime is dropped, so the cluster can't refuse it")
-	}
 }

@@ -61,6 +61,16 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 	}
 }
 
+func TestDeletionWithAnIDSparesAnotherTopicOfThatName(t *testing.T) {
+	w := formed(t, 3, Config{})
+	w.ask(1, create("t", 1), 30*time.Second)
+	w.run(time.Second)
+	w.refused(partition.CodeUnknownOutcome, 2, &partition.DeleteTopic{Name: "t", Id: make([]byte, metadata.TopicIDSize)})
+	if w.node(1).machine.State().TopicCount() != 1 {
+		t.Error("the topic is gone")
+	}
+}
+
 func TestNodeWithoutClusterIsRefused(t *testing.T) {
 	w := formed(t, 3, Config{})
 	var answer any
