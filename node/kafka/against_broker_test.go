@@ -37,8 +37,8 @@ controller.quorum.append.linger.ms=0
 broker.session.timeout.ms=600000
 `
 
-// startKafka returns the address of a real broker.
-func startKafka(t *testing.T) string {
+// kafkaLibs returns the folder with Kafka's jars.
+func kafkaLibs(t *testing.T) string {
 	libs := os.Getenv("KAFKA_LIBS")
 	if libs == "" {
 		const reason = `KAFKA_LIBS must name a folder with Kafka's jars: "bash .ci/run kafka" installs them`
@@ -47,6 +47,12 @@ func startKafka(t *testing.T) string {
 		}
 		t.Skip(reason)
 	}
+	return libs
+}
+
+// startKafka returns the address of a real broker.
+func startKafka(t *testing.T) string {
+	libs := kafkaLibs(t)
 	for range 3 { // another process can take a free port while Java starts
 		if address, isRunning := launchKafka(t, libs); isRunning {
 			return address

@@ -131,4 +131,52 @@ var intended = []intention{
 	},
 
 	// Topics and their settings.
+	{
+		field: "*.Configs[retention.ms].Value|*.Configs[message.timestamp.after.max.ms]*.Value", kafka: `"604800000"|"3600000"`, we: `"-1"|"9223372036854775807"`,
+		reason: "By default a topic keeps its records for ever, and takes any timestamp.",
+	},
+	{
+		field: "*.Configs[min.insync.replicas]*", kafka: "DYNAMIC_DEFAULT_BROKER_CONFIG|3|present", we: "DEFAULT_CONFIG|5|absent",
+		reason: "Our default is a majority of the topic's replicas, and not a setting of the cluster.",
+	},
+	{
+		step: "values: min.insync.replicas=*", kafka: "0", we: "INVALID_CONFIG",
+		reason: "A minimum above the replication factor is a promise that no write could keep.",
+	},
+	{
+		step: "values: cleanup.policy=compact", we: "INVALID_CONFIG",
+		reason: "There is no compaction.",
+	},
+	{
+		step: "values: cleanup.policy=|values: max.decompressed.message.bytes=*", kafka: "0", we: "INVALID_CONFIG",
+		reason: "We wouldn't enforce these. A retention of -1 and max.message.bytes do the same jobs.",
+	},
+	{
+		step: "create-topics: a null value|create-topics: a similar name|create-topics: contradicting settings", field: "*.ErrorCode", we: "0",
+		reason: "These harm nobody here: null means the default, our metrics tell dots from underscores, and such settings do nothing.",
+	},
+	{
+		step: "create-topics: only a check", field: "*.TopicID", we: "zero",
+		reason: "Kafka draws an id that no topic will ever have.",
+	},
+	{
+		step: "create-*: an assignment", we: "INVALID_REPLICA_ASSIGNMENT",
+		reason: "The cluster places replicas itself.",
+	},
+	{
+		step: "alter-settings: a broker|describe-settings: the broker 1|describe-settings: a group", field: "*.ErrorCode|*.ReadOnly", we: "INVALID_REQUEST|true",
+		reason: "A broker's settings come from its node's configuration, and those of groups are for the newer group protocols.",
+	},
+	{
+		field: "DescribeConfigs.*.Documentation|DescribeConfigs.*.ErrorMessage", kafka: `"*"`, we: `"It *"|text`,
+		reason: "Our texts say what a setting does here, and why a topic is unknown.",
+	},
+	{
+		step: "timestamp-settings: CreateTime *", field: "*.ErrorRecords[0]", we: "absent",
+		reason: "The whole batch fails either way, and our message names the timestamp.",
+	},
+	{
+		step: "cluster: *", field: "DescribeLogDirs.Dirs[0].Dir|*.UsableBytes|*.Size|*.Topics[__consumer_offsets]",
+		reason: "Each server has its own folder, with its own sorts of files.",
+	},
 }

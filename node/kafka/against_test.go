@@ -186,7 +186,7 @@ func (c *comparison) checkComplete(t *testing.T) {
 	for key, r := range c.versions {
 		for version := r.least; version <= r.most; version++ {
 			if !c.isCompared[[2]int16{key.Int16(), version}] {
-				t.Logf("no script asks version %d of %s", version, key.Name())
+				t.Errorf("no script asks version %d of %s", version, key.Name())
 			}
 		}
 	}
