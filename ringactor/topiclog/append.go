@@ -59,8 +59,8 @@ type Stamp struct {
 	// too early waits for up to five seconds, or half of its time. It needs feature level 8.
 	Follows *uint64
 	// First is optional, and is for a writer that numbers its events: the append covers the numbers from First, which is at
-	// least 1, to Sequence. If it overlaps an earlier append that has another Sequence, it fails with [ErrOutOfSequence],
-	// even without Follows. A leader below feature level 10 ignores First.
+	// least 1, to Sequence. If it overlaps an earlier append that has another Sequence or fewer events, it fails with
+	// [ErrOutOfSequence], even without Follows. A leader below feature level 10 ignores First.
 	First uint64
 }
 

@@ -61,7 +61,7 @@ func (ws *writes) lookUp(ctx actor.Context, table *writertable.Table, w *write) 
 	}
 	switch verdict, found := table.Find(w.question()); {
 	case verdict == writertable.Stored:
-		ws.placeRepeat(w, found.At, found.End())
+		ws.placeRepeat(ctx, w, found.At, found.End())
 	case verdict == writertable.Absent:
 		w.isNew = true
 	case w.Stamped && ws.l.tableRepair.isPending():
@@ -82,12 +82,20 @@ func (w *write) question() writertable.Question {
 }
 
 // placeRepeat lets an append wait for the watermark to pass its earlier attempt.
-func (ws *writes) placeRepeat(w *write, at, end topic.Position) {
+func (ws *writes) placeRepeat(ctx actor.Context, w *write, at, end topic.Position) {
+	if w.exceeds(uint32(end.Offset - at.Offset)) {
+		ws.refuseStamp(ctx, w)
+		return
+	}
 	ws.l.node.repeats.Add(1)
 	w.isRepeat = true
 	w.stored = &logpb.Batch{Epoch: at.Epoch, Offset: at.Offset, Count: uint32(end.Offset - at.Offset)}
 	ws.placed = append(ws.placed, w)
 }
+
+// exceeds reports whether an append of numbered events has more of them than an earlier one that ends with the same number.
+// It then begins earlier, and acknowledging it as a repeat would lose its first events.
+func (w *write) exceeds(count uint32) bool { return w.First != 0 && w.Batch.Count > count }
 
 func isSettled(w *write) bool { return isAnswered(w) || w.isRepeat }
 
@@ -179,7 +187,7 @@ func (ws *writes) settle(ctx actor.Context, s *search, questions []*question) {
 		switch isOvertaken := w.isOvertaken || q.Rises && known && highest >= q.Sequence; {
 		case isAnswered(w):
 		case q.found != nil:
-			ws.placeRepeat(w, q.found.at, q.found.end)
+			ws.placeRepeat(ctx, w, q.found.at, q.found.end)
 		case isOvertaken && q.absent && !q.onlySinceFloor && highest > q.Sequence:
 			ws.refuseStamp(ctx, w)
 		case s.gap != nil && !l.mending.isLost(s.gap) && (!q.absent || isOvertaken || q.Rises && !q.EndsAtFloor && !known):

@@ -102,6 +102,9 @@ func (ws *writes) admitOne(ctx actor.Context, m *logpb.Append, c caller, deadlin
 	first, size := ws.open[stampOf(m.Batch)], writeOverhead
 	if first == nil {
 		size = w.weight()
+	} else if w.exceeds(first.Batch.Count) {
+		ws.tell(ctx, c, nil, failure(partition.CodeUnavailable, "a shorter append with the same sequence is still open"))
+		return
 	}
 	if refusal := ws.refusal(w, size); refusal != nil {
 		ws.tell(ctx, c, nil, refusal)
