@@ -89,11 +89,11 @@ var intended = []intention{
 	},
 	{
 		step: "idempotence: a gap", kafka: "OUT_OF_ORDER_SEQUENCE_NUMBER", we: "NOT_ENOUGH_REPLICAS",
-		reason: "After Kafka's code, clients send their open batches under a new epoch, even those that may be stored.",
+		reason: "After Kafka's code, clients send their open batches under a new epoch, even those that may be stored. We give it only to a batch that comes again.",
 	},
 	{
-		step: "idempotence: an unknown producer", field: "*.ErrorCode", kafka: "0",
-		reason: "Kafka takes any sequence, and so loses records when a second batch overtakes a refused first one.",
+		step: "idempotence: an unknown producer", field: "*.ErrorCode", kafka: "0", we: "NOT_ENOUGH_REPLICAS",
+		reason: "Kafka takes any sequence, and so loses records when a second batch overtakes a refused first one. We take the batch when it comes again.",
 	},
 	{
 		step: "bad-batches: no gzip", kafka: "UNKNOWN_SERVER_ERROR", we: "INVALID_RECORD",

@@ -163,7 +163,10 @@ func idempotenceScript(s *side) {
 	s.ask("a producer begins again", &kmsg.InitProducerIDRequest{ProducerID: id, ProducerEpoch: 1})
 	if s.age == 0 { // our log waits a while for the missing batches
 		send("a gap", 1, 5, "f")
-		s.produce("an unknown producer", orders, 0, kafka.Batch(from(s.newProducer(), 5), "g"))
+		send("the gap remains", 1, 5, "f")
+		stranger := kafka.Batch(from(s.newProducer(), 5), "g")
+		s.produce("an unknown producer", orders, 0, stranger)
+		s.produce("the unknown producer again", orders, 0, stranger)
 	}
 	s.ask("transactions", &kmsg.InitProducerIDRequest{TransactionalID: new("t"), TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1})
 }

@@ -38,6 +38,12 @@ type appending struct {
 	isIdempotent  bool
 	writer, epoch uint64
 	base, count   uint64
+	checksum      int32
+	// finalGap is set if the producer has shown that it won't send the batch's predecessor.
+	finalGap gap
+	// successor is the producer's next batch, if that has started while this one was open. appends.mu guards it.
+	successor *appending
+	cancel    context.CancelFunc
 
 	// Until isSent is set, later batches may add to these. appends.mu guards them. cost is taken from the pool of batches.
 	records    []topiclog.Record
@@ -58,6 +64,7 @@ func (a *appending) identify(b *kmsg.RecordBatch) {
 		a.isIdempotent = true
 		a.writer, a.epoch = writerOf(b.ProducerID), uint64(b.ProducerEpoch)
 		a.base, a.count = uint64(b.FirstSequence), uint64(b.NumRecords)
+		a.checksum = b.CRC
 	}
 }
 
@@ -84,7 +91,8 @@ type appends struct {
 	// latest has each partition's last append, while that is open or if it has failed.
 	latest map[topic.Key]*appending
 	// reached has the sequence of the last stamp in each partition, once that is large enough to tell the lap by.
-	reached map[topic.Key]topiclog.Stamp
+	reached  map[topic.Key]topiclog.Stamp
+	stranded strandedBatches
 }
 
 // start takes an append with records or with an error. It returns the append in which the records travel, and how many precede them there.
@@ -94,8 +102,12 @@ func (as *appends) start(ctx context.Context, s *server, a *appending) (_ *appen
 	if as.latest == nil {
 		as.latest = map[topic.Key]*appending{}
 		as.reached = map[topic.Key]topiclog.Stamp{}
+		as.stranded = strandedBatches{}
 	}
 	previous := as.latest[a.key]
+	if a.isIdempotent && !a.succeeds(previous) {
+		a.finalGap = as.stranded.resume(s, a)
+	}
 	if a.err == nil && a.succeeds(previous) && previous.hasFailed() { // the leader would let it wait for seconds
 		a.err = errAfterFailure
 	}
@@ -113,9 +125,13 @@ func (as *appends) start(ctx context.Context, s *server, a *appending) (_ *appen
 	}
 	if a.err != nil {
 		as.finish(s, a)
-	} else {
-		go as.run(ctx, s, a, previous)
+		return a, 0
 	}
+	if a.succeeds(previous) {
+		previous.successor = a
+	}
+	ctx, a.cancel = context.WithTimeout(ctx, a.timeout)
+	go as.run(ctx, s, a, previous)
 	return a, 0
 }
 
@@ -125,8 +141,7 @@ func (a *appending) canTake(next *appending) bool {
 
 // run goes on if the client leaves, because one that wants no answers may do so at once.
 func (as *appends) run(ctx context.Context, s *server, a, previous *appending) {
-	ctx, cancel := context.WithTimeout(ctx, a.timeout)
-	defer cancel()
+	defer a.cancel()
 	if previous != nil && !a.isIdempotent {
 		<-previous.done
 	}
@@ -142,17 +157,13 @@ func (as *appends) run(ctx context.Context, s *server, a, previous *appending) {
 	} else {
 		at, err = s.logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, nil, a.records...)
 	}
-	if errors.Is(err, topiclog.ErrUnknownWriter) && a.succeeds(previous) {
-		// A client that hears of an unknown producer sends all again under a new epoch, although the first batch may yet be stored.
-		<-previous.done
-		if previous.err != nil {
-			err = errAfterFailure
-		}
-	}
 
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	a.offset, a.err = at.Offset, err
+	if found := gapOf(reached, err); found != noGap && !a.succeeds(previous) {
+		a.err = as.stranded.note(s, a, found)
+	}
 	if err == nil {
 		s.meters.producedRecords.Add(uint64(len(a.records)))
 		if reached.Sequence&countMask >= lap/2 {
@@ -202,7 +213,7 @@ func (a *appending) stampNear(sequence uint64) topiclog.Stamp {
 	}
 	previous := a.epoch<<epochShift + base
 	stamp := topiclog.Stamp{Writer: a.writer, First: previous + 1, Sequence: previous + a.count}
-	if base > 0 {
+	if base > 0 && a.finalGap != unknownProducer {
 		stamp.Follows = &previous
 	}
 	return stamp

@@ -33,8 +33,9 @@ var codes = []struct {
 }{
 	{partition.ErrUnknownOutcome, kerr.RequestTimedOut},
 	// After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka repeats even a batch with an unknown outcome under a new epoch.
+	// UNKNOWN_PRODUCER_ID can end it, and stalls Java's client. stranded.go decides when the retries end.
 	{topiclog.ErrOutOfSequence, kerr.NotEnoughReplicas},
-	{topiclog.ErrUnknownWriter, kerr.UnknownProducerID},
+	{topiclog.ErrUnknownWriter, kerr.NotEnoughReplicas},
 	{partition.ErrAlreadyExists, kerr.TopicAlreadyExists},
 	{partition.ErrNotFound, kerr.UnknownTopicOrPartition},
 	{partition.ErrNotEnoughNodes, kerr.InvalidReplicationFactor},

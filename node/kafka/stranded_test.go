@@ -1,0 +1,191 @@
+//go:build long
+
+package kafka_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/kafka"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+)
+
+func TestStrandedProducers(t *testing.T) {
+	c := startCluster(t, nil)
+	run := func(name string, test func(sequencer)) {
+		t.Run(name, func(t *testing.T) {
+			own := *c
+			own.t = t
+			own.create(name, 1)
+			s := sequencer{&own, own.dial(0), name}
+			s.awaitInSync(3)
+			test(s)
+		})
+	}
+	var cases sync.WaitGroup // they mostly wait for the leader's refusals
+	for name, test := range map[string]func(sequencer){
+		"RecreatedTopic": recreatedTopic, "LostEnd": lostEnd, "SecondBatchOvertakes": secondBatchOvertakes,
+		"EarlierBatchesFail": earlierBatchesFail, "RebuiltBatch": rebuiltBatch,
+	} {
+		cases.Go(func() { run(name, test) })
+	}
+	cases.Wait()
+	run("IdleProducer", idleProducer)
+	run("PredecessorHangsInAFailover", predecessorHangsInAFailover)
+}
+
+// sequencer is an idempotent producer whose sequences the test chooses.
+type sequencer struct {
+	*cluster
+	wire  wire
+	topic string
+}
+
+func (s sequencer) request(sequence int32, values ...string) *kmsg.ProduceRequest {
+	request := kafka.Produce(s.topic, 0, kafka.Batch(from(1, sequence), values...))
+	request.TimeoutMillis = 3000 // the leader waits for a predecessor for half of it
+	return request
+}
+
+func (s sequencer) expect(want *kerr.Error, sequence int32, values ...string) {
+	s.t.Helper()
+	request := s.request(sequence, values...)
+	if want == nil {
+		request.TimeoutMillis = 30_000
+	}
+	s.wire.send(request)
+	wantCode(s.t, fmt.Sprintf("%q at sequence %d", values, sequence), s.wire.produced(request).ErrorCode, want)
+}
+
+func (s sequencer) expectLog(offset int64, want ...string) {
+	s.t.Helper()
+	answer := s.dial(0).fetch(fetchRequest(s.topic, offset))[0]
+	log, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset}, &answer, kgo.DefaultDecompressor(), nil)
+	var got []string
+	for _, r := range log.Records {
+		got = append(got, string(r.Value))
+	}
+	if !slices.Equal(got, want) {
+		s.t.Errorf("the log is %q, want %q", got, want)
+	}
+}
+
+func (s sequencer) awaitInSync(count int) {
+	s.until(fmt.Sprint(count, " replicas are in sync"), func() bool { return len(s.wire.metadata(s.topic, false).Partitions[0].ISR) == count })
+}
+
+// Five batches are in flight, as with Java's client.
+func recreatedTopic(s sequencer) {
+	s.expect(nil, 0, "old")
+	wantCode(s.t, "delete", s.wire.deleteTopic(s.topic), nil)
+	wantCode(s.t, "create", s.wire.createTopic(s.topic, 3), nil)
+	wantCode(s.t, "another producer", s.wire.produce(s.topic, 0, kafka.Batch(nil, "other")).ErrorCode, nil)
+	values := []string{"a", "b", "c", "d", "e"}
+	for i, value := range values {
+		s.wire.send(s.request(int32(1+i), value))
+	}
+	for _, value := range values {
+		if err := kerr.ErrorForCode(s.wire.produced(s.request(0, value)).ErrorCode); !kerr.IsRetriable(err) {
+			s.t.Fatalf("the first attempt at %q gets %v, want a retriable error", value, err)
+		}
+	}
+	for range 2 {
+		for i, value := range values {
+			s.expect(nil, int32(1+i), value)
+		}
+	}
+	s.expectLog(1, values...)
+}
+
+func idleProducer(s sequencer) {
+	const others, perRequest = 4800, 200
+	value := strings.Repeat("x", 8<<10) // a log keeps all writers of its last 32 MiB
+	s.expect(nil, 0, "early")
+	for first := int64(0); first < others; first += perRequest {
+		request := s.request(0, "")
+		request.TimeoutMillis = 30_000
+		batches := make([]kmsg.ProduceRequestTopicPartition, perRequest)
+		for i := range batches {
+			batches[i].Records = kafka.Batch(from(100+first+int64(i), 0), value)
+		}
+		request.Topics[0].Partitions = batches
+		for _, answer := range s.wire.ask(request).(*kmsg.ProduceResponse).Topics[0].Partitions {
+			must(s.t, kerr.ErrorForCode(answer.ErrorCode))
+		}
+	}
+	// A leader remembers more writers than its log, until it has been idle for a minute. A new leader saves the test that wait.
+	leader := func() int32 { return s.wire.metadata(s.topic, false).Partitions[0].Leader }
+	next := leader()%3 + 1
+	must(s.t, s.nodes[0].Topics().Elect(s.ctx, s.topic, 0, topic.Election{Node: uint64(next)}))
+	s.until("the leader has changed", func() bool { return leader() == next })
+	s.expect(kerr.NotEnoughReplicas, 1, "late")
+	s.expect(nil, 1, "late")
+	s.expect(nil, 2, "later")
+	s.expectLog(1+others, "late", "later")
+}
+
+// After a restore or an accepted loss, the log ends before batches that were acknowledged. Clients go on in a new epoch.
+func lostEnd(s sequencer) {
+	s.expect(nil, 0, "kept")
+	s.expect(kerr.NotEnoughReplicas, 7, "next")
+	s.expect(kerr.OutOfOrderSequenceNumber, 7, "next")
+	again := kafka.Batch(func(b *kmsg.RecordBatch) { b.ProducerID, b.ProducerEpoch, b.FirstSequence = 1, 1, 0 }, "next")
+	wantCode(s.t, "the new epoch", s.wire.produce(s.topic, 0, again).ErrorCode, nil)
+	s.expectLog(0, "kept", "next")
+}
+
+func secondBatchOvertakes(s sequencer) {
+	s.expect(kerr.NotEnoughReplicas, 2, "c")
+	s.expect(kerr.NotEnoughReplicas, 1, "b")
+	for i, value := range []string{"a", "b", "c"} {
+		s.expect(nil, int32(i), value)
+	}
+	s.expectLog(0, "a", "b", "c")
+}
+
+func earlierBatchesFail(s sequencer) {
+	s.expect(kerr.NotEnoughReplicas, 5, "taken")
+	s.expect(nil, 5, "taken")
+	for _, w := range []wire{s.wire, s.dial(1)} {
+		s.wire = w
+		for range 2 {
+			s.expect(kerr.NotEnoughReplicas, 0, "first")
+		}
+		for range 2 {
+			s.expect(kerr.NotEnoughReplicas, 4, "previous")
+		}
+		s.expect(kerr.NotEnoughReplicas, 4, "previous", "with the same end")
+	}
+	s.wire = s.dial(2)
+	s.expect(nil, 6, "next")
+	s.expectLog(0, "taken", "next")
+}
+
+func rebuiltBatch(s sequencer) {
+	s.expect(kerr.NotEnoughReplicas, 5, "one send")
+	s.expect(nil, 5, "another send")
+	s.expectLog(0, "another send")
+}
+
+// This is how kafkajs behaves with concurrent sends, while one of them waits for a silent node.
+func predecessorHangsInAFailover(s sequencer) {
+	s.kill(2)
+	s.awaitInSync(2)
+	for _, hanging := range []int32{0, 2} {
+		s.expect(kerr.NotEnoughReplicas, hanging+1, "one send")
+		s.expect(kerr.NotEnoughReplicas, hanging+1, "another send")
+		s.expect(nil, hanging, "a")
+		s.expect(nil, hanging+1, "b")
+	}
+	s.expectLog(0, "a", "b", "a", "b")
+
+	s.expect(kerr.NotEnoughReplicas, 9, "a true repeat")
+	s.expect(kerr.OutOfOrderSequenceNumber, 9, "a true repeat")
+}
