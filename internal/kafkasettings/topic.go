@@ -49,7 +49,7 @@ func (t Topic) twinAgrees(s *Setting, given string) bool {
 	s.twin.write(again, given)
 	meant, _ := again.getTwin(s)
 	present, _ := t.getTwin(s)
-	return meant == present
+	return meant == present && again.Settings[compressionKey] == t.Settings[compressionKey] // s2 reads like asProduced
 }
 
 func (t Topic) parse(s *Setting, text string) (string, error) {
@@ -80,7 +80,7 @@ func (t Topic) Change() *Change {
 
 // New returns the topic that one of Kafka's clients gets if it gives no settings.
 func New(replicationFactor int) Topic {
-	settings := map[string]string{recordsKey: "true", compressionKey: "s2"}
+	settings := map[string]string{recordsKey: "true", compressionKey: asProduced}
 	return Topic{Settings: settings, ReplicationFactor: replicationFactor, MinInSync: replicationFactor/2 + 1}
 }
 
@@ -148,8 +148,11 @@ func (c *Change) DropDefaults() {
 	}
 }
 
-// DropIneffective removes all keys under [Prefix] without which the topic behaves the same.
+// DropIneffective removes all keys under [Prefix] without which the topic behaves the same, and gives it the compression that older nodes know.
 func (c *Change) DropIneffective() {
+	if c.Settings[compressionKey] == asProduced {
+		c.Put(compressionKey, "s2")
+	}
 	c.DropDefaults()
 	for _, s := range All {
 		if !s.isEnforced {

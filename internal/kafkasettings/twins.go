@@ -84,17 +84,30 @@ var uncleanElection = twin{
 	},
 }
 
-// compression uses the log's own codec for all of Kafka's.
+// asProduced is the value, both Kafka's and ours, with which consumers get the batches of producers.
+const asProduced = "producer"
+
+// compression leaves a topic with s2 as it is unless a client names a codec. Its consumers have never needed one, and some
+// tools send back the default that they were shown.
 var compression = twin{
 	name: compressionKey,
 	read: func(t Topic) string { return textIf(t.Settings[compressionKey] == "none", "uncompressed") },
 	write: func(c *Change, value string) {
 		if value == "uncompressed" {
 			c.Put(compressionKey, "none")
-		} else {
-			c.Put(compressionKey, "s2")
+		} else if c.Settings[compressionKey] != "s2" || value != "" && value != asProduced {
+			c.Put(compressionKey, asProduced)
 		}
 	},
+}
+
+// Batches reports whether the topic keeps the batches of Kafka's clients, and if so returns its compression.type.
+func (t Topic) Batches() (areKept bool, codec string) {
+	if t.Settings[compressionKey] != asProduced || t.Settings[recordsKey] != "true" {
+		return false, ""
+	}
+	codec, _ = t.Get(Named("compression.type"))
+	return true, codec
 }
 
 // standardCompression differs for topics that weren't created through the protocol, because logs don't compress by default.
@@ -102,7 +115,7 @@ func standardCompression(t Topic) string {
 	if t.Settings[compressionKey] == "" {
 		return "uncompressed"
 	}
-	return "producer"
+	return asProduced
 }
 
 var maxBatch = twin{

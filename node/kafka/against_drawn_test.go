@@ -51,7 +51,7 @@ func drawnRecords(seed uint64) script {
 			case action == 5:
 				s.ask(label, deleteRecordsOf(orders, p, l.bounds[r.IntN(len(l.bounds))]))
 			case action == 6:
-				s.ask(label, listOffsetsOf(orders, -1-r.Int64N(2), 0, 1))
+				s.ask(label, listOffsetsOf(orders, []int64{-1, -2, r.Int64N(1_000_000)}[r.IntN(3)], 0, 1))
 			default:
 				s.ask(label, fetchOf(orders, nearEnd(0), nearEnd(1)))
 			}

@@ -53,23 +53,19 @@ var intended = []intention{
 	},
 	{
 		field: "Fetch.*.Records[*].ProducerID", we: "-1",
-		reason: "An event doesn't name its producer. Consumers need that only for transactions.",
+		reason: "A fetch that begins within a batch gets the rest of it as events, which don't name their producer. Consumers need that only for transactions.",
 	},
 	{
-		field: "Fetch.*.Records[*].Codec", we: "0",
-		reason: "The log stores events rather than the producer's batches, and consumers get them without compression.",
+		step: "codecs: a large record that compresses well", kafka: "0", we: "MESSAGE_TOO_LARGE",
+		reason: "An event is limited by its size without compression.",
 	},
 	{
-		step: "codecs: a large batch that compresses well", kafka: "0", we: "MESSAGE_TOO_LARGE",
-		reason: "An append is limited by its size without compression.",
+		step: "large-batches: an idempotent producer", kafka: "0", we: "MESSAGE_TOO_LARGE",
+		reason: "The batch would become several appends, and a log remembers too few of a writer's appends to recognize each repeat.",
 	},
 	{
 		step: "fetch: room for less than a batch", field: "*.Records[1]|*.Records[2]", we: "absent",
 		reason: "A fetch that has no room for a batch gets at least one record, where Kafka sends the whole batch.",
-	},
-	{
-		step: "list-offsets: between two records", field: "*[0].Offset|*[0].Timestamp",
-		reason: "The log's index has the leaders' times, and not the producers'.",
 	},
 	{
 		step: "produce: no timestamp", field: "*.Timestamp|*.TimestampType", we: "now|1",

@@ -271,5 +271,5 @@ func codecsScript(s *side) {
 	s.ask("all records", fetchOf(orders, 0))
 	large := strings.Repeat("x", 2<<20)
 	s.produce("a large batch", orders, 0, kafka.Batch(nil, large))
-	s.produce("a large batch that compresses well", orders, 0, kafka.Batch(compressedWith(kgo.Lz4Compression()), large))
+	s.produce("a large record that compresses well", orders, 0, kafka.Batch(compressedWith(kgo.Lz4Compression()), large))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -46,15 +47,21 @@ type appending struct {
 	cancel    context.CancelFunc
 
 	// Until isSent is set, later batches may add to these. appends.mu guards them. cost is taken from the pool of batches.
-	records    []topiclog.Record
-	buffers    [][]byte // into which the records point
-	size, cost int      // size is the most that the records take as events
-	isSent     bool
+	// An append has either records, or batches that are kept as they came, or the parts of one large batch.
+	records     []topiclog.Record
+	kept        []kafkabatch.Checked
+	parts       []part
+	recordCount int
+	buffers     [][]byte // into which the records point
+	size, cost  int      // size is the most that the records take as events
+	isSent      bool
 
 	// offset and err are final when done is closed.
 	offset uint64
 	err    error
 	done   chan struct{}
+	// isScattered means that other records have landed between the parts.
+	isScattered bool
 }
 
 func writerOf(producer int64) uint64 { return mix(uint64(producer), 0) }
@@ -112,7 +119,9 @@ func (as *appends) start(ctx context.Context, s *server, a *appending) (_ *appen
 		a.err = errAfterFailure
 	}
 	if a.err == nil && previous != nil && previous.canTake(a) {
-		skip = len(previous.records)
+		skip = previous.recordCount
+		previous.recordCount += a.recordCount
+		previous.kept = append(previous.kept, a.kept...)
 		previous.records = append(previous.records, a.records...)
 		previous.buffers = append(previous.buffers, a.buffers...)
 		previous.size += a.size
@@ -136,7 +145,8 @@ func (as *appends) start(ctx context.Context, s *server, a *appending) (_ *appen
 }
 
 func (a *appending) canTake(next *appending) bool {
-	return !a.isIdempotent && !next.isIdempotent && !a.isSent && a.size+next.size <= maxPlainBytes && len(a.records)+len(next.records) <= storage.MaxEvents
+	haveOneForm := a.records != nil && next.records != nil || a.kept != nil && next.kept != nil
+	return haveOneForm && !a.isIdempotent && !next.isIdempotent && !a.isSent && a.size+next.size <= maxPlainBytes && a.recordCount+next.recordCount <= storage.MaxEvents
 }
 
 // run goes on if the client leaves, because one that wants no answers may do so at once.
@@ -155,7 +165,7 @@ func (as *appends) run(ctx context.Context, s *server, a, previous *appending) {
 	if a.isIdempotent {
 		at, reached, err = a.appendOnce(ctx, s.logs, reached)
 	} else {
-		at, err = s.logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, nil, a.records...)
+		at, err = a.store(ctx, s.logs, nil)
 	}
 
 	as.mu.Lock()
@@ -165,7 +175,7 @@ func (as *appends) run(ctx context.Context, s *server, a, previous *appending) {
 		a.err = as.stranded.note(s, a, found)
 	}
 	if err == nil {
-		s.meters.producedRecords.Add(uint64(len(a.records)))
+		s.meters.producedRecords.Add(uint64(a.recordCount))
 		if reached.Sequence&countMask >= lap/2 {
 			as.reached[a.key] = reached
 		}
@@ -177,11 +187,23 @@ func (as *appends) finish(s *server, a *appending) {
 	s.batches.adjust(-a.cost)
 	recycle(a.buffers...)
 	a.records, a.buffers = nil, nil
+	a.kept, a.parts = nil, nil
 	isWorthKeeping := a.err != nil && a.isIdempotent && len(as.latest) <= maxFailed
 	if as.latest[a.key] == a && !isWorthKeeping {
 		delete(as.latest, a.key)
 	}
 	close(a.done)
+}
+
+// store makes one attempt. stamp is nil unless the producer is idempotent.
+func (a *appending) store(ctx context.Context, logs *topiclog.Client, stamp *topiclog.Stamp) (topiclog.Cursor, error) {
+	switch {
+	case a.kept != nil:
+		return batchesOf(logs).Append(ctx, a.key.Topic, a.key.Partition, stamp, a.kept)
+	case a.parts != nil:
+		return a.appendParts(ctx, logs)
+	}
+	return logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, stamp, a.records...)
 }
 
 // appendOnce stores the batch of an idempotent producer. recent is any earlier stamp in the partition, or zero.
@@ -192,14 +214,14 @@ func (a *appending) appendOnce(ctx context.Context, logs *topiclog.Client, recen
 		recent.Sequence = 0
 	}
 	stamp := a.stampNear(recent.Sequence)
-	at, err := logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, &stamp, a.records...)
+	at, err := a.store(ctx, logs, &stamp)
 	switch refused, ok := errors.AsType[*topiclog.StampError](err); {
 	case !ok, ctx.Err() != nil:
 	case refused.Last>>epochShift > a.epoch && errors.Is(err, partition.ErrInvalid):
 		err = errOldEpoch
 	case refused.Last>>epochShift == a.epoch && a.stampNear(refused.Last).Sequence != stamp.Sequence:
 		stamp = a.stampNear(refused.Last)
-		at, err = logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, &stamp, a.records...)
+		at, err = a.store(ctx, logs, &stamp)
 	}
 	return at, stamp, err
 }

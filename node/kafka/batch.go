@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -24,10 +25,8 @@ const (
 )
 
 const (
-	// maxPlainBytes limits the records of a batch without compression.
+	// maxPlainBytes limits the records of an append without compression.
 	maxPlainBytes = storage.MaxBytes
-	// maxGrowth is how many bytes more a record can take as an event, which contains its whole time and not just a difference.
-	maxGrowth = 6
 	// maxBatchBytes leaves room for the header, and for records that compression makes larger.
 	maxBatchBytes = maxPlainBytes + 32<<10
 	// recordCost and headerCost are the sizes of a topiclog.Record and a topiclog.Header.
@@ -37,7 +36,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
-	errBatchTooLarge = refuse(kerr.MessageTooLarge, "a batch may have at most %d records with %d bytes, counted without compression", storage.MaxEvents, maxPlainBytes)
+	errBatchTooLarge = refuse(kerr.MessageTooLarge, "a batch or a record may have 1 MiB; before compression a batch may have %d MiB, or 1 MiB and %d records if its producer is idempotent", maxLargeBytes>>20, storage.MaxEvents)
 	errBadRecords    = refuse(kerr.InvalidRecord, "the records of the batch are malformed")
 	errPlainTopic    = refuse(kerr.InvalidRecord, "the topic stores no keys, headers or null values, because it was created without %s=true", recordsSetting)
 	errTransactions  = refuse(kerr.TransactionalIDAuthorizationFailed, "this server has no transactions")
@@ -56,7 +55,7 @@ func parseBatch(raw []byte) (b kmsg.RecordBatch, _ error) {
 		return b, refuse(kerr.InvalidRecord, "a client can't write control records")
 	case b.Attributes&transactionalFlag != 0:
 		return b, errTransactions
-	case b.NumRecords > storage.MaxEvents:
+	case b.NumRecords > maxLargeBytes:
 		return b, errBatchTooLarge
 	case b.NumRecords < 1, b.ProducerID >= 0 && (b.FirstSequence < 0 || b.ProducerEpoch < 0):
 		return b, errBadRecords
@@ -64,66 +63,68 @@ func parseBatch(raw []byte) (b kmsg.RecordBatch, _ error) {
 	return b, nil
 }
 
-// A wireRecord is one record of a batch. Its headers are still encoded.
-type wireRecord struct {
-	timeDelta   int64
-	key, value  []byte
-	headerCount int
-	headers     kbin.Reader
+// A summary describes checked records.
+type summary struct {
+	count, headers int
+	// eventBytes is the most that they take as events.
+	eventBytes int
+	// The records count their times from firstTime, and latest is the highest. With dropsTimes they get the leader's time instead.
+	firstTime, latest int64
+	dropsTimes        bool
+	// isRegular means that a consumer would find the same offsets and times in the batch as in its events.
+	isRegular bool
 }
 
-// nextRecord reads a record up to its headers.
-func nextRecord(all *kbin.Reader) (w wireRecord, ok bool) {
-	r := kbin.Reader{Src: all.VarintBytes()}
-	r.Int8() // attributes, of which there are none
-	w.timeDelta = r.Varlong()
-	r.Varint() // the offset, which the log assigns
-	w.key = r.VarintBytes()
-	w.value = r.VarintBytes()
-	w.headerCount = int(r.Varint())
-	w.headers = r
-	return w, r.Ok() && w.headerCount >= 0
+// with adds a reader's present record.
+func (s summary) with(r *kafkabatch.Reader) summary {
+	millis := s.firstTime + r.TimeDelta
+	s.isRegular = s.isRegular && int(r.OffsetDelta) == s.count && millis >= 0
+	s.latest = max(s.latest, millis)
+	s.count++
+	s.headers += r.Headers
+	s.eventBytes += kbin.VarlongLen(millis) + r.ContentBytes // an event has a byte of flags, but no length for its value
+	return s
 }
 
-// checkRecords returns the number of headers in the uncompressed records of a batch. It allocates nothing.
-func checkRecords(plain []byte, count int, topicHasRecords bool) (headers int, _ error) {
-	all := kbin.Reader{Src: plain}
-	for range count {
-		w, ok := nextRecord(&all)
-		for i := 0; ok && i < w.headerCount; i++ {
-			key := w.headers.VarintBytes()
-			w.headers.VarintBytes()
-			ok = key != nil && w.headers.Ok()
+// decodingCost is the memory for the result of decodeRecords, and for the copy that the log's client makes.
+func (s summary) decodingCost() int { return s.eventBytes + s.count*recordCost + s.headers*headerCost }
+
+// checkRecords reads the uncompressed records of a batch. It allocates nothing.
+func checkRecords(b *kmsg.RecordBatch, plain []byte, t *topicInfo) (summary, error) {
+	s := summary{firstTime: b.FirstTimestamp, dropsTimes: t.times.usesAppendTime}
+	s.isRegular = !s.dropsTimes && b.Attributes&^codecMask == 0 && b.LastOffsetDelta == b.NumRecords-1
+	r, now := kafkabatch.NewReader(plain), time.Now().UnixMilli()
+	for r.Next() {
+		if !t.hasRecords && (r.Key != nil || r.Value == nil || r.Headers > 0) {
+			return s, errPlainTopic
 		}
-		switch {
-		case !ok || len(w.headers.Src) > 0:
-			return 0, errBadRecords
-		case !topicHasRecords && (w.key != nil || w.value == nil || w.headerCount > 0):
-			return 0, errPlainTopic
+		if err := t.times.check(s.firstTime+r.TimeDelta, now); err != nil {
+			return s, err
 		}
-		headers += w.headerCount
+		s = s.with(&r)
 	}
-	if len(all.Src) > 0 {
-		return 0, errBadRecords
+	if r.Err() != nil || s.count != int(b.NumRecords) {
+		return s, errBadRecords
 	}
-	return headers, nil
+	s.isRegular = s.isRegular && !r.IsUnusual
+	return s, nil
 }
 
 // decodeRecords takes what checkRecords has accepted. Keys and values share the memory of plain.
-func decodeRecords(b *kmsg.RecordBatch, plain []byte, headerCount int) []topiclog.Record {
-	records := make([]topiclog.Record, b.NumRecords)
-	headers := make([]topiclog.Header, headerCount)
-	all := kbin.Reader{Src: plain}
-	for i := range records {
-		w, _ := nextRecord(&all)
+func decodeRecords(plain []byte, s summary) []topiclog.Record {
+	records := make([]topiclog.Record, s.count)
+	headers := make([]topiclog.Header, s.headers)
+	in := kafkabatch.NewReader(plain)
+	for i := 0; in.Next(); i++ {
 		r := &records[i]
-		r.Key, r.Data = w.key, w.value
-		if millis := b.FirstTimestamp + w.timeDelta; millis != noTimestamp {
+		r.Key, r.Data = in.Key, in.Value
+		if millis := s.firstTime + in.TimeDelta; millis != noTimestamp && !s.dropsTimes {
 			r.ProducedAt = time.UnixMilli(millis)
 		}
-		r.Headers, headers = headers[:w.headerCount], headers[w.headerCount:]
+		r.Headers, headers = headers[:in.Headers], headers[in.Headers:]
 		for j := range r.Headers {
-			r.Headers[j] = topiclog.Header{Key: w.headers.VarintString(), Value: w.headers.VarintBytes()}
+			key, value := in.NextHeader()
+			r.Headers[j] = topiclog.Header{Key: string(key), Value: value}
 		}
 	}
 	return records

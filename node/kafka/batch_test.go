@@ -14,13 +14,15 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 type packing struct {
-	codec  int16
+	codec  kafkabatch.Codec
 	packed []byte
 }
 
@@ -36,9 +38,9 @@ func packings(plain []byte) []packing {
 		w.Close()
 	}
 	return []packing{
-		{codecGzip, zipped.Bytes()}, {codecLZ4, framed.Bytes()},
-		{codecSnappy, snappy.Encode(nil, plain)}, {codecSnappy, xerial.Encode(nil, plain)},
-		{codecZstd, streamed.Bytes()}, {codecZstd, stream.EncodeAll(plain, nil)},
+		{kafkabatch.Gzip, zipped.Bytes()}, {kafkabatch.LZ4, framed.Bytes()},
+		{kafkabatch.Snappy, snappy.Encode(nil, plain)}, {kafkabatch.Snappy, xerial.Encode(nil, plain)},
+		{kafkabatch.Zstd, streamed.Bytes()}, {kafkabatch.Zstd, stream.EncodeAll(plain, nil)},
 	}
 }
 
@@ -49,7 +51,7 @@ func TestUnpackIsBounded(t *testing.T) {
 		for i, p := range packings(plain) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			got, err := u.unpack(p.codec, p.packed)
+			got, err := u.unpack(p.codec, p.packed, nil)
 			runtime.ReadMemStats(&after)
 			if size <= maxPlainBytes && !bytes.Equal(got, plain) || size > maxPlainBytes && !errors.Is(err, kerr.MessageTooLarge) {
 				t.Errorf("packing %d of %d bytes: got %d bytes and %v", i, size, len(got), err)
@@ -79,7 +81,7 @@ func TestBadBatches(t *testing.T) {
 	} {
 		b, err := parseBatch(test.raw)
 		if err == nil {
-			_, err = checkRecords(b.Records, int(b.NumRecords), true)
+			_, err = checkRecords(&b, b.Records, &topicInfo{hasRecords: true})
 		}
 		if !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", name, err, test.want)
@@ -111,16 +113,22 @@ func TestEventsWithoutTimesGetTheLeaders(t *testing.T) {
 
 func FuzzUnpack(f *testing.F) {
 	for _, p := range packings(bytes.Repeat([]byte("tea "), 100)) {
-		f.Add(p.codec, p.packed)
+		f.Add(int16(p.codec), p.packed)
 	}
 	var u unpacker
 	good := packings([]byte("good"))
 	f.Fuzz(func(t *testing.T, codec int16, packed []byte) {
-		if plain, _ := u.unpack(codec&codecMask, packed); len(plain) > maxPlainBytes {
+		plain, err := u.unpack(kafkabatch.Codec(codec&codecMask), packed, nil)
+		if len(plain) > maxPlainBytes {
 			t.Fatalf("got %d bytes", len(plain))
 		}
+		if err == nil && len(plain) > 0 && u.IsPortable(kafkabatch.Codec(codec&codecMask), packed, len(plain)) {
+			if theirs, err := kgo.DefaultDecompressor().Decompress(packed, kgo.CompressionCodecType(codec&codecMask)); !bytes.Equal(theirs, plain) {
+				t.Fatalf("a consumer gets %d of %d bytes: %v", len(theirs), len(plain), err)
+			}
+		}
 		for _, p := range good {
-			if plain, err := u.unpack(p.codec, p.packed); string(plain) != "good" {
+			if plain, err := u.unpack(p.codec, p.packed, nil); string(plain) != "good" {
 				t.Fatalf("the next client's batch gets %q and %v", plain, err)
 			}
 		}
@@ -133,11 +141,11 @@ func FuzzRecords(f *testing.F) {
 	f.Add(appendBatch(nil, []topiclog.Event{{Key: []byte("k"), Headers: []topiclog.Header{{Key: "h"}, {Value: []byte{}}}}})[batchHeaderBytes:], uint8(1))
 	f.Fuzz(func(t *testing.T, plain []byte, count uint8) {
 		_, _ = parseBatch(plain)
-		headers, err := checkRecords(plain, int(count), true)
+		s, err := checkRecords(&kmsg.RecordBatch{NumRecords: int32(count)}, plain, &topicInfo{hasRecords: true})
 		if err != nil || count == 0 {
 			return
 		}
-		records := decodeRecords(&kmsg.RecordBatch{NumRecords: int32(count)}, plain, headers)
+		records := decodeRecords(plain, s)
 		var events []topiclog.Event
 		for _, r := range records {
 			if r.ProducedAt.IsZero() {
@@ -147,10 +155,11 @@ func FuzzRecords(f *testing.F) {
 		}
 		raw, _ := encodeEvents(events, 1<<30)
 		b, err := parseBatch(raw)
-		if err != nil || len(raw) != cap(raw) {
+		if err != nil || cap(raw) > bufferCost(len(raw)) {
 			t.Fatalf("the batch has %d bytes in place of %d: %v", len(raw), cap(raw), err)
 		}
-		if again := decodeRecords(&b, b.Records, headers); !reflect.DeepEqual(again, records) {
+		s.firstTime = b.FirstTimestamp
+		if again := decodeRecords(b.Records, s); !reflect.DeepEqual(again, records) {
 			t.Fatalf("got %+v, want %+v", again, records)
 		}
 	})

@@ -2,137 +2,85 @@ package kafka
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"io"
 
 	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/snappy/xerial"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kerr"
-)
 
-const (
-	codecNone = iota
-	codecGzip
-	codecSnappy
-	codecLZ4
-	codecZstd
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 )
 
 // unpackers is the number of batches that a node decompresses at once. That bounds the memory of the codecs themselves,
 // which is outside the budget, and leaves processors for other clients.
 const unpackers = 4
 
-// Java's client wraps Snappy in a header, and then gives each block a length.
-const xerialMagic, xerialHeaderBytes = "\x82SNAPPY\x00", 16
+// codecsByName has the values of compression.type that name a codec.
+var codecsByName = map[string]kafkabatch.Codec{"gzip": kafkabatch.Gzip, "snappy": kafkabatch.Snappy, "lz4": kafkabatch.LZ4, "zstd": kafkabatch.Zstd}
 
-// An unpacker decompresses one batch at a time. It makes what it needs on first use.
+// An unpacker decompresses one batch at a time, and compresses it again if its topic wants another codec. It makes what it needs on first use.
 type unpacker struct {
-	// scratch is a byte larger than a batch may be, so filling it shows that the batch is too large.
+	kafkabatch.Unpacker
+	// scratch is a byte larger than an append may be, so filling it shows that the batch is too large.
 	scratch []byte
-	gzip    gzip.Reader
-	lz4     *lz4.Reader
-	zstd    *zstd.Decoder
+
+	gzip *gzip.Writer
+	lz4  *lz4.Writer
+	zstd *zstd.Encoder
 }
 
-// unpack never decompresses more than a batch may contain. The result is valid until the next call.
-func (u *unpacker) unpack(codec int16, packed []byte) (plain []byte, err error) {
+// unpack decompresses into a buffer. Without one, the result is valid until the next call.
+func (u *unpacker) unpack(codec kafkabatch.Codec, packed, buffer []byte) ([]byte, error) {
 	if u.scratch == nil {
 		u.scratch = make([]byte, maxPlainBytes+1)
 	}
-	switch codec {
-	case codecGzip:
-		plain, err = u.unpackGzip(packed)
-	case codecSnappy:
-		plain, err = u.unpackSnappy(packed)
-	case codecLZ4:
-		plain, err = u.unpackLZ4(packed)
-	case codecZstd:
-		plain, err = u.unpackZstd(packed)
-	default:
-		return nil, refuse(kerr.UnsupportedCompressionType, "the compression %d is unknown", codec)
+	if buffer == nil {
+		buffer = u.scratch
 	}
-	switch {
-	case len(plain) > maxPlainBytes, errors.Is(err, errBatchTooLarge), errors.Is(err, zstd.ErrDecoderSizeExceeded):
+	switch plain, err := u.Unpack(codec, packed, buffer); {
+	case errors.Is(err, kafkabatch.ErrUnknownCodec):
+		return nil, refuse(kerr.UnsupportedCompressionType, "the compression %d is unknown", codec)
+	case errors.Is(err, kafkabatch.ErrTooLarge):
 		return nil, errBatchTooLarge
 	case err != nil:
 		return nil, refuse(kerr.InvalidRecord, "the batch can't be decompressed: %v", err)
+	default:
+		return plain, nil
 	}
-	return plain, nil
 }
 
-func (u *unpacker) fill(from io.Reader) ([]byte, error) {
-	size := 0
-	for size < len(u.scratch) {
-		n, err := from.Read(u.scratch[size:])
-		size += n
-		if errors.Is(err, io.EOF) {
-			break
+// pack compresses records in a form that every client reads.
+func (u *unpacker) pack(codec kafkabatch.Codec, plain []byte) (_ []byte, err error) {
+	var out bytes.Buffer
+	var stream io.WriteCloser
+	switch codec {
+	case kafkabatch.Snappy:
+		return xerial.Encode(nil, plain), nil
+	case kafkabatch.Zstd:
+		if u.zstd == nil {
+			if u.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(maxPlainBytes)); err != nil {
+				return nil, err
+			}
 		}
-		if err != nil {
-			return nil, err
+		return u.zstd.EncodeAll(plain, nil), nil
+	case kafkabatch.LZ4:
+		if u.lz4 == nil {
+			u.lz4 = lz4.NewWriter(nil)
+			err = u.lz4.Apply(lz4.BlockSizeOption(lz4.Block64Kb))
 		}
-	}
-	return u.scratch[:size], nil
-}
-
-func (u *unpacker) unpackGzip(packed []byte) ([]byte, error) {
-	if err := u.gzip.Reset(bytes.NewReader(packed)); err != nil {
-		return nil, err
-	}
-	return u.fill(&u.gzip)
-}
-
-func (u *unpacker) unpackLZ4(packed []byte) ([]byte, error) {
-	if u.lz4 == nil {
-		u.lz4 = lz4.NewReader(nil)
-	}
-	u.lz4.Reset(bytes.NewReader(packed))
-	return u.fill(u.lz4)
-}
-
-func (u *unpacker) unpackZstd(packed []byte) (_ []byte, err error) {
-	if u.zstd == nil {
-		// DecodeAll uses its output as the window, so a frame's own claim about that costs nothing.
-		u.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true))
-		if err != nil {
-			return nil, err
+		u.lz4.Reset(&out)
+		stream = u.lz4
+	default:
+		if u.gzip == nil {
+			u.gzip = gzip.NewWriter(nil)
 		}
+		u.gzip.Reset(&out)
+		stream = u.gzip
 	}
-	return u.zstd.DecodeAll(packed, u.scratch[:0])
-}
-
-func (u *unpacker) unpackSnappy(packed []byte) ([]byte, error) {
-	if len(packed) < xerialHeaderBytes || !bytes.HasPrefix(packed, []byte(xerialMagic)) {
-		return appendSnappyBlock(u.scratch[:0], packed)
-	}
-	plain := u.scratch[:0]
-	for rest := packed[xerialHeaderBytes:]; len(rest) > 0; {
-		if len(rest) < 4 || uint64(binary.BigEndian.Uint32(rest)) > uint64(len(rest)-4) {
-			return nil, io.ErrUnexpectedEOF
-		}
-		end := 4 + int(binary.BigEndian.Uint32(rest))
-		var err error
-		plain, err = appendSnappyBlock(plain, rest[4:end])
-		if err != nil {
-			return nil, err
-		}
-		rest = rest[end:]
-	}
-	return plain, nil
-}
-
-// appendSnappyBlock stays within the capacity of plain.
-func appendSnappyBlock(plain, block []byte) ([]byte, error) {
-	size, err := s2.DecodedLen(block)
-	if err != nil {
-		return nil, err
-	}
-	if size > cap(plain)-len(plain) {
-		return nil, errBatchTooLarge
-	}
-	_, err = s2.Decode(plain[len(plain):len(plain)+size], block)
-	return plain[:len(plain)+size], err
+	_, unwritten := stream.Write(plain)
+	err = errors.Join(err, unwritten, stream.Close())
+	return out.Bytes(), err
 }

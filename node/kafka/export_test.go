@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"io"
 	"time"
 
@@ -61,9 +60,7 @@ func BatchOf(edit func(*kmsg.RecordBatch), events ...topiclog.Event) []byte {
 	if edit != nil {
 		edit(&b)
 	}
-	b.Length = int32(batchHeaderBytes - lengthEnd + len(b.Records))
-	b.CRC = int32(crc32.Checksum(b.AppendTo(nil)[checksumEnd:], castagnoli))
-	return b.AppendTo(nil)
+	return sealBatch(&b)
 }
 
 // Produce returns a request with one batch.

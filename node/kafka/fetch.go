@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -31,11 +31,10 @@ const (
 
 // A slot is one partition of a Fetch request.
 type slot struct {
-	key topic.Key
-	// first is the offset that the client has asked for, and offset the next one to read.
-	first, offset uint64
-	maxBytes      int
-	answer        *kmsg.FetchResponseTopicPartition
+	pageQuery
+	// first is the offset that the client has asked for. The query has the next one to read.
+	first  uint64
+	answer *kmsg.FetchResponseTopicPartition
 	// isSettled means that nothing more can be done for the partition in this request.
 	isSettled bool
 	// tail is where the request waits for the partition's next event, or nil.
@@ -151,18 +150,31 @@ func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 			answers[i].Partition = p.Partition
 			answers[i].HighWatermark = -1
 			answers[i].RecordBatches = []byte{} // some clients can't read null here
-			s := slot{first: uint64(p.FetchOffset), maxBytes: min(max(int(p.PartitionMaxBytes), 0), storage.MaxBytes), answer: &answers[i]}
-			s.offset = s.first
+			s := slot{first: uint64(p.FetchOffset), answer: &answers[i]}
+			s.pageQuery = pageQuery{offset: s.first, maxBytes: min(max(int(p.PartitionMaxBytes), 0), storage.MaxBytes)}
 			if info, err := lookup.find(f.ctx, p.Partition); err != nil {
 				f.fail(&s, err)
 			} else if p.FetchOffset < 0 {
 				f.fail(&s, kerr.OffsetOutOfRange)
 			} else {
 				s.key = info.key(p.Partition)
+				s.newestCodec = f.newestCodec(info)
 				f.slots = append(f.slots, s)
 			}
 		}
 	}
+}
+
+// newestCodec follows the topic's present setting, so an operator who takes it back gets plain answers for old batches too.
+func (f *fetching) newestCodec(t *topicInfo) kafkabatch.Codec {
+	const firstWithZstd = 10
+	switch {
+	case !t.keepsBatches:
+		return kafkabatch.None
+	case f.version < firstWithZstd:
+		return kafkabatch.LZ4
+	}
+	return kafkabatch.Zstd
 }
 
 // fail leaves the error to the next request if the slot has events that still exist, because a client would drop them.
@@ -260,7 +272,7 @@ func (f *fetching) promise(unread *[]*slot) (_ *slot, room int) {
 	s := (*unread)[0]
 	wanted := max(withOverhead(s.maxBytes)-len(s.answer.RecordBatches), 1)
 	room = min(wanted, max(f.maxBytes-f.size-f.promised, 1))
-	if room < wanted && (f.promised > 0 || f.size > 0 && room < minPageBytes) {
+	if room < wanted && (f.promised > 0 || f.size > 0 && (room < minPageBytes || s.newestCodec != kafkabatch.None && room < s.maxBytes/2)) {
 		return nil, 0
 	}
 	*unread = (*unread)[1:]
@@ -273,7 +285,11 @@ func (f *fetching) read(ctx context.Context, s *slot, room int) bool {
 	var p *page
 	var err error = kerr.NotLeaderForPartition
 	if !f.topics.hasNoLeader(s.key) {
-		p, err = readPage(ctx, f.logs, s.key, s.offset, min(s.maxBytes, room), room, 0)
+		q := s.pageQuery
+		if q.newestCodec == kafkabatch.None { // otherwise the log would unpack a batch to cut it
+			q.maxBytes = min(q.maxBytes, room)
+		}
+		p, err = readPage(ctx, f.logs, q, room, 0)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

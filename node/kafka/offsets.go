@@ -2,25 +2,28 @@ package kafka
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 func init() {
-	on(1, 6, (*call).listOffsets)
+	on(1, 7, (*call).listOffsets)
 	on(0, 2, (*call).deleteRecords)
 }
 
 const (
 	// These stand for the bounds of a log, in place of a time or an offset.
 	latest, earliest = -1, -2
+	// highest asks for the record with the highest time.
+	highest = -3
+	// seekTimeout is long, because the first search in a log from an older release reads it. It is below the clients' 30 seconds.
+	seekTimeout = 25 * time.Second
 	// boundsAtOnce is the number of partitions that one request asks at once.
 	boundsAtOnce = 16
 )
@@ -37,6 +40,8 @@ func (c *call) runAll(jobs []func()) {
 func (c *call) listOffsets(r *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResponse) {
 	ctx, cancel := context.WithTimeout(c.ctx, readTimeout)
 	defer cancel()
+	seeking, stop := context.WithTimeout(c.ctx, seekTimeout)
+	defer stop()
 	var jobs []func()
 	for _, t := range r.Topics {
 		lookup := topicLookup{server: c.server, name: t.Topic}
@@ -54,7 +59,10 @@ func (c *call) listOffsets(r *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResp
 				Partition: p.Partition, ErrorCode: codeOf(err, kerr.NotLeaderForPartition), Timestamp: noTimestamp, Offset: -1, LeaderEpoch: noEpoch,
 			}
 			if err == nil {
-				millis := p.Timestamp
+				ctx, millis := ctx, p.Timestamp
+				if millis != latest && millis != earliest {
+					ctx = seeking
+				}
 				jobs = append(jobs, func() {
 					answer.ErrorCode = codeOf(c.findOffset(ctx, info.key(answer.Partition), millis, answer), kerr.NotLeaderForPartition)
 				})
@@ -64,7 +72,7 @@ func (c *call) listOffsets(r *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResp
 	c.runAll(jobs)
 }
 
-// findOffset goes by the leaders' times. It leaves the answer as it is if no event is that late.
+// findOffset goes by the times that consumers see. It leaves the answer as it is if no event is that late.
 func (c *call) findOffset(ctx context.Context, key topic.Key, millis int64, answer *kmsg.ListOffsetsResponseTopicPartition) error {
 	if c.topics.hasNoLeader(key) {
 		return kerr.NotLeaderForPartition
@@ -79,37 +87,16 @@ func (c *call) findOffset(ctx context.Context, key topic.Key, millis int64, answ
 		}
 		return err
 	}
-	if millis < 0 {
+	if millis == highest && c.version >= 7 {
+		millis = kafkabatch.HighestTime
+	} else if millis < 0 {
 		return kerr.UnsupportedVersion
 	}
-	at, err := c.logs.Seek(ctx, key.Topic, key.Partition, time.UnixMilli(millis))
-	if err != nil {
-		return err
-	}
-	first, err := firstReadable(at, func(from topiclog.Cursor) (topiclog.Page, error) {
-		return c.logs.Fetch(ctx, key.Topic, key.Partition, from, 1, 0)
-	})
-	if first != nil && first.Time.UnixMilli() >= millis { // it may have been appended after the search
-		answer.Offset, answer.Timestamp = int64(first.Offset), first.Time.UnixMilli()
+	found, err := batchesOf(c.logs).FindTime(ctx, key.Topic, key.Partition, millis)
+	if err == nil && found != nil {
+		answer.Offset, answer.Timestamp = int64(found.Offset), found.Millis
 	}
 	return err
-}
-
-// firstReadable goes past events that have just expired, or whose loss was accepted. It returns nil at the end of the log.
-func firstReadable(at topiclog.Cursor, fetch func(topiclog.Cursor) (topiclog.Page, error)) (*topiclog.Event, error) {
-	for {
-		found, err := fetch(at)
-		lost, isLost := errors.AsType[*topiclog.LostError](err)
-		switch {
-		case len(found.Events) > 0:
-			return &found.Events[0], nil
-		case !isLost:
-			return nil, err
-		case lost.Next.Offset <= at.Offset: // the log has been replaced since the search
-			return nil, kerr.NotLeaderForPartition
-		}
-		at = lost.Next
-	}
 }
 
 func (c *call) deleteRecords(r *kmsg.DeleteRecordsRequest, out *kmsg.DeleteRecordsResponse) {

@@ -177,9 +177,6 @@ func (p *production) readBatch(f *frame, t *topicInfo, partition int32, size int
 	} else if raw := f.batch(size); f.err == nil {
 		a.err = p.fill(a, t, raw)
 	}
-	if a.err == nil {
-		a.err = t.times.apply(a.records)
-	}
 	switch {
 	case errors.Is(a.err, kerr.MessageTooLarge):
 		p.meters.refused(tooLarge, zap.String("remote", p.conn.remote), zap.String("topic", t.name), zap.Error(a.err))
@@ -209,66 +206,7 @@ func (p *production) fill(a *appending, t *topicInfo, raw []byte) error {
 	if state := p.topics.trouble(a.key); state != "" && p.batches.isHalfFull() { // its batches may keep their memory for long
 		return refuse(kerr.NotEnoughReplicas, "the partition is %s", state)
 	}
-	var headers, cost int
-	err = p.withPlain(&b, func(plain []byte) (err error) {
-		headers, err = checkRecords(plain, int(b.NumRecords), t.hasRecords)
-		if err != nil {
-			return err
-		}
-		cost = callCost + bufferCost(len(plain)) + len(plain) + int(b.NumRecords)*recordCost + headers*headerCost // the log's client makes a copy
-		if p.batches.tryTake(cost) {
-			a.cost = cost
-			a.keep(&b, raw, plain, headers)
-		}
-		return nil
-	})
-	if err != nil || a.cost > 0 {
-		return err
-	}
-	// Waiting with an unpacker would hold up the small batches of other clients, so the batch is decompressed again afterwards.
-	if err := p.batches.take(p.ctx, cost); err != nil {
-		return err
-	}
-	a.cost = cost
-	return p.withPlain(&b, func(plain []byte) error {
-		a.keep(&b, raw, plain, headers)
-		return nil
-	})
-}
-
-// withPlain calls use with the records of a batch without compression. use must neither wait nor keep what was decompressed.
-func (p *production) withPlain(b *kmsg.RecordBatch, use func(plain []byte) error) (err error) {
-	plain := b.Records
-	if codec := b.Attributes & codecMask; codec != codecNone {
-		var u *unpacker
-		select {
-		case u = <-p.unpackers:
-		case <-p.ctx.Done():
-			return p.ctx.Err()
-		}
-		defer func() { p.unpackers <- u }()
-		plain, err = u.unpack(codec, plain)
-		if err != nil {
-			return err
-		}
-	}
-	if len(plain) > maxPlainBytes {
-		return errBatchTooLarge
-	}
-	return use(plain)
-}
-
-// keep decodes the checked records of a batch into memory that the append owns. It takes ownership of raw.
-func (a *appending) keep(b *kmsg.RecordBatch, raw, plain []byte, headers int) {
-	if b.Attributes&codecMask != codecNone {
-		recycle(raw)
-		plain = append(newBuffer(len(plain)), plain...)
-		a.buffers = [][]byte{plain}
-	} else {
-		a.buffers = [][]byte{raw}
-	}
-	a.records = decodeRecords(b, plain, headers)
-	a.size = len(plain) + maxGrowth*len(a.records)
+	return (&intake{production: p, append: a, topic: t, header: &b, raw: raw}).run()
 }
 
 // answer waits for all appends, even if the client wants no answer, so that it can't have more requests open than any other.
@@ -277,7 +215,7 @@ func (p *production) answer() kmsg.Response {
 		<-r.append.done
 		if r.append.err != nil {
 			setProduceError(r.answer, r.append.err)
-		} else {
+		} else if !r.append.isScattered { // otherwise the client would count wrong offsets from the first
 			r.answer.BaseOffset = int64(r.append.offset) + int64(r.skip)
 		}
 	}

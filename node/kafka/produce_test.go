@@ -6,12 +6,14 @@ import (
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 )
 
 func TestBatchesThatWaitForMemoryHoldNoUnpacker(t *testing.T) {
 	zipped := func(value string) []byte {
 		return Batch(func(b *kmsg.RecordBatch) {
-			b.Attributes = codecGzip
+			b.Attributes = int16(kafkabatch.Gzip)
 			b.Records = packings(b.Records)[0].packed
 		}, value)
 	}

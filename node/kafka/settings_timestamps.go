@@ -37,24 +37,14 @@ func timeRulesOf(settings map[string]string) timeRules {
 	}
 }
 
-// apply checks the producer's times, or removes them, so that consumers get the leader's. As in Kafka, a later change of
-// the settings leaves stored records alone.
-func (rules timeRules) apply(records []topiclog.Record) error {
-	if rules == (timeRules{}) {
-		return nil
-	}
-	now := time.Now().UnixMilli()
-	for i := range records {
-		r := &records[i]
-		switch millis := r.ProducedAt.UnixMilli(); {
-		case rules.usesAppendTime:
-			r.ProducedAt = time.Time{}
-		case r.ProducedAt.IsZero():
-		case rules.maxBefore != nil && millis < now-*rules.maxBefore:
-			return refuse(kerr.InvalidTimestamp, "the timestamp %d is earlier than %s allows", millis, kafkasettings.TimestampBefore)
-		case rules.maxAfter != nil && millis > now && millis-now > *rules.maxAfter:
-			return refuse(kerr.InvalidTimestamp, "the timestamp %d is later than %s allows", millis, kafkasettings.TimestampAfter)
-		}
+// check judges a producer's time. As in Kafka, a later change of the settings leaves stored records alone.
+func (rules timeRules) check(millis, now int64) error {
+	switch {
+	case rules.usesAppendTime, millis == noTimestamp:
+	case rules.maxBefore != nil && millis < now-*rules.maxBefore:
+		return refuse(kerr.InvalidTimestamp, "the timestamp %d is earlier than %s allows", millis, kafkasettings.TimestampBefore)
+	case rules.maxAfter != nil && millis > now && millis-now > *rules.maxAfter:
+		return refuse(kerr.InvalidTimestamp, "the timestamp %d is later than %s allows", millis, kafkasettings.TimestampAfter)
 	}
 	return nil
 }

@@ -2,12 +2,9 @@ package kafka
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -23,44 +20,6 @@ const (
 	// tailPause follows an error, so that a request can't go round in a tight loop of reading and waiting.
 	tailPause = 50 * time.Millisecond
 )
-
-// A page has consecutive events as Kafka's batches.
-type page struct {
-	batches []byte
-	count   int
-	// next is the offset after the events. start and end are the bounds of the log.
-	next, start, end uint64
-}
-
-// readPage asks the log for maxBytes, and returns at most limit, but always one event if there is any.
-func readPage(ctx context.Context, logs *topiclog.Client, key topic.Key, offset uint64, maxBytes, limit int, wait time.Duration) (*page, error) {
-	for {
-		events, err := logs.Fetch(ctx, key.Topic, key.Partition, topiclog.Cursor{TopicID: key.TopicID, Offset: offset}, maxBytes, wait)
-		if err == nil {
-			p := &page{start: events.Start.Offset, end: events.End.Offset}
-			p.batches, p.count = encodeEvents(events.Events, limit)
-			p.next = offset + uint64(p.count)
-			return p, nil
-		}
-		lost, isLost := errors.AsType[*topiclog.LostError](err)
-		if !isLost {
-			return nil, err
-		}
-		// A client that hears OFFSET_OUT_OF_RANGE jumps to the end, so it must hear that only if its offset is outside the log.
-		start, end, err := logs.Bounds(ctx, key.Topic, key.Partition)
-		switch {
-		case err != nil:
-			return nil, err
-		case start.TopicID != key.TopicID: // this node's copy of the topics lags
-			return nil, kerr.NotLeaderForPartition
-		case offset < start.Offset || offset > end.Offset:
-			return nil, kerr.OffsetOutOfRange
-		case lost.Next.Offset <= offset: // the log has just grown
-			return nil, kerr.NotLeaderForPartition
-		}
-		offset = lost.Next.Offset // the loss of these events was accepted, and clients take a hole for compaction
-	}
-}
 
 // A tail waits for the next event at the end of a partition, for all requests that ask for that offset. It outlives them,
 // so that an idle partition costs its leader nothing, however often its consumers ask.
@@ -119,7 +78,7 @@ func (ts *tails) begin(s *slot, start uint64, checkedAt time.Duration) bool {
 	t := &tail{key: s.key, offset: s.offset, start: start, checkedAt: checkedAt, cancel: cancel, waiters: map[*fetching]struct{}{}}
 	ts.byKey[s.key] = append(ts.byKey[s.key], t)
 	ts.count++
-	go ts.run(ctx, t, s.maxBytes)
+	go ts.run(ctx, t, s.pageQuery)
 	return true
 }
 
@@ -138,7 +97,7 @@ func (ts *tails) join(f *fetching, s *slot) (_ *page, wasAwaited bool) {
 		t.isWanted = true
 		s.tail = t
 		s.setBounds(t.start, t.offset)
-	case len(t.page.batches) <= min(withOverhead(s.maxBytes), f.maxBytes-f.size):
+	case t.page.codec <= s.newestCodec && len(t.page.batches) <= min(withOverhead(s.maxBytes), f.maxBytes-f.size):
 		p := t.page
 		ts.remove(t)
 		return p, t == awaited
@@ -165,9 +124,9 @@ func (ts *tails) endAll(key topic.Key) {
 	}
 }
 
-func (ts *tails) run(ctx context.Context, t *tail, maxBytes int) {
+func (ts *tails) run(ctx context.Context, t *tail, q pageQuery) {
 	for {
-		p, err := readPage(ctx, ts.logs, t.key, t.offset, maxBytes, withOverhead(maxBytes), tailWait)
+		p, err := readPage(ctx, ts.logs, q, withOverhead(q.maxBytes), tailWait)
 		if err != nil { // a request's own read will find the error too
 			sleep(ctx, tailPause)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -34,14 +35,19 @@ type topicInfo struct {
 	hasRecords bool
 	settings   map[string]string
 	times      timeRules
+	// keepsBatches means that consumers get the batches of producers. Unless codec is None, they all have that one.
+	keepsBatches bool
+	codec        kafkabatch.Codec
 	// epoch is the highest leader epoch of its partitions.
 	epoch, restoreEpoch uint64
 }
 
 func infoOf(d topic.Description, partitions int) *topicInfo {
+	keepsBatches, codec := settingsOf(d).Batches()
 	return &topicInfo{
 		name: d.Name, id: d.ID, partitions: partitions, hasRecords: d.Settings[recordsSetting] == "true", settings: d.Settings,
 		epoch: kafkagroups.HighestEpoch(d.Partitions), restoreEpoch: d.RestoreEpoch, times: timeRulesOf(d.Settings),
+		keepsBatches: keepsBatches, codec: codecsByName[codec],
 	}
 }
 
