@@ -282,7 +282,7 @@ func (c *call) checkRestored(ctx context.Context, wanted []kmsg.OffsetFetchReque
 }
 
 // offsetCost is the memory that an offset takes on its way into an answer.
-const offsetCost = 96
+const offsetCost = 128
 
 // hasID reports whether a topic exists with an id. Only the metadata's majority can deny that, because this node's copy
 // may not yet have the topic for which another node has taken a commit.

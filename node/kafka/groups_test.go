@@ -269,6 +269,29 @@ func TestRequestsOfGroups(t *testing.T) {
 	drain.Wait()
 }
 
+func TestGroupsOfOneOffsetFetchShareTheMemoryBudget(t *testing.T) {
+	const partitions, noteBytes = 16, 4096
+	c := startCluster(t, nil)
+	c.create("orders", partitions)
+	w := c.dial(0)
+	commit := commitRequest("audit", "orders", 7, strings.Repeat("x", noteBytes))
+	for p := range int32(partitions) {
+		commit.Topics[0].Partitions[0].Partition = p
+		c.until("the offset is committed", func() bool { return w.ask(commit).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 })
+	}
+	askFor := func(bytes int) error {
+		r := &kmsg.OffsetFetchRequest{Version: 8, Groups: slices.Repeat([]kmsg.OffsetFetchRequestGroup{{Group: "audit"}}, bytes/(partitions*noteBytes))}
+		w := c.dial(0)
+		w.send(r)
+		_, err := kafka.ReadAnswer(w, r)
+		return err
+	}
+	if askFor(kafka.MemoryBudget/2) == nil {
+		t.Error("a small request has got an answer beyond the budget")
+	}
+	must(t, askFor(4<<20))
+}
+
 func TestNodeWithoutAMajorityDoesNotSayThatThereIsNoOffset(t *testing.T) {
 	c := startCluster(t, nil)
 	c.create("orders", 1)
