@@ -164,8 +164,11 @@ func (s *side) textOf(name string, value any) string {
 			return kerr.TypedErrorForCode(v).Message
 		}
 	case int32:
-		if name == "Port" && strings.HasSuffix(s.address, fmt.Sprint(":", v)) {
+		switch {
+		case name == "Port" && strings.HasSuffix(s.address, fmt.Sprint(":", v)):
 			return "own"
+		case name == "SessionID" && v != 0:
+			return s.number("session", fmt.Sprint(v))
 		}
 	case int64:
 		switch {

@@ -40,6 +40,8 @@ type side struct {
 	ids     map[string][]string
 	steps   []step
 	failure any
+	// hasRepeated means that a request may have taken effect twice.
+	hasRepeated bool
 }
 
 // A step is one answer that is compared.
@@ -62,6 +64,7 @@ func (s *side) run(script script) {
 			socket.Close()
 		}
 	}()
+	s.try(&kmsg.DeleteGroupsRequest{}) // a node that has just stood still refuses all changes for a moment
 	script(s)
 }
 
@@ -97,6 +100,7 @@ func (s *side) try(request kmsg.Request) (answer kmsg.Response) {
 	s.until(kmsg.NameForKey(request.Key())+" is answered", func() bool {
 		var err error
 		answer, err = s.send(request)
+		s.hasRepeated = s.hasRepeated || err != nil
 		return err == nil
 	})
 	return answer

@@ -130,7 +130,7 @@ type verdict struct {
 	hasOlder    bool
 }
 
-// compare begins again if a server has said that it couldn't answer just then, as happens on a busy machine.
+// compare begins again if a server couldn't answer just then, as happens on a busy machine. Other differences count at once.
 // plant may change our answers, or be nil.
 func (c *comparison) compare(name string, run script, age int16, plant func(kmsg.Response)) (v verdict, err error) {
 	const attempts = 3
@@ -146,7 +146,8 @@ func (c *comparison) compare(name string, run script, age int16, plant func(kmsg
 		if theirs.failure != nil || ours.failure != nil || len(theirs.steps) != len(ours.steps) {
 			err = fmt.Errorf("the script has ended after %d steps on Kafka (%v), and after %d here (%v)", len(theirs.steps), theirs.failure, len(ours.steps), ours.failure)
 		}
-		if !slices.ContainsFunc(v.differences, difference.isPassing) {
+		isInDoubt := len(v.differences) > 0 && ours.hasRepeated || slices.ContainsFunc(v.differences, difference.isPassing)
+		if err == nil && !isInDoubt {
 			break
 		}
 	}
