@@ -61,7 +61,7 @@ func TestPartitionWhoseOnlyReplicaIsDeadHasNoLeader(t *testing.T) {
 		return isOver
 	})
 	for i, p := range w.metadata("single", false).Partitions {
-		isOffline := p.Leader == -1 && p.ErrorCode == kerr.LeaderNotAvailable.Code && slices.Equal(p.OfflineReplicas, []int32{3})
+		isOffline := p.Leader == -1 && p.ErrorCode == kerr.LeaderNotAvailable.Code && slices.Equal(p.OfflineReplicas, []int32{3}) && len(p.ISR) == 0
 		if isOffline != (i == lost) {
 			t.Fatalf("partition %d has lost its replica, and the answer has %+v", lost, p)
 		}
