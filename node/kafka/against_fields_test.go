@@ -174,6 +174,8 @@ func (s *side) textOf(name string, value any) string {
 		switch {
 		case name == "ProducerID" && v >= 0:
 			return s.number("producer", fmt.Sprint(v))
+		case name == "UsableBytes" && v > 0: // others write to the same disk
+			return "some"
 		case strings.Contains(name, "Time") && time.Since(time.UnixMilli(v)).Abs() < 30*time.Minute:
 			return "now"
 		}

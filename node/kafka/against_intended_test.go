@@ -172,7 +172,7 @@ var intended = []intention{
 		reason: "The whole batch fails either way, and our message names the timestamp.",
 	},
 	{
-		step: "cluster: *", field: "DescribeLogDirs.Dirs[0].Dir|*.UsableBytes|*.Size|*.Topics[__consumer_offsets]",
+		step: "cluster: *", field: "DescribeLogDirs.Dirs[0].Dir|*.Size|*.Topics[__consumer_offsets]",
 		reason: "Each server has its own folder, with its own sorts of files.",
 	},
 }
