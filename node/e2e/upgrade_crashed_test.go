@@ -44,6 +44,13 @@ func TestUpgradeKeepsCrashedLogsWholeOrRefusesThem(t *testing.T) {
 					t.Errorf("%s: afterwards this version says %q, want %q", format, got, whole)
 				}
 			}
+			dataDir := t.TempDir()
+			if err := os.CopyFS(filepath.Join(dataDir, "events"), os.DirFS(filepath.Join(root, crashedLogs, "RVTLOG22"))); err != nil {
+				t.Fatal(err)
+			}
+			if got := openWith(t, tree, "./openlogs", dataDir); r.level <= 10 && !strings.Contains(got[0], "run the newer version") {
+				t.Errorf("the release says %q about a log with Kafka's batches, want a refusal", got)
+			}
 		})
 	}
 }

@@ -3,8 +3,12 @@ package logpb_test
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -31,6 +35,11 @@ func FuzzCompressed(f *testing.F) {
 	f.Add(uint32(2), logpb.Encode([][]byte{make([]byte, 1000), []byte("tea")}, true).Events)
 	f.Add(uint32(1), logpb.Encode([][]byte{make([]byte, storage.MaxBytes+1)}, true).Events)
 	f.Add(uint32(1), []byte("\xff\xff\xff\xff\x0f"))
+	records := (&kmsg.Record{Length: 12, Value: []byte("tea"), Headers: []kmsg.Header{{Key: "h"}}}).AppendTo(nil)
+	raw := (&kmsg.RecordBatch{Length: int32(49 + len(records)), Magic: 2, NumRecords: 1, Records: records}).AppendTo(nil)
+	for _, count := range []int{1, 10} { // ten are compressed
+		f.Add(uint32(count), logpb.WrapKafka(slices.Repeat([]kafkabatch.Checked{{Batch: raw, EventBytes: len(raw)}}, count)).Events)
+	}
 	f.Fuzz(func(t *testing.T, count uint32, body []byte) {
 		packed := &logpb.Batch{Count: count, Events: body, Compressed: true}
 		batch, err := packed.Unpack()

@@ -126,7 +126,7 @@ func (x *Batch) translateKafka(buffer []byte) ([]byte, error) {
 	defer translators.Put(t)
 	body := slices.Grow(buffer[:0], x.Weight())
 	for _, b := range batches {
-		if body, err = t.appendEvents(body, b.Batch); err != nil || len(body) > MaxBody {
+		if body, err = t.appendEvents(body, b.Batch); err != nil || len(body) > x.Weight() {
 			return nil, errMalformed
 		}
 	}
