@@ -22,6 +22,7 @@ require (
 	github.com/restatedev/sdk-go v1.2.0
 	github.com/serialx/hashring v0.0.0-20200727003509-22c0c7ab6b1b
 	github.com/twmb/franz-go v1.22.5
+	github.com/twmb/franz-go/pkg/kmsg v1.15.3
 	go.etcd.io/bbolt v1.5.1
 	go.etcd.io/etcd/api/v3 v3.7.3
 	go.etcd.io/etcd/client/v3 v3.7.3
@@ -33,10 +34,7 @@ require (
 	stathat.com/c/consistent v1.0.0
 )
 
-require (
-	github.com/pierrec/lz4/v4 v4.1.34 // indirect
-	github.com/twmb/franz-go/pkg/kmsg v1.15.3 // indirect
-)
+require github.com/pierrec/lz4/v4 v4.1.34 // indirect
 
 require (
 	filippo.io/age v1.3.2 // indirect

@@ -23,11 +23,16 @@ func Main(ctx context.Context, args []string, progress io.Writer) error {
 	path := flags.String("page", "../../docs/performance.md", "the page to write")
 	keep := flags.String("keep", "", "a folder that keeps each finished table, so that an interrupted run can go on")
 	only := flags.String("only", "", "measure and write only the tables with these names or of these suites, separated by commas")
+	further := flags.String("flags", "", "further flags for the suites, which the page then shows in each table's command")
 	_ = flags.Parse(args) // it exits
 	if flags.NArg() > 0 {
 		return fmt.Errorf("manual takes no argument such as %q", flags.Arg(0))
 	}
-	chosen, err := choose(*only)
+	all := slices.Clone(tables)
+	for i := range all {
+		all[i].command = strings.TrimSpace(all[i].command + " " + *further)
+	}
+	chosen, err := choose(all, *only)
 	if err != nil {
 		return err
 	}
@@ -48,7 +53,7 @@ func Main(ctx context.Context, args []string, progress io.Writer) error {
 	if err != nil {
 		return err
 	}
-	page, err := rewrite(string(old), tables, measured, runner.Machine())
+	page, err := rewrite(string(old), all, measured, runner.Machine())
 	if err != nil {
 		return fmt.Errorf("%s: %w", *path, err)
 	}
@@ -59,7 +64,7 @@ func Main(ctx context.Context, args []string, progress io.Writer) error {
 }
 
 // choose returns the tables for a list of names and suites, or all for an empty list.
-func choose(list string) (chosen []table, _ error) {
+func choose(tables []table, list string) (chosen []table, _ error) {
 	if list == "" {
 		return tables, nil
 	}

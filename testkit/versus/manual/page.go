@@ -25,7 +25,7 @@ func rewrite(page string, tables []table, measured map[string][]runner.Row, mach
 				return "", fmt.Errorf("the table %s has no figure for %s; is it installed?", t.name, c.system)
 			}
 		}
-		blocks[t.name] = t.markdown(measured[t.name])
+		blocks[t.name] = t.markdown(measured[t.name]) + t.costs(measured[t.name])
 	}
 	for name, block := range blocks {
 		begin, end := "<!-- measured: "+name+" -->\n", "<!-- end -->"
@@ -73,6 +73,33 @@ func (t table) markdown(rows []runner.Row) string {
 		}
 	}
 	return text
+}
+
+// costs returns a second table with what the servers have used, or nothing if the suite doesn't report that.
+func (t table) costs(rows []runner.Row) string {
+	body := ""
+	for _, l := range t.lines {
+		if own, _ := find(rows, l, t.columns[0]); own.ServerCPU == 0 {
+			continue
+		}
+		cells := []string{"`" + l.name + "`"}
+		for _, c := range t.columns {
+			cell := ""
+			if r, ok := find(rows, l, c); ok {
+				cell = number(r.ServerCPU/1000, 2) + " ms, " + number(r.OwnMB, 2) + " MB"
+			}
+			cells = append(cells, cell)
+		}
+		body += markdownRow(cells)
+	}
+	if body == "" {
+		return ""
+	}
+	head := []string{"processor time and memory"}
+	for _, c := range t.columns {
+		head = append(head, c.title)
+	}
+	return "\n" + markdownRow(head) + strings.Repeat("|---", len(head)) + "|\n" + body
 }
 
 func markdownRow(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }

@@ -32,7 +32,7 @@ func (s Suite) withBefore(program string, chosen []string) Suite {
 			r.System, r.Program = own, program
 			heard := otherBuildLines.Load()
 			sample, err := measure(ctx, r)
-			if err == nil && otherBuildLines.Load() == heard {
+			if err == nil && !s.RunsNodes && otherBuildLines.Load() == heard {
 				err = errors.New("the case uses no process, so it can't measure another build")
 			}
 			return sample, err

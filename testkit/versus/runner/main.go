@@ -16,7 +16,7 @@ import (
 )
 
 // Known are the suites that the command line takes; one that is not registered is refused by name.
-var Known = []string{"raft", "remote", "swim", "ring", "route", "idle", "kv", "store", "query", "workflow", "topic", "overload"}
+var Known = []string{"raft", "remote", "swim", "ring", "route", "idle", "kv", "store", "query", "workflow", "topic", "kafka", "overload"}
 
 // Main is the command line: the name of a suite and flags, in any order. It returns the exit code: 0, 1 where
 // something could not be measured, 2 where the command line can't be read. Limits that are not reached change
@@ -91,12 +91,17 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 	flags.StringVar(&cases, "case", "", "run only the cases with one of these names, or that begin with one, separated by commas")
 	flags.StringVar(&systems, "system", "", "run only these systems, separated by commas")
 	flags.StringVar(&o.Profile, "profile", "", "write CPU profiles of all processes into this folder")
-	other := flags.String(before, "", "another build of this program, which takes turns with this one as the system \"before\"")
+	other := flags.String(before, "", "another build of this program, or for kafka of rivven-node, which takes turns with this one as the system \"before\"")
 	flags.Func("distance", "delay packets and syncs as between zones or regions; needs Linux and root", func(name string) (err error) {
 		o.distance, err = distance.Parse(name)
 		return err
 	})
 	realDisk := flags.Bool("real-disk", false, "with -distance, delay only packets")
+	for _, s := range suites {
+		if s.Flags != nil && slices.Contains(args, s.Name) {
+			s.Flags(flags)
+		}
+	}
 	name := ""
 	for rest := args; ; {
 		if err := flags.Parse(rest); err != nil {

@@ -14,7 +14,7 @@ type printer interface {
 	rows(s Suite, c Case, rows []Row) error
 }
 
-// jsonPrinter writes one object a line; ratios and limits go to notes, for people.
+// jsonPrinter writes one object a line; spreads, ratios and limits go to notes, for people.
 type jsonPrinter struct{ out, notes io.Writer }
 
 func (p jsonPrinter) rows(s Suite, c Case, rows []Row) error {
@@ -22,6 +22,9 @@ func (p jsonPrinter) rows(s Suite, c Case, rows []Row) error {
 	for _, r := range rows {
 		if err := encoder.Encode(r); err != nil {
 			return err
+		}
+		if r.Low < r.High {
+			_, _ = fmt.Fprintf(p.notes, "%s: %s: %s %s, with rounds from %s to %s\n", c.Name, r.System, short(r.Value), r.Unit, short(r.Low), short(r.High))
 		}
 	}
 	for _, verdict := range verdicts(s, c, rows) {
@@ -54,6 +57,9 @@ func (p tablePrinter) rows(s Suite, c Case, rows []Row) error {
 			_, _ = fmt.Fprintf(p.out, "  %s: %s ms of processor time for each %s, in servers and clients\n", r.System, short(r.CPU/1000), c.Per)
 		} else if r.CPU > 0 {
 			_, _ = fmt.Fprintf(p.out, "  %s: %s µs of processor time for each, in servers and clients\n", r.System, short(r.CPU))
+		}
+		if r.ServerCPU > 0 {
+			_, _ = fmt.Fprintf(p.out, "  %s: %s ms of that in the servers, the largest of which has %s MB\n", r.System, short(r.ServerCPU/1000), short(r.OwnMB))
 		}
 		if r.Syncs > 0 {
 			_, _ = fmt.Fprintf(p.out, "  %s: %s syncs of logs for 1,000 events, on all servers\n", r.System, short(r.Syncs))

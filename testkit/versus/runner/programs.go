@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"os/user"
@@ -23,6 +24,21 @@ func FindProgram(name string) string {
 		return ""
 	}
 	return found[len(found)-1]
+}
+
+// Build compiles a package of the module in a folder, and returns the path of the program, which ends in name.
+func Build(ctx context.Context, module, pkg, name string) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(cache, "rivven-versus", name)
+	c := exec.CommandContext(ctx, "go", "build", "-C", module, "-o", path, pkg)
+	c.Env = append(os.Environ(), "CGO_ENABLED=0") // as in the releases of these programs
+	if out, err := c.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("building %s in %q, which must be the folder testkit/versus of a checkout: %w: %s", pkg, module, err, out)
+	}
+	return path, nil
 }
 
 // VersionOf returns what a program prints for --version.

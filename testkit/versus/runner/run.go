@@ -72,7 +72,11 @@ func runCase(ctx context.Context, s Suite, c Case, o Options) ([]Row, error) {
 	samples := make(map[string][]Sample)
 	readings := make(map[string][]distance.Reading)
 	var errs []error
-	for round := range max(o.Rounds, roundsMin) {
+	rounds := max(o.Rounds, roundsMin)
+	if c.Rounds != nil {
+		rounds = c.Rounds()
+	}
+	for round := range rounds {
 		for _, system := range s.Systems {
 			measure := c.Measure[system.Name]
 			if measure == nil || !o.runs(system) || ctx.Err() != nil {
@@ -110,6 +114,7 @@ func row(suite string, c Case, system string, samples []Sample) Row {
 		r.P99 = &p99
 	}
 	r.CPU = median(column(samples, func(s Sample) float64 { return 1000 * milliseconds(s.CPU) }))
+	r.ServerCPU = median(column(samples, func(s Sample) float64 { return 1000 * milliseconds(s.ServerCPU) }))
 	for _, s := range samples {
 		r.Memory = r.Max(s.Memory)
 		r.Syncs += s.Syncs / float64(len(samples))

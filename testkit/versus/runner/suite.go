@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"flag"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/testkit/versus/distance"
@@ -24,6 +25,10 @@ type Suite struct {
 	// AtDistance says where the callers are at a distance, and which settings differ there. If it is empty, the
 	// suite runs only on loopback.
 	AtDistance string
+	// Flags adds the suite's own flags to the command line. It may be nil.
+	Flags func(*flag.FlagSet)
+	// RunsNodes means that [Round.Program] is a build of rivven-node, which the suite starts by itself.
+	RunsNodes bool
 }
 
 // System is one of those that are compared. The first of a suite is this project's own: ratios are its figure over
@@ -51,6 +56,8 @@ type Case struct {
 	MemoryMB float64
 	// LoopbackOnly leaves the case out at a distance, where its settings would be unfair.
 	LoopbackOnly bool
+	// Rounds replaces the run's number of rounds, for a case that hardly depends on the machine's speed. It may be nil.
+	Rounds func() int
 }
 
 // Limit is what the first system of a suite has to reach in a case.
@@ -86,27 +93,29 @@ type Round struct {
 
 // Sample is the result of one round.
 type Sample struct {
-	Value    float64
-	P50, P99 time.Duration // zero where the case has none
-	CPU      time.Duration // processor time of all processes for one operation; zero if it isn't measured
-	Syncs    float64       // of logs on all servers, for 1,000 events; zero if they aren't counted
-	Memory   Memory        // of the servers; zero if it isn't measured
-	From, To time.Time     // when answers counted; zero if the case doesn't say
+	Value     float64
+	P50, P99  time.Duration // zero where the case has none
+	CPU       time.Duration // processor time of all processes for one operation; zero if it isn't measured
+	ServerCPU time.Duration // the servers' part of CPU; zero if it isn't measured
+	Syncs     float64       // of logs on all servers, for 1,000 events; zero if they aren't counted
+	Memory    Memory        // of the servers; zero if it isn't measured
+	From, To  time.Time     // when answers counted; zero if the case doesn't say
 }
 
 // Row is the figure of one system in one case, in the form that -o json prints.
 type Row struct {
-	Suite    string   `json:"suite"`
-	Case     string   `json:"case"`
-	System   string   `json:"system"`
-	Value    float64  `json:"value"`
-	Unit     string   `json:"unit"`
-	P50      *float64 `json:"p50_ms"` // null where the case has none
-	P99      *float64 `json:"p99_ms"`
-	CPU      float64  `json:"cpu_us,omitempty"`         // for one operation
-	Syncs    float64  `json:"syncs_per_1000,omitempty"` // the mean of all rounds, because some syncs come in rare bursts
-	Memory            // the highest of all rounds
-	Distance *Delays  `json:"distance,omitempty"` // nil on loopback
+	Suite     string   `json:"suite"`
+	Case      string   `json:"case"`
+	System    string   `json:"system"`
+	Value     float64  `json:"value"`
+	Unit      string   `json:"unit"`
+	P50       *float64 `json:"p50_ms"` // null where the case has none
+	P99       *float64 `json:"p99_ms"`
+	CPU       float64  `json:"cpu_us,omitempty"`         // for one operation
+	ServerCPU float64  `json:"server_cpu_us,omitempty"`  // the servers' part of it
+	Syncs     float64  `json:"syncs_per_1000,omitempty"` // the mean of all rounds, because some syncs come in rare bursts
+	Memory             // the highest of all rounds
+	Distance  *Delays  `json:"distance,omitempty"` // nil on loopback
 
 	Low, High float64 `json:"-"` // of the rounds' values
 }

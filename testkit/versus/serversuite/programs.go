@@ -100,20 +100,10 @@ func find(ctx context.Context, r runner.Round) (string, error) {
 	if p.pkg == "" {
 		return exec.LookPath(name)
 	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	path, module := filepath.Join(cache, "rivven-versus", name), "."
 	if r.Program != "" {
-		path, module = path+"-before", filepath.Dir(r.Program)
+		return runner.Build(ctx, filepath.Dir(r.Program), p.pkg, name+"-before")
 	}
-	c := exec.CommandContext(ctx, "go", "build", "-C", module, "-o", path, p.pkg)
-	c.Env = append(os.Environ(), "CGO_ENABLED=0") // as in the releases of these programs
-	if out, err := c.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building %s in %q, which must be the folder testkit/versus of a checkout: %w: %s", p.pkg, module, err, out)
-	}
-	return path, nil
+	return runner.Build(ctx, ".", p.pkg, name)
 }
 
 // servers are the processes of one cluster.

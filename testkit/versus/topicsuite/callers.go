@@ -15,12 +15,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/testkit/versus/payload"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
 const (
 	// An event begins with the id of its batch. The rest is random or JSON, and the same in each batch.
-	eventBytes, idBytes = 1 << 10, 8
+	eventBytes, idBytes = payload.EventBytes, payload.IDBytes
 	// readable is how much is appended before the reads are measured.
 	readable = 128 << 20
 )

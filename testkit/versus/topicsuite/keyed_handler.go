@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/payload"
 )
 
 // arrivalBytes is the size of a record in the file of arrivals: an event's id, and when it was handled in Unix nanoseconds.
@@ -24,7 +25,7 @@ func (j job) arrivalsFile() string { return filepath.Join(j.Dir, "arrivals") }
 // corpus contains so many different events that a batch never has one twice, which would flatter its compression.
 type corpus []byte
 
-func newCorpus() corpus { return orders(2 * deepPending) }
+func newCorpus() corpus { return payload.Orders(2 * deepPending) }
 
 // body returns what follows an id in its event.
 func (c corpus) body(id uint64) []byte { return c[id*eventBytes%uint64(len(c)):][idBytes:eventBytes] }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/hupe1980/rivven-cluster/testkit/versus/payload"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
@@ -106,7 +107,7 @@ func TestWrongAnswersAreFound(t *testing.T) {
 }
 
 func TestOrdersAreJSONThatShrinksAsTheManualSays(t *testing.T) {
-	batch := orders(64)
+	batch := payload.Orders(64)
 	for event := range slices.Chunk(batch, eventBytes) {
 		if !json.Valid(event) {
 			t.Fatalf("%s", event)

@@ -1,0 +1,181 @@
+package kafkasuite
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"syscall"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
+)
+
+const (
+	fullWarmUp, quickWarmUp = 2 * time.Minute, 5 * time.Second
+	// quickBacklogMiB replaces the size of a backlog in a quick run and in the warm-up.
+	quickBacklogMiB = 16
+	// Servers are idle if they use less than a quarter of a core for idleFor.
+	idleFor, idlePatience = 50 * time.Millisecond, 2 * time.Second
+)
+
+// A setup is a workload together with the way in which its clients connect.
+type setup struct {
+	workload
+	hasTLS bool
+}
+
+// bench keeps the clusters running through all cases, and their sessions through the rounds of one case.
+type bench struct {
+	node     string
+	warmUp   time.Duration
+	failures int
+
+	clusters map[build]*cluster
+	setup    setup
+	sessions map[*cluster]*session
+}
+
+// A build identifies a cluster. Our nodes have one listener for clients, so TLS takes a second cluster, while Kafka has both.
+type build struct {
+	system, program string
+	hasOnlyTLS      bool
+}
+
+func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do round) (sample runner.Sample, err error) {
+	if r.Quick {
+		wanted.backlogMiB = min(wanted.backlogMiB, quickBacklogMiB)
+	}
+	if wanted != b.setup {
+		b.endSessions(ctx)
+		b.setup = wanted
+	}
+	c, err := b.cluster(ctx, r)
+	if err != nil {
+		return sample, err
+	}
+	s, err := b.session(ctx, c, r.For)
+	if err != nil {
+		return sample, err
+	}
+	b.settle()
+	awaitProfiles := c.profile(ctx, r)
+	memory := runner.WatchMemory(c.processes(), func() { sample, err = s.take(do, r.For) })
+	sample.Memory = memory
+	// After an error the clients no longer know what the topic holds, and after a failover its leaders are no longer spread.
+	if err != nil || wanted.workload == failover {
+		s.end(ctx)
+		delete(b.sessions, c)
+	}
+	return sample, cmp.Or(err, awaitProfiles())
+}
+
+// cluster returns the servers of a round, and starts and warms them up for their first.
+func (b *bench) cluster(ctx context.Context, r runner.Round) (c *cluster, err error) {
+	key := build{system: r.System, program: r.Program, hasOnlyTLS: r.System == rivven && b.setup.hasTLS}
+	if running := b.clusters[key]; running != nil {
+		return running, nil
+	}
+	if r.System == rivven {
+		c, err = newCluster(func(c *cluster) error { return c.configureNodes(ctx, cmp.Or(r.Program, b.node), key.hasOnlyTLS) })
+	} else {
+		c, err = newCluster(func(c *cluster) error { return c.configureKafka(ctx, r.System == syncingKafka) })
+	}
+	if err != nil {
+		return nil, err
+	}
+	if r.System != rivven {
+		usual := fullWarmUp
+		if r.Quick {
+			usual = quickWarmUp
+		}
+		if err := warmUp(ctx, c, cmp.Or(b.warmUp, usual)); err != nil {
+			c.close()
+			return nil, fmt.Errorf("warming up: %w", err)
+		}
+	}
+	if b.clusters == nil {
+		b.clusters = map[build]*cluster{}
+	}
+	b.clusters[key] = c
+	return c, nil
+}
+
+// warmUp lets Java compile the paths of producers, consumers and groups. Most of its workloads have small requests, because
+// a method is compiled after a number of calls.
+func warmUp(ctx context.Context, c *cluster, length time.Duration) error {
+	if err := c.start(ctx); err != nil {
+		return err
+	}
+	setups := []setup{{smallBatches, true}, {keyed, false}, {backlog, true}, {threeGroups, true}, {smallBatches, false}, {oneCaller, false}}
+	end := time.Now().Add(length)
+	for i := 0; i < len(setups) && time.Now().Before(end); i++ {
+		next := setups[i]
+		next.backlogMiB = min(next.backlogMiB, quickBacklogMiB)
+		s, err := beginSession(ctx, c, next)
+		if err != nil {
+			return err
+		}
+		_, err = s.take(next.round(), time.Until(end)/time.Duration(len(setups)-i))
+		s.end(ctx)
+		if err != nil {
+			return fmt.Errorf("%s: %w", next.name, err)
+		}
+	}
+	return nil
+}
+
+// session returns a cluster's clients for the present case. New ones first go through half a round that doesn't count.
+func (b *bench) session(ctx context.Context, c *cluster, length time.Duration) (*session, error) {
+	if s := b.sessions[c]; s != nil {
+		return s, nil
+	}
+	if err := c.start(ctx); err != nil {
+		return nil, err
+	}
+	s, err := beginSession(ctx, c, b.setup)
+	if err != nil {
+		return nil, err
+	}
+	if s.workload != failover {
+		if _, err := s.take(s.round(), length/2); err != nil {
+			s.end(ctx)
+			return nil, err
+		}
+	}
+	b.sessions[c] = s
+	return s, nil
+}
+
+// settle waits for the work that any of the systems has put off, which would slow the next round down.
+func (b *bench) settle() {
+	syscall.Sync()
+	var all []int
+	for _, c := range b.clusters {
+		all = append(all, c.processes()...)
+	}
+	for began := time.Now(); time.Since(began) < idlePatience; {
+		before := processorTime(all)
+		time.Sleep(idleFor)
+		if processorTime(all)-before < idleFor/4 {
+			return
+		}
+	}
+}
+
+func (b *bench) endSessions(ctx context.Context) {
+	for _, s := range b.sessions {
+		s.end(ctx)
+	}
+	b.sessions = map[*cluster]*session{}
+}
+
+func (b *bench) close() {
+	for _, s := range b.sessions {
+		s.closeClients()
+	}
+	for _, c := range b.clusters {
+		c.close()
+	}
+	clear(b.sessions)
+	clear(b.clusters)
+}

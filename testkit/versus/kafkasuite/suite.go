@@ -1,0 +1,131 @@
+// Package kafkasuite runs the same client, franz-go, against rivven-node and against Apache Kafka.
+//
+// Each system has three servers, which keep running through all cases, because Java takes minutes to warm up. The
+// clients run in this process.
+package kafkasuite
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
+)
+
+const (
+	rivven       = "rivven"
+	syncingKafka = "kafka-sync"
+	defaultKafka = "kafka"
+)
+
+// A workload is what the clients do with one topic.
+type workload struct {
+	name       string
+	partitions int
+	// isRandom replaces the JSON by bytes that don't compress, and isSmall cuts a value to smallBytes.
+	isRandom, isSmall bool
+	codec             kgo.CompressionCodec
+	// batchBytes limits a batch before compression. 0 means the client's default, which is about 1 MB.
+	batchBytes int32
+	linger     time.Duration
+	// open is how many records may be without an answer, and run how many in a row go to the same partition.
+	open, run int
+	// groups is the number of consumer groups that read along.
+	groups int
+	// backlogMiB is what the topic is filled with before the first round.
+	backlogMiB int
+	// isKeyed gives each record a key, and isImpatient gives the producer short timeouts.
+	isKeyed, isImpatient bool
+}
+
+const (
+	smallBytes = 100
+	// fullBatch is about the number of records in a batch of the default size.
+	fullBatch     = 960
+	defaultLinger = 10 * time.Millisecond
+)
+
+var (
+	oneCaller     = workload{name: "one", partitions: 1, open: 1, run: 1}
+	smallBatches  = workload{name: "batches", partitions: 16, codec: kgo.Lz4Compression(), batchBytes: 16 << 10, linger: defaultLinger, open: 2000, run: 1}
+	largeBatches  = workload{name: "large", partitions: 16, isRandom: true, linger: defaultLinger, open: 16_000, run: fullBatch}
+	backlog       = workload{name: "backlog", partitions: 16, codec: kgo.ZstdCompression(), linger: time.Second, open: 32_000, backlogMiB: 256}
+	randomBacklog = workload{name: "backlog/random", partitions: 16, isRandom: true, linger: time.Second, open: 32_000, backlogMiB: 128}
+	threeGroups   = workload{name: "groups", partitions: 16, isSmall: true, codec: kgo.Lz4Compression(), linger: defaultLinger, open: 16_000, run: 1, groups: 3}
+	keyed         = workload{name: "keyed", partitions: 16, isKeyed: true, codec: kgo.Lz4Compression(), open: 16_000, groups: 1}
+	manyLogs      = workload{name: "partitions", partitions: 1000, codec: kgo.Lz4Compression(), linger: defaultLinger, open: 16_000, run: 1}
+	failover      = workload{name: "failover", partitions: 16, open: 16, isImpatient: true}
+)
+
+var limits = map[string][]runner.Limit{
+	"backlog/tls":   {{Against: syncingKafka, AtLeast: 1.2}, {Against: defaultKafka, AtLeast: 1.2}},
+	"backlog/bytes": {{AtMost: 1.05}},
+}
+
+// Suite returns the suite "kafka".
+func Suite() runner.Suite {
+	b := &bench{failures: 5}
+	systems := []runner.System{{
+		Name: rivven, Modules: []string{"github.com/twmb/franz-go"},
+		Settings: "three processes of rivven-node with the defaults: a sync of each write, and TLS between replicas",
+	}}
+	peers, isInstalled := kafkaSystems()
+	measured := []string{rivven}
+	if isInstalled {
+		measured = append(measured, syncingKafka, defaultKafka)
+	}
+	return runner.Suite{Name: "kafka", Systems: append(systems, peers...), Cases: b.cases(measured), Flags: b.addFlags, Close: b.close, RunsNodes: true}
+}
+
+func (b *bench) addFlags(flags *flag.FlagSet) {
+	flags.StringVar(&b.node, "node", "", "the build of rivven-node to measure; by default that of this tree is built")
+	flags.DurationVar(&b.warmUp, "warm-up", 0, "how long each Kafka is kept busy before its first round; 0 means 2m, and 5s with -quick")
+	flags.Func("failures", "the rounds of the cases cut and kill (default 5)", func(text string) (err error) {
+		b.failures, err = strconv.Atoi(text)
+		if err != nil || b.failures < 1 {
+			return errors.New("want a number of at least 1")
+		}
+		return nil
+	})
+}
+
+// cases ends with the failures, because a Kafka that was restarted is no longer warm.
+func (b *bench) cases(systems []string) (cases []runner.Case) {
+	add := func(c runner.Case, s setup, do round) {
+		measure := func(ctx context.Context, r runner.Round) (runner.Sample, error) { return b.measure(ctx, r, s, do) }
+		c.Measure = runner.Each(measure, systems...)
+		c.Limits = limits[c.Name]
+		cases = append(cases, c)
+	}
+	for _, w := range []workload{oneCaller, smallBatches, largeBatches, backlog, randomBacklog, threeGroups, keyed, manyLogs} {
+		c := runner.Case{Name: w.name, Unit: "1/s", Per: "1,000 records", Slow: w == manyLogs}
+		if w.isKeyed {
+			c.Unit = "ms"
+		}
+		add(c, setup{workload: w}, w.round())
+		if w == backlog {
+			add(runner.Case{Name: "backlog/bytes", Unit: "count", Rounds: func() int { return 1 }}, setup{workload: w}, (*session).compareBytes)
+		}
+		c.Name += "/tls"
+		c.Slow = w != backlog
+		add(c, setup{workload: w, hasTLS: true}, w.round())
+	}
+	failures := func() int { return b.failures }
+	add(runner.Case{Name: "cut", Unit: "ms", Slow: true, Rounds: failures}, setup{workload: failover}, (*session).cut)
+	add(runner.Case{Name: "kill", Unit: "ms", Slow: true, Rounds: failures}, setup{workload: failover}, (*session).kill)
+	return cases
+}
+
+func (w workload) round() round {
+	switch {
+	case w.backlogMiB > 0:
+		return (*session).readBacklog
+	case w.isKeyed:
+		return (*session).trickle
+	}
+	return (*session).flood
+}
