@@ -108,6 +108,7 @@ func (r *root) openAccess(actor.Context) (err error) {
 		if r.tokens, err = access.OpenTokens(cfg.TokenFile, log); err != nil {
 			return fmt.Errorf("admin.token_file: %w", err)
 		}
+		r.publish(func(f *nodeState) { f.tokens = r.tokens })
 	}
 	if cfg.AuditFile != "" {
 		if r.audit, err = access.OpenAudit(cfg.AuditFile, log, n.system.Metrics()); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
+	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/diagnose"
 	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
 	"github.com/hupe1980/rivven-cluster/node/internal/spool"
@@ -60,6 +61,7 @@ type nodeState struct {
 	adminAddress  string
 	healthAddress string
 	kafkaAddress  string
+	tokens        *access.Tokens
 	clusterID     string
 	peers         []raftactor.Peer
 	draining      bool

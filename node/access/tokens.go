@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -120,6 +121,20 @@ func (t *Tokens) Authenticate(token string) (Principal, bool) {
 		}
 		time.Sleep(min(left, rewritePoll))
 	}
+}
+
+// Fingerprint is equal for two files that give the same tokens the same names and roles, whatever their order and their
+// comments. It is 0 only if t is nil.
+func (t *Tokens) Fingerprint() (sum uint64) {
+	if t == nil {
+		return 0
+	}
+	entries, _ := t.current([sha256.Size]byte{})
+	for _, e := range entries {
+		hash := sha256.Sum256(fmt.Appendf(nil, "%x %q %q", e.hash, e.principal.Name, e.principal.Role))
+		sum += binary.BigEndian.Uint64(hash[:])
+	}
+	return sum | 1
 }
 
 func find(entries []entry, hash [sha256.Size]byte) (Principal, bool) {

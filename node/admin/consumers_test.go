@@ -70,6 +70,12 @@ func exchangeWithKafkaGroups(t *testing.T, judge func(operation, base string, r 
 	ask(reset, "shipping", end, 409, client.CodeRefused)
 	ask(reset, shoptest.IdleGroup, strings.Repeat(" ", 500_000), 413, client.CodeTooLarge)
 	ask(reset, shoptest.IdleGroup, end, 200, "")
+	const remove = "DELETE /v1/kafka-groups/{group}"
+	ask(reset, "brief", `{"topic":"orders","to":{"end":true}}`, 200, "")
+	ask(remove, strings.Repeat("x", 256), "", 400, client.CodeInvalid)
+	ask(remove, "shipping", "", 409, client.CodeRefused)
+	ask(remove, "brief", "", 204, "")
+	ask(remove, "brief", "", 404, client.CodeNotFound)
 	header["Content-Type"] = "text/plain"
 	ask(reset, shoptest.IdleGroup, `{}`, 415, client.CodeMediaType)
 }

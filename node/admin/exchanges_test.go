@@ -436,8 +436,8 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 		for status := range op["responses"].(object) {
 			// Events of kinds need real partitions: TestHTTPEvents in package node and the tests of package client have these answers.
 			streamed := strings.Contains(operation, " /v1/kinds/") && strings.HasSuffix(operation, "/events") && (status == "200" || status == "410")
-			// A reset reads its group first, so the group would have to fail between two requests.
-			isRare := operation == "POST /v1/kafka-groups/{group}/reset" && status == "504"
+			// A reset and a deletion read their group first, so the group would have to fail between two requests.
+			isRare := (operation == "POST /v1/kafka-groups/{group}/reset" || operation == "DELETE /v1/kafka-groups/{group}") && status == "504"
 			if !seen[operation+" "+status] && !streamed && !isRare && !await.Quick() {
 				t.Errorf("%s never answered with the documented status %s", operation, status)
 			}

@@ -57,11 +57,22 @@ func (s topicHandlers) resetKafkaGroup(_ http.ResponseWriter, r *http.Request, d
 		return nil, errNoKafkaGroups
 	}
 	out, err := kafkagroups.NewInspector(s).Reset(r.Context(), r.PathValue("group"), reset)
-	if errors.Is(err, kafkagroups.ErrHasMembers) {
-		return nil, &client.Error{Code: client.CodeRefused, Message: err.Error(), Cause: err}
-	}
 	if err == nil && !out.DryRun {
 		s.log.Info("consumer group reset", zap.String("group", r.PathValue("group")), zap.Int("partitions", len(out.Moves)), zap.String("client", r.RemoteAddr))
 	}
-	return out, consumerError(err)
+	return out, groupChangeError(err)
+}
+
+func (s topicHandlers) deleteKafkaGroup(_ http.ResponseWriter, r *http.Request) (none, error) {
+	if s.lacksKafkaGroups(r.Context()) {
+		return nil, errNoKafkaGroups
+	}
+	return nil, groupChangeError(kafkagroups.NewInspector(s).Delete(r.Context(), r.PathValue("group")))
+}
+
+func groupChangeError(err error) error {
+	if errors.Is(err, kafkagroups.ErrHasMembers) {
+		return &client.Error{Code: client.CodeRefused, Message: err.Error(), Cause: err}
+	}
+	return consumerError(err)
 }

@@ -699,6 +699,19 @@ paths:
         '403': {$ref: '#/components/responses/Error'}
         '404': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: deleteKafkaGroup
+      summary: Delete a consumer group with its offsets.
+      description: It is refused while the group has members.
+      responses:
+        '204': {description: The group is deleted.}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/kafka-groups/{group}/reset:
     parameters:
     - name: group
@@ -4169,6 +4182,9 @@ components:
           - move_lacks_room
           - backup_short
           - kafka_group_stopped
+          - kafka_groups_limit
+          - kafka_node_limit
+          - tokens_differ
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -4349,15 +4365,17 @@ components:
     KafkaGroup:
       properties:
         name: {type: string}
+        owner: {type: string, description: '`owner` is the name of the token that has first used the group, or its host if there are no tokens.'}
         state: {type: string, description: '`state` is Empty, PreparingRebalance, CompletingRebalance or Stable, as in Kafka.'}
         generation: {type: integer}
         member_count: {type: integer}
         topics:
           items: {type: string}
           type: array
-          description: '`topics` lists the topics in which the group has offsets. For a single group it also has those that are only assigned.'
+          description: '`topics` lists the topics in which the group has offsets or assigned partitions.'
         lag: {type: integer, minimum: 0, description: '`lag` counts the events after the committed offsets, in all partitions whose lag is known.'}
-        unknown: {type: integer, description: '`unknown` counts the partitions that have an offset, but whose logs haven''t answered.'}
+        unknown: {type: integer, description: '`unknown` counts the partitions whose lag isn''t known, because their logs haven''t answered or because they are uncommitted.'}
+        uncommitted: {type: integer, description: '`uncommitted` counts those of them that have a member and events, but no offset yet.'}
         problem: {type: string, description: '`problem` says why nothing is known about the partitions.'}
         stopped: {type: string, description: '`stopped` says why the group waits for a reset after a restore.'}
         members:
@@ -5632,9 +5650,23 @@ components:
           description: '`backup` is absent unless the node has the setting backup.to.'
         topic_summary: {$ref: '#/components/schemas/TopicSummary', description: '`topic_summary` is present only in a summary. There `topics` is empty, and `topic_health` has only the 20 partitions that are in the worst states.'}
         balance_paused: {type: boolean, description: '`balance_paused` is true while an operator has paused the moves for balance.'}
+        notes:
+          items: {$ref: '#/components/schemas/StatusNote'}
+          type: array
+          description: '`notes` lists risks that may be intended. They affect neither the verdict nor the readiness.'
       type: object
       required: [cluster_id, leader, term, nodes, topics, kinds, diagnosis]
       description: Status is the state of a cluster as one node sees it.
+    StatusNote:
+      properties:
+        message: {type: string}
+        next_step: {type: string}
+        topics:
+          items: {type: string}
+          type: array
+      type: object
+      required: [message, next_step, topics]
+      description: StatusNote names some topics that run a risk, and the remedy.
     Step:
       properties:
         kind: {type: string}

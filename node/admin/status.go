@@ -30,7 +30,7 @@ func (s statusHandlers) getStatus(_ http.ResponseWriter, r *http.Request) (*clie
 	status := client.Status{
 		ClusterID: s.cfg.Self.ClusterID(), Leader: own.GetLeader().GetNodeId(), Term: own.GetTerm(), Diagnosis: diagnosis,
 		Nodes: []client.Node{}, Topics: []client.TopicStatus{}, Kinds: []client.KindStatus{}, Redundancy: o.view.Redundancy(),
-		Zones: o.view.Zones(), BalancePaused: o.view.BalancePaused(),
+		Zones: o.view.Zones(), BalancePaused: o.view.BalancePaused(), Notes: o.view.Notes(),
 	}
 	status.Backup, _ = backend.AskReplica[*client.BackupStatus](r.Context(), s.backend, backupHandlers(s).backupActor(), &backup.GetStatus{}) // the status is wanted most when parts fail
 	draining := map[uint64]bool{}

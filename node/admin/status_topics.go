@@ -51,6 +51,9 @@ func (d statusDetail) addTopics(status *client.Status, view *survey.View) {
 	for i := range status.Diagnosis.Findings {
 		shorten(&status.Diagnosis.Findings[i].Topics)
 	}
+	for i := range status.Notes {
+		shorten(&status.Notes[i].Topics)
+	}
 	if status.Zones != nil {
 		for i := range status.Zones.Notes {
 			shorten(&status.Zones.Notes[i].Topics)

@@ -42,6 +42,7 @@ func (s *Server) topicTable() []route {
 		answers(api.ListKafkaGroups(), topics.listKafkaGroups),
 		answers(api.GetKafkaGroup(), topics.getKafkaGroup),
 		accepts(api.ResetKafkaGroup(), topics.resetKafkaGroup),
+		answers(api.DeleteKafkaGroup(), topics.deleteKafkaGroup),
 	}
 }
 

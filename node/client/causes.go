@@ -68,6 +68,9 @@ const (
 	CauseMoveLacksRoom      Cause = "move_lacks_room"      // 71: no disk has room for a replica of a log that must move
 	CauseBackupShort        Cause = "backup_short"         // 72: the newest restore point lacks the end of a log
 	CauseKafkaGroupStopped  Cause = "kafka_group_stopped"  // 73: a Kafka group waits for a reset after a restore
+	CauseKafkaGroupsLimit   Cause = "kafka_groups_limit"   // 74: Kafka's groups or members are near their limit
+	CauseKafkaNodeLimit     Cause = "kafka_node_limit"     // 75: Kafka's clients are near a limit of a node
+	CauseTokensDiffer       Cause = "tokens_differ"        // 76: the nodes accept different tokens
 
 	// End of what is generated.
 )

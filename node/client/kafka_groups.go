@@ -10,16 +10,20 @@ type KafkaGroups struct {
 // KafkaGroup says how far a consumer group of Kafka's clients has got in its topics.
 type KafkaGroup struct {
 	Name string `json:"name"`
+	// Owner is the name of the token that has first used the group, or its host if there are no tokens.
+	Owner string `json:"owner,omitempty"`
 	// State is Empty, PreparingRebalance, CompletingRebalance or Stable, as in Kafka.
 	State       string `json:"state"`
 	Generation  int32  `json:"generation"`
 	MemberCount int    `json:"member_count"`
-	// Topics lists the topics in which the group has offsets. For a single group it also has those that are only assigned.
+	// Topics lists the topics in which the group has offsets or assigned partitions.
 	Topics []string `json:"topics"`
 	// Lag counts the events after the committed offsets, in all partitions whose lag is known.
 	Lag uint64 `json:"lag"`
-	// Unknown counts the partitions that have an offset, but whose logs haven't answered.
+	// Unknown counts the partitions whose lag isn't known, because their logs haven't answered or because they are uncommitted.
 	Unknown int `json:"unknown"`
+	// Uncommitted counts those of them that have a member and events, but no offset yet.
+	Uncommitted int `json:"uncommitted,omitempty"`
 	// Problem says why nothing is known about the partitions.
 	Problem string `json:"problem,omitempty"`
 	// Stopped says why the group waits for a reset after a restore.
@@ -86,4 +90,9 @@ func (c *Client) KafkaGroup(ctx context.Context, name string) (*KafkaGroup, erro
 // ResetKafkaGroup moves the offsets of a consumer group. It fails with [CodeRefused] while the group has members.
 func (c *Client) ResetKafkaGroup(ctx context.Context, name string, r ResetKafkaGroup) (*KafkaGroupReset, error) {
 	return Invoke(ctx, c, Operations.ResetKafkaGroup(), &r, nil, name)
+}
+
+// DeleteKafkaGroup deletes a consumer group with its offsets. It fails with [CodeRefused] while the group has members.
+func (c *Client) DeleteKafkaGroup(ctx context.Context, name string) error {
+	return errorOf(Invoke(ctx, c, Operations.DeleteKafkaGroup(), nil, nil, name))
 }

@@ -79,3 +79,16 @@ func (operations) ResetKafkaGroup() (op operation.Of[*ResetKafkaGroup, *KafkaGro
 	})
 	return op
 }
+
+func (operations) DeleteKafkaGroup() (op operation.Of[none, none]) {
+	op.Spec = declare(spec{
+		Route:       "DELETE /v1/kafka-groups/{group}",
+		Needs:       operation.Admin,
+		Summary:     "Delete a consumer group with its offsets.",
+		Description: "It is refused while the group has members.",
+		Parameters:  []parameter{kafkaGroupParam},
+		Answer:      "The group is deleted.",
+		Errors:      []int{404, 409, 504},
+	})
+	return op
+}

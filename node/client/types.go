@@ -24,6 +24,15 @@ type Status struct {
 	TopicSummary *TopicSummary `json:"topic_summary,omitempty"`
 	// BalancePaused is true while an operator has paused the moves for balance.
 	BalancePaused bool `json:"balance_paused,omitempty"`
+	// Notes lists risks that may be intended. They affect neither the verdict nor the readiness.
+	Notes []StatusNote `json:"notes,omitempty"`
+}
+
+// StatusNote names some topics that run a risk, and the remedy.
+type StatusNote struct {
+	Message  string   `json:"message"`
+	NextStep string   `json:"next_step"`
+	Topics   []string `json:"topics"`
 }
 
 // Node is one member in a Status.

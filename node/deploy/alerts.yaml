@@ -126,6 +126,26 @@ groups:
           description: They work, but the next failure may cost their majority.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvengroupsunderreplicated
 
+      - alert: RivvenKafkaGroupFallsBehind
+        expr: >-
+          max by (job, group) (rivven_kafka_group_lag_events) > 1000 and
+          max by (job, group) (deriv(rivven_kafka_group_lag_events[15m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: A Kafka group is {{ $value }} records behind, and its lag keeps growing
+          description: Its consumers are stopped or too slow, and the retention may delete records that they haven't read.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkafkagroupfallsbehind
+
+      - alert: RivvenKafkaClientsRefused
+        expr: sum by (job, reason) (rate(rivven_kafka_refusals_total{reason!="idle"}[5m])) > 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Kafka's clients keep being refused: {{ $labels.reason }}"
+          description: Some service can't produce or consume.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkafkaclientsrefused
+
       # Generated from internal/status/finding.
 
       - alert: RivvenHealthUnknown
@@ -532,6 +552,33 @@ groups:
           summary: A Kafka group waits for a reset after a restore
           description: The group's consumers get an error instead of events.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkafkagroupstopped
+
+      - alert: RivvenKafkaGroupsLimit
+        expr: max by (job) (rivven_health_findings{cause="kafka_groups_limit"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Kafka's groups or members are near their limit
+          description: At the limit, no team can start a new group.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkafkagroupslimit
+
+      - alert: RivvenKafkaNodeLimit
+        expr: max by (job) (rivven_health_findings{cause="kafka_node_limit"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Kafka's clients are near a limit of a node
+          description: At the limit, the node refuses or delays every team's clients.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkafkanodelimit
+
+      - alert: RivvenTokensDiffer
+        expr: max by (job) (rivven_health_findings{cause="tokens_differ"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The nodes accept different tokens
+          description: A revoked token may still work on some nodes.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventokensdiffer
 
       # End of what is generated.
 

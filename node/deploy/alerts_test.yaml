@@ -415,3 +415,35 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenRunsFailing",alertstate="firing",severity="warning",job="rivven",kind="nightly"}'
             value: 1
+  - name: RivvenKafkaGroupFallsBehind
+    interval: 1m
+    input_series:
+      - series: 'rivven_kafka_group_lag_events{job="rivven",instance="n1",group="billing"}'
+        values: '0+500x60'
+      - series: 'rivven_kafka_group_lag_events{job="rivven",instance="n1",group="backfill"}'
+        values: '900000-500x60'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 30m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 40m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenKafkaGroupFallsBehind",alertstate="firing",severity="warning",job="rivven",group="billing"}'
+            value: 1
+  - name: RivvenKafkaClientsRefused
+    interval: 1m
+    input_series:
+      - series: 'rivven_kafka_refusals_total{job="rivven",instance="n1",reason="forbidden"}'
+        values: '0+60x30'
+      - series: 'rivven_kafka_refusals_total{job="rivven",instance="n1",reason="idle"}'
+        values: '0+60x30'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 14m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenKafkaClientsRefused",alertstate="firing",severity="warning",job="rivven",reason="forbidden"}'
+            value: 1

@@ -44,6 +44,7 @@ type conn struct {
 	waiting atomic.Pointer[call]
 	appends appends
 	session
+	identity atomic.Pointer[identity]
 
 	// These are times of server.now, or 0. activeAt is when a request last came or was answered. readingSince and writingSince
 	// are when the present chunk of a transfer began. strangerSince is when the client was last found without a valid token.

@@ -348,7 +348,7 @@ func (f *fetching) take(s *slot, p *page) bool {
 
 // awaitMore has a tail wait at the slot's offset. start is the first offset of the log.
 func (f *fetching) awaitMore(s *slot, start uint64) {
-	if f.tails.begin(s, start, f.began) {
+	if f.tails.begin(s, start, f.call) {
 		f.signal() // the next round joins the tail
 	} else {
 		s.isSettled = true

@@ -132,7 +132,7 @@ func (c *call) joinGroup(r *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) 
 	if r.ProtocolType == kafkagroups.ConsumerProtocol && len(r.Protocols) > 0 {
 		j.Subscription = hashTopics(r.Protocols[0].Metadata)
 	}
-	a, err := c.groups.Join(c.ctx, r.Group, j)
+	a, err := c.ownedGroups().Join(c.ctx, r.Group, j)
 	out.ErrorCode = groupCode(err)
 	if a.GetMember() != "" {
 		out.MemberID = a.Member

@@ -47,7 +47,7 @@ func (c *call) offsetCommit(r *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitR
 		out.Topics = append(out.Topics, answer)
 	}
 	if len(valid) > 0 {
-		err = c.groups.Commit(ctx, r.Group, callerOf(r.MemberID, r.InstanceID, r.Generation), valid...)
+		err = c.ownedGroups().Commit(ctx, r.Group, callerOf(r.MemberID, r.InstanceID, r.Generation), valid...)
 	}
 	for _, t := range out.Topics {
 		for i, p := range t.Partitions {

@@ -97,7 +97,7 @@ func (f *fetching) askForMark(ctx context.Context, s *slot) {
 		s.setBounds(start.Offset, end.Offset)
 		f.marks.put(s.key, mark{start.Offset, end.Offset, f.began})
 		if s.offset == end.Offset { // so that the next request needn't ask
-			f.tails.begin(s, start.Offset, f.began)
+			f.tails.begin(s, start.Offset, f.call)
 		}
 	}
 }

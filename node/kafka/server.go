@@ -66,6 +66,7 @@ type server struct {
 func start(host kafkalink.Host) kafkalink.Server {
 	s := newServer(host)
 	go s.serve()
+	go s.watchUsage()
 	go func() {
 		if err := s.join(); err != nil && s.ctx.Err() == nil {
 			s.Log.Error("the server for Kafka's clients can't start", zap.Error(err))

@@ -102,7 +102,8 @@ func (c *conn) signIn(message []byte) bool {
 	if parts := strings.SplitN(string(message), "\x00", 3); len(parts) == 3 && len(message) <= maxStrangerBytes {
 		c.token = strings.Clone(parts[2])
 	}
-	if c.authenticate().Role != "" {
+	if principal := c.authenticate(); principal.Role != "" {
+		c.identity.Store(&identity{principal.Name, c.token})
 		return true
 	}
 	c.token = ""

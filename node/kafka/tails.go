@@ -27,6 +27,8 @@ type tail struct {
 	key           topic.Key
 	offset, start uint64
 	cancel        context.CancelFunc
+	// user has begun the tail.
+	user string
 
 	// tails.mu guards the rest.
 	waiters map[*fetching]struct{}
@@ -62,12 +64,12 @@ func (ts *tails) find(key topic.Key, offset uint64) *tail {
 
 // begin makes sure that a tail waits at a slot's offset, which a read has just shown to be the end of the log. It fails
 // if the node has too many.
-func (ts *tails) begin(s *slot, start uint64, checkedAt time.Duration) bool {
+func (ts *tails) begin(s *slot, start uint64, by *call) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	if t := ts.find(s.key, s.offset); t != nil {
 		t.start = max(t.start, start)
-		t.checkedAt = max(t.checkedAt, checkedAt)
+		t.checkedAt = max(t.checkedAt, by.began)
 		return true
 	}
 	if ts.count >= maxTails {
@@ -75,7 +77,7 @@ func (ts *tails) begin(s *slot, start uint64, checkedAt time.Duration) bool {
 		return false
 	}
 	ctx, cancel := context.WithCancel(ts.ctx)
-	t := &tail{key: s.key, offset: s.offset, start: start, checkedAt: checkedAt, cancel: cancel, waiters: map[*fetching]struct{}{}}
+	t := &tail{key: s.key, offset: s.offset, start: start, checkedAt: by.began, user: by.conn.user(), cancel: cancel, waiters: map[*fetching]struct{}{}}
 	ts.byKey[s.key] = append(ts.byKey[s.key], t)
 	ts.count++
 	go ts.run(ctx, t, s.pageQuery)

@@ -543,4 +543,31 @@ var (
 			Description: "The group's consumers get an error instead of events.",
 		},
 	})
+	KafkaGroupsLimit = declare(Type{
+		Cause: "kafka_groups_limit", ExitCode: 74, Impact: Advisory, Shared: true,
+		Summary: "Kafka's groups or members are near their limit",
+		Link:    "operate/kafka.md#limits",
+		Alert: &Alert{
+			Name: "RivvenKafkaGroupsLimit", For: 5 * time.Minute,
+			Description: "At the limit, no team can start a new group.",
+		},
+	})
+	KafkaNodeLimit = declare(Type{
+		Cause: "kafka_node_limit", ExitCode: 75, Impact: Advisory,
+		Summary: "Kafka's clients are near a limit of a node",
+		Link:    "operate/kafka.md#limits",
+		Alert: &Alert{
+			Name: "RivvenKafkaNodeLimit", For: 5 * time.Minute,
+			Description: "At the limit, the node refuses or delays every team's clients.",
+		},
+	})
+	TokensDiffer = declare(Type{
+		Cause: "tokens_differ", ExitCode: 76, Impact: Advisory,
+		Summary: "the nodes accept different tokens",
+		Link:    "operate/security.md#the-admin-api",
+		Alert: &Alert{
+			Name: "RivvenTokensDiffer", For: 5 * time.Minute,
+			Description: "A revoked token may still work on some nodes.",
+		},
+	})
 )

@@ -35,11 +35,19 @@ const (
 type Client struct {
 	system         *actor.ActorSystem
 	groups, keeper ringactor.Kind
+	user           string
 }
 
 // NewClient returns the client of a node.
 func NewClient(system *actor.ActorSystem) *Client {
 	return &Client{system: system, groups: groupsKind(), keeper: keeperKind()}
+}
+
+// For returns a client whose joins and commits make a user the owner of a group that has none.
+func (c *Client) For(user string) *Client {
+	acting := *c
+	acting.user = label(user)
+	return &acting
 }
 
 // System makes the client a ringactor.Node.
@@ -179,6 +187,7 @@ func (c *Client) Join(ctx context.Context, group string, j Join) (*groupspb.Answ
 		return nil, err
 	}
 	message := j.message(c.newID())
+	message.Owner = c.user
 	// The keeper comes first, so that it also knows of a member whose client dies while it waits.
 	if err := c.admit(ctx, &groupspb.Admit{Group: group, Member: message.Member.Id, SessionMs: message.Member.SessionMs}); err != nil {
 		return nil, err
@@ -252,7 +261,7 @@ func (c *Client) Commit(ctx context.Context, group string, who *groupspb.Caller,
 	if err := checkCaller(group, who); err != nil {
 		return err
 	}
-	commit := &groupspb.Commit{Caller: who, Topics: topics}
+	commit := &groupspb.Commit{Caller: who, Topics: topics, Owner: c.user}
 	if proto.Size(commit) > durable.MaxMessage-MaxName {
 		return TooManyOffsets
 	}
@@ -260,7 +269,7 @@ func (c *Client) Commit(ctx context.Context, group string, who *groupspb.Caller,
 	if errors.Is(err, NoSuchGroup) {
 		err = c.admit(ctx, &groupspb.Admit{Group: group})
 		if err == nil {
-			_, err = c.ask(ctx, group, &groupspb.Commit{Caller: who, Topics: topics, MayCreate: true})
+			_, err = c.ask(ctx, group, &groupspb.Commit{Caller: who, Topics: topics, Owner: c.user, MayCreate: true})
 		}
 	}
 	if errors.Is(err, ringactor.ErrTooLarge) {

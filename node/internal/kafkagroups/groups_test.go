@@ -221,3 +221,14 @@ func FuzzAssigned(f *testing.F) {
 		}
 	})
 }
+
+func TestCommitRenewsTheSevenDays(t *testing.T) {
+	g := newAlone(t)
+	for _, offset := range []int64{5, 6, 6} {
+		g.commit(outsider, 0, offsetsAt(0, offset))
+		g.Advance(kafkagroups.Retention - time.Second)
+		g.expect(&groupspb.Describe{}, 0)
+	}
+	g.Advance(2 * time.Second)
+	g.expect(&groupspb.Describe{}, kafkagroups.NoSuchGroup)
+}

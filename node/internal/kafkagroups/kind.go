@@ -174,6 +174,7 @@ func (g group) describe(withMembers bool) *groupspb.Answer {
 		return answerWith(NoSuchGroup)
 	}
 	a := g.summary()
+	a.Owner = g.Owner
 	if !withMembers {
 		return a
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
@@ -149,7 +150,7 @@ func (s *survey) measure(ctx context.Context, groups []client.KafkaGroup) {
 	var places []place
 	for _, g := range groups {
 		for _, p := range g.Partitions {
-			if p.Offset != nil && s.hasLeader(p) {
+			if s.hasLeader(p) {
 				places = append(places, place{p.Topic, p.Partition})
 			}
 		}
@@ -168,9 +169,14 @@ func (s *survey) measure(ctx context.Context, groups []client.KafkaGroup) {
 				g.Topics = append(g.Topics, p.Topic)
 			}
 			switch at, found := slices.BinarySearchFunc(places, place{p.Topic, p.Partition}, comparePlaces); {
-			case p.Offset == nil:
+			case p.Offset == nil && (!s.exists(p) || s.topics[p.Topic].Partitions[p.Partition].State == topic.Starting): // it has no events
 			case !found || faults[at] != nil:
 				g.Unknown++
+			case p.Offset == nil: // only its member knows whether it has begun at the start or at the end
+				if starts[at].Offset < ends[at].Offset {
+					g.Unknown++
+					g.Uncommitted++
+				}
 			default:
 				lag := ends[at].Offset - min(max(*p.Offset, starts[at].Offset), ends[at].Offset)
 				g.Partitions[j].Lag = &lag
@@ -181,13 +187,16 @@ func (s *survey) measure(ctx context.Context, groups []client.KafkaGroup) {
 	}
 }
 
-func (s *survey) hasLeader(p client.KafkaGroupPartition) bool {
-	partitions := s.topics[p.Topic].Partitions
-	return int(p.Partition) < len(partitions) && partitions[p.Partition].Leader != 0
+func (s *survey) exists(p client.KafkaGroupPartition) bool {
+	return s.topics[p.Topic].Tracked && int(p.Partition) < len(s.topics[p.Topic].Partitions)
 }
 
-func summaryOf(name string, phase groupspb.Phase, generation int32, members int) client.KafkaGroup {
-	return client.KafkaGroup{Name: name, State: StateOf(phase), Generation: generation, MemberCount: members, Topics: []string{}}
+func (s *survey) hasLeader(p client.KafkaGroupPartition) bool {
+	return s.exists(p) && s.topics[p.Topic].Partitions[p.Partition].Leader != 0
+}
+
+func summaryOf(name, owner string, phase groupspb.Phase, generation int32, members int) client.KafkaGroup {
+	return client.KafkaGroup{Name: name, Owner: owner, State: StateOf(phase), Generation: generation, MemberCount: members, Topics: []string{}}
 }
 
 // List returns all groups with their lags. It has none if the cluster has never served Kafka's clients.
@@ -195,7 +204,7 @@ func summaryOf(name string, phase groupspb.Phase, generation int32, members int)
 func (in *Inspector) List(ctx context.Context) ([]client.KafkaGroup, error) {
 	groups := []client.KafkaGroup{}
 	err := in.groups.List(ctx, func(name string, g *groupspb.Group) {
-		groups = append(groups, summaryOf(name, g.Phase, g.Generation, len(g.Members)))
+		groups = append(groups, summaryOf(name, g.Owner, g.Phase, g.Generation, len(g.Members)))
 	})
 	if err != nil && !errors.Is(err, ringactor.ErrNotFound) {
 		return nil, err
@@ -208,7 +217,7 @@ func (s *survey) addLags(ctx context.Context, groups []client.KafkaGroup) {
 	var err error
 	for i := range groups {
 		if !errors.Is(err, ringactor.ErrUnavailable) { // or each of the others would wait as long
-			groups[i].Partitions, err = s.offsetsOf(ctx, groups[i].Name)
+			groups[i].Partitions, err = s.listedPartitions(ctx, &groups[i])
 		}
 		if err != nil {
 			groups[i].Problem = "its offsets can't be read: " + err.Error()
@@ -220,27 +229,28 @@ func (s *survey) addLags(ctx context.Context, groups []client.KafkaGroup) {
 	}
 }
 
-// Describe returns a group with its members and its partitions. The lags that aren't known when ctx ends are left out.
-func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGroup, error) {
-	a, err := in.groups.Describe(ctx, name)
-	if err != nil {
-		return nil, explainRead(name, err)
+func (s *survey) listedPartitions(ctx context.Context, g *client.KafkaGroup) ([]client.KafkaGroupPartition, error) {
+	if g.MemberCount == 0 {
+		return s.offsetsOf(ctx, g.Name)
 	}
-	s := in.newSurvey()
-	committed, err := s.offsetsOf(ctx, name)
+	described, err := s.groups.Describe(ctx, g.Name)
 	if err != nil {
-		return nil, err
+		return nil, explainRead(g.Name, err)
+	}
+	return s.partitionsOf(ctx, g.Name, described)
+}
+
+// partitionsOf returns the partitions in which a group has offsets, and those that its members own, in order.
+func (s *survey) partitionsOf(ctx context.Context, group string, described *groupspb.Answer) (all []client.KafkaGroupPartition, _ error) {
+	committed, err := s.offsetsOf(ctx, group)
+	if err != nil || described.ProtocolType != ConsumerProtocol {
+		return committed, err
 	}
 	rows := map[place]client.KafkaGroupPartition{}
 	for _, p := range committed {
 		rows[place{p.Topic, p.Partition}] = p
 	}
-	g := summaryOf(name, a.Phase, a.Generation, len(a.Members))
-	for _, m := range a.Members {
-		g.Members = append(g.Members, client.KafkaMember{ID: m.Id, Instance: m.Instance, Client: m.Client, Host: m.Host})
-		if a.ProtocolType != ConsumerProtocol {
-			continue
-		}
+	for _, m := range described.Members {
 		for name, partition := range Assigned(m.Assignment) {
 			if p := (place{name, partition}); len(rows) < 2*MaxOffsets {
 				rows[p] = client.KafkaGroupPartition{Topic: name, Partition: partition, Offset: rows[p].Offset, Member: m.Id}
@@ -248,7 +258,29 @@ func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGr
 		}
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(rows), comparePlaces) {
-		g.Partitions = append(g.Partitions, rows[p])
+		if metadata.ValidTopicName(p.topic) == nil {
+			if _, err := s.topic(ctx, p.topic); err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, rows[p])
+	}
+	return all, nil
+}
+
+// Describe returns a group with its members and its partitions. The lags that aren't known when ctx ends are left out.
+func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGroup, error) {
+	a, err := in.groups.Describe(ctx, name)
+	if err != nil {
+		return nil, explainRead(name, err)
+	}
+	s := in.newSurvey()
+	g := summaryOf(name, a.Owner, a.Phase, a.Generation, len(a.Members))
+	for _, m := range a.Members {
+		g.Members = append(g.Members, client.KafkaMember{ID: m.Id, Instance: m.Instance, Client: m.Client, Host: m.Host})
+	}
+	if g.Partitions, err = s.partitionsOf(ctx, name, a); err != nil {
+		return nil, err
 	}
 	measured := []client.KafkaGroup{g}
 	s.measure(ctx, measured)

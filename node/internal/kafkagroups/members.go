@@ -1,6 +1,7 @@
 package kafkagroups
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -75,6 +76,7 @@ func (g group) join(j *groupspb.Join) *groupspb.Answer {
 		return answerWith(code)
 	}
 	g.Format = format
+	g.Owner = cmp.Or(g.Owner, j.Owner)
 	if j.IsNew && j.WantsInvitation && m.Instance == "" {
 		return g.invite(m)
 	}

@@ -1,6 +1,7 @@
 package kafkagroups
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"iter"
@@ -42,6 +43,7 @@ func (g group) commit(c *groupspb.Commit) Code {
 		return TooManyOffsets
 	}
 	g.Format = format
+	g.Owner = cmp.Or(g.Owner, c.Owner)
 	for _, t := range c.Topics {
 		for _, o := range t.Offsets {
 			offsetItems.Put(g.turn, offsetName(t.Topic, o.Partition), &groupspb.StoredOffset{TopicId: t.TopicId, Offset: o.Offset, Metadata: o.Metadata, Epoch: o.Epoch})

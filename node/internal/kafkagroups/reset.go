@@ -22,7 +22,7 @@ func explain(group string, err error) error {
 		return fmt.Errorf("%w: Kafka's clients have no group %q", ringactor.ErrNotFound, group)
 	case errors.Is(err, InvalidGroup):
 		return fmt.Errorf("%w: %.70q is no name for a group: want 1 to %d bytes of UTF-8", ringactor.ErrInvalid, group, MaxName)
-	case errors.Is(err, UnknownMember):
+	case errors.Is(err, UnknownMember), errors.Is(err, NotEmpty):
 		return ErrHasMembers
 	case errors.Is(err, TooManyGroups):
 		return fmt.Errorf("%w: the cluster already has %d groups", ringactor.ErrInvalid, MaxGroups)
@@ -38,6 +38,14 @@ func explainRead(group string, err error) error {
 		return fmt.Errorf("%w: group %q hasn't answered in time", ringactor.ErrUnavailable, group)
 	}
 	return explain(group, err)
+}
+
+// Delete removes a group with its offsets. The group must have no members.
+func (in *Inspector) Delete(ctx context.Context, name string) error {
+	if _, err := in.groups.ask(ctx, name, &groupspb.Describe{}); err != nil { // so that an outage leaves no doubt about the outcome
+		return explainRead(name, err)
+	}
+	return explain(name, in.groups.Delete(ctx, name))
 }
 
 // Reset moves all the offsets that r names, or none. The group must have no members.

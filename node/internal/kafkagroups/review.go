@@ -35,10 +35,12 @@ type reviewer struct {
 	isStopped bool
 	// stoppedGroups is how many groups waited for a reset at the last review.
 	stoppedGroups int
+	// usage is what was last reported about the limits.
+	usage actors.Problem
 
-	metrics                 actors.Metrics
-	groupCount, memberCount actors.Gauge
-	lags                    map[string]actors.Gauge // by group
+	metrics                              actors.Metrics
+	groupCount, memberCount, unknownLags actors.Gauge
+	lags                                 map[string]actors.Gauge // by group
 }
 
 // continuation takes the result of a step back to its keeper.
@@ -60,6 +62,7 @@ func (k *keeper) startReviews(ctx actor.Context) {
 	k.metrics, k.lags = actors.Of(ctx).Metrics(), map[string]actors.Gauge{}
 	k.groupCount = k.metrics.Gauge("rivven_kafka_groups", "Consumer groups of Kafka's clients in the cluster. One node reports them.")
 	k.memberCount = k.metrics.Gauge("rivven_kafka_group_members", "Members of all consumer groups. One node reports them.")
+	k.unknownLags = k.metrics.Gauge("rivven_kafka_groups_with_unknown_lag", "Consumer groups whose lag is unknown in some partition, as before their first commit. One node reports them.")
 	k.review(ctx)
 }
 
@@ -70,6 +73,7 @@ func (k *keeper) stopReviews() {
 		k.groupCount.Set(0)
 		k.memberCount.Set(0)
 		k.reportStopped(nil)
+		k.reportUsage(nil)
 		k.reportLags(nil)
 	}
 }
@@ -87,7 +91,7 @@ func (k *keeper) review(ctx actor.Context) {
 		var groups []client.KafkaGroup
 		var members []*groupspb.Admit
 		err := k.client.List(ctx, func(name string, g *groupspb.Group) {
-			groups = append(groups, client.KafkaGroup{Name: name})
+			groups = append(groups, client.KafkaGroup{Name: name, Owner: g.Owner, MemberCount: len(g.Members)})
 			for _, m := range g.Members {
 				members = append(members, &groupspb.Admit{Group: name, Member: m.Id, SessionMs: m.SessionMs})
 			}
@@ -98,6 +102,7 @@ func (k *keeper) review(ctx actor.Context) {
 				return
 			}
 			k.adopt(ctx, groups, members)
+			k.reportUsage(groups)
 			k.measureLags(ctx, groups)
 		}
 	})
@@ -133,9 +138,18 @@ func (k *keeper) measureLags(ctx actor.Context, groups []client.KafkaGroup) {
 	})
 }
 
-// reportLags replaces the series. A group whose offsets couldn't be read has none, because 0 would look healthy.
+// reportLags replaces the series. A group whose lag is unknown has none, because 0 would look healthy.
 func (k *keeper) reportLags(groups []client.KafkaGroup) {
-	groups = slices.DeleteFunc(groups, func(g client.KafkaGroup) bool { return g.Problem != "" || len(g.Topics) == 0 })
+	unknown := 0
+	for i := range groups {
+		if groups[i].Problem != "" || groups[i].Unknown > 0 {
+			unknown++
+		}
+	}
+	k.unknownLags.Set(float64(unknown))
+	groups = slices.DeleteFunc(groups, func(g client.KafkaGroup) bool {
+		return g.Problem != "" || len(g.Topics) == 0 || g.Unknown > 0 && g.Lag == 0
+	})
 	slices.SortStableFunc(groups, func(a, b client.KafkaGroup) int { return cmp.Compare(b.Lag, a.Lag) })
 	groups = groups[:min(len(groups), maxLagSeries)]
 	for _, name := range slices.Sorted(maps.Keys(k.lags)) {

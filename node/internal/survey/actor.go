@@ -38,6 +38,8 @@ type Config struct {
 	Kinds []ringactor.Kind
 	// Local returns the present state of the node.
 	Local func() Local
+	// Tokens returns the fingerprint of the tokens that the node accepts, or 0. It may be nil.
+	Tokens func() uint64
 	// Logs answers the query of a [GetLogs]. It may be nil.
 	Logs func(query []byte) (report []byte)
 	// Metrics makes the actor keep the cluster's metrics current while its node is the controller.

@@ -287,6 +287,7 @@ func (c *collection) askForReport(n *node, after string, done func()) {
 		n.problems = append(n.problems, r.GetProblems()...)
 		c.view.addProgram(n, r.GetProgram(), c.reporter.program())
 		n.generation = max(n.generation, r.GetGeneration())
+		n.tokens = cmp.Or(r.GetTokens(), n.tokens)
 		n.stopping = n.stopping || r.GetStopping()
 		switch end := last(r.GetReplicas()).GetGroup(); {
 		case r == nil || r.GetFailed():

@@ -27,7 +27,7 @@ func (v *View) findings() []client.Finding {
 	if !v.local.Joined || v.local.Stopping {
 		return nil
 	}
-	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.splitFindings(), v.topicFindings(), v.programFindings(), v.reportedFindings())
+	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.splitFindings(), v.topicFindings(), v.programFindings(), v.tokenFindings(), v.reportedFindings())
 }
 
 func groupCount(n int) string { return plural.Of(n, "group") }

@@ -84,6 +84,9 @@ func (r *reporter) report(ctx actor.Context, request *GetReport, then func(*Repo
 			out.Replicas = replicas
 			local := r.cfg.Local()
 			out.Stopping, out.Generation = local.Stopping, local.Generation
+			if r.cfg.Tokens != nil {
+				out.Tokens = r.cfg.Tokens()
+			}
 			then(out)
 		})
 	})

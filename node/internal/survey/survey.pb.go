@@ -90,7 +90,9 @@ type Report struct {
 	Failed  bool     `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
 	Program *Program `protobuf:"bytes,6,opt,name=program,proto3" json:"program,omitempty"`
 	// From feature level 6. The generation of the process, of which gossip and the metadata learn a moment after its start.
-	Generation    uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
+	Generation uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
+	// The fingerprint of its tokens, or 0 if it has none or is below feature level 11.
+	Tokens        uint64 `protobuf:"fixed64,8,opt,name=tokens,proto3" json:"tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -170,6 +172,13 @@ func (x *Report) GetProgram() *Program {
 func (x *Report) GetGeneration() uint64 {
 	if x != nil {
 		return x.Generation
+	}
+	return 0
+}
+
+func (x *Report) GetTokens() uint64 {
+	if x != nil {
+		return x.Tokens
 	}
 	return 0
 }
@@ -645,7 +654,7 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"!node/internal/survey/survey.proto\x12\x10rivven.survey.v1\";\n" +
 	"\tGetReport\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x18\n" +
-	"\aprogram\x18\x02 \x01(\x06R\aprogram\"\x93\x02\n" +
+	"\aprogram\x18\x02 \x01(\x06R\aprogram\"\xab\x02\n" +
 	"\x06Report\x125\n" +
 	"\breplicas\x18\x01 \x03(\v2\x19.rivven.survey.v1.ReplicaR\breplicas\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1a\n" +
@@ -655,7 +664,8 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\aprogram\x18\x06 \x01(\v2\x19.rivven.survey.v1.ProgramR\aprogram\x12\x1e\n" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
-	"generation\"P\n" +
+	"generation\x12\x16\n" +
+	"\x06tokens\x18\b \x01(\x06R\x06tokens\"P\n" +
 	"\aProgram\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\x06R\x04hash\x12\x14\n" +
 	"\x05kinds\x18\x02 \x01(\fR\x05kinds\x12\x1b\n" +

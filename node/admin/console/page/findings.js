@@ -50,6 +50,6 @@ export function verdictSection(facts) {
     { class: `verdict ${level}`, "aria-label": "Verdict" },
     h("h1", { tabindex: -1, "aria-live": "polite" }, symbol(level), state.error ? `Last known: ${headline.toLowerCase()}` : headline),
     h("dl", { class: "facts" }, facts),
-    findingList([...findings, ...(state.status.zones?.notes ?? [])]),
+    findingList([...findings, ...(state.status.zones?.notes ?? []), ...(state.status.notes ?? [])]),
   );
 }

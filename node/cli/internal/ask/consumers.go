@@ -19,7 +19,7 @@ type consumerCommands struct{ program }
 
 func (a consumerCommands) command() *cobra.Command {
 	var o command.Connection
-	c := o.Group("consumers", "See the consumers of logs, and move their cursors", a.list(&o), a.describe(&o), a.reset(&o))
+	c := o.Group("consumers", "See the consumers of logs, and move their cursors", a.list(&o), a.describe(&o), a.reset(&o), a.delete(&o))
 	c.Long = c.Short + ".\nApps declare them with consumer.New. The commands also work for the consumer\ngroups of Kafka's clients."
 	return c
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 func kafkaFlag(c *cobra.Command) *bool {
@@ -47,7 +48,7 @@ func isOnlyGroup(ctx context.Context, c *client.Client, name string) bool {
 
 func unknownGroupLag(groups ...client.KafkaGroup) error {
 	for _, g := range groups {
-		if g.Unknown > 0 || g.Problem != "" {
+		if g.Unknown > g.Uncommitted || g.Problem != "" {
 			return unavailable("the lag of group %q isn't known in all partitions: try again", g.Name)
 		}
 	}
@@ -61,6 +62,8 @@ func (a consumerCommands) groupSummary(b *bytes.Buffer, groups ...client.KafkaGr
 		switch {
 		case g.Problem != "":
 			lag, topics = "?", "?"
+		case g.Lag == 0 && (g.Uncommitted > 0 || g.MemberCount > 0 && len(g.Topics) == 0):
+			lag = "?"
 		case g.Unknown > 0:
 			lag = "at least " + lag
 		}
@@ -70,6 +73,8 @@ func (a consumerCommands) groupSummary(b *bytes.Buffer, groups ...client.KafkaGr
 	for _, g := range groups {
 		if text := cmp.Or(g.Problem, g.Stopped); text != "" {
 			fmt.Fprintln(b, command.Escape(g.Name+": "+text))
+		} else if g.Uncommitted > 0 {
+			fmt.Fprintf(b, "%s: it has committed nothing yet in %s with records\n", command.Escape(g.Name), plural.Of(g.Uncommitted, "partition"))
 		}
 	}
 }

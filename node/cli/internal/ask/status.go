@@ -45,6 +45,10 @@ urgent problem:
 				b.WriteByte('\n')
 				writeTopicHealth(b, status, a.Color)
 				writeZones(b, status.Zones)
+				for _, n := range status.Notes {
+					writeNote(b, n.Message, n.NextStep)
+					b.WriteByte('\n')
+				}
 				if status.BalancePaused {
 					b.WriteString(balancePaused + "\n\n")
 				}
@@ -264,4 +268,8 @@ func orNone(s string) string {
 		return "none yet"
 	}
 	return s
+}
+
+func writeNote(b *bytes.Buffer, message, nextStep string) {
+	fmt.Fprintf(b, "note: %s. Next step: %s.\n", command.Escape(message), command.Escape(nextStep))
 }

@@ -87,7 +87,7 @@ func writeZones(b *bytes.Buffer, zones *client.Zones) {
 		writeLeaderZone(b, p)
 	}
 	for _, n := range zones.Notes {
-		fmt.Fprintf(b, "note: %s. Next step: %s.\n", command.Escape(n.Message), command.Escape(n.NextStep))
+		writeNote(b, n.Message, n.NextStep)
 	}
 	b.WriteByte('\n')
 }

@@ -88,7 +88,9 @@ type Group struct {
 	// In the order of their first joins.
 	Members []*Member `protobuf:"bytes,7,rep,name=members,proto3" json:"members,omitempty"`
 	// The ids that were handed out, but haven't joined yet.
-	Invitations   []*Invitation `protobuf:"bytes,8,rep,name=invitations,proto3" json:"invitations,omitempty"`
+	Invitations []*Invitation `protobuf:"bytes,8,rep,name=invitations,proto3" json:"invitations,omitempty"`
+	// The name of the token that has first used the group, or its host if there are no tokens. It needs feature level 11.
+	Owner         string `protobuf:"bytes,9,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -177,6 +179,13 @@ func (x *Group) GetInvitations() []*Invitation {
 		return x.Invitations
 	}
 	return nil
+}
+
+func (x *Group) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type Member struct {
@@ -736,7 +745,8 @@ type Join struct {
 	ProtocolType    string    `protobuf:"bytes,4,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
 	Metadata        *Metadata `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// The client understands Answer.skips_assignment.
-	CanSkipAssignment bool `protobuf:"varint,6,opt,name=can_skip_assignment,json=canSkipAssignment,proto3" json:"can_skip_assignment,omitempty"`
+	CanSkipAssignment bool   `protobuf:"varint,6,opt,name=can_skip_assignment,json=canSkipAssignment,proto3" json:"can_skip_assignment,omitempty"`
+	Owner             string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that has none yet
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -811,6 +821,13 @@ func (x *Join) GetCanSkipAssignment() bool {
 		return x.CanSkipAssignment
 	}
 	return false
+}
+
+func (x *Join) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type Sync struct {
@@ -975,7 +992,8 @@ type Commit struct {
 	Caller *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
 	Topics []*TopicOffsets        `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
 	// The keeper has found room for the group, in case it is new.
-	MayCreate     bool `protobuf:"varint,3,opt,name=may_create,json=mayCreate,proto3" json:"may_create,omitempty"`
+	MayCreate     bool   `protobuf:"varint,3,opt,name=may_create,json=mayCreate,proto3" json:"may_create,omitempty"`
+	Owner         string `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that has none yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1029,6 +1047,13 @@ func (x *Commit) GetMayCreate() bool {
 		return x.MayCreate
 	}
 	return false
+}
+
+func (x *Commit) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 // ReadOffsets asks for one page.
@@ -1454,7 +1479,8 @@ type Answer struct {
 	// How long a member that was to expire may still be silent. It is 0 if the member is gone.
 	RemainingMs int32 `protobuf:"varint,13,opt,name=remaining_ms,json=remainingMs,proto3" json:"remaining_ms,omitempty"`
 	// The member leads, but the generation already has its assignments.
-	SkipsAssignment bool `protobuf:"varint,14,opt,name=skips_assignment,json=skipsAssignment,proto3" json:"skips_assignment,omitempty"`
+	SkipsAssignment bool   `protobuf:"varint,14,opt,name=skips_assignment,json=skipsAssignment,proto3" json:"skips_assignment,omitempty"`
+	Owner           string `protobuf:"bytes,15,opt,name=owner,proto3" json:"owner,omitempty"` // only for Describe
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1585,6 +1611,13 @@ func (x *Answer) GetSkipsAssignment() bool {
 		return x.SkipsAssignment
 	}
 	return false
+}
+
+func (x *Answer) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type MemberView struct {
@@ -1789,7 +1822,7 @@ var File_node_internal_kafkagroups_groupspb_groups_proto protoreflect.FileDescri
 
 const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\n" +
-	"/node/internal/kafkagroups/groupspb/groups.proto\x12\x15rivven.kafkagroups.v1\"\xca\x02\n" +
+	"/node/internal/kafkagroups/groupspb/groups.proto\x12\x15rivven.kafkagroups.v1\"\xe0\x02\n" +
 	"\x05Group\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -1800,7 +1833,8 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\bprotocol\x18\x05 \x01(\tR\bprotocol\x12\x16\n" +
 	"\x06leader\x18\x06 \x01(\tR\x06leader\x127\n" +
 	"\amembers\x18\a \x03(\v2\x1d.rivven.kafkagroups.v1.MemberR\amembers\x12C\n" +
-	"\vinvitations\x18\b \x03(\v2!.rivven.kafkagroups.v1.InvitationR\vinvitations\"\xd9\x02\n" +
+	"\vinvitations\x18\b \x03(\v2!.rivven.kafkagroups.v1.InvitationR\vinvitations\x12\x14\n" +
+	"\x05owner\x18\t \x01(\tR\x05owner\"\xd9\x02\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
@@ -1849,14 +1883,15 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x05R\n" +
-	"generation\"\x91\x02\n" +
+	"generation\"\xa7\x02\n" +
 	"\x04Join\x125\n" +
 	"\x06member\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.MemberR\x06member\x12\x15\n" +
 	"\x06is_new\x18\x02 \x01(\bR\x05isNew\x12)\n" +
 	"\x10wants_invitation\x18\x03 \x01(\bR\x0fwantsInvitation\x12#\n" +
 	"\rprotocol_type\x18\x04 \x01(\tR\fprotocolType\x12;\n" +
 	"\bmetadata\x18\x05 \x01(\v2\x1f.rivven.kafkagroups.v1.MetadataR\bmetadata\x12.\n" +
-	"\x13can_skip_assignment\x18\x06 \x01(\bR\x11canSkipAssignment\"\xc3\x01\n" +
+	"\x13can_skip_assignment\x18\x06 \x01(\bR\x11canSkipAssignment\x12\x14\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\"\xc3\x01\n" +
 	"\x04Sync\x125\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\x12C\n" +
 	"\vassignments\x18\x02 \x03(\v2!.rivven.kafkagroups.v1.AssignmentR\vassignments\x12#\n" +
@@ -1865,12 +1900,13 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\tHeartbeat\x125\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\"@\n" +
 	"\x05Leave\x127\n" +
-	"\amembers\x18\x01 \x03(\v2\x1d.rivven.kafkagroups.v1.CallerR\amembers\"\x9b\x01\n" +
+	"\amembers\x18\x01 \x03(\v2\x1d.rivven.kafkagroups.v1.CallerR\amembers\"\xb1\x01\n" +
 	"\x06Commit\x125\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\x12;\n" +
 	"\x06topics\x18\x02 \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x1d\n" +
 	"\n" +
-	"may_create\x18\x03 \x01(\bR\tmayCreate\"9\n" +
+	"may_create\x18\x03 \x01(\bR\tmayCreate\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\"9\n" +
 	"\vReadOffsets\x12\x16\n" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\">\n" +
@@ -1890,7 +1926,7 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\x06Expire\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\"\v\n" +
 	"\tPhaseOver\"\x0f\n" +
-	"\rRetentionOver\"\xf3\x03\n" +
+	"\rRetentionOver\"\x89\x04\n" +
 	"\x06Answer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -1910,7 +1946,8 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\x06topics\x18\v \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x12\n" +
 	"\x04next\x18\f \x01(\tR\x04next\x12!\n" +
 	"\fremaining_ms\x18\r \x01(\x05R\vremainingMs\x12)\n" +
-	"\x10skips_assignment\x18\x0e \x01(\bR\x0fskipsAssignment\"\xa0\x01\n" +
+	"\x10skips_assignment\x18\x0e \x01(\bR\x0fskipsAssignment\x12\x14\n" +
+	"\x05owner\x18\x0f \x01(\tR\x05owner\"\xa0\x01\n" +
 	"\n" +
 	"MemberView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +

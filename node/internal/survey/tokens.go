@@ -1,0 +1,36 @@
+package survey
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
+)
+
+// tokenFindings compares the nodes that have tokens. It can't know which file is right, because even the most common one may be outdated.
+func (v *View) tokenFindings() []client.Finding {
+	f := client.Finding{Cause: client.CauseTokensDiffer}
+	var fingerprints []uint64
+	nodes := map[uint64][]uint64{}
+	for _, n := range v.nodes {
+		if n.tokens == 0 {
+			continue
+		}
+		if !slices.Contains(fingerprints, n.tokens) {
+			fingerprints = append(fingerprints, n.tokens)
+		}
+		nodes[n.tokens] = append(nodes[n.tokens], n.id)
+		f.Nodes = append(f.Nodes, n.id)
+	}
+	if len(fingerprints) < 2 {
+		return nil
+	}
+	var sets []string
+	for _, fingerprint := range fingerprints {
+		sets = append(sets, plural.Nodes(nodes[fingerprint]))
+	}
+	f.Message = "a revoked token may still work, because the tokens of " + clip(strings.Join(sets, " differ from those of "))
+	f.NextStep = "copy the current admin.token_file to every node; a node whose log says that the file is faulty keeps its previous tokens"
+	return []client.Finding{f}
+}
