@@ -15,7 +15,7 @@ const (
 	// quickBacklogMiB replaces the size of a backlog in a quick run and in the warm-up.
 	quickBacklogMiB = 16
 	// Servers are idle if they use less than a quarter of a core for idleFor.
-	idleFor, idlePatience = 50 * time.Millisecond, 2 * time.Second
+	idleFor = 50 * time.Millisecond
 )
 
 // A setup is a workload together with the way in which its clients connect.
@@ -57,7 +57,7 @@ func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do ro
 	if err != nil {
 		return sample, err
 	}
-	b.settle()
+	b.settle(r.For)
 	awaitProfiles := c.profile(ctx, r)
 	memory := runner.WatchMemory(c.processes(), func() { sample, err = s.take(do, r.For) })
 	sample.Memory = memory
@@ -146,14 +146,15 @@ func (b *bench) session(ctx context.Context, c *cluster, length time.Duration) (
 	return s, nil
 }
 
-// settle waits for the work that any of the systems has put off, which would slow the next round down.
-func (b *bench) settle() {
+// settle waits for the work that any of the systems has put off, which would slow the next round down. With
+// 1,000 partitions they may never be idle, so it waits at most for limit after the files are written.
+func (b *bench) settle(limit time.Duration) {
 	syscall.Sync()
 	var all []int
 	for _, c := range b.clusters {
 		all = append(all, c.processes()...)
 	}
-	for began := time.Now(); time.Since(began) < idlePatience; {
+	for began := time.Now(); time.Since(began) < limit; {
 		before := processorTime(all)
 		time.Sleep(idleFor)
 		if processorTime(all)-before < idleFor/4 {
