@@ -44,7 +44,7 @@ type kafkaClient struct {
 	isIdempotentByDefault bool
 	// isSilent means that the producer doesn't name the records that were acknowledged. It fails unless all of them were.
 	isSilent bool
-	// waitsForMinutes means that the consumer can wait for a frozen node for five minutes.
+	// waitsForMinutes means that the client can wait for a frozen node for five minutes, or longer.
 	waitsForMinutes bool
 	run             func(context.Context, kafkaJob) error
 }
@@ -134,20 +134,61 @@ func pythonClients(t *testing.T) []kafkaClient {
 	}
 }
 
-// saramaClient builds its program beside rivven-node. A namespace has no network to get modules from, so the test's
-// process in there finds what the outer one has built.
-func saramaClient(t *testing.T) kafkaClient {
+// buildClient lets build put a client at a path beside rivven-node, and returns that path. A namespace has no network to get
+// packages from, so the test's process in there finds what the outer one has built.
+func buildClient(t *testing.T, name string, build func(path string) error) string {
 	t.Helper()
 	node := os.Getenv(namespaceEnvironment)
 	isOutside := node == ""
 	if isOutside {
 		node = mustProgram(t)
 	}
-	program := filepath.Join(filepath.Dir(node), t.Name()+"-sarama")
+	path := filepath.Join(filepath.Dir(node), t.Name()+"-"+name)
 	if isOutside {
-		if _, err := stdoutOf("go", "build", "-C", filepath.Join("testdata", "sarama"), "-o", program, "."); err != nil {
+		t.Cleanup(func() { os.RemoveAll(path) })
+		if err := build(path); err != nil {
 			t.Fatal(err)
 		}
 	}
+	return path
+}
+
+func saramaClient(t *testing.T) kafkaClient {
+	t.Helper()
+	program := buildClient(t, "sarama", func(program string) error {
+		_, err := stdoutOf("go", "build", "-C", filepath.Join("testdata", "sarama"), "-o", program, ".")
+		return err
+	})
 	return kafkaClient{name: "sarama", waitsForMinutes: true, run: kafkaProgram(program)}
+}
+
+func javaClient(t *testing.T) kafkaClient {
+	t.Helper()
+	libs := os.Getenv("KAFKA_LIBS")
+	if _, err := exec.LookPath("javac"); err != nil || libs == "" {
+		skipOutsideCI(t, "needs javac, and a folder with Kafka's jars in $KAFKA_LIBS")
+	}
+	jars := filepath.Join(libs, "*")
+	classes := buildClient(t, "java", func(folder string) error {
+		_, err := stdoutOf("javac", "-proc:none", "-cp", jars, "-d", folder, filepath.Join("testdata", "KafkaClient.java"))
+		return err
+	})
+	// Without -XX:-UsePerfData, processes that have the same id in two namespaces would share a file, and print a warning.
+	run := kafkaProgram("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx128m", "-cp", classes+":"+jars, "KafkaClient")
+	return kafkaClient{name: "java", isIdempotentByDefault: true, run: run}
+}
+
+func kafkajsClient(t *testing.T) kafkaClient {
+	t.Helper()
+	if _, err := exec.LookPath("npm"); err != nil {
+		skipOutsideCI(t, "needs Node.js with npm: %v", err)
+	}
+	folder := buildClient(t, "kafkajs", func(folder string) error {
+		if err := os.CopyFS(folder, os.DirFS(filepath.Join("testdata", "kafkajs"))); err != nil {
+			return err
+		}
+		_, err := stdoutOf("npm", "ci", "--prefix", folder, "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--no-update-notifier")
+		return err
+	})
+	return kafkaClient{name: "kafkajs", waitsForMinutes: true, run: kafkaProgram("node", filepath.Join(folder, "client.js"))}
 }

@@ -39,7 +39,7 @@ func kafkaInShort(t *testing.T, isBalanced bool) {
 // kafkaInFull has all clients, and each fault for each node.
 func kafkaInFull(t *testing.T, isBalanced bool) {
 	needKcat(t)
-	clients := append(pythonClients(t), kcatClient, franzClient, saramaClient(t))
+	clients := append(pythonClients(t), kcatClient, franzClient, saramaClient(t), javaClient(t), kafkajsClient(t))
 	inNamespaceWith(t, nodeFolder, func(n *network) {
 		k := startKafkaCluster(t, n, isBalanced, clients...)
 		k.restartInTurn()

@@ -1,0 +1,65 @@
+// A producer or a group's consumer for the tests of Kafka's clients.
+// kafka_clients_linux_test.go describes its arguments, its input and its output.
+
+const { createInterface } = require("node:readline");
+const { setTimeout } = require("node:timers/promises");
+const { Kafka, Partitioners } = require("kafkajs");
+
+const partitions = 3;
+const [role, brokers, topic] = process.argv.slice(2);
+const logCreator = () => ({ log }) => console.error(log.timestamp, log.message, log.error ?? "");
+const kafka = new Kafka({ brokers: brokers.split(","), logCreator });
+
+// kafkajs gives the sequences of a failed attempt to whatever it sends next, even if that attempt was stored. So it is
+// idempotent only if the app waits for each send to a partition, and repeats it until it succeeds.
+async function send(producer, messages) {
+  for (;;) {
+    try {
+      const [{ partition, baseOffset }] = await producer.send({ topic, messages });
+      messages.forEach(({ value }, i) => console.log(`ok ${value} ${partition} ${Number(baseOffset) + i}`));
+      return;
+    } catch (error) {
+      if (!producer.isIdempotent()) {
+        messages.forEach(({ value }) => console.log(`failed ${value} ${error}`));
+        return;
+      }
+      await setTimeout(100);
+    }
+  }
+}
+
+// Each send goes to one partition, because kafkajs can drop a part of a send to several when a leader moves.
+async function produce(idempotent) {
+  const producer = kafka.producer({ idempotent, createPartitioner: Partitioners.DefaultPartitioner });
+  await producer.connect();
+  const queues = Array.from({ length: partitions }, () => ({ waiting: [], sent: Promise.resolve() }));
+  for await (const line of createInterface({ input: process.stdin })) {
+    const [key, value] = line.split(":");
+    const partition = key.charCodeAt(key.length - 1) % partitions;
+    const queue = queues[partition];
+    queue.waiting.push({ key, value, partition });
+    if (queue.waiting.length === 1) {
+      queue.sent = queue.sent.then(async () => {
+        await setTimeout(0); // the lines that have arrived together share a send
+        await send(producer, queue.waiting.splice(0));
+      });
+    }
+  }
+  await Promise.all(queues.map((queue) => queue.sent));
+  await producer.disconnect();
+}
+
+async function consume() {
+  const consumer = kafka.consumer({ groupId: topic });
+  await consumer.connect();
+  await consumer.subscribe({ topic, fromBeginning: true });
+  await consumer.run({
+    eachMessage: async ({ partition, message }) => console.log(`${message.value} ${partition} ${message.offset}`),
+  });
+}
+
+if (role === "consume") {
+  consume();
+} else {
+  produce(role === "produce-idempotent").then(() => process.exit());
+}
