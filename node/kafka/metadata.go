@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -61,13 +62,10 @@ func (v *brokerView) controller() int32 {
 // metadata reads from the majority rather than from the server's copy of the topics, so that a client sees what it has
 // just changed through another node.
 func (c *call) metadata(r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
-	view := c.brokers.view.Load()
-	out.Brokers, out.ControllerID = view.list, view.controller()
-	if c.principal.Role == "" { // it needs a broker to make sense of the answer, but learns nothing about the others
-		out.Brokers, out.ControllerID = []broker{view.self}, view.self.NodeID
-	} else {
-		out.ClusterID = new(c.Node.ClusterID())
-	}
+	// Clients ask as soon as a broker dies, and some don't ask again for seconds. This node often learns of the death only
+	// while it reads from the majority, so the view is taken after that read.
+	view := sync.OnceValue(c.brokers.view.Load)
+	defer func() { c.addBrokers(view(), out) }()
 
 	var names []string
 	var ids [][16]byte
@@ -85,7 +83,7 @@ func (c *call) metadata(r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	var err error
 	switch {
 	case wantsAll:
-		err = c.eachTopic(func(d topic.Description) { out.Topics = append(out.Topics, c.topicMetadata(view, d.Name, d)) })
+		err = c.eachTopic(func(d topic.Description) { out.Topics = append(out.Topics, c.topicMetadata(view(), d.Name, d)) })
 	case len(ids) > 0: // Kafka then ignores the names too
 		out.Topics, err = c.topicsByID(view, ids)
 	default:
@@ -97,7 +95,16 @@ func (c *call) metadata(r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	c.addOperations(r, out)
 }
 
-func (c *call) topicsByName(view *brokerView, names []string, mayCreate bool) (found []kmsg.MetadataResponseTopic) {
+func (c *call) addBrokers(view *brokerView, out *kmsg.MetadataResponse) {
+	out.Brokers, out.ControllerID = view.list, view.controller()
+	if c.principal.Role == "" { // it needs a broker to make sense of the answer, but learns nothing about the others
+		out.Brokers, out.ControllerID = []broker{view.self}, view.self.NodeID
+	} else {
+		out.ClusterID = new(c.Node.ClusterID())
+	}
+}
+
+func (c *call) topicsByName(view func() *brokerView, names []string, mayCreate bool) (found []kmsg.MetadataResponseTopic) {
 	reader := &freshReader{client: c.Node.Topics()}
 	seen := map[string]bool{}
 	for _, name := range names {
@@ -106,7 +113,7 @@ func (c *call) topicsByName(view *brokerView, names []string, mayCreate bool) (f
 		}
 		seen[name] = true
 		d, err := c.describeOrCreate(reader, name, mayCreate)
-		t := c.topicMetadata(view, name, d)
+		t := c.topicMetadata(view(), name, d)
 		t.ErrorCode = codeOf(err, kerr.LeaderNotAvailable)
 		found = append(found, t)
 	}
@@ -114,7 +121,7 @@ func (c *call) topicsByName(view *brokerView, names []string, mayCreate bool) (f
 }
 
 // topicsByID treats a topic that the client may not see as unknown, so that an id doesn't give its name away.
-func (c *call) topicsByID(view *brokerView, ids [][16]byte) (found []kmsg.MetadataResponseTopic, _ error) {
+func (c *call) topicsByID(view func() *brokerView, ids [][16]byte) (found []kmsg.MetadataResponseTopic, _ error) {
 	places := map[[16]byte]int{}
 	for _, id := range ids {
 		if _, isRepeated := places[id]; !isRepeated {
@@ -126,7 +133,7 @@ func (c *call) topicsByID(view *brokerView, ids [][16]byte) (found []kmsg.Metada
 	}
 	return found, c.eachTopic(func(d topic.Description) {
 		if i, isWanted := places[uuidOf(d.ID)]; isWanted {
-			found[i] = c.topicMetadata(view, d.Name, d)
+			found[i] = c.topicMetadata(view(), d.Name, d)
 		}
 	})
 }
