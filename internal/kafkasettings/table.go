@@ -72,9 +72,16 @@ var All = []*Setting{
 	{Name: TimestampType, BrokerName: "log.message.timestamp.type", values: oneOf("CreateTime", LogAppendTime), standardIn: standardTimestamps, isEnforced: true, refuseIn: refuseCreateTime},
 	{Name: TimestampBefore, BrokerName: "log.message.timestamp.before.max.ms", values: longs(0), standard: unlimited, isEnforced: true},
 	{Name: TimestampAfter, BrokerName: "log.message.timestamp.after.max.ms", values: longs(0), standard: unlimited, isEnforced: true},
+	{Name: CleanupPolicy, BrokerName: "log.cleanup.policy", values: listOf(oneOf("delete", "compact")), standard: "delete", twin: &policy, refuse: refuseNoPolicy, refuseIn: refuseOtherPolicy},
+	{Name: "min.compaction.lag.ms", BrokerName: "log.cleaner.min.compaction.lag.ms", values: longs(0), standard: "0", twin: cleanerTime(MinLagKey)},
+	{Name: "max.compaction.lag.ms", BrokerName: "log.cleaner.max.compaction.lag.ms", values: longs(1), standard: unlimited, twin: cleanerTime(MaxLagKey)},
+	{Name: "delete.retention.ms", BrokerName: "log.cleaner.delete.retention.ms", values: longs(0), standard: "86400000", twin: cleanerTime(KeepTombstonesKey)},
+
+	// These only make the cleaner look at a compacted log sooner.
+	{Name: "segment.bytes", BrokerName: "log.segment.bytes", values: ints(1<<20, math.MaxInt32), standard: "1073741824"},
+	{Name: "segment.ms", values: longs(1), standard: "604800000"},
 
 	// These take only the values that describe what a log does anyway.
-	{Name: "cleanup.policy", BrokerName: "log.cleanup.policy", values: listOf(oneOf("delete", "compact")), standard: "delete", refuse: allBut("delete", "this server has no compaction")},
 	{Name: "remote.storage.enable", values: booleans, standard: "false", refuse: allBut("false", "this server has no tiered storage")},
 	{Name: "max.decompressed.message.bytes", BrokerName: "max.decompressed.message.bytes", values: ints(1, math.MaxInt32-8), standard: "2147483639", refuse: refuseRecordLimit},
 
@@ -82,7 +89,6 @@ var All = []*Setting{
 	{Name: "compression.gzip.level", BrokerName: "compression.gzip.level", values: ints(1, 9).or("-1"), standard: "-1"},
 	{Name: "compression.lz4.level", BrokerName: "compression.lz4.level", values: ints(1, 17), standard: "9"},
 	{Name: "compression.zstd.level", BrokerName: "compression.zstd.level", values: ints(-1<<17, 22), standard: "3"},
-	{Name: "delete.retention.ms", BrokerName: "log.cleaner.delete.retention.ms", values: longs(0), standard: "86400000"},
 	{Name: "errors.deadletterqueue.group.enable", values: booleans, standard: "false"},
 	{Name: "file.delete.delay.ms", BrokerName: "log.segment.delete.delay.ms", values: longs(0), standard: "60000"},
 	{Name: "flush.messages", BrokerName: "log.flush.interval.messages", values: longs(1), standard: unlimited},
@@ -92,18 +98,14 @@ var All = []*Setting{
 	{Name: "leader.replication.throttled.replicas", values: listOf(replicas).or("*")},
 	{Name: "local.retention.bytes", BrokerName: "log.local.retention.bytes", values: longs(-2), standard: "-2"},
 	{Name: "local.retention.ms", BrokerName: "log.local.retention.ms", values: longs(-2), standard: "-2"},
-	{Name: "max.compaction.lag.ms", BrokerName: "log.cleaner.max.compaction.lag.ms", values: longs(1), standard: unlimited},
 	{Name: "min.cleanable.dirty.ratio", BrokerName: "log.cleaner.min.cleanable.ratio", values: ratios, standard: "0.5"},
-	{Name: "min.compaction.lag.ms", BrokerName: "log.cleaner.min.compaction.lag.ms", values: longs(0), standard: "0"},
 	{Name: "preallocate", BrokerName: "log.preallocate", values: booleans, standard: "false"},
 	{Name: "remote.copy.lag.bytes", BrokerName: "log.remote.copy.lag.bytes", values: longs(-1), standard: "-1"},
 	{Name: "remote.copy.lag.ms", BrokerName: "log.remote.copy.lag.ms", values: longs(-1), standard: "0"},
 	{Name: "remote.log.copy.disable", values: booleans, standard: "false"},
 	{Name: "remote.log.delete.on.disable", values: booleans, standard: "false"},
-	{Name: "segment.bytes", BrokerName: "log.segment.bytes", values: ints(1<<20, math.MaxInt32), standard: "1073741824"},
 	{Name: "segment.index.bytes", BrokerName: "log.index.size.max.bytes", values: ints(4, math.MaxInt32), standard: "10485760"},
 	{Name: "segment.jitter.ms", values: longs(0), standard: "0"},
-	{Name: "segment.ms", values: longs(1), standard: "604800000"},
 }
 
 // Named returns the setting with one of Kafka's names, or nil.

@@ -140,16 +140,20 @@ var intended = []intention{
 		reason: "A minimum above the replication factor is a promise that no write could keep.",
 	},
 	{
-		step: "values: cleanup.policy=compact", we: "INVALID_CONFIG",
-		reason: "There is no compaction.",
+		step: "values: cleanup.policy=compact|compacted-settings: another policy *", kafka: "0", we: "INVALID_CONFIG",
+		reason: "Compaction is chosen when a topic is created, because its stored data has another form.",
+	},
+	{
+		step: "compacted-settings: a maximum lag with a retention", kafka: "0", we: "INVALID_CONFIG",
+		reason: "With compact,delete only the retention removes records, so we couldn't keep that promise.",
 	},
 	{
 		step: "values: cleanup.policy=|values: max.decompressed.message.bytes=*", kafka: "0", we: "INVALID_CONFIG",
 		reason: "We wouldn't enforce these. A retention of -1 and max.message.bytes do the same jobs.",
 	},
 	{
-		step: "create-topics: a null value|create-topics: a similar name|create-topics: contradicting settings", field: "*.ErrorCode", we: "0",
-		reason: "These harm nobody here: null means the default, our metrics tell dots from underscores, and such settings do nothing.",
+		step: "create-topics: a null value|create-topics: a similar name", field: "*.ErrorCode", we: "0",
+		reason: "These harm nobody here: null means the default, and our metrics tell dots from underscores.",
 	},
 	{
 		step: "create-topics: only a check", field: "*.TopicID", we: "zero",
@@ -168,8 +172,8 @@ var intended = []intention{
 		reason: "Our texts say what a setting does here, and why a topic is unknown.",
 	},
 	{
-		step: "timestamp-settings: CreateTime *", field: "*.ErrorRecords[0]", we: "absent",
-		reason: "The whole batch fails either way, and our message names the timestamp.",
+		step: "timestamp-settings: CreateTime *|compacted-records: * without a key", field: "*.ErrorRecords[0]", we: "absent",
+		reason: "The whole batch fails either way, and our message says why.",
 	},
 	{
 		step: "cluster: *", field: "DescribeLogDirs.Dirs[0].Dir|*.Size|*.Topics[__consumer_offsets]",

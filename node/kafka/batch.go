@@ -3,6 +3,7 @@ package kafka
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -29,6 +30,8 @@ const (
 	maxPlainBytes = storage.MaxBytes
 	// maxBatchBytes leaves room for the header, and for records that compression makes larger.
 	maxBatchBytes = maxPlainBytes + 32<<10
+	// maxCompactedBytes keeps a record with its time within the limit of a compacted log.
+	maxCompactedBytes = maxPlainBytes - 256 - binary.MaxVarintLen64
 	// recordCost and headerCost are the sizes of a topiclog.Record and a topiclog.Header.
 	recordCost, headerCost = 104, 40
 )
@@ -36,10 +39,12 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
-	errBatchTooLarge = refuse(kerr.MessageTooLarge, "a batch or a record may have 1 MiB; before compression a batch may have %d MiB, or 1 MiB and %d records if its producer is idempotent", maxLargeBytes>>20, storage.MaxEvents)
-	errBadRecords    = refuse(kerr.InvalidRecord, "the records of the batch are malformed")
-	errPlainTopic    = refuse(kerr.InvalidRecord, "the topic stores no keys, headers or null values, because it was created without %s=true", recordsSetting)
-	errTransactions  = refuse(kerr.TransactionalIDAuthorizationFailed, "this server has no transactions")
+	errBatchTooLarge  = refuse(kerr.MessageTooLarge, "a batch or a record may have 1 MiB; before compression a batch may have %d MiB, or 1 MiB and %d records if its producer is idempotent", maxLargeBytes>>20, storage.MaxEvents)
+	errBadRecords     = refuse(kerr.InvalidRecord, "the records of the batch are malformed")
+	errPlainTopic     = refuse(kerr.InvalidRecord, "the topic stores no keys, headers or null values, because it was created without %s=true", recordsSetting)
+	errNoKey          = refuse(kerr.InvalidRecord, "the topic is compacted, so each record needs a key")
+	errRecordTooLarge = refuse(kerr.MessageTooLarge, "a record of a compacted topic may have %d bytes", maxCompactedBytes)
+	errTransactions   = refuse(kerr.TransactionalIDAuthorizationFailed, "this server has no transactions")
 )
 
 // parseBatch checks all but the records. They share the memory of raw.
@@ -98,6 +103,12 @@ func checkRecords(b *kmsg.RecordBatch, plain []byte, t *topicInfo) (summary, err
 		if !t.hasRecords && (r.Key != nil || r.Value == nil || r.Headers > 0) {
 			return s, errPlainTopic
 		}
+		if t.needsKeys && r.Key == nil {
+			return s, errNoKey
+		}
+		if t.isCompacted && r.ContentBytes > maxCompactedBytes {
+			return s, errRecordTooLarge
+		}
 		if err := t.times.check(s.firstTime+r.TimeDelta, now); err != nil {
 			return s, err
 		}
@@ -142,7 +153,7 @@ func encodeEvents(events []topiclog.Event, limit int) (out []byte, count int) {
 			first = count
 			grown += batchHeaderBytes
 		}
-		body := recordSize(e, count-first, timeDelta(&events[first], e))
+		body := recordSize(e, offsetDelta(&events[first], e), timeDelta(&events[first], e))
 		grown += kbin.VarintLen(int32(body)) + body
 		if count > 0 && grown > limit {
 			break
@@ -161,11 +172,16 @@ func encodeEvents(events []topiclog.Event, limit int) (out []byte, count int) {
 }
 
 func sharesBatch(first, e *topiclog.Event) bool {
+	if e.Offset-first.Offset > math.MaxInt32 { // compaction can leave holes of any size
+		return false
+	}
 	if first.ProducedAt.IsZero() {
 		return e.ProducedAt.IsZero() && e.Time.Equal(first.Time)
 	}
 	return !e.ProducedAt.IsZero()
 }
+
+func offsetDelta(first, e *topiclog.Event) int { return int(e.Offset - first.Offset) }
 
 func timeDelta(first, e *topiclog.Event) int64 {
 	return e.ProducedAt.UnixMilli() - first.ProducedAt.UnixMilli()
@@ -186,7 +202,7 @@ func fieldSize(length int) int { return kbin.VarintLen(int32(length)) + length }
 func appendBatch(out []byte, events []topiclog.Event) []byte {
 	first, begin := &events[0], len(out)
 	b := kmsg.RecordBatch{
-		FirstOffset: int64(first.Offset), LastOffsetDelta: int32(len(events) - 1), NumRecords: int32(len(events)), Magic: batchVersion,
+		FirstOffset: int64(first.Offset), LastOffsetDelta: int32(offsetDelta(first, &events[len(events)-1])), NumRecords: int32(len(events)), Magic: batchVersion,
 		FirstTimestamp: first.ProducedAt.UnixMilli(), MaxTimestamp: first.ProducedAt.UnixMilli(),
 		PartitionLeaderEpoch: noEpoch, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
 	}
@@ -195,9 +211,9 @@ func appendBatch(out []byte, events []topiclog.Event) []byte {
 		e := &events[i]
 		delta := timeDelta(first, e)
 		b.MaxTimestamp = max(b.MaxTimestamp, b.FirstTimestamp+delta)
-		out = kbin.AppendVarint(out, int32(recordSize(e, i, delta)))
+		out = kbin.AppendVarint(out, int32(recordSize(e, offsetDelta(first, e), delta)))
 		out = kbin.AppendVarlong(append(out, 0), delta)
-		out = kbin.AppendVarint(out, int32(i))
+		out = kbin.AppendVarint(out, int32(offsetDelta(first, e)))
 		out = kbin.AppendVarintBytes(out, e.Key)
 		out = kbin.AppendVarintBytes(out, e.Data)
 		out = kbin.AppendVarint(out, int32(len(e.Headers)))

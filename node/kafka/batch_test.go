@@ -151,7 +151,7 @@ func FuzzRecords(f *testing.F) {
 			if r.ProducedAt.IsZero() {
 				return
 			}
-			events = append(events, topiclog.Event{Key: r.Key, Data: r.Data, Headers: r.Headers, ProducedAt: r.ProducedAt})
+			events = append(events, topiclog.Event{Offset: uint64(len(events)), Key: r.Key, Data: r.Data, Headers: r.Headers, ProducedAt: r.ProducedAt})
 		}
 		raw, _ := encodeEvents(events, 1<<30)
 		b, err := parseBatch(raw)

@@ -53,6 +53,9 @@ func Batch(edit func(*kmsg.RecordBatch), values ...string) []byte {
 
 // BatchOf is Batch for events with keys or headers.
 func BatchOf(edit func(*kmsg.RecordBatch), events ...topiclog.Event) []byte {
+	for i := range events {
+		events[i].Offset = events[0].Offset + uint64(i)
+	}
 	var b kmsg.RecordBatch
 	if err := b.ReadFrom(appendBatch(nil, events)); err != nil {
 		panic(err)

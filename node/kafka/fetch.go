@@ -37,6 +37,8 @@ type slot struct {
 	answer *kmsg.FetchResponseTopicPartition
 	// isSettled means that nothing more can be done for the partition in this request.
 	isSettled bool
+	// isCompacted means that the log has hidden events, among which a reader could wait although it is past the end.
+	isCompacted bool
 	// tail is where the request waits for the partition's next event, or nil.
 	tail *tail
 }
@@ -159,6 +161,7 @@ func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 			} else {
 				s.key = info.key(p.Partition)
 				s.newestCodec = f.newestCodec(info)
+				s.isCompacted = info.isCompacted
 				f.slots = append(f.slots, s)
 			}
 		}
@@ -299,6 +302,8 @@ func (f *fetching) read(ctx context.Context, s *slot, room int) bool {
 		f.isUrgent = true
 	case err != nil:
 		f.fail(s, err)
+	case s.isCompacted && s.offset > p.end:
+		f.fail(s, kerr.OffsetOutOfRange)
 	default:
 		f.add(s, p)
 	}

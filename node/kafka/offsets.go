@@ -112,6 +112,9 @@ func (c *call) deleteRecords(r *kmsg.DeleteRecordsRequest, out *kmsg.DeleteRecor
 		}
 		for i, p := range t.Partitions {
 			info, err := lookup.find(ctx, p.Partition)
+			if err == nil && info.isCompacted {
+				err = kerr.PolicyViolation
+			}
 			answer := &answers[i]
 			*answer = kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: -1, ErrorCode: codeOf(err, kerr.NotLeaderForPartition)}
 			if err != nil {

@@ -38,7 +38,12 @@ func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, leve
 		case c.Value == nil: // the default
 		case c.Name == recordsSetting: // it decides which timestamps the topic can have
 			change.Put(c.Name, *c.Value)
+		case c.Name == kafkasettings.CompactKey: // it decides whether a retention takes effect
+			change.Put(c.Name, *c.Value)
 		default:
+			if c.Name == kafkasettings.CleanupPolicy && kafkasettings.AsksForCompaction(*c.Value) {
+				change.Put(kafkasettings.CompactKey, "true")
+			}
 			edits = append(edits, edit{Name: c.Name, Value: c.Value})
 		}
 	}
@@ -51,6 +56,9 @@ func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, leve
 
 // checkLevel says in the client's terms what the cluster would refuse, also if the client only wants a change checked.
 func checkLevel(change *kafkasettings.Change, level uint32) error {
+	if change.IsCompacted() && level < featurelevel.Compaction {
+		return refuse(kerr.InvalidConfig, "cleanup.policy=compact needs feature level %d: upgrade all nodes first", featurelevel.Compaction)
+	}
 	for key, value := range change.Written {
 		if s := kafkasettings.StoredAt(key); s != nil && level < featurelevel.KafkaSettings {
 			return refuse(kerr.InvalidConfig, "%s=%.60s needs feature level %d: upgrade all nodes first", s.Name, value, featurelevel.KafkaSettings)
@@ -75,6 +83,9 @@ func applyEdits(change *kafkasettings.Change, edits []edit) error {
 			}
 		}
 	}
+	if err := change.CheckCompaction(); err != nil {
+		return refuse(kerr.InvalidConfig, "%v", err)
+	}
 	if len(change.Settings) > metadata.MaxTopicSettings { // some tools send back all that they were shown
 		change.DropDefaults()
 	}
@@ -89,6 +100,8 @@ func applyEdit(change *kafkasettings.Change, op kmsg.IncrementalAlterConfigOp, n
 	switch {
 	case len(value) > metadata.MaxTopicSettingValue:
 		return errors.New("the value has more than 1 KiB")
+	case op == kmsg.IncrementalAlterConfigOpDelete && name == kafkasettings.CleanupPolicy && change.IsCompacted():
+		return kafkasettings.ErrCompactionIsFixed
 	case op == kmsg.IncrementalAlterConfigOpDelete: // as in Kafka, an unknown name is no error here
 		if isOurs {
 			change.Remove(name)
@@ -97,7 +110,7 @@ func applyEdit(change *kafkasettings.Change, op kmsg.IncrementalAlterConfigOp, n
 		}
 		return nil
 	case isOurs && op == kmsg.IncrementalAlterConfigOpSet:
-		if name != recordsSetting || change.Settings[name] != value { // that one can be repeated, but not written
+		if name != recordsSetting && name != kafkasettings.CompactKey || change.Settings[name] != value { // those can be repeated, but not written
 			change.Put(name, value)
 		}
 		return nil

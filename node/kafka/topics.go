@@ -35,6 +35,8 @@ type topicInfo struct {
 	hasRecords bool
 	settings   map[string]string
 	times      timeRules
+	// needsKeys is also true with the policy compact,delete, which has no cleaner.
+	isCompacted, needsKeys bool
 	// keepsBatches means that consumers get the batches of producers. Unless codec is None, they all have that one.
 	keepsBatches bool
 	codec        kafkabatch.Codec
@@ -47,7 +49,7 @@ func infoOf(d topic.Description, partitions int) *topicInfo {
 	return &topicInfo{
 		name: d.Name, id: d.ID, partitions: partitions, hasRecords: d.Settings[recordsSetting] == "true", settings: d.Settings,
 		epoch: kafkagroups.HighestEpoch(d.Partitions), restoreEpoch: d.RestoreEpoch, times: timeRulesOf(d.Settings),
-		keepsBatches: keepsBatches, codec: codecsByName[codec],
+		keepsBatches: keepsBatches, codec: codecsByName[codec], isCompacted: settingsOf(d).IsCompacted(), needsKeys: settingsOf(d).NeedsKeys(),
 	}
 }
 

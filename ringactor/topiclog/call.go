@@ -26,6 +26,8 @@ type call struct {
 	mayHaveEffect bool
 	// isReading makes ErrBusy a reason for another attempt.
 	isReading bool
+	// isRaw means that the caller wants the answers about a compacted log as its replicas give them.
+	isRaw bool
 }
 
 func (c *Client) newCall(n dispatch.Name, timeout time.Duration) *call {
@@ -126,7 +128,7 @@ func (c *call) sendToLeader(ctx context.Context, request *logpb.Request, limit t
 		return nil, fmt.Errorf("%w: its leader's node can do this only once it is upgraded", partition.ErrUnavailable)
 	}
 	answer, err := c.send(ctx, c.route.Record.Leader, request, limit)
-	if answer.GetLost() != "" {
+	if answer.GetLost() != "" && !c.isRaw {
 		return nil, &LostError{Why: answer.Lost, Next: c.cursorAt(answer.At)}
 	}
 	return answer, err

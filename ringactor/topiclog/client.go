@@ -2,11 +2,13 @@ package topiclog
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/compacted"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
@@ -54,9 +56,15 @@ func (c *Client) ready() error {
 
 // Bounds returns the cursors before a partition's oldest event, and after its newest acknowledged one. The leader first
 // makes sure that it still leads, so the end includes every append that had returned before the call.
+// A compacted log always starts at offset 0.
 func (c *Client) Bounds(ctx context.Context, topic string, partition uint32) (start, end Cursor, err error) {
 	call := c.callFor(ctx, topic, partition)
-	answer, err := call.repeat(ctx, func() (*logpb.Answer, error) { return call.ask(ctx, &logpb.Request{}) })
+	answer, err := call.repeat(ctx, func() (*logpb.Answer, error) { return call.askUnlessCompacted(ctx, &logpb.Request{}) })
+	if errors.Is(err, errCompacted) {
+		var bounds compacted.Bounds
+		bounds, err = call.view(&fetch{}).Bounds(ctx)
+		answer = &logpb.Answer{End: logpb.MarkOf(bounds.End)}
+	}
 	if err != nil {
 		return Cursor{}, Cursor{}, err
 	}
@@ -64,16 +72,21 @@ func (c *Client) Bounds(ctx context.Context, topic string, partition uint32) (st
 }
 
 // Seek returns the cursor before the first event whose Time isn't before t, to the millisecond. If there is none, it
-// returns the end of the log. It reads only a few batches, however long the log is.
+// returns the end of the log. It reads only a few batches, however long the log is. Only in a compacted log may
+// a node have to read the cleaned part once.
 func (c *Client) Seek(ctx context.Context, topic string, partition uint32, t time.Time) (Cursor, error) {
 	call := c.callFor(ctx, topic, partition)
 	answer, err := call.repeat(ctx, func() (*logpb.Answer, error) {
-		answer, err := call.ask(ctx, &logpb.Request{SeekMs: new(t.UnixMilli())})
+		answer, err := call.askUnlessCompacted(ctx, &logpb.Request{SeekMs: new(t.UnixMilli())})
 		if err == nil && answer.At == nil { // its node has just been rolled back
 			err = dispatch.ErrMustRefresh
 		}
 		return answer, err
 	})
+	if errors.Is(err, errCompacted) {
+		at, failure := call.view(&fetch{}).FindTime(ctx, t.UnixMilli())
+		answer, err = &logpb.Answer{At: logpb.MarkOf(at)}, failure
+	}
 	if err != nil {
 		return Cursor{}, err
 	}
@@ -81,7 +94,8 @@ func (c *Client) Seek(ctx context.Context, topic string, partition uint32, t tim
 }
 
 // Trim removes the events before a cursor from all in-sync replicas, and returns the log's new start. That can be a little
-// earlier than the cursor, because the events of one append go together. It is safe to repeat. Errors: a *[LostError].
+// earlier than the cursor, because the events of one append go together. It is safe to repeat. Errors: a *[LostError],
+// and [partition.ErrInvalid] for a compacted topic.
 func (c *Client) Trim(ctx context.Context, topic string, partition uint32, before Cursor) (start Cursor, err error) {
 	call := c.callFor(ctx, topic, partition)
 	answer, err := call.repeat(ctx, func() (*logpb.Answer, error) {
@@ -98,8 +112,12 @@ func (c *Client) Trim(ctx context.Context, topic string, partition uint32, befor
 
 // AcceptGaps gives up the events of a partition that are known to be damaged in all running copies. The replicas stop
 // looking for them, the status stops reporting them, and readers get a *[LostError] there. It is safe to repeat.
+// In a compacted topic, it also gives up the older records that an elected or restored copy had not received yet.
 func (c *Client) AcceptGaps(ctx context.Context, topic string, partition uint32) error {
 	call := c.callFor(ctx, topic, partition)
 	_, err := call.repeat(ctx, func() (*logpb.Answer, error) { return call.change(ctx, &logpb.Request{AcceptGaps: true}) })
+	if err == nil && call.route.IsCompacted() {
+		return call.view(&fetch{needsLeader: true}).Waive(ctx)
+	}
 	return err
 }

@@ -23,7 +23,8 @@ type Cursor struct {
 	TopicID string
 	// Epoch is a leader epoch that the log had reached at this place.
 	Epoch uint64
-	// Offset is the offset of the next event. The events of a partition are numbered from 0, without gaps.
+	// Offset is the offset of the next event. The events of a partition are numbered from 0. Only a compacted
+	// topic leaves numbers out, also between new events.
 	Offset uint64
 }
 
@@ -88,7 +89,7 @@ type Event struct {
 	// Next is the cursor after this event. Store it once you have handled the event.
 	Next Cursor
 	// Behind is the number of events that followed this one when it was read. At 0 the reader has caught up. While no
-	// leader knows where the log ends, it is an estimate, and never 0.
+	// leader knows where the log ends, it is an estimate, and never 0. In a compacted topic it also counts unused offsets.
 	Behind uint64
 }
 

@@ -13,7 +13,8 @@
 // An append is acknowledged once all in-sync replicas have synced it, and is stored once even if it has to be repeated
 // after a failover. A reader sees only what is acknowledged, and never skips an event without being told.
 //
-// In a topic with the setting log.records=true, events also have keys and headers. See [Record].
+// In a topic with the setting log.records=true, events also have keys and headers. See [Record]. With log.compact=true,
+// the log keeps only the last record of each key, and a record whose Data is nil deletes its key.
 //
 // An actor appends through a [Producer], whose Send never blocks. To have the cluster run a reader for each partition and
 // keep its cursor, use [github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer].
@@ -46,4 +47,6 @@ func Topics(pattern string, s storage.Storage) ringactor.Kind {
 
 // Props returns the actor that [Topics] runs for a replica. You need it only to add middleware, and then
 // call [ringactor.Topics] yourself.
-func Props(r topic.Replica, s storage.Storage) *actor.Props { return replica.Props(r, s) }
+func Props(r topic.Replica, s storage.Storage) *actor.Props {
+	return replica.Props(r, s, connectCleaner)
+}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/compacted"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -104,6 +106,15 @@ func (s *timeSearch) skip(ctx context.Context, from, to uint64, millis int64) (u
 	if !logsettings.HasRecordsHex(s.topicID) { // its events have only the leaders' times
 		at, err := s.client.Seek(ctx, s.topic, s.partition, time.UnixMilli(millis))
 		return max(from, at.Offset), err
+	}
+	if logsettings.IsCompactedHex(s.topicID) { // the leader knows only the times of the records that aren't in carriers
+		call := s.client.callFor(ctx, s.topic, s.partition)
+		call.route.Key = topic.Key{Topic: s.topic, TopicID: s.topicID, Partition: s.partition}
+		older, err := call.view(&fetch{}).SkipBase(ctx, func(r compacted.Reach) bool { return r.ProducedMs >= millis })
+		if err != nil {
+			return from, err
+		}
+		from = max(from, older)
 	}
 	for from < to {
 		call := s.client.callFor(ctx, s.topic, s.partition)

@@ -89,6 +89,13 @@ func (p *Producer) plan(ctx context.Context, records []Record) (partitions []uin
 			partitions[i] = p.hash.partitionOf(r.Key, count)
 		}
 	}
+	if p.client.isCompacted(p.topic) {
+		for i := range records {
+			if err := records[i].checkCompactable(); err != nil {
+				return nil, f, fmt.Errorf("record %d: %w", i, err)
+			}
+		}
+	}
 	return partitions, f, nil
 }
 

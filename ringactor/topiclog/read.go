@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/compacted"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/record"
@@ -35,7 +36,7 @@ type Page struct {
 	// Topic and Partition name the log.
 	Topic     string
 	Partition uint32
-	// Events are consecutive. There are none if the wait has ended first.
+	// Events are consecutive, unless the topic is compacted. There are none if the wait has ended first.
 	Events []Event
 	// Next is the cursor for the next page.
 	Next Cursor
@@ -189,6 +190,9 @@ type fetch struct {
 func (f *fetch) run(ctx context.Context) (Page, error) {
 	f.isReading = true
 	answer, err := f.repeat(ctx, func() (*logpb.Answer, error) { return f.attempt(ctx) })
+	if errors.Is(err, errCompacted) {
+		return f.runCompacted(ctx)
+	}
 	if err != nil {
 		return Page{}, err
 	}
@@ -197,11 +201,20 @@ func (f *fetch) run(ctx context.Context) (Page, error) {
 		return Page{}, f.name.Explain(&GapError{From: from, Next: f.cursorAt(answer.At)})
 	}
 	page := Page{Topic: f.name.Topic, Partition: f.name.Partition, Next: f.cursorAt(answer.At), Start: f.cursorAt(answer.Start), End: f.cursorAt(answer.End)}
-	end, count := page.End.Offset, 0
-	if f.goesOn = answer.GoesOn; f.goesOn {
+	f.goesOn = answer.GoesOn
+	if err := f.fill(&page, nil, answer.Batches); err != nil {
+		return Page{}, f.name.Explain(err)
+	}
+	return page, nil
+}
+
+// fill gives a page the records of a carrier, or the events of some batches.
+func (f *fetch) fill(page *Page, carried []compacted.Record, batches []*logpb.Batch) error {
+	end, count := page.End.Offset, len(carried)
+	if f.goesOn {
 		end++
 	}
-	for _, packed := range answer.Batches {
+	for _, packed := range batches {
 		if !f.keepsKafka || !packed.IsKafka() {
 			count += int(min(packed.Count, storage.MaxEvents))
 		}
@@ -210,19 +223,22 @@ func (f *fetch) run(ctx context.Context) (Page, error) {
 	if page.Events = f.spare[:0]; f.spare == nil {
 		page.Events = make([]Event, 0, min(count, storage.MaxEvents))
 	}
-	if err := f.unpack(&page, answer.Batches, end); err != nil {
-		return Page{}, f.name.Explain(err)
+	if err := cmp.Or(unpackCarried(page, carried, end), f.unpack(page, batches, end)); err != nil {
+		return err
 	}
-	f.settleLoan(&page)
-	return page, nil
+	f.settleLoan(page)
+	return nil
 }
 
 // unpack adds the events of some batches to a page. end is the offset from which Behind is counted. The page ends early
 // before a malformed record, which is an error only if it comes first.
 func (f *fetch) unpack(page *Page, batches []*logpb.Batch, end uint64) error {
 	var parser record.Parser[Header]
-	hasRecords := f.route.HasRecords()
+	hasRecords, hasHoles := f.route.HasRecords(), f.route.IsCompacted()
 	for _, packed := range batches {
+		if hasHoles && packed.Offset > page.Next.Offset {
+			page.Next.Epoch, page.Next.Offset = packed.Epoch, packed.Offset
+		}
 		if f.keepsKafka && packed.IsKafka() && packed.Offset == page.Next.Offset {
 			kept, err := packed.AppendKafka(f.kept)
 			if err != nil {
@@ -246,7 +262,7 @@ func (f *fetch) unpack(page *Page, batches []*logpb.Batch, end uint64) error {
 				if last+len(f.kept) > 0 {
 					return nil
 				}
-				return &LostError{Why: fmt.Sprintf("the event at offset %d is not a record that this version can read", page.Next.Offset), Next: next}
+				return unreadable(next)
 			}
 			page.Next = next
 			if parser.Headers >= maxPageHeaders {
@@ -283,6 +299,9 @@ func (f *fetch) attempt(ctx context.Context) (*logpb.Answer, error) {
 		return nil, err
 	}
 	r := f.route
+	if r.IsCompacted() && !f.isRaw {
+		return nil, errCompacted
+	}
 	if f.node.IsCut(r.Record.Leader) { // it may be dead, and then each page would wait for it
 		if answer := f.askCopies(ctx); answer != nil {
 			return answer, nil
@@ -311,7 +330,7 @@ func (f *fetch) attempt(ctx context.Context) (*logpb.Answer, error) {
 
 // leavesEventsOut reports whether the leader has events for the reader, but expects it to use its own copy or a larger page.
 func leavesEventsOut(a *logpb.Answer) bool {
-	return len(a.GetBatches()) == 0 && a.GetGap() == nil && a.GetAt().GetOffset() < a.GetEnd().GetOffset()
+	return len(a.GetBatches()) == 0 && a.GetGap() == nil && a.GetLost() == "" && a.GetAt().GetOffset() < a.GetEnd().GetOffset()
 }
 
 func (f *fetch) request(wait time.Duration) *logpb.Request {

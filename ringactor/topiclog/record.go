@@ -21,6 +21,8 @@ import (
 // A topic that was created with the setting log.records=true stores Key, Headers and ProducedAt with the event, and
 // tells a nil Key or Data from an empty one. They count towards [storage.MaxBytes], as do a few bytes for their lengths.
 // Any other topic is plain: it stores only Data, and refuses Headers.
+//
+// In a topic with log.compact=true, a record needs a Key, must be 256 bytes smaller, and deletes its key if Data is nil.
 type Record struct {
 	// Key chooses the partition for Produce, as [Producer.PartitionFor] does.
 	Key []byte
@@ -133,11 +135,12 @@ func (r *Record) appendTo(body []byte, isWrapped bool) []byte {
 	return append(body, r.Data...)
 }
 
-// content is what one append stores: bare values, records, or Kafka's batches.
+// content is what one append stores: bare values, records, Kafka's batches, or an event of the cleaner.
 type content struct {
 	values  [][]byte
 	records []Record
 	kafka   []kafkabatch.Checked
+	hidden  []byte
 }
 
 func (c content) count() int {
@@ -150,6 +153,9 @@ func (c content) count() int {
 
 // measure decides whether the events are wrapped for a topic, and returns their size.
 func (c content) measure(f form) (size int, isWrapped bool, _ error) {
+	if c.hidden != nil {
+		return len(c.hidden), true, checkSize(1, len(c.hidden))
+	}
 	if len(c.kafka) > 0 { // if the topic has just been replaced by a plain one, convertBatch unwraps them
 		f = formRecords
 	}
@@ -184,6 +190,9 @@ func (c content) size(isWrapped bool) (size int) {
 
 // encode takes the results of measure.
 func (c content) encode(size int, isWrapped, compress bool) *logpb.Batch {
+	if c.hidden != nil {
+		return logpb.Encode([][]byte{c.hidden}, compress)
+	}
 	if len(c.kafka) > 0 {
 		return logpb.WrapKafka(c.kafka)
 	}

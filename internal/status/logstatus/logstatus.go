@@ -30,6 +30,24 @@ type State struct {
 	Full        bool   // the replica refuses appends, or has stopped copying, for lack of room
 	ExpiryWaits bool   // log.max_age waits because no majority of clocks agrees, or because of FutureMs
 	FutureMs    int64  // the time of the next events to expire, if it lies in the future
+
+	IsCompacted bool
+	Cleaning    Cleaning // only a leader has it
+}
+
+// Cleaning is what the cleaner says about a compacted log.
+type Cleaning struct {
+	// CleanedMs is when the last pass ended, or 0. So many records stayed, with so many bytes on each disk.
+	CleanedMs   int64
+	KeptRecords uint64
+	KeptBytes   int64
+	// NeededBytes is 0 unless a pass waits for so much room on the node NeededOn.
+	NeededBytes int64
+	NeededOn    uint64
+	// IsIncomplete means that some of the records that stayed are missing, and that nobody has accepted this.
+	IsIncomplete bool
+	// Stalled is the last error, once passes have failed for a minute for any other reason.
+	Stalled string
 }
 
 // Gap is a range of events that a copy can't read.
@@ -55,6 +73,7 @@ func (r *Replica) compare(o *Replica) int {
 type Totals struct {
 	Topic, TopicID string
 	Disk           *room.Disk // nil for an app's own storage
+	IsCompacted    bool
 	Replicas       int
 	Unsized        int   // replicas whose storage doesn't tell its size
 	Bytes          int64 // of the others
@@ -139,6 +158,7 @@ func (e *Entry) set(s State) {
 	r, t, old := e.registry, &e.topic.totals, &e.replica.State
 	growth := max(s.Bytes, 0) - max(old.Bytes, 0)
 	t.Bytes += growth
+	t.IsCompacted = t.IsCompacted || s.IsCompacted
 	t.Disk = cmp.Or(s.Disk, t.Disk)
 	cmp.Or(s.Disk, old.Disk).CountLogs(growth)
 	t.Unsized += int(min(old.Bytes, 0) - min(s.Bytes, 0))
@@ -157,6 +177,9 @@ func (e *Entry) set(s State) {
 }
 
 func (s *State) isTroubled() bool {
+	if c := &s.Cleaning; c.NeededBytes > 0 || c.IsIncomplete || c.Stalled != "" {
+		return true
+	}
 	return s.Full || s.ExpiryWaits || s.Damaged != "" || slices.ContainsFunc(s.Gaps, func(g Gap) bool { return !g.Accepted })
 }
 
@@ -207,7 +230,7 @@ func (r *Registry) Replicas(name, topicID string) (all []Replica) {
 	return all
 }
 
-// Troubled returns the replicas that are full or damaged, or whose expiry waits, sorted by topic and partition.
+// Troubled returns the replicas that are full or damaged, or whose expiry or cleaning waits, sorted by topic and partition.
 func (r *Registry) Troubled() (all []Replica) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

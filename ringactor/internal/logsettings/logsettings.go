@@ -60,7 +60,11 @@ func Parse(settings map[string]string) (Retention, error) {
 			r.MaxAge, err = parseAge(settings[key])
 		case MaxBytes:
 			r.MaxBytes, err = parseBytes(settings[key])
-		case Protected, Records, Backup:
+		case MinLag, MaxLag, KeepTombstones:
+			if _, err := parseSpan(key, settings[key]); err != nil {
+				return Retention{}, err
+			}
+		case Protected, Records, Backup, Compact:
 			if settings[key] != "true" && settings[key] != "false" {
 				return Retention{}, fmt.Errorf("the setting %s is %.50q: want true or false", key, settings[key])
 			}
@@ -84,7 +88,7 @@ func Compresses(value string) bool { return value == "s2" || value == asProduced
 
 // CheckKey refuses a key that begins with "log.", in upper or lower case, unless this version knows it.
 func CheckKey(key string) error {
-	known := []string{MaxAge, MaxBytes, Compression, Protected, Records, Backup}
+	known := []string{MaxAge, MaxBytes, Compression, Protected, Records, Backup, Compact, MinLag, MaxLag, KeepTombstones}
 	if !slices.Contains(known, key) && kafkasettings.StoredAt(key) == nil && strings.HasPrefix(strings.ToLower(key), prefix) {
 		return fmt.Errorf("the setting %.50q is unknown: keys that begin with %q belong to the library, which has %s", key, prefix, strings.Join(known, ", "))
 	}
@@ -99,6 +103,9 @@ func Level(key, value string) uint32 {
 	}
 	if kafkasettings.StoredAt(key) != nil {
 		return featurelevel.KafkaSettings
+	}
+	if strings.HasPrefix(key, Compact) {
+		return featurelevel.Compaction
 	}
 	if key == Records {
 		return featurelevel.Records

@@ -26,7 +26,7 @@ var lookalikes = map[string]string{
 	"retention": MaxAge, "retentionms": MaxAge, "retentionminutes": MaxAge, "retentionhours": MaxAge, "maxage": MaxAge,
 	"retentionbytes": MaxBytes, "maxbytes": MaxBytes,
 	"compression": Compression, "compressiontype": Compression,
-	"backup": Backup,
+	"backup": Backup, "compact": Compact, "compaction": Compact,
 }
 
 var withoutPunctuation = strings.NewReplacer(".", "", "_", "", "-", "")

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -36,11 +37,26 @@ func checkSettings(t *metadata.Topic, set []*metadata.TopicSetting, remove []str
 
 // checkChange is checkSettings for a topic that exists. t may be nil, because the node's copy of the metadata can lag.
 func checkChange(t *metadata.Topic, update *metadata.UpdateTopicConfig) error {
-	setsRecords := slices.ContainsFunc(update.SetSettings, func(s *metadata.TopicSetting) bool { return s.GetKey() == logsettings.Records })
-	if setsRecords || slices.Contains(update.RemoveSettings, logsettings.Records) {
-		return errRecordsAreFixed
+	set := (&metadata.Topic{Settings: update.SetSettings}).SettingsMap()
+	changes := func(key string) bool {
+		_, isSet := set[key]
+		return isSet || slices.Contains(update.RemoveSettings, key)
 	}
-	return checkSettings(t, update.SetSettings, update.RemoveSettings)
+	switch {
+	case changes(logsettings.Records):
+		return errRecordsAreFixed
+	case changes(logsettings.Compact):
+		return kafkasettings.ErrCompactionIsFixed
+	}
+	if err := checkSettings(t, update.SetSettings, update.RemoveSettings); err != nil || t == nil || len(set) == 0 {
+		return err
+	}
+	for _, s := range t.Settings {
+		if !changes(s.Key) {
+			set[s.Key] = s.Value
+		}
+	}
+	return logsettings.CheckCompaction(set)
 }
 
 // newestSetting returns the setting that needs the highest feature level, and that level. It returns nil and 0 if every

@@ -113,6 +113,9 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 		command.Cluster = r.m.cfg.topicCluster()
 	}
 	failure = cmp.Or(r.checkLevel(request), r.checkNew(t, request.GetAdopt()))
+	if failure == nil && !t.Tracked && logsettings.IsCompacted(command.Id) {
+		failure = needsFiles(t.Name)
+	}
 	if failure == nil {
 		command.Assignments, failure = r.m.controller.assign(t, 0, request.GetPartitions())
 	}
@@ -125,7 +128,8 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 
 // wasCreatedBy reports whether an earlier attempt at a request has created a topic. The controller may have marked its id.
 func wasCreatedBy(t *metadata.Topic, request *partition.CreateTopic) bool {
-	return bytes.Equal(t.GetId(), request.GetId()) || !request.GetAdopt() && bytes.Equal(t.GetId(), logsettings.RecordsID(request.GetId()))
+	isMarked := bytes.Equal(t.GetId(), logsettings.RecordsID(request.GetId())) || bytes.Equal(t.GetId(), logsettings.CompactedID(request.GetId()))
+	return bytes.Equal(t.GetId(), request.GetId()) || !request.GetAdopt() && isMarked
 }
 
 // checkNew refuses a new topic if its settings are invalid, or if it comes too early. Whether a topic is tracked is

@@ -34,6 +34,8 @@ type Append struct {
 	// After is a position before any earlier call with this stamp. It counts only in the topic with the id AfterIn.
 	After   topic.Position
 	AfterIn string
+	// OnlyIn is empty, or the id of the only topic that may get the batch.
+	OnlyIn string
 	// Deadline is on Env.Boot.
 	Deadline time.Duration
 
@@ -99,6 +101,9 @@ type stamp struct{ writer, sequence uint64 }
 
 // fit gives the batch the form of the topic that it is about to be sent to.
 func (a *Append) fit(r Route) error {
+	if a.OnlyIn != "" && a.OnlyIn != r.Key.TopicID {
+		return ErrDeleted
+	}
 	if a.HasRecords == r.HasRecords() || a.doubtEpoch != 0 { // one that is in doubt never goes to another topic
 		return nil
 	}

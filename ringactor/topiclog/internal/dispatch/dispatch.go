@@ -27,6 +27,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/compacted"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -54,6 +55,8 @@ type Dispatcher struct {
 	Life          *lifetime.Node
 	Env           actors.Env
 	View          *topicview.View
+	// Compacted is shared by all readers of the node.
+	Compacted compacted.Cache
 
 	system  *actor.ActorSystem
 	gate    *exchange.Gate
@@ -136,12 +139,15 @@ type Meters struct {
 	// Refusals counts the calls that have met a limit of a client or a producer.
 	Refusals  actors.Counter
 	Producers *ProducerHealth
+	// CompactedBytes is the size of Dispatcher.Compacted.
+	CompactedBytes actors.Gauge
 }
 
 func newMeters(m actors.Metrics) *Meters {
 	return &Meters{
-		Refusals:  m.Counter("rivven_topiclog_client_refusals_total", "Times that a client or a producer on this node had no room for a further append, event or reader."),
-		Producers: newProducerHealth(m),
+		Refusals:       m.Counter("rivven_topiclog_client_refusals_total", "Times that a client or a producer on this node had no room for a further append, event or reader."),
+		Producers:      newProducerHealth(m),
+		CompactedBytes: m.Gauge("rivven_topiclog_compacted_cache_bytes", "Memory in which this node remembers where compacted logs store their records; at most about 16 MiB."),
 	}
 }
 
@@ -222,6 +228,9 @@ func (d *Dispatcher) Compresses(name string) bool {
 
 // HasRecords reports whether the topic's events are records.
 func (r Route) HasRecords() bool { return logsettings.HasRecordsHex(r.Key.TopicID) }
+
+// IsCompacted reports whether the topic keeps only the last record of each key.
+func (r Route) IsCompacted() bool { return logsettings.IsCompactedHex(r.Key.TopicID) }
 
 // HasLevel reports whether a node knows the requests of feature level 8.
 func (r Route) HasLevel(node uint64) bool {

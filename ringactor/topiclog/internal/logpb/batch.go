@@ -169,9 +169,10 @@ func split(body []byte, count uint32, events [][]byte, visit func(event []byte))
 }
 
 // Check returns the error that Unpack would, without keeping any memory.
-func (x *Batch) Check() error { return x.visit(nil) }
+func (x *Batch) Check() error { return x.Visit(nil) }
 
-func (x *Batch) visit(visit func(event []byte)) error {
+// Visit is Check, and also calls a function with each event, which must not keep it.
+func (x *Batch) Visit(visit func(event []byte)) error {
 	buffer := scratch.Get().(*[]byte)
 	defer scratch.Put(buffer)
 	body, err := x.plain((*buffer)[:cap(*buffer)])

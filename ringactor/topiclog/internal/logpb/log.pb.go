@@ -278,7 +278,9 @@ type Request struct {
 	// It needs feature level 10.
 	Export *Export `protobuf:"bytes,18,opt,name=export,proto3" json:"export,omitempty"`
 	// A leader below feature level 11 answers with the bounds alone.
-	SkipOlder     *SkipOlder `protobuf:"bytes,19,opt,name=skip_older,json=skipOlder,proto3" json:"skip_older,omitempty"`
+	SkipOlder *SkipOlder `protobuf:"bytes,19,opt,name=skip_older,json=skipOlder,proto3" json:"skip_older,omitempty"`
+	// With trim: the epoch in which the cleaner has read its base back. A compacted log refuses any other trim.
+	CleanerEpoch  uint64 `protobuf:"varint,20,opt,name=cleaner_epoch,json=cleanerEpoch,proto3" json:"cleaner_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -444,6 +446,13 @@ func (x *Request) GetSkipOlder() *SkipOlder {
 		return x.SkipOlder
 	}
 	return nil
+}
+
+func (x *Request) GetCleanerEpoch() uint64 {
+	if x != nil {
+		return x.CleanerEpoch
+	}
+	return 0
 }
 
 // SkipOlder asks how far the records from an offset on are older than a time, by their producers' clocks. The answer's at may
@@ -2001,7 +2010,9 @@ type Report struct {
 	Probe    uint64 `protobuf:"varint,6,opt,name=probe,proto3" json:"probe,omitempty"`
 	Room     Room   `protobuf:"varint,7,opt,name=room,proto3,enum=rivven.topiclog.v1.Room" json:"room,omitempty"`
 	// Its log is damaged, and can only be copied as a whole.
-	Damaged       bool `protobuf:"varint,8,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	Damaged bool `protobuf:"varint,8,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	// Only for a compacted log: the bytes that its disk can still take.
+	RoomLeft      *int64 `protobuf:"varint,9,opt,name=room_left,json=roomLeft,proto3,oneof" json:"room_left,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2092,6 +2103,13 @@ func (x *Report) GetDamaged() bool {
 	return false
 }
 
+func (x *Report) GetRoomLeft() int64 {
+	if x != nil && x.RoomLeft != nil {
+		return *x.RoomLeft
+	}
+	return 0
+}
+
 var File_ringactor_topiclog_internal_logpb_log_proto protoreflect.FileDescriptor
 
 const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
@@ -2113,7 +2131,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"compressed\x12\x12\n" +
 	"\x04skip\x18\t \x01(\x03R\x04skip\x12\x1b\n" +
 	"\tlatest_ms\x18\n" +
-	" \x01(\x03R\blatestMs\"\xbb\x05\n" +
+	" \x01(\x03R\blatestMs\"\xe0\x05\n" +
 	"\aRequest\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x122\n" +
@@ -2139,7 +2157,8 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x05fence\x18\x11 \x01(\x04R\x05fence\x122\n" +
 	"\x06export\x18\x12 \x01(\v2\x1a.rivven.topiclog.v1.ExportR\x06export\x12<\n" +
 	"\n" +
-	"skip_older\x18\x13 \x01(\v2\x1d.rivven.topiclog.v1.SkipOlderR\tskipOlderB\n" +
+	"skip_older\x18\x13 \x01(\v2\x1d.rivven.topiclog.v1.SkipOlderR\tskipOlder\x12#\n" +
+	"\rcleaner_epoch\x18\x14 \x01(\x04R\fcleanerEpochB\n" +
 	"\n" +
 	"\b_seek_ms\"/\n" +
 	"\tSkipOlder\x12\x12\n" +
@@ -2277,7 +2296,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x05probe\x18\n" +
 	" \x01(\x04R\x05probe\x122\n" +
 	"\x06stamps\x18\v \x01(\v2\x1a.rivven.topiclog.v1.StampsR\x06stamps\x12\x18\n" +
-	"\adiscard\x18\f \x01(\bR\adiscard\"\x8a\x02\n" +
+	"\adiscard\x18\f \x01(\bR\adiscard\"\xba\x02\n" +
 	"\x06Report\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\x06R\binstance\x12.\n" +
@@ -2286,7 +2305,10 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\brestarts\x18\x05 \x01(\x04R\brestarts\x12\x14\n" +
 	"\x05probe\x18\x06 \x01(\x04R\x05probe\x12,\n" +
 	"\x04room\x18\a \x01(\x0e2\x18.rivven.topiclog.v1.RoomR\x04room\x12\x18\n" +
-	"\adamaged\x18\b \x01(\bR\adamaged*7\n" +
+	"\adamaged\x18\b \x01(\bR\adamaged\x12 \n" +
+	"\troom_left\x18\t \x01(\x03H\x00R\broomLeft\x88\x01\x01B\f\n" +
+	"\n" +
+	"_room_left*7\n" +
 	"\x04Room\x12\x0f\n" +
 	"\vROOM_ENOUGH\x10\x00\x12\x0f\n" +
 	"\vROOM_MARGIN\x10\x01\x12\r\n" +
@@ -2399,6 +2421,7 @@ func file_ringactor_topiclog_internal_logpb_log_proto_init() {
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7].OneofWrappers = []any{}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -183,6 +183,13 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CleanerEpoch != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CleanerEpoch))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.SkipOlder != nil {
 		size, err := m.SkipOlder.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -1826,6 +1833,11 @@ func (m *Report) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.RoomLeft != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.RoomLeft))
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.Damaged {
 		i--
 		if m.Damaged {
@@ -2015,6 +2027,9 @@ func (m *Request) SizeVT() (n int) {
 	if m.SkipOlder != nil {
 		l = m.SkipOlder.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.CleanerEpoch != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.CleanerEpoch))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2608,6 +2623,9 @@ func (m *Report) SizeVT() (n int) {
 	}
 	if m.Damaged {
 		n += 2
+	}
+	if m.RoomLeft != nil {
+		n += 1 + protohelpers.SizeOfVarint(uint64(*m.RoomLeft))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3456,6 +3474,25 @@ func (m *Request) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 20:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CleanerEpoch", wireType)
+			}
+			m.CleanerEpoch = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.CleanerEpoch |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -7382,6 +7419,26 @@ func (m *Report) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Damaged = bool(v != 0)
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RoomLeft", wireType)
+			}
+			var v int64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.RoomLeft = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

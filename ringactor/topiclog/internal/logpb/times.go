@@ -30,7 +30,7 @@ func (x *Batch) CheckRecords() (Times, error) {
 		return Times{highest: int64(binary.LittleEndian.Uint64(body[1:]))}, nil
 	}
 	t := Times{highest: NoTime}
-	err := x.visit(func(event []byte) {
+	err := x.Visit(func(event []byte) {
 		if ms, ok := record.TimeOf(event); ok {
 			t.highest = max(t.highest, ms)
 		} else {

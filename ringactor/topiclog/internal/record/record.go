@@ -109,6 +109,23 @@ func TimeOf(event []byte) (ms int64, ok bool) {
 	return ms, n > 0
 }
 
+// KeyOf returns the key of an encoded record, and whether its value is null. The key is nil if it has none, or is malformed.
+func KeyOf(event []byte) (key []byte, isNull bool) {
+	if len(event) == 0 || event[0]&(versionMask|flagKey) != version1|flagKey {
+		return nil, false
+	}
+	rest := event[1:]
+	if event[0]&flagTime != 0 {
+		_, n := binary.Varint(rest)
+		if n <= 0 {
+			return nil, false
+		}
+		rest = rest[n:]
+	}
+	key, _, ok := cutField(rest, 0)
+	return key, ok && event[0]&flagNull != 0
+}
+
 // Parser reads the records of one page. Keys and values share the page's memory.
 type Parser[H Header] struct {
 	// Headers counts all headers that it has read.

@@ -191,6 +191,9 @@ func (f *follower) report(ctx actor.Context) {
 		Id: uint64(f.Self().ID), Instance: f.instance, Start: logpb.MarkOf(f.disk.start), End: logpb.MarkOf(f.disk.end),
 		Restarts: f.restarts, Probe: f.probe, Room: f.room, Damaged: f.damaged,
 	}
+	if f.isCompacted() {
+		note.Report.RoomLeft = new(f.roomLeft())
+	}
 	ctx.Send(f.node.exchange, &exchange.Tell{Port: f.port, To: f.peer(f.Leader.Node), Note: note, Released: f.stored})
 	f.stored = exchange.Held{}
 }

@@ -60,6 +60,7 @@ type leader struct {
 	confirmations confirmations
 	retention     retention
 	exports       exports
+	cleaning      *cleaning
 	turn          int
 }
 
@@ -68,6 +69,7 @@ func lead(ctx actor.Context, r *replica, epoch uint64) *leader {
 	l.watermark = topic.NewWatermark(gatekeeper{r.Replica, &l.feeds}, epoch, maxLag)
 	l.writes.l, l.feeds.l, l.confirmations.l, l.retention.l = l, l, l, l
 	l.exports.l = l
+	l.cleaning = startCleaning(ctx, l)
 	l.admission.start(ctx, l)
 	l.onChange(ctx)
 	return l
@@ -102,6 +104,7 @@ func (l *leader) onChange(ctx actor.Context) {
 	l.minimum = int(t.GetMinIsr())
 	l.feeds.onChange(ctx, p)
 	l.retention.onChange()
+	l.cleaning.onChange()
 	if l.isolated {
 		l.dismiss(ctx)
 	}
@@ -115,6 +118,8 @@ func (l *leader) onRequest(ctx actor.Context, m *logpb.Request) {
 		l.writes.admit(ctx, m)
 	case m.AcceptGaps:
 		l.mending.acceptAll(ctx, l.answer())
+	case m.Trim != nil && l.cleaning.refusesTrim(m):
+		ctx.Respond(failure(partition.CodeInvalid, "a compacted topic can't be trimmed, because keys would lose their last values: write tombstones instead"))
 	case m.Trim != nil && (l.known || m.Trim.Offset <= l.safe):
 		l.retention.admit(ctx, m.Trim.Position())
 	case doubt != nil:
@@ -174,9 +179,10 @@ func (l *leader) advance(ctx actor.Context, now time.Duration) time.Duration {
 			l.dismiss(ctx)
 		}
 	}
+	cleanAt := l.cleaning.advance(ctx, now) // before any answer, so that the cleaner finds facts that are as new
 	quietAt := l.movedAt + quietAfter
 	wakeAt := min(l.feeds.advance(ctx, now, now >= quietAt), l.writes.advance(ctx, now), l.retention.advance(ctx, now), l.confirmations.advance(ctx, now))
-	return min(wakeAt, l.admission.advance(ctx, now), l.lookAt, later(quietAt, now), later(l.storeAt, now))
+	return min(wakeAt, cleanAt, l.admission.advance(ctx, now), l.lookAt, later(quietAt, now), later(l.storeAt, now))
 }
 
 // look moves the watermark, and answers the requests that have waited for it.
@@ -268,4 +274,5 @@ func (l *leader) end(ctx actor.Context) {
 	l.dismiss(ctx)
 	l.writes.writers.forget(l.node)
 	l.feeds.end(ctx)
+	l.cleaning.end(ctx)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/copyhealth"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/cleaner"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
@@ -38,14 +39,15 @@ func later(at, now time.Duration) time.Duration {
 }
 
 // Props returns the actor of a replica.
-func Props(r topic.Replica, s storage.Storage) *actor.Props {
-	return actor.PropsFromProducer(func() actor.Actor { return &replica{Replica: r, storage: s} })
+func Props(r topic.Replica, s storage.Storage, connect cleaner.Connect) *actor.Props {
+	return actor.PropsFromProducer(func() actor.Actor { return &replica{Replica: r, storage: s, connect: connect} })
 }
 
 // replica connects a role to the storage, the exchange and the clock.
 type replica struct {
 	topic.Replica
 	storage storage.Storage
+	connect cleaner.Connect
 	env     actors.Env
 	node    *node
 	port    *exchange.Port // nil unless the actor works
@@ -223,9 +225,19 @@ func (r *replica) records() (*metadata.Topic, *metadata.Partition) {
 }
 
 // hasLevel reports whether all nodes know the second version of the files, and the messages that came with it.
-func (r *replica) hasLevel() bool { return r.node.view.Table().Level >= featurelevel.LogRepair }
+func (r *replica) hasLevel() bool { return r.level() >= featurelevel.LogRepair }
 
-func (r *replica) allowsKafka() bool { return r.node.view.Table().Level >= featurelevel.KafkaBatches }
+func (r *replica) allowsKafka() bool { return r.level() >= featurelevel.KafkaBatches }
+
+// level returns the feature level of the cluster. A compacted topic proves its own level, so its files get a format that
+// older versions refuse even if this node's table lags.
+func (r *replica) level() uint32 {
+	level := r.node.view.Table().Level
+	if level < featurelevel.Compaction && r.isCompacted() {
+		return featurelevel.Compaction
+	}
+	return level
+}
 
 // keepsWriters reports whether the log has a table of writers.
 func (r *replica) keepsWriters() bool {
@@ -379,6 +391,7 @@ func (r *replica) open(ctx actor.Context, newID topic.ID) {
 			}
 			h := &r.health
 			h.state.Disk = disk
+			h.state.IsCompacted = r.isCompacted()
 			h.entry = logstatus.Register(system, key.Topic, key.TopicID, key.Partition)
 			h.report.Key, h.report.Instance, h.isDue = key, newID, true
 			h.describeGaps()

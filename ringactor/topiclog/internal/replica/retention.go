@@ -48,6 +48,9 @@ type trim struct {
 
 // onChange keeps all events if a setting is wrong.
 func (rt *retention) onChange() {
+	if rt.l.isCompacted() { // a node whose metadata lags may have let a retention pass
+		return
+	}
 	limits, err := logsettings.Parse(rt.l.Settings())
 	if err != nil {
 		limits = logsettings.Retention{}
@@ -135,6 +138,10 @@ func (rt *retention) nextJob(actor.Context) *job {
 func (rt *retention) trim(t *trim) *job {
 	var parted *topic.Position
 	l, before := rt.l, t.before
+	remove := removeBefore
+	if l.isCompacted() {
+		remove = removeExactly
+	}
 	withdraw := func() (wasWaiting bool) {
 		count := len(rt.trims)
 		rt.trims = slices.DeleteFunc(rt.trims, func(other *trim) bool { return other == t })
@@ -149,7 +156,7 @@ func (rt *retention) trim(t *trim) *job {
 			if err != nil || parted != nil {
 				return err
 			}
-			return removeBefore(ctx, log, before.Offset)
+			return remove(ctx, log, before.Offset)
 		},
 		then: func(ctx actor.Context) {
 			if t.isDone, t.start = true, l.disk.start; parted != nil && withdraw() {
@@ -217,6 +224,15 @@ func (rt *retention) expire() *job {
 func removeBefore(ctx context.Context, log packedLog, offset uint64) error {
 	next, err := log.StartFor(ctx, offset)
 	if start, _ := log.Bounds(); err != nil || next == start {
+		return err
+	}
+	return log.TruncateStart(ctx, next)
+}
+
+// removeExactly removes nothing if a gap keeps the log from starting at an offset. A compacted log must start with an opening.
+func removeExactly(ctx context.Context, log packedLog, offset uint64) error {
+	next, err := log.StartFor(ctx, offset)
+	if err != nil || next.Offset != offset {
 		return err
 	}
 	return log.TruncateStart(ctx, next)

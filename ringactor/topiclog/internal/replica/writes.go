@@ -51,6 +51,8 @@ type write struct {
 	since   time.Duration
 	// times is zero unless the topic has records.
 	times logpb.Times
+	// isHidden means that it is no record, but an event of the cleaner.
+	isHidden bool
 	// deadline is when its last caller stops waiting, and placedAt when it got its offsets, or 0.
 	deadline, placedAt time.Duration
 	// isNew means that the log doesn't contain the batch. isRepeat means that it did when the request came.
@@ -149,7 +151,7 @@ func (ws *writes) refusal(w *write, size int) *partition.Failed {
 	case w.check(logsettings.HasRecordsHex(l.disk.key.TopicID)) != nil:
 		return malformed()
 	}
-	return nil
+	return l.cleaning.checkAppend(w)
 }
 
 // check reads the events once, for all replicas.
@@ -248,6 +250,7 @@ func (ws *writes) nextJob(ctx actor.Context) *job {
 		w.placedAt = l.env.Boot()
 		w.stored = &logpb.Batch{Epoch: l.epoch, Offset: next, Time: now, Writer: b.Writer, Sequence: b.Sequence, Count: b.Count, Events: b.Events, Compressed: b.Compressed}
 		w.stored.LatestMs = w.times.Latest(now)
+		l.cleaning.onPlaced(w)
 		batches, ws.placed = append(batches, w.stored), append(ws.placed, w)
 		next, size, ws.uncommittedBytes = w.stored.End().Offset, size+w.weight(), ws.uncommittedBytes+w.weight()
 		if w.Stamped {

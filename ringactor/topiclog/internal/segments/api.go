@@ -96,6 +96,8 @@ var _ Log = (*log)(nil)
 type Status struct {
 	// Bytes is the size of its frames, and OldestMs the time of its first event, or 0.
 	Bytes, OldestMs int64
+	// SegmentBytes is the size of a full segment.
+	SegmentBytes int64
 	// The events below the offset Safe were acknowledged.
 	Safe uint64
 	// Gaps has those that are known, in order. They never change.
@@ -168,6 +170,7 @@ func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) 
 			l.oldestMs = b.next.time
 		}
 		status = Status{Bytes: l.tail.pos - l.start().pos, OldestMs: l.oldestMs, Safe: l.state.safe, Gaps: l.gaps, Lingers: l.state.lingers()}
+		status.SegmentBytes = l.store.segmentBytes
 		for _, g := range l.gaps {
 			status.Bytes -= g.To.Pos - g.From.Pos
 		}

@@ -1,0 +1,143 @@
+package cleaner
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/status/logstatus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/compacted"
+)
+
+// stalledAfter is how long turns fail before operators are told.
+const stalledAfter = time.Minute
+
+var retryPauses = backoff.Policy{Min: time.Second, Max: 20 * time.Second}
+
+// turn is one piece of work on a log. It runs outside of actors, on its own copy of the plan.
+type turn struct {
+	plan
+	term   *Term
+	env    actors.Env
+	topics *topicview.View
+	meters *meters
+	log    *compacted.View
+	began  time.Duration
+}
+
+func newTurn(ctx actor.Context, term *Term, stored compacted.Stored, m *meters) *turn {
+	t := &turn{plan: term.beginTurn(), term: term, env: actors.EnvOf(ctx), topics: topicview.Of(ctx.ActorSystem()), meters: m}
+	t.began = t.env.Boot()
+	// With a cache of its own, the turn relies only on what it has read itself.
+	t.log = new(compacted.Cache).View(term.Key, &paced{Stored: stored, turn: t, system: ctx.ActorSystem(), restedAt: t.began})
+	return t
+}
+
+func (t *turn) run(ctx context.Context) error {
+	bounds, err := t.log.Bounds(ctx)
+	switch {
+	case err != nil:
+		return err
+	case !t.isSurveyed || bounds.Base.Horizon != t.base.Horizon:
+		if isDone, err := t.survey(ctx, bounds); isDone || err != nil {
+			return err
+		}
+	case t.pending != nil:
+		return t.finish(ctx)
+	}
+	return t.look(ctx, bounds)
+}
+
+// nowMs is too late in doubt, so that nothing goes early.
+func (t *turn) nowMs() int64 { return t.topics.Time().ForWriting(t.env).UnixMilli() }
+
+// survey finds out what earlier leaders have done. It finishes a pass that lacks only its trim, because there may be no
+// room for another. Unless isDone, the records need a look at once.
+func (t *turn) survey(ctx context.Context, bounds compacted.Bounds) (isDone bool, _ error) {
+	base, later, err := t.log.Survey(ctx, bounds.Base.Horizon, bounds.StoredEnd)
+	if err != nil {
+		return false, err
+	}
+	t.isSurveyed = true
+	t.pending = nil
+	t.base = base
+	t.bytes = base.Bytes
+	t.ripeAt = 0
+	f := t.term.latest()
+	t.lookedAt = t.env.Boot() - time.Duration(min(max(t.nowMs()-f.OldestMs, 0), f.Policy.Period.Milliseconds()))*time.Millisecond
+	switch {
+	case later.Horizon > 0:
+		return true, t.switchTo(ctx, later)
+	case !base.IsWhole():
+		return false, t.log.CheckBase(ctx)
+	case base.Horizon > 0 && base.ClosedMs == 0:
+		return true, t.close(ctx)
+	}
+	return t.failures == 0, nil
+}
+
+// finish reads the new base back, and only then removes what it replaces.
+func (t *turn) finish(ctx context.Context) error {
+	p := t.pending
+	t.pending = nil
+	base, _, err := t.log.Survey(ctx, p.horizon, p.end)
+	if err == nil {
+		err = t.switchTo(ctx, base)
+	}
+	if p.hasNewTombstones {
+		t.ripeAt = min(t.ripeAt, t.env.Boot()+t.policy.KeepTombstones)
+	}
+	return err
+}
+
+func (t *turn) switchTo(ctx context.Context, base compacted.Summary) error {
+	if err := t.log.TrimTo(ctx, base); err != nil {
+		return err
+	}
+	t.meters.passes.Add(1)
+	t.base = base
+	t.bytes = base.Bytes
+	return t.close(ctx)
+}
+
+func (t *turn) close(ctx context.Context) error {
+	t.base.ClosedMs = t.nowMs()
+	return t.log.Close(ctx, t.base)
+}
+
+// conclude hands the plan back to the term.
+func (t *turn) conclude(err error) {
+	t.status = logstatus.Cleaning{CleanedMs: t.base.ClosedMs, KeptRecords: t.base.Records, KeptBytes: t.base.Bytes}
+	if err == nil {
+		t.failures = 0
+	} else {
+		t.noteFailure(err)
+	}
+	t.term.endTurn(t.plan)
+}
+
+func (t *turn) noteFailure(err error) {
+	now := t.env.Boot()
+	if t.failures == 0 {
+		t.failingSince = now
+	}
+	// A large log that keeps failing leaves the others at least half of the time.
+	t.notBefore = now + retryPauses.At(t.failures) + now - t.began
+	t.failures++
+	shortage, lacksRoom := errors.AsType[*roomError](err)
+	t.isSurveyed = lacksRoom // after any other error, an append or a trim may have an unknown outcome
+	switch {
+	case lacksRoom:
+		t.status.NeededBytes = shortage.needed
+		t.status.NeededOn = shortage.node
+	case errors.Is(err, compacted.ErrHalfBase):
+		t.status.IsIncomplete = true
+	case now-t.failingSince >= stalledAfter:
+		t.status.Stalled = err.Error()
+	}
+}

@@ -1,0 +1,400 @@
+package compacted
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
+)
+
+// Stored is one partition as its replicas store it. Its methods block, and wait through failovers.
+type Stored interface {
+	// Read returns an answer with batches, a gap or a lost position. Only at the end of the log has it none of them.
+	Read(ctx context.Context, q Query) (Answer, error)
+	// Ask sends the leader a request for the bounds, for a time, or for a trim.
+	Ask(ctx context.Context, request func() *logpb.Request) (Answer, error)
+	// Append stores one event, and returns its offset.
+	Append(ctx context.Context, event []byte) (uint64, error)
+}
+
+// Query describes a read.
+type Query struct {
+	// From is nil for the stored start.
+	From     *topic.Position
+	MaxBytes int
+	// MayWait lets the read wait at the end of the log for as long as the reader wants to.
+	MayWait bool
+}
+
+// Answer comes from a replica.
+type Answer struct {
+	*logpb.Answer
+	// Epoch is the leader's, or the latest that the node knows if no leader has answered.
+	Epoch uint64
+}
+
+// Break is the error for a reader who can go on only at another offset.
+type Break struct {
+	From, Next uint64
+	// IsDamage means that nobody has accepted the loss yet. Otherwise Why describes it.
+	IsDamage bool
+	Why      string
+}
+
+func (b *Break) Error() string {
+	if b.IsDamage {
+		return fmt.Sprintf("the events from offset %d up to %d are damaged in all copies", b.From, b.Next)
+	}
+	return b.Why
+}
+
+func whyLost(from, to uint64) string {
+	return fmt.Sprintf("the loss of its records from offset %d up to %d was accepted", from, to)
+}
+
+// gapIn returns nil unless an error is a break that leads forward.
+func gapIn(err error) *Break {
+	if b, ok := errors.AsType[*Break](err); ok && b.Next > b.From {
+		return b
+	}
+	return nil
+}
+
+// errOutdated makes a call begin again with what it has just learned.
+var errOutdated = fmt.Errorf("%w: the log has another leader, or has just been cleaned", partition.ErrUnavailable)
+
+// View shows one caller a compacted log as readers see it: it starts at offset 0, has holes, and ends after its last record.
+type View struct {
+	stored Stored
+	cache  *Cache
+	key    topic.Key
+	known  *knowledge
+	// start is the highest stored start that this view has heard of in the present epoch.
+	start uint64
+}
+
+// View returns a view that uses the cache, and adds to it.
+func (c *Cache) View(key topic.Key, stored Stored) *View {
+	return &View{stored: stored, cache: c, key: key, known: c.get(key, 0)}
+}
+
+// check returns errOutdated if an answer doesn't fit what the call has assumed so far.
+func (v *View) check(a Answer) error {
+	if a.Epoch != v.known.epoch {
+		v.known = v.cache.get(v.key, a.Epoch)
+		v.start = a.Start.GetOffset()
+		return errOutdated
+	}
+	if a.Start.GetOffset() > v.start {
+		v.start = a.Start.GetOffset()
+		return errOutdated
+	}
+	return nil
+}
+
+// chunk is an answer with the hidden event of each batch, or nil for a batch of records.
+type chunk struct {
+	Answer
+	hidden []*Hidden
+}
+
+func (v *View) read(ctx context.Context, q Query) (*chunk, error) {
+	a, err := v.stored.Read(ctx, q)
+	if err == nil {
+		err = v.check(a)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if q.From != nil && (a.Gap != nil || a.Lost != "") {
+		return nil, &Break{From: q.From.Offset, Next: a.At.GetOffset(), IsDamage: a.Gap != nil, Why: a.Lost}
+	}
+	c := &chunk{a, make([]*Hidden, len(a.Batches))}
+	for i, b := range a.Batches {
+		c.hidden[i] = hiddenIn(b)
+	}
+	v.known.learn(c)
+	return c, nil
+}
+
+func (v *View) readOne(ctx context.Context, offset uint64) (*chunk, error) {
+	return v.read(ctx, Query{From: &topic.Position{Offset: offset}, MaxBytes: 1})
+}
+
+func (v *View) ask(ctx context.Context, request func() *logpb.Request) (Answer, error) {
+	a, err := v.stored.Ask(ctx, request)
+	if err != nil {
+		return a, err
+	}
+	return a, v.check(a)
+}
+
+func (v *View) bounds(ctx context.Context) (Answer, error) {
+	return v.ask(ctx, func() *logpb.Request { return &logpb.Request{} })
+}
+
+// withBase repeats some work until no election and no trim gets in its way.
+func (v *View) withBase(ctx context.Context, work func(*Base) error) error {
+	for {
+		var err error
+		if b := v.known.getBase(); b != nil && b.Horizon >= v.start {
+			v.start = b.Horizon
+			if err = work(b); err == nil {
+				return nil
+			}
+		} else {
+			err = v.loadBase(ctx)
+		}
+		if err != nil && !errors.Is(err, errOutdated) {
+			return err
+		}
+	}
+}
+
+// loadBase reads the opening at the stored start. The carriers of any other opening don't count.
+func (v *View) loadBase(ctx context.Context) error {
+	b := &Base{Horizon: v.start}
+	q := Query{MaxBytes: 1}
+	if b.Horizon > 0 {
+		q.From = &topic.Position{Offset: b.Horizon}
+		b.EndsSince = v.known.epoch
+	}
+	switch c, err := v.read(ctx, q); {
+	case gapIn(err) != nil: // the carriers are still good
+	case err != nil:
+		return err
+	case b.Horizon > 0 && len(c.hidden) > 0 && c.hidden[0] != nil && c.hidden[0].Kind == Opening:
+		b.epoch = c.hidden[0].Epoch
+		b.Past = c.hidden[0].Past
+	}
+	v.known.setBase(b)
+	return nil
+}
+
+// visibleEnd returns where the last record before an offset ends. It usually reads one event, or none.
+func (v *View) visibleEnd(ctx context.Context, end uint64) (uint64, error) {
+	for ; ; end-- {
+		var followsRecord bool
+		end, followsRecord = v.known.skipBack(end)
+		if followsRecord || end <= v.start {
+			return end, nil
+		}
+		c, err := v.readOne(ctx, end-1)
+		if gapIn(err) != nil { // it may have been a record
+			return end, nil
+		}
+		if err != nil || len(c.hidden) == 0 || c.hidden[0] == nil {
+			return end, err
+		}
+		if h := c.hidden[0]; h.At == end-1 {
+			return h.Visible, nil
+		}
+	}
+}
+
+// Bounds describes a log at one moment, which its leader has confirmed.
+type Bounds struct {
+	Base *Base
+	// End follows the last record, and StoredEnd the last event.
+	End       topic.Position
+	StoredEnd uint64
+}
+
+// Bounds asks the leader.
+func (v *View) Bounds(ctx context.Context) (bounds Bounds, _ error) {
+	err := v.withBase(ctx, func(b *Base) error {
+		a, err := v.bounds(ctx)
+		if err == nil {
+			bounds = Bounds{Base: b, End: a.End.Position(), StoredEnd: a.End.GetOffset()}
+			bounds.End.Offset, err = v.visibleEnd(ctx, bounds.StoredEnd)
+		}
+		return err
+	})
+	return bounds, err
+}
+
+// Page has records from one carrier, or batches from after the horizon. It has neither only at the end of the log.
+type Page struct {
+	Carried []Record
+	Batches []*logpb.Batch
+	End     topic.Position
+	// GoesOn means that the records up to End are safe, but that no leader has said where the log ends.
+	GoesOn bool
+}
+
+// IsEmpty reports whether the page has no record.
+func (p *Page) IsEmpty() bool { return len(p.Carried)+len(p.Batches) == 0 }
+
+// Read returns the next records from a position on. Errors: a *[Break], [ErrHalfBase], and those of the stored log.
+func (v *View) Read(ctx context.Context, q Query) (page Page, _ error) {
+	err := v.withBase(ctx, func(b *Base) (err error) {
+		page, err = v.next(ctx, b, q)
+		if err == nil {
+			page.End.Offset, err = v.visibleEnd(ctx, page.End.Offset)
+		}
+		if page.IsEmpty() { // they differ only if the last records are lost
+			page.End.Offset = min(page.End.Offset, q.From.Offset)
+		}
+		return err
+	})
+	return page, err
+}
+
+// Scan is Read for a caller who doesn't wait, and doesn't need the end of the log.
+func (v *View) Scan(ctx context.Context, offset uint64) (page Page, _ error) {
+	err := v.withBase(ctx, func(b *Base) (err error) {
+		page, err = v.next(ctx, b, Query{From: &topic.Position{Offset: offset}, MaxBytes: storage.MaxBytes})
+		return err
+	})
+	return page, err
+}
+
+// next returns a page with the stored end.
+func (v *View) next(ctx context.Context, b *Base, q Query) (page Page, err error) {
+	cursor := *q.From
+	if err := v.checkCursor(ctx, b, cursor); err != nil {
+		return page, err
+	}
+	loss := b.nextLoss(cursor.Offset)
+	for at := cursor.Offset; page.IsEmpty() && err == nil; {
+		at = v.known.skip(at)
+		switch {
+		case loss != nil && at >= loss.From:
+			return page, v.confirm(ctx, &Break{From: max(loss.From, cursor.Offset), Next: loss.To, Why: whyLost(loss.From, loss.To)})
+		case at < b.Horizon:
+			page, at, err = v.readCarried(ctx, b, at, loss, q.MaxBytes)
+			continue
+		case at > cursor.Offset: // with the epoch, a leader whose history differs says so instead of letting the reader wait
+			q.From = &topic.Position{Epoch: v.known.leaderEpoch(), Offset: at}
+		}
+		page, at, err = v.readNewer(ctx, q)
+		if at == q.From.Offset {
+			break
+		}
+	}
+	return page, err
+}
+
+// checkCursor judges a cursor that the leader wouldn't see otherwise, because the reading begins elsewhere.
+func (v *View) checkCursor(ctx context.Context, b *Base, cursor topic.Position) error {
+	if next, isParted := b.partsFrom(cursor); isParted {
+		why := fmt.Sprintf("a loss of events was accepted, and the log has gone on differently from offset %d", next)
+		return v.confirm(ctx, &Break{From: cursor.Offset, Next: next, Why: why})
+	}
+	if cursor.Epoch == 0 || cursor.Epoch == v.known.epoch || cursor.Offset < b.Horizon || v.known.skip(cursor.Offset) == cursor.Offset {
+		return nil
+	}
+	_, _, err := v.readNewer(ctx, Query{From: &cursor, MaxBytes: 1})
+	return err
+}
+
+// confirm returns a verdict that comes from the cache, unless that is out of date.
+func (v *View) confirm(ctx context.Context, verdict *Break) error {
+	if _, err := v.bounds(ctx); err != nil {
+		return err
+	}
+	return verdict
+}
+
+// readNewer reads after the horizon. If the page is empty, the search goes on at next.
+func (v *View) readNewer(ctx context.Context, q Query) (page Page, next uint64, _ error) {
+	c, err := v.read(ctx, q)
+	if parted, ok := errors.AsType[*Break](err); ok && parted.Next <= parted.From {
+		if parted.Next, err = v.visibleEnd(ctx, parted.Next); err == nil {
+			err = parted
+		}
+	}
+	if err != nil {
+		return page, 0, err
+	}
+	page, next = Page{End: c.End.Position(), GoesOn: c.GoesOn}, q.From.Offset
+	for i, batch := range c.Batches {
+		next = batch.End().Offset
+		if c.hidden[i] == nil {
+			page.Batches = append(page.Batches, batch)
+		}
+	}
+	if page.IsEmpty() { // the last event of an idle log tells that all carriers can be skipped
+		_, err = v.visibleEnd(ctx, page.End.Offset)
+	}
+	return page, next, err
+}
+
+// readCarried reads below the horizon, and stops before a loss. If the page is empty, the search goes on at next.
+func (v *View) readCarried(ctx context.Context, b *Base, from uint64, loss *Loss, maxBytes int) (page Page, next uint64, _ error) {
+	f, err := v.find(ctx, b, func(r Reach) bool { return r.Offset > from })
+	switch {
+	case err != nil:
+		return page, 0, err
+	case f.carrier == nil:
+		return page, 0, f.missing(from, b.Horizon)
+	case f.carrier.From > from:
+		return page, 0, f.missing(from, f.carrier.From)
+	}
+	next = f.carrier.Reach.Offset
+	if loss != nil {
+		next = min(next, loss.From)
+	}
+	records, err := f.carrier.Records()
+	records = records[sort.Search(len(records), func(i int) bool { return records[i].Offset >= from }):]
+	count, size := 0, 0
+	for ; count < len(records) && records[count].Offset < next && (count == 0 || size+len(records[count].Data) <= maxBytes); count++ {
+		size += len(records[count].Data)
+	}
+	records = records[:count]
+	if size < f.carrier.Size()/2 { // a reader with little memory must not keep the whole carrier
+		for i := range records {
+			records[i].Data = bytes.Clone(records[i].Data)
+		}
+	}
+	return Page{Carried: records, End: f.chunk.End.Position(), GoesOn: f.chunk.GoesOn}, next, err
+}
+
+// FindTime returns the position of the first record that a leader hasn't written before a time, or else the end of the log.
+func (v *View) FindTime(ctx context.Context, ms int64) (at topic.Position, _ error) {
+	err := v.withBase(ctx, func(b *Base) error {
+		a, err := v.ask(ctx, func() *logpb.Request { return &logpb.Request{SeekMs: &ms} })
+		if err != nil {
+			return err
+		}
+		from := a.At.GetOffset()
+		if from <= b.Horizon {
+			f, err := v.find(ctx, b, func(r Reach) bool { return r.TimeMs >= ms })
+			if err != nil {
+				return err
+			}
+			from = f.covered
+		}
+		at, err = v.firstSince(ctx, b, from, ms)
+		return err
+	})
+	return at, err
+}
+
+func (v *View) firstSince(ctx context.Context, b *Base, from uint64, ms int64) (topic.Position, error) {
+	for {
+		page, err := v.next(ctx, b, Query{From: &topic.Position{Offset: from}, MaxBytes: CarrierBytes})
+		i := slices.IndexFunc(page.Carried, func(r Record) bool { return r.TimeMs >= ms })
+		switch {
+		case gapIn(err) != nil: // the record may have been there, and the reader will be told
+			return topic.Position{Offset: from}, nil
+		case err != nil:
+			return topic.Position{}, err
+		case i >= 0:
+			return topic.Position{Epoch: page.Carried[i].Epoch, Offset: page.Carried[i].Offset}, nil
+		case len(page.Batches) > 0:
+			return page.Batches[0].Begin(), nil
+		case page.IsEmpty():
+			page.End.Offset, err = v.visibleEnd(ctx, page.End.Offset)
+			return page.End, err
+		}
+		from = page.Carried[len(page.Carried)-1].Offset + 1
+	}
+}
