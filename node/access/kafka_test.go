@@ -10,7 +10,7 @@ func TestKafkaRolesReachOnlyTheirPrefixes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	type may struct{ produce, consume, group bool }
+	type may struct{ produce, consume, group, manage bool }
 	for _, c := range []struct {
 		role Role
 		name string
@@ -22,7 +22,9 @@ func TestKafkaRolesReachOnlyTheirPrefixes(t *testing.T) {
 		{both, "team a;b,c=1", may{group: true}},
 		{both, "team a", may{}},
 		{"kafka:produce=*", "anything", may{produce: true}},
-		{Admin, "anything", may{true, true, true}},
+		{Admin, "anything", may{true, true, true, true}},
+		{"kafka:manage=app-", "app-changelog", may{manage: true}},
+		{"kafka:produce=*;manage=app-", "apples", may{produce: true}},
 		{ReadOnly, "anything", may{}},
 		{"read-only+states", "anything", may{}},
 		{"keys:produce=a", "a", may{}},
@@ -33,7 +35,7 @@ func TestKafkaRolesReachOnlyTheirPrefixes(t *testing.T) {
 			t.Fatalf("%s: %v", line, err)
 		}
 		role := entries[0].principal.Role
-		if got := (may{role.MayProduce(c.name), role.MayConsume(c.name), role.MayUseGroup(c.name)}); got != c.want {
+		if got := (may{role.MayProduce(c.name), role.MayConsume(c.name), role.MayUseGroup(c.name), role.MayManage(c.name)}); got != c.want {
 			t.Errorf("%s may %+v with %q, want %+v", role, got, c.name, c.want)
 		}
 	}
@@ -42,6 +44,7 @@ func TestKafkaRolesReachOnlyTheirPrefixes(t *testing.T) {
 func TestFaultyKafkaRolesAreRefused(t *testing.T) {
 	for role, want := range map[string]string{
 		"kafka:":                         "none of",
+		"kafka:manage=":                  "is empty",
 		"kafka:produce":                  "is empty",
 		"kafka:produce=orders*":          "no pattern",
 		"kafka:consume=orders":           "needs both",
@@ -68,7 +71,7 @@ func FuzzKafkaRolesGrantNothingElse(f *testing.F) {
 			t.Fatalf("%q is read as %+v, %v", line, entries, err)
 		}
 		_, hasKeys := role.Keys()
-		if hasKeys || role.Allows(ReadOnly) || role.Permits(Describe, other) || role.MayProduce(other) || !role.MayUseGroup(group) ||
+		if hasKeys || role.Allows(ReadOnly) || role.Permits(Describe, other) || role.MayProduce(other) || role.MayManage(other) || !role.MayUseGroup(group) ||
 			role.MayConsume(other) != (topic == anyName || strings.HasPrefix(other, topic)) {
 			t.Errorf("%s allows something else than was asked for", role)
 		}

@@ -45,11 +45,11 @@ func (c *call) adminContext(timeoutMillis int32) (context.Context, context.Cance
 
 // change checks the role, makes a change to a topic, and audits it unless the client only wanted it checked.
 func (c *call) change(name, detail string, onlyCheck bool, do func() error) error {
-	if !c.isAdmin() {
+	if !c.principal.Role.MayManage(name) {
 		return c.forbid(kerr.TopicAuthorizationFailed, name)
 	}
 	err := do()
-	if !onlyCheck {
+	if !onlyCheck && !errors.Is(err, kerr.TopicAuthorizationFailed) { // forbid has audited that
 		c.audit(name, codeOf(err, kerr.RequestTimedOut), detail)
 	}
 	return err
@@ -87,6 +87,11 @@ func (c *call) createTopics(r *kmsg.CreateTopicsRequest, out *kmsg.CreateTopicsR
 		err := c.change(t.Topic, "", r.ValidateOnly, func() (err error) {
 			if err := checkOnce(t); err != nil {
 				return err
+			}
+			for _, setting := range t.Configs {
+				if err := c.checkMaySet(t.Topic, setting.Name); err != nil {
+					return err
+				}
 			}
 			created, err = c.createTopic(ctx, t, r.ValidateOnly)
 			return err

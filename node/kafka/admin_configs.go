@@ -275,6 +275,11 @@ func (c *call) alterAll(all []alteration, options alterOptions) []altered {
 }
 
 func (c *call) alterTopic(ctx context.Context, a alteration, options alterOptions) error {
+	for _, e := range a.Configs {
+		if err := c.checkMaySet(a.ResourceName, e.Name); err != nil {
+			return err
+		}
+	}
 	d, err := describe(ctx, c.Node.Topics(), a.ResourceName)
 	if err != nil {
 		return err

@@ -107,7 +107,7 @@ func (c *call) deleteRecords(r *kmsg.DeleteRecordsRequest, out *kmsg.DeleteRecor
 		answers := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
 		out.Topics = append(out.Topics, kmsg.DeleteRecordsResponseTopic{Topic: t.Topic, Partitions: answers})
 		lookup := topicLookup{server: c.server, name: t.Topic}
-		if !c.isAdmin() {
+		if !c.principal.Role.MayManage(t.Topic) {
 			lookup.err = c.forbid(kerr.TopicAuthorizationFailed, t.Topic)
 		}
 		for i, p := range t.Partitions {

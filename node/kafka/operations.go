@@ -32,7 +32,7 @@ func (c *call) topicOperations(topic string) int32 {
 	return bitsIf(c.mayDescribe(topic), describeBit|describeConfigsBit) |
 		bitsIf(c.principal.Role.MayConsume(topic), readBit) |
 		bitsIf(c.principal.Role.MayProduce(topic), writeBit) |
-		bitsIf(c.isAdmin(), createBit|deleteBit|alterBit|alterConfigsBit)
+		bitsIf(c.principal.Role.MayManage(topic), createBit|deleteBit|alterBit|alterConfigsBit)
 }
 
 func (c *call) groupOperations(group string) int32 {

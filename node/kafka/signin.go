@@ -115,7 +115,7 @@ func (c *conn) signIn(message []byte) bool {
 // mayDescribe reports whether the client may know that a topic exists, and see its partitions and settings.
 func (c *call) mayDescribe(topic string) bool {
 	role := c.principal.Role
-	return role.MayProduce(topic) || role.MayConsume(topic) || role.Allows(access.ReadOnly)
+	return role.MayProduce(topic) || role.MayConsume(topic) || role.MayManage(topic) || role.Allows(access.ReadOnly)
 }
 
 func (c *call) checkProduce(topic string) error {
@@ -123,6 +123,15 @@ func (c *call) checkProduce(topic string) error {
 		return c.forbid(kerr.TopicAuthorizationFailed, topic)
 	}
 	return nil
+}
+
+// checkMaySet keeps our own settings for admins, because they decide about backups and the protection from deletion.
+func (c *call) checkMaySet(topic, setting string) error {
+	if c.isAdmin() || !strings.HasPrefix(setting, ourPrefix) {
+		return nil
+	}
+	err := c.forbid(kerr.TopicAuthorizationFailed, topic)
+	return refuse(kerr.TopicAuthorizationFailed, "%v: only an admin changes %.60s", err, setting)
 }
 
 func (c *call) isAdmin() bool { return c.principal.Role.Allows(access.Admin) }

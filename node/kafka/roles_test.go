@@ -1,0 +1,229 @@
+//go:build long
+
+package kafka_test
+
+import (
+	"cmp"
+	"encoding/binary"
+	"net"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/node/kafka"
+)
+
+// allRoles has each sort of role. The neighbour has all of Kafka's rights, but for other names, and the stranger has no token.
+var allRoles = map[string]access.Role{
+	"admin":     access.Admin,
+	"watcher":   access.ReadOnly,
+	"inspector": "read-only+states",
+	"producer":  "kafka:produce=orders",
+	"consumer":  "kafka:consume=orders;groups=billing",
+	"manager":   "kafka:manage=orders",
+	"neighbour": "kafka:produce=other;consume=other;groups=other;manage=other",
+	"caller":    "caller+states:orders,billing",
+	"follower":  "read-only:orders,billing",
+	"keys":      "keys:orders,billing",
+	"keyreader": "read-only+keys:orders,billing",
+	"stranger":  "",
+}
+
+const (
+	overseers    = "admin watcher inspector"
+	topicViewers = overseers + " producer consumer manager"
+	groupViewers = overseers + " consumer"
+	groupUsers   = "admin consumer"
+	managers     = "admin manager"
+	withAToken   = topicViewers + " neighbour caller follower keys keyreader"
+	everybody    = withAToken + " stranger"
+)
+
+// A roleRow says who may send a request. Those get the code granted, and all others get refused.
+type roleRow struct {
+	what, allowed    string
+	granted, refused *kerr.Error
+	ask              func(wire) int16
+}
+
+func codeFor(request kmsg.Request) func(wire) int16 {
+	return func(w wire) int16 { return firstErrorCode(reflect.ValueOf(w.ask(request)).Elem()) }
+}
+
+func firstErrorCode(v reflect.Value) (code int16) {
+	switch v.Kind() {
+	case reflect.Struct:
+		if field := v.FieldByName("ErrorCode"); field.IsValid() {
+			code = int16(field.Int())
+		}
+		for i := range v.NumField() {
+			code = cmp.Or(code, firstErrorCode(v.Field(i)))
+		}
+	case reflect.Slice:
+		for i := range v.Len() {
+			code = cmp.Or(code, firstErrorCode(v.Index(i)))
+		}
+	}
+	return code
+}
+
+// hidden stands for an answer that leaves something out.
+var hidden = kerr.ResourceNotFound
+
+func hiddenUnless(isShown bool) int16 {
+	if isShown {
+		return 0
+	}
+	return hidden.Code
+}
+
+func clusterRoleRows() []roleRow {
+	refused := kerr.ClusterAuthorizationFailed
+	const broker = kmsg.ConfigResourceTypeBroker
+	return []roleRow{
+		{"versions", everybody, nil, nil, codeFor(&kmsg.ApiVersionsRequest{})},
+		{"mechanisms", everybody, nil, nil, codeFor(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})},
+		{"a wrong token", everybody, kerr.SaslAuthenticationFailed, nil, codeFor(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00\x00wrong")})},
+		{"a producer's id", withAToken, nil, refused, codeFor(&kmsg.InitProducerIDRequest{})},
+		{"the cluster", withAToken, nil, refused, codeFor(&kmsg.DescribeClusterRequest{})},
+		{"folders", overseers, nil, refused, codeFor(&kmsg.DescribeLogDirsRequest{Version: 3})},
+		{"a broker's settings", withAToken, nil, refused, codeFor(&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: broker, ResourceName: "1"}}})},
+		{"change a broker", "admin", kerr.InvalidRequest, refused, codeFor(&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: broker, ResourceName: "orders"}}})},
+	}
+}
+
+func topicRoleRows(c *cluster, admin wire) []roleRow {
+	refused := kerr.TopicAuthorizationFailed
+	create := func(configs ...string) func(wire) int16 {
+		return func(w wire) int16 {
+			code := w.createTopic("orders-new", 1, configs...)
+			if existed := admin.deleteTopic("orders-new") == 0; existed != (code == 0) {
+				c.t.Errorf("after the code %d, the topic exists: %t", code, existed)
+			}
+			return code
+		}
+	}
+	unprotect := alterRequest("orders", "log.protected=false")
+	unprotect.Resources[0].Configs[0].Op = kmsg.IncrementalAlterConfigOpDelete
+	return []roleRow{
+		{"describe a topic", topicViewers, nil, refused, func(w wire) int16 { return w.metadata("orders", false).ErrorCode }},
+		{"list topics", topicViewers, nil, hidden, func(w wire) int16 {
+			return hiddenUnless(len(w.ask(&kmsg.MetadataRequest{Version: 8}).(*kmsg.MetadataResponse).Topics) > 0)
+		}},
+		{"operations", managers, nil, hidden, func(w wire) int16 {
+			r := &kmsg.MetadataRequest{Version: 8, IncludeTopicAuthorizedOperations: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}}
+			return hiddenUnless(w.ask(r).(*kmsg.MetadataResponse).Topics[0].AuthorizedOperations&(1<<kmsg.ACLOperationDelete) != 0)
+		}},
+		{"produce", "admin producer", nil, refused, codeFor(kafka.Produce("orders", 0, kafka.Batch(nil, "a")))},
+		{"fetch", "admin consumer", nil, refused, codeFor(fetchRequest("orders", 0))},
+		{"the log's end", topicViewers, nil, refused, func(w wire) int16 { return w.listOffset("orders", -1).ErrorCode }},
+		{"settings", topicViewers, nil, refused, codeFor(&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders"}}})},
+		{"create", managers, nil, refused, create("cleanup.policy=compact")},
+		{"create with our key", "admin", nil, refused, create("log.backup=false")},
+		{"alter", managers, nil, refused, codeFor(alterRequest("orders", "retention.bytes=1000000"))},
+		{"set our key", "admin", nil, refused, codeFor(alterRequest("orders", "log.protected=true"))},
+		{"replace", managers, nil, refused, func(w wire) int16 { return w.replace("orders") }},
+		{"delete a protected topic", managers, kerr.TopicDeletionDisabled, refused, func(w wire) int16 { return w.deleteTopic("orders") }},
+		{"replace our key", "admin", nil, refused, func(w wire) int16 { return w.replace("orders", "log.protected=false") }},
+		{"remove our key", "admin", nil, refused, codeFor(unprotect)},
+		{"trim", managers, nil, refused, codeFor(&kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "orders", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}})},
+		{"grow", managers, nil, refused, func(w wire) int16 {
+			count := int32(len(c.described("orders").Partitions)) + 1
+			return codeFor(&kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "orders", Count: count}}})(w)
+		}},
+		{"delete", managers, nil, refused, func(w wire) int16 {
+			admin.createTopic("orders-old", 1)
+			return w.deleteTopic("orders-old")
+		}},
+		{"delete by id", managers, nil, refused, func(w wire) int16 {
+			admin.createTopic("orders-old", 1)
+			answer := w.deleteByID(c.idOf("orders-old"))
+			if answer.ErrorCode == kerr.UnknownTopicID.Code && answer.Topic == nil { // for those who may not learn the name
+				return refused.Code
+			}
+			return answer.ErrorCode
+		}},
+	}
+}
+
+func groupRoleRows(admin wire) []roleRow {
+	refused, unknown := kerr.GroupAuthorizationFailed, kerr.UnknownMemberID
+	join := &kmsg.JoinGroupRequest{Version: 4, Group: "billing-new", SessionTimeoutMillis: 10_000, ProtocolType: "any", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "any"}}}
+	return []roleRow{
+		{"find a group", groupViewers, nil, refused, codeFor(&kmsg.FindCoordinatorRequest{CoordinatorKey: "billing"})},
+		{"list groups", groupViewers, nil, hidden, func(w wire) int16 {
+			return hiddenUnless(len(w.ask(&kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse).Groups) > 0)
+		}},
+		{"describe a group", groupViewers, nil, refused, codeFor(&kmsg.DescribeGroupsRequest{Groups: []string{"billing"}})},
+		{"fetch offsets", groupViewers, nil, refused, codeFor(offsetRequest(5, "billing", "orders"))},
+		{"join", groupUsers, kerr.MemberIDRequired, refused, codeFor(join)},
+		{"sync", groupUsers, unknown, refused, codeFor(&kmsg.SyncGroupRequest{Group: "billing", MemberID: "m"})},
+		{"heartbeat", groupUsers, unknown, refused, codeFor(&kmsg.HeartbeatRequest{Group: "billing", MemberID: "m"})},
+		{"leave", groupUsers, unknown, refused, codeFor(&kmsg.LeaveGroupRequest{Group: "billing", MemberID: "m"})},
+		{"commit", groupUsers, nil, refused, codeFor(commitRequest("billing", "orders", 1, ""))},
+		{"delete offsets", groupUsers, nil, refused, func(w wire) int16 { return w.deleteOffset("billing", "orders") }},
+		{"delete a group", groupUsers, nil, refused, func(w wire) int16 {
+			admin.commit("billing", "orders", 1, "")
+			return w.deleteGroup("billing")
+		}},
+	}
+}
+
+// keyRecorder notes the keys of the requests that a row really sends.
+type keyRecorder struct {
+	net.Conn
+	sent map[int16]bool
+}
+
+func (r keyRecorder) Write(frame []byte) (int, error) {
+	r.sent[int16(binary.BigEndian.Uint16(frame[4:]))] = true
+	return r.Conn.Write(frame)
+}
+
+func TestAllRolesAgainstAllRequests(t *testing.T) {
+	tokenFile := filepath.Join(t.TempDir(), "tokens")
+	var lines []string
+	for name, role := range allRoles {
+		if role != "" { // its name is its token too
+			lines = append(lines, string(role)+" "+name+" "+name)
+		}
+	}
+	must(t, os.WriteFile(tokenFile, []byte(strings.Join(lines, "\n")), 0o600))
+	c := startNodes(t, 1, func(cfg *node.Config) { cfg.Admin.TokenFile = tokenFile })
+	dialAs := func(name string) wire {
+		w := c.dial(0)
+		if allRoles[name] != "" {
+			wantCode(t, name, codeFor(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00\x00" + name)})(w), nil)
+		}
+		return w
+	}
+	admin := dialAs("admin")
+	wantCode(t, "the topic", admin.createTopic("orders", 1), nil)
+	c.until("the groups are served", func() bool { return admin.commit("billing", "orders", 1, "") == 0 })
+
+	sent := map[int16]bool{}
+	for _, row := range slices.Concat(clusterRoleRows(), topicRoleRows(c, admin), groupRoleRows(admin)) {
+		for name := range allRoles {
+			want := row.refused
+			if slices.Contains(strings.Fields(row.allowed), name) {
+				want = row.granted
+			}
+			w := wire{t, keyRecorder{dialAs(name), sent}}
+			wantCode(t, name+": "+row.what, row.ask(w), want)
+			w.Close()
+		}
+	}
+	for _, route := range admin.ask(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
+		if !sent[route.ApiKey] {
+			t.Errorf("%s has no row in the table of roles", kmsg.NameForKey(route.ApiKey))
+		}
+	}
+}
