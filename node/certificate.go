@@ -8,6 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/enroll"
 	"github.com/hupe1980/rivven-cluster/node/internal/expiry"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
+	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
 // managesCertificate reports whether the node reads its certificate from the files of its configuration.
@@ -27,18 +28,36 @@ func (r *root) renewer() *enroll.Renewer {
 	})
 }
 
-// certificateWarning says that the node's certificate has expired or expires soon. Otherwise it returns "".
+// certificateWarning says that the node's certificate, or that for Kafka's clients, has expired or expires soon. Otherwise it returns "".
 func (n *Node) certificateWarning(now time.Time) string {
-	if n.opts.tls != nil && n.opts.transport == nil {
-		return expiry.OfSource(*n.opts.tls, now)
+	var warnings []string
+	if n.opts.tls == nil || n.opts.transport != nil {
+		warnings = n.cfg.TLSWarnings(now)
+	} else if warning := expiry.OfSource(*n.opts.tls, now); warning != "" {
+		warnings = []string{warning}
 	}
-	return strings.Join(n.cfg.TLSWarnings(now), "; ")
+	return strings.Join(append(warnings, n.state.Load().kafkaCert.Warnings(now)...), "; ")
+}
+
+// firstToExpire chooses between the node's certificate and that for Kafka's clients, so that one alert watches both.
+func (m *readinessMonitor) firstToExpire() *certs.Source {
+	own := m.node.state.Load().kafkaCert
+	if own == nil {
+		return m.certificates
+	}
+	kafkas := own.Current()
+	if m.certificates != nil {
+		if chain, err := expiry.Chain(*m.certificates); err == nil && chain[0].NotAfter.Before(kafkas.Leaf.NotAfter) {
+			return m.certificates
+		}
+	}
+	return new(certs.Static(nil, kafkas))
 }
 
 // checkCertificate records that the node's certificate expires soon, or that a new one is in use.
 func (m *readinessMonitor) checkCertificate() {
 	warning := m.node.certificateWarning(m.node.system.Env().Now())
-	m.expiry.Report(m.node.system, m.certificates, warning)
+	m.expiry.Report(m.node.system, m.firstToExpire(), warning)
 	if warning == m.warning {
 		return
 	}

@@ -8,9 +8,12 @@ import (
 	"net"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
+	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
+	"github.com/hupe1980/rivven-cluster/node/internal/expiry"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
 )
 
@@ -31,43 +34,77 @@ func (o *options) addKafka(cfg Config) error {
 	return nil
 }
 
+// enoughReplicas lets the status accept as few replicas of Kafka's groups as the operator accepts for topics. The kinds
+// still ask for three, so that they get them as soon as the cluster has the nodes.
+func enoughReplicas(cfg Config) map[string]int {
+	factor := cfg.Partitioning.ReplicationFactor
+	return map[string]int{kafkagroups.KindName: factor, kafkagroups.KeeperName: factor}
+}
+
+func (r *root) openKafkaCertificate(actor.Context) error {
+	own, err := kafkalink.OpenCertificate(r.node.cfg, r.node.system.Log().Named("kafka"))
+	r.publish(func(f *nodeState) { f.kafkaCert = own })
+	return err
+}
+
 // startKafka listens before the node belongs to a cluster, so that a port that is taken stops the start.
 func (r *root) startKafka(actor.Context) error {
-	n, bind := r.node, r.node.cfg.Kafka.Bind
-	if bind == "" {
+	n := r.node
+	if n.cfg.Kafka.Bind == "" {
 		return nil
 	}
-	listener, err := net.Listen("tcp", bind)
-	if err != nil {
-		return fmt.Errorf("kafka.bind_address: %w", err)
+	host := kafkalink.Host{Node: n, Tokens: r.tokens, Audit: r.audit, Log: n.system.Log().Named("kafka"), Metrics: n.system.Metrics()}
+	for _, e := range kafkalink.Endpoints(n.cfg) {
+		listener, err := r.listenForKafka(e)
+		if err != nil {
+			for _, opened := range host.Listeners {
+				_ = opened.Close() // it has had no clients
+			}
+			return fmt.Errorf("%s: %w", e.Setting, err)
+		}
+		host.Listeners = append(host.Listeners, kafkalink.Listener{Listener: listener, Advertise: e.Advertised(listener.Addr().String())})
 	}
-	address := listener.Addr().String()
-	listener = incoming.LimitConnections(listener, n.system.Metrics())
-	if secure := r.adminTLS(bind); secure != nil {
-		listener = tls.NewListener(listener, secure)
+	if err := r.checkKafkaHosts(); err != nil { // the node starts anyway, because clients can be told not to check names
+		host.Log.Warn("the certificate lacks an advertised host", zap.Error(err))
 	}
-	r.publish(func(f *nodeState) { f.kafkaAddress = address })
-	r.kafka = kafkalink.Linked.Start(kafkalink.Host{
-		Node: n, Listener: listener, Advertise: advertisedForKafka(n.cfg, address),
-		Tokens: r.tokens, Audit: r.audit, Log: n.system.Log().Named("kafka"), Metrics: n.system.Metrics(),
-	})
+	r.publish(func(f *nodeState) { f.kafkaAddress = host.Listeners[0].Addr().String() })
+	r.kafka = kafkalink.Linked.Start(host)
 	return nil
 }
 
-// advertisedForKafka fills in the host and the port that the configuration leaves open. listening is the listener's address.
-func advertisedForKafka(cfg Config, listening string) string {
-	_, port, _ := net.SplitHostPort(listening)
-	for _, address := range []string{cfg.Kafka.Advertise, cfg.Kafka.Bind, cfg.Advertise} {
-		host, given, err := net.SplitHostPort(address)
-		switch {
-		case err != nil || actors.UnspecifiedHost(host):
-		case address == cfg.Kafka.Advertise && given != "0":
-			return address
-		default:
-			return net.JoinHostPort(host, port)
-		}
+func (r *root) listenForKafka(e kafkalink.Endpoint) (net.Listener, error) {
+	bind := e.Bind
+	if dev := devhost.Of(r.node.System()); dev != nil && dev.ExposesKafka {
+		_, port, _ := net.SplitHostPort(bind)
+		bind = net.JoinHostPort("", port)
 	}
-	return listening
+	listener, err := net.Listen("tcp", bind)
+	if err != nil {
+		return nil, err
+	}
+	listener = incoming.LimitConnections(listener, r.node.system.Metrics())
+	if !e.UsesTLS() {
+		return listener, nil
+	}
+	secure := r.adminTLS(e.Bind)
+	if own := r.node.state.Load().kafkaCert; own != nil {
+		secure.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return own.Current(), nil }
+	}
+	return tls.NewListener(listener, secure), nil
+}
+
+func (r *root) checkKafkaHosts() error {
+	if own := r.node.state.Load().kafkaCert; own != nil {
+		return kafkalink.CheckHosts(r.node.cfg, own.Current().Leaf)
+	}
+	if r.certificates == nil {
+		return nil
+	}
+	chain, err := expiry.Chain(*r.certificates)
+	if err != nil {
+		return err
+	}
+	return kafkalink.CheckHosts(r.node.cfg, chain[0])
 }
 
 // drainKafka returns once Kafka's clients have left. It blocks, so the root actor calls it on another goroutine.

@@ -20,6 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/diagnose"
 	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
 	"github.com/hupe1980/rivven-cluster/node/internal/spool"
 	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
 	"github.com/hupe1980/rivven-cluster/raftactor"
@@ -61,6 +62,7 @@ type nodeState struct {
 	adminAddress  string
 	healthAddress string
 	kafkaAddress  string
+	kafkaCert     *kafkalink.Certificate // nil unless Kafka's listeners have their own
 	tokens        *access.Tokens
 	clusterID     string
 	peers         []raftactor.Peer

@@ -148,7 +148,7 @@ func (r *root) start(ctx actor.Context) {
 
 // open starts the remote before any other actor, because the remote sets the system's address, which protoactor reads without a lock.
 func (r *root) open(ctx actor.Context) error {
-	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, lifetime.Begin, r.spawnSurvey, r.openCrashNotes, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.openAccess, r.startHTTPServers, r.startKafka} {
+	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, lifetime.Begin, r.spawnSurvey, r.openCrashNotes, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.openAccess, r.openKafkaCertificate, r.startHTTPServers, r.startKafka} {
 		if err := step(ctx); err != nil {
 			return err
 		}

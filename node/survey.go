@@ -38,6 +38,7 @@ func (r *root) spawnSurvey(ctx actor.Context) error {
 			return survey.Local{
 				ClusterID: f.clusterID, Generation: store.Identity().Generation,
 				Joined: f.clusterID != "", Stopping: f.draining, Waits: f.waitingFor, TargetVoters: f.targetVoters,
+				EnoughReplicas: enoughReplicas(r.node.Config()),
 			}
 		},
 	})

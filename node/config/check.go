@@ -39,7 +39,7 @@ func (c Config) Validate() error {
 
 // Warnings describes settings of a valid Config that don't have the effect they seem to have.
 func (c Config) Warnings() []string {
-	warnings := slices.Concat(c.unknownVariables, c.pathWarnings())
+	warnings := slices.Concat(c.unknownVariables, c.pathWarnings(), c.Kafka.warnings())
 	r := c.Raft
 	if r.ElectionTimeoutMax == 2*r.ElectionTimeoutMin {
 		return warnings

@@ -21,7 +21,7 @@ type Logs struct {
 // Kafka contains the settings of the server for Kafka's clients. The program must import package node/kafka, as rivven-node does.
 type Kafka struct {
 	// Bind is the host:port at which the server listens. An address other than loopback requires Admin.TokenFile, and is
-	// served over TLS with the node's certificate. Default: no server. [kafka.bind_address]
+	// served over TLS with Cert, or else with the node's certificate. Default: no server. [kafka.bind_address]
 	Bind string
 
 	// Advertise is the host:port that clients are told to use: this node's own, or that of a balancer in front of all nodes.
@@ -31,6 +31,14 @@ type Kafka struct {
 	// CreatePartitions is the number of partitions with which a topic is created when a client asks for one that
 	// doesn't exist. Default: such topics are refused. [kafka.create_partitions]
 	CreatePartitions int
+
+	// SecondBind and SecondAdvertise are like Bind and Advertise, for clients in another network, who reach the nodes at
+	// other addresses. Default: no second listener. [kafka.second_bind_address, kafka.second_advertise_address]
+	SecondBind, SecondAdvertise string
+
+	// Cert and Key are the PEM files of a certificate that Kafka's clients get instead of the node's. Any CA may issue
+	// it, and the files are read again when they change. [kafka.tls_cert, kafka.tls_key]
+	Cert, Key string
 }
 
 const maxCreatedPartitions = 1000
@@ -49,18 +57,47 @@ func (c Config) checkKafka(k *checker) {
 	if server.CreatePartitions < 0 || server.CreatePartitions > maxCreatedPartitions {
 		k.fault("kafka.create_partitions", "is %d, not between 1 and %d", server.CreatePartitions, maxCreatedPartitions)
 	}
-	if server.Advertise != "" {
-		k.err("kafka.advertise_address", checkAdvertise(server.Advertise, server.Bind))
+	c.checkKafkaListener(k, "kafka.", server.Bind, server.Advertise)
+	c.checkKafkaListener(k, "kafka.second_", server.SecondBind, server.SecondAdvertise)
+	switch {
+	case server.SecondBind == "" && server.SecondAdvertise != "":
+		k.fault("kafka.second_advertise_address", "needs kafka.second_bind_address: each advertised address has a listener of its own")
+	case server.SecondBind != "" && server.Bind == "":
+		k.fault("kafka.second_bind_address", "needs kafka.bind_address: use that setting for a single listener")
+	case server.SecondBind == server.Bind && portOf(server.Bind) != 0:
+		k.fault("kafka.second_bind_address kafka.bind_address", "%q is kafka.bind_address as well: give it a port of its own", server.Bind)
 	}
-	if server.Bind == "" {
+	switch {
+	case server.Cert != "" && server.Key == "":
+		k.fault("kafka.tls_key kafka.tls_cert", "is required because kafka.tls_cert is set")
+	case server.Cert == "" && server.Key != "":
+		k.fault("kafka.tls_cert kafka.tls_key", "is required because kafka.tls_key is set")
+	}
+}
+
+// checkKafkaListener checks the two settings whose keys begin with prefix.
+func (c Config) checkKafkaListener(k *checker, prefix, bind, advertise string) {
+	if advertise != "" {
+		k.err(prefix+"advertise_address", checkAdvertise(advertise, bind))
+	}
+	if bind == "" {
 		return
 	}
-	switch err := checkListenAddress(server.Bind); {
+	key := prefix + "bind_address"
+	switch err := checkListenAddress(bind); {
 	case err != nil:
-		k.err("kafka.bind_address", err)
-	case portOf(server.Bind) != 0 && (server.Bind == c.Admin.Bind || server.Bind == c.Admin.HealthBind):
-		k.fault("kafka.bind_address", "%q is an address of the admin API as well: give it a port of its own", server.Bind)
-	case !loopback.Address(server.Bind) && c.Admin.TokenFile == "":
-		k.fault("admin.token_file kafka.bind_address", "is required because kafka.bind_address %q is not loopback: name the file that holds the tokens", server.Bind)
+		k.err(key, err)
+	case portOf(bind) != 0 && (bind == c.Admin.Bind || bind == c.Admin.HealthBind):
+		k.fault(key, "%q is an address of the admin API as well: give it a port of its own", bind)
+	case !loopback.Address(bind) && c.Admin.TokenFile == "":
+		k.fault("admin.token_file "+key, "is required because %s %q is not loopback: name the file that holds the tokens", key, bind)
 	}
+}
+
+func (server Kafka) warnings() []string {
+	usesTLS := func(bind string) bool { return bind != "" && !loopback.Address(bind) }
+	if server.Cert == "" || usesTLS(server.Bind) || usesTLS(server.SecondBind) {
+		return nil
+	}
+	return []string{"kafka.tls_cert has no effect, because only listeners beyond loopback use TLS"}
 }

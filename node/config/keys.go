@@ -78,6 +78,10 @@ var settings = []setting{
 
 	{"kafka.bind_address", func(c *Config) any { return &c.Kafka.Bind }, "Where the node listens for Kafka's clients. Addresses other than loopback use TLS, and require\nadmin.token_file. Default: nowhere.", "\"127.0.0.1:9092\""},
 	{"kafka.advertise_address", func(c *Config) any { return &c.Kafka.Advertise }, "The address that clients are told to use: this node's, or one that all nodes share.\nDefault: the host of kafka.bind_address, or else of advertise_address, with the port of kafka.bind_address.", "\"node1:9092\""},
+	{"kafka.second_bind_address", func(c *Config) any { return &c.Kafka.SecondBind }, "A second listener with the same rules, for clients that reach the nodes at other addresses. Default: none.", "\"127.0.0.1:19092\""},
+	{"kafka.second_advertise_address", func(c *Config) any { return &c.Kafka.SecondAdvertise }, "The address that the second listener's clients are told to use. Its default follows kafka.second_bind_address.", "\"kafka.example.com:9092\""},
+	{"kafka.tls_cert", func(c *Config) any { return &c.Kafka.Cert }, "A certificate of any CA for Kafka's clients, followed by its intermediates. The file is read again when it changes.\nDefault: the node's certificate.", "/etc/rivven/kafka.pem"},
+	{"kafka.tls_key", func(c *Config) any { return &c.Kafka.Key }, "Its private key.", "/etc/rivven/kafka.key"},
 	{"kafka.create_partitions", func(c *Config) any { return &c.Kafka.CreatePartitions }, "If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.", "6"},
 
 	{"backup.to", func(c *Config) any { return &c.Backup.To }, "Where the cluster writes its restore points: a directory, or\ns3://BUCKET/PREFIX?endpoint=URL&region=NAME&addressing=host&credentials=instance, with any of these options. Default: nowhere.", "s3://backups/prod"},

@@ -32,6 +32,8 @@ func (c Config) oddPaths() []oddPath {
 		{"tls.key", c.TLS.Key},
 		{"admin.token_file", c.Admin.TokenFile},
 		{"admin.audit_file", c.Admin.AuditFile},
+		{"kafka.tls_cert", c.Kafka.Cert},
+		{"kafka.tls_key", c.Kafka.Key},
 		{"logs.dir", c.Logs.Dir},
 		{"backup.to", destination.Directory},
 	} {

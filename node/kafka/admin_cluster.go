@@ -51,7 +51,7 @@ func (c *call) describeCluster(r *kmsg.DescribeClusterRequest, out *kmsg.Describ
 		out.ErrorCode, out.ErrorMessage = codeOf(err, nil), messageOf(err)
 		return
 	}
-	view := c.brokers.view.Load()
+	view := c.clientView()
 	out.ClusterID, out.ControllerID = c.Node.ClusterID(), view.controller()
 	if r.IncludeClusterAuthorizedOperations {
 		out.ClusterAuthorizedOperations = c.clusterOperations()
@@ -67,7 +67,7 @@ func (c *call) describeLogDirs(r *kmsg.DescribeLogDirsRequest, out *kmsg.Describ
 		out.ErrorCode = codeOf(c.forbid(kerr.ClusterAuthorizationFailed, ""), nil)
 		return
 	}
-	view := c.brokers.view.Load()
+	view := c.clientView()
 	var nodes []*nodeFolders
 	for n := range view.state.Nodes() {
 		if view.isShared && n.State != metadata.NodeLeft || brokerID(n.NodeId) == view.self.NodeID {

@@ -33,10 +33,15 @@ const (
 	topicsTag = actors.ReservedPrefix + "topics"
 )
 
+// addressTags has a member's tag for each of its listeners. Other versions read them, so they are a format.
+var addressTags = [...]string{kafkalink.AddressTag, kafkalink.AddressTag + "-second"}
+
 type broker = kmsg.MetadataResponseBroker
 
 // brokerView is what a node knows about the servers of the cluster. It never changes.
 type brokerView struct {
+	// byListener has the views for all listeners, which differ only in list, self and isShared.
+	byListener []*brokerView
 	// list has the servers that take clients, and is never empty.
 	list []broker
 	// self is this node's entry, even while the list lacks it.
@@ -115,8 +120,9 @@ func brokerAt(id int32, address string) (broker, bool) {
 
 // brokers announces this node's server in a tag, and follows the tags of the other members.
 type brokers struct {
-	address string
-	view    atomic.Pointer[brokerView]
+	// addresses has what each listener advertises, and view is that of the first.
+	addresses []string
+	view      atomic.Pointer[brokerView]
 
 	// mu guards the rest, and orders the changes of the tag.
 	mu          sync.Mutex
@@ -129,12 +135,12 @@ type brokers struct {
 	// state is the node's copy of the metadata, and isOutOfTouch means that the node hears nothing from the majority.
 	state        metadata.State
 	isOutOfTouch bool
-	// hasTwin means that another node has had the same address. It stays set while the others restart.
-	hasTwin bool
+	// hasTwin means that another node has had the same address for a listener. It stays set while the others restart.
+	hasTwin [len(addressTags)]bool
 }
 
-func newBrokers(address string) *brokers {
-	b := &brokers{address: address, members: membership.View{}, exited: map[uint64]uint64{}}
+func newBrokers(addresses ...string) *brokers {
+	b := &brokers{addresses: addresses, members: membership.View{}, exited: map[uint64]uint64{}}
 	b.publish()
 	return b
 }
@@ -213,26 +219,40 @@ func (b *brokers) withdraw(node kafkalink.Node) {
 }
 
 func (b *brokers) announce(node kafkalink.Node) {
-	change := &nodeview.ReplaceTags{Owns: func(tag string) bool { return tag == kafkalink.AddressTag }}
+	change := &nodeview.ReplaceTags{Owns: func(tag string) bool { return slices.Contains(addressTags[:], tag) }}
 	if !b.isWithdrawn {
-		change.Tags = map[string]string{kafkalink.AddressTag: b.address}
+		change.Tags = map[string]string{}
+		for i, address := range b.addresses {
+			change.Tags[addressTags[i]] = address
+		}
 	}
 	node.System().Root.Send(node.Swim(), change)
 }
 
 func (b *brokers) publish() {
+	views := make([]*brokerView, len(b.addresses))
+	for i := range views {
+		views[i] = b.viewFor(i)
+		views[i].byListener = views
+	}
+	b.view.Store(views[0])
+}
+
+// viewFor names only the members that have a listener with this index.
+func (b *brokers) viewFor(listener int) *brokerView {
+	own := b.addresses[listener]
 	v := &brokerView{state: b.state, isUp: map[uint64]bool{}}
-	v.self, _ = brokerAt(brokerID(b.self), b.address)
+	v.self, _ = brokerAt(brokerID(b.self), own)
 	areAllTwins := true
 	for _, m := range b.members.Sorted() {
-		address := m.Tags[kafkalink.AddressTag]
+		address := m.Tags[addressTags[listener]]
 		switch {
 		case m.NodeId != b.self:
-			b.hasTwin = b.hasTwin || address == b.address
+			b.hasTwin[listener] = b.hasTwin[listener] || address == own
 		case b.isWithdrawn:
 			address = ""
 		default:
-			address = b.address
+			address = own
 		}
 		generation, hasExited := b.exited[m.NodeId]
 		v.isUp[m.NodeId] = m.Up() && (!hasExited || generation != m.Generation)
@@ -243,19 +263,19 @@ func (b *brokers) publish() {
 		if other, ok := brokerAt(brokerID(m.NodeId), address); ok {
 			other.Rack = orNull(cmp.Or(m.Zone(), m.Tags[membership.TagRack])) // Kafka knows only the widest failure domain
 			v.list = append(v.list, other)
-			areAllTwins = areAllTwins && address == b.address
+			areAllTwins = areAllTwins && address == own
 		}
 	}
 	slices.Sort(v.patterns)
 	v.patterns = slices.Compact(v.patterns)
 	// A node that only lacks the metadata's majority goes on, because the others may lack it too, and logs work without it.
 	v.isCutOff = b.isIsolated || b.isOutOfTouch && !v.reachesMostNodes()
-	v.isShared = b.hasTwin && areAllTwins
+	v.isShared = b.hasTwin[listener] && areAllTwins
 	if v.isShared {
 		v.self.NodeID = sharedID
 	}
 	if v.isShared || len(v.list) == 0 {
 		v.list = []broker{v.self}
 	}
-	b.view.Store(v)
+	return v
 }

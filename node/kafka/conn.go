@@ -22,9 +22,10 @@ const lingerTimeout = 500 * time.Millisecond
 // conn is the connection of one client. One goroutine reads its requests, and each request gets another that writes its
 // answer after that of the request before it. Several Produce requests can be open at once, but any other request runs alone.
 type conn struct {
-	server *server
-	socket net.Conn
-	in     *bufio.Reader
+	server   *server
+	listener *listener
+	socket   net.Conn
+	in       *bufio.Reader
 	// remote is the client's host:port.
 	remote string
 	// ctx ends when the client has gone.
@@ -68,8 +69,8 @@ func violate(why reason, format string, args ...any) error {
 	return &violation{why, fmt.Sprintf(format, args...)}
 }
 
-func newConn(s *server, socket net.Conn) *conn {
-	c := &conn{server: s, socket: socket, in: bufio.NewReader(socket), remote: socket.RemoteAddr().String(), open: make(chan struct{}, maxPipelined)}
+func newConn(s *server, l *listener, socket net.Conn) *conn {
+	c := &conn{server: s, listener: l, socket: socket, in: bufio.NewReader(socket), remote: socket.RemoteAddr().String(), open: make(chan struct{}, maxPipelined)}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.emptyAt = time.Now()
 	c.openedAt = s.now()
@@ -91,6 +92,7 @@ func (c *conn) serve() {
 	if v, ok := errors.AsType[*violation](err); ok {
 		c.server.meters.refused(v.why, zap.String("remote", c.remote), zap.Error(v))
 	} else if err != nil {
+		c.noteFailedHandshake(err)
 		c.cancel()
 	}
 	c.interrupt()

@@ -47,7 +47,7 @@ func testTokens(t testing.TB) *access.Tokens {
 }
 
 func serverWithoutNode(tokens *access.Tokens) *server {
-	s := newServer(kafkalink.Host{Node: noNode{}, Advertise: "localhost:9092", Tokens: tokens, Log: zap.NewNop(), Metrics: actors.NoMetrics})
+	s := newServer(kafkalink.Host{Node: noNode{}, Listeners: []kafkalink.Listener{{Advertise: "localhost:9092"}}, Tokens: tokens, Log: zap.NewNop(), Metrics: actors.NoMetrics})
 	close(s.joined)
 	return s
 }
@@ -62,7 +62,7 @@ func (s *server) hasRefused(why reason) bool {
 func connect(t *testing.T, s *server) net.Conn {
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { theirs.Close() })
-	s.admit(newConn(s, ours))
+	s.admit(newConn(s, s.listeners[0], ours))
 	return theirs
 }
 
@@ -316,7 +316,7 @@ func FuzzConnection(f *testing.F) {
 	f.Fuzz(func(t *testing.T, input []byte) {
 		synctest.Test(t, func(t *testing.T) { // a Fetch may wait for half a minute
 			s := serverWithoutNode(tokens)
-			newConn(s, script{Reader: bytes.NewReader(input)}).serve()
+			newConn(s, s.listeners[0], script{Reader: bytes.NewReader(input)}).serve()
 			if s.hasRefused(panicked) || s.requests.used != 0 || s.answers.used != 0 {
 				t.Errorf("the refusals are %v, with %d and %d bytes in use", s.meters.loggedAt, s.requests.used, s.answers.used)
 			}

@@ -140,7 +140,7 @@ func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	f.slots = make([]slot, 0, count)
 	for _, t := range r.Topics {
 		lookup := topicLookup{server: f.server, name: t.Topic}
-		if f.isRedirecting.Load() {
+		if f.isRedirecting() {
 			lookup.err = errRedirected
 		} else {
 			lookup.err = f.checkConsume(t.Topic)

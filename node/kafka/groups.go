@@ -89,7 +89,7 @@ func (c *call) checkDescribeGroup(group string) error {
 // checkRebalance is checkGroup for the requests that wait, which a draining node sends elsewhere. It serves the others
 // until it closes their connections, because some clients give up a commit or their session when they are redirected.
 func (c *call) checkRebalance(group string) error {
-	if c.isRedirecting.Load() {
+	if c.isRedirecting() {
 		return kerr.NotCoordinator
 	}
 	return c.checkGroup(group)
@@ -268,7 +268,7 @@ func (c *call) listGroups(r *kmsg.ListGroupsRequest, out *kmsg.ListGroupsRespons
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
 	defer cancel()
-	view := c.brokers.view.Load()
+	view := c.clientView()
 	isWanted := wantedPhases(r)
 	err := c.reserve(scanBytes + kafkagroups.MaxGroups*elementCost)
 	if err == nil {

@@ -52,6 +52,7 @@ const (
 	tooLarge           reason = "too_large"
 	malformed          reason = "malformed"
 	unsupported        reason = "unsupported"
+	failedHandshake    reason = "handshake"
 	notSignedIn        reason = "sign_in"
 	forbidden          reason = "forbidden"
 	idle               reason = "idle"
@@ -91,7 +92,7 @@ func newMeters(metrics actors.Metrics, log *zap.Logger) *meters {
 	for key, r := range routes {
 		m.requests[key] = metrics.Counter("rivven_kafka_requests_total", "Requests of Kafka's clients.", "request", r.name)
 	}
-	for _, why := range []reason{tooManyConnections, tooLarge, malformed, unsupported, notSignedIn, forbidden, idle, stalled, cutOff, afterPause, tooManyTails, notCreated, panicked} {
+	for _, why := range []reason{tooManyConnections, tooLarge, malformed, unsupported, failedHandshake, notSignedIn, forbidden, idle, stalled, cutOff, afterPause, tooManyTails, notCreated, panicked} {
 		m.refusals[why] = metrics.Counter("rivven_kafka_refusals_total", "Requests, batches and connections of Kafka's clients that were refused or ended.", "reason", string(why))
 	}
 	return m

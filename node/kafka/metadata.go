@@ -47,7 +47,7 @@ func (c *call) coordinatorOf(key string, sort int8) kmsg.FindCoordinatorResponse
 	if err != nil {
 		return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorCode: codeOf(err, nil), ErrorMessage: messageOf(err)}
 	}
-	b := c.brokers.view.Load().forKey(key)
+	b := c.clientView().forKey(key)
 	return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: b.NodeID, Host: b.Host, Port: b.Port}
 }
 
@@ -64,7 +64,7 @@ func (v *brokerView) controller() int32 {
 func (c *call) metadata(r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	// Clients ask as soon as a broker dies, and some don't ask again for seconds. This node often learns of the death only
 	// while it reads from the majority, so the view is taken after that read.
-	view := sync.OnceValue(c.brokers.view.Load)
+	view := sync.OnceValue(c.clientView)
 	defer func() { c.addBrokers(view(), out) }()
 
 	var names []string

@@ -45,7 +45,7 @@ func (c *call) listOffsets(r *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResp
 	var jobs []func()
 	for _, t := range r.Topics {
 		lookup := topicLookup{server: c.server, name: t.Topic}
-		if c.isRedirecting.Load() {
+		if c.isRedirecting() {
 			lookup.err = errRedirected
 		} else if !c.mayDescribe(t.Topic) {
 			lookup.err = c.forbid(kerr.TopicAuthorizationFailed, t.Topic)

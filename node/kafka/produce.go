@@ -110,7 +110,7 @@ func (p *production) readOptions(f *frame) {
 		p.refusal = errTransactions
 	case p.acks < -1 || p.acks > 1:
 		p.refusal = refuse(kerr.InvalidRequiredAcks, "acks is %d, want -1, 0 or 1", p.acks)
-	case p.acks != 0 && p.isRedirecting.Load(): // without an answer, the client wouldn't know that it has to try again
+	case p.acks != 0 && p.isRedirecting(): // without an answer, the client wouldn't know that it has to try again
 		p.refusal = errRedirected
 	}
 }

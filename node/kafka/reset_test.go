@@ -25,7 +25,7 @@ func TestNodeThatIsCutOffResetsConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.admit(newConn(s, ours))
+	s.admit(newConn(s, s.listeners[0], ours))
 	_, err = theirs.Read(make([]byte, 1))
 	if _, isReset := errors.AsType[*os.SyscallError](err); !isReset {
 		t.Errorf("the client reads %v, want a reset", err)

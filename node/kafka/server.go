@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -53,8 +51,7 @@ type server struct {
 	unpackers chan *unpacker
 	readers   chan struct{}
 
-	// isRedirecting is set in a drain, once the clients should use other nodes.
-	isRedirecting atomic.Bool
+	listeners []*listener
 
 	mu sync.Mutex
 	// conns has the open connections. Once isClosing is set it only shrinks, and emptied is closed when it is empty.
@@ -105,7 +102,6 @@ func newServer(host kafkalink.Host) *server {
 		Host:     host,
 		began:    time.Now(),
 		meters:   newMeters(host.Metrics, host.Log),
-		brokers:  newBrokers(host.Advertise),
 		topics:   &topics{byName: map[string]*topicInfo{}},
 		requests: newPool("requests", requestsBudget, host.Metrics),
 		batches:  newPool("batches", batchesBudget, host.Metrics),
@@ -114,6 +110,12 @@ func newServer(host kafkalink.Host) *server {
 		joined:   make(chan struct{}),
 		emptied:  make(chan struct{}),
 	}
+	var addresses []string
+	for i, l := range host.Listeners {
+		s.listeners = append(s.listeners, &listener{Listener: l.Listener, index: i})
+		addresses = append(addresses, l.Advertise)
+	}
+	s.brokers = newBrokers(addresses...)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.tails = &tails{ctx: s.ctx, meters: s.meters, memory: newPool("ahead", aheadBudget, host.Metrics), byKey: map[topic.Key][]*tail{}}
 	s.readers = make(chan struct{}, maxReaders)
@@ -128,19 +130,11 @@ func newServer(host kafkalink.Host) *server {
 func (s *server) now() time.Duration { return time.Since(s.began) + 1 }
 
 func (s *server) serve() {
-	go func() {
-		for sleep(s.ctx, sweepInterval) {
-			s.sweep(s.now())
-		}
-	}()
-	for {
-		socket, err := s.Listener.Accept()
-		switch {
-		case err == nil:
-			s.admit(newConn(s, socket))
-		case errors.Is(err, net.ErrClosed), !sleep(s.ctx, acceptPause):
-			return
-		}
+	for _, l := range s.listeners {
+		go s.accept(l)
+	}
+	for sleep(s.ctx, sweepInterval) {
+		s.sweep(s.now())
 	}
 }
 
@@ -230,23 +224,11 @@ func (s *server) isCutOff() bool { return s.brokers.view.Load().isCutOff }
 func (s *server) Drain(ctx context.Context) {
 	view := s.brokers.view.Load()
 	s.brokers.withdraw(s.Node)
-	switch {
-	case view.isShared: // only a new connection can lead to another node
-		s.stopListening()
-		if len(s.openConns()) > 0 {
-			sleep(ctx, drainNotice)
-		}
-	case len(view.list) > 1:
-		sleep(ctx, drainNotice)
-		s.isRedirecting.Store(true)
-		conns := s.openConns()
-		for _, c := range conns {
-			c.interrupt()
-		}
-		if len(conns) > 0 {
-			sleep(ctx, drainRedirect)
-		}
+	var all sync.WaitGroup
+	for _, l := range s.listeners {
+		all.Go(func() { s.sendAway(ctx, l, view.byListener[l.index]) })
 	}
+	all.Wait()
 	s.stopListening()
 	for _, c := range s.openConns() {
 		c.retire()
@@ -256,6 +238,30 @@ func (s *server) Drain(ctx context.Context) {
 	case <-ctx.Done():
 	}
 	s.Close()
+}
+
+// sendAway gives the clients of one listener time to move to other nodes. view is what they were told before the drain.
+func (s *server) sendAway(ctx context.Context, l *listener, view *brokerView) {
+	clients := func() []*conn {
+		return slices.DeleteFunc(s.openConns(), func(c *conn) bool { return c.listener != l })
+	}
+	switch {
+	case view.isShared: // only a new connection can lead to another node
+		_ = l.Close() // nothing is lost if that fails
+		if len(clients()) > 0 {
+			sleep(ctx, drainNotice)
+		}
+	case len(view.list) > 1:
+		sleep(ctx, drainNotice)
+		l.isRedirecting.Store(true)
+		conns := clients()
+		for _, c := range conns {
+			c.interrupt()
+		}
+		if len(conns) > 0 {
+			sleep(ctx, drainRedirect)
+		}
+	}
 }
 
 // Close implements [kafkalink.Server].
@@ -274,7 +280,9 @@ func (s *server) stopListening() {
 		return
 	}
 	s.isClosing = true
-	_ = s.Listener.Close() // nothing is lost if that fails
+	for _, l := range s.listeners {
+		_ = l.Close() // nothing is lost if that fails
+	}
 	if len(s.conns) == 0 {
 		close(s.emptied)
 	}

@@ -124,6 +124,15 @@ cluster:
     # The address that clients are told to use: this node's, or one that all nodes share.
     # Default: the host of kafka.bind_address, or else of advertise_address, with the port of kafka.bind_address.
     # advertise_address: "node1:9092"
+    # A second listener with the same rules, for clients that reach the nodes at other addresses. Default: none.
+    # second_bind_address: "127.0.0.1:19092"
+    # The address that the second listener's clients are told to use. Its default follows kafka.second_bind_address.
+    # second_advertise_address: "kafka.example.com:9092"
+    # A certificate of any CA for Kafka's clients, followed by its intermediates. The file is read again when it changes.
+    # Default: the node's certificate.
+    # tls_cert: /etc/rivven/kafka.pem
+    # Its private key.
+    # tls_key: /etc/rivven/kafka.key
     # If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.
     # create_partitions: 6
 

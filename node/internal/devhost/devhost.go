@@ -28,6 +28,9 @@ type Cluster interface {
 // Host is an extension of the actor system on which dev starts a node.
 type Host struct {
 	Cluster Cluster
+	// ExposesKafka opens Kafka's ports on all interfaces, although they have neither TLS nor tokens. It is no setting,
+	// so that no file or variable can make the command run do the same.
+	ExposesKafka bool
 	// API has the handler and the time limits of the node's admin API. The node sets it while it starts.
 	API *http.Server
 	// Down is set once a user has begun to stop or kill the node.

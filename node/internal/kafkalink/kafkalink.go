@@ -43,15 +43,20 @@ type Node interface {
 // Host is what a node gives its server.
 type Host struct {
 	Node Node
-	// Listener belongs to the server. Beyond loopback, its connections use TLS.
-	Listener net.Listener
-	// Advertise is the host:port that clients are told to use for this node. All nodes may have the same one.
-	Advertise string
+	// Listeners has the first listener, and possibly a second. They belong to the server.
+	Listeners []Listener
 	// Tokens is nil if clients don't have to sign in. Audit may be nil.
 	Tokens  *access.Tokens
 	Audit   *access.Audit
 	Log     *zap.Logger
 	Metrics actors.Metrics
+}
+
+// Listener is an open [Endpoint]. If that uses TLS, so do its connections.
+type Listener struct {
+	net.Listener
+	// Advertise is the host:port that its clients are told to use for this node. All nodes may have the same one.
+	Advertise string
 }
 
 // Server is a running server.

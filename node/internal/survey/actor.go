@@ -54,6 +54,8 @@ type Local struct {
 	Stopping     bool
 	Waits        []string // what prevents the node from forming or joining a cluster
 	TargetVoters int      // of the metadata; 0 if the operator chooses the voters
+	// EnoughReplicas names the kinds that may do with fewer replicas than they ask for, while the cluster has no nodes for more.
+	EnoughReplicas map[string]int
 }
 
 // GetView asks for a [*View] whose collection begins after the request has arrived.

@@ -115,6 +115,9 @@ func (v *View) partitionFacts() []diagnose.Partition {
 			for _, r := range p.GetReplicas() {
 				kind.Replicas = append(kind.Replicas, r.GetNodeId())
 			}
+			if enough, ok := v.local.EnoughReplicas[kind.Name]; ok {
+				kind.Factor = min(kind.Factor, max(enough, len(kind.Replicas)))
+			}
 			out = append(out, kind)
 		}
 	}

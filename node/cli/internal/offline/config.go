@@ -2,6 +2,7 @@ package offline
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -15,11 +16,13 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
+	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
 	"github.com/hupe1980/rivven-cluster/node/s3"
 )
 
@@ -37,10 +40,11 @@ func (a program) configCheck() *cobra.Command {
 			if err != nil {
 				return command.Usage("%w", err)
 			}
-			warnings := slices.Concat([]string{}, cfg.Warnings(), cfg.TLSWarnings(time.Now()))
+			kafkaCert, kafkaErr := kafkalink.OpenCertificate(cfg, zap.NewNop())
+			warnings := slices.Concat([]string{}, cfg.Warnings(), cfg.TLSWarnings(time.Now()), kafkaCert.Warnings(time.Now()))
 			_, err = node.Props(cfg, node.WithBuckets(s3.Open)) // the node's own tags must fit beside the configured ones
 			faults := []error{err}
-			for _, err := range []error{cfg.CheckTLSFiles(time.Now()), checkTokenFile(cfg.Admin)} {
+			for _, err := range []error{cfg.CheckTLSFiles(time.Now()), checkTokenFile(cfg), kafkaErr, checkKafkaHosts(cfg)} {
 				if errors.Is(err, fs.ErrNotExist) { // the file may be checked on another machine than the node's
 					warnings = append(warnings, err.Error())
 				} else {
@@ -127,11 +131,24 @@ func (a program) configPrint() *cobra.Command {
 	return c
 }
 
-func checkTokenFile(cfg config.Admin) error {
-	if cfg.TokenFile == "" || cfg.Bind == config.AdminOff && cfg.HealthBind == "" {
+// checkKafkaHosts checks the names in the certificate that Kafka's clients get.
+func checkKafkaHosts(cfg config.Config) error {
+	file := cmp.Or(cfg.Kafka.Cert, cfg.TLS.Cert)
+	pair, err := keyfile.LoadPair(file, cmp.Or(cfg.Kafka.Key, cfg.TLS.Key))
+	if err != nil {
+		return nil //nolint:nilerr // the checks of the files report it
+	}
+	if err := kafkalink.CheckHosts(cfg, pair.Leaf); err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	return nil
+}
+
+func checkTokenFile(cfg config.Config) error {
+	if cfg.Admin.TokenFile == "" || cfg.Admin.Bind == config.AdminOff && cfg.Admin.HealthBind == "" && cfg.Kafka.Bind == "" {
 		return nil
 	}
-	if _, err := access.OpenTokens(cfg.TokenFile, zap.NewNop()); err != nil {
+	if _, err := access.OpenTokens(cfg.Admin.TokenFile, zap.NewNop()); err != nil {
 		return fmt.Errorf("admin.token_file: %w", err)
 	}
 	return nil

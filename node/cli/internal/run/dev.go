@@ -56,6 +56,8 @@ type devOptions struct {
 	partitions uint32
 	verbose    bool
 	kafka      bool
+	// insecureHost and mappedAddress are advertised to Kafka's clients from beyond loopback.
+	insecureHost, mappedAddress string
 }
 
 func (a program) devCluster() *cobra.Command {
@@ -79,6 +81,9 @@ longer than --exit-after and 15 s.`,
 			if err := a.checkAppPort(o); err != nil {
 				return err
 			}
+			if err := o.checkKafka(); err != nil {
+				return err
+			}
 			if o.partitions == 0 {
 				return command.Usage("--partitions is 0, want 1 or more")
 			}
@@ -99,7 +104,7 @@ longer than --exit-after and 15 s.`,
 	f.Uint32Var(&o.partitions, "partitions", 6, "partitions of the demo topic")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "log to the standard error instead of node.log in each node's directory")
 	if kafkalink.Linked != nil && (a.app.Flags == nil || a.app.Flags.Lookup("kafka") == nil) {
-		f.BoolVar(&o.kafka, "kafka", false, "store the events of all topics, and serve Kafka's clients at 127.0.0.1:9092")
+		o.addKafkaFlags(f)
 	}
 	a.devAppFlags(c, &o)
 	c.Long += devBreakHelp
@@ -116,6 +121,9 @@ func (a program) dev(ctx context.Context, o devOptions) (err error) {
 		defer func() { err = errors.Join(err, os.RemoveAll(o.dataDir)) }()
 	}
 	a.Err = zapcore.Lock(zapcore.AddSync(a.Err)) // all nodes write to it
+	if o.exposesKafka() {
+		_, _ = fmt.Fprintln(a.Err, devInsecureWarning)
+	}
 	began := time.Now()
 	c, err := a.startCluster(ctx, o)
 	if err != nil {

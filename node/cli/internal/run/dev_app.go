@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,7 +101,11 @@ func (c *cluster) addresses() string {
 // addresses returns the end of the line that names a node.
 func (g *generation) addresses() string {
 	console := "  console: http://" + g.AdminAddress()
-	if kafka := g.KafkaAddress(); kafka != "" {
+	advertised := g.Config().Kafka
+	if advertised.SecondAdvertise != "" {
+		console = "  mapped: " + advertised.SecondAdvertise + console
+	}
+	if kafka := cmp.Or(advertised.Advertise, g.KafkaAddress()); kafka != "" {
 		console = "  kafka: " + kafka + console
 	}
 	if g.Listener == nil {

@@ -50,7 +50,7 @@ func (g *generation) running() bool { return !g.host.Down.Load() }
 
 // start starts a node on its data directory. listener is that of the app, or nil.
 func (c *cluster) start(ctx context.Context, n *devNode, listener net.Listener) (*generation, error) {
-	host := &devhost.Host{Cluster: c}
+	host := &devhost.Host{Cluster: c, ExposesKafka: c.options.exposesKafka()}
 	started, err := c.app.startNode(ctx, n.config, n.log, c.traces, host)
 	if err != nil {
 		return nil, err

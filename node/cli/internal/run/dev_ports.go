@@ -10,9 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
-	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
@@ -98,24 +96,4 @@ func closeListeners(all []net.Listener) {
 	for _, l := range all {
 		closeListener(l)
 	}
-}
-
-// The nodes serve Kafka's clients at 9092, 9192 and so on, because the ports after the first belong to the admin API.
-const devKafkaPort, devKafkaStep = 9092, 100
-
-// addKafka gives each node a port for Kafka's clients, which it keeps when it is restarted.
-func (o devOptions) addKafka(configs []node.Config) error {
-	for i := range configs {
-		port := devKafkaPort + i*devKafkaStep
-		if o.adminPort == 0 {
-			port = 0
-		}
-		free, err := listenFrom(port, 1)
-		if err != nil {
-			return err
-		}
-		defer closeListeners(free) // only at the end, so that no port is returned twice
-		configs[i].Kafka = config.Kafka{Bind: free[0].Addr().String(), CreatePartitions: int(o.partitions)}
-	}
-	return nil
 }

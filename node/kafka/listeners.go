@@ -1,0 +1,61 @@
+package kafka
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+)
+
+// A listener serves the clients of one network. They learn only the addresses that the nodes advertise for the listener
+// with the same index, because they may be unable to reach the others.
+type listener struct {
+	net.Listener
+	index int
+	// isRedirecting is set in a drain, once the clients should use other nodes.
+	isRedirecting atomic.Bool
+}
+
+func (s *server) accept(l *listener) {
+	for {
+		socket, err := l.Accept()
+		switch {
+		case err == nil:
+			s.admit(newConn(s, l, socket))
+		case errors.Is(err, net.ErrClosed), !sleep(s.ctx, acceptPause):
+			return
+		}
+	}
+}
+
+// clientView returns the brokers as this request's client can reach them.
+func (c *call) clientView() *brokerView {
+	return c.brokers.view.Load().byListener[c.conn.listener.index]
+}
+
+func (c *call) isRedirecting() bool { return c.conn.listener.isRedirecting.Load() }
+
+// noteFailedHandshake is called with the error that has ended a connection, and reports it if TLS was never set up.
+func (c *conn) noteFailedHandshake(err error) {
+	secure, usesTLS := c.socket.(*tls.Conn)
+	if !usesTLS || c.isClosed.Load() {
+		return
+	}
+	state := secure.ConnectionState()
+	_, isFromSocket := errors.AsType[*net.OpError](err)
+	// A balancer's health check connects and leaves before any version of TLS is agreed.
+	isProbe := state.Version == 0 && (isFromSocket || errors.Is(err, io.EOF))
+	if state.HandshakeComplete || isProbe {
+		return
+	}
+	advice := "the client needs TLS 1.3, must trust the certificate's CA, and must dial a host that the certificate names"
+	if _, isPlain := errors.AsType[tls.RecordHeaderError](err); isPlain {
+		advice = "the client doesn't use TLS: give it security.protocol=SASL_SSL"
+	}
+	cause := fmt.Sprintf("%.200v", err) // it can list all that the client has offered
+	c.server.meters.refused(failedHandshake, zap.String("remote", c.remote), zap.String("error", cause), zap.String("advice", advice))
+}
