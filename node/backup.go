@@ -67,7 +67,7 @@ func (o *options) schedule(cfg Config) (s *backup.Schedule, err error) {
 	if b.To == "" {
 		return nil, nil
 	}
-	s = &backup.Schedule{To: b.To, Bucket: bucket.Directory(b.To), Every: b.Every, Keep: b.Keep, EncryptTo: b.EncryptTo, ClusterName: cfg.Name}
+	s = &backup.Schedule{To: b.To, Bucket: bucket.Directory(b.To), Every: b.Every, Keep: b.Keep, CheckEvery: b.CheckEvery, EncryptTo: b.EncryptTo, ClusterName: cfg.Name}
 	switch {
 	case !o.components.raft || !o.components.ring:
 		err = errors.New("only a whole node takes backups on a schedule")

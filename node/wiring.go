@@ -302,6 +302,7 @@ func (r *root) spawnRing(ctx actor.Context) error {
 	}
 	props, err := ringactor.Props(ringactor.Config{
 		NodeID: cfg.ID, Meta: r.node.metadata(), Membership: r.node.Swim(), Members: r.clusterMembers, Kinds: r.node.opts.kinds, InitialVoters: len(initialVoters.GetVoters()),
+		LogDefaults:       cfg.LogDefaults,
 		ReplicationFactor: cfg.Partitioning.ReplicationFactor, FailoverGrace: cfg.Partitioning.FailoverGrace, ReplacementDelay: cfg.Partitioning.ReplacementDelay,
 		CheckTags: checkTags(cfg, r.node.opts.kinds), Draining: &r.drainingNodes, ClusterID: r.storage.Store.Identity().ClusterID, DataDir: cfg.DataDir,
 	})

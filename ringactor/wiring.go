@@ -57,6 +57,8 @@ type Config struct {
 	ReplacementDelay time.Duration
 	// ReplicationFactor of topics that don't set one, 1 to [metadata.MaxReplicationFactor]. Default 3.
 	ReplicationFactor int
+	// LogDefaults has the settings that a new replicated log gets unless it has its own. It may be nil.
+	LogDefaults map[string]string
 	// RequestTimeout bounds a proposal, a forwarded request and a load of the metadata. Default 10 s.
 	RequestTimeout time.Duration
 	// MaxPending bounds the topic requests that a node has accepted and not answered yet, and those that wait on the controller. Further requests fail with
@@ -134,6 +136,7 @@ func (c *Config) forManager() *manager.Config {
 		FailoverGrace:     c.FailoverGrace,
 		ReplacementDelay:  c.ReplacementDelay,
 		ReplicationFactor: c.ReplicationFactor,
+		LogDefaults:       c.LogDefaults,
 		RequestTimeout:    c.RequestTimeout,
 		MaxPending:        c.MaxPending,
 	}

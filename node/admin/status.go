@@ -30,9 +30,10 @@ func (s statusHandlers) getStatus(_ http.ResponseWriter, r *http.Request) (*clie
 	status := client.Status{
 		ClusterID: s.cfg.Self.ClusterID(), Leader: own.GetLeader().GetNodeId(), Term: own.GetTerm(), Diagnosis: diagnosis,
 		Nodes: []client.Node{}, Topics: []client.TopicStatus{}, Kinds: []client.KindStatus{}, Redundancy: o.view.Redundancy(),
-		Zones: o.view.Zones(), BalancePaused: o.view.BalancePaused(), Notes: o.view.Notes(),
+		Zones: o.view.Zones(), BalancePaused: o.view.BalancePaused(),
 	}
 	status.Backup, _ = backend.AskReplica[*client.BackupStatus](r.Context(), s.backend, backupHandlers(s).backupActor(), &backup.GetStatus{}) // the status is wanted most when parts fail
+	status.Notes = o.view.Notes(status.Backup != nil)
 	draining := map[uint64]bool{}
 	for _, n := range o.nodes {
 		draining[n.GetNodeId()] = n.GetDrain()

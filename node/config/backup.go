@@ -25,6 +25,10 @@ type Backup struct {
 	// Keep is how far back the points reach, at least Every. Default 7 days. [backup.keep]
 	Keep time.Duration
 
+	// CheckEvery is the time between two checks, each of which downloads all points. It is at least Every. A sign of a
+	// loss starts a check anyway. Default: a seventh of Keep. [backup.check_every]
+	CheckEvery time.Duration
+
 	// EncryptTo has up to 16 public keys of age. Any of their private keys opens the backups, and the
 	// nodes need none. Default: no encryption. [backup.encrypt_to]
 	EncryptTo []string
@@ -44,7 +48,7 @@ func (b *Backup) setDefaults() {
 
 func (b Backup) check(k *checker) {
 	if b.To == "" {
-		if b.Every != 0 || b.Keep != 0 || len(b.EncryptTo) > 0 {
+		if b.Every != 0 || b.Keep != 0 || b.CheckEvery != 0 || len(b.EncryptTo) > 0 {
 			k.fault("backup.to", "is required with the other settings of backups: give s3://BUCKET/PREFIX or a directory")
 		}
 		return
@@ -58,6 +62,8 @@ func (b Backup) check(k *checker) {
 		k.fault("backup.every", "is %v, not between 1s and %v", b.Every, maxBackupEvery)
 	} else if b.Keep < b.Every {
 		k.fault("backup.keep backup.every", "is %v, less than the %v between two points", b.Keep, b.Every)
+	} else if b.CheckEvery != 0 && b.CheckEvery < b.Every {
+		k.fault("backup.check_every backup.every", "is %v, less than the %v between two points", b.CheckEvery, b.Every)
 	}
 	_, err = packing.ParseRecipients(b.EncryptTo)
 	k.err("backup.encrypt_to", err)

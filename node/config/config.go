@@ -54,6 +54,10 @@ type Config struct {
 	// unless it is set here. [tags]
 	Tags map[string]string
 
+	// LogDefaults has values of log.backup, log.max_age and log.max_bytes, which a new replicated log gets unless it has its own.
+	// They should be the same on all nodes. Default: none. [logs.defaults]
+	LogDefaults map[string]string
+
 	// Peers are the nodes that form the cluster at its first start, as "host:port" or "id@host:port". The
 	// list may contain this node. A node without Peers and Gossip.KnownPeers forms a cluster on its own. [raft.peers]
 	Peers []string
@@ -217,6 +221,7 @@ type Log struct {
 // Clone returns a copy that shares no memory with c.
 func (c Config) Clone() Config {
 	c.Tags = maps.Clone(c.Tags)
+	c.LogDefaults = maps.Clone(c.LogDefaults)
 	c.Peers = slices.Clone(c.Peers)
 	c.Gossip.KnownPeers = slices.Clone(c.Gossip.KnownPeers)
 	c.Backup.EncryptTo = slices.Clone(c.Backup.EncryptTo)

@@ -47,6 +47,7 @@ func (c Config) checkLogs(k *checker) {
 	if c.Logs.Topics != "" {
 		k.err("logs.topics", metadata.ValidTopicPattern(c.Logs.Topics))
 	}
+	checkLogDefaults(k, c.LogDefaults)
 	if c.Logs.Dir != "" && filepath.Clean(c.Logs.Dir) == "." {
 		k.fault("logs.dir", `is the data directory itself: give the logs a folder of their own, such as "events"`)
 	}

@@ -312,7 +312,9 @@ func (p *parser) value(s setting, n *yaml.Node) {
 	case *map[string]string:
 		values := map[string]string{}
 		p.mapping(s.key, n, func(key, value *yaml.Node) {
-			if text, ok := p.text(s.key, nodePosition(value), target(value)); ok {
+			if v := target(value); s.key == "logs.defaults" && v.Kind == yaml.ScalarNode { // its values include true and numbers, and are checked later
+				values[key.Value] = v.Value
+			} else if text, ok := p.text(s.key, nodePosition(value), target(value)); ok {
 				values[key.Value] = text
 			}
 		})

@@ -122,6 +122,7 @@ func (c *call) createTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic,
 		return newTopic{}, err
 	}
 	created := newTopic{Topic: settings.Topic, partitions: cmp.Or(max(int(t.NumPartitions), 0), defaults.Kafka.CreatePartitions, 1), exists: !onlyCheck}
+	created.Settings = kafkasettings.WithDefaults(settings.Settings, defaults.LogDefaults, false) // as the controller will add them
 	if onlyCheck {
 		return created, nil
 	}

@@ -201,15 +201,18 @@ func (c *call) brokerConfigs() []config {
 	const static, standard = kmsg.ConfigSourceStaticBrokerConfig, kmsg.ConfigSourceDefaultConfig
 	cfg := c.Node.Config()
 	t := kafkasettings.New(cfg.Partitioning.ReplicationFactor)
+	t.Settings = kafkasettings.WithDefaults(t.Settings, cfg.LogDefaults, false)
+	retention, _ := t.Get(kafkasettings.Named("retention.ms"))
 	configs := []config{
 		newConfig("auto.create.topics.enable", strconv.FormatBool(cfg.Kafka.CreatePartitions > 0), kafkasettings.Boolean, static),
 		newConfig("num.partitions", strconv.Itoa(max(cfg.Kafka.CreatePartitions, 1)), kafkasettings.Int, static),
 		newConfig("default.replication.factor", strconv.Itoa(t.ReplicationFactor), kafkasettings.Int, static),
-		newConfig("log.retention.ms", t.Default(kafkasettings.Named("retention.ms")), kafkasettings.Long, standard),
+		newConfig("log.retention.ms", retention, kafkasettings.Long, standard),
 	}
 	for _, s := range kafkasettings.All {
 		if s.BrokerName != "" {
-			configs = append(configs, newConfig(s.BrokerName, t.Default(s), s.Type(), standard))
+			value, _ := t.Get(s)
+			configs = append(configs, newConfig(s.BrokerName, value, s.Type(), standard))
 		}
 	}
 	for i := range configs {

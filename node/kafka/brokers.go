@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
@@ -52,6 +53,8 @@ type brokerView struct {
 	isCutOff bool
 	// state is the node's copy of the metadata.
 	state metadata.State
+	// isUpgraded means that all nodes can store the owner and the cluster of a group.
+	isUpgraded bool
 	// isUp says for each known member whether its process runs.
 	isUp map[uint64]bool
 	// patterns match the names of the topics that the running nodes store.
@@ -243,6 +246,7 @@ func (b *brokers) viewFor(listener int) *brokerView {
 	own := b.addresses[listener]
 	v := &brokerView{state: b.state, isUp: map[uint64]bool{}}
 	v.self, _ = brokerAt(brokerID(b.self), own)
+	v.isUpgraded = b.state.NodeCount() > 0 && b.state.MinFeatureLevel() >= featurelevel.KafkaSettings
 	areAllTwins := true
 	for _, m := range b.members.Sorted() {
 		address := m.Tags[addressTags[listener]]

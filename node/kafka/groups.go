@@ -63,8 +63,15 @@ func orNull(s string) *string {
 	return &s
 }
 
-func callerOf(member string, instance *string, generation int32) *groupspb.Caller {
-	return &groupspb.Caller{Member: member, Instance: orEmpty(instance), Generation: generation}
+func (c *call) callerOf(member string, instance *string, generation int32) *groupspb.Caller {
+	return &groupspb.Caller{Member: member, Instance: orEmpty(instance), Generation: generation, Cluster: c.clusterForGroups()}
+}
+
+func (c *call) clusterForGroups() string {
+	if !c.brokers.view.Load().isUpgraded {
+		return ""
+	}
+	return c.Node.ClusterID()
 }
 
 func (c *call) checkGroup(group string) error {
@@ -120,6 +127,7 @@ func (c *call) joinGroup(r *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) 
 		Member: r.MemberID, Instance: orEmpty(r.InstanceID), Client: c.clientID, Host: "/" + c.host(), ProtocolType: r.ProtocolType,
 		Session:           time.Duration(r.SessionTimeoutMillis) * time.Millisecond,
 		Rebalance:         time.Duration(r.RebalanceTimeoutMillis) * time.Millisecond,
+		Cluster:           c.clusterForGroups(),
 		WantsInvitation:   r.Version >= 4,
 		CanSkipAssignment: r.Version >= 9,
 	}
@@ -163,7 +171,7 @@ func (c *call) syncGroup(r *kmsg.SyncGroupRequest, out *kmsg.SyncGroupResponse) 
 		out.ErrorCode = kerr.InconsistentGroupProtocol.Code
 		return
 	}
-	s := &groupspb.Sync{Caller: callerOf(r.MemberID, r.InstanceID, r.Generation), ProtocolType: orEmpty(r.ProtocolType), Protocol: orEmpty(r.Protocol)}
+	s := &groupspb.Sync{Caller: c.callerOf(r.MemberID, r.InstanceID, r.Generation), ProtocolType: orEmpty(r.ProtocolType), Protocol: orEmpty(r.Protocol)}
 	for _, a := range r.GroupAssignment {
 		s.Assignments = append(s.Assignments, &groupspb.Assignment{Member: a.MemberID, Data: a.MemberAssignment})
 	}
@@ -177,7 +185,7 @@ func (c *call) syncGroup(r *kmsg.SyncGroupRequest, out *kmsg.SyncGroupResponse) 
 func (c *call) heartbeat(r *kmsg.HeartbeatRequest, out *kmsg.HeartbeatResponse) {
 	err := c.checkGroup(r.Group)
 	if err == nil {
-		err = c.groups.Heartbeat(c.ctx, r.Group, callerOf(r.MemberID, r.InstanceID, r.Generation))
+		err = c.groups.Heartbeat(c.ctx, r.Group, c.callerOf(r.MemberID, r.InstanceID, r.Generation))
 	}
 	out.ErrorCode = groupCode(err)
 }
@@ -193,7 +201,7 @@ func (c *call) leaveGroup(r *kmsg.LeaveGroupRequest, out *kmsg.LeaveGroupRespons
 	}
 	var members []*groupspb.Caller
 	for _, m := range leavers {
-		members = append(members, callerOf(m.MemberID, m.InstanceID, -1))
+		members = append(members, c.callerOf(m.MemberID, m.InstanceID, -1))
 	}
 	// Some clients close their connection without waiting for this answer.
 	codes, err := c.groups.Leave(c.awake, r.Group, members...)

@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
 func init() {
@@ -47,7 +48,7 @@ func (c *call) offsetCommit(r *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitR
 		out.Topics = append(out.Topics, answer)
 	}
 	if len(valid) > 0 {
-		err = c.ownedGroups().Commit(ctx, r.Group, callerOf(r.MemberID, r.InstanceID, r.Generation), valid...)
+		err = c.ownedGroups().Commit(ctx, r.Group, c.callerOf(r.MemberID, r.InstanceID, r.Generation), valid...)
 	}
 	for _, t := range out.Topics {
 		for i, p := range t.Partitions {
@@ -135,6 +136,8 @@ func (c *call) offsetDelete(r *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDeleteR
 type committed struct {
 	topics  []kmsg.OffsetFetchRequestGroupTopic
 	offsets map[string]map[int32]*groupspb.Offset
+	// ofOtherTopics has the offsets whose topics are gone, although another may have their name.
+	ofOtherTopics map[topic.Key]*groupspb.Offset
 	// bytes includes the earlier groups of the request.
 	bytes int
 }
@@ -149,7 +152,7 @@ func (c *call) offsetFetch(r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResp
 	}
 	var stored committed
 	for _, g := range r.Groups {
-		stored = committed{offsets: map[string]map[int32]*groupspb.Offset{}, bytes: stored.bytes}
+		stored = committed{offsets: map[string]map[int32]*groupspb.Offset{}, ofOtherTopics: map[topic.Key]*groupspb.Offset{}, bytes: stored.bytes}
 		err := c.checkDescribeGroup(g.Group)
 		if err == nil && (g.Topics == nil || len(g.Topics) > 0) {
 			err = c.readCommitted(ctx, g, &stored)
@@ -230,7 +233,11 @@ func (c *call) readCommitted(ctx context.Context, g kmsg.OffsetFetchRequestGroup
 			return nil
 		}
 		if isPresent, err := c.hasID(ctx, t.Topic, t.TopicId); !isPresent {
-			return err
+			for _, o := range t.Offsets {
+				into.ofOtherTopics[topic.Key{Topic: t.Topic, Partition: uint32(o.Partition)}] = &groupspb.Offset{Epoch: o.Epoch}
+				into.bytes += offsetCost
+			}
+			return cmp.Or(err, c.growAnswer(into.bytes))
 		}
 		if into.offsets[t.Topic] == nil {
 			into.offsets[t.Topic] = map[int32]*groupspb.Offset{}
@@ -256,8 +263,9 @@ func (c *call) checkRestored(ctx context.Context, wanted []kmsg.OffsetFetchReque
 	for _, t := range wanted {
 		lookup := topicLookup{server: c.server, name: t.Topic}
 		for _, number := range t.Partitions {
-			o := stored.offsets[t.Topic][number]
-			if o.GetOffset() <= 0 || isChecked[o] {
+			other := stored.ofOtherTopics[topic.Key{Topic: t.Topic, Partition: uint32(number)}]
+			o := cmp.Or(other, stored.offsets[t.Topic][number])
+			if other == nil && o.GetOffset() <= 0 || isChecked[o] {
 				continue
 			}
 			info, err := lookup.find(ctx, number)
@@ -266,19 +274,24 @@ func (c *call) checkRestored(ctx context.Context, wanted []kmsg.OffsetFetchReque
 			}
 			if i := len(jobs); err == nil && o.Epoch < info.restoreEpoch {
 				isChecked[o] = true
-				jobs = append(jobs, func() {
-					offset, err := kafkagroups.RestoredOffset(ctx, c.logs, info.key(number), info.restoreEpoch, o)
-					if offset < o.Offset {
-						err = kerr.PolicyViolation
-					}
-					faults[i] = err
-				})
+				jobs = append(jobs, func() { faults[i] = c.checkOffset(ctx, info, number, o, other != nil) })
 			}
 		}
 	}
 	faults = make([]error, len(jobs))
 	c.runAll(jobs)
 	return errors.Join(faults...)
+}
+
+func (c *call) checkOffset(ctx context.Context, t *topicInfo, partition int32, o *groupspb.Offset, isOfOtherTopic bool) error {
+	if isOfOtherTopic {
+		if isDisplaced, err := kafkagroups.IsDisplaced(ctx, c.logs, t.key(partition), o); !isDisplaced {
+			return err
+		}
+	} else if offset, err := kafkagroups.RestoredOffset(ctx, c.logs, t.key(partition), t.restoreEpoch, o); offset >= o.Offset {
+		return err
+	}
+	return kerr.PolicyViolation
 }
 
 // offsetCost is the memory that an offset takes on its way into an answer.

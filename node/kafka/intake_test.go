@@ -55,7 +55,7 @@ func TestOnlyOrdinaryBatchesAreKept(t *testing.T) {
 		"the broker's flag":      func(b *kmsg.RecordBatch) { b.Attributes = logAppendTimeFlag },
 		"two members of gzip":    packed(kafkabatch.Gzip, inHalves(0)),
 		"two frames of zstd":     packed(kafkabatch.Zstd, inHalves(5)),
-		"S2 for Snappy":          packed(kafkabatch.Snappy, func(plain []byte) []byte { return s2.Encode(nil, plain) }),
+		"S2 for Snappy":          packed(kafkabatch.Snappy, func(plain []byte) []byte { return s2.Encode(nil, plain) }), //nolint:staticcheck // a client can send this form, deprecated or not
 		"a huge window of zstd": packed(kafkabatch.Zstd, func(plain []byte) []byte {
 			var out bytes.Buffer
 			w, _ := zstd.NewWriter(&out)

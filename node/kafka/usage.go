@@ -8,7 +8,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 )
@@ -34,7 +33,7 @@ func (c *conn) user() string {
 
 // ownedGroups returns a client whose groups remember who has made them, once all nodes can store that.
 func (c *call) ownedGroups() *kafkagroups.Client {
-	if c.brokers.view.Load().state.MinFeatureLevel() < featurelevel.KafkaSettings {
+	if !c.brokers.view.Load().isUpgraded {
 		return c.groups
 	}
 	return c.groups.For(c.conn.user())

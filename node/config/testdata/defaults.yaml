@@ -116,6 +116,8 @@ cluster:
     # topics: "*"
     # The folder of those events. A relative path begins in data_dir. Default: events.
     # dir: /mnt/events
+    # What a new log gets for log.backup, log.max_age and log.max_bytes, unless it has its own value. Default: nothing.
+    # defaults: {log.backup: true, log.max_age: 7d}
 
   kafka:
     # Where the node listens for Kafka's clients. Addresses other than loopback use TLS, and require
@@ -144,6 +146,8 @@ cluster:
     # every: 1m
     # How far back the restore points reach. Default: 168h.
     # keep: 720h
+    # The time between two checks, each of which downloads all restore points. Default: a seventh of keep.
+    # check_every: 168h
     # The public keys for which backups are encrypted; "rivven-node backup keygen" makes one. Default: no encryption.
     # encrypt_to: [age1...]
 

@@ -29,6 +29,8 @@ type Schedule struct {
 	To          string // as the operator has written it
 	Bucket      bucket.Bucket
 	Every, Keep time.Duration
+	// CheckEvery replaces checksPerKeep unless it is 0.
+	CheckEvery  time.Duration
 	EncryptTo   []string
 	Recipients  packing.Recipients // parsed from EncryptTo
 	ClusterName string
@@ -197,7 +199,7 @@ func (s *scheduler) mayCheck(n *note) bool {
 }
 
 func (s *scheduler) checkIsDue(now time.Duration) bool {
-	c, period := s.note.Checks, max(cmp.Or(s.duty.policy.Keep, s.Keep)/checksPerKeep, s.every())
+	c, period := s.note.Checks, max(cmp.Or(s.CheckEvery, cmp.Or(s.duty.policy.Keep, s.Keep)/checksPerKeep), s.every())
 	return now >= s.checkFrom && s.mayCheck(&s.note) && (c.Wanted || c.Next != 0 || s.elapsedAt(s.newest, now) >= c.Began+period)
 }
 

@@ -121,6 +121,8 @@ type Join struct {
 	Session, Rebalance time.Duration
 	ProtocolType       string
 	Protocols          []Protocol
+	// Cluster is the id of the cluster, or empty while some node is too old to store it.
+	Cluster string
 	// Subscription is a hash of the member's topics. A static member that returns with another one causes a rebalance.
 	Subscription uint64
 	// WantsInvitation says that the client understands [MemberIDRequired].
@@ -187,7 +189,7 @@ func (c *Client) Join(ctx context.Context, group string, j Join) (*groupspb.Answ
 		return nil, err
 	}
 	message := j.message(c.newID())
-	message.Owner = c.user
+	message.Owner, message.Cluster = c.user, j.Cluster
 	// The keeper comes first, so that it also knows of a member whose client dies while it waits.
 	if err := c.admit(ctx, &groupspb.Admit{Group: group, Member: message.Member.Id, SessionMs: message.Member.SessionMs}); err != nil {
 		return nil, err

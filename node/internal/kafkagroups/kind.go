@@ -114,6 +114,9 @@ func handle(t *ringactor.Turn, state *groupspb.Group, message proto.Message) (pr
 		return nil, fmt.Errorf("the group has the format %d, but this version knows only %d: upgrade the node", state.Format, format)
 	}
 	g := group{state, t}
+	if m, ok := message.(interface{ GetCaller() *groupspb.Caller }); ok {
+		g.enterCluster(m.GetCaller().GetCluster())
+	}
 	switch m := message.(type) {
 	case *groupspb.Join:
 		return g.join(m), nil

@@ -51,7 +51,8 @@ type survey struct {
 	// groups keep them, because a topic that a repair has lost may still be adopted with its id.
 	outdated []outdatedOffsets
 	// beforeRestore has, by group, the offsets that are older than the last restore of their topics.
-	beforeRestore map[string]map[place]*groupspb.Offset
+	// ofOtherTopics has those that were committed in another topic with the same name.
+	beforeRestore, ofOtherTopics map[string]map[place]*groupspb.Offset
 }
 
 type outdatedOffsets struct {
@@ -60,7 +61,7 @@ type outdatedOffsets struct {
 }
 
 func (in *Inspector) newSurvey() *survey {
-	return &survey{Inspector: in, topics: map[string]topic.Description{}, beforeRestore: map[string]map[place]*groupspb.Offset{}}
+	return &survey{Inspector: in, topics: map[string]topic.Description{}, beforeRestore: map[string]map[place]*groupspb.Offset{}, ofOtherTopics: map[string]map[place]*groupspb.Offset{}}
 }
 
 func (s *survey) topic(ctx context.Context, name string) (topic.Description, error) {
@@ -89,6 +90,7 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 	}
 	var rows []client.KafkaGroupPartition
 	s.beforeRestore[group] = map[place]*groupspb.Offset{}
+	s.ofOtherTopics[group] = map[place]*groupspb.Offset{}
 	for _, t := range stored {
 		if s.topics[t.Topic].ID != t.TopicId {
 			delete(s.topics, t.Topic) // the offsets may be newer than what the survey has read of their topic
@@ -98,6 +100,11 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 			return nil, err
 		}
 		if present.ID != t.TopicId {
+			for _, o := range t.Offsets {
+				if o.Epoch < present.RestoreEpoch && s.hasLeader(client.KafkaGroupPartition{Topic: t.Topic, Partition: uint32(o.Partition)}) {
+					s.ofOtherTopics[group][place{t.Topic, uint32(o.Partition)}] = &groupspb.Offset{Epoch: o.Epoch}
+				}
+			}
 			if count > MaxOffsets/2 {
 				s.outdated = append(s.outdated, outdatedOffsets{group, &groupspb.ForgetTopic{Topic: t.Topic, TopicId: t.TopicId}})
 			}
@@ -183,6 +190,7 @@ func (s *survey) measure(ctx context.Context, groups []client.KafkaGroup) {
 				g.Lag += lag
 			}
 		}
+		s.noteDisplaced(ctx, g)
 		s.noteRestores(ctx, g)
 	}
 }

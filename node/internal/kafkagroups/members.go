@@ -67,6 +67,7 @@ func (g group) assignmentOf(m *groupspb.Member) []byte {
 
 // join takes a member in. Its answer waits for the end of the rebalance, if it causes one or finds one.
 func (g group) join(j *groupspb.Join) *groupspb.Answer {
+	g.enterCluster(j.Cluster)
 	m := proto.CloneOf(j.Member)
 	old, code := g.predecessor(j)
 	if code == 0 {

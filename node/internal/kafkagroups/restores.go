@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -40,6 +41,47 @@ func RestoredOffset(ctx context.Context, logs *topiclog.Client, key topic.Key, r
 		return min(int64(lost.Next.Offset), o.Offset), nil
 	}
 	return o.Offset, err
+}
+
+// enterCluster removes the members that a restore has brought back. Their clients may still run, and would go on from
+// positions that the restored logs never reached. Now they have to join again, and read the restored offsets.
+func (g group) enterCluster(cluster string) {
+	if cluster == "" || cluster == g.Cluster || !g.exists() {
+		return
+	}
+	if g.Cluster != "" && len(g.Members) > 0 {
+		for _, m := range slices.Clone(g.Members) {
+			g.remove(m)
+		}
+		g.rebalance()
+	}
+	g.Cluster = cluster
+}
+
+// IsDisplaced is for an offset that was committed in another topic with this name, below this topic's RestoreEpoch. It reports
+// whether that topic came after this log's events, and before their deletion was undone. The group's own offset is then lost.
+func IsDisplaced(ctx context.Context, logs *topiclog.Client, key topic.Key, o *groupspb.Offset) (bool, error) {
+	page, err := logs.Fetch(ctx, key.Topic, key.Partition, topiclog.Cursor{}, 1, 0)
+	return len(page.Events) > 0 && page.Events[0].Next.Epoch < o.Epoch, err // a new topic's epochs begin above those of all deleted ones
+}
+
+// noteDisplaced says in which partitions a group has lost its offsets to another topic.
+func (s *survey) noteDisplaced(ctx context.Context, g *client.KafkaGroup) {
+	offsets := s.ofOtherTopics[g.Name]
+	places := slices.SortedFunc(maps.Keys(offsets), comparePlaces)
+	stops := make([]string, len(places))
+	s.forEach(places, func(i int) error {
+		at := places[i]
+		isDisplaced, err := IsDisplaced(ctx, s.logs, s.topics[at.topic].Partitions[at.partition].Key, offsets[at])
+		if isDisplaced {
+			stops[i] = fmt.Sprintf("%s/%d", at.topic, at.partition)
+		}
+		return err
+	})
+	stops = slices.DeleteFunc(stops, func(text string) bool { return text == "" })
+	if len(stops) > 0 {
+		g.Stopped = `it waits for "consumers reset --topic", because another topic with the same name has overwritten its offsets in ` + strings.Join(stops, ", ")
+	}
 }
 
 // noteRestores says in which partitions a restore has stopped a group. It asks only logs that have just told their bounds.
@@ -80,7 +122,7 @@ func (k *keeper) reportStopped(groups []client.KafkaGroup) {
 	k.stoppedGroups = stopped
 	p := actors.Problem{Cause: string(client.CauseKafkaGroupStopped)}
 	if stopped > 0 {
-		p.Message = "a restore has left " + plural.Of(stopped, "Kafka group") + " past the end of a log"
+		p.Message = "a restore has left " + plural.Of(stopped, "Kafka group") + " past the end of a log, or without its offsets"
 		p.NextStep = `"rivven-node consumers list" says where the new events begin, and "consumers reset" moves a group there`
 	}
 	actors.ReportProblem(k.client.system, p)

@@ -3,12 +3,35 @@ package survey
 import (
 	"fmt"
 
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 // Notes returns the risks that an operator should know of beforehand. They may be intended, so they leave the verdict alone.
-func (v *View) Notes() []client.StatusNote { return v.spareReplicaNotes() }
+func (v *View) Notes(hasBackups bool) []client.StatusNote {
+	if !hasBackups {
+		return v.spareReplicaNotes()
+	}
+	return append(v.spareReplicaNotes(), v.unsavedNotes()...)
+}
+
+// unsavedNotes names the tracked topics that are neither in the backups nor have opted out.
+func (v *View) unsavedNotes() []client.StatusNote {
+	var note client.StatusNote
+	for _, t := range v.tracked {
+		if t.config.SettingsMap()[logcopy.Setting] == "" {
+			note.Topics = append(note.Topics, t.config.Name)
+		}
+	}
+	if len(note.Topics) == 0 {
+		return nil
+	}
+	note.Message = fmt.Sprintf("the backups leave out the events of %s, such as %s", plural.Of(len(note.Topics), "topic"), note.Topics[0])
+	note.NextStep = fmt.Sprintf(`run "rivven-node topics update %s --set log.backup=true", or set it to false if the events aren't needed or an app stores them itself; `+
+		"logs.defaults covers new topics", note.Topics[0])
+	return []client.StatusNote{note}
+}
 
 // spareReplicaNotes leaves out topics with one replica, of which nobody expects that they outlast a failure.
 func (v *View) spareReplicaNotes() []client.StatusNote {

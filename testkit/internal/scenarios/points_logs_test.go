@@ -234,3 +234,39 @@ func TestLongUploadNotesItsProgress(t *testing.T) {
 		w.Require("points: a finished upload shows none", progress() == client.BackupUpload{} && w.logOf("large").End.Offset == 40, "%+v", progress())
 	})
 }
+
+func TestNewKeyOpensTheLogsOfItsPoints(t *testing.T) {
+	withSavedTopics(t, func(w *savedTopics) {
+		w.roll(w.usual, 1, 2, 3)
+		w.create("orders", topics.Settings{})
+		w.write("orders", 10, 100)
+		w.RunFor(2 * pointsEvery)
+		before := w.logOf("orders")
+		w.usual.EncryptTo = []string{w.newKey.Recipient().String()}
+		w.roll(w.usual, 1, 2, 3)
+		w.goesOn(w.first, w.newKey)
+		after := w.logOf("orders")
+		w.Require("points: a new key renews the logs", after.End.Offset == before.End.Offset && after.Extents[0].Object != before.Extents[0].Object, "%+v has become %+v", before, after)
+		w.roll(config.Backup{}, 1, 2, 3)
+	})
+}
+
+// A garbled object shows only when a check downloads it.
+func TestChecksFollowTheirSetting(t *testing.T) {
+	withSavedTopics(t, func(w *savedTopics) {
+		w.usual.CheckEvery = 3 * checkedWithin
+		w.roll(w.usual, 1, 2, 3)
+		w.create("orders", topics.Settings{})
+		w.write("orders", 10, 10_000)
+		w.RunFor(2 * pointsEvery)
+		object := w.logOf("orders").Extents[0].Object
+		w.first.Harms[w.first.newest().Series+"/data/"+object] = memory.Garbled
+		for i, wantsCheck := range []bool{false, true} {
+			w.RunFor(time.Duration(1+2*i) * checkedWithin)
+			isRenewed := w.logOf("orders").Extents[0].Object != object
+			w.Require("points: checks follow their setting", isRenewed == wantsCheck, "after wait %d, the damage has been found: %t", i+1, isRenewed)
+		}
+		clear(w.first.Harms)
+		w.roll(config.Backup{}, 1, 2, 3)
+	})
+}

@@ -90,7 +90,9 @@ type Group struct {
 	// The ids that were handed out, but haven't joined yet.
 	Invitations []*Invitation `protobuf:"bytes,8,rep,name=invitations,proto3" json:"invitations,omitempty"`
 	// The name of the token that has first used the group, or its host if there are no tokens. It needs feature level 11.
-	Owner         string `protobuf:"bytes,9,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner string `protobuf:"bytes,9,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The id of the cluster in which its members have joined. A restore makes a new cluster. It needs feature level 11.
+	Cluster       string `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -184,6 +186,13 @@ func (x *Group) GetInvitations() []*Invitation {
 func (x *Group) GetOwner() string {
 	if x != nil {
 		return x.Owner
+	}
+	return ""
+}
+
+func (x *Group) GetCluster() string {
+	if x != nil {
+		return x.Cluster
 	}
 	return ""
 }
@@ -680,6 +689,7 @@ type Caller struct {
 	Member        string                 `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
 	Instance      string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
 	Generation    int32                  `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	Cluster       string                 `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"` // the present one, or empty below feature level 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -735,6 +745,13 @@ func (x *Caller) GetGeneration() int32 {
 	return 0
 }
 
+func (x *Caller) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
 type Join struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its id is a new one if is_new is set.
@@ -746,7 +763,8 @@ type Join struct {
 	Metadata        *Metadata `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// The client understands Answer.skips_assignment.
 	CanSkipAssignment bool   `protobuf:"varint,6,opt,name=can_skip_assignment,json=canSkipAssignment,proto3" json:"can_skip_assignment,omitempty"`
-	Owner             string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that has none yet
+	Owner             string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`     // for a group that has none yet
+	Cluster           string `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"` // as in Caller
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -826,6 +844,13 @@ func (x *Join) GetCanSkipAssignment() bool {
 func (x *Join) GetOwner() string {
 	if x != nil {
 		return x.Owner
+	}
+	return ""
+}
+
+func (x *Join) GetCluster() string {
+	if x != nil {
+		return x.Cluster
 	}
 	return ""
 }
@@ -1822,7 +1847,7 @@ var File_node_internal_kafkagroups_groupspb_groups_proto protoreflect.FileDescri
 
 const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\n" +
-	"/node/internal/kafkagroups/groupspb/groups.proto\x12\x15rivven.kafkagroups.v1\"\xe0\x02\n" +
+	"/node/internal/kafkagroups/groupspb/groups.proto\x12\x15rivven.kafkagroups.v1\"\xfa\x02\n" +
 	"\x05Group\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -1834,7 +1859,9 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\x06leader\x18\x06 \x01(\tR\x06leader\x127\n" +
 	"\amembers\x18\a \x03(\v2\x1d.rivven.kafkagroups.v1.MemberR\amembers\x12C\n" +
 	"\vinvitations\x18\b \x03(\v2!.rivven.kafkagroups.v1.InvitationR\vinvitations\x12\x14\n" +
-	"\x05owner\x18\t \x01(\tR\x05owner\"\xd9\x02\n" +
+	"\x05owner\x18\t \x01(\tR\x05owner\x12\x18\n" +
+	"\acluster\x18\n" +
+	" \x01(\tR\acluster\"\xd9\x02\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
@@ -1877,13 +1904,14 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1a\n" +
 	"\bmetadata\x18\x03 \x01(\fR\bmetadata\x12\x14\n" +
-	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"\\\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"v\n" +
 	"\x06Caller\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x05R\n" +
-	"generation\"\xa7\x02\n" +
+	"generation\x12\x18\n" +
+	"\acluster\x18\x04 \x01(\tR\acluster\"\xc1\x02\n" +
 	"\x04Join\x125\n" +
 	"\x06member\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.MemberR\x06member\x12\x15\n" +
 	"\x06is_new\x18\x02 \x01(\bR\x05isNew\x12)\n" +
@@ -1891,7 +1919,8 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\rprotocol_type\x18\x04 \x01(\tR\fprotocolType\x12;\n" +
 	"\bmetadata\x18\x05 \x01(\v2\x1f.rivven.kafkagroups.v1.MetadataR\bmetadata\x12.\n" +
 	"\x13can_skip_assignment\x18\x06 \x01(\bR\x11canSkipAssignment\x12\x14\n" +
-	"\x05owner\x18\a \x01(\tR\x05owner\"\xc3\x01\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\x12\x18\n" +
+	"\acluster\x18\b \x01(\tR\acluster\"\xc3\x01\n" +
 	"\x04Sync\x125\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\x12C\n" +
 	"\vassignments\x18\x02 \x03(\v2!.rivven.kafkagroups.v1.AssignmentR\vassignments\x12#\n" +

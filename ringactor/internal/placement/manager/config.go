@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topichost"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -45,6 +46,7 @@ type Config struct {
 	FailoverGrace     time.Duration
 	ReplacementDelay  time.Duration
 	ReplicationFactor int
+	LogDefaults       map[string]string
 	RequestTimeout    time.Duration
 	MaxPending        int
 }
@@ -83,6 +85,8 @@ func (c *Config) Validate() error {
 	}
 	fault(c.NodeID == 0, "ring: node id is zero: set NodeID")
 	fault(c.FailoverGrace < 0, "ring: failover grace %v: want more than 0", c.FailoverGrace)
+	_, badDefault := logsettings.Parse(c.LogDefaults)
+	fault(badDefault != nil, "ring: defaults of logs: %v", badDefault)
 	fault(c.ReplacementDelay < 0, "ring: replacement delay %v: want more than 0", c.ReplacementDelay)
 	fault(c.ReplicationFactor < 0 || c.ReplicationFactor > metadata.MaxReplicationFactor, "ring: replication factor %d: want 1 to %d", c.ReplicationFactor, metadata.MaxReplicationFactor)
 	fault(c.RequestTimeout < 0, "ring: request timeout %v: want more than 0", c.RequestTimeout)

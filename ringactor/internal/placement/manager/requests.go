@@ -60,7 +60,7 @@ func (r *topicRequests) accept(ctx actor.Context, change topicChange, done respo
 			done(ctx, failed(partition.CodeInvalid, "adopting the data of topic %q needs its id, which has %d bytes", c.GetName(), metadata.TopicIDSize))
 			return
 		}
-		if err := checkSettings(nil, settingsOf(c), nil); err != nil {
+		if err := checkSettings(nil, settingsOf(r.withDefaults(c)), nil); err != nil {
 			done(ctx, failed(partition.CodeInvalid, "topic %q: %v", c.GetName(), err))
 			return
 		}

@@ -99,7 +99,7 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 		done(ctx, failed(partition.CodeInvalid, "topic %q with replication factor %d: want 1 to %d", request.GetName(), factor, metadata.MaxReplicationFactor))
 		return
 	}
-	request, failure := r.settleRecords(request)
+	request, failure := r.settleRecords(r.withDefaults(request))
 	if failure != nil {
 		done(ctx, failure)
 		return
