@@ -23,6 +23,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	_ "github.com/hupe1980/rivven-cluster/node/kafka" // as in rivven-node, whose dev then has the flags for Kafka
 )
 
 var writeReference = flag.Bool("e2e.docs", false, "write docs/reference again")
