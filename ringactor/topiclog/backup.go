@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
@@ -31,7 +32,10 @@ func (s backupSource) Describe(ctx context.Context, key logcopy.Key) (logcopy.Lo
 	if err != nil {
 		return logcopy.Log{}, err
 	}
-	return logcopy.Log{Key: key, Start: logcopy.Position(answer.Start.Position()), End: logcopy.Position(answer.End.Position()), Bytes: answer.Bytes}, nil
+	return logcopy.Log{
+		Key: key, Start: logcopy.Position(answer.Start.Position()), End: logcopy.Position(answer.End.Position()), Bytes: answer.Bytes,
+		IsCompacted: logsettings.IsCompactedHex(key.TopicID),
+	}, nil
 }
 
 // Read implements [logcopy.Source].

@@ -50,6 +50,9 @@ type Log struct {
 	Short string `json:"short,omitempty"`
 	// Missing counts those events, if the log's end was known.
 	Missing uint64 `json:"missing,omitempty"`
+	// IsCompacted is set by a [Source]. Such a log has copied its older records to after its start, so a saved start is
+	// of use only together with an end that the live log had since.
+	IsCompacted bool `json:"-"`
 }
 
 // Check refuses a description that no log can have.

@@ -119,7 +119,7 @@ func (c *Checker) LossIn(m *Manifest) (loss error) {
 
 // LossInLogs is [Checker.LossIn] for the logs of topics. It also returns all objects that are affected.
 func (c *Checker) LossInLogs(m *Manifest) (objects []string, first error) {
-	for _, l := range m.Logs {
+	for _, l := range withNext(m.Logs) {
 		for i, e := range l.Extents {
 			loss := c.known[e.Extent]
 			if loss == nil {

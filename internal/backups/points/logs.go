@@ -23,6 +23,20 @@ const (
 type Log struct {
 	logcopy.Log
 	Extents []LogExtent `json:"extents,omitempty"`
+	// Next is the unfinished upload of a compacted log that was cleaned after this one was saved. It takes this one's place
+	// once it is whole, because it lacks old keys until then. A restore ignores it.
+	Next *Log `json:"next,omitempty"`
+}
+
+// withNext returns some logs, and their unfinished successors.
+func withNext(logs []*Log) []*Log {
+	all := slices.Clip(logs)
+	for _, l := range logs {
+		if l.Next != nil {
+			all = append(all, l.Next)
+		}
+	}
+	return all
 }
 
 // LogExtent contains whole batches, in the format of package logcopy.
@@ -147,6 +161,11 @@ func checkLogs(logs []*Log) error {
 			return errors.New("a log is null, or appears twice")
 		}
 		seen[l.Key] = true
+		if l.Next != nil && (l.Next.Key != l.Key || l.Next.Next != nil) {
+			return fmt.Errorf("%v has a successor that doesn't fit", l.Key)
+		}
+	}
+	for _, l := range withNext(logs) {
 		if err := l.Check(); err != nil {
 			return err
 		}

@@ -159,7 +159,7 @@ func (m *Manifest) extents(visit func(Extent)) {
 }
 
 func (m *Manifest) logExtents(visit func(Extent)) {
-	for _, l := range m.Logs {
+	for _, l := range withNext(m.Logs) {
 		for _, e := range l.Extents {
 			visit(e.Extent)
 		}

@@ -25,6 +25,9 @@ import (
 // endsAtOnce is the number of logs that are asked for their ends at the same time.
 const endsAtOnce = 32
 
+// maxOvertaken keeps a slow backup of a compacted log from growing for ever.
+const maxOvertaken = 8
+
 // appendLogs adds the logs of a topic to a list, if they belong in backups.
 func appendLogs(keys []logcopy.Key, t *metadata.Topic) []logcopy.Key {
 	if !t.GetTracked() || t.SettingsMap()[logcopy.Setting] != "true" {
@@ -64,6 +67,8 @@ type liveLog struct {
 	hasEnd      bool
 	// err is the last failure.
 	err error
+	// overtaken counts how often the cleaner has made the backup begin the log again.
+	overtaken int
 }
 
 func (l *liveLog) isHopeless() bool { return errors.Is(l.err, logcopy.ErrLasting) }
@@ -94,6 +99,23 @@ func (r *logReader) askForEnds(ctx context.Context, logs []*liveLog, until time.
 			}
 		}
 	}
+}
+
+// followCleaner is called when a read has begun at the log's start instead of where it was asked to. If a compacted log has
+// been cleaned since its end was asked for, its older records now lie beyond that end.
+func (r *logReader) followCleaner(ctx context.Context, l *liveLog, start logcopy.Position) error {
+	if !l.IsCompacted || start == l.Start {
+		return nil
+	}
+	l.overtaken++
+	if l.overtaken > maxOvertaken {
+		return fmt.Errorf("%w: it is cleaned more often than it can be copied", logcopy.ErrLasting)
+	}
+	described, err := r.Describe(ctx, l.Key)
+	if err == nil {
+		l.Log = described
+	}
+	return err
 }
 
 // mayRetry pauses, and reports whether another try can begin before a time of Env.Boot.

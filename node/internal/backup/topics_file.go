@@ -97,6 +97,9 @@ func (s *logSender) sendLog(ctx context.Context, l *liveLog) error {
 	saved := l.Emptied()
 	for until := s.env.Boot() + s.timeout; saved.End.Before(l.End); {
 		piece, err := s.Read(ctx, l.Key, saved.End, l.End)
+		if err == nil && piece.From != saved.End {
+			err = s.followCleaner(ctx, l, piece.From)
+		}
 		l.err = err
 		if err != nil {
 			if l.isHopeless() || !s.mayRetry(ctx, until) {

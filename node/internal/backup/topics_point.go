@@ -42,8 +42,9 @@ type logUpload struct {
 
 // pointLog is one log during an upload.
 type pointLog struct {
-	saved *points.Log
-	live  liveLog
+	// inPoint is what a restore gets. The upload adds to saved, which is the same log or its Next.
+	inPoint, saved *points.Log
+	live           liveLog
 }
 
 func (l *pointLog) isWhole() bool { return l.live.hasEnd && !l.saved.End.Before(l.live.End) }
@@ -83,8 +84,11 @@ func (a *attempt) saveTopics(ctx context.Context, cut *view) error {
 	for _, key := range cut.logs {
 		saved := cmp.Or(before[key], &points.Log{Log: logcopy.Log{Key: key}})
 		a.logs = append(a.logs, saved)
-		u.logs = append(u.logs, &pointLog{saved: saved, live: liveLog{Log: logcopy.Log{Key: key}}})
+		u.logs = append(u.logs, &pointLog{inPoint: saved, saved: cmp.Or(saved.Next, saved), live: liveLog{Log: logcopy.Log{Key: key}}})
 		u.extents += len(saved.Extents)
+		if saved.Next != nil {
+			u.extents += len(saved.Next.Extents)
+		}
 	}
 	first := int(a.token % uint64(len(u.logs))) // if the time is too short, it isn't always the same logs that wait
 	u.logs = slices.Concat(u.logs[first:], u.logs[:first])
@@ -122,13 +126,28 @@ func (l *pointLog) conclude(isLost func(points.LogExtent) bool) {
 	if l.saved.End == l.live.End { // only this proves that the start belongs to the saved history
 		l.saved.Trim(l.live.Start)
 	}
-	if i := slices.IndexFunc(l.saved.Extents, isLost); i >= 0 {
-		l.saved.Truncate(i)
+	for _, log := range []*points.Log{l.saved, l.inPoint} {
+		if i := slices.IndexFunc(log.Extents, isLost); i >= 0 {
+			log.Truncate(i)
+		}
 	}
-	l.saved.Short, l.saved.Missing = "", 0
 	if !l.isWhole() {
-		l.saved.MarkShort(l.live.Log, oneLine(cmp.Or(l.live.err, errNoTime)))
+		l.inPoint.MarkShort(l.live.Log, oneLine(cmp.Or(l.live.err, errNoTime)))
+		l.inPoint.Missing = l.saved.Lacks(l.live.Log) // operators watch this number for progress
+		return
 	}
+	*l.inPoint = *l.saved
+	l.saved = l.inPoint
+	l.saved.Short, l.saved.Missing = "", 0
+}
+
+// beginAgain lets the upload start at a position. The point keeps what it has of a compacted log until that upload is whole.
+func (l *pointLog) beginAgain(start logcopy.Position) {
+	if l.live.IsCompacted && len(l.inPoint.Extents) > 0 {
+		l.saved = &points.Log{Log: logcopy.Log{Key: l.inPoint.Key}}
+		l.inPoint.Next = l.saved
+	}
+	l.saved.Reset(start)
 }
 
 func (u *logUpload) replacements(isLost func(points.LogExtent) bool) (jobs []extentJob) {
@@ -199,6 +218,10 @@ func (u *logUpload) work(ctx context.Context, jobs []extentJob) error {
 		j := running[0]
 		running = slices.Delete(running, 0, 1)
 		batches, failure := j.wait()
+		if failure == nil && !j.replaces && batches.Start != j.After {
+			failure = u.followCleaner(ctx, &j.log.live, batches.Start)
+			j.Through = j.log.live.End
+		}
 		if !j.replaces {
 			j.log.live.err = failure
 		}
@@ -246,10 +269,13 @@ func (u *logUpload) store(ctx context.Context, j extentJob, batches packedBatche
 	saved := j.log.saved
 	switch {
 	case !j.replaces && batches.Start != saved.End:
-		saved.Reset(batches.Start)
+		j.log.beginAgain(batches.Start)
+		saved = j.log.saved
 	case !j.replaces:
 	case batches.End != j.Through || batches.Start.Before(j.After) || !saved.Start.Before(j.Through):
 		return nil // they are other batches than those of the old extents, or no longer needed
+	case batches.Start != j.After && j.log.live.IsCompacted:
+		return nil // the records that belong to this start may lie beyond the saved end
 	case batches.Start != j.After:
 		saved.Trim(batches.Start)
 	}

@@ -270,3 +270,58 @@ func TestChecksFollowTheirSetting(t *testing.T) {
 		w.roll(config.Backup{}, 1, 2, 3)
 	})
 }
+
+// tableBytes is the size of the live records of a compacted topic, which is more than an upload reads ahead.
+const tableBytes = 24_000_000
+
+func (w *savedTopics) rewriteTable() {
+	logs := topiclog.NewClient(w.Node(1).Running())
+	for key := range byte(32) {
+		value := make([]byte, tableBytes/32)
+		w.noise.Read(value)
+		_, err := logs.AppendRecords(context.Background(), "table", 0, nil, topiclog.Record{Key: []byte{key}, Data: value})
+		w.Require("the append succeeds", err == nil, "%v", err)
+	}
+}
+
+const keepsAllKeys = "points: a compacted log has all its keys"
+
+func TestPointFollowsTheCleaner(t *testing.T) {
+	withSavedTopics(t, func(w *savedTopics) {
+		w.create("table", topics.Settings{"log.compact": "true", "log.compact.max_lag": "5s"})
+		w.rewriteTable()
+		w.usual.Every, w.usual.Keep = time.Hour, time.Hour
+		inside.Of(w.World).ScheduleBackups(func(int) config.Backup { return w.usual }, map[string]node.Bucket{firstBucket: &narrowBucket{w.first, 250_000}})
+		w.RunFor(20 * time.Second)
+		w.rewriteTable()
+		w.RunFor(4 * time.Minute)
+		l := w.logOf("table")
+		w.Require(keepsAllKeys, l.Short == "" && l.Start.Offset > 0 && l.Bytes > tableBytes, "%+v", l.Log)
+	})
+}
+
+func TestPointKeepsACompactedLogUntilItsSuccessorIsWhole(t *testing.T) {
+	withSavedTopics(t, func(w *savedTopics) {
+		bucket := &narrowBucket{w.first, 100 << 20}
+		inside.Of(w.World).ScheduleBackups(func(int) config.Backup { return w.usual }, map[string]node.Bucket{firstBucket: bucket})
+		w.RunFor(20 * time.Second)
+		w.create("table", topics.Settings{"log.compact": "true", "log.compact.max_lag": "5s"})
+		w.rewriteTable()
+		w.RunFor(2 * pointsEvery)
+		bucket.rate = 0
+		w.RunFor(2 * pointsEvery)
+		w.rewriteTable()
+		w.RunFor(30 * time.Second)
+		bucket.rate = 1_000_000
+		hasWaited := false
+		for range 12 {
+			w.RunFor(pointsEvery)
+			l := w.logOf("table")
+			hasWaited = hasWaited || l.Next != nil && l.Short != ""
+			w.Require(keepsAllKeys, l.Bytes > tableBytes, "%+v", l.Log)
+		}
+		l := w.logOf("table")
+		w.Require("later points finish the upload", hasWaited && l.Next == nil && l.Short == "" && l.Start.Offset > 0, "%+v; it has waited: %v", l.Log, hasWaited)
+		w.goesOn(w.first, w.key)
+	})
+}
