@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/logwatch"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
@@ -138,7 +139,7 @@ func (s topicHandlers) describeLog(ctx context.Context, d *topic.Description, fr
 
 // logIn returns the partition in the path of a request, unless it is known to be no log. An app's own
 // replica would never answer.
-func (s topicHandlers) logIn(r *http.Request) (topic.Key, error) {
+func (s topicHandlers) logIn(r *http.Request, trims bool) (topic.Key, error) {
 	number, err := partitionIn(r)
 	if err != nil {
 		return topic.Key{}, err
@@ -151,6 +152,9 @@ func (s topicHandlers) logIn(r *http.Request) (topic.Key, error) {
 		return topic.Key{}, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("topic %q has no partition %d", d.Name, number)}
 	}
 	p := &d.Partitions[number]
+	if trims && d.Settings[kafkasettings.CompactKey] == "true" { // its leader refuses too, but a dry run wouldn't ask it
+		return p.Key, invalid("topic %q is compacted, and a trim would remove the last values of its keys", d.Name)
+	}
 	if d.Tracked && p.Leader == 0 {
 		return p.Key, nil
 	}
@@ -170,7 +174,7 @@ func (s topicHandlers) trimLog(_ http.ResponseWriter, r *http.Request, decode fu
 	if given := slices.DeleteFunc([]bool{in.Offset != nil, in.Before != nil, in.All}, func(set bool) bool { return !set }); len(given) != 1 {
 		return nil, invalid("want exactly one of offset, before and all")
 	}
-	key, err := s.logIn(r)
+	key, err := s.logIn(r, true)
 	if err != nil {
 		return nil, err
 	}
@@ -197,7 +201,7 @@ func (s topicHandlers) trimLog(_ http.ResponseWriter, r *http.Request, decode fu
 }
 
 func (s topicHandlers) acceptLostEvents(_ http.ResponseWriter, r *http.Request) (none, error) {
-	key, err := s.logIn(r)
+	key, err := s.logIn(r, false)
 	if err != nil {
 		return nil, err
 	}

@@ -4185,6 +4185,7 @@ components:
           - kafka_groups_limit
           - kafka_node_limit
           - tokens_differ
+          - cleaner_stalled
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -4805,6 +4806,17 @@ components:
       type: object
       required: [kind]
       description: LockMember is a key of a transaction. Unlike a KeyAddress, its JSON leaves out a key that is concealed.
+    LogCleaning:
+      properties:
+        last: {type: string, format: date-time, description: When it ended.}
+        kept_records: {type: integer, minimum: 0, description: The records that stayed.}
+        kept_bytes: {type: integer, description: Their size on each disk.}
+        needed_bytes: {type: integer, description: The room on each disk for which the next cleaning waits.}
+        stalled: {type: string, description: Why cleaning has failed for over a minute.}
+        incomplete: {type: boolean, description: 'Some older keys are lost, and no operator has accepted that.'}
+      type: object
+      required: [kept_records, kept_bytes]
+      description: LogCleaning describes the last cleaning of a compacted log. A new leader knows it once it has read the log.
     LogGap:
       properties:
         from: {type: integer, minimum: 0}
@@ -4849,6 +4861,7 @@ components:
         damaged: {type: boolean, description: The app's own storage waits for a whole copy.}
         full: {type: boolean, description: 'It refuses appends, or has stopped copying, for lack of room.'}
         expiry_waits: {type: boolean, description: Log.max_age waits until the clocks agree.}
+        cleaning: {$ref: '#/components/schemas/LogCleaning', description: '`cleaning` is set for the leader of a compacted log. `start` is then the offset up to which the log was cleaned, and the ends include offsets that the cleaner has used.'}
       type: object
       required: [node, start, end, acknowledged, lag, bytes]
       description: LogReplica is one node's copy of a log. The nodes answer at slightly different moments, so a busy log shows a small lag.

@@ -35,3 +35,19 @@ func TestCommandsShowAndTrimLogs(t *testing.T) {
 	o.sees("topics trim orders --all", 0, "519        3      2")
 	o.sees("topics describe orders -o json", 0, `"start": 3`)
 }
+
+func TestCommandsGuardCompactedTopics(t *testing.T) {
+	kind := topiclog.Topics("*", topiclog.Files("events"))
+	shop := shoptest.StartWithKind(t, kind)
+	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
+	o := &operator{t: t, kind: kind, server: shop.AdminAddress()}
+	o.sees("topics create prices --partitions 1 --replication-factor 1 --set log.compact=true --set log.compact.max_lag=1s", 0, "")
+	tea := topiclog.Record{Key: []byte("tea"), Data: []byte("3")}
+	if _, err := topiclog.NewClient(shop.Node).AppendRecords(t.Context(), "prices", 0, nil, tea, tea); err != nil {
+		t.Fatal(err)
+	}
+	o.sees("topics describe prices -o json", 0, `"kept_records": 1`)
+	o.sees("topics describe prices", 0, "KEPT RECORDS")
+	o.sees("topics trim prices --all --dry-run", cli.ExitUsage, "is compacted")
+	o.sees("topics elect prices 0 --accept-loss --dry-run", 0, "can also lack old keys")
+}

@@ -71,6 +71,7 @@ const (
 	CauseKafkaGroupsLimit   Cause = "kafka_groups_limit"   // 74: Kafka's groups or members are near their limit
 	CauseKafkaNodeLimit     Cause = "kafka_node_limit"     // 75: Kafka's clients are near a limit of a node
 	CauseTokensDiffer       Cause = "tokens_differ"        // 76: the nodes accept different tokens
+	CauseCleanerStalled     Cause = "cleaner_stalled"      // 77: a compacted log can't be cleaned
 
 	// End of what is generated.
 )

@@ -70,6 +70,19 @@ type LogReplica struct {
 	Damaged      bool      `json:"damaged,omitempty"`      // the app's own storage waits for a whole copy
 	Full         bool      `json:"full,omitempty"`         // it refuses appends, or has stopped copying, for lack of room
 	ExpiryWaits  bool      `json:"expiry_waits,omitempty"` // log.max_age waits until the clocks agree
+	// Cleaning is set for the leader of a compacted log. Start is then the offset up to which the log was cleaned, and the
+	// ends include offsets that the cleaner has used.
+	Cleaning *LogCleaning `json:"cleaning,omitempty"`
+}
+
+// LogCleaning describes the last cleaning of a compacted log. A new leader knows it once it has read the log.
+type LogCleaning struct {
+	Last        time.Time `json:"last,omitzero"`          // when it ended
+	KeptRecords uint64    `json:"kept_records"`           // the records that stayed
+	KeptBytes   int64     `json:"kept_bytes"`             // their size on each disk
+	NeededBytes int64     `json:"needed_bytes,omitempty"` // the room on each disk for which the next cleaning waits
+	Stalled     string    `json:"stalled,omitempty"`      // why cleaning has failed for over a minute
+	Incomplete  bool      `json:"incomplete,omitempty"`   // some older keys are lost, and no operator has accepted that
 }
 
 // LogGap is a range of events that a replica can't read.

@@ -580,6 +580,15 @@ groups:
           description: A revoked token may still work on some nodes.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventokensdiffer
 
+      - alert: RivvenCleanerStalled
+        expr: max by (job) (rivven_health_findings{cause="cleaner_stalled"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A compacted log can't be cleaned
+          description: The log keeps growing, and deleted values stay on the disks.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvencleanerstalled
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

@@ -570,4 +570,13 @@ var (
 			Description: "A revoked token may still work on some nodes.",
 		},
 	})
+	CleanerStalled = declare(Type{
+		Cause: "cleaner_stalled", ExitCode: 77, Impact: Advisory,
+		Summary: "a compacted log can't be cleaned",
+		Link:    "cluster/compaction.md#when-the-cleaner-is-stuck",
+		Alert: &Alert{
+			Name: "RivvenCleanerStalled", For: 5 * time.Minute,
+			Description: "The log keeps growing, and deleted values stay on the disks.",
+		},
+	})
 )

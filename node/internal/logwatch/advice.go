@@ -19,12 +19,17 @@ func (f facts) makeRoom(d room.State) string {
 	if f.bytes() <= d.Lacking || f.bytes() < d.Size/100 {
 		return fmt.Sprintf("remove other files from the disk, or enlarge it or its quota, by at least %s", plural.Bytes(max(d.Lacking, d.Size/10-d.Room, 1<<20)))
 	}
+	const keeping = "enlarge the disk, or add a node: replicas that aren't pinned move by themselves to disks with room"
+	// The oldest records of a compacted topic may be the last values of their keys.
+	f.topics = slices.DeleteFunc(f.topics, func(t logstatus.Totals) bool { return t.IsCompacted })
+	if f.bytes() <= d.Lacking || f.bytes() < d.Size/100 {
+		return keeping
+	}
 	largest := slices.MaxFunc(f.topics, func(a, b logstatus.Totals) int { return cmp.Compare(a.Bytes, b.Bytes) })
 	needed := max(d.Lacking, min(d.Lacking+d.Size/5-d.Room, largest.Bytes/2))
 	if d.HoldsData {
 		needed = max(needed, diagnose.MinDiskFree+diagnose.MinDiskFree/4-d.Free)
 	}
-	const keeping = "enlarge the disk, or add a node: replicas that aren't pinned move by themselves to disks with room"
 	replicas := f.replicas.Replicas(largest.Topic, largest.TopicID)
 	switch {
 	case len(replicas) == 0: // they have just left

@@ -22,7 +22,7 @@ type facts struct {
 }
 
 func (f facts) problems() []actors.Problem {
-	return []actors.Problem{f.noInodesOr(f.full()), f.low(), f.lost(), f.damaged(), f.expiryWaits()}
+	return []actors.Problem{f.noInodesOr(f.full()), f.low(), f.lost(), f.damaged(), f.expiryWaits(), f.cleanerStalled()}
 }
 
 // first returns the first troubled replica that matches, or nil, and words for the number of the others.
@@ -87,7 +87,7 @@ func openGap(r *logstatus.Replica, lost bool) *logstatus.Gap {
 }
 
 func (f facts) lost() actors.Problem {
-	p := actors.Problem{Cause: finding.TopicEventsLost.Cause}
+	p := f.incomplete()
 	if r, others := f.first(func(r *logstatus.Replica) bool { return openGap(r, true) != nil }); r != nil {
 		g := openGap(r, true)
 		p.Message = fmt.Sprintf("no running replica can read %s of %s/%d, so readers get an error there%s; node %d has found: %s",

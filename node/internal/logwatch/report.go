@@ -97,6 +97,15 @@ func replicaOf(node uint64, s *logstatus.State) client.LogReplica {
 	if s.OldestMs != 0 {
 		r.Oldest = time.UnixMilli(s.OldestMs).UTC()
 	}
+	if c := s.Cleaning; s.IsCompacted && s.Leads {
+		r.Cleaning = &client.LogCleaning{
+			KeptRecords: c.KeptRecords, KeptBytes: c.KeptBytes, NeededBytes: c.NeededBytes, Incomplete: c.IsIncomplete,
+			Stalled: c.Stalled[:min(len(c.Stalled), maxWhy)],
+		}
+		if c.CleanedMs != 0 {
+			r.Cleaning.Last = time.UnixMilli(c.CleanedMs).UTC()
+		}
+	}
 	for _, accepted := range []bool{false, true} {
 		for _, g := range s.Gaps {
 			if g.Accepted == accepted && len(r.Gaps) < maxGaps {

@@ -54,20 +54,28 @@ function gapNote(node, { from, to, lost, accepted }) {
 }
 
 function notesOf(replicas) {
-  const notes = replicas.flatMap(({ node, full, damaged, expiry_waits: waits, gaps = [] }) => [
+  const notes = replicas.flatMap(({ node, full, damaged, expiry_waits: waits, cleaning, gaps = [] }) => [
     full && `no room on ${nameOf(node)}`,
     damaged && `damaged on ${nameOf(node)}`,
     waits && "log.max_age waits for the clocks",
+    cleaning?.incomplete && "some older keys are lost",
+    cleaning?.needed_bytes && `the cleaner needs ${size(cleaning.needed_bytes)} of room`,
+    cleaning?.stalled && "the cleaner is stalled",
     ...gaps.map((gap) => gapNote(node, gap)),
   ]);
   return dotted([!replicas.some((replica) => replica.leads) && "no leader has answered", ...new Set(notes)]);
+}
+
+function cleaningNote(replicas) {
+  const cleaning = replicas.find((replica) => replica.leads)?.cleaning;
+  return cleaning?.last && h("p", { class: "quiet" }, "cleaned ", time(cleaning.last), `, when ${count(cleaning.kept_records)} records stayed`);
 }
 
 function partitionList(log) {
   const lag = (replica) => h("span", { class: "lag" }, chip(replica.node), h("span", { class: replica.node < 100 ? "hidden" : "" }, nameOf(replica.node)), " ", replica.leads ? "leads" : count(replica.lag));
   const row = ({ partition, start, end, bytes, oldest, replicas }) => [
     String(partition),
-    [String(partition), [replicas.map(lag), h("p", { class: "fault" }, notesOf(replicas))], count(start), count(end), sizeOf(bytes), oldest && time(oldest)],
+    [String(partition), [replicas.map(lag), cleaningNote(replicas), h("p", { class: "fault" }, notesOf(replicas))], count(start), count(end), sizeOf(bytes), oldest && time(oldest)],
   ];
   const columns = ["Partition", "Lag in events", ["Start", "number optional"], ["End", "number"], ["Size", "number"], ["Oldest event", "number optional"]];
   return [

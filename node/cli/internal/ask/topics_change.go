@@ -72,7 +72,7 @@ receive. Keys that begin with "log." belong to the library: log.max_age and
 log.max_bytes limit what each partition of a replicated log keeps, and
 log.compression is none, s2 or producer. With log.protected=true, the topic
 can't be deleted, and with log.backup=true, backups contain its events.
-log.records is fixed when the topic is created.`,
+log.records and log.compact are fixed when the topic is created.`,
 	}
 	flags := c.Flags()
 	factor := flags.Uint32("replication-factor", 0, "replicas of each partition")

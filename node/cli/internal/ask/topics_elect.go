@@ -26,7 +26,9 @@ replica whose log ends highest. Acknowledged writes that this node lacks are
 lost for good, even if the other replicas return later. Add --dry-run to see the
 copies and the choice first. Without PARTITION, the loss is accepted for all
 offline partitions of the topic. With --all in place of NAME, it is accepted for
-all topics, as a restore needs. That is refused until all nodes have joined.`,
+all topics, as a restore needs. That is refused until all nodes have joined.
+
+In a compacted topic, a copy that had not caught up can also lack old keys.`,
 	}
 	var election client.ElectLeader
 	c.Flags().Uint64Var(&election.Node, "node", 0, "id of the node that should lead")
@@ -57,6 +59,11 @@ all topics, as a restore needs. That is refused until all nodes have joined.`,
 		hidden := func(p client.Partition) bool {
 			_, chosen := slices.BinarySearch(partitions, p.Partition)
 			return !chosen
+		}
+		if election.AcceptLoss {
+			if t, err := c.Topic(ctx, args[0]); err == nil { // otherwise the election reports the error
+				a.warnOfOldKeys(t)
+			}
 		}
 		if *dryRun {
 			return a.showCopies(ctx, c, args[0], election.Node, hidden)

@@ -117,6 +117,7 @@ func (a topicCommands) logTable(b *bytes.Buffer, d describedTopic) {
 	}
 	b.WriteByte('\n')
 	t.Write(b, a.Color)
+	a.cleaningTable(b, d)
 }
 
 func lagsOf(p client.PartitionLog, nodes []uint64) string {
@@ -258,6 +259,9 @@ ends the finding topic_events_lost. "topics describe" shows their offsets. All
 other events stay, and readers are still told of the gap. Without PARTITION, the
 loss is accepted in all partitions that have one.
 
+In a compacted topic, the loss can be the last values of keys of any age, or
+tombstones, whose keys then return.
+
 For a partition that has no leader, see "topics elect".`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			partitions, err := namedPartitionOr(args, func() ([]uint32, error) { return partitionsWithLoss(ctx, c, args[0]) })
@@ -282,7 +286,7 @@ func partitionsWithLoss(ctx context.Context, c *client.Client, name string) (par
 		return nil, err
 	}
 	hasLoss := func(r client.LogReplica) bool {
-		return slices.ContainsFunc(r.Gaps, func(g client.LogGap) bool { return g.Lost && !g.Accepted })
+		return r.Cleaning != nil && r.Cleaning.Incomplete || slices.ContainsFunc(r.Gaps, func(g client.LogGap) bool { return g.Lost && !g.Accepted })
 	}
 	for _, p := range log.Partitions {
 		if slices.ContainsFunc(p.Replicas, hasLoss) {

@@ -1,0 +1,55 @@
+package ask
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
+)
+
+// cleaningTable prints nothing unless the topic is compacted.
+func (a topicCommands) cleaningTable(b *bytes.Buffer, d describedTopic) {
+	if !isCompacted(d.Topic) {
+		return
+	}
+	t := command.Table{Header: []string{"PARTITION", "CLEANED", "KEPT RECORDS", "KEPT SIZE", "PROBLEM"}}
+	for _, p := range d.Log.Partitions {
+		for _, r := range p.Replicas {
+			switch c := r.Cleaning; {
+			case c == nil || !r.Leads:
+			case !c.Last.IsZero():
+				t.Row(p.Partition, c.Last.Format(time.RFC3339), c.KeptRecords, plural.Bytes(c.KeptBytes), cleaningProblem(c))
+			case r.Start == 0:
+				t.Row(p.Partition, "never", "-", "-", cleaningProblem(c))
+			default:
+				t.Row(p.Partition, "unknown", "-", "-", cleaningProblem(c))
+			}
+		}
+	}
+	b.WriteByte('\n')
+	t.Write(b, a.Color)
+}
+
+func cleaningProblem(c *client.LogCleaning) string {
+	switch {
+	case c.Incomplete:
+		return "some older keys are lost"
+	case c.NeededBytes > 0:
+		return "needs " + plural.Bytes(c.NeededBytes) + " of room"
+	}
+	return orDash(c.Stalled)
+}
+
+func isCompacted(t *client.Topic) bool { return t.Settings[kafkasettings.CompactKey] == "true" }
+
+// warnOfOldKeys corrects the expectation that accepting a loss costs only the latest writes.
+func (a topicCommands) warnOfOldKeys(t *client.Topic) {
+	if isCompacted(t) {
+		_, _ = fmt.Fprintf(a.Err, "warning: topic %s is compacted, so a copy that had not caught up can also lack old keys. "+
+			`"status" then reports topic_events_lost.`+"\n", t.Name)
+	}
+}
