@@ -73,6 +73,7 @@ var stateSorts = []stateSort{
 	{name: "patched", level: 7, items: 3, write: writePatched, check: readFrom("padded"), increment: incrementAt("padded")},
 	{name: "consumer", level: 8, items: 1, write: writeConsumed, check: checkConsumed, resize: resizeConsumed},
 	{name: "kafka-offset", level: 10, items: 2, write: writeKafkaOffset, check: checkKafkaOffset},
+	{name: "compacted", level: 11, items: 1, write: writeCompacted, check: checkCompacted, resize: resizeCompacted},
 }
 
 // batch is a set of items of all sorts that a feature level has.

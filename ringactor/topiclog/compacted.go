@@ -160,7 +160,7 @@ func (f *fetch) compactedPage(found compacted.Page, from topic.Position) (Page, 
 	return page, nil
 }
 
-// unpackCarried is unpack for the records of a carrier.
+// unpackCarried is unpack for the records of carriers.
 func unpackCarried(page *Page, records []compacted.Record, end uint64) error {
 	var parser record.Parser[Header]
 	for _, r := range records {

@@ -208,7 +208,7 @@ func (f *fetch) run(ctx context.Context) (Page, error) {
 	return page, nil
 }
 
-// fill gives a page the records of a carrier, or the events of some batches.
+// fill gives a page the records of carriers, or the events of some batches.
 func (f *fetch) fill(page *Page, carried []compacted.Record, batches []*logpb.Batch) error {
 	end, count := page.End.Offset, len(carried)
 	if f.goesOn {

@@ -87,7 +87,9 @@ func (b *logBackups) onManifest(name string) {
 	_, replayErr := points.Replay(ctx, reader, reader.Chains[0], machine, nil, applier.ReplayerOfSnapshot)
 	logs, err := recovery.VerifyLogs(ctx, reader)
 	b.Require(logsReadable, err == nil && replayErr == nil, "point %d: %v, %v", newest.Ticket, err, replayErr)
-	b.Sometimes("the extents of a log are joined", slices.ContainsFunc(reader.Logs, func(l *points.Log) bool { return len(l.Extents) > 0 && l.Extents[0].Joins > 0 }))
+	if b.tally != nil { // a compacted log is replaced before it has that many
+		b.Sometimes("the extents of a log are joined", slices.ContainsFunc(reader.Logs, func(l *points.Log) bool { return len(l.Extents) > 0 && l.Extents[0].Joins > 0 }))
+	}
 	b.check(&savedLogs{began: newest.Time.Sub(world.Epoch), table: machine.State(), logs: logs, restore: func(t recovery.Target) (*recovery.NewCluster, error) {
 		return recovery.RestorePoint(ctx, reader, t)
 	}})
@@ -110,7 +112,7 @@ func (b *logBackups) saveFile(n *testkit.Node) {
 				if part.Snapshot != nil || part.LogData != nil {
 					parts = append(parts, part)
 				}
-				b.After(50*time.Millisecond, func() { read(part.ID) })
+				b.After(50*time.Millisecond+b.partDelay, func() { read(part.ID) })
 			}
 		})
 	}
@@ -208,6 +210,15 @@ func (b *logBackups) destroyAndRestore() {
 		from = usable[i]
 	}
 	b.Sometimes("logs are restored from a file", from.isFile)
+	b.restoreOntoEmptyDisks(from, churnTopic)
+	for i := range from.logs {
+		b.insist(logsReturn, func(ctx context.Context, n *node.Node) error { return b.checkRestored(ctx, n, &from.logs[i]) })
+	}
+	b.tally.awaitEffects()
+}
+
+// restoreOntoEmptyDisks may write the logs that match a pattern on another node than the rest.
+func (b *logBackups) restoreOntoEmptyDisks(from *savedLogs, apart string) {
 	b.isLoaded, b.settings = false, config.Backup{}
 	first, survives := b.Node(1+b.rand.IntN(3)), b.rand.IntN(4) == 0
 	disks := map[uint64]memory.Disk{1: {}, 2: {}, 3: {}}
@@ -225,7 +236,7 @@ func (b *logBackups) destroyAndRestore() {
 		t.Logs.Kinds = kinds
 		if other := t; b.rand.IntN(2) == 0 {
 			other.NodeID = t.NodeID%3 + 1
-			other.Logs.Only, t.Logs.Without = []string{churnTopic}, []string{churnTopic}
+			other.Logs.Only, t.Logs.Without = []string{apart}, []string{apart}
 			if _, err := from.restore(other); err != nil {
 				return nil, err
 			}
@@ -243,10 +254,6 @@ func (b *logBackups) destroyAndRestore() {
 	for t := range from.table.Topics() {
 		b.acceptLosses(t.Name, 0)
 	}
-	for i := range from.logs {
-		b.insist(logsReturn, func(ctx context.Context, n *node.Node) error { return b.checkRestored(ctx, n, &from.logs[i]) })
-	}
-	b.tally.awaitEffects()
 }
 
 // checkRestored reads each acknowledged event with its old cursor, and repeats the last append.

@@ -43,9 +43,10 @@ type logBackups struct {
 	tally    *tally
 	settings config.Backup
 
-	stored   memory.Bucket
-	failures float64       // the share of requests to the bucket that fail
-	delay    time.Duration // their mean time
+	stored    memory.Bucket
+	failures  float64       // the share of requests to the bucket that fail
+	delay     time.Duration // their mean time
+	partDelay time.Duration // it slows the reader of a file down
 
 	isLoaded bool
 	sent     uint64
@@ -83,7 +84,7 @@ func TestLogBackups(t *testing.T) {
 	})
 }
 
-func (b *logBackups) start() {
+func (b *logBackups) startSchedule() {
 	every := time.Duration(1+b.rand.IntN(2)) * time.Second
 	b.settings = config.Backup{To: "s3://simulated", Every: every, Keep: every * time.Duration(2+b.rand.IntN(8))}
 	b.failures, b.delay = 0.05*float64(b.rand.IntN(3)), time.Millisecond<<b.rand.IntN(7)
@@ -92,6 +93,10 @@ func (b *logBackups) start() {
 		return unsteadyBucket{b.stored, b, system}
 	})
 	b.RunFor(6 * time.Second)
+}
+
+func (b *logBackups) start() {
+	b.startSchedule()
 	b.create(tallyTopic, topic.Config{Partitions: tallyPartitions, Settings: &topic.Settings{}})
 	b.create(brittleTopic, topic.Config{Partitions: 1, ReplicationFactor: 1, Settings: &topic.Settings{}})
 	b.createChurn()

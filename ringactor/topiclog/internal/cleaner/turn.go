@@ -43,7 +43,7 @@ func (t *turn) run(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case !t.isSurveyed || bounds.Base.Horizon != t.base.Horizon:
+	case t.needsSurvey(t.term.latest()) || bounds.Base.Horizon != t.base.Horizon:
 		if isDone, err := t.survey(ctx, bounds); isDone || err != nil {
 			return err
 		}
@@ -59,6 +59,7 @@ func (t *turn) nowMs() int64 { return t.topics.Time().ForWriting(t.env).UnixMill
 // survey finds out what earlier leaders have done. It finishes a pass that lacks only its trim, because there may be no
 // room for another. Unless isDone, the records need a look at once.
 func (t *turn) survey(ctx context.Context, bounds compacted.Bounds) (isDone bool, _ error) {
+	f := t.term.latest()
 	base, later, err := t.log.Survey(ctx, bounds.Base.Horizon, bounds.StoredEnd)
 	if err != nil {
 		return false, err
@@ -68,7 +69,7 @@ func (t *turn) survey(ctx context.Context, bounds compacted.Bounds) (isDone bool
 	t.base = base
 	t.bytes = base.Bytes
 	t.ripeAt = 0
-	f := t.term.latest()
+	t.acceptances = f.Acceptances
 	t.lookedAt = t.env.Boot() - time.Duration(min(max(t.nowMs()-f.OldestMs, 0), f.Policy.Period.Milliseconds()))*time.Millisecond
 	switch {
 	case later.Horizon > 0:

@@ -220,7 +220,7 @@ func (v *View) Bounds(ctx context.Context) (bounds Bounds, _ error) {
 	return bounds, err
 }
 
-// Page has records from one carrier, or batches from after the horizon. It has neither only at the end of the log.
+// Page has records from carriers, or batches from after the horizon. It has neither only at the end of the log.
 type Page struct {
 	Carried []Record
 	Batches []*logpb.Batch
@@ -329,7 +329,7 @@ func (v *View) readNewer(ctx context.Context, q Query) (page Page, next uint64, 
 
 // readCarried reads below the horizon, and stops before a loss. If the page is empty, the search goes on at next.
 func (v *View) readCarried(ctx context.Context, b *Base, from uint64, loss *Loss, maxBytes int) (page Page, next uint64, _ error) {
-	f, err := v.find(ctx, b, func(r Reach) bool { return r.Offset > from })
+	f, err := v.find(ctx, b, max(maxBytes, CarrierBytes), func(r Reach) bool { return r.Offset > from })
 	switch {
 	case err != nil:
 		return page, 0, err
@@ -338,11 +338,10 @@ func (v *View) readCarried(ctx context.Context, b *Base, from uint64, loss *Loss
 	case f.carrier.From > from:
 		return page, 0, f.missing(from, f.carrier.From)
 	}
-	next = f.carrier.Reach.Offset
+	records, next, err := f.records(b, maxBytes)
 	if loss != nil {
 		next = min(next, loss.From)
 	}
-	records, err := f.carrier.Records()
 	records = records[sort.Search(len(records), func(i int) bool { return records[i].Offset >= from }):]
 	count, size := 0, 0
 	for ; count < len(records) && records[count].Offset < next && (count == 0 || size+len(records[count].Data) <= maxBytes); count++ {
@@ -366,7 +365,7 @@ func (v *View) FindTime(ctx context.Context, ms int64) (at topic.Position, _ err
 		}
 		from := a.At.GetOffset()
 		if from <= b.Horizon {
-			f, err := v.find(ctx, b, func(r Reach) bool { return r.TimeMs >= ms })
+			f, err := v.find(ctx, b, CarrierBytes, func(r Reach) bool { return r.TimeMs >= ms })
 			if err != nil {
 				return err
 			}

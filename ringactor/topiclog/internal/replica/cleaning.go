@@ -64,6 +64,12 @@ func (c *cleaning) refusesTrim(m *logpb.Request) bool {
 	return c != nil && m.CleanerEpoch != c.l.epoch
 }
 
+func (c *cleaning) onAcceptance() {
+	if c != nil {
+		c.facts.Acceptances++
+	}
+}
+
 func (c *cleaning) onPlaced(w *write) {
 	if c != nil && !w.isHidden {
 		c.facts.RecordsEnd = w.stored.End().Offset

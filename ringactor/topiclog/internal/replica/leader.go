@@ -117,6 +117,7 @@ func (l *leader) onRequest(ctx actor.Context, m *logpb.Request) {
 	case m.Append != nil || len(m.Appends) > 0:
 		l.writes.admit(ctx, m)
 	case m.AcceptGaps:
+		l.cleaning.onAcceptance()
 		l.mending.acceptAll(ctx, l.answer())
 	case m.Trim != nil && l.cleaning.refusesTrim(m):
 		ctx.Respond(failure(partition.CodeInvalid, "a compacted topic can't be trimmed, because keys would lose their last values: write tombstones instead"))

@@ -1,0 +1,40 @@
+package cleaner
+
+import (
+	"math/rand/v2"
+	"testing"
+)
+
+func TestTooManyKeysCostOnlyFurtherScans(t *testing.T) {
+	const keys = 200
+	random := rand.New(rand.NewPCG(1, 1))
+	log, last := make([]byte, 5000), map[byte]int{}
+	for i := range log {
+		log[i] = byte(random.IntN(keys))
+		last[log[i]] = i
+	}
+	for limit, wantScans := range map[int]int{1: keys, 64: 4, keys - 1: 2, keys: 1} {
+		m, scans := newMarks(uint64(len(log)), limit, [saltBytes]byte{}), 0
+		for again := true; again; again = m.endScan() {
+			scans++
+			for i, key := range log {
+				m.see(uint64(i), []byte{key}, 1<<20)
+			}
+		}
+		for i, key := range log {
+			if m.dead.has(uint64(i)) == (last[key] == i) {
+				t.Fatalf("with room for %d keys, record %d is misjudged: the last of its key is %d", limit, i, last[key])
+			}
+		}
+		if scans != wantScans || m.deadBytes != int64(len(log)-keys)<<20 {
+			t.Errorf("with room for %d keys, %d scans have freed %d bytes", limit, scans, m.deadBytes)
+		}
+	}
+}
+
+func TestMemoryHasItsStatedLimit(t *testing.T) {
+	const records, rounding = 100_000_000, 16
+	if got := newMarks(records, maxKeys, [saltBytes]byte{}).bytes(); got > 96<<20+records/4+rounding {
+		t.Errorf("the marks take %d bytes", got)
+	}
+}
