@@ -129,27 +129,40 @@ func barsOf(page string) map[string]float64 {
 	return bars
 }
 
-// chart has a bar for each line that asks for one, with our rate as a multiple of the first peer's. A line that
+// chart has the bars that the lines ask for, with our rate as a multiple of a peer's. A line that
 // wasn't measured keeps its old bar.
 func chart(tables []table, measured map[string][]runner.Row, old map[string]float64) string {
 	var names, ratios []string
 	highest := 1.0
 	for _, t := range tables {
 		for _, l := range t.lines {
-			name := l.bar + ", " + t.columns[1].title
-			ratio := old[name]
-			own, _ := find(measured[t.name], l, t.columns[0])
-			if peer, ok := find(measured[t.name], l, t.columns[1]); ok {
-				ratio = own.Value / peer.Value
-			}
-			if l.bar != "" && ratio > 0 {
-				names, ratios = append(names, strconv.Quote(name)), append(ratios, number(ratio, 2))
-				highest = max(highest, ratio)
+			for _, c := range t.chartedPeers(l) {
+				name := l.bar + ", " + c.title
+				ratio := old[name]
+				own, _ := find(measured[t.name], l, t.columns[0])
+				if peer, ok := find(measured[t.name], l, c); ok {
+					ratio = own.Value / peer.Value
+				}
+				if ratio > 0 {
+					names, ratios = append(names, strconv.Quote(name)), append(ratios, number(ratio, 2))
+					highest = max(highest, ratio)
+				}
 			}
 		}
 	}
 	return fmt.Sprintf("```mermaid\nxychart-beta horizontal\n    x-axis [%s]\n    y-axis \"our rate, as a multiple of theirs\" 0 --> %.0f\n    bar [%s]\n```\n",
 		strings.Join(names, ", "), math.Ceil(highest), strings.Join(ratios, ", "))
+}
+
+// chartedPeers returns the peers against which a line has a bar.
+func (t table) chartedPeers(l line) []column {
+	switch {
+	case l.bar == "":
+		return nil
+	case l.against != nil:
+		return l.against
+	}
+	return t.columns[1:2]
 }
 
 // number rounds to significant digits, and separates thousands.

@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -47,6 +48,21 @@ func TestThePageHasAPlaceForEachTable(t *testing.T) {
 		if !strings.Contains(string(page), "<!-- measured: "+table.name+" -->\n") {
 			t.Errorf("no place for %s", table.name)
 		}
+	}
+	if kept := chart(tables, nil, barsOf(string(page))); !strings.Contains(string(page), kept) {
+		t.Errorf("a run that measures nothing would change the chart to:\n%s", kept)
+	}
+}
+
+func TestTheChartComparesWithThePeersThatALineNames(t *testing.T) {
+	got := barsOf(chart(tables, map[string][]runner.Row{"kafka": {
+		{Case: "one", System: "rivven", Value: 6},
+		{Case: "one", System: "kafka-sync", Value: 3},
+		{Case: "one", System: "kafka", Value: 12},
+	}}, nil))
+	want := map[string]float64{"one caller, Kafka with syncs": 2, "one caller, Kafka's defaults": 0.5}
+	if !maps.Equal(got, want) {
+		t.Errorf("got the bars %v, want %v", got, want)
 	}
 }
 

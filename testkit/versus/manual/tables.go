@@ -11,22 +11,45 @@ type column struct{ system, title string }
 
 // line is a case. bar is its name in the chart, and delays and syncs are the titles of further lines with its p50 and p99
 // and with its syncs. These three are optional.
-type line struct{ name, title, bar, delays, syncs string }
+type line struct {
+	name, title, bar, delays, syncs string
+	// against has the peers that each get a bar. By default only the table's first peer does.
+	against []column
+}
 
 var (
-	ours      = column{"rivven", "rivven"}
-	jetStream = column{"nats", "JetStream"}
-	etcd      = column{"etcd", "etcd"}
+	ours        = column{"rivven", "rivven"}
+	jetStream   = column{"nats", "JetStream"}
+	compressing = column{"nats-s2", "JetStream, with callers that compress"}
+	kafkas      = []column{{"kafka-sync", "Kafka with syncs"}, {"kafka", "Kafka's defaults"}}
+	etcd        = column{"etcd", "etcd"}
 	// dragonboat needs a separate build. Without it, its column stays empty.
 	dragonboat = column{"dragonboat", "dragonboat"}
 )
 
 var tables = []table{
-	{"json", "topic --for 1s", []column{ours, jetStream, {"nats-s2", "JetStream, with callers that compress"}}, []line{
-		{name: "append/1x512/json", title: "one caller, batches of 512"},
-		{name: "append/64x64/json", title: "64 callers, batches of 64"},
-		{name: "append/64x64/1k/json", title: "the same in 1,000 partitions"},
-		{name: "read/1x64/json", title: "one reader"},
+	{"kafka", "kafka", append([]column{ours}, kafkas...), []line{
+		{name: "one", title: "one caller", bar: "one caller", against: kafkas},
+		{name: "one/tls", title: "the same with TLS"},
+		{name: "batches", title: "batches of 16 KiB with lz4", bar: "small batches", against: kafkas},
+		{name: "batches/tls", title: "the same with TLS"},
+		{name: "large", title: "large batches of random bytes", bar: "large batches", against: kafkas},
+		{name: "large/tls", title: "the same with TLS"},
+		{name: "backlog", title: "reading a backlog with zstd", bar: "reading a backlog", against: kafkas},
+		{name: "backlog/tls", title: "the same with TLS"},
+		{name: "backlog/bytes", title: "bytes to its consumer, for each byte sent"},
+		{name: "backlog/random", title: "reading a backlog of random bytes"},
+		{name: "groups", title: "small records through three groups"},
+		{name: "keyed", title: "median time to a group, at 2,000 keyed records a second", delays: "its p50 and p99"},
+		{name: "partitions", title: "producing to 1,000 partitions", bar: "1,000 partitions", against: kafkas},
+		{name: "kill", title: "the pause after a server is killed"},
+		{name: "cut", title: "the pause after a server goes silent"},
+	}},
+	{"json", "topic --for 1s", []column{ours, jetStream, compressing}, []line{
+		{name: "append/1x512/json", title: "one caller, batches of 512", bar: "JSON from one caller", against: []column{compressing}},
+		{name: "append/64x64/json", title: "64 callers, batches of 64", bar: "JSON from 64 callers", against: []column{compressing}},
+		{name: "append/64x64/1k/json", title: "the same in 1,000 partitions", bar: "JSON in 1,000 partitions", against: []column{compressing}},
+		{name: "read/1x64/json", title: "one reader", bar: "reading JSON", against: []column{compressing}},
 	}},
 	{"random", "topic --for 1s", []column{ours, jetStream}, []line{
 		{name: "append/1x1", title: "one caller, single events"},
@@ -34,13 +57,13 @@ var tables = []table{
 		{name: "append/1x512", title: "one caller, batches of 512"},
 		{name: "append/64x1", title: "64 callers, single events", bar: "appending single events"},
 		{name: "append/64x1/100", title: "the same in 100 partitions, against 100 streams"},
-		{name: "append/64x1/1k", title: "the same in 1,000 partitions, against one stream"},
+		{name: "append/64x1/1k", title: "the same in 1,000 partitions, against one stream", bar: "single events in 1,000 partitions"},
 		{name: "append/64x64", title: "64 callers, batches of 64", bar: "appending random bytes"},
 		{name: "append/64x64/100", title: "the same in 100 partitions, against 100 streams"},
-		{name: "append/64x64/1k", title: "the same in 1,000 partitions, against one stream"},
+		{name: "append/64x64/1k", title: "the same in 1,000 partitions, against one stream", bar: "random bytes in 1,000 partitions"},
 		{name: "read/1x64", title: "one reader", bar: "reading random bytes"},
 		{name: "read/1x64/local", title: "one reader inside a server with a replica"},
-		{name: "read/64x64/1k", title: "64 readers of 1,000 partitions"},
+		{name: "read/64x64/1k", title: "64 readers of 1,000 partitions", bar: "reading 1,000 partitions"},
 	}},
 	{"zones", "topic --for 1s --distance zones", []column{ours, jetStream}, []line{
 		{name: "append/1x1", title: "one caller, single events"},
@@ -62,23 +85,6 @@ var tables = []table{
 		{name: "keyed/256/steady", title: "median time to the handler, with 256 partitions", syncs: "syncs of logs for 1,000 of those events"},
 		{name: "keyed/256/steady/default", title: "that time with a commit for each page"},
 	}},
-	{"kafka", "kafka", []column{ours, {"kafka-sync", "Kafka with syncs"}, {"kafka", "Kafka's defaults"}}, []line{
-		{name: "one", title: "one caller"},
-		{name: "one/tls", title: "the same with TLS"},
-		{name: "batches", title: "batches of 16 KiB with lz4"},
-		{name: "batches/tls", title: "the same with TLS"},
-		{name: "large", title: "large batches of random bytes"},
-		{name: "large/tls", title: "the same with TLS"},
-		{name: "backlog", title: "reading a backlog with zstd"},
-		{name: "backlog/tls", title: "the same with TLS"},
-		{name: "backlog/bytes", title: "bytes to its consumer, for each byte sent"},
-		{name: "backlog/random", title: "reading a backlog of random bytes"},
-		{name: "groups", title: "small records through three groups"},
-		{name: "keyed", title: "median time to a group, at 2,000 keyed records a second", delays: "its p50 and p99"},
-		{name: "partitions", title: "producing to 1,000 partitions"},
-		{name: "kill", title: "the pause after a server is killed"},
-		{name: "cut", title: "the pause after a server goes silent"},
-	}},
 	{"franz-go", "topic", []column{ours, {"rivven-kafka", "franz-go through our server"}, {"nats-batch", "JetStream, publishing in batches"}}, []line{
 		{name: "keyed/16/16k/remote", title: "events through 16 partitions"},
 		{name: "keyed/256/16k/remote", title: "events through 256 partitions"},
@@ -88,9 +94,9 @@ var tables = []table{
 		{name: "keyed/256/steady/retention", title: "median time to the handler", syncs: "syncs of logs for 1,000 of those events"},
 	}},
 	{"raft", "raft --quick", []column{ours, dragonboat, {"hashicorp", "hashicorp/raft"}, etcd}, []line{
-		{name: "propose/1", title: "one proposer"},
-		{name: "propose/64", title: "64 proposers", bar: "Raft with an empty state machine"},
-		{name: "propose/1024", title: "1,024 proposers"},
+		{name: "propose/1", title: "one proposer", bar: "Raft with one proposer"},
+		{name: "propose/64", title: "64 proposers", bar: "Raft with 64 proposers"},
+		{name: "propose/1024", title: "1,024 proposers", bar: "Raft with 1,024 proposers"},
 		{name: "failover", title: "the leader is killed"},
 		{name: "failover/cut", title: "the leader goes silent"},
 		{name: "catchup/100MB", title: "catching up 100 MB"},
