@@ -15,8 +15,9 @@ import (
 
 const framesPackage = "github.com/hupe1980/rivven-cluster/node/e2e/testdata/docs"
 
-// namedGoBlocks counts the Go blocks with a file name that runTutorial and checkExcerpts cover.
+// namedGoBlocks counts the Go blocks with a file name that runTutorial, runPage and checkExcerpts cover.
 var namedGoBlocks = map[string]int{
+	"docs/cluster/README.md":          1,
 	"docs/cluster/raft.md":            1,
 	"docs/cluster/membership.md":      2,
 	"docs/cluster/remote.md":          2,
@@ -26,7 +27,6 @@ var namedGoBlocks = map[string]int{
 	"docs/actors/protobuf.md":         1,
 	"docs/testing.md":                 4,
 	"docs/workflows/README.md":        1,
-	"README.md":                       1, // TestReadmeProgram
 }
 
 // runGoBlocks compiles the manual's fragments, which are the Go blocks without a file name. It also

@@ -127,7 +127,7 @@ func runTutorial(t *testing.T) {
 // pageScript returns the commands of a standalone page, and what they must print.
 func pageScript(t *testing.T, page string) (string, []string) {
 	t.Helper()
-	return tutorialCommands(t, page, func(b readmeBlock) bool { return b.language != "go" })
+	return tutorialCommands(t, page, func(b readmeBlock) bool { return b.language != "go" || !isFragment(b) })
 }
 
 func runPage(t *testing.T, page string) {

@@ -22,8 +22,8 @@ const readmeTimeout = 15 * time.Minute
 
 // readmeShell precedes the commands of a page. It replaces some of them: a development cluster
 // keeps its data outside the repository and is stopped as with Ctrl-C once it is ready, the demo
-// runs until the next cluster starts, the tests of this repository are skipped, and a new module takes its
-// dependencies from the disk if they are there.
+// runs until the next cluster starts, Kafka's brokers run until the end, the tests of this repository are skipped,
+// and a new module takes its dependencies from the disk if they are there.
 // Once such a module has found all its imports, it joins a workspace with this repository,
 // because Go would compile our packages again for the version that it requires.
 const readmeShell = `set -eE -o pipefail
@@ -64,10 +64,7 @@ go() {
 		dev=$!
 		set +m
 		command go run "$2" wait --nodes 3 --timeout 5m
-		if [ "${2##*/}" = visits ]; then
-			until [ "$(grep -c '^visit ' "$data.log")" = 3 ]; do kill -0 "$dev"; sleep 0.1; done
-		fi
-		interrupt "$data.log"
+		case "$*" in *--kafka*) ;; *) interrupt "$data.log" ;; esac
 		;;
 	"mod init "*)
 		command go "$@"
@@ -125,18 +122,26 @@ func blocksOf(t *testing.T, file string) []readmeBlock {
 // TestReadme runs the README's shell blocks in order.
 func TestReadme(t *testing.T) {
 	t.Parallel()
+	needPrograms(t, "curl", "kcat")
 	var script strings.Builder
 	for _, b := range shellBlocks(t, filepath.Join(repositoryRoot(t), "README.md")) {
 		script.WriteString(b.text)
+		if strings.Contains(b.text, "-testkit.seed=") {
+			script.WriteString(b.text) // to compare the two runs
+		}
 	}
 	out := runCommands(t, script.String())
 	if !regexp.MustCompile(`(?m)^order \d+ from node \d\ntea$`).MatchString(out) || strings.Count(out, "\ntea\n") != 1 {
 		t.Error("consume didn't print the demo's orders, and then the tea once")
 	}
-	for visit := 1; visit <= 3; visit++ {
-		if want := fmt.Sprintf("visit %d <nil>\n", visit); !strings.Contains(out, want) {
-			t.Errorf("the program didn't print %q", want)
-		}
+	if !strings.Contains(out, "stored\ngreen\n") {
+		t.Error("the key-value store didn't return its value")
+	}
+	if !strings.Contains(out, "\nmilk\n") {
+		t.Error("kcat didn't read its record")
+	}
+	if hashes := regexp.MustCompile(`hash=\w+`).FindAllString(out, -1); len(hashes) != 2 || hashes[0] != hashes[1] {
+		t.Errorf("two runs of the seed printed %q, want the same hash twice", hashes)
 	}
 }
 
@@ -174,20 +179,6 @@ func runCommands(t *testing.T, script string) string {
 		t.Fatalf("%v%s", err, nodeLogs(t, temp))
 	}
 	return out.String()
-}
-
-// TestReadmeProgram checks that the README's program equals the one in examples/visits.
-func TestReadmeProgram(t *testing.T) {
-	root := repositoryRoot(t)
-	program, err := os.ReadFile(filepath.Join(root, "node", "examples", "visits", "main.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, b := range blocksOf(t, filepath.Join(root, "README.md")) {
-		if b.language == "go" && !isFragment(b) && b.text != string(program) {
-			t.Errorf("README.md:%d differs from node/examples/visits/main.go: copy it from there", b.line)
-		}
-	}
 }
 
 // nodeLogs returns the ends of the logs below a directory.

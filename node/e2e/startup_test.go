@@ -23,6 +23,8 @@ type startedProgram struct {
 	// name is a folder in node/examples, or a page that testdata/startup knows.
 	name   string
 	isPage bool
+	// mainIn is the page whose only Go block is the whole program, if there is one. The name is then only a label.
+	mainIn string
 	flags  []string
 	// listens means that the program serves HTTP.
 	listens bool
@@ -46,6 +48,7 @@ var startedPrograms = []startedProgram{
 	{name: "marketplace", listens: true},
 	{name: "orders", listens: true},
 	{name: "web", listens: true},
+	{name: "embedded", mainIn: "docs/cluster/README.md", shows: "stored at offset "},
 }
 
 // TestExamplesStartApart runs the start-up code of the manual, and of the examples with a full node, as three processes.
@@ -61,6 +64,9 @@ func TestExamplesStartApart(t *testing.T) {
 				path := func() string {
 					building.Lock()
 					defer building.Unlock()
+					if p.mainIn != "" {
+						return buildMainIn(t, p.mainIn)
+					}
 					if !p.isPage {
 						return mustBuild(t, "node/examples/"+p.name)
 					}
@@ -77,13 +83,22 @@ func TestExamplesStartApart(t *testing.T) {
 	all.Wait()
 }
 
+// buildMainIn builds the whole program that a page shows.
+func buildMainIn(t *testing.T, page string) string {
+	program := filepath.Join(t.TempDir(), "main")
+	writeFile(t, program+".go", []byte(goBlocksOf(t, page)[0].text))
+	if _, err := stdoutOf("go", "build", "-o", program, program+".go"); err != nil {
+		t.Fatal(err)
+	}
+	return program
+}
+
 // buildStartup builds testdata/startup with the code of the pages.
 func buildStartup(t *testing.T) string {
 	root, temp := repositoryRoot(t), t.TempDir()
 	overlay := map[string]string{}
 	for _, part := range []struct{ frame, page, blockWith string }{
 		{"readme.go", "README.md", "topiclog.Topics("},
-		{"manual.go", "docs/cluster/README.md", "node.Start("},
 		{"logs.go", "docs/cluster/logs.md", "logs.Append("},
 	} {
 		frame, page := filepath.Join(root, "node", "e2e", "testdata", "startup", part.frame), filepath.Join(root, part.page)
@@ -144,6 +159,9 @@ func (c *startingCluster) run(m *member) {
 	args := append([]string{"run", "--config", file}, c.program.flags...)
 	if c.program.isPage {
 		args = []string{c.program.name, dir}
+	}
+	if c.program.mainIn != "" {
+		args = []string{"-config", file}
 	}
 	if c.program.listens {
 		args = append(args, "--listen", fmt.Sprint("127.0.0.1:", c.ports[m.id-1]))

@@ -24,6 +24,6 @@ func _(system *actor.ActorSystem, cfg node.Config, bill func(context.Context, []
 func _(system *actor.ActorSystem, peers []string, newCounter func() consensus.Machine) error {
 	tls := certs.FromFiles("ca.pem", "node.pem", "node.key")
 	// insert: raftnode.Start(
-	_, _, _ = sum, members, owner
+	use(sum, members)
 	return err
 }

@@ -10,11 +10,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
-func manual(ctx context.Context, system *actor.ActorSystem) (started *node.Node, _ error) {
-	must(func() error {
-		// insert: topics := topiclog.Topics(
-		started = n
-		// insert: n.WaitReady(
-	}())
-	return started, appendToLog(ctx, started)
+// manual starts a node for the code of the page about logs.
+func manual(ctx context.Context, system *actor.ActorSystem) (*node.Node, error) {
+	cfg, err := config.Load("node.yaml")
+	must(err)
+	n, err := node.Start(ctx, system, cfg, node.WithKinds(topiclog.Topics("*", topiclog.Files("events"))))
+	must(err)
+	must(n.WaitReady(ctx))
+	return n, appendToLog(ctx, n)
 }
