@@ -288,12 +288,16 @@ func (c *call) alterTopic(ctx context.Context, a alteration, options alterOption
 		return err
 	}
 	change := settingsOf(d).Change()
-	if options.resetsOthers {
-		for _, s := range kafkasettings.All {
+	kept := c.defaultsIn(change.Topic)
+	for _, s := range kafkasettings.All {
+		if options.resetsOthers && !slices.Contains(kept, s.Name) {
 			change.Reset(s)
 		}
 	}
-	if err := applyEdits(change, a.Configs); err != nil {
+	edits := slices.DeleteFunc(slices.Clone(a.Configs), func(e edit) bool {
+		return e.Op == kmsg.IncrementalAlterConfigOpDelete && slices.Contains(kept, e.Name)
+	})
+	if err := applyEdits(change, edits); err != nil {
 		return err
 	}
 	if err := checkLevel(change, c.brokers.view.Load().state.MinFeatureLevel()); err != nil {
@@ -304,6 +308,19 @@ func (c *call) alterTopic(ctx context.Context, a alteration, options alterOption
 		return nil
 	}
 	return asConfigError(c.Node.Topics().Update(ctx, d.Name, update))
+}
+
+// defaultsIn names the settings in which a topic has the value from logs.defaults. A client that resets one wants just that
+// value, as MirrorMaker does every ten minutes. A reset gives no other topic the default, which would begin to delete its records.
+func (c *call) defaultsIn(t kafkasettings.Topic) (names []string) {
+	defaults := kafkasettings.Topic{Settings: c.Node.Config().LogDefaults}
+	for _, name := range []string{"retention.ms", "retention.bytes"} {
+		standard, isSet := defaults.Get(kafkasettings.Named(name))
+		if value, _ := t.Get(kafkasettings.Named(name)); isSet && value == standard {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // summaryOf describes edits for the audit stream.
