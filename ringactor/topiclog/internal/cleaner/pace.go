@@ -26,7 +26,7 @@ type paced struct {
 	written  int64
 }
 
-// rest pauses for as long as the last step has taken. It doesn't once producers have made the log a quarter larger than
+// rest pauses for as long as the last step has taken. It doesn't once producers have made the log a sixteenth larger than
 // the size at which it was due, because the disk would fill if they could outrun the cleaner.
 func (p *paced) rest(ctx context.Context) (err error) {
 	t := p.turn
@@ -34,7 +34,7 @@ func (p *paced) rest(ctx context.Context) (err error) {
 	if worked < minRest {
 		return nil
 	}
-	if f := t.term.latest(); !t.isSurveyed || f.Bytes-p.written < t.dueBytes(f)/4*5 {
+	if f := t.term.latest(); !t.isSurveyed || f.Bytes-p.written < t.dueBytes(f)/16*17 {
 		err = live.Sleep(ctx, p.system, min(worked, maxRest))
 	}
 	p.restedAt = t.env.Boot()

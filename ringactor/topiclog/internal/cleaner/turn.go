@@ -90,6 +90,10 @@ func (t *turn) finish(ctx context.Context) error {
 	if err == nil {
 		err = t.switchTo(ctx, base)
 	}
+	// The latecomers count as growth. Otherwise a slow pass would put off the next one, which would be slower still.
+	if err == nil && p.kept < base.Records {
+		t.bytes = int64(float64(base.Bytes) * float64(p.kept) / float64(base.Records))
+	}
 	if p.hasNewTombstones {
 		t.ripeAt = min(t.ripeAt, t.env.Boot()+t.policy.KeepTombstones)
 	}
