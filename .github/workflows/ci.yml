@@ -50,6 +50,7 @@ jobs:
           - hunts scenarios kit properties
           - docs examples networks processes
           - kafka_clients
+          - kafka_programs
           - upgrade_data upgrades
           - drawn
           - deploy install lint_versus versus

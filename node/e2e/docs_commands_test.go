@@ -10,6 +10,8 @@ import (
 	"testing"
 )
 
+const fromKafkaPage = "operate/from-kafka.md"
+
 // blocksNotRun lists the shell blocks of the manual that a test can't run, each by a text that only
 // that block contains. The tests of deployment.md are under node/deploy.
 var blocksNotRun = []struct{ page, text, reason string }{
@@ -28,6 +30,9 @@ var blocksNotRun = []struct{ page, text, reason string }{
 	{logBackupsPage, "--without-logs", "needs an app with logs; TestLogsComeBack runs it"},
 	{logBackupsPage, "--only-logs orders --config", "needs an app with logs; TestLogsComeBack runs it"},
 	{logBackupsPage, "topics create", "needs an app with logs; TestLogsComeBack runs it"},
+	{fromKafkaPage, "connect-mirror-maker.sh", "needs Kafka; TestKafkaProgramMirrorMaker runs it"},
+	{fromKafkaPage, "diff", "needs Kafka; TestKafkaProgramMirrorMaker runs it"},
+	{fromKafkaPage, "consumers list", "needs Kafka; TestKafkaProgramMirrorMaker runs it"},
 	{raftPage, "tls ca create", "needs the counter; TestPartsAlone runs it"},
 	{raftPage, "recover plan", "needs the counter; TestPartsAlone runs it"},
 	{raftPage, "recover reset", "needs the counter; TestPartsAlone runs it"},

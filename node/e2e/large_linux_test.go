@@ -114,7 +114,7 @@ func (m *member) procField(file, label string, field int) float64 {
 }
 
 // cost returns the bytes that all nodes have written, and their processor time in microseconds.
-func (c *largeCluster) cost() (written, cpu float64) {
+func (c *cluster) cost() (written, cpu float64) {
 	const tickMicroseconds = 10_000
 	for _, m := range c.members {
 		written += m.procField("io", "\nwrite_bytes:", 0)

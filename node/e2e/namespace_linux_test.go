@@ -123,9 +123,9 @@ func (n *network) serves(members ...*member) {
 }
 
 // total returns the sum of a counter over all nodes.
-func (n *network) total(metric string) (sum float64) {
-	for _, m := range n.members {
-		sum += m.metric(n.t.Context(), metric)
+func (c *cluster) total(metric string) (sum float64) {
+	for _, m := range c.members {
+		sum += m.metric(c.t.Context(), metric)
 	}
 	return sum
 }
