@@ -39,6 +39,21 @@ func (k recordedKafka) saveBackup() string {
 	return backup
 }
 
+// undoDeletion follows the manual's recipe.
+func (k recordedKafka) undoDeletion(backup, topicID string) {
+	first := k.members[0]
+	k.stop(first)
+	k.command(first, "backup", "restore", backup, "--only-logs", recordedKafkaTopic, "--config", first.config)
+	k.startAndWait(first)
+	k.until("the deletion is undone", patience, func(context.Context) error {
+		if out, err := k.try(first, "topics", "create", recordedKafkaTopic, "--partitions", "1", "--adopt", topicID); err != nil {
+			return errors.New(string(out))
+		}
+		return nil
+	})
+	k.wait(first, 3)
+}
+
 func TestConsumersThatRunAcrossARestoreSkipNothing(t *testing.T) {
 	needKcat(t)
 	t.Parallel()
@@ -110,16 +125,7 @@ func TestGroupStopsIfAnotherTopicHasTakenItsOffsets(t *testing.T) {
 	k.commit(3)
 	k.command(first, "topics", "delete", recordedKafkaTopic)
 
-	k.stop(first)
-	k.command(first, "backup", "restore", backup, "--only-logs", recordedKafkaTopic, "--config", first.config)
-	k.startAndWait(first)
-	k.until("the deletion is undone", patience, func(context.Context) error {
-		if out, err := k.try(first, "topics", "create", recordedKafkaTopic, "--partitions", "1", "--adopt", original.ID); err != nil {
-			return errors.New(string(out))
-		}
-		return nil
-	})
-	k.wait(first, 3)
+	k.undoDeletion(backup, original.ID)
 	for group, want := range map[string]error{recordedGroup: kerr.PolicyViolation, "earlier": nil} { // that one has never read this topic
 		request := kmsg.OffsetFetchRequest{Group: group, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: recordedKafkaTopic, Partitions: []int32{0}}}}
 		answer, err := request.RequestWith(t.Context(), k.groupClient())
@@ -133,6 +139,73 @@ func TestGroupStopsIfAnotherTopicHasTakenItsOffsets(t *testing.T) {
 	k.command(first, "consumers", "reset", recordedGroup, "--topic", recordedKafkaTopic, "--to", "start")
 	if g, err := k.api.KafkaGroup(t.Context(), recordedGroup); err != nil || g.Lag != 400 || g.Stopped != "" {
 		t.Errorf("after the reset the group is %+v, error %v", g, err)
+	}
+}
+
+// joinAlone makes a member that needs no heartbeats, and returns the commits that it can send.
+func (k recordedKafka) joinAlone(group string) (commit func(offset int64) error) {
+	client := k.groupClient()
+	join := kmsg.JoinGroupRequest{
+		Group: group, SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 600_000, ProtocolType: "any", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "any"}},
+	}
+	var generation int32
+	k.until("the member joins", patience, func(ctx context.Context) error {
+		joined, err := join.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		join.MemberID, generation = joined.MemberID, joined.Generation
+		return kerr.ErrorForCode(joined.ErrorCode)
+	})
+	sync := kmsg.SyncGroupRequest{Group: group, MemberID: join.MemberID, Generation: generation, ProtocolType: new("any"), Protocol: new("any")}
+	synced, err := sync.RequestWith(k.t.Context(), client)
+	k.must(err)
+	k.must(kerr.ErrorForCode(synced.ErrorCode))
+	return func(offset int64) (outcome error) {
+		request := plainCommit(offset)
+		request.Group, request.MemberID, request.Generation = group, join.MemberID, generation
+		request.Topics[0].Topic = recordedKafkaTopic
+		k.until("the commit gets a final answer", patience, func(ctx context.Context) error {
+			answer, err := request.RequestWith(ctx, client)
+			if err != nil {
+				return err
+			}
+			outcome = kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode)
+			if kerr.IsRetriable(outcome) {
+				return outcome
+			}
+			return nil
+		})
+		return outcome
+	}
+}
+
+// Such members never ask for their offsets again, so only their commits can be checked.
+func TestMemberThatRunsAcrossAnUndoneDeletionHidesNoSkip(t *testing.T) {
+	t.Parallel()
+	k := newStockKafka(t, 3)
+	k.startAndWait(k.members...)
+	k.createSaved()
+	k.write("saved", 100)
+	original, err := k.api.Topic(t.Context(), recordedKafkaTopic)
+	k.must(err)
+	backup := k.saveBackup()
+	k.write("lost", 86)
+	ahead, lagging := k.joinAlone("ahead"), k.joinAlone("lagging")
+	k.must(ahead(186))
+	k.must(lagging(100))
+	k.command(k.members[0], "topics", "delete", recordedKafkaTopic)
+	k.undoDeletion(backup, original.ID)
+	k.write("new", 400)
+
+	for _, offset := range []int64{300, 500} {
+		k.must(lagging(offset))
+		if err := ahead(offset); !errors.Is(err, kerr.PolicyViolation) {
+			t.Errorf("the member has skipped 86 records, and its commit of %d gives %v", offset, err)
+		}
+	}
+	if g, err := k.api.KafkaGroup(t.Context(), "ahead"); err != nil || !strings.Contains(g.Stopped, recordedKafkaTopic+"/0 at 100") {
+		t.Errorf("the group is %+v, error %v", g, err)
 	}
 }
 

@@ -47,7 +47,10 @@ func (c *call) offsetCommit(r *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitR
 		}
 		out.Topics = append(out.Topics, answer)
 	}
-	if len(valid) > 0 {
+	if len(valid) > 0 && r.Generation >= 0 { // the commit of an outsider may be a tool's reset
+		err = c.checkMembersCommit(ctx, r.Group, valid)
+	}
+	if len(valid) > 0 && err == nil {
 		err = c.ownedGroups().Commit(ctx, r.Group, c.callerOf(r.MemberID, r.InstanceID, r.Generation), valid...)
 	}
 	for _, t := range out.Topics {
@@ -142,6 +145,10 @@ type committed struct {
 	bytes int
 }
 
+func newCommitted(earlierBytes int) committed {
+	return committed{offsets: map[string]map[int32]*groupspb.Offset{}, ofOtherTopics: map[topic.Key]*groupspb.Offset{}, bytes: earlierBytes}
+}
+
 // offsetFetch says "no offset" only if it is sure, because a client then jumps to the start or the end.
 func (c *call) offsetFetch(r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResponse) {
 	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
@@ -152,7 +159,7 @@ func (c *call) offsetFetch(r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResp
 	}
 	var stored committed
 	for _, g := range r.Groups {
-		stored = committed{offsets: map[string]map[int32]*groupspb.Offset{}, ofOtherTopics: map[topic.Key]*groupspb.Offset{}, bytes: stored.bytes}
+		stored = newCommitted(stored.bytes)
 		err := c.checkDescribeGroup(g.Group)
 		if err == nil && (g.Topics == nil || len(g.Topics) > 0) {
 			err = c.readCommitted(ctx, g, &stored)

@@ -46,6 +46,8 @@ type server struct {
 	// joined is closed once the fields above are set, and the node can serve.
 	joined chan struct{}
 
+	safeOffsets safeOffsets
+
 	requests, batches, answers *pool
 	// unpackers has those that are free, and readers an element for each goroutine that reads for a Fetch request.
 	unpackers chan *unpacker
