@@ -13,6 +13,7 @@ import (
 func TestDefaultsOfLogsAreChecked(t *testing.T) {
 	for defaults, want := range map[string]string{
 		"{log.backup: true, log.max_age: 7d, log.max_bytes: 10GiB}": "<nil>",
+		"{log.backup: True}":   "<nil>",
 		"{log.max_age: 7}":     "with its unit",
 		"{log.max_bytes: 500}": "at least 1MiB",
 		"{log.backup: always}": "true or false",

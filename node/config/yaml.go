@@ -312,9 +312,10 @@ func (p *parser) value(s setting, n *yaml.Node) {
 	case *map[string]string:
 		values := map[string]string{}
 		p.mapping(s.key, n, func(key, value *yaml.Node) {
-			if v := target(value); s.key == "logs.defaults" && v.Kind == yaml.ScalarNode { // its values include true and numbers, and are checked later
-				values[key.Value] = v.Value
-			} else if text, ok := p.text(s.key, nodePosition(value), target(value)); ok {
+			v := target(value)
+			if s.key == "logs.defaults" && v.Kind == yaml.ScalarNode { // its values include true and numbers, and are checked later
+				values[key.Value] = plainValue(v)
+			} else if text, ok := p.text(s.key, nodePosition(value), v); ok {
 				values[key.Value] = text
 			}
 		})
@@ -404,4 +405,12 @@ func (p *parser) placeOf(key string) position {
 		}
 		key = key[:max(strings.LastIndexAny(key, ".["), 0)]
 	}
+}
+
+// plainValue returns the text of a scalar. YAML has several spellings of true and false, and a topic's settings have one.
+func plainValue(n *yaml.Node) string {
+	if n.ShortTag() == "!!bool" {
+		return strings.ToLower(n.Value)
+	}
+	return n.Value
 }

@@ -13,16 +13,22 @@ import (
 )
 
 // withDefaults gives a new log the cluster's default settings. That waits for the end of an upgrade, because an older
-// node doesn't pass on that a client has asked for no limit.
+// node doesn't pass on that a client has asked for no limit. A request may decline a limit even where there is no default,
+// so that a program works in every cluster.
 func (r *topicRequests) withDefaults(request *partition.CreateTopic) *partition.CreateTopic {
 	state, name := r.m.cache.state, request.GetName()
 	given := (&metadata.Topic{Settings: settingsOf(request)}).SettingsMap()
-	isLog := state.WouldTrack(name) && !r.hasOwnStorage(name)
-	hasRepeats := len(given) < len(request.GetSettings()) // the metadata will refuse those
-	if len(r.m.cfg.LogDefaults) == 0 || !isLog || hasRepeats || state.MinFeatureLevel() < featurelevel.KafkaSettings {
+	if len(given) < len(request.GetSettings()) { // the metadata will refuse the repeated keys
 		return request
 	}
-	all := kafkasettings.WithDefaults(given, r.m.cfg.LogDefaults, request.GetAdopt())
+	var defaults map[string]string
+	if state.WouldTrack(name) && !r.hasOwnStorage(name) && state.MinFeatureLevel() >= featurelevel.KafkaSettings {
+		defaults = r.m.cfg.LogDefaults
+	}
+	all := kafkasettings.WithDefaults(given, defaults, request.GetAdopt())
+	if maps.Equal(all, given) {
+		return request
+	}
 	request = proto.CloneOf(request)
 	request.Settings = nil
 	for _, key := range slices.Sorted(maps.Keys(all)) {
