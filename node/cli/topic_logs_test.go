@@ -3,6 +3,7 @@
 package cli_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
@@ -50,4 +51,39 @@ func TestCommandsGuardCompactedTopics(t *testing.T) {
 	o.sees("topics describe prices", 0, "KEPT RECORDS")
 	o.sees("topics trim prices --all --dry-run", cli.ExitUsage, "is compacted")
 	o.sees("topics elect prices 0 --accept-loss --dry-run", 0, "can also lack old keys")
+}
+
+func TestRetentionIsResumedForAllTopics(t *testing.T) {
+	kind := topiclog.Topics("*", topiclog.Files("events"))
+	shop := shoptest.StartWithKind(t, kind)
+	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
+	o := &operator{t: t, kind: kind, server: shop.AdminAddress()}
+	for name, settings := range map[string]string{ // as a restore leaves them
+		"first":     "old.max_age=1d",
+		"both":      "old.max_age=7d --set old.max_bytes=1GB",
+		"raised":    "old.max_age=7d --set log.max_age=30d",
+		"own":       "old.max_age=young",
+		"unlimited": "log.max_age=-1", // although the cluster has no default
+	} {
+		o.sees("topics create "+name+" --partitions 1 --replication-factor 1 --set "+settings, 0, "")
+	}
+	hasSettings := func(want map[string]string) {
+		t.Helper()
+		for name, settings := range want {
+			topic, err := shop.Admin.Topic(t.Context(), name)
+			if err != nil || fmt.Sprint(topic.Settings) != "map["+settings+"]" {
+				t.Errorf("%s is %+v, want the settings %q: %v", name, topic, settings, err)
+			}
+		}
+	}
+	for _, bad := range []string{"", "first --all", "first both"} {
+		o.sees("topics resume-retention "+bad, cli.ExitUsage, "either the name of a topic or --all")
+	}
+	o.sees("topics resume-retention missing", cli.ExitNotFound, "")
+	o.follows(o.sees("status", 70, "retention of 2 topics"), "topics resume-retention")
+	o.sees("topics resume-retention first", 0, "on again for 1 topic")
+	hasSettings(map[string]string{"first": "log.max_age:1d", "both": "old.max_age:7d old.max_bytes:1GB"})
+	o.sees("topics resume-retention --all", 0, "on again for 1 topic")
+	hasSettings(map[string]string{"both": "log.max_age:7d log.max_bytes:1GB", "raised": "log.max_age:30d old.max_age:7d", "own": "old.max_age:young", "unlimited": ""})
+	o.sees("topics resume-retention --all", 0, "nothing was changed")
 }

@@ -10,9 +10,9 @@ import (
 
 func TestRetentionThatARestoreTurnedOffIsAFinding(t *testing.T) {
 	for settings, want := range map[string]string{
-		"old.max_age=7d":                                      `update log --set log.max_age=7d --unset old.max_age"`,
+		"old.max_age=7d":                                      `update log --unset old.max_age"`,
 		"old.max_age=7d,log.max_age=30d":                      "",
-		"old.max_age=7d,log.max_age=30d,old.max_bytes=1.5 GB": `update log --set log.max_bytes=1.5GB --unset old.max_bytes"`,
+		"old.max_age=7d,log.max_age=30d,old.max_bytes=1.5 GB": `update log --unset old.max_bytes"`,
 		"old.max_age=$(date)":                                 "", // an app's own key
 	} {
 		f := newTopicFixture()

@@ -179,15 +179,36 @@ func backupLine(s *client.BackupStatus) string {
 	}
 	line = command.Escape(line)
 	if s.Logs != nil {
-		for _, t := range s.Logs.Topics {
-			line += "\n" + backupTopicLine(t)
-		}
+		line += backupTopicLines(s.Logs.Topics)
 	}
 	return line
 }
 
-func backupTopicLine(t client.BackupTopic) string {
-	line := fmt.Sprintf("  topic %s: %s with %s, %s", t.Topic, plural.Of(t.Logs, "log"), plural.Of(int64(t.Events), "event"), plural.Bytes(t.Bytes))
+// shownBackupTopics keeps the status short where logs.defaults puts every topic into the backups.
+const shownBackupTopics = 10
+
+// backupTopicLines names the first topics, which include those with short logs, and sums up the others.
+func backupTopicLines(topics []client.BackupTopic) (lines string) {
+	var others client.BackupTopic
+	for i, t := range topics {
+		if i < shownBackupTopics {
+			lines += "\n" + backupTopicLine("topic "+t.Topic, t)
+			continue
+		}
+		others.Logs += t.Logs
+		others.Events += t.Events
+		others.Bytes += t.Bytes
+		others.Short += t.Short
+		others.Missing += t.Missing
+	}
+	if others.Logs > 0 {
+		lines += "\n" + backupTopicLine("other topics", others)
+	}
+	return lines
+}
+
+func backupTopicLine(title string, t client.BackupTopic) string {
+	line := fmt.Sprintf("  %s: %s with %s, %s", title, plural.Of(t.Logs, "log"), plural.Of(int64(t.Events), "event"), plural.Bytes(t.Bytes))
 	if t.Short > 0 {
 		line += fmt.Sprintf("; %d short", t.Short)
 	}

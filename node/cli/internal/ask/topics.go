@@ -26,7 +26,7 @@ func (a topicCommands) command() *cobra.Command {
 	var o command.Connection
 	return o.Group("topics", "Create, watch, change and delete topics",
 		a.create(&o), a.list(&o), a.describe(&o), a.watch(&o), a.update(&o), a.addPartitions(&o),
-		a.reassign(&o), a.cancelMove(&o), a.unpin(&o), a.elect(&o), a.track(&o), a.trim(&o), a.acceptLoss(&o), a.delete(&o))
+		a.reassign(&o), a.cancelMove(&o), a.unpin(&o), a.elect(&o), a.track(&o), a.trim(&o), a.acceptLoss(&o), a.resumeRetention(&o), a.delete(&o))
 }
 
 func (a topicCommands) create(o *command.Connection) *cobra.Command {
@@ -115,19 +115,27 @@ func awaitWarnings(ctx context.Context, c *client.Client, t *client.Topic) []str
 	return t.Warnings
 }
 
+func topicsWithPrefix(ctx context.Context, c *client.Client, prefix string) ([]client.Topic, error) {
+	p := newPager[client.Topic](0)
+	for p.needsPage() {
+		page, err := c.Topics(ctx, client.ListOptions{Prefix: prefix, After: p.last.Name})
+		if err != nil {
+			return nil, err
+		}
+		p.add(page.Topics, page.More)
+	}
+	return p.rows, nil
+}
+
 func (a topicCommands) list(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "list [PREFIX]", Short: "List topics, and the size of all copies of each log", Args: cobra.MaximumNArgs(1),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			p := newPager[client.Topic](0)
-			for p.needsPage() {
-				page, err := c.Topics(ctx, client.ListOptions{Prefix: command.First(args), After: p.last.Name})
-				if err != nil {
-					return err
-				}
-				p.add(page.Topics, page.More)
+			topics, err := topicsWithPrefix(ctx, c, command.First(args))
+			if err != nil {
+				return err
 			}
-			all := listedTopics{client.Topics{Topics: p.rows}, a.logsOf(ctx, c, p.rows, command.First(args))}
+			all := listedTopics{client.Topics{Topics: topics}, a.logsOf(ctx, c, topics, command.First(args))}
 			return a.Print(all, func(b *bytes.Buffer) { a.listTable(b, all) })
 		}),
 	}

@@ -47,9 +47,20 @@ func cleaningProblem(c *client.LogCleaning) string {
 func isCompacted(t *client.Topic) bool { return t.Settings[kafkasettings.CompactKey] == "true" }
 
 // warnOfOldKeys corrects the expectation that accepting a loss costs only the latest writes.
-func (a topicCommands) warnOfOldKeys(t *client.Topic) {
-	if isCompacted(t) {
-		_, _ = fmt.Fprintf(a.Err, "warning: topic %s is compacted, so a copy that had not caught up can also lack old keys. "+
-			`"status" then reports topic_events_lost.`+"\n", t.Name)
+func (a topicCommands) warnOfOldKeys(topics ...client.Topic) {
+	var names []string
+	for i := range topics {
+		if isCompacted(&topics[i]) {
+			names = append(names, topics[i].Name)
+		}
 	}
+	if len(names) == 0 {
+		return
+	}
+	subject := "topic " + names[0] + " is"
+	if len(names) > 1 {
+		subject = fmt.Sprintf("%d topics, such as %s, are", len(names), names[0])
+	}
+	_, _ = fmt.Fprintf(a.Err, "warning: %s compacted, so a copy that had not caught up can also lack old keys. "+
+		`"status" then reports topic_events_lost.`+"\n", subject)
 }

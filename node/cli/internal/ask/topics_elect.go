@@ -62,7 +62,7 @@ In a compacted topic, a copy that had not caught up can also lack old keys.`,
 		}
 		if election.AcceptLoss {
 			if t, err := c.Topic(ctx, args[0]); err == nil { // otherwise the election reports the error
-				a.warnOfOldKeys(t)
+				a.warnOfOldKeys(*t)
 			}
 		}
 		if *dryRun {

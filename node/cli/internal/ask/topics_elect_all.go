@@ -55,10 +55,10 @@ func (a topicCommands) acceptAllLosses(ctx context.Context, c *client.Client, dr
 	if err != nil {
 		return err
 	}
+	a.warnOfOldKeys(topics...)
 	table := command.Table{Header: []string{"TOPIC", "OFFLINE", "WITHOUT A COPY"}}
 	report, count := a.Progress(), 0
 	for _, t := range topics {
-		a.warnOfOldKeys(&t)
 		empty := 0
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
