@@ -238,6 +238,8 @@ func TestKafkaSetupWithACompanysCertificate(t *testing.T) {
 		n.failsWith(check, "kafka.second_bind_address are sent to localhost")
 		issue("localhost", -time.Hour)
 		n.failsWith(check, "expired at")
+		writeFile(t, dir+"/node.pem", []byte("a keystore"))
+		n.failsWith(check, "want PEM files")
 		first := issue("localhost", 30*time.Minute)
 		s.launch()
 		serves(first)

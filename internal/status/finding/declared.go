@@ -564,7 +564,7 @@ var (
 	TokensDiffer = declare(Type{
 		Cause: "tokens_differ", ExitCode: 76, Impact: Advisory,
 		Summary: "the nodes accept different tokens",
-		Link:    "operate/security.md#the-admin-api",
+		Link:    "operate/security.md#token-files",
 		Alert: &Alert{
 			Name: "RivvenTokensDiffer", For: 5 * time.Minute,
 			Description: "A revoked token may still work on some nodes.",

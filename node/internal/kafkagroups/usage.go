@@ -22,6 +22,9 @@ func (u Usage) Largest() string {
 			largest = user
 		}
 	}
+	if largest == "" && u[largest] > 0 { // only groups lack a user: those that nobody has used since feature level 11
+		return fmt.Sprintf("%d of them have no known owner", u[largest])
+	}
 	return fmt.Sprintf("%q has %d of them", cmp.Or(largest, "unknown"), u[largest])
 }
 
@@ -45,7 +48,7 @@ func (k *keeper) reportUsage(groups []client.KafkaGroup) {
 		members[groups[i].Owner] += groups[i].MemberCount
 	}
 	p := cmp.Or(
-		owned.Problem(MaxGroups, "groups", `"rivven-node consumers delete --owner NAME --dry-run" lists the idle groups of a user; deleting a group loses its offsets`),
+		owned.Problem(MaxGroups, "groups", `delete idle groups with "rivven-node consumers delete", by their names or with --owner NAME; try --dry-run first, because their offsets are lost`),
 		members.Problem(maxSessions, "members of groups", "stop the clients that aren't needed, or revoke their token"),
 	)
 	if p != k.usage {

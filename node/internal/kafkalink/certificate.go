@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"sync"
 	"time"
@@ -36,8 +37,10 @@ func OpenCertificate(cfg config.Config, log *zap.Logger) (*Certificate, error) {
 	}
 	files := certs.FromFiles("", cfg.Kafka.Cert, cfg.Kafka.Key) // only the clients need its CA
 	pair, err := files.Certificate()
-	if err != nil {
+	if _, isUnreadable := errors.AsType[*fs.PathError](err); isUnreadable {
 		return nil, fmt.Errorf("kafka.tls_cert: %w", err)
+	} else if err != nil { // Kafka's operators often have a keystore, or a key with a password
+		return nil, fmt.Errorf("kafka.tls_cert: %w: want PEM files, with the certificate before its intermediates, and its key without a password", err)
 	}
 	if err := checkValidity(pair.Leaf); err != nil {
 		return nil, fmt.Errorf("kafka.tls_cert %s: %w", cfg.Kafka.Cert, err)

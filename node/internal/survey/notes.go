@@ -42,7 +42,7 @@ func (v *View) spareReplicaNotes() []client.StatusNote {
 			continue
 		}
 		if len(note.Topics) == 0 {
-			note.NextStep = fmt.Sprintf(`give each a further replica, as with "rivven-node topics update %s --replication-factor %d", which needs %[2]d nodes`, t.config.Name, factor+1)
+			note.NextStep = remedyForNoSpare(t.config.Name, factor)
 		}
 		note.Topics = append(note.Topics, t.config.Name)
 	}
@@ -51,4 +51,12 @@ func (v *View) spareReplicaNotes() []client.StatusNote {
 	}
 	note.Message = fmt.Sprintf("one stopped node stops writes to %s, such as %s, because the minimum in sync is all replicas", plural.Of(len(note.Topics), "topic"), note.Topics[0])
 	return []client.StatusNote{note}
+}
+
+// remedyForNoSpare never advises a minimum below a majority.
+func remedyForNoSpare(topic string, factor uint32) string {
+	if factor > 2 {
+		return fmt.Sprintf(`unless that is intended, lower the minimum, as with "rivven-node topics update %s --min-in-sync %d"`, topic, factor-1)
+	}
+	return fmt.Sprintf(`add a replica, as with "rivven-node topics update %s --replication-factor 3", which needs three nodes`, topic)
 }

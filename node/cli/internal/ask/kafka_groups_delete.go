@@ -39,15 +39,10 @@ to a deleted group begins where its auto.offset.reset says.`,
 				return err
 			}
 		}
-		result, verb := deletedGroups{Groups: []string{}, DryRun: *dryRun}, "deleted"
-		for _, name := range names {
-			if *dryRun {
-				verb = "would delete"
-			} else if err = c.DeleteKafkaGroup(ctx, name); err != nil {
-				err = fmt.Errorf("group %q: %w", name, err)
-				break
-			}
-			result.Groups = append(result.Groups, name)
+		result, verb := deletedGroups{Groups: append([]string{}, names...), DryRun: *dryRun}, "would delete"
+		if !*dryRun {
+			verb = "deleted"
+			result.Groups, err = a.deleteGroups(ctx, c, names, *owner != "")
 		}
 		return a.printPartial(result, err, func(b *bytes.Buffer) {
 			for _, name := range result.Groups {
@@ -59,6 +54,24 @@ to a deleted group begins where its auto.offset.reset says.`,
 		})
 	})
 	return c
+}
+
+// deleteGroups returns those that it has deleted. With mayHaveChanged, it passes over those that have gained a member or have
+// expired since they were listed, which is likely among thousands.
+func (a consumerCommands) deleteGroups(ctx context.Context, c *client.Client, names []string, mayHaveChanged bool) ([]string, error) {
+	deleted, report := []string{}, a.Progress()
+	for _, name := range names {
+		err := c.DeleteKafkaGroup(ctx, name)
+		hasChanged := errors.Is(err, client.CodeRefused) || errors.Is(err, client.CodeNotFound)
+		switch {
+		case err == nil:
+			deleted = append(deleted, name)
+			report("%d of %d groups done", len(deleted), len(names))
+		case !hasChanged || !mayHaveChanged:
+			return deleted, fmt.Errorf("group %q: %w", name, err)
+		}
+	}
+	return deleted, nil
 }
 
 func idleGroupsOf(ctx context.Context, c *client.Client, owner string) (names []string, _ error) {
