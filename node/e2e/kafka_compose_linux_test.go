@@ -54,8 +54,8 @@ func TestComposeFileServesKcat(t *testing.T) {
 
 		const inBroker, inApp = "--net=/run/netns/broker", "nsenter --net=/run/netns/app "
 		m := n.members[0]
-		start := func() {
-			m.runProgram("nsenter", []string{"TMPDIR=/none"}, append([]string{inBroker, n.programs.app}, service.Command...)...)
+		start := func() { // with the image's variable, and without a folder for temporary files
+			m.runProgram("nsenter", []string{"TMPDIR=/none", "RIVVEN_DATA_DIR=/var/lib/rivven"}, append([]string{inBroker, n.programs.app}, service.Command...)...)
 			n.until("the health check passes", patience, func(ctx context.Context) error {
 				_, err := scriptOutput(ctx, "nsenter "+inBroker+" "+n.programs.app+" "+strings.Join(service.Healthcheck.Test[2:], " "))
 				return err
@@ -76,6 +76,9 @@ func TestComposeFileServesKcat(t *testing.T) {
 		}
 		start()
 		n.prints("kcat -b 127.0.0.1:9092 -G outside -o beginning -e -q orders", "tea\nmilk\n")
+		m.kill()
+		start()
+		n.prints("kcat -b 127.0.0.1:9092 -C -t orders -e -q", "tea\nmilk\n")
 	})
 }
 
