@@ -31,9 +31,10 @@ type Found struct {
 const HighestTime = math.MinInt64
 
 // Logs is what a topiclog.Client does only for the server for Kafka's clients. Its parameters are the types of that package.
-type Logs[Stamp, Cursor, Page any] interface {
-	// Append is like AppendRecords, and stores the batches as they are. The topic must have records and log.compression=producer.
-	Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, batches []Checked) (Cursor, error)
+type Logs[Stamp, Record, Cursor, Page any] interface {
+	// Append is like AppendRecords, and takes either records or batches. It stores batches as they are, so their topic must
+	// have records and log.compression=producer. For a stamp with First, it also reports whether the log already had the stamp.
+	Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, records []Record, batches []Checked) (_ Cursor, isRepeat bool, _ error)
 	// Fetch is like the client's, but leaves whole batches from Append as they are, and counts their compressed size.
 	// They and the page's events are consecutive together.
 	Fetch(ctx context.Context, topic string, partition uint32, from Cursor, maxBytes int, wait time.Duration) (Page, []Stored, error)

@@ -42,6 +42,8 @@ type appending struct {
 	checksum      int32
 	// finalGap is set if the producer has shown that it won't send the batch's predecessor.
 	finalGap gap
+	// strandedAt is the time of server.now since which all signs have said so, or 0.
+	strandedAt time.Duration
 	// successor is the producer's next batch, if that has started while this one was open. appends.mu guards it.
 	successor *appending
 	cancel    context.CancelFunc
@@ -113,7 +115,7 @@ func (as *appends) start(ctx context.Context, s *server, a *appending) (_ *appen
 	}
 	previous := as.latest[a.key]
 	if a.isIdempotent && !a.succeeds(previous) {
-		a.finalGap = as.stranded.resume(s, a)
+		as.stranded.resume(a, s.momentOf(a.key))
 	}
 	if a.err == nil && a.succeeds(previous) && previous.hasFailed() { // the leader would let it wait for seconds
 		a.err = errAfterFailure
@@ -163,16 +165,16 @@ func (as *appends) run(ctx context.Context, s *server, a, previous *appending) {
 	var at topiclog.Cursor
 	var err error
 	if a.isIdempotent {
-		at, reached, err = a.appendOnce(ctx, s.logs, reached)
+		at, reached, err = a.appendOnce(ctx, s, reached)
 	} else {
-		at, err = a.store(ctx, s.logs, nil)
+		at, _, err = a.store(ctx, s.logs, nil)
 	}
 
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	a.offset, a.err = at.Offset, err
 	if found := gapOf(reached, err); found != noGap && !a.succeeds(previous) {
-		a.err = as.stranded.note(s, a, found)
+		a.err = as.stranded.note(a, found, s.momentOf(a.key))
 	}
 	if err == nil {
 		s.meters.producedRecords.Add(uint64(a.recordCount))
@@ -196,32 +198,33 @@ func (as *appends) finish(s *server, a *appending) {
 }
 
 // store makes one attempt. stamp is nil unless the producer is idempotent.
-func (a *appending) store(ctx context.Context, logs *topiclog.Client, stamp *topiclog.Stamp) (topiclog.Cursor, error) {
-	switch {
-	case a.kept != nil:
-		return batchesOf(logs).Append(ctx, a.key.Topic, a.key.Partition, stamp, a.kept)
-	case a.parts != nil:
-		return a.appendParts(ctx, logs)
+func (a *appending) store(ctx context.Context, logs *topiclog.Client, stamp *topiclog.Stamp) (_ topiclog.Cursor, isRepeat bool, _ error) {
+	if a.parts != nil {
+		at, err := a.appendParts(ctx, logs)
+		return at, false, err
 	}
-	return logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, stamp, a.records...)
+	return batchesOf(logs).Append(ctx, a.key.Topic, a.key.Partition, stamp, a.records, a.kept)
 }
 
 // appendOnce stores the batch of an idempotent producer. recent is any earlier stamp in the partition, or zero.
 //
 // A batch doesn't say how often its producer's sequences have wrapped. If the guess from recent is wrong, the refusal tells.
-func (a *appending) appendOnce(ctx context.Context, logs *topiclog.Client, recent topiclog.Stamp) (topiclog.Cursor, topiclog.Stamp, error) {
+func (a *appending) appendOnce(ctx context.Context, s *server, recent topiclog.Stamp) (topiclog.Cursor, topiclog.Stamp, error) {
 	if recent.Writer != a.writer {
 		recent.Sequence = 0
 	}
 	stamp := a.stampNear(recent.Sequence)
-	at, err := a.store(ctx, logs, &stamp)
+	at, isRepeat, err := a.store(ctx, s.logs, &stamp)
 	switch refused, ok := errors.AsType[*topiclog.StampError](err); {
 	case !ok, ctx.Err() != nil:
 	case refused.Last>>epochShift > a.epoch && errors.Is(err, partition.ErrInvalid):
 		err = errOldEpoch
 	case refused.Last>>epochShift == a.epoch && a.stampNear(refused.Last).Sequence != stamp.Sequence:
 		stamp = a.stampNear(refused.Last)
-		at, err = a.store(ctx, logs, &stamp)
+		at, isRepeat, err = a.store(ctx, s.logs, &stamp)
+	}
+	if isRepeat {
+		at, err = a.settleRepeat(ctx, s, at)
 	}
 	return at, stamp, err
 }

@@ -72,6 +72,7 @@ type meters struct {
 	log                             *zap.Logger
 	connections                     actors.Gauge
 	producedRecords, fetchedRecords actors.Counter
+	reusedSequences                 actors.Counter
 	requests                        map[int16]actors.Counter
 	refusals                        map[reason]actors.Counter
 
@@ -85,6 +86,7 @@ func newMeters(metrics actors.Metrics, log *zap.Logger) *meters {
 		connections:     metrics.Gauge("rivven_kafka_connections", "Open connections of Kafka's clients."),
 		producedRecords: metrics.Counter("rivven_kafka_produced_records_total", "Records that Kafka's clients have produced through this node."),
 		fetchedRecords:  metrics.Counter("rivven_kafka_fetched_records_total", "Records that Kafka's clients have fetched through this node."),
+		reusedSequences: metrics.Counter("rivven_kafka_reused_sequences_total", "Batches that were stored although their idempotent producer had used their sequences for other records."),
 		requests:        map[int16]actors.Counter{},
 		refusals:        map[reason]actors.Counter{},
 		loggedAt:        map[reason]time.Time{},

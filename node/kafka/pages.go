@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
-type batchLogs = kafkabatch.Logs[topiclog.Stamp, topiclog.Cursor, topiclog.Page]
+type batchLogs = kafkabatch.Logs[topiclog.Stamp, topiclog.Record, topiclog.Cursor, topiclog.Page]
 
 // batchesOf returns what a client can do with Kafka's batches.
 func batchesOf(logs *topiclog.Client) batchLogs {

@@ -1,7 +1,9 @@
 package kafka
 
 import (
+	"cmp"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -19,6 +21,10 @@ import (
 
 // maxStranded limits the stranded batches that a connection remembers. One that is forgotten costs its client another retry.
 const maxStranded = 256
+
+// gapPatience is how long a doubtful gap lasts before its producer is told. It is twice the time after which kafkajs gives up
+// a request, and half of that after which Java's client gives up a record.
+const gapPatience = time.Minute
 
 // A gap is the way in which the log lacks a batch's predecessor.
 type gap uint8
@@ -59,10 +65,22 @@ type strandedBatch struct {
 	checksum    int32
 	// wasInSync means that no replica was missing when the batch was refused.
 	wasInSync bool
+	since     time.Duration
+}
+
+// A moment is a time of server.now, with the state of a partition.
+type moment struct {
+	now      time.Duration
+	isInSync bool
+}
+
+func (s *server) momentOf(key topic.Key) moment {
+	p := s.brokers.view.Load().state.Partition(key.Topic, key.Partition)
+	return moment{s.now(), len(p.GetIsr()) >= len(p.GetReplicas())}
 }
 
 // note remembers a batch that was refused for a gap, and returns the error for its client.
-func (sb strandedBatches) note(s *server, a *appending, found gap) error {
+func (sb strandedBatches) note(a *appending, found gap, at moment) error {
 	for next := a.successor; next != nil; next = next.successor {
 		next.cancel() // or the leader would hold each of them in turn, for seconds
 	}
@@ -80,29 +98,27 @@ func (sb strandedBatches) note(s *server, a *appending, found gap) error {
 		epoch:     a.epoch,
 		base:      a.base,
 		checksum:  a.checksum,
-		wasInSync: s.areAllInSync(a.key),
+		wasInSync: at.isInSync,
+		since:     cmp.Or(a.strandedAt, at.now),
 	}
 	return a.err
 }
 
-// resume takes the batch with which a producer begins again, and returns the gap before it if that is final.
+// resume takes the batch with which a producer begins again, and decides whether the gap before it is final.
 //
-// kafkajs keeps no order among concurrent sends, and builds and numbers each attempt anew. In a failover it comes back with the
-// same sequence while the predecessor hangs at the silent node. So a batch with other bytes counts only if no replica is missing.
-func (sb strandedBatches) resume(s *server, a *appending) gap {
+// kafkajs keeps no order among concurrent sends, and builds and numbers each attempt anew. During and after a failover it comes
+// back with the same sequence while the predecessor is open at another node. So there are two signs of a final gap: the batch
+// has the same bytes, and no replica is missing. One is enough to store a batch. An error fails records, so it needs both, or time.
+func (sb strandedBatches) resume(a *appending, at moment) {
 	key := producerKey{a.key, a.writer}
 	old, isStranded := sb[key]
 	delete(sb, key)
-	if !isStranded || a.epoch != old.epoch || a.base != old.base {
-		return noGap
+	isSame, isCalm := a.checksum == old.checksum, old.wasInSync && at.isInSync
+	if !isStranded || a.epoch != old.epoch || a.base != old.base || !isSame && !isCalm {
+		return
 	}
-	if a.checksum == old.checksum || old.wasInSync && s.areAllInSync(a.key) {
-		return old.gap
+	a.strandedAt = old.since
+	if old.gap == unknownProducer || isSame && isCalm || at.now-old.since >= gapPatience {
+		a.finalGap = old.gap
 	}
-	return noGap
-}
-
-func (s *server) areAllInSync(key topic.Key) bool {
-	p := s.brokers.view.Load().state.Partition(key.Topic, key.Partition)
-	return len(p.GetIsr()) >= len(p.GetReplicas())
 }

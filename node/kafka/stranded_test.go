@@ -32,7 +32,8 @@ func TestStrandedProducers(t *testing.T) {
 	var cases sync.WaitGroup // they mostly wait for the leader's refusals
 	for name, test := range map[string]func(sequencer){
 		"RecreatedTopic": recreatedTopic, "LostEnd": lostEnd, "SecondBatchOvertakes": secondBatchOvertakes,
-		"EarlierBatchesFail": earlierBatchesFail, "RebuiltBatch": rebuiltBatch,
+		"EarlierBatchesFail": earlierBatchesFail, "RebuiltBatch": rebuiltBatch, "PredecessorWaitsElsewhere": predecessorWaitsElsewhere,
+		"ReusedSequences": reusedSequences,
 	} {
 		cases.Go(func() { run(name, test) })
 	}
@@ -174,6 +175,38 @@ func rebuiltBatch(s sequencer) {
 	s.expectLog(0, "another send")
 }
 
+// After a leader has moved, kafkajs still has sends queued for the old one.
+func predecessorWaitsElsewhere(s sequencer) {
+	s.expect(nil, 0, "a")
+	s.expect(kerr.NotEnoughReplicas, 2, "one send")
+	s.expect(kerr.NotEnoughReplicas, 2, "another send")
+	s.expect(nil, 1, "b")
+	s.expect(nil, 2, "c")
+	s.expectLog(0, "a", "b", "c")
+}
+
+// kafkajs has missed the answer for its first send, and gives the same sequences to the second.
+func reusedSequences(s sequencer) {
+	wantCode(s.t, "create", s.wire.createTopic("kept", 3), nil)
+	later := func(b *kmsg.RecordBatch) {
+		from(1, 0)(b)
+		b.FirstTimestamp++
+		b.MaxTimestamp++
+	}
+	for _, s.topic = range []string{s.topic, "kept"} {
+		s.expect(nil, 0, "a", "b")
+		if got := s.dial(1).produce(s.topic, 0, kafka.Batch(later, "a", "b")); got.ErrorCode != 0 || got.BaseOffset != 0 {
+			s.t.Errorf("a repeat with another time gets %+v", got)
+		}
+		if got := s.dial(1).produce(s.topic, 0, kafka.Batch(later, "a", "c")); got.ErrorCode != 0 || got.BaseOffset != 2 {
+			s.t.Errorf("other records get %+v", got)
+		}
+		s.expect(nil, 1, "d")
+		s.expect(nil, 2, "e")
+		s.expectLog(0, "a", "b", "a", "c", "d", "e")
+	}
+}
+
 // This is how kafkajs behaves with concurrent sends, while one of them waits for a silent node.
 func predecessorHangsInAFailover(s sequencer) {
 	s.kill(2)
@@ -184,8 +217,8 @@ func predecessorHangsInAFailover(s sequencer) {
 		s.expect(nil, hanging, "a")
 		s.expect(nil, hanging+1, "b")
 	}
+	for range 2 {
+		s.expect(kerr.NotEnoughReplicas, 5, "a send with the app's timestamp")
+	}
 	s.expectLog(0, "a", "b", "a", "b")
-
-	s.expect(kerr.NotEnoughReplicas, 9, "a true repeat")
-	s.expect(kerr.OutOfOrderSequenceNumber, 9, "a true repeat")
 }

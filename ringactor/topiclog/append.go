@@ -44,7 +44,7 @@ var (
 //
 // Events with an unknown outcome are never stored after those of a call that this client begins once Append has returned.
 func (c *Client) Append(ctx context.Context, topic string, partition uint32, events ...[]byte) (Cursor, error) {
-	return c.append(ctx, dispatch.Name{Topic: topic, Partition: partition}, nil, content{values: events})
+	return c.append(ctx, appendTo(topic, partition), nil, content{values: events})
 }
 
 // Stamp identifies an append that your own producers may repeat, even through another node.
@@ -85,21 +85,26 @@ func (e *StampError) Unwrap() error { return e.Err }
 // for any other stamp in the last 32 MiB of the log. If it can't rule out that the stamp lies further back, because After does or
 // because it still knows the writer, the outcome is unknown. Otherwise it takes the writer for a new one.
 func (c *Client) AppendStamped(ctx context.Context, topic string, partition uint32, stamp Stamp, events ...[]byte) (Cursor, error) {
-	return c.append(ctx, dispatch.Name{Topic: topic, Partition: partition}, &stamp, content{values: events})
+	return c.append(ctx, appendTo(topic, partition), &stamp, content{values: events})
+}
+
+func appendTo(topic string, partition uint32) *dispatch.Append {
+	return &dispatch.Append{Name: dispatch.Name{Topic: topic, Partition: partition}}
 }
 
 // append gives the events a stamp of the client's own if stamp is nil.
-func (c *Client) append(ctx context.Context, n dispatch.Name, stamp *Stamp, events content) (Cursor, error) {
+func (c *Client) append(ctx context.Context, a *dispatch.Append, stamp *Stamp, events content) (Cursor, error) {
 	if stamp == nil {
-		return c.submit(ctx, &dispatch.Append{Name: n}, c.writer, c.sequence.Add(1), events)
+		return c.submit(ctx, a, c.writer, c.sequence.Add(1), events)
 	}
 	if stamp.First > stamp.Sequence {
-		return Cursor{}, n.Explain(fmt.Errorf("%w: an append can't begin at sequence %d and end at %d", partition.ErrInvalid, stamp.First, stamp.Sequence))
+		return Cursor{}, a.Explain(fmt.Errorf("%w: an append can't begin at sequence %d and end at %d", partition.ErrInvalid, stamp.First, stamp.Sequence))
 	}
-	a := &dispatch.Append{Name: n, Stamped: true, First: stamp.First, After: stamp.After.mark().Position(), AfterIn: stamp.After.TopicID}
+	a.Stamped, a.First = true, stamp.First
+	a.After, a.AfterIn = stamp.After.mark().Position(), stamp.After.TopicID
 	if stamp.Follows != nil {
 		if a.Follows = new(*stamp.Follows); *a.Follows >= stamp.Sequence {
-			return Cursor{}, n.Explain(fmt.Errorf("%w: sequence %d can't follow %d, because sequences rise", partition.ErrInvalid, stamp.Sequence, *a.Follows))
+			return Cursor{}, a.Explain(fmt.Errorf("%w: sequence %d can't follow %d, because sequences rise", partition.ErrInvalid, stamp.Sequence, *a.Follows))
 		}
 	}
 	at, err := c.submit(ctx, a, stamp.Writer, stamp.Sequence, events)

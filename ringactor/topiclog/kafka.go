@@ -9,15 +9,17 @@ import (
 )
 
 func init() {
-	kafkabatch.LogsOf = func(c *Client) kafkabatch.Logs[Stamp, Cursor, Page] { return kafkaLogs{c} }
+	kafkabatch.LogsOf = func(c *Client) kafkabatch.Logs[Stamp, Record, Cursor, Page] { return kafkaLogs{c} }
 }
 
 // kafkaLogs is the part of a client that only the server for Kafka's clients uses.
 type kafkaLogs struct{ client *Client }
 
 // Append implements [kafkabatch.Logs].
-func (k kafkaLogs) Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, batches []kafkabatch.Checked) (Cursor, error) {
-	return k.client.append(ctx, dispatch.Name{Topic: topic, Partition: partition}, stamp, content{kafka: batches})
+func (k kafkaLogs) Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, records []Record, batches []kafkabatch.Checked) (_ Cursor, isRepeat bool, _ error) {
+	a := appendTo(topic, partition)
+	at, err := k.client.append(ctx, a, stamp, content{records: records, kafka: batches})
+	return at, err == nil && a.IsRepeat, err
 }
 
 // Fetch implements [kafkabatch.Logs].

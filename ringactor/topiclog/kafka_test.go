@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
-type batchLogs = kafkabatch.Logs[topiclog.Stamp, topiclog.Cursor, topiclog.Page]
+type batchLogs = kafkabatch.Logs[topiclog.Stamp, topiclog.Record, topiclog.Cursor, topiclog.Page]
 
 func (c *cluster) batchLogs(n *testkit.Node) batchLogs {
 	return kafkabatch.LogsOf.(func(*topiclog.Client) batchLogs)(c.logs(n))
@@ -55,7 +55,7 @@ func TestKafkasBatchesOutlastAPowerCutAndDamage(t *testing.T) {
 		for _, name := range names {
 			c.create(name, topic.Config{Partitions: 1, Settings: &topic.Settings{"log.records": "true", "log.compression": "producer"}})
 			for two := range slices.Chunk(batches, 2) {
-				_, err := c.batchLogs(c.follower(name)).Append(c.ctx, name, 0, nil, two)
+				_, _, err := c.batchLogs(c.follower(name)).Append(c.ctx, name, 0, nil, nil, two)
 				c.must(err)
 			}
 		}

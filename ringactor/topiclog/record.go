@@ -49,7 +49,7 @@ var errPlainTopic = fmt.Errorf("%w: the topic stores no keys and no headers, bec
 // stamp is nil. It ignores the records' Partition. A plain topic drops their times, and refuses keys and headers with
 // [partition.ErrInvalid].
 func (c *Client) AppendRecords(ctx context.Context, topic string, partition uint32, stamp *Stamp, records ...Record) (Cursor, error) {
-	return c.append(ctx, dispatch.Name{Topic: topic, Partition: partition}, stamp, content{records: records})
+	return c.append(ctx, appendTo(topic, partition), stamp, content{records: records})
 }
 
 // form says how a topic stores its events.

@@ -43,8 +43,9 @@ type Append struct {
 	Err     error
 	TopicID string
 	At      topic.Position
-	// Last is the field of the latest logpb.Outcome.
-	Last *uint64
+	// Last and IsRepeat are the fields of the latest logpb.Outcome.
+	Last     *uint64
+	IsRepeat bool
 
 	flags atomic.Uint32
 	last  atomic.Pointer[error]

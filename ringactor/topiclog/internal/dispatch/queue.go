@@ -401,7 +401,7 @@ func (f *flight) takeOutcome(answer *logpb.Answer, index int) error {
 		return fmt.Errorf("%w: its leader's node has another version now", partition.ErrNoLeader)
 	}
 	o := answer.Outcomes[index]
-	a.Last = o.Last
+	a.Last, a.IsRepeat = o.Last, o.IsRepeat
 	if o.Code != 0 {
 		return &partition.Error{Code: partition.Code(o.Code), Message: o.Message, Reason: o.Reason}
 	}

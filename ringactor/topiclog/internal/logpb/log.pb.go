@@ -699,7 +699,9 @@ type Outcome struct {
 	Message string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
 	Reason  string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	// If an Append with first has failed: its writer's last sequence, if the leader knows it.
-	Last          *uint64 `protobuf:"varint,6,opt,name=last,proto3,oneof" json:"last,omitempty"`
+	Last *uint64 `protobuf:"varint,6,opt,name=last,proto3,oneof" json:"last,omitempty"`
+	// The place is that of an earlier append with the same stamp. A leader below feature level 11 never says so.
+	IsRepeat      bool `protobuf:"varint,7,opt,name=is_repeat,json=isRepeat,proto3" json:"is_repeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -774,6 +776,13 @@ func (x *Outcome) GetLast() uint64 {
 		return *x.Last
 	}
 	return 0
+}
+
+func (x *Outcome) GetIsRepeat() bool {
+	if x != nil {
+		return x.IsRepeat
+	}
+	return false
 }
 
 type Read struct {
@@ -2180,14 +2189,15 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\n" +
 	"timeout_ms\x18\x0f \x01(\rR\ttimeoutMsB\n" +
 	"\n" +
-	"\b_follows\"\x9f\x01\n" +
+	"\b_follows\"\xbc\x01\n" +
 	"\aOutcome\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x17\n" +
-	"\x04last\x18\x06 \x01(\x04H\x00R\x04last\x88\x01\x01B\a\n" +
+	"\x04last\x18\x06 \x01(\x04H\x00R\x04last\x88\x01\x01\x12\x1b\n" +
+	"\tis_repeat\x18\a \x01(\bR\bisRepeatB\a\n" +
 	"\x05_last\"\x9d\x02\n" +
 	"\x04Read\x12,\n" +
 	"\x04from\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04from\x12\x1b\n" +

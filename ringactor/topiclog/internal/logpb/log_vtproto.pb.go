@@ -586,6 +586,16 @@ func (m *Outcome) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.IsRepeat {
+		i--
+		if m.IsRepeat {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.Last != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.Last))
 		i--
@@ -2136,6 +2146,9 @@ func (m *Outcome) SizeVT() (n int) {
 	}
 	if m.Last != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.Last))
+	}
+	if m.IsRepeat {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4176,6 +4189,26 @@ func (m *Outcome) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Last = &v
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field IsRepeat", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.IsRepeat = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

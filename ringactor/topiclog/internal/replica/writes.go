@@ -75,6 +75,12 @@ type caller struct {
 	outcome *logpb.Outcome
 }
 
+func (c caller) noteRepeat() {
+	if c.outcome != nil {
+		c.outcome.IsRepeat = true
+	}
+}
+
 // sharedRequest is answered once all its appends have their outcomes.
 type sharedRequest struct {
 	outcomes []*logpb.Outcome
@@ -116,6 +122,7 @@ func (ws *writes) admitOne(ctx actor.Context, m *logpb.Append, c caller, deadlin
 	w.isNew = ws.repeated.isFirstAttempt(m) && m.Follows == nil
 	if first != nil {
 		ws.l.node.repeats.Add(1)
+		c.noteRepeat()
 		first.callers, first.size = append(first.callers, c), first.size+size
 		first.deadline = max(first.deadline, deadline)
 		return
@@ -215,6 +222,9 @@ func (ws *writes) answer(ctx actor.Context, w *write, refusal *partition.Failed)
 		ws.l.node.unknowns.Add(1)
 	}
 	for _, c := range ws.close(w) {
+		if w.isRepeat {
+			c.noteRepeat()
+		}
 		ws.tell(ctx, c, w.stored, refusal)
 	}
 }
