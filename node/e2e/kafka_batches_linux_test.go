@@ -65,6 +65,13 @@ func (k recordedKafka) restoreAll(backup string) {
 	k.wait(first, len(k.members))
 }
 
+// offeredVersions asks the first node.
+func (k recordedKafka) offeredVersions() string {
+	answer, err := new(kmsg.ApiVersionsRequest).RequestWith(k.t.Context(), k.client().SeedBrokers()[0])
+	k.must(err)
+	return fmt.Sprint(answer.ApiKeys)
+}
+
 func TestUpgradeKeepsRecordsOfEveryCodec(t *testing.T) {
 	t.Parallel()
 	const round = 5 * recordedBatch // a batch with each codec
@@ -91,12 +98,16 @@ func TestUpgradeKeepsRecordsOfEveryCodec(t *testing.T) {
 	k.startAndWait(k.members...)
 	k.command(first, "topics", "create", recordedKafkaTopic, "--partitions", "1", "--set", "log.compression=s2", "--set", "log.backup=true")
 	produce()
+	released := k.offeredVersions()
 
 	k.programs = ours
 	switchOver := []string{"topics", "update", recordedKafkaTopic, "--set", "log.compression=producer"}
 	for _, m := range k.members {
 		if _, err := k.try(first, switchOver...); err == nil {
 			t.Fatalf("the topic keeps batches before node %d is upgraded", m.id)
+		}
+		if offered := k.offeredVersions(); offered != released {
+			t.Errorf("before node %d is upgraded, clients are offered %s, want %s", m.id, offered, released)
 		}
 		k.stop(m)
 		k.startAndWait(m)

@@ -344,6 +344,11 @@ func TestSettingsWhileANodeHasTheOldLevel(t *testing.T) {
 	c.until("the node knows of the old level", func() bool {
 		return w.ask(check).(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode == kerr.InvalidConfig.Code
 	})
+	for _, offer := range w.ask(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
+		if key := kmsg.Key(offer.ApiKey); key == kmsg.AlterConfigs || key == kmsg.Metadata && offer.MaxVersion != 8 {
+			t.Errorf("the node offers version %d of %s, which the old one doesn't serve", offer.MaxVersion, key.Name())
+		}
+	}
 	wantCode(t, "create", w.createTopic("orders", 3, "retention.ms=5000", "cleanup.policy=delete", "segment.ms=5"), nil)
 	wantCode(t, "a promise that the old node wouldn't keep", w.createTopic("stamped", 3, "message.timestamp.type=LogAppendTime"), kerr.InvalidConfig)
 	wantCode(t, "a setting with a twin", w.alter("orders", "min.insync.replicas=3"), nil)

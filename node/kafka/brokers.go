@@ -53,7 +53,7 @@ type brokerView struct {
 	isCutOff bool
 	// state is the node's copy of the metadata.
 	state metadata.State
-	// isUpgraded means that all nodes can store the owner and the cluster of a group.
+	// isUpgraded means that all nodes serve our versions of the requests, and can store the owner and the cluster of a group.
 	isUpgraded bool
 	// isUp says for each known member whether its process runs.
 	isUp map[uint64]bool

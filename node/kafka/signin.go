@@ -2,8 +2,6 @@ package kafka
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,7 +13,6 @@ import (
 )
 
 func init() {
-	on(0, 4, (*call).apiVersions)
 	on(0, 1, (*call).saslHandshake) // librdkafka offers SASL only if version 0 is listed
 	on(0, 2, (*call).saslAuthenticate)
 }
@@ -48,16 +45,6 @@ func (c *conn) authenticate() access.Principal {
 
 // reauthenticate is called wherever the client can have delayed its request: after reading from it, and after waiting for events.
 func (c *call) reauthenticate() { c.principal = c.conn.authenticate() }
-
-func (c *call) apiVersions(r *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsResponse) {
-	if r.Version > routes[r.Key()].most {
-		out.Version = 0
-		out.ErrorCode = kerr.UnsupportedVersion.Code
-	}
-	for _, key := range slices.Sorted(maps.Keys(routes)) {
-		out.ApiKeys = append(out.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MinVersion: routes[key].least, MaxVersion: routes[key].most})
-	}
-}
 
 func (c *call) saslHandshake(r *kmsg.SASLHandshakeRequest, out *kmsg.SASLHandshakeResponse) {
 	out.SupportedMechanisms = []string{plainMechanism}
