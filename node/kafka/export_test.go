@@ -3,6 +3,7 @@ package kafka
 import (
 	"encoding/binary"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -53,6 +54,7 @@ func Batch(edit func(*kmsg.RecordBatch), values ...string) []byte {
 
 // BatchOf is Batch for events with keys or headers.
 func BatchOf(edit func(*kmsg.RecordBatch), events ...topiclog.Event) []byte {
+	events = slices.Clone(events)
 	for i := range events {
 		events[i].Offset = events[0].Offset + uint64(i)
 	}
