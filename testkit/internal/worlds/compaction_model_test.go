@@ -22,6 +22,7 @@ const (
 	deletionsArrive = "compaction: a deleted key never returns"
 	youngOnesStay   = "compaction: the minimum lag holds"
 	boundsAreTrue   = "compaction: the log ends after its last record"
+	timesAreFound   = "compaction: a search by time finds the first record"
 	logGetsClean    = "compaction: only the last values remain"
 
 	tableKeys = 48
@@ -75,33 +76,58 @@ func (c *compaction) place(r *tableRecord, next topiclog.Cursor) {
 	c.Require(placesStay, r.next == next && !r.isUndone, "%v is now before %v; undone: %v", r, next, r.isUndone)
 }
 
-// readSlowly may fail among the faults. Passes overtake it.
-func (c *compaction) readSlowly(ctx context.Context, n *node.Node) {
-	_, _ = c.read(ctx, n, c.rand.Uint32N(tablePartitions), 1000<<c.rand.IntN(6), time.Duration(c.rand.Int64N(int64(c.keepTombstones))))
+// tableReader is a reader with all that it has seen. It has been at the start or the end of the log since began.
+type tableReader struct {
+	partition uint32
+	at        topiclog.Cursor
+	seen      []*tableRecord
+	began     time.Duration
 }
 
-// read checks and returns all records of a partition. It pauses once, after one of the first pages.
-func (c *compaction) read(ctx context.Context, n *node.Node, number uint32, pageBytes int, pause time.Duration) (seen []*tableRecord, _ error) {
-	logs, began := topiclog.NewClient(n), c.Now()
-	for at := (topiclog.Cursor{}); c.Failure() == nil; {
-		page, err := logs.Fetch(ctx, tableTopic, number, at, pageBytes, 0)
+// readSlowly may fail among the faults. Passes overtake it.
+func (c *compaction) readSlowly(ctx context.Context, n *node.Node) {
+	r := &tableReader{partition: c.rand.Uint32N(tablePartitions), began: c.Now()}
+	err := c.read(ctx, n, r, 1000<<c.rand.IntN(6), time.Duration(c.rand.Int64N(int64(c.keepTombstones))))
+	if err == nil && len(r.seen) > 0 {
+		c.seek(ctx, n, r)
+	}
+}
+
+// follow lets a reader go on from its cursor, which may come from another node, an earlier leader or an earlier base.
+func (c *compaction) follow(ctx context.Context, n *node.Node) {
+	r := &tableReader{partition: c.rand.Uint32N(tablePartitions), began: c.Now()}
+	if len(c.followers) > 1 {
+		r, c.followers = c.followers[0], c.followers[1:]
+	}
+	logs := topiclog.NewClient(n)
+	if _, end, err := logs.Bounds(ctx, tableTopic, r.partition); err == nil && end.Offset == r.at.Offset {
+		r.at = end
+	}
+	if page, err := logs.Fetch(ctx, tableTopic, r.partition, r.at, storage.MaxBytes, 2*time.Second); err == nil {
+		c.take(r, page)
+	}
+	began := c.Now()
+	if c.read(ctx, n, r, storage.MaxBytes, 0) == nil {
+		if c.Now()-r.began >= c.keepTombstones { // it may have missed a tombstone for good
+			return
+		}
+		r.began = began
+	}
+	c.followers = append(c.followers, r)
+}
+
+// read checks all further records of a partition. It pauses once, after one of the first pages.
+func (c *compaction) read(ctx context.Context, n *node.Node, r *tableReader, pageBytes int, pause time.Duration) error {
+	for c.Failure() == nil {
+		asked := c.Now()
+		page, err := topiclog.NewClient(n).Fetch(ctx, tableTopic, r.partition, r.at, pageBytes, 0)
 		if err != nil {
-			c.Require(lastValuesStay, !errors.Is(err, partition.ErrCursorLost) && !strings.Contains(err.Error(), "accept-loss"), "at %v: %v", at, err)
-			return nil, err
+			c.Require(lastValuesStay, !errors.Is(err, partition.ErrCursorLost) && !strings.Contains(err.Error(), "accept-loss"), "at %v: %v", r.at, err)
+			return err
 		}
-		for _, e := range page.Events {
-			r := c.records[e.ProducedAt.UnixMilli()]
-			c.place(r, e.Next)
-			if r.written.IsZero() {
-				r.written = e.Time
-			}
-			isSame := e.Key[0] == r.key && bytes.Equal(e.Data, r.value) && (e.Data == nil) == (r.value == nil) && e.Time.Equal(r.written)
-			c.Require(placesStay, isSame && e.Offset >= at.Offset, "after %v comes %+v, which was %v", at, e, r)
-			seen, at = append(seen, r), e.Next
-		}
-		c.Require(boundsAreTrue, page.Start.Offset == 0 && page.Next.Offset == at.Offset && page.End.Offset >= at.Offset, "after %v: %v to %v", at, page.Start, page.End)
+		c.take(r, page)
 		if len(page.Events) == 0 {
-			c.judge(number, seen, at.Offset, began)
+			c.judge(r, asked)
 			break
 		}
 		if pause > 0 && c.rand.IntN(3) == 0 {
@@ -109,11 +135,46 @@ func (c *compaction) read(ctx context.Context, n *node.Node, number uint32, page
 			pause = 0
 		}
 	}
-	return seen, nil
+	return nil
 }
 
-// judge compares what a reader has seen up to the end of the log with what was written.
-func (c *compaction) judge(number uint32, seen []*tableRecord, end uint64, began time.Duration) {
+func (c *compaction) take(reader *tableReader, page topiclog.Page) {
+	for _, e := range page.Events {
+		r := c.records[e.ProducedAt.UnixMilli()]
+		c.place(r, e.Next)
+		if r.written.IsZero() {
+			r.written = e.Time
+		}
+		isSame := e.Key[0] == r.key && bytes.Equal(e.Data, r.value) && (e.Data == nil) == (r.value == nil) && e.Time.Equal(r.written)
+		c.Require(placesStay, isSame && e.Offset >= reader.at.Offset, "after %v comes %+v, which was %v", reader.at, e, r)
+		reader.seen = append(reader.seen, r)
+		reader.at = e.Next
+	}
+	at := reader.at
+	c.Require(boundsAreTrue, page.Start.Offset == 0 && page.Next.Offset == at.Offset && page.End.Offset >= at.Offset, "after %v: %v to %v", at, page.Start, page.End)
+}
+
+// seek looks for the time of a value that a reader has seen. Unless that has been superseded, the answer must not pass it.
+func (c *compaction) seek(ctx context.Context, n *node.Node, reader *tableReader) {
+	logs, r := topiclog.NewClient(n), reader.seen[c.rand.IntN(len(reader.seen))]
+	at, err := logs.Seek(ctx, tableTopic, r.partition, r.written)
+	if err != nil {
+		return
+	}
+	mayBeGone := r.value == nil || slices.ContainsFunc(c.records, func(other *tableRecord) bool {
+		return other.partition == r.partition && other.key == r.key && (other.knownAt == 0 || other.next.Offset > r.next.Offset)
+	})
+	c.Require(timesAreFound, mayBeGone || at.Offset < r.next.Offset, "the time of %v leads to %v", r, at)
+	page, err := logs.Fetch(ctx, tableTopic, r.partition, at, 1, 0)
+	c.Require(timesAreFound, !errors.Is(err, partition.ErrCursorLost), "at %v: %v", at, err)
+	if len(page.Events) > 0 {
+		c.Require(timesAreFound, !page.Events[0].Time.Before(r.written), "the time of %v leads to %+v", r, page.Events[0])
+	}
+}
+
+// judge compares what a reader has seen up to the end of the log with what was written. It has asked for that end at a time.
+func (c *compaction) judge(reader *tableReader, asked time.Duration) {
+	number, seen, end, began := reader.partition, reader.seen, reader.at.Offset, reader.began
 	var got, want [tableKeys]*tableRecord
 	var mayBeDeleted [tableKeys]bool
 	for _, r := range seen {
@@ -125,7 +186,7 @@ func (c *compaction) judge(number uint32, seen []*tableRecord, end uint64, began
 		case r.knownAt == 0:
 			mayBeDeleted[r.key] = mayBeDeleted[r.key] || r.value == nil
 		case r.next.Offset > end:
-			c.Require(lastValuesStay, r.knownAt >= began, "the log ends at %d, without %v", end, r)
+			c.Require(lastValuesStay, r.knownAt >= asked, "the log ends at %d, without %v", end, r)
 		case c.Now()-r.sentAt < c.minLag && !slices.Contains(seen, r):
 			c.Fail(youngOnesStay, "%v is gone", r)
 		case want[r.key] == nil || r.next.Offset > want[r.key].next.Offset:
@@ -153,7 +214,9 @@ func (c *compaction) awaitClean() {
 			if err != nil {
 				return err
 			}
-			seen, err := c.read(ctx, n, number, storage.MaxBytes, 0)
+			reader := &tableReader{partition: number, began: c.Now()}
+			err = c.read(ctx, n, reader, storage.MaxBytes, 0)
+			seen := reader.seen
 			var isSeen [tableKeys]bool
 			for i, r := range seen {
 				isLast := i == len(seen)-1

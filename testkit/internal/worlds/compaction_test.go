@@ -29,6 +29,12 @@ type compaction struct {
 	minLag, keepTombstones time.Duration
 	disk                   testkit.AppDiskModel
 	records                []*tableRecord
+	// followers are the readers that wait for their next turn.
+	followers []*tableReader
+
+	watches      map[*testkit.Node]*cleanerWatch
+	hiddenEvents int
+	lastCleaner  *testkit.Node
 }
 
 // TestCompaction cleans a topic every few seconds among crashes, power cuts, elections, moves, absent, wiped and damaged
@@ -45,7 +51,7 @@ func TestCompaction(t *testing.T) {
 		Setup: func(w *testkit.World) {
 			c = &compaction{logBackups: &logBackups{World: w, rand: w.Rand("compaction"), stored: memory.Bucket{}}}
 			c.start()
-			drills := []func(){c.elect, c.elect, c.crash, c.blackout, c.move, c.keepAway, c.damage, c.fillDisks, c.failBucket, c.cutOff}
+			drills := []func(){c.elect, c.elect, c.crash, c.crashCleaner, c.blackout, c.move, c.keepAway, c.damage, c.fillDisks, c.failBucket, c.cutOff}
 			for i := 0; i < 4 && w.Failure() == nil; i++ {
 				c.saveFile(c.anyNode())
 				drills[c.rand.IntN(len(drills))]()
@@ -61,6 +67,7 @@ func TestCompaction(t *testing.T) {
 }
 
 func (c *compaction) start() {
+	c.watchCleaners()
 	c.startSchedule()
 	c.partDelay = time.Duration(c.rand.IntN(3)) * 400 * time.Millisecond
 	c.minLag = time.Duration(c.rand.IntN(2)) * 2 * time.Second
@@ -74,6 +81,7 @@ func (c *compaction) start() {
 	c.isLoaded = true
 	c.every(150*time.Millisecond, c.write)
 	c.every(time.Second, c.readSlowly)
+	c.every(time.Second, c.follow)
 	c.RunFor(5 * time.Second)
 }
 
@@ -98,15 +106,26 @@ func (c *compaction) resetDisks() {
 }
 
 func (c *compaction) elect() {
-	for i := range uint32(4) { // an election that is refused is no fault
+	for i := range uint32(4) {
+		c.awaitPass()
+		// An election that is refused is no fault.
 		_ = c.anyNode().Running().Topics().Elect(context.Background(), tableTopic, i%tablePartitions, topic.Election{Node: c.anyNode().NodeID()})
 		c.pause(3 * time.Second)
 	}
 }
 
+func (c *compaction) crashCleaner() {
+	n := c.awaitPass()
+	c.Sometimes(crashAmidBase, c.watches[n].isAmidBase())
+	n.Crash(testkit.KeepPageCache)
+	c.pause(5 * time.Second)
+	n.Restart()
+}
+
 func (c *compaction) blackout() {
+	c.Sometimes(blackoutAmidBase, c.watches[c.awaitPass()].isAmidBase())
 	for _, n := range c.Nodes() {
-		n.Crash(testkit.LoseUnsynced)
+		n.Crash([]testkit.CrashKind{testkit.LoseUnsynced, testkit.TornTail}[c.rand.IntN(2)])
 	}
 	for _, n := range c.Nodes() {
 		n.Restart()
@@ -117,6 +136,7 @@ func (c *compaction) blackout() {
 func (c *compaction) move() {
 	left := c.anyReplica().NodeID()
 	to := slices.DeleteFunc([]uint64{1, 2, 3, 4}, func(id uint64) bool { return id == left })
+	c.awaitPass()
 	c.insist("the move begins", func(ctx context.Context, n *node.Node) error { return n.Topics().Reassign(ctx, tableTopic, 0, to) })
 }
 
@@ -140,12 +160,14 @@ func (c *compaction) keepAway() {
 	n.Restart()
 	inside.Of(c.World).ExcuseMembership()
 	c.settled(tableTopic)
-	_ = c.anyNode().Running().Topics().Elect(context.Background(), tableTopic, 0, topic.Election{Node: n.NodeID()}) // it may have been replaced
+	err := c.anyNode().Running().Topics().Elect(context.Background(), tableTopic, 0, topic.Election{Node: n.NodeID()})
+	c.Sometimes(absentOneLeads, err == nil) // it may have been replaced
 }
 
 // damage flips a bit in some records of one node. A pass reads or removes them all before another copy can get the same damage.
 func (c *compaction) damage() {
 	disk := c.anyReplica().AppDisk()
+	c.awaitPass()
 	for _, name := range disk.Names() {
 		content := slices.Clone(disk.Content(name))
 		if at := strings.LastIndex(string(content), "<value"); at >= 0 && c.rand.IntN(2) == 0 {
@@ -157,6 +179,7 @@ func (c *compaction) damage() {
 }
 
 func (c *compaction) fillDisks() {
+	c.awaitPass()
 	for _, n := range c.Nodes()[c.rand.IntN(len(c.Nodes())):] {
 		model := c.disk
 		model.Capacity = 1 + c.rand.Int64N(20_000)
