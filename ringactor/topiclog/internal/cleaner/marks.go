@@ -1,7 +1,8 @@
 package cleaner
 
 import (
-	"crypto/sha256"
+	"crypto/aes"
+	"crypto/cipher"
 	"encoding/binary"
 	"math/bits"
 )
@@ -12,6 +13,8 @@ const (
 	slotBytes = 24
 	// sizeBits is enough for the size of any record.
 	sizeBits = 21
+	// queueLength is about the number of cache misses that a processor can wait for at once.
+	queueLength = 32
 )
 
 // marks finds the superseded records of a log, which it knows by their numbers in a scan.
@@ -22,8 +25,11 @@ type marks struct {
 	slots []slot
 	// The table takes limit keys, and has count.
 	limit, count int
-	// salted begins with a secret, so that nobody can choose two keys with the same hash.
-	salted []byte
+	hasher       hasher
+	// queue has the records that were seen, but haven't entered the table yet.
+	queue []slot
+	// touched only keeps the compiler from removing the loads that warm the cache.
+	touched uint64
 
 	judged, dead bitset
 	hasLeftSome  bool
@@ -39,6 +45,31 @@ type slot struct {
 	record uint64
 }
 
+// hasher computes the CBC-MAC of a key's length and the key, which is several times faster than SHA-256. Its secret is random, so
+// nobody can choose two keys with the same hash.
+type hasher struct {
+	cipher cipher.Block
+	block  [aes.BlockSize]byte
+}
+
+func (h *hasher) sum(key []byte) [2]uint64 {
+	le, block := binary.LittleEndian, h.block[:]
+	sum := [2]uint64{uint64(len(key))}
+	var chunk [aes.BlockSize]byte
+	// The length fills half of the first block, so a short key takes only one.
+	for taken := copy(chunk[8:], key); ; taken = copy(chunk[:], key) {
+		le.PutUint64(block, sum[0]^le.Uint64(chunk[:]))
+		le.PutUint64(block[8:], sum[1]^le.Uint64(chunk[8:]))
+		h.cipher.Encrypt(block, block)
+		sum = [2]uint64{le.Uint64(block), le.Uint64(block[8:])}
+		key = key[taken:]
+		if len(key) == 0 {
+			return sum
+		}
+		clear(chunk[:])
+	}
+}
+
 type bitset []uint64
 
 func (b bitset) has(i uint64) bool { return i/64 < uint64(len(b)) && b[i/64]>>(i%64)&1 != 0 }
@@ -50,29 +81,53 @@ func (b *bitset) add(i uint64) {
 	(*b)[i/64] |= 1 << (i % 64)
 }
 
-const saltBytes = 16
+const secretBytes = 16
 
-func newMarks(records uint64, keys int, salt [saltBytes]byte) *marks {
+func newMarks(records uint64, keys int, secret [secretBytes]byte) *marks {
+	block, _ := aes.NewCipher(secret[:]) // it fails only for other sizes
 	limit := int(min(records+1, uint64(keys)))
 	return &marks{
-		slots: make([]slot, (4*limit+2)/3), limit: limit, salted: salt[:],
+		slots: make([]slot, (4*limit+2)/3), limit: limit, hasher: hasher{cipher: block},
 		judged: make(bitset, 0, records/64+1), dead: make(bitset, 0, records/64+1),
 	}
 }
 
 func (m *marks) bytes() int { return len(m.slots)*slotBytes + 8*(cap(m.judged)+cap(m.dead)) }
 
-// see marks the previous record with the same key.
+// see marks the previous record with the same key, at the latest in endScan.
 func (m *marks) see(number uint64, key []byte, size int) {
 	if m.judged.has(number) {
 		return
 	}
-	m.salted = append(m.salted[:saltBytes], key...)
-	sum := sha256.Sum256(m.salted)
-	hash := [2]uint64{binary.LittleEndian.Uint64(sum[:]), binary.LittleEndian.Uint64(sum[8:])}
+	m.queue = append(m.queue, slot{m.hasher.sum(key), number<<sizeBits | uint64(size)})
+	if len(m.queue) == queueLength {
+		m.flush()
+	}
+}
+
+// flush first loads all the slots that it needs. The table is far larger than any cache, and these loads overlap.
+func (m *marks) flush() {
+	for i := range m.queue {
+		m.touched += m.slots[m.home(m.queue[i].hash)].record
+	}
+	for _, s := range m.queue {
+		m.enter(s)
+	}
+	m.queue = m.queue[:0]
+}
+
+func (m *marks) home(hash [2]uint64) int {
 	i, _ := bits.Mul64(hash[0], uint64(len(m.slots)))
-	for m.slots[i].record != 0 && m.slots[i].hash != hash {
-		i = (i + 1) % uint64(len(m.slots))
+	return int(i)
+}
+
+func (m *marks) enter(s slot) {
+	i := m.home(s.hash)
+	for m.slots[i].record != 0 && m.slots[i].hash != s.hash {
+		i++
+		if i == len(m.slots) {
+			i = 0
+		}
 	}
 	switch previous := m.slots[i].record; {
 	case previous != 0:
@@ -83,8 +138,8 @@ func (m *marks) see(number uint64, key []byte, size int) {
 	default:
 		m.count++
 	}
-	m.slots[i] = slot{hash, number<<sizeBits | uint64(size)}
-	m.judged.add(number)
+	m.slots[i] = s
+	m.judged.add(s.record >> sizeBits)
 }
 
 func (m *marks) kill(number uint64, size int) {
@@ -97,6 +152,7 @@ func (m *marks) kill(number uint64, size int) {
 
 // endScan reports whether another scan is needed. If not, it frees the table.
 func (m *marks) endScan() (again bool) {
+	m.flush()
 	again = m.hasLeftSome
 	if !again {
 		m.slots, m.judged = nil, nil

@@ -14,7 +14,7 @@ func TestTooManyKeysCostOnlyFurtherScans(t *testing.T) {
 		last[log[i]] = i
 	}
 	for limit, wantScans := range map[int]int{1: keys, 64: 4, keys - 1: 2, keys: 1} {
-		m, scans := newMarks(uint64(len(log)), limit, [saltBytes]byte{}), 0
+		m, scans := newMarks(uint64(len(log)), limit, [secretBytes]byte{}), 0
 		for again := true; again; again = m.endScan() {
 			scans++
 			for i, key := range log {
@@ -34,7 +34,23 @@ func TestTooManyKeysCostOnlyFurtherScans(t *testing.T) {
 
 func TestMemoryHasItsStatedLimit(t *testing.T) {
 	const records, rounding = 100_000_000, 16
-	if got := newMarks(records, maxKeys, [saltBytes]byte{}).bytes(); got > 96<<20+records/4+rounding {
+	if got := newMarks(records, maxKeys, [secretBytes]byte{}).bytes(); got > 96<<20+records/4+rounding {
 		t.Errorf("the marks take %d bytes", got)
+	}
+}
+
+func TestEachByteAndTheLengthOfAKeyCount(t *testing.T) {
+	h := newMarks(0, 1, [secretBytes]byte{}).hasher
+	seen := map[[2]uint64][]byte{}
+	for length := range 60 {
+		for differsAt := range length + 1 {
+			key := make([]byte, length+1)
+			key[differsAt] = 1
+			key = key[:length] // the last one has only zeros
+			if other, exists := seen[h.sum(key)]; exists {
+				t.Fatalf("%x and %x have the same hash", key, other)
+			}
+			seen[h.sum(key)] = key
+		}
 	}
 }
