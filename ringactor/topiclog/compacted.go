@@ -125,7 +125,7 @@ func (s *storedLog) Append(ctx context.Context, event []byte) (uint64, error) {
 func (f *fetch) runCompacted(ctx context.Context) (Page, error) {
 	view, from := f.view(f), f.from.mark().Position()
 	for {
-		found, err := view.Read(ctx, compacted.Query{From: &from, MaxBytes: f.maxBytes, MayWait: true})
+		found, err := view.Read(ctx, compacted.Query{From: &from, MaxBytes: f.maxBytes, MayWait: true, Reserve: f.reserve})
 		broken, isBroken := errors.AsType[*compacted.Break](err)
 		switch {
 		case err == nil:
@@ -146,6 +146,12 @@ func (f *fetch) runCompacted(ctx context.Context) (Page, error) {
 		}
 		from.Offset = next.Offset
 	}
+}
+
+// reserve takes a reader's part of the client's memory for a page from carriers.
+func (f *fetch) reserve() int {
+	f.borrow()
+	return max(f.share(), f.loan.bytes)
 }
 
 func (f *fetch) compactedPage(found compacted.Page, from topic.Position) (Page, error) {
@@ -174,6 +180,9 @@ func unpackCarried(page *Page, records []compacted.Record, end uint64) error {
 		}
 		page.Events = append(page.Events, event)
 		page.Next = next
+		if parser.Headers >= maxPageHeaders {
+			break
+		}
 	}
 	return nil
 }

@@ -214,6 +214,9 @@ func (f *fetch) fill(page *Page, carried []compacted.Record, batches []*logpb.Ba
 	if f.goesOn {
 		end++
 	}
+	for i := range carried {
+		f.size += len(carried[i].Data)
+	}
 	for _, packed := range batches {
 		if !f.keepsKafka || !packed.IsKafka() {
 			count += int(min(packed.Count, storage.MaxEvents))

@@ -1,7 +1,6 @@
 package compacted
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +30,15 @@ type Query struct {
 	MaxBytes int
 	// MayWait lets the read wait at the end of the log for as long as the reader wants to.
 	MayWait bool
+	// Reserve may be nil. It is called before records are taken from carriers, and returns how much of MaxBytes they may have.
+	Reserve func() int
+}
+
+func (q Query) reserve() int {
+	if q.Reserve == nil {
+		return q.MaxBytes
+	}
+	return q.Reserve()
 }
 
 // Answer comes from a replica.
@@ -103,6 +111,13 @@ func (v *View) check(a Answer) error {
 type chunk struct {
 	Answer
 	hidden []*Hidden
+}
+
+func (c *chunk) weight() (bytes int) {
+	for _, b := range c.Batches {
+		bytes += b.Weight()
+	}
+	return bytes
 }
 
 func (v *View) read(ctx context.Context, q Query) (*chunk, error) {
@@ -269,7 +284,7 @@ func (v *View) next(ctx context.Context, b *Base, q Query) (page Page, err error
 		case loss != nil && at >= loss.From:
 			return page, v.confirm(ctx, &Break{From: max(loss.From, cursor.Offset), Next: loss.To, Why: whyLost(loss.From, loss.To)})
 		case at < b.Horizon:
-			page, at, err = v.readCarried(ctx, b, at, loss, q.MaxBytes)
+			page, at, err = v.readCarried(ctx, b, at, loss, q.reserve())
 			continue
 		case at > cursor.Offset: // with the epoch, a leader whose history differs says so instead of letting the reader wait
 			q.From = &topic.Position{Epoch: v.known.leaderEpoch(), Offset: at}
@@ -348,12 +363,19 @@ func (v *View) readCarried(ctx context.Context, b *Base, from uint64, loss *Loss
 		size += len(records[count].Data)
 	}
 	records = records[:count]
-	if size < f.carrier.Size()/2 { // a reader with little memory must not keep the whole carrier
-		for i := range records {
-			records[i].Data = bytes.Clone(records[i].Data)
-		}
+	if size < f.chunk.weight()/2 { // a small page must not keep all that was read for it
+		detach(records, size)
 	}
 	return Page{Carried: records, End: f.chunk.End.Position(), GoesOn: f.chunk.GoesOn}, next, err
+}
+
+// detach moves the data of some records, which have so many bytes together, into memory of their own.
+func detach(records []Record, size int) {
+	data := make([]byte, 0, size)
+	for i, r := range records {
+		data = append(data, r.Data...)
+		records[i].Data = slices.Clip(data[len(data)-len(r.Data):])
+	}
 }
 
 // FindTime returns the position of the first record that a leader hasn't written before a time, or else the end of the log.
