@@ -51,6 +51,7 @@ func TestCommandsGuardCompactedTopics(t *testing.T) {
 	o.sees("topics describe prices", 0, "KEPT RECORDS")
 	o.sees("topics trim prices --all --dry-run", cli.ExitUsage, "is compacted")
 	o.sees("topics elect prices 0 --accept-loss --dry-run", 0, "can also lack old keys")
+	o.sees("topics add-partitions prices --total 2", 0, "old values stay")
 }
 
 func TestRetentionIsResumedForAllTopics(t *testing.T) {

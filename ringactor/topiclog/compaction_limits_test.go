@@ -114,3 +114,32 @@ func TestCompactedLogFindsItsBaseAfterItHasLostItsState(t *testing.T) {
 		c.expect(n, "orders", fromStart, values...)
 	})
 }
+
+// None of these logs grows by the usual step before the disk would be full.
+func TestCompactedLogsAreCleanedEarlyOnASmallDisk(t *testing.T) {
+	simulate(t, testkit.Scenario{Nodes: 1}, func(c *cluster) {
+		const partitions = 12
+		n, cfg := c.Node(1), withReplicas(1, withRecords("true", "log.compact", "true"))
+		cfg.Partitions = partitions
+		n.AppDisk().SetModel(testkit.AppDiskModel{Capacity: 250_000})
+		c.create("orders", cfg)
+		for i := range uint32(40 * partitions) {
+			_, err := c.logs(n).AppendRecords(c.ctx, "orders", i%partitions, nil, topiclog.Record{Key: []byte("k"), Data: make([]byte, 1000)})
+			c.must(err)
+			c.sleep(100 * time.Millisecond)
+		}
+	})
+}
+
+func TestCompactedLogOnAFullDiskProposesNoRetention(t *testing.T) {
+	simulate(t, testkit.Scenario{Nodes: 1}, func(c *cluster) {
+		n := c.Node(1)
+		n.AppDisk().SetModel(testkit.AppDiskModel{Capacity: 100_000})
+		c.create("orders", withReplicas(1, compactedWith()))
+		var err error
+		for i := 0; err == nil; i++ {
+			_, err = c.logs(n).AppendRecords(c.ctx, "orders", 0, nil, topiclog.Record{Key: []byte(label(i)), Data: make([]byte, 5000)})
+		}
+		c.check(strings.Contains(err.Error(), "add disk space") && !strings.Contains(err.Error(), "retention"), "the append gets %v", err)
+	})
+}

@@ -130,7 +130,13 @@ data moves to the new partitions, and partitions can't be removed.`,
 	total := c.Flags().Uint32("total", 0, "number of partitions that the topic has afterwards")
 	command.Must(c.MarkFlagRequired("total"))
 	return a.changing(o, c, func(ctx context.Context, c *client.Client, args []string) error {
-		return c.AddPartitions(ctx, args[0], *total)
+		if err := c.AddPartitions(ctx, args[0], *total); err != nil {
+			return err
+		}
+		if t, err := c.Topic(ctx, args[0]); err == nil { // otherwise showing the topic reports the error
+			a.warnOfMovedKeys(t)
+		}
+		return nil
 	})
 }
 

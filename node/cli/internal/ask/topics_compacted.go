@@ -64,3 +64,11 @@ func (a topicCommands) warnOfOldKeys(topics ...client.Topic) {
 	_, _ = fmt.Fprintf(a.Err, "warning: %s compacted, so a copy that had not caught up can also lack old keys. "+
 		`"status" then reports topic_events_lost.`+"\n", subject)
 }
+
+// warnOfMovedKeys is for a topic that has grown. A tombstone deletes its key only in its own partition.
+func (a topicCommands) warnOfMovedKeys(t *client.Topic) {
+	if isCompacted(t) {
+		_, _ = fmt.Fprintf(a.Err, "warning: topic %s is compacted, and producers now send many keys to other partitions. "+
+			"Their old values stay until you write tombstones to the old partitions.\n", t.Name)
+	}
+}

@@ -178,7 +178,11 @@ func (ws *writes) noRoom() *partition.Failed {
 		l.feeds.doubtsRoom = true
 		return failure(partition.CodeNoLeader, "its leader's disk is full, so another replica will take over")
 	}
-	return because(consensus.ReasonOverBudget, partition.CodeBusy, "the disks of its replicas are full, so nothing was stored: set or lower a retention, trim a log, or add disk space")
+	remedy := "set or lower a retention, trim a log, or add disk space"
+	if l.isCompacted() { // its oldest records may be the last values of their keys
+		remedy = "add disk space, or move replicas to other nodes"
+	}
+	return because(consensus.ReasonOverBudget, partition.CodeBusy, "the disks of its replicas are full, so nothing was stored: "+remedy)
 }
 
 func (ws *writes) count(bytes int) {
