@@ -28,6 +28,7 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		DataDir:       "data",
 		CheckTags:     func(map[string]string) error { return nil },
 		InitialVoters: 3,
+		LogDefaults:   map[string]string{"log.backup": "true"},
 		Groups:        &actor.PID{},
 		Router:        &actor.PID{},
 	}
