@@ -30,7 +30,7 @@ func (a *appending) settleRepeat(ctx context.Context, s *server, at topiclog.Cur
 	return at, err
 }
 
-// differsFromLog ignores timestamps, which kafkajs sets anew for each attempt, and the records that the log has removed since.
+// differsFromLog compares the batch with the records from a cursor on, as far as the log still has them.
 func (a *appending) differsFromLog(ctx context.Context, s *server, at topiclog.Cursor) (bool, error) {
 	select {
 	case s.readers <- struct{}{}:
@@ -38,13 +38,24 @@ func (a *appending) differsFromLog(ctx context.Context, s *server, at topiclog.C
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
-	stored, err := s.logs.Fetch(ctx, a.key.Topic, a.key.Partition, topiclog.Cursor{TopicID: at.TopicID, Offset: at.Offset}, a.size, 0)
-	if _, isRemoved := errors.AsType[*topiclog.LostError](err); isRemoved {
-		return false, nil
+	for next := at.Offset; next < at.Offset+a.count; {
+		page, err := s.logs.Fetch(ctx, a.key.Topic, a.key.Partition, topiclog.Cursor{TopicID: at.TopicID, Offset: next}, a.size, 0)
+		if _, isRemoved := errors.AsType[*topiclog.LostError](err); isRemoved {
+			return false, nil
+		}
+		if err != nil || len(page.Events) == 0 {
+			return false, err
+		}
+		if isOther, err := a.differsFrom(ctx, s, page.Events, at.Offset); isOther || err != nil {
+			return isOther, err
+		}
+		next = page.Next.Offset
 	}
-	if err != nil {
-		return false, err
-	}
+	return false, nil
+}
+
+// differsFrom takes the batch's first record to be at an offset. It ignores timestamps, which kafkajs sets anew for each attempt.
+func (a *appending) differsFrom(ctx context.Context, s *server, events []topiclog.Event, first uint64) (_ bool, err error) {
 	records := a.records
 	if a.kept != nil {
 		select {
@@ -55,8 +66,8 @@ func (a *appending) differsFromLog(ctx context.Context, s *server, at topiclog.C
 			err = ctx.Err()
 		}
 	}
-	return slices.ContainsFunc(stored.Events, func(e topiclog.Event) bool {
-		i := e.Offset - at.Offset
+	return slices.ContainsFunc(events, func(e topiclog.Event) bool {
+		i := e.Offset - first
 		return i < uint64(len(records)) && !hasContent(e, records[i])
 	}), err
 }

@@ -188,22 +188,24 @@ func predecessorWaitsElsewhere(s sequencer) {
 // kafkajs has missed the answer for its first send, and gives the same sequences to the second.
 func reusedSequences(s sequencer) {
 	wantCode(s.t, "create", s.wire.createTopic("kept", 3), nil)
-	later := func(b *kmsg.RecordBatch) {
+	rebuilt := func(b *kmsg.RecordBatch) {
 		from(1, 0)(b)
 		b.FirstTimestamp++
 		b.MaxTimestamp++
+		compressedWith(kgo.GzipCompression())(b)
 	}
+	long := strings.Repeat("b", 100<<10) // it isn't in the first page that the server reads for a short batch
 	for _, s.topic = range []string{s.topic, "kept"} {
-		s.expect(nil, 0, "a", "b")
-		if got := s.dial(1).produce(s.topic, 0, kafka.Batch(later, "a", "b")); got.ErrorCode != 0 || got.BaseOffset != 0 {
+		s.expect(nil, 0, "a", long)
+		if got := s.dial(1).produce(s.topic, 0, kafka.Batch(rebuilt, "a", long)); got.ErrorCode != 0 || got.BaseOffset != 0 {
 			s.t.Errorf("a repeat with another time gets %+v", got)
 		}
-		if got := s.dial(1).produce(s.topic, 0, kafka.Batch(later, "a", "c")); got.ErrorCode != 0 || got.BaseOffset != 2 {
+		if got := s.dial(1).produce(s.topic, 0, kafka.Batch(rebuilt, "a", "c")); got.ErrorCode != 0 || got.BaseOffset != 2 {
 			s.t.Errorf("other records get %+v", got)
 		}
 		s.expect(nil, 1, "d")
 		s.expect(nil, 2, "e")
-		s.expectLog(0, "a", "b", "a", "c", "d", "e")
+		s.expectLog(2, "a", "c", "d", "e")
 	}
 }
 
