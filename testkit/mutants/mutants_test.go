@@ -303,7 +303,7 @@ func runBatch(t *testing.T, binary, active, hunt string, first, seeds int) (f fo
 		f.Seed = 1
 		return f
 	}
-	if m := failedCheck.FindSubmatch(out); m != nil && len(plans) == 0 && strings.Contains(hunt, "/internal/") {
+	if m := failedCheck.FindSubmatch(out); m != nil && len(plans) == 0 && (strings.Contains(hunt, "/internal/") || !usesKit(hunt)) {
 		f.Invariant = "the test holds"
 		f.Message = string(m[1])
 		f.Seed = 1
