@@ -250,31 +250,39 @@ func (c *call) incrementalAlterConfigs(r *kmsg.IncrementalAlterConfigsRequest, o
 	out.Resources = c.alterAll(r.Resources, alterOptions{onlyChecks: r.ValidateOnly})
 }
 
+// alterAll changes several topics at once, because each change waits for the majority, and tools name all their topics in one request.
 func (c *call) alterAll(all []alteration, options alterOptions) []altered {
 	ctx, cancel := context.WithTimeout(c.ctx, alterTimeout)
 	defer cancel()
 	_, checkOnce := withoutRepeats(all, func(a alteration) string { return a.ResourceType.String() + "/" + a.ResourceName })
 	answers := make([]altered, len(all))
+	var jobs []func()
 	for i, a := range all {
-		var err error
-		switch {
-		case a.ResourceType == kmsg.ConfigResourceTypeTopic:
-			err = c.change(a.ResourceName, summaryOf(a.Configs), options.onlyChecks, func() error {
-				if err := cmp.Or(checkOnce(a), checkEdits(a.Configs)); err != nil {
-					return err
-				}
-				return c.alterTopic(ctx, a, options)
-			})
-		case !c.isAdmin():
-			err = c.forbid(kerr.ClusterAuthorizationFailed, "")
-		case a.ResourceType == kmsg.ConfigResourceTypeBroker:
-			err = refuse(kerr.InvalidRequest, "a broker's settings come from its node's configuration")
-		default:
-			err = errNoSettings
-		}
-		answers[i] = altered{ResourceType: a.ResourceType, ResourceName: a.ResourceName, ErrorCode: codeOf(err, kerr.RequestTimedOut), ErrorMessage: messageOf(err)}
+		jobs = append(jobs, func() {
+			err := c.alter(ctx, a, options, checkOnce(a))
+			answers[i] = altered{ResourceType: a.ResourceType, ResourceName: a.ResourceName, ErrorCode: codeOf(err, kerr.RequestTimedOut), ErrorMessage: messageOf(err)}
+		})
 	}
+	c.runAll(jobs)
 	return answers
+}
+
+// alter refuses a topic with repetition, unless that is nil.
+func (c *call) alter(ctx context.Context, a alteration, options alterOptions, repetition error) error {
+	switch {
+	case a.ResourceType == kmsg.ConfigResourceTypeTopic:
+		return c.change(a.ResourceName, summaryOf(a.Configs), options.onlyChecks, func() error {
+			if err := cmp.Or(repetition, checkEdits(a.Configs)); err != nil {
+				return err
+			}
+			return c.alterTopic(ctx, a, options)
+		})
+	case !c.isAdmin():
+		return c.forbid(kerr.ClusterAuthorizationFailed, "")
+	case a.ResourceType == kmsg.ConfigResourceTypeBroker:
+		return refuse(kerr.InvalidRequest, "a broker's settings come from its node's configuration")
+	}
+	return errNoSettings
 }
 
 func (c *call) alterTopic(ctx context.Context, a alteration, options alterOptions) error {

@@ -28,7 +28,7 @@ const (
 	boundsAtOnce = 16
 )
 
-// runAll runs the jobs of a request, one for each partition.
+// runAll runs the jobs of a request, one for each partition or topic.
 func (c *call) runAll(jobs []func()) {
 	c.inParallel(min(len(jobs), boundsAtOnce), func(first int) {
 		for i := first; i < len(jobs); i += boundsAtOnce {
