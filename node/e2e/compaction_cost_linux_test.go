@@ -186,8 +186,15 @@ func TestCleaningBesideAQuietTopic(t *testing.T) {
 	k.create()
 	last := k.write(2, func(int) {})
 
-	before := k.quietPercentile(func() { <-time.After(window) })
-	if passes := k.total("rivven_cleaner_passes_total"); passes > 0 {
+	var passes float64
+	before := k.quietPercentile(func() { // it reads the metrics as often as awaitPasses, because that costs time too
+		tick := time.Tick(time.Second)
+		for range window / time.Second {
+			<-tick
+			passes = k.total("rivven_cleaner_passes_total")
+		}
+	})
+	if passes > 0 {
 		t.Fatalf("%.0f logs were cleaned too early: use fewer keys", passes)
 	}
 	k.command(k.members[0], "topics", "update", "table", "--set", "log.compact.max_lag=1s")
