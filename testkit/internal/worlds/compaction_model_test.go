@@ -26,6 +26,8 @@ const (
 	logGetsClean    = "compaction: only the last values remain"
 
 	tableKeys = 48
+	// Without a limit, the readers of a slow disk would pile up for ever.
+	maxSlowReaders = 12
 )
 
 // tableRecord is a record that was sent. Its producer's time is its index in the model.
@@ -86,6 +88,11 @@ type tableReader struct {
 
 // readSlowly may fail among the faults. Passes overtake it.
 func (c *compaction) readSlowly(ctx context.Context, n *node.Node) {
+	if c.slowReaders >= maxSlowReaders {
+		return
+	}
+	c.slowReaders++
+	defer func() { c.slowReaders-- }()
 	r := &tableReader{partition: c.rand.Uint32N(tablePartitions), began: c.Now()}
 	err := c.read(ctx, n, r, 1000<<c.rand.IntN(6), time.Duration(c.rand.Int64N(int64(c.keepTombstones))))
 	if err == nil && len(r.seen) > 0 {

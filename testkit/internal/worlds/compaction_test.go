@@ -30,7 +30,8 @@ type compaction struct {
 	disk                   testkit.AppDiskModel
 	records                []*tableRecord
 	// followers are the readers that wait for their next turn.
-	followers []*tableReader
+	followers   []*tableReader
+	slowReaders int
 
 	watches      map[*testkit.Node]*cleanerWatch
 	hiddenEvents int

@@ -344,7 +344,7 @@ func (v *View) readNewer(ctx context.Context, q Query) (page Page, next uint64, 
 
 // readCarried reads below the horizon, and stops before a loss. If the page is empty, the search goes on at next.
 func (v *View) readCarried(ctx context.Context, b *Base, from uint64, loss *Loss, maxBytes int) (page Page, next uint64, _ error) {
-	f, err := v.find(ctx, b, max(maxBytes, CarrierBytes), func(r Reach) bool { return r.Offset > from })
+	f, err := v.find(ctx, b, maxBytes, func(r Reach) bool { return r.Offset > from })
 	switch {
 	case err != nil:
 		return page, 0, err
