@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"runtime/metrics"
 	"strings"
 	"sync"
 	"testing"
@@ -24,11 +25,13 @@ import (
 
 var floodConnections = flag.Int("kafka.connections", 150, "the size of TestFlood, whose full size is 2000")
 
+// liveMemory takes what a collection has marked. The heap's size would include the garbage that the flood has made
+// while that collection was sweeping, which can be as much again.
 func liveMemory() uint64 {
 	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return m.HeapAlloc + m.StackInuse
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64() + samples[1].Value.Uint64()
 }
 
 // All three nodes share the process, so the followers' memory counts too.
