@@ -75,6 +75,8 @@ func gapIn(err error) *Break {
 	return nil
 }
 
+func isGap(err error) bool { return gapIn(err) != nil }
+
 // errOutdated makes a call begin again with what it has just learned.
 var errOutdated = fmt.Errorf("%w: the log has another leader, or has just been cleaned", partition.ErrUnavailable)
 
@@ -182,7 +184,7 @@ func (v *View) loadBase(ctx context.Context) error {
 		b.EndsSince = v.known.epoch
 	}
 	switch c, err := v.read(ctx, q); {
-	case gapIn(err) != nil: // the carriers are still good
+	case isGap(err): // the carriers are still good
 	case err != nil:
 		return err
 	case b.Horizon > 0 && len(c.hidden) > 0 && c.hidden[0] != nil && c.hidden[0].Kind == Opening:
@@ -202,7 +204,7 @@ func (v *View) visibleEnd(ctx context.Context, end uint64) (uint64, error) {
 			return end, nil
 		}
 		c, err := v.readOne(ctx, end-1)
-		if gapIn(err) != nil { // it may have been a record
+		if isGap(err) { // it may have been a record
 			return end, nil
 		}
 		if err != nil || len(c.hidden) == 0 || c.hidden[0] == nil {
@@ -404,7 +406,7 @@ func (v *View) firstSince(ctx context.Context, b *Base, from uint64, ms int64) (
 		page, err := v.next(ctx, b, Query{From: &topic.Position{Offset: from}, MaxBytes: CarrierBytes})
 		i := slices.IndexFunc(page.Carried, func(r Record) bool { return r.TimeMs >= ms })
 		switch {
-		case gapIn(err) != nil: // the record may have been there, and the reader will be told
+		case isGap(err): // the record may have been there, and the reader will be told
 			return topic.Position{Offset: from}, nil
 		case err != nil:
 			return topic.Position{}, err
