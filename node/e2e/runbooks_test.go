@@ -59,7 +59,9 @@ func TestRunbooks(t *testing.T) {
 		t.Skip("bash is missing")
 	}
 	traces := newCollector(t)
-	for _, m := range c.members {
+	kafkaPorts := freePorts(t, len(c.members))
+	for i, m := range c.members {
+		m.environment = append(m.environment, fmt.Sprint("RIVVEN_KAFKA_BIND_ADDRESS=127.0.0.1:", kafkaPorts[i]), "RIVVEN_LOGS_TOPICS=logs-*")
 		m.environment = append(m.environment, "OTEL_EXPORTER_OTLP_ENDPOINT="+traces.URL, "OTEL_BSP_SCHEDULE_DELAY=100",
 			fmt.Sprintf("OTEL_RESOURCE_ATTRIBUTES=service.instance.id=node%d", m.id))
 	}
