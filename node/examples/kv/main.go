@@ -111,15 +111,10 @@ func main() {
 		return live.Ask(ctx, system, actor.NewPID(owner.GetAddress(), "owner"), wrapperspb.String(key))
 	})
 	go func() { log.Fatal((&http.Server{Addr: *address, ReadTimeout: 10 * time.Second}).ListenAndServe()) }()
-	stop := make(chan os.Signal, 1)
-	signal.Notify(stop, os.Interrupt, syscall.SIGTERM)
-	select {
-	case <-n.Done():
-		err = n.Err()
-	case <-stop:
-		err = n.Shutdown(context.Background())
-	}
-	if err != nil {
+	interrupted, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(interrupted, func() { _ = n.Shutdown(context.Background()) }) // Err reports a failure
+	<-n.Done()
+	if err := n.Err(); err != nil {
 		log.Fatal(err)
 	}
 }
