@@ -21,6 +21,17 @@ type Stored struct {
 	Offset uint64
 }
 
+// Reading says how [Logs.Fetch] reads a page.
+type Reading struct {
+	MaxBytes int
+	Wait     time.Duration
+	// KeepsBatches leaves whole batches from Append as they are, and counts their compressed size.
+	KeepsBatches bool
+	// IsFollowUp means that the reader has just got a page. The leader then reports the end of its log as it does with a
+	// page, without first making sure that it still leads, which takes a round trip to its followers.
+	IsFollowUp bool
+}
+
 // Found is the result of a search by time.
 type Found struct {
 	Offset uint64
@@ -35,9 +46,8 @@ type Logs[Stamp, Record, Cursor, Page any] interface {
 	// Append is like AppendRecords, and takes either records or batches. It stores batches as they are, so their topic must
 	// have records and log.compression=producer. For a stamp with First, it also reports whether the log already had the stamp.
 	Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, records []Record, batches []Checked) (_ Cursor, isRepeat bool, _ error)
-	// Fetch is like the client's, but leaves whole batches from Append as they are, and counts their compressed size.
-	// They and the page's events are consecutive together.
-	Fetch(ctx context.Context, topic string, partition uint32, from Cursor, maxBytes int, wait time.Duration) (Page, []Stored, error)
+	// Fetch is like the client's. The batches that it returns and the page's events are consecutive together.
+	Fetch(ctx context.Context, topic string, partition uint32, from Cursor, how Reading) (Page, []Stored, error)
 	// FindTime returns the first event whose producer's time isn't before millis, or nil. An event without that time has the leader's.
 	FindTime(ctx context.Context, topic string, partition uint32, millis int64) (*Found, error)
 }

@@ -289,6 +289,7 @@ func (f *fetching) read(ctx context.Context, s *slot, room int) bool {
 	var err error = kerr.NotLeaderForPartition
 	if !f.topics.hasNoLeader(s.key) {
 		q := s.pageQuery
+		q.isFollowUp = s.hasEvents()
 		if q.newestCodec == kafkabatch.None { // otherwise the log would unpack a batch to cut it
 			q.maxBytes = min(q.maxBytes, room)
 		}

@@ -38,6 +38,8 @@ type pageQuery struct {
 	maxBytes int
 	// newestCodec is the last that the reader understands. Batches with a later one are decompressed for it.
 	newestCodec kafkabatch.Codec
+	// isFollowUp is the field of kafkabatch.Reading.
+	isFollowUp bool
 }
 
 // readPage asks the log for maxBytes, and returns at most limit, but always one batch if there is any.
@@ -69,14 +71,13 @@ func readPage(ctx context.Context, logs *topiclog.Client, q pageQuery, limit int
 
 func (q pageQuery) fetch(ctx context.Context, logs *topiclog.Client, wait time.Duration) (topiclog.Page, []kafkabatch.Stored, error) {
 	from := topiclog.Cursor{TopicID: q.key.TopicID, Offset: q.offset}
-	if q.newestCodec != kafkabatch.None {
-		events, kept, err := batchesOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, q.maxBytes, wait)
-		if !slices.ContainsFunc(kept, func(b kafkabatch.Stored) bool { return b.Codec() > q.newestCodec }) {
-			return events, kept, err
-		}
+	how := kafkabatch.Reading{MaxBytes: q.maxBytes, Wait: wait, KeepsBatches: q.newestCodec != kafkabatch.None, IsFollowUp: q.isFollowUp}
+	events, kept, err := batchesOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
+	if !slices.ContainsFunc(kept, func(b kafkabatch.Stored) bool { return b.Codec() > q.newestCodec }) {
+		return events, kept, err
 	}
-	events, err := logs.Fetch(ctx, q.key.Topic, q.key.Partition, from, q.maxBytes, wait)
-	return events, nil, err
+	how.KeepsBatches = false
+	return batchesOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
 }
 
 // encodePage puts events and stored batches together in the order of their offsets.

@@ -2,7 +2,6 @@ package topiclog
 
 import (
 	"context"
-	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
@@ -23,6 +22,6 @@ func (k kafkaLogs) Append(ctx context.Context, topic string, partition uint32, s
 }
 
 // Fetch implements [kafkabatch.Logs].
-func (k kafkaLogs) Fetch(ctx context.Context, topic string, partition uint32, from Cursor, maxBytes int, wait time.Duration) (Page, []kafkabatch.Stored, error) {
-	return k.client.fetchPage(ctx, dispatch.Name{Topic: topic, Partition: partition}, from, maxBytes, wait, true)
+func (k kafkaLogs) Fetch(ctx context.Context, topic string, partition uint32, from Cursor, how kafkabatch.Reading) (Page, []kafkabatch.Stored, error) {
+	return k.client.fetchPage(ctx, dispatch.Name{Topic: topic, Partition: partition}, from, how)
 }

@@ -85,7 +85,7 @@ func TestKafkasBatchesOutlastAPowerCutAndDamage(t *testing.T) {
 			}
 		}
 		for _, n := range c.Nodes() {
-			_, kept, err := c.batchLogs(n).Fetch(c.ctx, "orders", 0, fromStart, 1<<20, 0)
+			_, kept, err := c.batchLogs(n).Fetch(c.ctx, "orders", 0, fromStart, kafkabatch.Reading{MaxBytes: 1 << 20, KeepsBatches: true})
 			areSame := slices.EqualFunc(kept, batches, func(got kafkabatch.Stored, sent kafkabatch.Checked) bool { return bytes.Equal(got.Batch, sent.Batch) })
 			c.check(areSame, "node %d gets %d of %d batches as they came: %v", n.ID(), len(kept), len(batches), err)
 		}
@@ -109,5 +109,25 @@ func TestSearchByRecordTimeGoesPastAnAcceptedLoss(t *testing.T) {
 		c.must(c.logs(n).AcceptGaps(c.ctx, "orders", 0))
 		found, err = c.batchLogs(n).FindTime(c.ctx, "orders", 0, 2)
 		c.check(found != nil && found.Offset == 3, "got %v and %v, want offset 3", found, err)
+	})
+}
+
+// A Kafka fetch reads on after a page that a tail has read ahead, and the page waits for that read.
+func TestOnlyAFollowUpEndsWithoutAskingTheFollowers(t *testing.T) {
+	const roundTrip = 40 * time.Millisecond
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", topic.Config{Partitions: 1})
+		c.setLinks(1e9, roundTrip/2)
+		n := c.leader("orders")
+		_, err := c.logs(n).Append(c.ctx, "orders", 0, []byte("tea"))
+		c.must(err)
+		for _, isFollowUp := range []bool{true, false} {
+			began := c.Now()
+			page, _, err := c.batchLogs(n).Fetch(c.ctx, "orders", 0, topiclog.Cursor{Offset: 1}, kafkabatch.Reading{IsFollowUp: isFollowUp})
+			c.must(err)
+			took := c.Now() - began
+			isQuick := took < roundTrip
+			c.check(page.End.Offset == 1 && isQuick == isFollowUp, "with IsFollowUp %t, the end %d has taken %v", isFollowUp, page.End.Offset, took)
+		}
 	})
 }

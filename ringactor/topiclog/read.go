@@ -51,21 +51,24 @@ type Page struct {
 //
 // Errors: those of [Client.Read]. If ctx has no deadline, Fetch waits for a leader for 30 seconds.
 func (c *Client) Fetch(ctx context.Context, topic string, partition uint32, from Cursor, maxBytes int, wait time.Duration) (Page, error) {
-	page, _, err := c.fetchPage(ctx, dispatch.Name{Topic: topic, Partition: partition}, from, maxBytes, wait, false)
+	page, _, err := c.fetchPage(ctx, dispatch.Name{Topic: topic, Partition: partition}, from, kafkabatch.Reading{MaxBytes: maxBytes, Wait: wait})
 	return page, err
 }
 
-func (c *Client) fetchPage(ctx context.Context, n dispatch.Name, from Cursor, maxBytes int, wait time.Duration, keepsKafka bool) (Page, []kafkabatch.Stored, error) {
+func (c *Client) fetchPage(ctx context.Context, n dispatch.Name, from Cursor, how kafkabatch.Reading) (Page, []kafkabatch.Stored, error) {
 	defer c.readers.Add(-1)
 	if err := c.addReader(n); err != nil {
 		return Page{}, nil, err
 	}
 	var borrowed loan
 	defer c.pages.repay(&borrowed)
-	until := c.node.Env.Boot() + min(max(wait, 0), math.MaxInt64/2)
+	until := c.node.Env.Boot() + min(max(how.Wait, 0), math.MaxInt64/2)
 	for {
 		timeout := min(live.Remaining(ctx, dispatch.DefaultTimeout), math.MaxInt64/2)
-		f := &fetch{call: c.newCall(n, timeout), from: from, maxBytes: min(max(maxBytes, 0), storage.MaxBytes), loan: &borrowed, waitUntil: until, keepsKafka: keepsKafka}
+		f := &fetch{
+			call: c.newCall(n, timeout), from: from, maxBytes: min(max(how.MaxBytes, 0), storage.MaxBytes), loan: &borrowed, waitUntil: until,
+			keepsKafka: how.KeepsBatches, isFollowUp: how.IsFollowUp,
+		}
 		page, err := f.run(ctx)
 		if from = page.Next; err != nil || len(page.Events)+len(f.kept) > 0 || c.node.Env.Boot() >= until && from.Offset >= page.End.Offset {
 			return page, f.kept, err
@@ -176,6 +179,8 @@ type fetch struct {
 	// With keepsKafka, whole batches of Kafka's go into kept instead of the page.
 	keepsKafka bool
 	kept       []kafkabatch.Stored
+	// isFollowUp is the field of kafkabatch.Reading.
+	isFollowUp bool
 	// copiesAt is when the followers may be asked again.
 	copiesAt  time.Duration
 	hasFailed bool
@@ -342,7 +347,7 @@ func (f *fetch) request(wait time.Duration) *logpb.Request {
 	if f.from != (Cursor{}) {
 		read.From = f.from.mark()
 	}
-	return &logpb.Request{Read: read}
+	return &logpb.Request{Read: read, Hint: f.isFollowUp}
 }
 
 // askLeader may wait at the end of the log, however long the outage before it was.

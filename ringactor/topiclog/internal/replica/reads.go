@@ -67,6 +67,8 @@ type reader struct {
 	request *logpb.Read
 	// fromStart means that the reader takes the oldest event, wherever that is by now.
 	fromStart bool
+	// takesHint means that bounds will do which may be out of date.
+	takesHint bool
 	gone      bool
 	// since is when it has entered the queue, and waitUntil how long it may be parked.
 	since, waitUntil time.Duration
@@ -90,7 +92,7 @@ func (rs *reads) admit(ctx actor.Context, m *logpb.Request) {
 		return
 	}
 	r := &reader{
-		Caller: exchange.CallerOf(ctx, m, now), request: read, fromStart: read.GetFrom() == nil,
+		Caller: exchange.CallerOf(ctx, m, now), request: read, fromStart: read.GetFrom() == nil, takesHint: m.Hint,
 		query: query{
 			from: read.GetFrom().Position(), maxBytes: int(min(read.GetMaxBytes(), logpb.MaxPage)), seekMs: m.SeekMs, skip: m.SkipOlder,
 			isChecked: read.GetHigh() != nil, hasCopy: read.GetHasCopy(), canGrow: read.GetCanGrow(), keepsKafka: read.GetKeepsKafka(), isRemote: m.Node != 0,
@@ -164,6 +166,8 @@ func (rs *reads) place(ctx actor.Context, r *reader) {
 		answer := rs.bounds(r)
 		answer.UseCopy = true
 		rs.finish(ctx, r, answer)
+	case r.request.GetWaitMs() == 0 && r.takesHint:
+		rs.finish(ctx, r, rs.bounds(r))
 	case r.request.GetWaitMs() == 0 && !r.isOld():
 		rs.finishConfirmed(ctx, l, r, rs.bounds(r))
 	default:
