@@ -104,7 +104,7 @@ func TestBadSettingsChangeNothing(t *testing.T) {
 		o.do("refusals", func(ctx context.Context, c *topic.Client) {
 			o.expect(nil, c.Create(ctx, "t", topic.Config{Partitions: 1, Settings: &good}))
 			for _, bad := range [][3]string{
-				{"log.max_age", "0s", "at least 1s"}, {"log.max_age", "7", "with the unit"}, {"log.max_bytes", "-1", "with the unit"}, {"log.max_ago", "7d", "is unknown"},
+				{"log.max_age", "0s", "at least 1s"}, {"log.max_age", "7", "with the unit"}, {"log.max_bytes", "-2", "with the unit"}, {"log.max_ago", "7d", "is unknown"},
 				{"a b", "", "can't be the key"}, {"k", "\xff", "invalid UTF-8"}, {"k", strings.Repeat("v", 5<<20), "want at most 1024"},
 			} {
 				settings := topic.Settings{bad[0]: bad[1], "other": "fine"}
@@ -113,6 +113,8 @@ func TestBadSettingsChangeNothing(t *testing.T) {
 				update.MinInSync = 1
 				o.expectRefusal(bad[2], c.Update(ctx, "t", update))
 			}
+			// Only a new topic takes -1, with which it declines the cluster's default.
+			o.expectRefusal("with the unit", c.Update(ctx, "t", changing(topic.Settings{"log.max_bytes": "-1"})))
 			o.expectRefusal("is unknown", c.Update(ctx, "t", changing(nil, "log.maxage")))
 			o.expectRefusal("is empty", c.Update(ctx, "t", changing(nil)))
 			if all, _, err := c.List(ctx, topic.Page{}); err != nil || len(all) != 1 || all[0].MinInSync != 2 || !maps.Equal(all[0].Settings, good) {
