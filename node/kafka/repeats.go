@@ -54,7 +54,7 @@ func (a *appending) differsFromLog(ctx context.Context, s *server, at topiclog.C
 	return false, nil
 }
 
-// differsFrom takes the batch's first record to be at an offset. It ignores timestamps, which kafkajs sets anew for each attempt.
+// differsFrom takes the batch's first record to be at an offset. It ignores timestamps, which kafkajs sets again in each attempt.
 func (a *appending) differsFrom(ctx context.Context, s *server, events []topiclog.Event, first uint64) (_ bool, err error) {
 	records := a.records
 	if a.kept != nil {

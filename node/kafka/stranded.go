@@ -106,7 +106,7 @@ func (sb strandedBatches) note(a *appending, found gap, at moment) error {
 
 // resume takes the batch with which a producer begins again, and decides whether the gap before it is final.
 //
-// kafkajs keeps no order among concurrent sends, and builds and numbers each attempt anew. During and after a failover it comes
+// kafkajs keeps no order among concurrent sends, and builds and numbers each attempt again. During and after a failover it comes
 // back with the same sequence while the predecessor is open at another node. So there are two signs of a final gap: the batch
 // has the same bytes, and no replica is missing. One is enough to store a batch. An error fails records, so it needs both, or time.
 func (sb strandedBatches) resume(a *appending, at moment) {

@@ -277,7 +277,7 @@ func (c *Client) Commit(ctx context.Context, group string, who *groupspb.Caller,
 	if errors.Is(err, ringactor.ErrTooLarge) {
 		return TooManyOffsets
 	}
-	if err == nil && who.Member != "" { // nobody waits for this, or the loss of the keeper would slow down all commits
+	if err == nil && who.Member != "" { // this runs in the background, so that a lost keeper doesn't slow down all commits
 		live.Ahead(c.system, func() (struct{}, error) {
 			c.renew(context.WithoutCancel(ctx), group, who.Member)
 			return struct{}{}, nil

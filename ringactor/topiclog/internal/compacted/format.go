@@ -187,7 +187,7 @@ func hiddenIn(b *logpb.Batch) *Hidden {
 		return nil
 	}
 	plain, err := b.Unpack()
-	if err != nil { // whoever takes it for a record reports that
+	if err != nil { // the caller then reads it as a record, and reports the error
 		return nil
 	}
 	return Parse(plain.Events[0])
