@@ -31,6 +31,7 @@ type cluster struct {
 	ctx     context.Context
 	ca      *certs.CA
 	configs []node.Config
+	options []node.Option
 	nodes   []*node.Node
 }
 
@@ -40,12 +41,12 @@ func startCluster(t testing.TB, configure func(cfg *node.Config)) *cluster {
 	return startNodes(t, 3, configure)
 }
 
-func startNodes(t testing.TB, count int, configure func(cfg *node.Config)) *cluster {
+func startNodes(t testing.TB, count int, configure func(cfg *node.Config), options ...node.Option) *cluster {
 	t.Helper()
 	ca, err := certs.NewCA("rivven", time.Now(), time.Hour)
 	must(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
-	c := &cluster{t: t, ctx: ctx, ca: ca, nodes: make([]*node.Node, count)}
+	c := &cluster{t: t, ctx: ctx, ca: ca, options: options, nodes: make([]*node.Node, count)}
 	var peers []string
 	for range count {
 		peers = append(peers, freeUDPAddress(t))
@@ -97,7 +98,7 @@ func (c *cluster) start(i int) {
 	if testing.Verbose() {
 		log = zaptest.NewLogger(c.t, zaptest.Level(zap.WarnLevel)).Named(c.configs[i].NodeName)
 	}
-	n, err := node.Start(c.ctx, live.NewSystem().ActorSystem, c.configs[i], node.WithLogger(log))
+	n, err := node.Start(c.ctx, live.NewSystem().ActorSystem, c.configs[i], append([]node.Option{node.WithLogger(log)}, c.options...)...)
 	must(c.t, err)
 	c.nodes[i] = n
 	host, _, _ := net.SplitHostPort(c.configs[i].Kafka.Bind)
