@@ -2,6 +2,7 @@ package survey
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -33,12 +34,13 @@ func (v *View) unsavedNotes() []client.StatusNote {
 	return []client.StatusNote{note}
 }
 
-// spareReplicaNotes leaves out topics with one replica, of which nobody expects that they outlast a failure.
+// spareReplicaNotes leaves out topics with one replica, of which nobody expects that they outlast a failure. It also leaves out those
+// whose writes have already stopped, because their finding has the remedy that works now.
 func (v *View) spareReplicaNotes() []client.StatusNote {
 	var note client.StatusNote
 	for _, t := range v.tracked {
 		factor := t.config.ReplicationFactor
-		if factor < 2 || t.config.MinIsr < factor {
+		if factor < 2 || t.config.MinIsr < factor || slices.ContainsFunc(t.unhealthy, takesNoWrites) {
 			continue
 		}
 		if len(note.Topics) == 0 {
@@ -51,6 +53,10 @@ func (v *View) spareReplicaNotes() []client.StatusNote {
 	}
 	note.Message = fmt.Sprintf("one stopped node stops writes to %s, such as %s, because the minimum in sync is all replicas", plural.Of(len(note.Topics), "topic"), note.Topics[0])
 	return []client.StatusNote{note}
+}
+
+func takesNoWrites(p *trackedPartition) bool {
+	return p.state == client.PartitionBelowMinimum || p.state == client.PartitionOffline
 }
 
 // remedyForNoSpare never advises a minimum below a majority.

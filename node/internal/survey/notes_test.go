@@ -26,3 +26,15 @@ func TestNoteOnMissingSparesHasARemedyThatFits(t *testing.T) {
 		}
 	}
 }
+
+// The note would advise a third replica, which the two nodes that are left can't take.
+func TestNoteOnMissingSparesGivesWayToTheFinding(t *testing.T) {
+	f := newTopicFixture()
+	f.t.ReplicationFactor, f.p.Replicas, f.p.Isr, f.p.Copies = 2, []uint64{1, 2}, []uint64{1, 2}, f.p.Copies[:2]
+	f.kill(2)
+	f.current = true
+	f.judgeTopics()
+	if notes := f.Notes(false); len(notes) > 0 {
+		t.Errorf("got %+v for a topic that takes no writes, want no note", notes)
+	}
+}
