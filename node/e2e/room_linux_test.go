@@ -37,6 +37,13 @@ func TestOperatorSeesThatMovesLackRoom(t *testing.T) {
 			_, err := o.appendToAll()
 			o.must(err)
 		}
+		// The disks have filled faster than they are reported. Moves that began on an older report would wait a minute for room.
+		o.until("the planner knows that no replica of node 4 fits elsewhere", patience, func(context.Context) error {
+			if plan := o.operate("partitions plan --drain 4"); !strings.HasPrefix(plan, "these moves wait") {
+				return errors.New(plan)
+			}
+			return nil
+		})
 		out, err := o.try(o.members[0], "members", "drain", "4", "--wait", "1m")
 		if t.Log(string(out), err); err == nil || !strings.Contains(string(out)+err.Error(), "MiB of room for its logs") {
 			t.Error("the drain doesn't say what blocks it")
