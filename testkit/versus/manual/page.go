@@ -145,7 +145,7 @@ func chart(tables []table, measured map[string][]runner.Row, old map[string]floa
 				}
 				if ratio > 0 {
 					names, ratios = append(names, strconv.Quote(name)), append(ratios, number(ratio, 2))
-					highest = max(highest, ratio)
+					highest = max(highest, round(ratio, 2)) // as a later run reads it from the page
 				}
 			}
 		}
@@ -165,9 +165,15 @@ func (t table) chartedPeers(l line) []column {
 	return t.columns[1:2]
 }
 
+// round keeps a number of significant digits.
+func round(v float64, digits int) float64 {
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', digits, 64), 64)
+	return rounded
+}
+
 // number rounds to significant digits, and separates thousands.
 func number(v float64, digits int) string {
-	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', digits, 64), 64)
+	rounded := round(v, digits)
 	text := strconv.FormatFloat(rounded, 'f', -1, 64)
 	for i := len(text) - 3; rounded >= 1000 && i > 0; i -= 3 {
 		text = text[:i] + "," + text[i:]
