@@ -3,6 +3,7 @@
 package kafka_test
 
 import (
+	"context"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -25,7 +27,7 @@ type slowStore struct {
 
 func (s *slowStore) Submit(batch []logstore.GroupWrite, seq uint64) {
 	if s.isSlow.Load() {
-		time.Sleep(250 * time.Millisecond)
+		_ = live.Sleep(context.Background(), nil, 250*time.Millisecond) // it fails only if the context ends
 	}
 	s.Store.Submit(batch, seq)
 }
