@@ -26,7 +26,7 @@ func compactedSettingsScript(s *side) {
 	s.ask("other times", alterRequest(table, "segment.ms=2", "retention.bytes=1", "min.compaction.lag.ms",
 		"max.compaction.lag.ms=9223372036854775807", "delete.retention.ms=9223372036854775807"))
 	s.compareSettingsAt(table, "2")
-	s.ask("all anew", replaceRequest(table, "segment.ms=3", "retention.ms=1", "max.compaction.lag.ms=7", "cleanup.policy=compact"))
+	s.ask("replace all settings", replaceRequest(table, "segment.ms=3", "retention.ms=1", "max.compaction.lag.ms=7", "cleanup.policy=compact"))
 	s.compareSettingsAt(table, "3")
 	for _, edit := range []string{"cleanup.policy=delete", "cleanup.policy+=delete", "cleanup.policy"} {
 		s.ask("another policy by "+edit, edited(alterRequest(table, edit), onlyCheck))

@@ -139,6 +139,26 @@ func TestOneFullDiskDoesNotStopThePartition(t *testing.T) {
 	}
 }
 
+func TestFullCopyThatLacksNoEventRejoins(t *testing.T) {
+	for missedEpochs := range 4 {
+		simulateOnce(t, testkit.Scenario{}, func(c *cluster) {
+			c.create("orders", topic.Config{Partitions: 1})
+			c.appendMany("orders", 400)
+			full := c.follower("orders")
+			c.crash(full)
+			c.sleep(20 * time.Second)
+			for range missedEpochs {
+				c.elect("orders", c.NodesWithout(full, c.leader("orders"))[0])
+				c.sleep(time.Second)
+			}
+			full.AppDisk().SetModel(testkit.AppDiskModel{Capacity: int64(storedBytes(full)) * 33 / 32})
+			c.restart(full)
+			c.awaitInSync("orders", 10*time.Second)
+			c.check(c.View().Table().Partition("orders", 0).CopyOn(uint64(full.ID())).GetFull(), "the disk has room")
+		})
+	}
+}
+
 // Another program takes the last byte of each disk, so that not even a new epoch can begin.
 func TestDisksWithoutAnyRoomCanBeReadAndTrimmed(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {

@@ -50,13 +50,14 @@ func (v *View) missingOfTopics(lacks func(*trackedPartition) bool) string {
 }
 
 // topicsCatchingUp describes the replicas that this node has yet to bring back in sync. Those that move here don't
-// count, because the cluster is as redundant without them as it was before.
+// count, because the cluster is as redundant without them as it was before. Nor do those without room, for which it
+// would wait until somebody frees the disk.
 func (v *View) topicsCatchingUp() string {
 	if v.hasSlowLogs(v.self) {
 		return "" // the logs keep it out of their in-sync sets, so it would never become ready
 	}
 	return v.missingOfTopics(func(p *trackedPartition) bool {
-		return slices.Contains(p.Replicas, v.self) && p.isCatchingUp(v.self) && !slices.Contains(p.Incoming(), v.self)
+		return slices.Contains(p.Replicas, v.self) && p.isCatchingUp(v.self) && !slices.Contains(p.Incoming(), v.self) && !p.CopyOn(v.self).GetFull()
 	})
 }
 

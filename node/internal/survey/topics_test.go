@@ -53,6 +53,18 @@ func (f topicFixture) move(startedMs int64, ago time.Duration) {
 	f.p.Copies[2].Progress = &metadata.CopyProgress{Offset: 4, Goal: 9, AtMs: f.now.Add(-ago).UnixMilli()}
 }
 
+func TestNodeIsReadyWithoutTheReplicasThatLackRoom(t *testing.T) {
+	for fullNode, isReady := range map[uint64]bool{1: true, 3: false} {
+		f := newTopicFixture()
+		f.inSync(2, 2, 3)
+		f.p.CopyOn(fullNode).Full = true
+		f.judge()
+		if missing := f.topicsCatchingUp(); (missing == "") != isReady {
+			t.Errorf("node %d is full, and node 1 lacks %q", fullNode, missing)
+		}
+	}
+}
+
 func TestJudgementOfTopics(t *testing.T) {
 	type x = topicFixture
 	const (

@@ -139,11 +139,12 @@ func (fs *feeds) areFull() bool {
 	return slices.ContainsFunc(fs.all, func(f *feed) bool { return f.room != logpb.Room_ROOM_ENOUGH && fs.isRequired(f) }) && 1+fs.withRoom() < fs.l.minimum
 }
 
-// mayFill reports whether a follower gets batches. One whose disk is full does only if the watermark needs it.
+// mayFill reports whether a follower gets batches. One whose disk is full does only if the watermark needs it, or
+// if it lacks nothing but the markers of epochs.
 func (fs *feeds) mayFill(f *feed) bool {
 	if f.room == logpb.Room_ROOM_MARGIN {
 		_, enough := fs.l.Required()
-		return fs.isRequired(f) || !enough || !fs.l.known
+		return fs.isRequired(f) || !enough || !fs.l.known || f.end.Offset == fs.l.tail.Offset
 	}
 	return f.room == logpb.Room_ROOM_ENOUGH
 }
