@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
-type consumerCommands struct{ program }
+type consumerCommands struct{ *command.Program }
 
 func (a consumerCommands) command() *cobra.Command {
 	var o command.Connection
@@ -37,7 +37,7 @@ func (a consumerCommands) list(o *command.Connection) *cobra.Command {
 				*client.Consumers
 				KafkaGroups []client.KafkaGroup `json:"kafka_groups,omitempty"`
 			}{list, groups}
-			return a.printPartial(both, cmp.Or(unknownLag(list.Consumers...), groupsErr, unknownGroupLag(groups...)), func(b *bytes.Buffer) {
+			return printPartial(a.Program, both, cmp.Or(unknownLag(list.Consumers...), groupsErr, unknownGroupLag(groups...)), func(b *bytes.Buffer) {
 				if len(list.Consumers) > 0 || len(groups) == 0 {
 					a.summary(b, list.Consumers...)
 				}
@@ -101,7 +101,7 @@ func (a consumerCommands) describeConsumer(ctx context.Context, c *client.Client
 	if err != nil {
 		return err
 	}
-	return a.printPartial(d, unknownLag(*d), func(b *bytes.Buffer) {
+	return printPartial(a.Program, d, unknownLag(*d), func(b *bytes.Buffer) {
 		a.summary(b, *d)
 		if len(d.Partitions) > 0 {
 			b.WriteByte('\n')

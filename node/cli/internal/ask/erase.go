@@ -27,7 +27,7 @@ work and remembered answers of a key, even if the key was deleted before. Its
 messages are still delivered, and callers that wait for it get a failure. What
 other keys have stored about it stays.` + erasingHelp,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			if err := a.eraseKey(ctx, c.Durable(args[0]), args[1]); err != nil {
+			if err := eraseKey(ctx, a.Program, c.Durable(args[0]), args[1]); err != nil {
 				return err
 			}
 			return a.Print(erased{Key: args[1]}, func(b *bytes.Buffer) { fmt.Fprintf(b, "key %q is erased\n", args[1]) })
@@ -48,7 +48,7 @@ command names those that the run has started since its last Continue.` + erasing
 				return err
 			}
 			result := childrenOf(ctx, c, args)
-			if err := a.eraseKey(ctx, kind, args[1]); err != nil {
+			if err := eraseKey(ctx, a.Program, kind, args[1]); err != nil {
 				return result.addTo(err)
 			}
 			return a.Print(result, func(b *bytes.Buffer) { fmt.Fprintf(b, "run %q is erased\n%s", args[1], result.describeChildren()) })
@@ -104,7 +104,7 @@ func (e erased) addTo(err error) error {
 	return fmt.Errorf("%w\n%s", err, strings.TrimSpace(e.describeChildren()))
 }
 
-func (a program) eraseKey(ctx context.Context, kind client.Durable, key string) error {
+func eraseKey(ctx context.Context, a *command.Program, kind client.Durable, key string) error {
 	var told string
 	return kind.EraseKey(ctx, key, client.EraseOptions{Waiting: func(what string) {
 		if what != told {

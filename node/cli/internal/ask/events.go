@@ -27,7 +27,7 @@ Ctrl-C, and continues with another node of --server if the node stops.
 With -o json each event is an object on a line of its own. To continue later, give the
 id of the last one to --after. An event of type "reset" says that some may be missing.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, _ []string) error {
-			options.Recorded, options.Interrupted = !follow, a.reportInterruption
+			options.Recorded, options.Interrupted = !follow, reportInterruptions(a.Program)
 			begun := options.After != ""
 			for event, err := range c.Events(ctx, options) {
 				if err != nil {
@@ -54,14 +54,16 @@ func eventLine(e client.Event) string {
 	return e.Time.Local().Format(time.Stamp) + "  " + command.Escape(e.Message)
 }
 
-// reportInterruption tells that a command waits for a connection.
-func (a program) reportInterruption(err error) {
-	_, _ = fmt.Fprintf(a.Err, "connecting again: %v\n", withoutURL(err)) // progress: the result doesn't depend on it
+// reportInterruptions returns a function which tells that a command waits for a connection.
+func reportInterruptions(a *command.Program) func(error) {
+	return func(err error) {
+		_, _ = fmt.Fprintf(a.Err, "connecting again: %v\n", withoutURL(err)) // progress: the result doesn't depend on it
+	}
 }
 
 // watchMembers shows the members and then each change.
 func (a program) watchMembers(ctx context.Context, c *client.Client) error {
-	for event, err := range c.Events(ctx, client.EventOptions{Interrupted: a.reportInterruption}) {
+	for event, err := range c.Events(ctx, client.EventOptions{Interrupted: reportInterruptions(a.Program)}) {
 		if err != nil {
 			return err
 		}
@@ -113,7 +115,7 @@ the last object of the type current to --cluster.`,
 			if options.Cluster != "" && options.After == 0 {
 				return command.Usage("--cluster needs --after")
 			}
-			options.Interrupted = a.reportInterruption
+			options.Interrupted = reportInterruptions(a.Program)
 			begun := options.After != 0
 			for change, err := range c.WatchConfig(ctx, options) {
 				if err != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // dataWriter writes to the output what [command.Program.PrintData] does.
-type dataWriter struct{ program }
+type dataWriter struct{ *command.Program }
 
 func (w dataWriter) Write(b []byte) (int, error) { return len(b), w.PrintData(b) }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
-type indexCommands struct{ program }
+type indexCommands struct{ *command.Program }
 
 func (a indexCommands) command() *cobra.Command {
 	var o command.Connection

@@ -91,7 +91,7 @@ func (a consumerCommands) describeGroup(ctx context.Context, c *client.Client, n
 	if err != nil {
 		return err
 	}
-	return a.printPartial(g, unknownGroupLag(*g), func(b *bytes.Buffer) {
+	return printPartial(a.Program, g, unknownGroupLag(*g), func(b *bytes.Buffer) {
 		a.groupSummary(b, *g)
 		if len(g.Members) > 0 {
 			t := command.Table{Header: []string{"MEMBER", "INSTANCE", "HOST"}}

@@ -44,7 +44,7 @@ to a deleted group begins where its auto.offset.reset says.`,
 			verb = "deleted"
 			result.Groups, err = a.deleteGroups(ctx, c, names, *owner != "")
 		}
-		return a.printPartial(result, err, func(b *bytes.Buffer) {
+		return printPartial(a.Program, result, err, func(b *bytes.Buffer) {
 			for _, name := range result.Groups {
 				fmt.Fprintln(b, verb, command.Escape(name))
 			}

@@ -156,7 +156,7 @@ If partitions don't answer, it shows the figures of the others and exits with 5.
 			} else if !errors.Is(err, client.CodeForbidden) {
 				return err
 			}
-			return a.printPartial(out, lacks, func(b *bytes.Buffer) {
+			return printPartial(a.Program, out, lacks, func(b *bytes.Buffer) {
 				a.writeStats(b, out)
 				writePaused(b, args[0], &stats.Paused)
 			})

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
-type kindCommands struct{ program }
+type kindCommands struct{ *command.Program }
 
 func (a kindCommands) command() *cobra.Command {
 	var o command.Connection

@@ -25,7 +25,7 @@ func (a kindCommands) call(o *command.Connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.printReply(ctx, c, client.Call{Kind: args[0], Key: args[1], Message: args[2], Body: body, RequestID: id, Wait: wait})
+			return printReply(ctx, a.Program, c, client.Call{Kind: args[0], Key: args[1], Message: args[2], Body: body, RequestID: id, Wait: wait})
 		}),
 	}
 	c.Flags().StringVar(&id, "request-id", "", "makes it safe to repeat the command")
@@ -42,7 +42,7 @@ func jsonArgument(rest []string) (json.RawMessage, error) {
 	return value, nil
 }
 
-func (a program) printReply(ctx context.Context, c *client.Client, call client.Call) error {
+func printReply(ctx context.Context, a *command.Program, c *client.Client, call client.Call) error {
 	reply, err := c.Call(ctx, call)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 
 const maxStdin = 1 << 20 // above the limit for a value, so that the node reports its limit
 
-type kvCommands struct{ program }
+type kvCommands struct{ *command.Program }
 
 func (a kvCommands) command() *cobra.Command {
 	var o command.Connection

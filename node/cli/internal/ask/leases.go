@@ -20,7 +20,7 @@ const (
 	ttlHelp    = "time to live of the lease, from 1s to 24h"
 )
 
-type leaseCommands struct{ program }
+type leaseCommands struct{ *command.Program }
 
 func (a leaseCommands) command() *cobra.Command {
 	var o command.Connection

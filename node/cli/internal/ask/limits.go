@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
-type limitCommands struct{ program }
+type limitCommands struct{ *command.Program }
 
 func (a limitCommands) command() *cobra.Command {
 	var o command.Connection
@@ -37,7 +37,7 @@ func (a limitCommands) list(o *command.Connection) *cobra.Command {
 			if i := slices.IndexFunc(list.Limits, func(l client.Limit) bool { return l.Usage == nil }); i >= 0 {
 				lacks = unavailable("the result lacks the use of the limit %q: try again", list.Limits[i].Name)
 			}
-			return a.printPartial(list, lacks, func(b *bytes.Buffer) { a.table(b, list.Limits...) })
+			return printPartial(a.Program, list, lacks, func(b *bytes.Buffer) { a.table(b, list.Limits...) })
 		}),
 	}
 }

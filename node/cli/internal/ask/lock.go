@@ -58,7 +58,7 @@ program dies of the same signal, so that a calling script stops.`
 
 // lockCommand is the command "lock" with its flags.
 type lockCommand struct {
-	program
+	*command.Program
 	connection command.Connection
 	ttl, wait  time.Duration
 	grace      time.Duration
@@ -68,7 +68,7 @@ type lockCommand struct {
 }
 
 func (a program) lock() *cobra.Command {
-	l := &lockCommand{program: a}
+	l := &lockCommand{Program: a.Program}
 	c := &cobra.Command{
 		Use: "lock NAME -- COMMAND [ARGUMENT...]", Short: "Run a command while it holds a lock", Long: lockHelp,
 		Args: func(c *cobra.Command, args []string) error {

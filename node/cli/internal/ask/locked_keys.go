@@ -35,7 +35,7 @@ If partitions don't answer, it lists the locks of the others and exits with 5.`,
 			}
 			slices.Sort(unanswered)
 			all := client.KeyLocks{Locks: p.rows, More: p.more, Unanswered: slices.Compact(unanswered)}
-			return a.printPartial(all, lacksPartitions(args[0], all.Unanswered), func(b *bytes.Buffer) {
+			return printPartial(a.Program, all, lacksPartitions(args[0], all.Unanswered), func(b *bytes.Buffer) {
 				switch a.writeLocks(b, args[0], all.Locks...); {
 				case all.More:
 					b.WriteString("more keys are locked: use --limit 0 for all\n")

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 )
 
-type lockCommands struct{ program }
+type lockCommands struct{ *command.Program }
 
 func (a lockCommands) command() *cobra.Command {
 	var o command.Connection

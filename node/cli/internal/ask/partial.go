@@ -5,12 +5,13 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
 // printPartial prints a result that may be incomplete, and then fails with what it lacks, which may be nil.
 // Scripts take exit code 0 to mean that the result is complete.
-func (a program) printPartial(result any, lacks error, table func(*bytes.Buffer)) error {
+func printPartial(a *command.Program, result any, lacks error, table func(*bytes.Buffer)) error {
 	return cmp.Or(a.Print(result, table), lacks)
 }
 

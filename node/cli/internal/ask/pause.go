@@ -93,7 +93,7 @@ func (a kindCommands) paused(o *command.Connection) *cobra.Command {
 			if lacks == nil {
 				lacks = lacksPartitions(args[0], stats.Unanswered)
 			}
-			return a.printPartial(all, lacks, func(b *bytes.Buffer) {
+			return printPartial(a.Program, all, lacks, func(b *bytes.Buffer) {
 				t := command.Table{Header: []string{"KEY", "SINCE", "BY"}}
 				for _, p := range all.Pauses {
 					t.Row(p.Key, p.Since.Format(time.RFC3339), pausedBy(p))
@@ -183,7 +183,7 @@ locked, or messages from kinds that don't answer.`,
 			} else if err != nil {
 				return err
 			}
-			return a.printPartial(purged, leftByPurge(args[0], purged), func(b *bytes.Buffer) { writePurged(b, subjectOf(args), purged) })
+			return printPartial(a.Program, purged, leftByPurge(args[0], purged), func(b *bytes.Buffer) { writePurged(b, subjectOf(args), purged) })
 		}),
 	}
 	c.Flags().BoolVar(&all, "all", false, "purge all keys of the kind")

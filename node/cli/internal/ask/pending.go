@@ -194,7 +194,7 @@ func (a kindCommands) resolving(o *command.Connection, r resolution, c *cobra.Co
 		if len(args) == 1 {
 			left = r.findLeft(ctx, c.Durable(args[0]), filter, count)
 		}
-		return a.printPartial(map[string]int{r.past: count}, left, func(b *bytes.Buffer) { b.WriteString(summary + "\n") })
+		return printPartial(a.Program, map[string]int{r.past: count}, left, func(b *bytes.Buffer) { b.WriteString(summary + "\n") })
 	})
 	filterFlags(c, &filter)
 	c.Flags().BoolVar(&all, "all", false, "all that is stuck in the kind")

@@ -16,7 +16,7 @@ import (
 // metaGroup is the group that every cluster has.
 const metaGroup = "meta"
 
-type raftCommands struct{ program }
+type raftCommands struct{ *command.Program }
 
 func (a raftCommands) command() *cobra.Command {
 	var o command.Connection

@@ -16,7 +16,7 @@ import (
 )
 
 type repairCommands struct {
-	program
+	*command.Program
 	connection command.Connection
 	options    client.RepairOptions
 	lost       []string
@@ -25,7 +25,7 @@ type repairCommands struct {
 }
 
 func (a program) repair() *cobra.Command {
-	r := &repairCommands{program: a}
+	r := &repairCommands{Program: a.Program}
 	c := command.Group("repair", "Repair partitions that have lost their quorum", r.plan(), r.apply(), r.accept(), r.purge())
 	c.Long = `Repair the partitions of kinds that have lost the majority of their replicas for
 good, while the cluster runs. Each continues from its most complete surviving

@@ -19,7 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
-type runCommands struct{ program }
+type runCommands struct{ *command.Program }
 
 func (a runCommands) command() *cobra.Command {
 	var o command.Connection
@@ -243,7 +243,7 @@ func (a runCommands) start(o *command.Connection) *cobra.Command {
 			call := client.Call{Kind: args[0], Key: args[1], Message: "Start", Body: input, RequestID: rand.Text(), Wait: wait}
 			if wait > 0 {
 				call.Message = "Execute"
-				return a.printReply(ctx, c, call)
+				return printReply(ctx, a.Program, c, call)
 			}
 			before, _ := askStatus(ctx, c, args) // there may be no such run, or the app may expose only its start
 			if _, err := c.Call(ctx, call); err != nil {

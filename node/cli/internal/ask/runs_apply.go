@@ -60,7 +60,7 @@ If requests have failed, it exits with 5 or 6: apply the plan again.`,
 		defer pace.ticker.Stop()
 		requests, ctx := a.newRunRequests(ctx, pace.burst(), patience)
 		defer requests.stop(nil)
-		return (&applier{program: a.program, api: api, plan: plan, requests: requests, pace: pace}).run(ctx)
+		return (&applier{Program: a.Program, api: api, plan: plan, requests: requests, pace: pace}).run(ctx)
 	})
 	c.Flags().IntVar(&rate, "rate", defaultApplyRate, "how many runs to change per second")
 	addPatienceFlag(c.Flags(), &patience)
@@ -138,7 +138,7 @@ type missedRun struct {
 
 // applier carries out one plan. It stores no progress, because each run remembers the plans that it has taken.
 type applier struct {
-	program
+	*command.Program
 	api      *client.Client
 	plan     *runplan.Checked
 	requests *runRequests

@@ -47,7 +47,7 @@ func TestRequestsForManyRunsUnderFaults(t *testing.T) {
 		"an old cluster": {client.Error{Code: client.CodeUnavailable, Message: "it needs feature level 6"}, runs, time.Hour, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			requests, ctx := runCommands{program{&command.Program{}}}.newRunRequests(t.Context(), maxRunsAtOnce, time.Minute)
+			requests, ctx := runCommands{&command.Program{}}.newRunRequests(t.Context(), maxRunsAtOnce, time.Minute)
 			defer requests.stop(nil)
 			var succeeded atomic.Int64
 			began := time.Now()

@@ -98,7 +98,7 @@ func (a runCommands) query(o *command.Connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.printReply(ctx, c, client.Call{Kind: args[0], Key: args[1], Message: args[2], Body: value, Sort: client.SortQuery})
+			return printReply(ctx, a.Program, c, client.Call{Kind: args[0], Key: args[1], Message: args[2], Body: value, Sort: client.SortQuery})
 		}),
 	}
 }
@@ -117,7 +117,7 @@ func (a runCommands) update(o *command.Connection) *cobra.Command {
 				return command.Usage("the value of the update is empty: give it as JSON, or leave it out")
 			}
 			call.Wait = wait
-			return s.explain(a.printReply(ctx, c, call))
+			return s.explain(printReply(ctx, a.Program, c, call))
 		}),
 	}
 	s.addFlags(c)

@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
-type scheduleCommands struct{ program }
+type scheduleCommands struct{ *command.Program }
 
 func (a scheduleCommands) command() *cobra.Command {
 	var o command.Connection

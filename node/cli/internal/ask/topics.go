@@ -20,7 +20,7 @@ import (
 // stockProgram is the name of the program without an app.
 const stockProgram = "rivven-node"
 
-type topicCommands struct{ program }
+type topicCommands struct{ *command.Program }
 
 func (a topicCommands) command() *cobra.Command {
 	var o command.Connection

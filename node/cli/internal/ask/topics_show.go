@@ -117,7 +117,7 @@ last of them.`,
 				return command.Usage("PATTERN is empty: leave it out to watch all topics")
 			}
 			shown := shownTopics{}
-			for event, err := range c.WatchTopics(ctx, cmp.Or(command.First(args), "*"), client.TopicWatchOptions{Interrupted: a.reportInterruption}) {
+			for event, err := range c.WatchTopics(ctx, cmp.Or(command.First(args), "*"), client.TopicWatchOptions{Interrupted: reportInterruptions(a.Program)}) {
 				if err != nil {
 					return err
 				}

@@ -60,7 +60,7 @@ Exit codes: 0 the cluster is ready, 2 wrong usage, 5 it was not ready within --t
 			w := &waiter{client: asked, nodes: nodes}
 			ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 			defer cancel()
-			line := a.waitLine()
+			line := newWaitLine(a.Program)
 			result, err := w.wait(ctx, line.show)
 			line.end()
 			if errors.Is(err, context.DeadlineExceeded) {

@@ -36,7 +36,7 @@ type waitLine struct {
 	stageAt, shownAt time.Time
 }
 
-func (a program) waitLine() *waitLine {
+func newWaitLine(a *command.Program) *waitLine {
 	l := &waitLine{out: command.Unescaped(a.Err), now: time.Now}
 	if a.Output == command.FormatJSON {
 		l.out = io.Discard

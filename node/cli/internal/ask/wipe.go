@@ -55,7 +55,7 @@ be reached or that need your help. It names them, and the wipe goes on.`,
 func (a kindCommands) awaitWipe(ctx context.Context, cluster *client.Client, status *client.WipeStatus, limit time.Duration) (*client.WipeStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	line := a.waitLine()
+	line := newWaitLine(a.Program)
 	defer line.end()
 	wanted, missing := status.Begun, wipeLacks(status)
 	for status.Finished < wanted {
