@@ -47,7 +47,7 @@ func (s blockHandlers) blockNode(_ http.ResponseWriter, r *http.Request, node ui
 	case len(reason) > maxReason:
 		return nil, invalid("parameter reason has %d bytes, allowed are %d", len(reason), maxReason)
 	}
-	if err := s.removeReplicas(r.Context(), node); err != nil {
+	if err := s.server().removeReplicas(r.Context(), node); err != nil {
 		return nil, err
 	}
 	if _, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: bootstrap.BlockedKey(node), Value: []byte(reason)}); err != nil {

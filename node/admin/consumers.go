@@ -40,7 +40,7 @@ func (s topicHandlers) getConsumer(_ http.ResponseWriter, r *http.Request) (*cli
 	if err != nil {
 		return nil, consumerError(err)
 	}
-	if !s.mayReadStates(r)(d.Kind) {
+	if !s.server().mayReadStates(r)(d.Kind) {
 		for i := range d.Partitions {
 			d.Partitions[i].Error = ""
 		}

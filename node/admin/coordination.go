@@ -24,12 +24,12 @@ var errNoCoordination = &client.Error{Code: client.CodeUnavailable, Message: "th
 
 // coordHandlers serve transactions, changes, leases and locks.
 type coordHandlers struct {
-	*Server
+	*parts
 	service coordService
 }
 
 func (s *Server) coordinationTable() []route {
-	h := coordHandlers{s, s.cfg.Coordination}
+	h := coordHandlers{s.parts(), s.cfg.Coordination}
 	table := []route{
 		accepts(api.ApplyTxn(), h.postTxn),
 		answers(api.GetChanges(), h.getChanges),
@@ -134,7 +134,7 @@ func (s coordHandlers) getChanges(w http.ResponseWriter, r *http.Request) (*coor
 		return nil, err
 	}
 	var changes coordapi.Changes[coord.Update]
-	if err := s.poll(w, r, request.Wait, func(ctx context.Context) (err error) {
+	if err := s.server().poll(w, r, request.Wait, func(ctx context.Context) (err error) {
 		changes, err = s.service.Changes(ctx, request)
 		return err
 	}); err != nil {

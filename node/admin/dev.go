@@ -10,11 +10,11 @@ import (
 )
 
 // devHandlers let users stop, kill and restart the nodes of the command dev.
-type devHandlers struct{ *Server }
+type devHandlers struct{ *parts }
 
 // devTable has routes that a drain neither refuses nor waits for, because they may be what drains this node.
 func (s *Server) devTable() []route {
-	dev := devHandlers{s}
+	dev := devHandlers{s.parts()}
 	table := []route{
 		answers(api.ListDevNodes(), dev.listNodes),
 		answers(api.StopDevNode(), dev.change(devhost.Cluster.Stop)),

@@ -78,7 +78,7 @@ func (s eventHandlers) serveStream(w http.ResponseWriter, r *http.Request, run f
 	}
 	err := s.streams.Serve(w, r, follow, run)
 	if errors.Is(err, streams.ErrTooMany) {
-		s.countRefusal(client.CodeBusy)
+		s.server().countRefusal(client.CodeBusy)
 		w.Header().Set("Retry-After", "1")
 		return &client.Error{Code: client.CodeBusy, Message: err.Error() + ": try again, or ask another node"}
 	}
@@ -87,7 +87,7 @@ func (s eventHandlers) serveStream(w http.ResponseWriter, r *http.Request, run f
 
 // watch selects keys of the configuration.
 type watch struct {
-	*Server
+	*parts
 	key, prefix string
 	positions   *positions
 }
@@ -98,7 +98,7 @@ func (q watch) selects(key string) bool {
 
 // watchConfig streams the changes of configuration keys that this node's replica applies.
 func (s eventHandlers) watchConfig(w http.ResponseWriter, r *http.Request) error {
-	q := watch{s.Server, r.URL.Query().Get("key"), r.URL.Query().Get("prefix"), &positions{server: s.Server}}
+	q := watch{s.parts, r.URL.Query().Get("key"), r.URL.Query().Get("prefix"), &positions{server: s.server()}}
 	if q.key+q.prefix == "" && r.URL.Query().Has("key") {
 		return invalid("parameter key is empty: leave it out to watch all keys")
 	}

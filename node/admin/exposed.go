@@ -17,7 +17,7 @@ import (
 
 // exposedHandlers pass requests for exposed messages and events to ringactor.Handler.
 type exposedHandlers struct {
-	*Server
+	*parts
 	kinds, forOperators http.Handler
 	// The app's clients get only a part of MaxRequests, so that operators are answered under load.
 	callSlots, streamSlots chan struct{}
@@ -32,7 +32,7 @@ const documentPath = kindsPath + "openapi.json"
 
 func (s *Server) exposedTable() []route {
 	h := exposedHandlers{
-		Server:       s,
+		parts:        s.parts(),
 		kinds:        ringactor.HandlerWithTransactions(systemNode{s.cfg.System}, s.allowStep, s.cfg.Kinds...),
 		forOperators: ringactor.HandlerForOperators(systemNode{s.cfg.System}, s.cfg.Kinds...),
 		callSlots:    make(chan struct{}, max(s.cfg.MaxRequests/2, 1)),
@@ -59,8 +59,8 @@ func (s *Server) allowStep(r *http.Request, kind, key, message string) bool {
 
 // getDocument describes the kinds that the token is for.
 func (s exposedHandlers) getDocument(w http.ResponseWriter, r *http.Request) error {
-	kinds := slices.DeleteFunc(slices.Clone(s.cfg.Kinds), func(k ringactor.Kind) bool { return !s.mayUse(r, access.Describe, k.Name) })
-	ringactor.HandlerWithTransactions(systemNode{s.cfg.System}, s.allowStep, kinds...).ServeHTTP(w, r)
+	kinds := slices.DeleteFunc(slices.Clone(s.cfg.Kinds), func(k ringactor.Kind) bool { return !s.server().mayUse(r, access.Describe, k.Name) })
+	ringactor.HandlerWithTransactions(systemNode{s.cfg.System}, s.server().allowStep, kinds...).ServeHTTP(w, r)
 	return nil
 }
 
@@ -68,7 +68,7 @@ func (s exposedHandlers) getDocument(w http.ResponseWriter, r *http.Request) err
 // send them.
 func (s exposedHandlers) getKindDocument(w http.ResponseWriter, r *http.Request) error {
 	name, handlerOf := r.PathValue("name"), ringactor.Handler
-	if s.mayUse(r, adminOnly, name) {
+	if s.server().mayUse(r, adminOnly, name) {
 		handlerOf = ringactor.HandlerForOperators
 	}
 	kinds := slices.DeleteFunc(slices.Clone(s.cfg.Kinds), func(k ringactor.Kind) bool { return k.Name != name })
@@ -102,7 +102,7 @@ func (s exposedHandlers) getEvents(w http.ResponseWriter, r *http.Request) error
 }
 
 func (s exposedHandlers) pass(w http.ResponseWriter, r *http.Request, slots chan struct{}, what string) error {
-	if name := r.PathValue("name"); name != "" && s.mayUse(r, adminOnly, name) {
+	if name := r.PathValue("name"); name != "" && s.server().mayUse(r, adminOnly, name) {
 		return s.passTo(s.forOperators, w, r, slots, what)
 	}
 	return s.passTo(s.kinds, w, r, slots, what)
@@ -113,7 +113,7 @@ func (s exposedHandlers) passTo(next http.Handler, w http.ResponseWriter, r *htt
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
 	default:
-		s.countRefusal(client.CodeBusy)
+		s.server().countRefusal(client.CodeBusy)
 		w.Header().Set("Retry-After", "1")
 		return &client.Error{Code: client.CodeBusy, Message: fmt.Sprintf("%d %s are being served already: try again, or ask another node", cap(slots), what)}
 	}

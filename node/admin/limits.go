@@ -13,7 +13,7 @@ import (
 )
 
 // limitHandlers let operators see and change the limits that apps have declared.
-type limitHandlers struct{ *Server }
+type limitHandlers struct{ *parts }
 
 func (s limitHandlers) listLimits(_ http.ResponseWriter, r *http.Request) (*client.Limits, error) {
 	limits := ringactor.InspectLimits(systemNode{s.cfg.System})

@@ -40,7 +40,7 @@ func (s coordHandlers) getLock(w http.ResponseWriter, r *http.Request) (*client.
 		return nil, err
 	}
 	var lock coordapi.LockInfo
-	if err := s.poll(w, r, request.Wait, func(ctx context.Context) (err error) {
+	if err := s.server().poll(w, r, request.Wait, func(ctx context.Context) (err error) {
 		lock, err = s.service.Lock(ctx, request)
 		return err
 	}); err != nil {
@@ -76,7 +76,7 @@ func (s coordHandlers) acquire(w http.ResponseWriter, r *http.Request, decode fu
 		return nil, err
 	}
 	var out coordwire.Acquired
-	err = s.poll(w, r, request.Wait, func(ctx context.Context) (err error) {
+	err = s.server().poll(w, r, request.Wait, func(ctx context.Context) (err error) {
 		if err = s.checkOwner(ctx, scopeOf(r), in.Lease); err == nil {
 			out.Token, err = s.service.Acquire(ctx, request)
 		}

@@ -183,7 +183,7 @@ func (s memberHandlers) removeMember(_ http.ResponseWriter, r *http.Request, id 
 	if held.Replicas > 0 {
 		return nil, refused(`node %d still has replicas of %s, whose data could be lost: move them to other nodes first, with "rivven-node members drain %d"`, id, plural.Of(held.Replicas, "partition"), id)
 	}
-	if err := s.removeReplicas(r.Context(), id); err != nil {
+	if err := s.server().removeReplicas(r.Context(), id); err != nil {
 		return nil, err
 	}
 	if _, err := backend.Propose[*metadata.NodeChanged](r.Context(), s.backend, &metadata.DeregisterNode{NodeId: id, Generation: n.GetGeneration()}); err != nil {

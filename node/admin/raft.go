@@ -46,7 +46,7 @@ func (s raftHandlers) getRaftGroup(_ http.ResponseWriter, r *http.Request, group
 		return nil, &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("no replica of group %s answers", group)}
 	}
 	out := groupOf(group, statuses)
-	if !s.mayReadStates(r)(survey.KindOf(group)) {
+	if !s.server().mayReadStates(r)(survey.KindOf(group)) {
 		for i := range out.Replicas {
 			out.Replicas[i].Halted = survey.PublicReason(group, out.Replicas[i].Halted)
 		}

@@ -20,8 +20,8 @@ func (s exposedHandlers) relayTable() []route {
 	n, share := systemNode{s.cfg.System}, waitsPerRequest*s.cfg.MaxRequests/4
 	h := relayHandlers{
 		exposedHandlers: s,
-		forCallers:      ringactor.HandlerForServices(n, false, s.allowStep, s.cfg.Kinds...),
-		forAdmins:       ringactor.HandlerForServices(n, true, s.allowStep, s.cfg.Kinds...),
+		forCallers:      ringactor.HandlerForServices(n, false, s.server().allowStep, s.cfg.Kinds...),
+		forAdmins:       ringactor.HandlerForServices(n, true, s.server().allowStep, s.cfg.Kinds...),
 		quickSlots:      make(chan struct{}, share),
 		waitSlots:       make(chan struct{}, share),
 	}
@@ -41,7 +41,7 @@ func isRelayed(r *http.Request, route relay.Route) bool {
 
 func (s relayHandlers) post(w http.ResponseWriter, r *http.Request) error {
 	next, slots, what := s.forCallers, s.quickSlots, "calls of services"
-	if s.mayUse(r, adminOnly, r.PathValue("name")) {
+	if s.server().mayUse(r, adminOnly, r.PathValue("name")) {
 		next = s.forAdmins
 	}
 	if r.URL.Query().Has(relay.Waits) { // it must not hold up a drain

@@ -19,7 +19,7 @@ import (
 
 const repairTimeout = 6 * time.Hour // for a request, with the upload of a backup
 
-type repairHandlers struct{ *Server }
+type repairHandlers struct{ *parts }
 
 func (s repairHandlers) planRepair(w http.ResponseWriter, r *http.Request) (*client.Repair, error) {
 	return s.repair(w, r, false)

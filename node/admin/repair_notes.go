@@ -21,7 +21,7 @@ func (s *Server) writeNote(ctx context.Context, note repairnotes.Note) error {
 }
 
 func (s repairHandlers) acceptRepairs(_ http.ResponseWriter, r *http.Request) (none, error) {
-	if err := s.writeNote(r.Context(), repairnotes.Accepted()); err != nil {
+	if err := s.server().writeNote(r.Context(), repairnotes.Accepted()); err != nil {
 		return nil, err
 	}
 	return nil, nil

@@ -13,28 +13,36 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
+// parts is a Server without its methods. If the handlers embedded those, the compiler would wrap each of them for
+// each type of handlers, which slows every first build.
+type parts Server
+
+func (s *Server) parts() *parts  { return (*parts)(s) }
+func (p *parts) server() *Server { return (*Server)(p) }
+
 // The handlers of the API, by resource.
 type (
-	healthHandlers struct{ *Server }
-	statusHandlers struct{ *Server }
-	memberHandlers struct{ *Server }
-	blockHandlers  struct{ *Server }
-	topicHandlers  struct{ *Server }
-	kindHandlers   struct{ *Server }
-	configHandlers struct{ *Server }
-	eventHandlers  struct{ *Server }
-	backupHandlers struct{ *Server }
-	raftHandlers   struct{ *Server }
+	healthHandlers struct{ *parts }
+	statusHandlers struct{ *parts }
+	memberHandlers struct{ *parts }
+	blockHandlers  struct{ *parts }
+	topicHandlers  struct{ *parts }
+	kindHandlers   struct{ *parts }
+	configHandlers struct{ *parts }
+	eventHandlers  struct{ *parts }
+	backupHandlers struct{ *parts }
+	raftHandlers   struct{ *parts }
 
-	certificateHandlers struct{ *Server }
-	supportHandlers     struct{ *Server }
+	certificateHandlers struct{ *parts }
+	supportHandlers     struct{ *parts }
 )
 
 // routeTable returns all routes, of which the first that matches counts.
 func (s *Server) routeTable() []route {
-	status, members, blocks := statusHandlers{s}, memberHandlers{s}, blockHandlers{s}
-	kinds, configs, events, backup, raft := kindHandlers{s}, configHandlers{s}, eventHandlers{s}, backupHandlers{s}, raftHandlers{s}
-	certificates, support := certificateHandlers{s}, supportHandlers{s}
+	p := s.parts()
+	status, members, blocks := statusHandlers{p}, memberHandlers{p}, blockHandlers{p}
+	kinds, configs, events, backup, raft := kindHandlers{p}, configHandlers{p}, eventHandlers{p}, backupHandlers{p}, raftHandlers{p}
+	certificates, support := certificateHandlers{p}, supportHandlers{p}
 	table := []route{
 		answers(api.GetStatus(), status.getStatus),
 		answers(api.GetSender(), status.getSender),
@@ -63,13 +71,13 @@ func (s *Server) routeTable() []route {
 		answers(api.DeleteKind(), kinds.deleteKind),
 		accepts(api.UpdateKind(), kinds.updateKind),
 		accepts(api.SplitKind(), kinds.splitKind),
-		answers(api.ListLimits(), limitHandlers{s}.listLimits),
-		accepts(api.OverrideLimit(), limitHandlers{s}.overrideLimit),
-		answers(api.ResetLimit(), limitHandlers{s}.resetLimit),
-		answers(api.PlanRepair(), repairHandlers{s}.planRepair),
-		answers(api.ApplyRepair(), repairHandlers{s}.applyRepair),
-		answers(api.AcceptRepairs(), repairHandlers{s}.acceptRepairs),
-		answers(api.DeleteSetAside(), repairHandlers{s}.deleteSetAside),
+		answers(api.ListLimits(), limitHandlers{p}.listLimits),
+		accepts(api.OverrideLimit(), limitHandlers{p}.overrideLimit),
+		answers(api.ResetLimit(), limitHandlers{p}.resetLimit),
+		answers(api.PlanRepair(), repairHandlers{p}.planRepair),
+		answers(api.ApplyRepair(), repairHandlers{p}.applyRepair),
+		answers(api.AcceptRepairs(), repairHandlers{p}.acceptRepairs),
+		answers(api.DeleteSetAside(), repairHandlers{p}.deleteSetAside),
 		answers(api.ListConfig(), configs.listConfig),
 		answers(api.GetConfig(), configs.getConfig),
 		accepts(api.PutConfig(), configs.putConfig),
@@ -81,8 +89,8 @@ func (s *Server) routeTable() []route {
 		writes(api.GetBackup().Spec, backup.getBackup),
 		answers(api.RenewBackup(), backup.renew),
 		answers(api.AcceptBackupLosses(), backup.acceptLosses),
-		answers(api.GetWipe(), wipeHandlers{s}.getWipe),
-		answers(api.BeginWipe(), wipeHandlers{s}.beginWipe),
+		answers(api.GetWipe(), wipeHandlers{p}.getWipe),
+		answers(api.BeginWipe(), wipeHandlers{p}.beginWipe),
 		answers(api.ListGroups(), raft.getRaft),
 		answers(api.GetGroup(), withGroup(raft, raft.getRaftGroup)),
 		answers(api.TransferLeadership(), withGroup(raft, raft.transferLeadership)),
@@ -101,7 +109,7 @@ func (s *Server) routeTable() []route {
 }
 
 func (s *Server) healthTable() []route {
-	health := healthHandlers{s}
+	health := healthHandlers{s.parts()}
 	return []route{
 		answers(api.CheckLive(), health.getLive),
 		answers(api.CheckReady(), health.getReady),

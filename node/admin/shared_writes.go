@@ -31,12 +31,12 @@ func carriesWrites(r *http.Request) bool {
 
 // writeHandlers serve the writes that share a request.
 type writeHandlers struct {
-	*Server
+	*parts
 	put, delete, txn *operation.Spec
 }
 
 func (s *Server) writeRoute() route {
-	h := writeHandlers{s, api.PutConfig().Spec, api.DeleteConfig().Spec, api.ApplyTxn().Spec}
+	h := writeHandlers{s.parts(), api.PutConfig().Spec, api.DeleteConfig().Spec, api.ApplyTxn().Spec}
 	return route{Spec: api.WriteConfigKeys().Spec, serve: h.writeAll, body: jsonBody}
 }
 
@@ -113,9 +113,9 @@ func (s writeHandlers) writeOne(carrier *http.Request, write coordwire.Write) (r
 		result, err = s.apply(w, r, write)
 		return err
 	})
-	serve := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, own) })
+	serve := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.server().serve(w, r, own) })
 	answer := &errorAnswer{header: http.Header{}}
-	s.limitRequests(s.authorize(serve), s.slots).ServeHTTP(answer, request)
+	s.server().limitRequests(s.server().authorize(serve), s.slots).ServeHTTP(answer, request)
 	if answer.body != nil {
 		result.Error = &client.Error{Code: client.CodeInternal}
 		_ = json.Unmarshal(answer.body, result.Error) // the method fail has encoded it
@@ -148,9 +148,9 @@ func (s writeHandlers) apply(w http.ResponseWriter, r *http.Request, write coord
 	case write.Txn != nil:
 		return s.applyTxn(w, r, write.Txn)
 	case write.Delete != nil:
-		changed, err = configHandlers{s.Server}.deleteConfig(w, r)
+		changed, err = configHandlers{s.parts}.deleteConfig(w, r)
 	default:
-		changed, err = configHandlers{s.Server}.putConfig(w, r, func(in *client.ConfigWrite) error {
+		changed, err = configHandlers{s.parts}.putConfig(w, r, func(in *client.ConfigWrite) error {
 			value, err := write.Put.Decode()
 			if err != nil {
 				return invalid("put: %v", err)
@@ -169,7 +169,7 @@ func (s writeHandlers) applyTxn(w http.ResponseWriter, r *http.Request, txn *coo
 	if s.cfg.Coordination == nil {
 		return writeResult{}, errNoCoordination
 	}
-	result, err := coordHandlers{s.Server, s.cfg.Coordination}.postTxn(w, r, func(in *coordwire.Txn) error {
+	result, err := coordHandlers{s.parts, s.cfg.Coordination}.postTxn(w, r, func(in *coordwire.Txn) error {
 		*in = *txn
 		return nil
 	})

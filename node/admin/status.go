@@ -22,7 +22,7 @@ func (s statusHandlers) getStatus(_ http.ResponseWriter, r *http.Request) (*clie
 	if o.view == nil {
 		return nil, o.err
 	}
-	diagnosis := s.cluster.diagnose(o, s.mayReadStates(r))
+	diagnosis := s.cluster.diagnose(o, s.server().mayReadStates(r))
 	own := o.view.Meta(s.cfg.Self.ID)
 	if o.err != nil && (own == nil || diagnosis.Verdict != client.VerdictUnavailable) {
 		return nil, o.err

@@ -73,7 +73,7 @@ func (s supportHandlers) bundleFiles(ctx context.Context) []bundleFile {
 		}
 		files = append(files, bundleFile{p.file, b.Bytes()})
 	}
-	api := s.dispatch(s.router, s.noSuchPath)
+	api := s.server().dispatch(s.router, s.server().noSuchPath)
 	for _, f := range bundleAPI {
 		answer := &capture{header: http.Header{}}
 		request, err := http.NewRequestWithContext(forThePublic(ctx), http.MethodGet, f.path, http.NoBody)

@@ -18,7 +18,7 @@ import (
 )
 
 func (s *Server) topicTable() []route {
-	topics := topicHandlers{s}
+	topics := topicHandlers{s.parts()}
 	return []route{
 		answers(api.ListTopics(), topics.listTopics),
 		accepts(api.CreateTopic(), topics.createTopic),

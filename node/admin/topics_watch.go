@@ -21,7 +21,7 @@ type watchedTopics struct {
 // watchTopics streams the assignments of topics. The watch stands still until the client has taken its last changes,
 // so nothing queues up for a slow client.
 func (s topicHandlers) watchTopics(w http.ResponseWriter, r *http.Request) error {
-	if err := s.checkCurrent(); err != nil {
+	if err := s.server().checkCurrent(); err != nil {
 		return err
 	}
 	return eventHandlers(s).serveStream(w, r, func(out *streams.Stream) error {

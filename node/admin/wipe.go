@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/wipe"
 )
 
-type wipeHandlers struct{ *Server }
+type wipeHandlers struct{ *parts }
 
 func (s wipeHandlers) cluster() (wipe.Cluster, error) {
 	id := s.cfg.Self.ClusterID()
