@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // tryGroup starts a node with one group, or a full node for the group of the metadata.
@@ -65,6 +66,7 @@ func TestDirectoryOfAnotherGroupIsRefused(t *testing.T) {
 }
 
 func TestStatusOfASingleGroup(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 3)
 	var nodes []*node.Node

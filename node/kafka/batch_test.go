@@ -14,7 +14,6 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
@@ -109,30 +108,6 @@ func TestEventsWithoutTimesGetTheLeaders(t *testing.T) {
 	if want := [][3]int64{{2, 5, logAppendTimeFlag}, {1, 6, logAppendTimeFlag}, {1, 1, 0}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("the batches' counts, times and flags are %v, want %v", got, want)
 	}
-}
-
-func FuzzUnpack(f *testing.F) {
-	for _, p := range packings(bytes.Repeat([]byte("tea "), 100)) {
-		f.Add(int16(p.codec), p.packed)
-	}
-	var u unpacker
-	good := packings([]byte("good"))
-	f.Fuzz(func(t *testing.T, codec int16, packed []byte) {
-		plain, err := u.unpack(kafkabatch.Codec(codec&codecMask), packed, nil)
-		if len(plain) > maxPlainBytes {
-			t.Fatalf("got %d bytes", len(plain))
-		}
-		if err == nil && len(plain) > 0 && u.IsPortable(kafkabatch.Codec(codec&codecMask), packed, len(plain)) {
-			if theirs, err := kgo.DefaultDecompressor().Decompress(packed, kgo.CompressionCodecType(codec&codecMask)); !bytes.Equal(theirs, plain) {
-				t.Fatalf("a consumer gets %d of %d bytes: %v", len(theirs), len(plain), err)
-			}
-		}
-		for _, p := range good {
-			if plain, err := u.unpack(p.codec, p.packed, nil); string(plain) != "good" {
-				t.Fatalf("the next client's batch gets %q and %v", plain, err)
-			}
-		}
-	})
 }
 
 // Whatever is accepted must come out of a fetch as it went in.

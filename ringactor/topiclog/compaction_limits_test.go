@@ -117,6 +117,7 @@ func TestCompactedLogFindsItsBaseAfterItHasLostItsState(t *testing.T) {
 
 // None of these logs grows by the usual step before the disk would be full.
 func TestCompactedLogsAreCleanedEarlyOnASmallDisk(t *testing.T) {
+	await.Medium(t)
 	simulate(t, testkit.Scenario{Nodes: 1}, func(c *cluster) {
 		const partitions = 12
 		n, cfg := c.Node(1), withReplicas(1, withRecords("true", "log.compact", "true"))

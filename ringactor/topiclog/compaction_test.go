@@ -24,6 +24,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // compactedWith returns the configuration of a topic that is cleaned within three seconds. more has further keys and values.
@@ -96,6 +97,7 @@ func (c *cluster) expectFinding(cause client.Cause, text string) {
 }
 
 func TestCompactedLogHidesItsCleaner(t *testing.T) {
+	await.Medium(t)
 	new(billing).run(t, func(b *billing) {
 		n := b.Node(1)
 		b.must(b.topics().Delete(b.ctx, "orders"))
@@ -130,6 +132,7 @@ func TestCompactedLogHidesItsCleaner(t *testing.T) {
 }
 
 func TestCompactedLogIsCleanedWhenItHasDoubled(t *testing.T) {
+	await.Medium(t)
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		const live = 100 * 1000
 		c.create("orders", withRecords("true", "log.compact", "true"))
@@ -228,6 +231,7 @@ func TestCompactedDataSaysWhatItIs(t *testing.T) {
 }
 
 func TestCompactedLogLosesOnlyItsDamagedCarrier(t *testing.T) {
+	await.Medium(t)
 	for _, damaged := range []int{2, 5} {
 		simulate(t, testkit.Scenario{}, func(c *cluster) {
 			c.create("orders", withReplicas(1, compactedWith("log.compact.keep_tombstones", "1m")))
