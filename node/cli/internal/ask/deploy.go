@@ -50,7 +50,7 @@ func (a program) checkDeployment(ctx context.Context, c *client.Client, only, ac
 	if err := (&ringactor.Config{NodeID: 1, Kinds: a.Kinds}).Validate(); err != nil {
 		return command.Usage("a node would not start with this program: %w", err)
 	}
-	progress := kindCommands{a.Program}.progress("record")
+	progress := kindCommands(a).progress("record")
 	report, err := deploycheck.Run(ctx, c, a.Kinds, only, func(kind string, records int) {
 		progress.label = "checking " + command.Escape(kind) + ": "
 		progress.add(records)
