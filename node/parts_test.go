@@ -23,6 +23,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/raftnode"
 	"github.com/hupe1980/rivven-cluster/node/swimnode"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func quietSystem() *actor.ActorSystem {
@@ -91,6 +92,7 @@ func TestSwimnodeJoinsStartSwim(t *testing.T) {
 }
 
 func TestRaftnodeContinuesTheGroupOfStartRaft(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	f, ctx, system := newFleet(t, 3), t.Context(), quietSystem()
 	configOf := func(i int) node.Config {

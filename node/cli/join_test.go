@@ -18,6 +18,7 @@ import (
 
 // A new machine gets its certificate with a token and joins the cluster. The CA's key is in a directory that no node reads.
 func TestJoinWithAToken(t *testing.T) {
+	await.Medium(t)
 	dir, machine := t.TempDir(), t.TempDir()
 	makeCertificate(t, dir)
 	first := startNode(t, dir, `bind_address: "127.0.0.1:0"`)

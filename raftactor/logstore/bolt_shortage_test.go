@@ -36,6 +36,7 @@ func optionsWithFault(fault *faults.Fault) BoltOptions {
 
 // The store grows, is compacted and replaces its file with a smaller copy.
 func TestBoltOutlastsAShortageAtEveryOperation(t *testing.T) {
+	await.Medium(t)
 	const compacted, last = 8, 11
 	faults.Each(t, await.ScaleLong(7, 1), func(t *testing.T, fault *faults.Fault) {
 		opts := optionsWithFault(fault)

@@ -512,6 +512,7 @@ func TestBoltCarriesNothingOfALogInUse(t *testing.T) {
 
 // TestBoltRestartsLeaveNoTrailOfSegments opens the store many times.
 func TestBoltRestartsLeaveNoTrailOfSegments(t *testing.T) {
+	await.Medium(t)
 	r := openRig(t, testOptions())
 	for i := range uint64(40) {
 		r.write(GroupWrite{Group: "g", Entries: sizedEntries(1+i, 1, 1, 10)})
