@@ -25,7 +25,7 @@ func howWorse(mix Mix, sort Sort, now, before Figures, release string) string {
 	}
 	limit := func(d time.Duration) time.Duration { return 2*max(d, own) + 10*ms }
 	switch {
-	case now.Repeated > 2*before.Repeated+few:
+	case now.Repeated > 2*before.Repeated+few && (release != "0.9" || !paysForLargerPages(mix, now, before)):
 		return fmt.Sprintf("%d repeats instead of %d", now.Repeated, before.Repeated)
 	case release == "0.9" && needsAPrediction(mix, sort, before) && missing <= before.Served/2:
 		return ""
@@ -72,6 +72,14 @@ func needsAPrediction(mix Mix, sort Sort, before Figures) bool {
 	return took > mix.Appenders.Timeout*3/4
 }
 
+// paysForLargerPages allows for a page that exceeds a tight timeout because the calls' times vary. Pages that are small
+// enough to rule that out starve such a consumer, as on 0.9. So it must get half as much again, and repeat little of it.
+func paysForLargerPages(mix Mix, now, before Figures) bool {
+	c := mix.Consumer
+	isTight := c != nil && c.Variation != Constant && c.Timeout < 15*(c.PerCall+c.PerEvent)
+	return isTight && now.Served > before.Served*3/2 && now.Repeated < now.Served/5
+}
+
 // isRightlyLeftBehind allows for a follower that leaves its in-sync set because it is much slower than the others. It
 // was, if the writers get more than twice as much as they did with it.
 func isRightlyLeftBehind(sort Sort, now, before Result) bool {
@@ -108,6 +116,28 @@ func TestWhatIsClearlyWorse(t *testing.T) {
 		{"more than that", upload, OfConsumer, Figures{Offered: 100, Served: 100, Median: 3 * second}, all, true},
 	} {
 		if how := howWorse(c.mix, c.sort, c.now, c.before, "0.9"); (how != "") != c.isWorse {
+			t.Errorf("%s: got %q, want worse to be %t", c.name, how, c.isWorse)
+		}
+	}
+}
+
+func TestOnlyUnevenCallsWithTightTimeoutsMayRepeatPages(t *testing.T) {
+	tight := Consumer{PerCall: second, Variation: Fivefold, Timeout: 6 * second}
+	starved, served := Figures{Offered: 100, Served: 30}, Figures{Offered: 100, Served: 100, Repeated: 10}
+	for _, c := range []struct {
+		name, release string
+		consumer      Consumer
+		now           Figures
+		isWorse       bool
+	}{
+		{"much more is served", "0.9", tight, served, false},
+		{"little more is served", "0.9", tight, Figures{Offered: 100, Served: 45, Repeated: 6}, true},
+		{"much is repeated", "0.9", tight, Figures{Offered: 100, Served: 100, Repeated: 20}, true},
+		{"a release with large pages", "0.10", tight, served, true},
+		{"equal calls", "0.9", Consumer{PerCall: second, Variation: Constant, Timeout: 6 * second}, served, true},
+		{"an ample timeout", "0.9", Consumer{PerCall: second, Variation: Fivefold, Timeout: time.Minute}, served, true},
+	} {
+		if how := howWorse(Mix{Consumer: &c.consumer}, OfConsumer, c.now, starved, c.release); (how != "") != c.isWorse {
 			t.Errorf("%s: got %q, want worse to be %t", c.name, how, c.isWorse)
 		}
 	}
