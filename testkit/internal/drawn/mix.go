@@ -22,7 +22,7 @@ func Random(seed uint64, purpose string) *rand.Rand {
 // Mix is a cluster with its callers. Its times count from when the topics are ready, and its rates are in bytes per
 // second. Parts that are nil or empty are absent.
 type Mix struct {
-	// The takes of a seed differ only by chance: in the moments of the calls, and in the times that vary.
+	// The takes of a seed differ only by chance: in the first leaders, the moments of the calls, and the times that vary.
 	Seed uint64
 	Take int
 	// Lasts is how long the callers run. What they haven't got by then counts as not served.

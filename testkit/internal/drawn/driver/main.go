@@ -31,7 +31,7 @@ func main() {
 		log.Fatalf("read the mix: %v", err)
 	}
 	runtime.GOMAXPROCS(1) // tasks take turns, which costs least on one thread
-	if err := testkit.Find(r.scenario(), 1); err != nil {
+	if err := testkit.Find(r.scenario(), r.worldSeed()); err != nil {
 		r.result.Failure = err.Error()
 	}
 	if err := json.NewEncoder(os.Stdout).Encode(r.result); err != nil {
@@ -56,6 +56,10 @@ func (r *run) random(purpose string) *rand.Rand {
 	return drawn.Random(r.mix.Seed, fmt.Sprint(purpose, " of take ", r.mix.Take))
 }
 
+// worldSeed differs between takes, because chance decides which nodes first lead the Raft groups, and that can matter
+// more than the version does. The releases can only run seeds from 1, so the earlier ones stay empty.
+func (r *run) worldSeed() int { return r.mix.Take + 1 }
+
 func (r *run) scenario() testkit.Scenario {
 	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return &r.disks[h.Node-1] })
 	kinds := []ringactor.Kind{topiclog.Topics("*", files)}
@@ -73,6 +77,9 @@ func (r *run) scenario() testkit.Scenario {
 }
 
 func (r *run) play(w *testkit.World) {
+	if w.Seed() != uint64(r.worldSeed()) {
+		return
+	}
 	r.World = w
 	for i := range r.disks {
 		r.disks[i] = disk{Disk: r.mix.Disks[i], now: w.Now, files: map[string]*file{}}
