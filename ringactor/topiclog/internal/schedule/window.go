@@ -49,7 +49,7 @@ func (w *window) rate() Rate { return rateOf(w.size, w.allowed()) }
 // forget ends a window's caution once no frame has queued for a while, because the link may be as quick as ever again.
 func (w *window) forget(now time.Duration) {
 	if now-w.queuedAt > SilentAfter {
-		*w = window{size: max(w.size, w.largest*3/4, firstWindow), base: w.base, queuedAt: now, grewAt: w.grewAt}
+		*w = window{size: max(w.size, w.largest*3/4), base: w.base, queuedAt: now, grewAt: w.grewAt}
 	}
 }
 
