@@ -88,6 +88,27 @@ func isRightlyLeftBehind(sort Sort, now, before Result) bool {
 	})
 }
 
+// isRightlyWaiting is the reverse. It allows for writers who wait for a healthy follower that the release has left behind
+// for a fifth of the time, unless they got more than twice as much without it.
+func isRightlyWaiting(sort Sort, now, before Result) bool {
+	isKept := before.Figures[OfFollowers].Served < now.Figures[OfFollowers].Served*4/5
+	return (sort == OfAppenders || sort == OfProducer) && isKept && !isRightlyLeftBehind(OfFollowers, before, now)
+}
+
+func TestWritersMayLoseHalfForAFollower(t *testing.T) {
+	result := func(followers, appenders int) Result {
+		return Result{Figures: map[Sort]Figures{OfFollowers: {Served: followers}, OfAppenders: {Served: appenders}}}
+	}
+	for _, c := range []struct {
+		followers, appenders int // of the release, where there are 100 and 50 now
+		isRight              bool
+	}{{79, 100, true}, {79, 101, false}, {80, 100, false}} {
+		if isRightlyWaiting(OfAppenders, result(100, 50), result(c.followers, c.appenders)) != c.isRight {
+			t.Errorf("%+v doesn't hold", c)
+		}
+	}
+}
+
 func TestWhatIsClearlyWorse(t *testing.T) {
 	all := Figures{Offered: 100, Served: 100, Median: 100 * ms, Slow: 200 * ms}
 	half := Figures{Offered: 100, Served: 50, Median: 100 * ms, Slow: 200 * ms}
