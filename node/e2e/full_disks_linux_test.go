@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -131,18 +132,27 @@ func TestEquallyFullDisksKeepTheirLeaders(t *testing.T) {
 				c.must(err)
 			}
 		}
-		logged := func(text string) (count int) {
+		logged := func(text string) (lines []string) {
 			for _, m := range c.members {
-				count += len(m.log.lines(text))
+				lines = append(lines, m.log.lines(text)...)
 			}
-			return count
+			return lines
+		}
+		transfers := func() map[string]int {
+			counts := map[string]int{}
+			for _, line := range logged("transferring leadership") {
+				var entry struct{ Group string }
+				c.must(json.Unmarshal([]byte(line), &entry))
+				counts[entry.Group]++
+			}
+			return counts
 		}
 		for _, m := range c.members {
 			c.leaveFree(m.dataDir(), reserve+12<<20)
 		}
 		overwrite(15)
-		before := logged("transferring leadership")
-		for logged("only the room that checkpoints need") == 0 { // until the garbage of overwrites reaches the reserve
+		before := transfers()
+		for len(logged("only the room that checkpoints need")) == 0 { // until the garbage of overwrites reaches the reserve
 			for _, m := range c.members {
 				free, _ := filesystem.FreeAt(m.dataDir())
 				c.leaveFree(m.dataDir(), free-2<<20)
@@ -150,10 +160,10 @@ func TestEquallyFullDisksKeepTheirLeaders(t *testing.T) {
 			overwrite(3)
 		}
 		overwrite(105)
-		transfers := logged("transferring leadership") - before
-		t.Logf("%d transfers of leadership", transfers)
-		if transfers > 8 {
-			t.Error("want at most two for each of the four groups, as one disk after the other becomes short")
+		for group, count := range transfers() {
+			if count -= before[group]; count > 2 {
+				t.Errorf("group %s had %d transfers of leadership, want at most two, as one disk after the other becomes short", group, count)
+			}
 		}
 	})
 }
