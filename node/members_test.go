@@ -64,7 +64,8 @@ func TestDrainAndRemoveAMember(t *testing.T) {
 	}
 
 	out, exit := command("members", "drain", "3", "--server", server)
-	if exit != 0 || !strings.Contains(out, "leadership") || !strings.Contains(out, "node 3 is drained") {
+	progress, _, isDrained := strings.Cut(out, "node 3 is drained") // on a busy machine, even the first answer may come after the end
+	if exit != 0 || !isDrained || progress != "" && !strings.Contains(progress, "leadership") {
 		t.Fatalf("exit code %d: %s", exit, out)
 	}
 	t.Log(out)
