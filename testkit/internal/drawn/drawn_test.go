@@ -70,7 +70,7 @@ func compare(t *testing.T, seed uint64, versions []version) {
 		found := map[Sort]string{}
 		for i, earlier := range results[:last] {
 			for sort := range earlier.Figures {
-				if take > 0 && worse[sort] == "" || isRightlyLeftBehind(sort, results[last], earlier) || isRightlyWaiting(sort, results[last], earlier) {
+				if take > 0 && worse[sort] == "" || isRightlyLeftBehind(sort, results[last], earlier) || isRightlyWaiting(sort, results[last], earlier, versions[i].name) {
 					continue
 				}
 				if how := howWorse(mix, sort, withHeadStart(sort, results[last], earlier), earlier.Figures[sort], versions[i].name); how != "" {

@@ -88,11 +88,11 @@ func isRightlyLeftBehind(sort Sort, now, before Result) bool {
 	})
 }
 
-// isRightlyWaiting is the reverse. It allows for writers who wait for a healthy follower that the release has left behind
-// for a fifth of the time, unless they got more than twice as much without it.
-func isRightlyWaiting(sort Sort, now, before Result) bool {
+// isRightlyWaiting is the reverse. It allows for writers who wait for a healthy follower that 0.9 has left behind for
+// a fifth of the time, unless they got more than twice as much without it. Waiting lengthens their times too.
+func isRightlyWaiting(sort Sort, now, before Result, release string) bool {
 	isKept := before.Figures[OfFollowers].Served < now.Figures[OfFollowers].Served*4/5
-	return (sort == OfAppenders || sort == OfProducer) && isKept && !isRightlyLeftBehind(OfFollowers, before, now)
+	return release == "0.9" && (sort == OfAppenders || sort == OfProducer) && isKept && !isRightlyLeftBehind(OfFollowers, before, now)
 }
 
 func TestWritersMayLoseHalfForAFollower(t *testing.T) {
@@ -100,10 +100,11 @@ func TestWritersMayLoseHalfForAFollower(t *testing.T) {
 		return Result{Figures: map[Sort]Figures{OfFollowers: {Served: followers}, OfAppenders: {Served: appenders}}}
 	}
 	for _, c := range []struct {
+		release              string
 		followers, appenders int // of the release, where there are 100 and 50 now
 		isRight              bool
-	}{{79, 100, true}, {79, 101, false}, {80, 100, false}} {
-		if isRightlyWaiting(OfAppenders, result(100, 50), result(c.followers, c.appenders)) != c.isRight {
+	}{{"0.9", 79, 100, true}, {"0.9", 79, 101, false}, {"0.9", 80, 100, false}, {"0.10", 79, 100, false}} {
+		if isRightlyWaiting(OfAppenders, result(100, 50), result(c.followers, c.appenders), c.release) != c.isRight {
 			t.Errorf("%+v doesn't hold", c)
 		}
 	}
