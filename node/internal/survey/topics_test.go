@@ -62,6 +62,9 @@ func TestNodeIsReadyWithoutTheReplicasThatLackRoom(t *testing.T) {
 		if missing := f.topicsCatchingUp(); (missing == "") != isReady {
 			t.Errorf("node %d is full, and node 1 lacks %q", fullNode, missing)
 		}
+		if r := f.Redundancy(); r.Missing == "" || r.MissingOnRunningNodes == "" {
+			t.Errorf("node %d is full, and the command wait would end although node 1 is behind: %+v", fullNode, r)
+		}
 	}
 }
 
