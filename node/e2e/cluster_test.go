@@ -11,8 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,7 +18,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -358,37 +355,6 @@ func (c *cluster) leader(seenBy *member) *member {
 		return errors.New("no leader is known")
 	})
 	return leader
-}
-
-// nextPort counts through ports that neither the system nor the tests of other packages choose.
-var nextPort atomic.Uint32
-
-func init() { nextPort.Store(rand.Uint32N(8_000)) }
-
-// freePorts returns ports that are free for UDP and TCP and that other programs are unlikely to use before the test does.
-func freePorts(t testing.TB, count int) []int {
-	t.Helper()
-	var ports []int
-	for range 1_000 {
-		if len(ports) == count {
-			return ports
-		}
-		port := 11_000 + int(nextPort.Add(1)%8_000)
-		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-		udp, err := net.ListenPacket("udp", address)
-		if err != nil {
-			continue
-		}
-		_ = udp.Close()
-		tcp, err := net.Listen("tcp", address)
-		if err != nil {
-			continue
-		}
-		_ = tcp.Close()
-		ports = append(ports, port)
-	}
-	t.Fatalf("%d of %d free ports between 11000 and 19000", len(ports), count)
-	return nil
 }
 
 // output stores what a process prints.
