@@ -118,27 +118,23 @@ func TestNewTopicUsesDisksOnBothSidesOfTheMark(t *testing.T) {
 			free, _ := filesystem.FreeAt(logsOf(m))
 			o.leaveFree(logsOf(m), free-(room-room*67/72))
 		}
-		// Only the layout of a new topic shows that the reports of the disks have reached the controller.
-		var replicas [6]int
-		o.until("the fuller disks get fewer replicas", patience, func(ctx context.Context) error {
+		// Only the layout of a new topic shows that the reports of the disks have reached the controller. Until all have,
+		// it compares the disks that it knows to be full with others that still seem half empty.
+		o.until("the fuller disks get fewer replicas, but at least 9", patience, func(ctx context.Context) error {
 			o.operate("topics create payments --partitions 24")
 			described, err := o.api.Topic(ctx, "payments")
 			o.must(err)
 			o.operate("topics delete payments")
-			clear(replicas[:])
+			var replicas [6]int
 			for _, p := range described.Partitions {
 				for _, id := range p.Replicas {
 					replicas[id-1]++
 				}
 			}
-			if slices.Max(replicas[:3]) >= slices.Min(replicas[3:]) {
+			if slices.Max(replicas[:3]) >= slices.Min(replicas[3:]) || slices.Min(replicas[:]) < 9 {
 				return fmt.Errorf("the nodes have %v", replicas)
 			}
 			return nil
 		})
-		t.Logf("the nodes have %v replicas", replicas)
-		if slices.Min(replicas[:]) < 9 {
-			t.Error("want at least 9 on each")
-		}
 	})
 }
