@@ -37,7 +37,9 @@ type migration struct {
 }
 
 // Kafka has deleted the first records of each partition, so an offset that was copied without translation would skip some.
-const deletedOrders, billedOrders = 100, 700
+// The group stops where the first orders end. MirrorMaker notes only some offsets of a backlog, and can't translate any
+// before the first that it has noted.
+const deletedOrders, billedOrders = 100, 1000
 
 func TestKafkaProgramMirrorMaker(t *testing.T) {
 	t.Parallel()
