@@ -14,12 +14,19 @@ func init() {
 	addWorkload("bursts-after-shortage", testkit.Scenario{}, burstsAfterShortage)
 }
 
-// burst makes so many appends of 16 KB to "imports" at once. The function that it returns tells whether all are answered.
-func (l *fullLink) burst(into *workloads.Callers, count int) (isOver func() bool) {
-	n, event, began, done := l.Node(1), make([]byte, 16_000), l.Now(), make([]bool, count)
+// burst is a number of appends to "imports" that a node makes at once.
+type burst struct {
+	from        *testkit.Node
+	count, size int
+	timeout     time.Duration
+}
+
+// send begins a burst. The function that it returns tells whether all its appends are answered.
+func (l *fullLink) send(b burst, into *workloads.Callers) (isOver func() bool) {
+	event, began, done := make([]byte, b.size), l.Now(), make([]bool, b.count)
 	for i := range done {
-		l.within(n, 10*time.Second, func(ctx context.Context, _ func()) {
-			_, err := l.logs(n).Append(ctx, "imports", 0, event)
+		l.within(b.from, b.timeout, func(ctx context.Context, _ func()) {
+			_, err := l.logs(b.from).Append(ctx, "imports", 0, event)
 			l.must(err)
 			into.Add(err, began, l.Now())
 			done[i] = true
@@ -39,7 +46,7 @@ func quietBesideBursts(c *cluster, sheet *workloads.Sheet) {
 		l.createOnFirst("imports", 1, 3)
 		l.createOnFirst("orders", 1, 3)
 		for i := range bursts {
-			isOver := l.burst(l.callers("bursts"), 30)
+			isOver := l.send(burst{from: l.Node(1), count: 30, size: 16_000, timeout: 10 * time.Second}, l.callers("bursts"))
 			for l.sleep(10 * time.Millisecond); !isOver() && l.ctx.Err() == nil; l.sleep(20 * time.Millisecond) {
 				began := l.Now()
 				l.append(l.Node(1), "orders", "tea")
@@ -59,7 +66,8 @@ func burstsAfterShortage(c *cluster, sheet *workloads.Sheet) {
 		timed := func(into *workloads.Callers, count int) time.Duration {
 			l.sleep(pauseBetweenBursts)
 			began := l.Now()
-			l.await("the burst is over", 11*time.Second, l.burst(into, count))
+			b := burst{from: l.Node(1), count: count, size: 16_000, timeout: 10 * time.Second}
+			l.await("the burst is over", 11*time.Second, l.send(b, into))
 			return l.Now() - began
 		}
 		first := timed(l.callers("before"), 120)

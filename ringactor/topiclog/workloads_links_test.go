@@ -3,7 +3,6 @@ package topiclog_test
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -201,17 +200,9 @@ func (l *fullLink) overload(n *testkit.Node) {
 func (l *fullLink) burstFits() {
 	l.createOnFirst("imports", 1, 3)
 	for _, n := range l.Nodes()[:2] {
-		event, began := make([]byte, 64<<10), l.Now()
-		done := make([]bool, l.carries(3*time.Second)/len(event))
-		for i := range done {
-			l.within(n, 5*time.Second, func(ctx context.Context, _ func()) {
-				_, err := l.logs(n).Append(ctx, "imports", 0, event)
-				l.must(err)
-				l.callers("callers").Add(err, began, l.Now())
-				done[i] = true
-			})
-		}
-		l.await("all are answered", 6*time.Second, func() bool { return !slices.Contains(done, false) })
+		const size = 64 << 10
+		b := burst{from: n, count: l.carries(3*time.Second) / size, size: size, timeout: 5 * time.Second}
+		l.await("all are answered", 6*time.Second, l.send(b, l.callers("callers")))
 	}
 }
 
