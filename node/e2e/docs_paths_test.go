@@ -19,6 +19,7 @@ var releasedPages = []string{
 	"docs/backup.md",
 	"docs/budgets.md",
 	"docs/changing-an-app.md",
+	"docs/cluster/compaction.md",
 	"docs/crashes.md",
 	"docs/disk-faults.md",
 	"docs/inspect.md",
@@ -52,7 +53,8 @@ RivvenSnapshotsFailing RivvenSplitStuck RivvenStateDiffers RivvenTopicActorFaili
 RivvenTopicCopyDamaged RivvenTopicDiskLow RivvenTopicEventsLost RivvenTopicExpiryWaits RivvenTopicOffline
 RivvenTopicReplicaBehind RivvenTopicRetentionOff RivvenTopicUndeclared RivvenTransactionInDoubt RivvenTransactionsTorn
 RivvenUniqueDuplicates RivvenUniqueMissing RivvenUniqueStale RivvenVersionsDiffer RivvenVotersMissing RivvenWipeOverdue
-RivvenBackupShort RivvenKafkaGroupStopped
+RivvenBackupShort RivvenKafkaGroupStopped RivvenCleanerStalled RivvenKafkaClientsRefused RivvenKafkaGroupFallsBehind
+RivvenKafkaGroupsLimit RivvenKafkaNodeLimit RivvenTokensDiffer
 `
 
 // checkPaths checks that the paths which releases have given to their users still lead somewhere, and

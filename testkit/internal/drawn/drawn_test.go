@@ -23,7 +23,7 @@ var (
 type release struct{ name, commit string }
 
 // releases are those to compare with, the oldest first.
-var releases = []release{{"0.9", "03f3ce3"}, {"0.10", "7ff82bd"}}
+var releases = []release{{"0.9", "03f3ce3"}, {"0.10", "7ff82bd"}, {"0.11", "b1634619"}}
 
 // TestDrawnWorkloads fails for each mix in which a sort of caller fares clearly worse than on one of the releases.
 func TestDrawnWorkloads(t *testing.T) {
