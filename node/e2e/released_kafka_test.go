@@ -116,9 +116,11 @@ func (k recordedKafka) client(options ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-func (k recordedKafka) createTopic() {
-	topic := kmsg.CreateTopicsRequestTopic{Topic: recordedKafkaTopic, NumPartitions: 1, ReplicationFactor: 1}
-	for name, value := range recordedKafkaSettings {
+func (k recordedKafka) createTopic() { k.createTopicWith(recordedKafkaTopic, recordedKafkaSettings) }
+
+func (k recordedKafka) createTopicWith(name string, settings map[string]string) {
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 1}
+	for name, value := range settings {
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
 	answer, err := (&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 30_000}).RequestWith(k.t.Context(), k.client())

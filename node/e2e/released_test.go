@@ -43,6 +43,7 @@ var releases = []release{
 	{commit: "6618878", level: 8, kills: killPointsOf8e39378}, // those functions haven't moved
 	{commit: "03f3ce3", level: 9, kills: killPointsOf8e39378},
 	{commit: "7ff82bd", level: 10, kills: killPointsOf8e39378},
+	{commit: "b1634619", level: 11, kills: killPointsOf8e39378},
 }
 
 func (r release) hasSagas() bool  { return r.level >= 4 }
@@ -62,6 +63,9 @@ func (r release) hasJournal() bool { return r.level >= 9 }
 
 // hasKafka reports whether the release has records, Kafka's groups, and backups with logs.
 func (r release) hasKafka() bool { return r.level >= 10 }
+
+// hasCompaction reports whether the release has compacted topics, and keeps Kafka's batches as they come.
+func (r release) hasCompaction() bool { return r.level >= 11 }
 
 // enableParts lets the app run internal/app/sagas.go and topics.go, if the release is tested with them.
 func (c *appCluster) enableParts(r release) {
