@@ -29,6 +29,7 @@ func kafkaInShort(t *testing.T, isBalanced bool) {
 	inNamespaceWith(t, nodeFolder, func(n *network) {
 		k := startKafkaCluster(t, n, isBalanced, kcatClient, franzClient)
 		k.restartInTurn()
+		k.pause(k.members[0])
 		k.kill(k.members[0])
 		k.freeze(k.members[1])
 		k.cut(k.members[2])
@@ -43,7 +44,7 @@ func kafkaInFull(t *testing.T, isBalanced bool) {
 	inNamespaceWith(t, nodeFolder, func(n *network) {
 		k := startKafkaCluster(t, n, isBalanced, clients...)
 		k.restartInTurn()
-		for _, fault := range []func(*member){k.kill, k.freeze, k.cut} {
+		for _, fault := range []func(*member){k.pause, k.kill, k.freeze, k.cut} {
 			for _, m := range k.members {
 				fault(m)
 			}
@@ -101,7 +102,7 @@ func startKafkaCluster(t *testing.T, n *network, isBalanced bool, clients ...kaf
 	return k
 }
 
-// restartInTurn must fail no record. It comes before the other faults, which may.
+// restartInTurn must fail no record, and neither must pause. They come before the other faults, which may.
 func (k *kafkaCluster) restartInTurn() {
 	for _, m := range k.members {
 		k.stop(m)
@@ -110,9 +111,22 @@ func (k *kafkaCluster) restartInTurn() {
 		k.awaitInSync()
 	}
 	k.awaitFlow("the rolling restart")
+	k.expectNoFailures("a rolling restart")
+}
+
+// pause stops a node for just long enough that it drops the requests that have queued up. The clients' default retries must cover that.
+func (k *kafkaCluster) pause(m *member) {
+	m.signal(syscall.SIGSTOP)
+	<-time.After(2500 * time.Millisecond)
+	m.signal(syscall.SIGCONT)
+	k.awaitHealth(fmt.Sprintf("the pause of node %d", m.id))
+	k.expectNoFailures("a short pause")
+}
+
+func (k *kafkaCluster) expectNoFailures(during string) {
 	for _, traffic := range k.traffic {
 		if failures := traffic.failures(); len(failures) > 0 {
-			k.t.Errorf("%s: %d records have failed in a rolling restart, first: %s", traffic.topic, len(failures), failures[0])
+			k.t.Errorf("%s: %d records have failed in %s, first: %s", traffic.topic, len(failures), during, failures[0])
 		}
 	}
 }

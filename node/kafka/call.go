@@ -198,6 +198,7 @@ func (c *call) read(f *frame) (answer func() kmsg.Response, _ error) {
 	} else {
 		c.decode(f, request)
 	}
+	c.noteOpening()
 	if !isHarmlessWhenLate(kmsg.Key(c.key)) {
 		f.fail(c.checkFresh())
 	}

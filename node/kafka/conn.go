@@ -39,6 +39,8 @@ type conn struct {
 	last *call
 	// emptyAt is the last time at which no request was known to be queued. Only the reading goroutine uses it.
 	emptyAt time.Time
+	// hasWaitedToBegin means that the client has waited for a first answer before it sent anything else (see noteOpening).
+	hasWaitedToBegin bool
 	// openedAt is a time of server.now.
 	openedAt time.Duration
 	// waiting is a request that waits for events or for a group, and can be answered early.
@@ -98,6 +100,9 @@ func (c *conn) serve() {
 	c.interrupt()
 	if c.last != nil {
 		<-c.last.done
+	}
+	if errors.Is(err, errAfterPause) {
+		c.awaitGrace()
 	}
 	c.linger()
 }

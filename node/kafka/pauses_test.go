@@ -27,8 +27,8 @@ func TestOnlyChangesThatMayHaveWaitedThroughAPauseAreDropped(t *testing.T) {
 
 		<-time.After(pauseLimit + 1)
 		expect("a question after a long pause", busy, &kmsg.ApiVersionsRequest{}, true)
+		expect("a change on a connection that began after the pause", greeted(t, s), change, true)
 		expect("a change after a long pause", busy, change, false)
-		expect("a change on a connection that had waited to be accepted", signedIn(t, s), change, false)
 		if awake.Err() == nil || !s.hasRefused(afterPause) {
 			t.Error("the changes from before the pause go on, or the refusal isn't counted")
 		}
@@ -37,4 +37,57 @@ func TestOnlyChangesThatMayHaveWaitedThroughAPauseAreDropped(t *testing.T) {
 		expect("a change on a connection that was quiet", quiet, change, true)
 		expect("a change on a new connection", signedIn(t, s), change, true)
 	})
+}
+
+// greeted returns a connection that has begun with ApiVersions, as those of most clients do.
+func greeted(t *testing.T, s *server) net.Conn {
+	socket := connect(t, s)
+	if !isServed(socket, &kmsg.ApiVersionsRequest{}) {
+		t.Fatal("ApiVersions has no answer")
+	}
+	return socket
+}
+
+func isServed(socket net.Conn, request kmsg.Request) bool {
+	socket.Write(Frames(request))
+	_, err := ReadAnswer(socket, request)
+	return err == nil
+}
+
+func TestWhatAPauseCostsAClient(t *testing.T) {
+	tokens, change := testTokens(t), &kmsg.OffsetCommitRequest{Group: "billing"}
+	// Each case prepares a server, and returns what it checks after the pause.
+	for name, test := range map[string]func(*testing.T, *server) func() bool{
+		"a late heartbeat is dropped": func(t *testing.T, s *server) func() bool {
+			member := greeted(t, s)
+			return func() bool { return !isServed(member, &kmsg.HeartbeatRequest{Group: "billing"}) }
+		},
+		"a client that begins with ApiVersions needs one retry": func(t *testing.T, s *server) func() bool {
+			old := greeted(t, s)
+			return func() bool { return !isServed(old, change) && isServed(greeted(t, s), change) }
+		},
+		"so does one that begins with its change": func(t *testing.T, s *server) func() bool {
+			return func() bool { return !isServed(connect(t, s), change) && isServed(connect(t, s), change) }
+		},
+		"a change that didn't wait for ApiVersions is dropped": func(t *testing.T, s *server) func() bool {
+			return func() bool {
+				socket, versions := connect(t, s), &kmsg.ApiVersionsRequest{}
+				socket.Write(Frames(versions, change))
+				_, first := ReadAnswer(socket, versions)
+				_, second := ReadAnswer(socket, change)
+				return first == nil && second != nil
+			}
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := serverWithoutNode(tokens)
+			s.pauses.check(s.ctx)
+			holds := test(t, s)
+			<-time.After(2500 * time.Millisecond)
+			s.pauses.check(s.ctx)
+			if !holds() {
+				t.Errorf("it isn't true that %s", name)
+			}
+		})
+	}
 }
