@@ -82,6 +82,17 @@ func (a *appending) succeeds(other *appending) bool {
 		a.base == (other.base+other.count)%lap
 }
 
+// skipsStartOfEpoch reports whether a batch follows a failed one of an older epoch, although it doesn't begin its own epoch.
+//
+// Java's client sends one when a record was refused for good. Say that batches 7, 8 and 9 are open, and 7 is too large. The client
+// renumbers 8 and 9 as 0 and 1 of a new epoch, and sends a new batch as 2 before it repeats those two.
+func (a *appending) skipsStartOfEpoch(other *appending) bool {
+	if other == nil || !a.isIdempotent || a.writer != other.writer || a.epoch <= other.epoch || a.base == 0 {
+		return false
+	}
+	return other.hasFailed() && !errors.Is(other.err, errOldEpoch) // that error shows that a later epoch has begun
+}
+
 func (a *appending) hasFailed() bool {
 	select {
 	case <-a.done:
@@ -117,7 +128,8 @@ func (as *appends) start(ctx context.Context, s *server, a *appending) (_ *appen
 	if a.isIdempotent && !a.succeeds(previous) {
 		as.stranded.resume(a, s.momentOf(a.key))
 	}
-	if a.err == nil && a.succeeds(previous) && previous.hasFailed() { // the leader would let it wait for seconds
+	// The leader would let such a batch wait for seconds. If its predecessor was in fact stored through another node, it costs one retry.
+	if a.err == nil && (a.succeeds(previous) && previous.hasFailed() || a.skipsStartOfEpoch(previous)) {
 		a.err = errAfterFailure
 	}
 	if a.err == nil && previous != nil && previous.canTake(a) {

@@ -224,3 +224,47 @@ func predecessorHangsInAFailover(s sequencer) {
 	}
 	s.expectLog(0, "a", "b", "a", "b")
 }
+
+// After a refused record, Java's client moves its open batches to a new epoch, and sends a later batch before it repeats them.
+func TestNewEpochAfterARefusedRecordDoesNotWait(t *testing.T) {
+	c := startCluster(t, nil)
+	wantCode(t, "create", c.dial(0).createTopic("orders", 3, "max.message.bytes=1000"), nil)
+	batch := func(epoch int16, sequence int32, value string) []byte {
+		return kafka.Batch(func(b *kmsg.RecordBatch) { b.ProducerID, b.ProducerEpoch, b.FirstSequence = 7, epoch, sequence }, value)
+	}
+	wantCode(t, "the first record", c.dial(0).produce("orders", 0, batch(0, 0, "a")).ErrorCode, nil)
+	leader := int(c.described("orders").Partitions[0].Leader) - 1
+	w, other := c.dial((leader+1)%3), c.dial((leader+2)%3)
+	refusedAtOnce := func(batch []byte) {
+		t.Helper()
+		if got := w.produce("orders", 0, batch); got.ErrorCode != kerr.NotEnoughReplicas.Code || !strings.Contains(*got.ErrorMessage, "previous batch") {
+			t.Fatalf("got the code %d, want the server's own refusal, which doesn't wait for the leader", got.ErrorCode)
+		}
+	}
+	store := func(w wire, batch []byte) {
+		c.until("the batch is stored", func() bool { return w.produce("orders", 0, batch).ErrorCode == 0 })
+	}
+	large := string(make([]byte, 2000))
+
+	wantCode(t, "a large record", w.produce("orders", 0, batch(0, 1, large)).ErrorCode, kerr.MessageTooLarge)
+	refusedAtOnce(batch(0, 2, "b"))
+	refusedAtOnce(batch(1, 1, "c"))
+	store(w, batch(1, 0, "b"))
+	store(w, batch(1, 1, "c"))
+
+	// This time the new epoch begins through another node, and the leader dies. The refusal then costs a retry, and no more.
+	wantCode(t, "another large record", w.produce("orders", 0, batch(1, 2, large)).ErrorCode, kerr.MessageTooLarge)
+	store(other, batch(2, 0, "d"))
+	store(other, batch(2, 1, "e"))
+	c.kill(leader)
+	refusedAtOnce(batch(2, 1, "e"))
+	store(w, batch(2, 1, "e"))
+	store(w, batch(2, 2, "f"))
+	var log []string
+	for _, r := range w.records(fetchRequest("orders", 0)) {
+		log = append(log, string(r.Value))
+	}
+	if got := strings.Join(log, ""); got != "abcdef" {
+		t.Errorf("the log is %q", got)
+	}
+}
