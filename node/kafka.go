@@ -87,6 +87,7 @@ func (r *root) listenForKafka(e kafkalink.Endpoint) (net.Listener, error) {
 		return listener, nil
 	}
 	secure := r.adminTLS(e.Bind)
+	kafkalink.SetTLSVersions(secure, r.node.cfg)
 	if own := r.node.state.Load().kafkaCert; own != nil {
 		secure.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return own.Current(), nil }
 	}

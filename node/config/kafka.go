@@ -39,6 +39,10 @@ type Kafka struct {
 	// Cert and Key are the PEM files of a certificate that Kafka's clients get instead of the node's. Any CA may issue
 	// it, and the files are read again when they change. [kafka.tls_cert, kafka.tls_key]
 	Cert, Key string
+
+	// MinTLSVersion is "1.2" or "1.3". With 1.2, clients get only ciphers with forward secrecy and authenticated encryption.
+	// It applies only to Kafka's clients. Default: "1.2", which Java 8 needs. [kafka.tls_min_version]
+	MinTLSVersion string
 }
 
 const maxCreatedPartitions = 1000
@@ -57,6 +61,9 @@ func (c Config) checkKafka(k *checker) {
 	server := c.Kafka
 	if server.CreatePartitions < 0 || server.CreatePartitions > maxCreatedPartitions {
 		k.fault("kafka.create_partitions", "is %d, not between 1 and %d", server.CreatePartitions, maxCreatedPartitions)
+	}
+	if v := server.MinTLSVersion; v != "" && v != "1.2" && v != "1.3" {
+		k.fault("kafka.tls_min_version", `is %s, not "1.2" or "1.3"`, shortQuote(v))
 	}
 	c.checkKafkaListener(k, "kafka.", server.Bind, server.Advertise)
 	c.checkKafkaListener(k, "kafka.second_", server.SecondBind, server.SecondAdvertise)

@@ -83,6 +83,7 @@ var settings = []setting{
 	{"kafka.second_advertise_address", func(c *Config) any { return &c.Kafka.SecondAdvertise }, "The address that the second listener's clients are told to use. Its default follows kafka.second_bind_address.", "\"kafka.example.com:9092\""},
 	{"kafka.tls_cert", func(c *Config) any { return &c.Kafka.Cert }, "A certificate of any CA for Kafka's clients, followed by its intermediates. The file is read again when it changes.\nDefault: the node's certificate.", "/etc/rivven/kafka.pem"},
 	{"kafka.tls_key", func(c *Config) any { return &c.Kafka.Key }, "Its private key.", "/etc/rivven/kafka.key"},
+	{"kafka.tls_min_version", func(c *Config) any { return &c.Kafka.MinTLSVersion }, "The oldest version of TLS that Kafka's clients may use: \"1.2\" or \"1.3\". Default: \"1.2\".", "\"1.3\""},
 	{"kafka.create_partitions", func(c *Config) any { return &c.Kafka.CreatePartitions }, "If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.", "6"},
 
 	{"backup.to", func(c *Config) any { return &c.Backup.To }, "Where the cluster writes its restore points: a directory, or\ns3://BUCKET/PREFIX?endpoint=URL&region=NAME&addressing=host&credentials=instance, with any of these options. Default: nowhere.", "s3://backups/prod"},

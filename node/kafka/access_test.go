@@ -5,6 +5,7 @@ package kafka_test
 import (
 	"crypto/tls"
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -116,5 +117,31 @@ func TestTLSAndRoles(t *testing.T) {
 			text, _ := os.ReadFile(auditFile)
 			return strings.Contains(string(text), want)
 		})
+	}
+}
+
+func TestVersionsOfTLS(t *testing.T) {
+	tokenFile := filepath.Join(t.TempDir(), "tokens")
+	must(t, os.WriteFile(tokenFile, []byte("admin any any\n"), 0o600))
+	for setting, allowsTLS12 := range map[string]bool{"": true, "1.3": false} {
+		c := startNodes(t, 1, func(cfg *node.Config) {
+			cfg.Kafka.Bind, cfg.Kafka.MinTLSVersion = "0.0.0.0:0", setting
+			cfg.Admin.Bind, cfg.Admin.TokenFile = "0.0.0.0:0", tokenFile
+		})
+		connects := func(address string, version uint16, ciphers ...uint16) bool {
+			_, port, _ := net.SplitHostPort(address)
+			socket, err := tls.Dial("tcp", "127.0.0.1:"+port, &tls.Config{RootCAs: c.ca.Pool(), MinVersion: version, MaxVersion: version, CipherSuites: ciphers})
+			return err == nil && socket.Close() == nil
+		}
+		kafkaPort, adminPort := c.address(0), c.nodes[0].AdminAddress()
+		if !connects(kafkaPort, tls.VersionTLS13) || connects(kafkaPort, tls.VersionTLS12) != allowsTLS12 {
+			t.Errorf("with the minimum %q, TLS 1.3 must work, and TLS 1.2: %t", setting, allowsTLS12)
+		}
+		if connects(kafkaPort, tls.VersionTLS11) || connects(kafkaPort, tls.VersionTLS12, tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA) {
+			t.Errorf("with the minimum %q, TLS 1.1 or a cipher with CBC works", setting)
+		}
+		if !connects(adminPort, tls.VersionTLS13) || connects(adminPort, tls.VersionTLS12) {
+			t.Error("the admin API doesn't require TLS 1.3")
+		}
 	}
 }

@@ -135,6 +135,8 @@ cluster:
     # tls_cert: /etc/rivven/kafka.pem
     # Its private key.
     # tls_key: /etc/rivven/kafka.key
+    # The oldest version of TLS that Kafka's clients may use: "1.2" or "1.3". Default: "1.2".
+    # tls_min_version: "1.3"
     # If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.
     # create_partitions: 6
 

@@ -1,6 +1,7 @@
 package kafkalink
 
 import (
+	"crypto/tls"
 	"net"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -46,4 +47,18 @@ func (e Endpoint) Advertised(listening string) string {
 		}
 	}
 	return listening
+}
+
+// SetTLSVersions allows TLS 1.2 unless kafka.tls_min_version forbids it. Java 8 and many clients' sample settings need that version.
+func SetTLSVersions(secure *tls.Config, cfg config.Config) {
+	secure.MinVersion = tls.VersionTLS12
+	if cfg.Kafka.MinTLSVersion == "1.3" {
+		secure.MinVersion = tls.VersionTLS13
+	}
+	// These have forward secrecy and authenticated encryption, like all ciphers of TLS 1.3.
+	secure.CipherSuites = []uint16{
+		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+		tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+		tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+	}
 }
