@@ -186,3 +186,9 @@ const (
 	// KafkaSettings adds the settings that begin with "log.kafka.", which store what Kafka's clients have given a topic.
 	KafkaSettings = 11
 )
+
+// Level 12.
+const (
+	// InheritedLimits adds the settings that end with ".inherited", in which a topic remembers the default retention that a client has replaced.
+	InheritedLimits = 12
+)

@@ -116,7 +116,7 @@ type newTopic struct {
 func (c *call) createTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic, onlyCheck bool) (newTopic, error) {
 	view, defaults := c.brokers.view.Load(), c.Node.Config()
 	factor := cmp.Or(max(int(t.ReplicationFactor), 0), defaults.Partitioning.ReplicationFactor)
-	settings, err := newSettings(t.Configs, factor, view.state.MinFeatureLevel())
+	settings, err := newSettings(t.Configs, factor, c.inheritance())
 	// Frameworks create their topics at each start, and go on only after "already exists", so that comes first.
 	if err := cmp.Or(c.checkNameIsFree(ctx, t.Topic), err, view.checkPlacement(t, factor)); err != nil {
 		return newTopic{}, err
@@ -173,7 +173,7 @@ func (c *call) describeNew(ctx context.Context, t newTopic, room *configsRoom, a
 		t.Topic = settingsOf(d)
 	}
 	answer.NumPartitions, answer.ReplicationFactor = int32(t.partitions), int16(t.ReplicationFactor)
-	configs := topicConfigs(t.Topic)
+	configs := topicConfigs(t.Topic, c.inheritance())
 	if err := room.take(len(configs)*configCost + encodedSize(configs)); err != nil {
 		c.meters.refused(tooLarge)
 		return err

@@ -112,7 +112,7 @@ func (d *describing) configsOf(wanted kmsg.DescribeConfigsRequestResource) ([]co
 			return nil, err
 		}
 		t := settingsOf(found)
-		return d.list(fmt.Sprintf("%#v", t), names, func() []config { return append(topicConfigs(t), ourConfigs(t, names)...) })
+		return d.list(fmt.Sprintf("%#v", t), names, func() []config { return append(topicConfigs(t, d.inheritance()), ourConfigs(t, names)...) })
 	case wanted.ResourceType != kmsg.ConfigResourceTypeBroker:
 		return nil, errNoSettings
 	case name == "": // it stands for what has been changed for all brokers while they run
@@ -165,7 +165,7 @@ func newConfig(name, value string, of kafkasettings.Type, source kmsg.ConfigSour
 }
 
 // topicConfigs returns only Kafka's settings, so that a tool can create a topic like this one from them, even in Kafka.
-func topicConfigs(t kafkasettings.Topic) (configs []config) {
+func topicConfigs(t kafkasettings.Topic, in inheritance) (configs []config) {
 	for _, s := range kafkasettings.All {
 		value, isOwn := t.Get(s)
 		source := kmsg.ConfigSourceDefaultConfig
@@ -175,6 +175,9 @@ func topicConfigs(t kafkasettings.Topic) (configs []config) {
 		c := newConfig(s.Name, value, s.Type(), source)
 		if s.BrokerName != "" {
 			c.ConfigSynonyms = append(c.ConfigSynonyms, synonym{Name: s.BrokerName, Value: new(t.Default(s)), Source: kmsg.ConfigSourceDefaultConfig})
+		}
+		if slices.Contains(kafkasettings.Limits, s) {
+			in.describe(&c, t, s)
 		}
 		c.Documentation = new("It is stored, and changes nothing.")
 		if s.Ours() != "" {
@@ -202,17 +205,22 @@ func (c *call) brokerConfigs() []config {
 	cfg := c.Node.Config()
 	t := kafkasettings.New(cfg.Partitioning.ReplicationFactor)
 	t.Settings = kafkasettings.WithDefaults(t.Settings, cfg.LogDefaults, false)
-	retention, _ := t.Get(kafkasettings.Named("retention.ms"))
+	fromTopic := func(name string, s *kafkasettings.Setting) config {
+		value, _ := t.Get(s)
+		if t.Inherits(s, cfg.LogDefaults) {
+			return newConfig(name, value, s.Type(), static)
+		}
+		return newConfig(name, value, s.Type(), standard)
+	}
 	configs := []config{
 		newConfig("auto.create.topics.enable", strconv.FormatBool(cfg.Kafka.CreatePartitions > 0), kafkasettings.Boolean, static),
 		newConfig("num.partitions", strconv.Itoa(max(cfg.Kafka.CreatePartitions, 1)), kafkasettings.Int, static),
 		newConfig("default.replication.factor", strconv.Itoa(t.ReplicationFactor), kafkasettings.Int, static),
-		newConfig("log.retention.ms", retention, kafkasettings.Long, standard),
+		fromTopic("log.retention.ms", kafkasettings.Named("retention.ms")),
 	}
 	for _, s := range kafkasettings.All {
 		if s.BrokerName != "" {
-			value, _ := t.Get(s)
-			configs = append(configs, newConfig(s.BrokerName, value, s.Type(), standard))
+			configs = append(configs, fromTopic(s.BrokerName, s))
 		}
 	}
 	for i := range configs {
@@ -296,18 +304,15 @@ func (c *call) alterTopic(ctx context.Context, a alteration, options alterOption
 		return err
 	}
 	change := settingsOf(d).Change()
-	kept := c.defaultsIn(change.Topic)
-	for _, s := range kafkasettings.All {
-		if options.resetsOthers && !slices.Contains(kept, s.Name) {
+	if options.resetsOthers {
+		for _, s := range kafkasettings.All {
 			change.Reset(s)
 		}
 	}
-	edits := slices.DeleteFunc(slices.Clone(a.Configs), func(e edit) bool {
-		return e.Op == kmsg.IncrementalAlterConfigOpDelete && slices.Contains(kept, e.Name)
-	})
-	if err := applyEdits(change, edits); err != nil {
+	if err := applyEdits(change, a.Configs); err != nil {
 		return err
 	}
+	c.inheritance().settle(change, a.Configs)
 	if err := checkLevel(change, c.brokers.view.Load().state.MinFeatureLevel()); err != nil {
 		return err
 	}
@@ -316,19 +321,6 @@ func (c *call) alterTopic(ctx context.Context, a alteration, options alterOption
 		return nil
 	}
 	return asConfigError(c.Node.Topics().Update(ctx, d.Name, update))
-}
-
-// defaultsIn names the settings in which a topic has the value from logs.defaults. A client that resets one wants just that
-// value, as MirrorMaker does every ten minutes. A reset gives no other topic the default, which would begin to delete its records.
-func (c *call) defaultsIn(t kafkasettings.Topic) (names []string) {
-	defaults := kafkasettings.Topic{Settings: c.Node.Config().LogDefaults}
-	for _, name := range []string{"retention.ms", "retention.bytes"} {
-		standard, isSet := defaults.Get(kafkasettings.Named(name))
-		if value, _ := t.Get(kafkasettings.Named(name)); isSet && value == standard {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // summaryOf describes edits for the audit stream.

@@ -317,21 +317,6 @@ func TestEachNodeShowsAllFoldersBehindOneAddress(t *testing.T) {
 	await(0, fmt.Sprintf(" node-1/0/1 node-2/0/1 node-3/%d/0", kerr.KafkaStorageError.Code))
 }
 
-func TestResetKeepsTheDefaultRetention(t *testing.T) {
-	c := startCluster(t, func(cfg *node.Config) {
-		cfg.LogDefaults = map[string]string{"log.max_age": "7d", "log.max_bytes": "1MiB"}
-	})
-	w := c.dial(0)
-	wantCode(t, "create", w.createTopic("orders", 3), nil)
-	wantCode(t, "delete", w.alter("orders", "retention.ms", "retention.bytes"), nil)
-	wantCode(t, "replace", w.replace("orders", "segment.ms=5"), nil)
-	w.wantOwn("orders", "retention.ms=604800000", "retention.bytes=1048576", "segment.ms=5")
-
-	wantCode(t, "keep for ever", w.alter("orders", "retention.ms=-1"), nil)
-	wantCode(t, "delete that", w.alter("orders", "retention.ms"), nil)
-	w.wantOwn("orders", "retention.bytes=1048576", "segment.ms=5")
-}
-
 func TestSettingsWhileANodeHasTheOldLevel(t *testing.T) {
 	c := startCluster(t, nil)
 	c.nodes[2].System().Root.Send(c.nodes[2].Swim(), &nodeview.ReplaceTags{

@@ -20,6 +20,8 @@ func init() {
 	scripts["create-partitions"] = createPartitionsScript
 	scripts["describe-settings"] = describeSettingsScript
 	scripts["alter-settings"] = alterSettingsScript
+	scripts["default-retention"] = defaultRetentionScript
+	scripts["reassignments"] = reassignmentsScript
 	scripts["values"] = valuesScript
 	scripts["timestamp-settings"] = timestampSettingsScript
 	scripts["cluster"] = clusterScript
@@ -142,6 +144,26 @@ func alterSettingsScript(s *side) {
 	s.ask("a broker", edited(alterRequest("1", "message.max.bytes=5000"), func(r *kmsg.IncrementalAlterConfigsRequest) {
 		r.Resources[0].ResourceType, r.ValidateOnly = kmsg.ConfigResourceTypeBroker, true
 	}))
+}
+
+// defaultRetentionScript needs a default of seven days on both servers.
+func defaultRetentionScript(s *side) {
+	orders := s.topic("orders", 1)
+	s.ask("inherited", edited(settingsRequest(orders, "retention.ms"), func(r *kmsg.DescribeConfigsRequest) { r.IncludeSynonyms = true }))
+	s.ask("the same value, but given", settingsRequest(s.topic("given", 1, "retention.ms=604800000"), "retention.ms"))
+	s.ask("a purge", alterRequest(orders, "segment.ms=1", "retention.ms=1000"))
+	s.compareSettingsAt(orders, "1")
+	s.ask("the end of the purge", alterRequest(orders, "segment.ms=2", "retention.ms"))
+	s.compareSettingsAt(orders, "2")
+}
+
+func reassignmentsScript(s *side) {
+	orders := s.topic("orders", 1)
+	s.ask("all moves", &kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: 60_000})
+	s.ask("some moves", &kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: 60_000, Topics: []kmsg.ListPartitionReassignmentsRequestTopic{
+		{Topic: orders, Partitions: []int32{0, 7}}, {Topic: s.name("nil"), Partitions: []int32{0}},
+	}})
+	s.ask("a change", reassignmentOf(orders, 1))
 }
 
 // valuesScript tries the edges of all ranges on each setting.

@@ -31,6 +31,7 @@ log.dirs=%[3]s
 offsets.topic.replication.factor=1
 offsets.topic.num.partitions=1
 auto.create.topics.enable=false
+log.retention.ms=604800000
 group.initial.rebalance.delay.ms=0
 group.coordinator.append.linger.ms=0
 controller.quorum.append.linger.ms=0
@@ -54,19 +55,28 @@ func kafkaLibs(t *testing.T) string {
 func startKafka(t *testing.T) string {
 	libs := kafkaLibs(t)
 	for range 3 { // another process can take a free port while Java starts
-		if address, isRunning := launchKafka(t, libs); isRunning {
-			return address
+		if b := launchKafka(t, libs, freeBrokerAddress(t), ""); b.isRunning() {
+			return b.address
 		}
 	}
 	t.Fatal("Kafka doesn't start")
 	return ""
 }
 
-func launchKafka(t *testing.T, libs string) (address string, isRunning bool) {
-	address = freeBrokerAddress(t)
-	dir := t.TempDir()
+// A realBroker is one process of Kafka.
+type realBroker struct {
+	address string
+	// kill returns once the process has ended.
+	kill  func()
+	ended context.Context
+}
+
+// launchKafka starts a broker whose controller has an address. more has properties that replace those of brokerProperties.
+func launchKafka(t *testing.T, libs, controller, more string) realBroker {
+	address, dir := freeBrokerAddress(t), t.TempDir()
 	file := filepath.Join(dir, "server.properties")
-	must(t, os.WriteFile(file, fmt.Appendf(nil, brokerProperties, address, freeBrokerAddress(t), filepath.ToSlash(dir)+"/logs"), 0o600))
+	properties := fmt.Sprintf(brokerProperties+more, address, controller, filepath.ToSlash(dir)+"/logs")
+	must(t, os.WriteFile(file, []byte(properties), 0o600))
 	java := exec.Command("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g", "-cp", filepath.Join(libs, "*"), "testdata/Broker.java", file)
 	java.Stderr = t.Output()
 	input, err := java.StdinPipe()
@@ -77,15 +87,22 @@ func launchKafka(t *testing.T, libs string) (address string, isRunning bool) {
 		defer end()
 		java.Wait()
 	}()
-	t.Cleanup(func() {
+	kill := func() {
 		input.Close()
 		<-ended.Done()
-	})
+	}
+	t.Cleanup(kill)
+	return realBroker{address, kill, ended}
+}
+
+// isRunning waits until the broker answers or has ended.
+func (b realBroker) isRunning() bool {
+	var err error
 	eventually(func() bool {
-		_, err = offeredVersions(address)
-		return err == nil || ended.Err() != nil
+		_, err = offeredVersions(b.address)
+		return err == nil || b.ended.Err() != nil
 	})
-	return address, err == nil
+	return err == nil
 }
 
 func freeBrokerAddress(t *testing.T) string {

@@ -128,8 +128,12 @@ var intended = []intention{
 
 	// Topics and their settings.
 	{
-		field: "*.Configs[retention.ms].Value|*.Configs[message.timestamp.after.max.ms]*.Value", kafka: `"604800000"|"3600000"`, we: `"-1"|"9223372036854775807"`,
-		reason: "By default a topic keeps its records for ever, and takes any timestamp.",
+		field: "*.Configs[message.timestamp.after.max.ms]*.Value", kafka: `"3600000"`, we: `"9223372036854775807"`,
+		reason: "By default a topic takes any timestamp.",
+	},
+	{
+		field: "*.ConfigSynonyms[log.retention.hours]", we: "absent",
+		reason: "A node has only one setting for the default retention.",
 	},
 	{
 		field: "*.Configs[min.insync.replicas]*", kafka: "DYNAMIC_DEFAULT_BROKER_CONFIG|3|present", we: "DEFAULT_CONFIG|5|absent",
@@ -162,6 +166,10 @@ var intended = []intention{
 	{
 		step: "create-*: an assignment", we: "INVALID_REPLICA_ASSIGNMENT",
 		reason: "The cluster places replicas itself.",
+	},
+	{
+		step: "reassignments: a change", field: "*.ErrorCode|*.ErrorMessage|*.Topics[*]",
+		reason: "The cluster places replicas itself. The request is offered only so that Terraform doesn't replace the topic.",
 	},
 	{
 		step: "alter-settings: a broker|describe-settings: the broker 1|describe-settings: a group", field: "*.ErrorCode|*.ReadOnly", we: "INVALID_REQUEST|true",

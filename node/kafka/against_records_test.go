@@ -85,6 +85,8 @@ func (s *side) newProducer() int64 {
 
 func signInScript(s *side) {
 	s.socket = s.dial()
+	s.ask("all topics without signing in", &kmsg.MetadataRequest{})
+	s.socket = s.dial()
 	s.ask("an unknown mechanism", &kmsg.SASLHandshakeRequest{Mechanism: "NONE"})
 	s.socket = s.dial()
 	s.ask("versions", &kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"})

@@ -6,6 +6,8 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -37,7 +39,13 @@ var scripts = map[string]script{}
 func TestAgainstKafka(t *testing.T) {
 	await.Long(t)
 	c := &comparison{theirs: startKafka(t), isUsed: make([]bool, len(intended)), isCompared: map[[2]int16]bool{}}
-	alone := startNodes(t, 1, func(cfg *node.Config) { cfg.Partitioning.ReplicationFactor = 1 })
+	tokenFile := filepath.Join(t.TempDir(), "tokens")
+	must(t, os.WriteFile(tokenFile, []byte("admin any any\n"), 0o600))
+	alone := startNodes(t, 1, func(cfg *node.Config) {
+		cfg.Partitioning.ReplicationFactor = 1
+		cfg.Admin.TokenFile = tokenFile
+		cfg.LogDefaults = map[string]string{"log.max_age": "7d"}
+	})
 	must(t, alone.nodes[0].Topics().Delete(alone.ctx, "ready"))
 	c.ours = alone.address(0)
 	c.agreeOnVersions(t)

@@ -244,7 +244,7 @@ func (c *call) describeGroup(ctx context.Context, g *kmsg.DescribeGroupsResponse
 		if c.version < 6 {
 			return nil
 		}
-		g.ErrorMessage = new("the group " + g.Group + " doesn't exist")
+		g.ErrorMessage = new("Group " + g.Group + " not found.") // Kafka's own words, which its commands print
 	}
 	if err != nil {
 		return err

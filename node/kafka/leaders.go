@@ -52,7 +52,7 @@ func (v *brokerView) partitionMetadata(p topic.Partition, factor int, isOffline 
 			out.OfflineReplicas = append(out.OfflineReplicas, id)
 		}
 		out.Replicas = append(out.Replicas, id)
-		if slices.Contains(p.InSync, node) && (!isOffline || v.isRunning(node)) { // our set keeps its last member when that dies, but Kafka's doesn't
+		if slices.Contains(p.InSync, node) && v.isRunning(node) { // our set keeps dead members to stay at its minimum, but Kafka's doesn't
 			out.ISR = append(out.ISR, id)
 		}
 	}

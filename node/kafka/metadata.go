@@ -138,10 +138,11 @@ func (c *call) topicsByID(view func() *brokerView, ids [][16]byte) (found []kmsg
 	})
 }
 
-// eachTopic visits the topics that the client may see, in the order of their names.
+// eachTopic visits the topics that the client may see, in the order of their names. A client that hasn't signed in gets
+// an error, because an empty list would look like an empty cluster.
 func (c *call) eachTopic(visit func(topic.Description)) error {
 	if c.principal.Role == "" {
-		return nil
+		return c.forbid(kerr.ClusterAuthorizationFailed, "")
 	}
 	client := c.Node.Topics()
 	ctx, cancel := context.WithTimeout(c.ctx, freshTimeout)

@@ -95,6 +95,12 @@ func clusterRoleRows() []roleRow {
 		{"a producer's id", withAToken, nil, refused, codeFor(&kmsg.InitProducerIDRequest{})},
 		{"the cluster", withAToken, nil, refused, codeFor(&kmsg.DescribeClusterRequest{})},
 		{"folders", overseers, nil, refused, codeFor(&kmsg.DescribeLogDirsRequest{Version: 3})},
+		{"moves", withAToken, nil, refused, codeFor(&kmsg.ListPartitionReassignmentsRequest{})},
+		{"move a replica", withAToken, kerr.InvalidReplicaAssignment, refused, codeFor(reassignmentOf("orders", 1))},
+		{"get a list of topics", withAToken, nil, hidden, func(w wire) int16 {
+			_, err := exchange(w, "test", &kmsg.MetadataRequest{Version: 8})
+			return hiddenUnless(err == nil)
+		}},
 		{"a broker's settings", withAToken, nil, refused, codeFor(&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: broker, ResourceName: "1"}}})},
 		{"change a broker", "admin", kerr.InvalidRequest, refused, codeFor(&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: broker, ResourceName: "orders"}}})},
 	}
@@ -116,7 +122,8 @@ func topicRoleRows(c *cluster, admin wire) []roleRow {
 	return []roleRow{
 		{"describe a topic", topicViewers, nil, refused, func(w wire) int16 { return w.metadata("orders", false).ErrorCode }},
 		{"list topics", topicViewers, nil, hidden, func(w wire) int16 {
-			return hiddenUnless(len(w.ask(&kmsg.MetadataRequest{Version: 8}).(*kmsg.MetadataResponse).Topics) > 0)
+			answer, err := exchange(w, "test", &kmsg.MetadataRequest{Version: 8})
+			return hiddenUnless(err == nil && len(answer.(*kmsg.MetadataResponse).Topics) > 0)
 		}},
 		{"operations", managers, nil, hidden, func(w wire) int16 {
 			r := &kmsg.MetadataRequest{Version: 8, IncludeTopicAuthorizedOperations: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}}

@@ -29,8 +29,8 @@ func settingsOf(d topic.Description) kafkasettings.Topic {
 	return kafkasettings.Topic{Settings: d.Settings, ReplicationFactor: d.ReplicationFactor, MinInSync: d.MinInSync, UncleanElection: d.UncleanElection}
 }
 
-// newSettings returns the settings of a new topic in a cluster with a feature level.
-func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, level uint32) (*kafkasettings.Change, error) {
+// newSettings returns the settings of a new topic in a cluster with a feature level and defaults.
+func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, cluster inheritance) (*kafkasettings.Change, error) {
 	change := kafkasettings.New(factor).Change()
 	var edits []edit
 	for _, c := range configs {
@@ -48,10 +48,11 @@ func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, leve
 		}
 	}
 	err := applyEdits(change, edits)
-	if level < featurelevel.KafkaSettings { // a refusal would break the clients that create topics during an upgrade
+	cluster.settle(change, edits)
+	if cluster.level < featurelevel.KafkaSettings { // a refusal would break the clients that create topics during an upgrade
 		change.DropIneffective()
 	}
-	return change, cmp.Or(err, checkLevel(change, level))
+	return change, cmp.Or(err, checkLevel(change, cluster.level))
 }
 
 // checkLevel says in the client's terms what the cluster would refuse, also if the client only wants a change checked.

@@ -19,7 +19,7 @@ func TestTopicsAreCreatedAsBeforeDuringAnUpgrade(t *testing.T) {
 		configs = append(configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
 	want := map[string]string{"log.records": "true", "log.compression": "s2", "log.max_age": "1h0m0s", "max.message.bytes": "2097152"}
-	if got, err := newSettings(configs, 3, featurelevel.KafkaSettings-1); err != nil || !maps.Equal(got.Settings, want) {
+	if got, err := newSettings(configs, 3, inheritance{level: featurelevel.KafkaSettings - 1}); err != nil || !maps.Equal(got.Settings, want) {
 		t.Errorf("got %v and error %v, want %v", got.Settings, err, want)
 	}
 }

@@ -125,12 +125,13 @@ func (c *call) isAdmin() bool { return c.principal.Role.Allows(access.Admin) }
 
 // forbid records that the client's role doesn't allow the request for a topic or a group, and returns the error with the given code.
 func (c *call) forbid(code *kerr.Error, name string) error {
-	c.meters.refused(forbidden, zap.String("remote", c.conn.remote), zap.String("principal", c.principal.Name), zap.String("request", routes[c.key].name))
-	c.Audit.WriteRefusal(c.conn.auditRecord(c.principal, c.auditPath(name), code.Code))
+	err := refuse(code, "the role of %s doesn't allow this", c.principal.Name)
 	if c.principal.Role == "" {
-		return refuse(code, "the client has no valid token: use SASL PLAIN, with a token as the password")
+		err = refuse(code, "the client has no valid token: use SASL PLAIN, with a token as the password")
 	}
-	return refuse(code, "the role of %s doesn't allow this", c.principal.Name)
+	c.meters.refused(forbidden, zap.String("remote", c.conn.remote), zap.String("principal", c.principal.Name), zap.String("request", routes[c.key].name), zap.Error(err))
+	c.Audit.WriteRefusal(c.conn.auditRecord(c.principal, c.auditPath(name), code.Code))
+	return err
 }
 
 // audit records a change to a topic or a group, with the code that the client gets. detail may be empty.

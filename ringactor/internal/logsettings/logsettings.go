@@ -89,7 +89,8 @@ func Compresses(value string) bool { return value == "s2" || value == asProduced
 // CheckKey refuses a key that begins with "log.", in upper or lower case, unless this version knows it.
 func CheckKey(key string) error {
 	known := []string{MaxAge, MaxBytes, Compression, Protected, Records, Backup, Compact, MinLag, MaxLag, KeepTombstones}
-	if !slices.Contains(known, key) && kafkasettings.StoredAt(key) == nil && strings.HasPrefix(strings.ToLower(key), prefix) {
+	isForKafka := kafkasettings.StoredAt(key) != nil || kafkasettings.IsInheritedKey(key)
+	if !slices.Contains(known, key) && !isForKafka && strings.HasPrefix(strings.ToLower(key), prefix) {
 		return fmt.Errorf("the setting %.50q is unknown: keys that begin with %q belong to the library, which has %s", key, prefix, strings.Join(known, ", "))
 	}
 	return nil
@@ -103,6 +104,9 @@ func Level(key, value string) uint32 {
 	}
 	if kafkasettings.StoredAt(key) != nil {
 		return featurelevel.KafkaSettings
+	}
+	if kafkasettings.IsInheritedKey(key) {
+		return featurelevel.InheritedLimits
 	}
 	if strings.HasPrefix(key, Compact) {
 		return featurelevel.Compaction
