@@ -109,6 +109,7 @@ func (m *manager) onHello(ctx actor.Context, c *managedConn, b []byte) {
 		c.peer.Alias.Store(nil) // the node had another main address before
 	}
 	c.peer = c.peer.Canonical()
+	session.AgreeOnTCP(c.conn, hello)
 	m.toSession(ctx, c.peer, &session.IncomingHello{Conn: c.conn, Info: info, Limits: hello.GetLimits()})
 }
 

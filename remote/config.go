@@ -36,6 +36,7 @@ type Config struct {
 	advertise     string
 	advertiseGoss string
 	gossip        *quictransport.HostPort
+	tcp           *quictransport.TCPConfig // nil without TCP
 	resolver      transport.Resolver
 	transport     transport.Transport
 	reserved      []delivery.ReservedName
@@ -93,7 +94,7 @@ type Limits struct {
 	HalfOpen                                                          int // connections without a Hello, default 128; beyond it the oldest is closed
 	Connections                                                       int // accepted connections, default 4096; more are refused
 	// Handshakes in progress, default 1024; more are refused. Beyond a sixteenth of it a dialer must prove its address (Retry, RFC 9000
-	// section 8.1.2), and one host may have at most a quarter.
+	// section 8.1.2), and one host may have at most a quarter. With [WithTCP], as many again may be in progress on the TCP port.
 	Handshakes int
 }
 
@@ -131,6 +132,15 @@ func WithAdvertisedHost(address string) ConfigOption {
 // WithGossip gives datagram connections a UDP socket of their own. Without it they share the main one.
 func WithGossip(host string, port int) ConfigOption {
 	return func(c *Config) { c.gossip = &quictransport.HostPort{Host: host, Port: port} }
+}
+
+// WithTCP sends the classes Default, Append and Bulk over TCP with TLS 1.3 to peers that have this option too. That takes less processor
+// time than QUIC. The remote listens on a TCP port of its host, and port 0 means the number of its UDP port.
+//
+// QUIC is still needed, and carries those classes too while TCP doesn't work. A change between the two loses and reorders nothing.
+// [PeerStatus] says what is in use. The option has no effect together with [WithTransport].
+func WithTCP(port int) ConfigOption {
+	return func(c *Config) { c.tcp = &quictransport.TCPConfig{Port: port} }
 }
 
 // WithResolver replaces the system's name resolution.
@@ -261,6 +271,9 @@ func (c *Config) validate() error {
 	var errs []error
 	if c.Port < 0 || c.Port > 65535 {
 		errs = append(errs, fmt.Errorf("port %d is not between 0 and 65535", c.Port))
+	}
+	if c.tcp != nil && (c.tcp.Port < 0 || c.tcp.Port > 65535) {
+		errs = append(errs, fmt.Errorf("TCP port %d is not between 0 and 65535", c.tcp.Port))
 	}
 	if c.transport == nil && (c.tls == nil) == !c.dev {
 		errs = append(errs, errors.New("exactly one of WithTLS and WithDevTLS is required"))

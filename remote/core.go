@@ -29,6 +29,7 @@ type core struct {
 	unusable    delivery.LogLimit
 	notSpawned  delivery.LogLimit
 	unread      delivery.LogLimit
+	withoutTCP  delivery.LogLimit
 }
 
 func newCore(system *actor.ActorSystem, config *Config, blockList *BlockList) (*core, error) {

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strconv"
@@ -57,8 +58,13 @@ func (cfg *Config) identify(c *core, port int) (Identity, transport.Transport, e
 	if cfg.identity != nil {
 		identity = *cfg.identity
 	}
+	var tcp *quictransport.TCPConfig
+	if cfg.tcp != nil {
+		tcp = new(*cfg.tcp)
+		tcp.OnFailure = c.onTCPFailure
+	}
 	return identity, quictransport.New(quictransport.Config{
-		Host: cfg.Host, Port: port, Gossip: cfg.gossip, LoopbackOnly: cfg.dev, Resolver: cfg.resolver, Listen: cfg.listen,
+		Host: cfg.Host, Port: port, Gossip: cfg.gossip, TCP: tcp, LoopbackOnly: cfg.dev, Resolver: cfg.resolver, Listen: cfg.listen,
 		Certificates: *source, TrustDomain: domain, ResetKey: cfg.resetKey, BulkRate: cfg.bulkRate,
 		DatagramIdle: cfg.datagramIdle(c.limits.Peers), Handshakes: c.limits.Handshakes, Metrics: c.metrics.quic, OnCertificateFault: c.onCertificateFault,
 		OnReadError: c.onReadError, OnFailure: func(err error) {
@@ -80,6 +86,11 @@ func (c *core) onReadError(err error) {
 	c.WarnLimited(&c.unread, "a read of the socket has failed, and is repeated", zap.Error(err))
 }
 
+func (c *core) onTCPFailure(node uint64, err error) {
+	c.metrics.tcpFailures.Add(1)
+	c.WarnLimited(&c.withoutTCP, "TCP to a peer has failed, and QUIC is used until it works again", zap.Uint64("node_id", node), zap.Error(err))
+}
+
 // advertise sets the addresses of this node once the transport listens.
 func (c *core) advertise(cfg *Config, bound transport.Endpoints) {
 	self := *c.Self.Load()
@@ -90,6 +101,11 @@ func (c *core) advertise(cfg *Config, bound transport.Endpoints) {
 	}
 	self.GossipAddress = advertised(cfg.advertiseGoss, gossipDefault)
 	c.Self.Store(&self)
+	if cfg.tcp != nil && cfg.transport == nil {
+		// Where peers reach the UDP port under another number, they also dial that number for TCP.
+		_, udpPort, _ := actors.SplitAddress(self.Address)
+		c.TCPPort.Store(uint32(cmp.Or(cfg.tcp.Port, int(udpPort)))) //nolint:gosec // it was validated
+	}
 }
 
 func advertised(configured, bound string) string {

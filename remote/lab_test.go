@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,12 +36,16 @@ type lab struct {
 	sent    int
 	toll    map[string]*toll
 	rand    *rand.Rand
+
+	tcp       labTCP
+	sparesTCP atomic.Bool // cut and silence affect only UDP
 }
 
 func newLab() *lab {
 	return &lab{
 		latency: time.Millisecond, nodes: make(map[string]simnet.PacketReceiver), deaf: make(map[string]bool), mute: make(map[string]bool), toll: make(map[string]*toll),
 		rand: rand.New(rand.NewPCG(1, 2)),
+		tcp:  labTCP{listeners: make(map[netip.AddrPort]*labListener), open: make(map[*labConn]struct{})},
 	}
 }
 
@@ -154,7 +160,7 @@ func (l *lab) start(t *testing.T, host string, node, generation uint64, opts ...
 		t.Fatal(err)
 	}
 	certificate := issue(t, ca, node, time.Now())
-	return startNodeAt(t, host, 9093, node, append(opts, WithTLS(certs.Static(ca.Pool(), certificate)), WithIdentity(id), WithStatelessResetKey([32]byte{byte(node)}), func(c *Config) {
+	return startNodeAt(t, host, 9093, node, append(opts, WithTLS(certs.Static(ca.Pool(), certificate)), WithIdentity(id), WithStatelessResetKey([32]byte{byte(node)}), l.connectTCP, func(c *Config) {
 		c.listen = func(address *net.UDPAddr) (net.PacketConn, error) {
 			return &labSocket{simnet.NewSimConn(address, l), l}, nil
 		}

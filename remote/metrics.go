@@ -14,6 +14,7 @@ type metrics struct {
 	lostConns                actors.Counter
 	quic                     quictransport.Metrics
 	certificateFaults        actors.Counter
+	tcpFailures              actors.Counter
 	spawnOverflows           actors.Counter
 	addressOverflows         actors.Counter
 	connected                actors.Gauge
@@ -37,6 +38,7 @@ func newMetrics(m actors.Metrics) metrics {
 	r.quic.UnsentPackets = m.Counter("rivven_remote_unsent_packets_total", "Sends that this machine dropped: a full queue, a filter, no route, or a datagram too large for the path.")
 	r.quic.StaleLookups = m.Counter("rivven_remote_stale_lookups_total", "Times the last known addresses of a name were used because its lookup was slow or failed.")
 	r.certificateFaults = m.Counter("rivven_remote_certificate_faults_total", "Handshakes that used the previous certificates because the newest files are invalid.")
+	r.tcpFailures = m.Counter("rivven_remote_tcp_failures_total", "TCP connections to peers that couldn't be opened or were given up, so that their streams used QUIC.")
 	r.spawnOverflows = m.Counter("rivven_remote_spawn_overflows_total", "Remote spawns refused because the requesting node has too many actors here.")
 	r.addressOverflows = m.Counter("rivven_remote_address_overflows_total", "Connections of nodes that use too many addresses.")
 	r.connected = m.Gauge("rivven_remote_connected_peers", "Connected peers, including those whose unused connection was closed.")

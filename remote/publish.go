@@ -2,6 +2,7 @@ package remote
 
 import (
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -28,6 +29,9 @@ type nodeMetrics struct {
 	// dropped are made with the first message that a reason takes: most never are.
 	dropped [delivery.DropReasons]actors.Counter
 	drops   func(delivery.DropReason) actors.Counter
+	// tcpStreams is made once TCP has been tried, so a cluster without TCP doesn't have it.
+	tcpStreams  func() actors.Gauge
+	hasTriedTCP bool
 }
 
 func newNodeMetrics(m actors.Metrics, node string) *nodeMetrics {
@@ -45,6 +49,9 @@ func newNodeMetrics(m actors.Metrics, node string) *nodeMetrics {
 	n.drops = func(why delivery.DropReason) actors.Counter {
 		return m.Counter("rivven_remote_peer_dropped_messages_total", "Messages to a node that went to dead letters.", "node", node, "reason", why.String())
 	}
+	n.tcpStreams = sync.OnceValue(func() actors.Gauge {
+		return m.Gauge("rivven_remote_peer_tcp_streams", "Streams to a node that use TCP, at most 3; 0 if all use QUIC.", "node", node)
+	})
 	return n
 }
 
@@ -54,6 +61,10 @@ func (n *nodeMetrics) publish(was, is *PeerStatus) {
 	n.packetsSent.Add(increase(was.PacketsSent, is.PacketsSent))
 	n.packetsLost.Add(increase(was.PacketsLost, is.PacketsLost))
 	n.rtt.Set(is.RTT.Seconds())
+	n.hasTriedTCP = n.hasTriedTCP || is.TCPStreams > 0 || is.TCPError != ""
+	if n.hasTriedTCP {
+		n.tcpStreams().Set(float64(is.TCPStreams))
+	}
 	queued := 0
 	for class := range is.Classes {
 		a, b := &was.Classes[class], &is.Classes[class]

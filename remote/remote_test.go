@@ -3,6 +3,7 @@ package remote
 import (
 	"context"
 	"errors"
+	"flag"
 	"testing"
 	"time"
 
@@ -23,6 +24,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/asynkron/protoactor-go/actor.NewDeadLetter.NewThrottle.func4.1"),
 		goleak.IgnoreTopFunction("github.com/hupe1980/rivven-cluster/actors/live.(*workers).run")) // idle, they end after a second or two
 }
+
+var allWithTCP = flag.Bool("remote.tcp", false, "turn TCP on in all nodes that have real connections")
 
 // testNode is a system with a started remote.
 type testNode struct {
@@ -80,6 +83,9 @@ func startNodeWith(t testing.TB, metrics actors.Metrics, host string, port int, 
 	all := append([]ConfigOption{
 		WithTrustDomain("test"), WithTLS(testTLS(t, testCA, node)), WithIdentity(testIdentity(node)),
 	}, opts...)
+	if *allWithTCP {
+		all = append([]ConfigOption{WithTCP(0)}, all...)
+	}
 	n := &testNode{ActorSystem: sys.ActorSystem, logs: logs}
 	n.remote = NewRemote(n.ActorSystem, Configure(host, port, all...))
 	if err := n.remote.Start(); err != nil {

@@ -10,7 +10,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/remote/internal/delivery"
+	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
 	"github.com/hupe1980/rivven-cluster/remote/internal/session"
+	"github.com/hupe1980/rivven-cluster/remote/internal/shorten"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
 
@@ -37,10 +39,14 @@ type PeerStatus struct {
 	LastError  string        // why the last attempt failed or the last session was lost; empty if none did
 	Reconnects uint64        // sessions after the first one; a renewal doesn't count
 	RTT        time.Duration // smoothed, of the main connection; 0 if there is none or it isn't measured
-	// Packets of all connections; the sent ones include the lost ones. 0 if the transport doesn't measure them.
+	// Packets of all QUIC connections; the sent ones include the lost ones. 0 if the transport doesn't measure them.
 	PacketsSent, PacketsLost uint64
 	WatchesOut, WatchesIn    int // of its actors by actors of this node, and the other way round
 	Classes                  [actors.Classes]ClassStatus
+	// TCPStreams is how many of the classes Default, Append and Bulk this node sends to the peer over TCP; see [WithTCP]. A class tries
+	// TCP with its first message on a connection. TCPError says why one uses QUIC instead, and is empty if none does, or TCP isn't wanted.
+	TCPStreams int
+	TCPError   string
 }
 
 // ClassStatus counts the messages of one delivery class between this node and a peer.
@@ -120,10 +126,17 @@ func (m *manager) onGetStatus(ctx actor.Context) {
 	ctx.Respond(status)
 }
 
+// peerPath describes the open connections of a peer.
+type peerPath struct {
+	transport.PathStats
+	tcpStreams int
+	tcpError   string
+}
+
 // paths adds up the packets of each peer's connections. The round trip is that of the main connection, preferably of the one that this
 // node dialed.
-func (m *manager) paths() map[*delivery.Peer]transport.PathStats {
-	paths := make(map[*delivery.Peer]transport.PathStats)
+func (m *manager) paths() map[*delivery.Peer]peerPath {
+	paths := make(map[*delivery.Peer]peerPath)
 	for _, id := range m.connIDs() {
 		c := m.conns[id]
 		if c.peer == nil {
@@ -135,17 +148,25 @@ func (m *manager) paths() map[*delivery.Peer]transport.PathStats {
 		if c.conn.Kind() == transport.KindMain && (!c.accepted || sum.RTT == 0) {
 			sum.RTT = path.RTT
 		}
+		if conn, ok := c.conn.(*quictransport.Connection); ok {
+			streams, err := conn.TCPState()
+			sum.tcpStreams += streams
+			if err != nil {
+				sum.tcpError = shorten.Text(err.Error())
+			}
+		}
 		paths[c.peer] = sum
 	}
 	return paths
 }
 
 // peerStatusOf returns the status of a peer. open has the measurements of its open connections.
-func peerStatusOf(p *delivery.Peer, open transport.PathStats) PeerStatus {
+func peerStatusOf(p *delivery.Peer, open peerPath) PeerStatus {
 	s := PeerStatus{
 		Address: p.Address, Info: p.Session.Info.Load(), State: stateOf(session.Phase(p.Session.Phase.Load())), //nolint:gosec // stored from one
 		Failures: int(p.Session.Failures.Load()), Reconnects: p.Session.Reconnects.Load(), RTT: open.RTT,
 		PacketsSent: p.Session.PacketsSent.Load() + open.PacketsSent, PacketsLost: p.Session.PacketsLost.Load() + open.PacketsLost,
+		TCPStreams: open.tcpStreams, TCPError: open.tcpError,
 	}
 	if reason := p.Session.LastError.Load(); reason != nil {
 		s.LastError = *reason

@@ -193,7 +193,7 @@ func TestMetricsOfPeersAreBounded(t *testing.T) {
 // The status has QUIC's measurements, including those of closed connections.
 func TestStatusMeasuresThePath(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		a, b := l.start(t, "10.0.0.1", 1, 1), l.start(t, "10.0.0.2", 2, 1)
+		a, b := l.start(t, "10.0.0.1", 1, 1, withoutTCP), l.start(t, "10.0.0.2", 2, 1)
 		echo, got := spawnEcho(t, b, "echo"), b.inboxOf(t, "x")
 		ask(t, a, echo, text("hello"))
 		end := l.Take(a.address(), 20)

@@ -12,7 +12,7 @@ import (
 // it was sent last.
 func TestUrgentClassesComeFirst(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		a, b := l.start(t, "10.0.0.1", 1, 1), l.start(t, "10.0.0.2", 2, 1)
+		a, b := l.start(t, "10.0.0.1", 1, 1, withoutTCP), l.start(t, "10.0.0.2", 2, 1)
 		ask(t, a, spawnEcho(t, b, "echo"), text("connect"))
 		got := map[actors.Class]<-chan any{}
 		const n = 400

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quic-go/quic-go"
@@ -33,6 +34,9 @@ type Connection struct {
 	finishing chan struct{}
 	finish    func()
 	release   func() // releases the socket that it was dialed from
+
+	tcp          atomic.Pointer[tcpBinding] // nil unless both nodes have TCP
+	peerLacksTCP atomic.Bool                // only this node has it
 
 	mu      sync.Mutex
 	ended   bool
@@ -178,12 +182,7 @@ func (c *Connection) Finish() { c.finish() }
 // Send starts to send the messages of one delivery class from out.
 func (c *Connection) Send(class actors.Class, out transport.Outbox) {
 	wake := make(chan struct{}, 1)
-	out.Bind(func() {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
-	})
+	out.Bind(func() { notify(wake) })
 	if class == actors.Datagram {
 		c.spawn(&c.writers, func() { c.writeDatagrams(out, wake) })
 		return
@@ -210,6 +209,16 @@ func (c *Connection) writeStream(class actors.Class, out transport.Outbox, wake 
 	stream.SetPriority(urgency(class), false)
 	pace := pacer{rate: c.t.config.BulkRate}
 	buf := []byte{byte(class)} // says which stream this is
+	var w io.WriteCloser = stream
+	var switching *switchingWriter
+	var pathChanged <-chan struct{}
+	if c.switches(class) {
+		if _, err := stream.Write([]byte{byte(class) | switchingFlag}); err != nil {
+			return
+		}
+		switching = newSwitchingWriter(c, class, stream)
+		w, pathChanged, buf = switching, switching.changed, nil
+	}
 	finishing := c.finishing
 	for {
 		if buf == nil && class == actors.Bulk {
@@ -222,7 +231,7 @@ func (c *Connection) writeStream(class actors.Class, out transport.Outbox, wake 
 			if class == actors.Bulk && !pace.wait(c.Conn.Context(), len(buf)) {
 				return
 			}
-			if _, err := stream.Write(buf); err != nil {
+			if _, err := w.Write(buf); err != nil {
 				return
 			}
 			buf = buf[:0]
@@ -233,17 +242,26 @@ func (c *Connection) writeStream(class actors.Class, out transport.Outbox, wake 
 			buf = nil
 		}
 		if finishing == nil {
-			_ = stream.Close()
+			_ = w.Close()
 			return
 		}
 		select {
 		case <-wake:
+		case <-pathChanged:
+			if switching.choosePath() != nil {
+				return
+			}
 		case <-finishing:
 			finishing = nil
 		case <-c.Conn.Context().Done():
 			return
 		}
 	}
+}
+
+// switches reports whether the stream of a class is a switching stream.
+func (c *Connection) switches(class actors.Class) bool {
+	return c.tcp.Load() != nil && mayUseTCP(class)
 }
 
 func (c *Connection) writeDatagrams(out transport.Outbox, wake <-chan struct{}) {
@@ -312,18 +330,22 @@ func (c *Connection) acceptStreams(inboxOf func(actors.Class) transport.Inbox) {
 			c.fail(transport.ProtocolError("a stream does not say which it is: %v", err))
 			return
 		}
-		class := actors.Class(first[0])
-		if seen[class] || !slices.Contains(c.kind.Classes(), class) {
+		class, isSwitching := actors.Class(first[0]&^switchingFlag), first[0]&switchingFlag != 0
+		if seen[class] || !slices.Contains(c.kind.Classes(), class) || isSwitching && !c.switches(class) {
 			c.fail(transport.ProtocolError("stream of class %s does not belong here", class))
 			return
 		}
 		seen[class] = true
 		_ = stream.SetReadDeadline(time.Time{})
-		c.spawn(&c.readers, func() { c.readStream(stream, transport.NewDeframer(class, inboxOf(class))) })
+		var r deadlineReader = stream
+		if isSwitching {
+			r = &switchingReader{ctx: c.Conn.Context(), stream: stream, binding: c.tcp.Load(), class: class, spawn: func(f func()) { c.spawn(&c.readers, f) }}
+		}
+		c.spawn(&c.readers, func() { c.readStream(r, transport.NewDeframer(class, inboxOf(class))) })
 	}
 }
 
-func (c *Connection) readStream(stream *quic.ReceiveStream, d *transport.Deframer) {
+func (c *Connection) readStream(stream deadlineReader, d *transport.Deframer) {
 	if c.read(stream, d) {
 		c.streamEnded()
 	}
@@ -393,17 +415,7 @@ func (p *pacer) wait(ctx context.Context, n int) bool {
 	}
 	delay := p.next.Sub(now)
 	p.next = p.next.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
-	if delay <= 0 {
-		return true
-	}
-	timer := time.NewTimer(delay)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return delay <= 0 || sleep(ctx, delay)
 }
 
 // Datagrams of a peer beyond this rate are dropped, so that a flood doesn't fill the mailboxes of their targets.

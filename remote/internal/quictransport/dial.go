@@ -137,7 +137,7 @@ func (t *Transport) connectTo(ctx context.Context, limit time.Duration, socket *
 	ctx, exited := context.WithCancelCause(ctx)
 	defer exited(nil)
 	defer t.awaitExit(address, exited)()
-	conn, err := socket.transport.Dial(ctx, net.UDPAddrFromAddrPort(address), t.clientTLS(kind, expect), forPath(t.clientConfig(kind), address.Addr()))
+	conn, err := socket.transport.Dial(ctx, net.UDPAddrFromAddrPort(address), t.clientTLS(Protocols[kind], expect), forPath(t.clientConfig(kind), address.Addr()))
 	if err != nil && errors.Is(context.Cause(ctx), transport.ErrExited) {
 		return nil, transport.ErrExited
 	}

@@ -48,8 +48,8 @@ func (h *HandshakeLimiter) MustProve(net.Addr) bool {
 }
 
 func hostOf(addr net.Addr) netip.Addr {
-	if udp, ok := addr.(*net.UDPAddr); ok {
-		return udp.AddrPort().Addr().Unmap()
+	if ip, ok := addr.(interface{ AddrPort() netip.AddrPort }); ok {
+		return ip.AddrPort().Addr().Unmap()
 	}
 	return netip.Addr{}
 }

@@ -57,12 +57,13 @@ func kindOfProtocol(protocol string) (transport.Kind, bool) {
 	return 0, false
 }
 
-// Config is the configuration of a transport. Gossip, Resolver, ResetKey and Listen are optional.
+// Config is the configuration of a transport. Gossip, TCP, Resolver, ResetKey and Listen are optional.
 type Config struct {
 	Host string // the address to listen on
 	Port int    // 0 selects a free one
 	// Gossip gives datagram connections a UDP socket of their own; nil shares the main one.
 	Gossip       *HostPort
+	TCP          *TCPConfig
 	LoopbackOnly bool // refuse to dial other addresses; required for development certificates
 	Resolver     transport.Resolver
 	Listen       func(*net.UDPAddr) (net.PacketConn, error) // nil opens a UDP socket
@@ -71,7 +72,7 @@ type Config struct {
 	ResetKey     *[32]byte     // stays the same after a restart, so that the new process can reset the connections of the old one
 	BulkRate     int           // of each connection, in bytes per second; 0 means no limit
 	DatagramIdle time.Duration // the idle timeout of datagram connections
-	Handshakes   int           // the limit of concurrent ones
+	Handshakes   int           // the limit of concurrent ones, for QUIC and for TCP each
 	Metrics      Metrics
 	// OnCertificateFault is called at handshakes that use the previous certificates because the newest files are invalid.
 	OnCertificateFault func(error)
@@ -112,10 +113,15 @@ type Transport struct {
 	Handshakes *HandshakeLimiter
 	names      names
 
-	Mu     sync.Mutex
-	Conns  map[*Connection]struct{}
-	exits  exits
-	closed bool
+	tcpListener net.Listener // nil without TCP
+	// TCPHandshakes is separate, so that a flood on the TCP port doesn't shut QUIC out.
+	TCPHandshakes *HandshakeLimiter
+
+	Mu        sync.Mutex
+	Conns     map[*Connection]struct{}
+	tcpOwners map[tcpToken]*Connection // the accepted connections whose streams may use TCP
+	exits     exits
+	closed    bool
 }
 
 type quicSocket struct {
@@ -147,27 +153,34 @@ func New(config Config) transport.Transport {
 	if t.config.Listen == nil {
 		t.config.Listen = listenUDP
 	}
+	if config.TCP != nil {
+		t.prepareTCP(*config.TCP)
+	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
 }
 
-// Listen opens the UDP sockets and accepts connections.
+// Listen opens the sockets and accepts connections.
 func (t *Transport) Listen(h transport.Handler) (transport.Endpoints, error) {
 	t.handler = h
-	var err error
-	if t.main, err = t.open(t.config.Host, t.config.Port); err != nil {
+	err := t.openMain()
+	if err != nil {
 		return transport.Endpoints{}, err
 	}
 	t.data = t.main
 	if t.config.Gossip != nil {
 		if t.data, err = t.open(t.config.Gossip.Host, t.config.Gossip.Port); err != nil {
 			t.main.Close()
+			t.closeTCP()
 			return transport.Endpoints{}, err
 		}
 	}
 	t.serve(t.main)
 	if t.data != t.main {
 		t.serve(t.data)
+	}
+	if t.tcpListener != nil {
+		t.work.Go(t.serveTCP)
 	}
 	return transport.Endpoints{Main: t.addressOf(t.main, t.config.Host), Gossip: t.addressOf(t.data, t.gossipHost())}, nil
 }
@@ -198,7 +211,8 @@ func (t *Transport) open(host string, port int) (*quicSocket, error) {
 		key := quic.StatelessResetKey(*t.config.ResetKey)
 		s.transport.StatelessResetKey = &key
 	}
-	if s.listener, err = s.transport.Listen(t.serverTLS(), t.serverConfig()); err != nil {
+	serverTLS := t.serverTLS(Protocols[transport.KindMain], Protocols[transport.KindBulk], Protocols[transport.KindDatagram])
+	if s.listener, err = s.transport.Listen(serverTLS, t.serverConfig()); err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -277,12 +291,12 @@ func (t *Transport) clientConfig(kind transport.Kind) *quic.Config {
 	return c
 }
 
-func (t *Transport) serverTLS() *tls.Config {
+func (t *Transport) serverTLS(protocols ...string) *tls.Config {
 	base := &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		ClientAuth:             tls.RequireAnyClientCert, // verify checks it, so that its reason can be named
 		SessionTicketsDisabled: true,
-		NextProtos:             []string{Protocols[transport.KindMain], Protocols[transport.KindBulk], Protocols[transport.KindDatagram]},
+		NextProtos:             protocols,
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.certificate() },
 	}
 	base.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -301,12 +315,12 @@ func (t *Transport) serverTLS() *tls.Config {
 	return base
 }
 
-func (t *Transport) clientTLS(kind transport.Kind, expect uint64) *tls.Config {
+func (t *Transport) clientTLS(protocol string, expect uint64) *tls.Config {
 	return &tls.Config{
 		MinVersion:           tls.VersionTLS13,
 		ServerName:           "rivven",
 		InsecureSkipVerify:   true, //nolint:gosec // VerifyConnection checks the chain and the SPIFFE id; host names say nothing here
-		NextProtos:           []string{Protocols[kind]},
+		NextProtos:           []string{protocol},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return t.certificate() },
 		VerifyConnection:     func(state tls.ConnectionState) error { return t.verify(state.PeerCertificates, expect) },
 	}
@@ -386,6 +400,7 @@ func (t *Transport) CloseSockets() {
 	t.aborted.Store(true)
 	_ = t.main.packets.Close()
 	_ = t.data.packets.Close() // it may be the same one
+	t.closeTCP()
 }
 
 // Close closes all connections and waits for their goroutines.
@@ -405,6 +420,7 @@ func (t *Transport) Close() {
 		c.Close(transport.CodeShutdown, "the node is stopping")
 	}
 	t.cancel()
+	t.closeTCP()
 	t.work.Wait()
 	if t.data != nil && t.data != t.main {
 		t.data.Close()

@@ -21,6 +21,7 @@ type Core struct {
 	MemberAddresses memberAddresses
 	refusals        refusals
 	Dials           atomic.Uint64 // connection attempts; each has its number as id
+	TCPPort         atomic.Uint32 // that peers dial; 0 without TCP
 }
 
 // Config is what a remote sets for its sessions.

@@ -2,6 +2,7 @@ package session
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/remote/internal/delivery"
@@ -25,7 +26,7 @@ func (c *Core) Hello() *wire.Hello {
 	return &wire.Hello{
 		Magic: magic, WireMin: wire.VersionMin, WireMax: wire.VersionMax,
 		ClusterId: self.ClusterID, NodeId: self.NodeID, Name: self.Name, DirectoryId: id[:], Generation: self.Generation, PreviousGeneration: self.PreviousGeneration,
-		Address: self.Address, GossipAddress: self.GossipAddress,
+		Address: self.Address, GossipAddress: self.GossipAddress, TcpPort: c.TCPPort.Load(),
 		Limits: &wire.FrameLimits{
 			StreamFrameBytesMax: transport.StreamFrameMax, BulkFrameBytesMax: transport.BulkFrameMax, DatagramBytesMax: transport.DatagramMax,
 			BulkMessageBytesMax: wire.BulkMessageMax,
@@ -62,6 +63,8 @@ func (c *Core) CheckHello(h *wire.Hello, certified uint64) (*actors.PeerInfo, *t
 		return nil, transport.ProtocolError("%v", delivery.CheckAddress(h.GossipAddress))
 	case len(h.Dialed) > delivery.AddressMax:
 		return nil, transport.ProtocolError("the dialed address has %d bytes", len(h.Dialed))
+	case h.TcpPort > math.MaxUint16:
+		return nil, transport.ProtocolError("the TCP port is %d", h.TcpPort)
 	case h.NodeId != certified:
 		return nil, &transport.CloseError{Code: transport.CodeIdentity, Reason: fmt.Sprintf("the Hello names node %d, and the certificate node %d", h.NodeId, certified)}
 	}
@@ -88,6 +91,13 @@ func (c *Core) CheckHello(h *wire.Hello, certified uint64) (*actors.PeerInfo, *t
 		}
 	}
 	return info, nil
+}
+
+// AgreeOnTCP tells a connection the TCP port in a Hello that was checked, if its transport can use TCP.
+func AgreeOnTCP(conn transport.Conn, h *wire.Hello) {
+	if conn, ok := conn.(interface{ AgreeOnTCP(port uint16) }); ok {
+		conn.AgreeOnTCP(uint16(h.GetTcpPort())) //nolint:gosec // CheckHello has checked it
+	}
 }
 
 // frameLimit returns the size of the largest frame of a class that both nodes accept.

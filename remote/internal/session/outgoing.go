@@ -170,6 +170,7 @@ func (out *outgoingConn) onAck(ctx actor.Context, ack *wire.HelloAck) {
 	}
 	s.updateInfo(info)
 	s.limits = ack.GetHello().GetLimits()
+	AgreeOnTCP(out.conn, ack.GetHello())
 	out.setPhase(PhaseUp)
 	out.failures = 0
 	switch out.kind {

@@ -216,8 +216,10 @@ type Hello struct {
 	Dialed string `protobuf:"bytes,12,opt,name=dialed,proto3" json:"dialed,omitempty"`
 	// previous_generation is the generation of the last process on the data directory, or 0 if there was none or it is unknown.
 	PreviousGeneration uint64 `protobuf:"varint,13,opt,name=previous_generation,json=previousGeneration,proto3" json:"previous_generation,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// tcp_port is where the node accepts TCP connections, or 0 if it doesn't. Streams use TCP only if both Hellos have a port.
+	TcpPort       uint32 `protobuf:"varint,14,opt,name=tcp_port,json=tcpPort,proto3" json:"tcp_port,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -337,6 +339,13 @@ func (x *Hello) GetDialed() string {
 func (x *Hello) GetPreviousGeneration() uint64 {
 	if x != nil {
 		return x.PreviousGeneration
+	}
+	return 0
+}
+
+func (x *Hello) GetTcpPort() uint32 {
+	if x != nil {
+		return x.TcpPort
 	}
 	return 0
 }
@@ -731,7 +740,7 @@ const file_remote_internal_wire_wire_proto_rawDesc = "" +
 	"\thello_ack\x18\x02 \x01(\v2\x1a.rivven.remote.v1.HelloAckH\x00R\bhelloAck\x123\n" +
 	"\ago_away\x18\x03 \x01(\v2\x18.rivven.remote.v1.GoAwayH\x00R\x06goAway\x12=\n" +
 	"\vgo_away_ack\x18\x04 \x01(\v2\x1b.rivven.remote.v1.GoAwayAckH\x00R\tgoAwayAckB\x06\n" +
-	"\x04body\"\xa3\x03\n" +
+	"\x04body\"\xbe\x03\n" +
 	"\x05Hello\x12\x14\n" +
 	"\x05magic\x18\x01 \x01(\aR\x05magic\x12\x19\n" +
 	"\bwire_min\x18\x02 \x01(\rR\awireMin\x12\x19\n" +
@@ -749,7 +758,8 @@ const file_remote_internal_wire_wire_proto_rawDesc = "" +
 	" \x01(\tR\rgossipAddress\x125\n" +
 	"\x06limits\x18\v \x01(\v2\x1d.rivven.remote.v1.FrameLimitsR\x06limits\x12\x16\n" +
 	"\x06dialed\x18\f \x01(\tR\x06dialed\x12/\n" +
-	"\x13previous_generation\x18\r \x01(\x04R\x12previousGeneration\"M\n" +
+	"\x13previous_generation\x18\r \x01(\x04R\x12previousGeneration\x12\x19\n" +
+	"\btcp_port\x18\x0e \x01(\rR\atcpPort\"M\n" +
 	"\bHelloAck\x12-\n" +
 	"\x05hello\x18\x01 \x01(\v2\x17.rivven.remote.v1.HelloR\x05hello\x12\x12\n" +
 	"\x04wire\x18\x02 \x01(\rR\x04wire\"\xd6\x01\n" +

@@ -167,6 +167,11 @@ func (m *Hello) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TcpPort != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TcpPort))
+		i--
+		dAtA[i] = 0x70
+	}
 	if m.PreviousGeneration != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.PreviousGeneration))
 		i--
@@ -677,6 +682,9 @@ func (m *Hello) SizeVT() (n int) {
 	}
 	if m.PreviousGeneration != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.PreviousGeneration))
+	}
+	if m.TcpPort != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TcpPort))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1391,6 +1399,25 @@ func (m *Hello) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.PreviousGeneration |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 14:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field TcpPort", wireType)
+			}
+			m.TcpPort = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.TcpPort |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
