@@ -32,6 +32,7 @@ func (r *root) spawnSurvey(ctx actor.Context) error {
 		Kinds:    n.opts.kinds,
 		Logs:     r.budget.watchLogs(ctx, n, r.storage).Answer,
 		Metrics:  n.opts.components.ring,
+		WantsTCP: n.cfg.Remote.TCP,
 		Tokens:   func() uint64 { return n.state.Load().tokens.Fingerprint() },
 		Local: func() survey.Local {
 			f := n.state.Load()

@@ -97,6 +97,9 @@ func (r *root) startRemote(actor.Context) (err error) {
 	router.Register(n.system.ActorSystem)
 	r.remote, err = wiring.StartRemote(n.system, settings, WireTypes(), opts...)
 	if socket, ok := errors.AsType[*net.OpError](err); ok && socket.Op == "listen" {
+		if _, isTCP := socket.Addr.(*net.TCPAddr); isTCP {
+			return fmt.Errorf("%w: name another port in the setting remote.tcp", err)
+		}
 		return fmt.Errorf("%w: check the settings bind_address and gossip.bind_port", err)
 	}
 	if err != nil {
@@ -112,6 +115,7 @@ func (r *root) settings() wiring.Settings {
 	return wiring.Settings{
 		ID: cfg.ID, Name: cfg.Name, NodeName: cfg.NodeName, Bind: cfg.Bind, Advertise: cfg.Advertise, Peers: cfg.Peers, KnownPeers: cfg.Gossip.KnownPeers,
 		GossipPort: cfg.Gossip.BindPort, ProbePeriod: cfg.Gossip.ProtocolPeriod, BulkRate: cfg.Remote.BulkRate,
+		TCP: cfg.Remote.TCP, TCPPort: cfg.Remote.TCPPort,
 	}
 }
 

@@ -5128,6 +5128,8 @@ components:
           additionalProperties: {$ref: '#/components/schemas/PeerClass'}
           type: object
           description: 'By delivery class: default, control, append, bulk, datagram.'
+        tcp_streams: {type: integer, description: '`tcp_streams` is how many of the classes default, append and bulk the node sends to the peer over TCP.'}
+        tcp_error: {type: string, description: '`tcp_error` says why one of them uses QUIC although the node has remote.tcp set.'}
       type: object
       required: [id, name, address, generation, state, failures, last_error, reconnects, rtt_us, packets_sent, packets_lost, watches_out, watches_in, classes]
       description: Peer is one of these nodes. Counters start with the process of the node that answers.
@@ -5679,7 +5681,7 @@ components:
           type: array
       type: object
       required: [message, next_step, topics]
-      description: StatusNote names some topics that run a risk, and the remedy.
+      description: StatusNote names a risk, the remedy, and the topics that it affects, if any.
     Step:
       properties:
         kind: {type: string}

@@ -31,6 +31,7 @@ func peerOf(p *remote.PeerStatus) client.Peer {
 		Address: p.Address, State: client.PeerState(p.State.String()), Failures: p.Failures, LastError: p.LastError, Reconnects: p.Reconnects,
 		RTTMicros: p.RTT.Microseconds(), PacketsSent: p.PacketsSent, PacketsLost: p.PacketsLost,
 		WatchesOut: p.WatchesOut, WatchesIn: p.WatchesIn, Classes: make(map[string]client.PeerClass, actors.Classes),
+		TCPStreams: p.TCPStreams, TCPError: p.TCPError,
 	}
 	if p.Info != nil {
 		out.ID, out.Name, out.Generation = p.Info.NodeID, p.Info.Name, p.Info.Generation

@@ -31,6 +31,11 @@ type Peer struct {
 	WatchesOut  int                  `json:"watches_out"` // actors of the peer that this node watches
 	WatchesIn   int                  `json:"watches_in"`  // actors of this node that the peer watches
 	Classes     map[string]PeerClass `json:"classes"`     // by delivery class: default, control, append, bulk, datagram
+
+	// TCPStreams is how many of the classes default, append and bulk the node sends to the peer over TCP.
+	TCPStreams int `json:"tcp_streams,omitempty"`
+	// TCPError says why one of them uses QUIC although the node has remote.tcp set.
+	TCPError string `json:"tcp_error,omitempty"`
 }
 
 // PeerClass contains the traffic of one delivery class.

@@ -28,7 +28,7 @@ type Status struct {
 	Notes []StatusNote `json:"notes,omitempty"`
 }
 
-// StatusNote names some topics that run a risk, and the remedy.
+// StatusNote names a risk, the remedy, and the topics that it affects, if any.
 type StatusNote struct {
 	Message  string   `json:"message"`
 	NextStep string   `json:"next_step"`

@@ -131,6 +131,13 @@ type Remote struct {
 	// protects other programs on the network; the node's own messages have priority anyway. Default: no limit.
 	// [remote.bulk_kib_per_second]
 	BulkRate int
+
+	// TCP sends requests, replicated data and snapshots over TCP to the nodes that have it too, which takes less processor time. QUIC is
+	// still needed, and takes over while TCP doesn't work. Default: off. [remote.tcp]
+	TCP bool
+
+	// TCPPort is where the node then listens, on the host of Bind. Default: the number of the UDP port of Bind. [remote.tcp]
+	TCPPort int
 }
 
 // Gossip contains the settings of membership and failure detection.

@@ -15,7 +15,7 @@ import (
 // configuration all use this table.
 type setting struct {
 	key    string            // below "cluster", sections joined by dots
-	field  func(*Config) any // *nodeNumber, *uint64, *int, *time.Duration (milliseconds), *period, *string, *[]string or *map[string]string
+	field  func(*Config) any // *nodeNumber, *uint64, *int, *time.Duration (milliseconds), *period, *tcpSetting, *string, *[]string or *map[string]string
 	doc    string
 	sample string // example that is printed as a comment if there is no fixed default
 }
@@ -52,6 +52,7 @@ var settings = []setting{
 	{"budget.cache_mib", func(c *Config) any { return &c.Budget.CacheMiB }, "MiB of memory for durable kinds, whose state is on disk.\nDefault: 64, at most a sixteenth of the memory and a 64th of the disk.", "64"},
 
 	{"remote.bulk_kib_per_second", func(c *Config) any { return &c.Remote.BulkRate }, "The limit for sending snapshots and other large state to each peer, in KiB per second. Default: none.", "102400"},
+	{"remote.tcp", func(c *Config) any { return (*tcpSetting)(&c.Remote) }, "true sends requests, replicated data and snapshots over TCP to the nodes that have it too, which takes less processor\ntime. It listens on the port of bind_address, or on the one that you give instead of true. UDP is still needed. Default: false.", "true"},
 
 	{"gossip.bind_port", func(c *Config) any { return &c.Gossip.BindPort }, "The UDP port of probes and gossip. The port of bind_address is allowed and shares its socket; -1 takes any free port.", ""},
 	{"gossip.known_peers", func(c *Config) any { return &c.Gossip.KnownPeers }, "Gossip addresses of any members, through which the node joins: host:port or id@host:port.", "[\"node2:7946\"]"},
@@ -174,6 +175,9 @@ func setScalar(field any, text string, h host) error {
 	if p, ok := field.(*period); ok {
 		return p.set(text)
 	}
+	if s, ok := field.(*tcpSetting); ok {
+		return s.set(text)
+	}
 	if n, ok := field.(*nodeNumber); ok && text == "auto" {
 		id, err := ordinalID(h)
 		*n = nodeNumber(id)
@@ -250,6 +254,8 @@ func fieldText(field any) string {
 	case *time.Duration:
 		return numberText(f.Milliseconds())
 	case *period:
+		return f.text()
+	case *tcpSetting:
 		return f.text()
 	case *string:
 		if *f == "" {

@@ -326,8 +326,8 @@ func (p *parser) value(s setting, n *yaml.Node) {
 		if text, ok := p.text(s.key, at, n); ok {
 			*field = text
 		}
-	case *period:
-		if err := field.set(n.Value); err != nil {
+	case *period, *tcpSetting:
+		if err := setScalar(field, n.Value, p.host); err != nil {
 			p.fault(s.key, at, "%v", err)
 		}
 	default:

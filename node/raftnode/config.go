@@ -21,6 +21,11 @@ type Config struct {
 	Address string
 	// Bind is the host:port to listen on. Default: Address, but all interfaces if its host is a name other than localhost.
 	Bind string
+	// TCP sends log entries, snapshots and the app's messages over TCP to the nodes that have it too, which takes less processor time.
+	// QUIC is still needed, and takes over while TCP doesn't work. Default: off.
+	TCP bool
+	// TCPPort is where the node then listens, on the host of Bind. Default: the number of its UDP port.
+	TCPPort int
 	// TLS supplies the CA and the node's certificate, which contains the node's id and the cluster's name. Required.
 	TLS certs.Source
 	// Peers are the addresses of the nodes that form the group at their first start, and may include Address. Further
@@ -62,6 +67,9 @@ func (c Config) settings() (raftwiring.Settings, error) {
 	}
 	if c.Machine == nil || c.DataDir == "" {
 		faults = append(faults, errors.New("a group needs Machine and DataDir"))
+	}
+	if c.TCPPort < 0 || c.TCPPort > 65535 || c.TCPPort != 0 && !c.TCP {
+		faults = append(faults, fmt.Errorf("TCP port %d: want 0, or a port up to 65535 together with TCP", c.TCPPort))
 	}
 	election := cmp.Or(c.ElectionTimeout, time.Second)
 	if election < 10*time.Millisecond || election > time.Minute {

@@ -49,7 +49,8 @@ func Start(ctx context.Context, system *actor.ActorSystem, cfg Config) (*Node, e
 	if err != nil {
 		return nil, err
 	}
-	n, err := part.Start(ctx, system, wiring.Settings{Advertise: cfg.Address, Bind: cfg.Bind, Peers: cfg.Peers}, cfg.TLS, r)
+	settings := wiring.Settings{Advertise: cfg.Address, Bind: cfg.Bind, Peers: cfg.Peers, TCP: cfg.TCP, TCPPort: cfg.TCPPort}
+	n, err := part.Start(ctx, system, settings, cfg.TLS, r)
 	if err != nil {
 		return nil, err
 	}

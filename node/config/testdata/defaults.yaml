@@ -64,6 +64,9 @@ cluster:
   remote:
     # The limit for sending snapshots and other large state to each peer, in KiB per second. Default: none.
     # bulk_kib_per_second: 102400
+    # true sends requests, replicated data and snapshots over TCP to the nodes that have it too, which takes less processor
+    # time. It listens on the port of bind_address, or on the one that you give instead of true. UDP is still needed. Default: false.
+    # tcp: true
 
   gossip:
     # The UDP port of probes and gossip. The port of bind_address is allowed and shares its socket; -1 takes any free port.

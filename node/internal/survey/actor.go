@@ -42,6 +42,8 @@ type Config struct {
 	Tokens func() uint64
 	// Logs answers the query of a [GetLogs]. It may be nil.
 	Logs func(query []byte) (report []byte)
+	// WantsTCP makes the node report the peers to which it can't use TCP.
+	WantsTCP bool
 	// Metrics makes the actor keep the cluster's metrics current while its node is the controller.
 	Metrics bool
 }

@@ -285,6 +285,7 @@ func (c *collection) askForReport(n *node, after string, done func()) {
 			c.view.addReplica(n, replica)
 		}
 		n.problems = append(n.problems, r.GetProblems()...)
+		n.tcpFailures = append(n.tcpFailures, r.GetTcpFailures()...)
 		c.view.addProgram(n, r.GetProgram(), c.reporter.program())
 		n.generation = max(n.generation, r.GetGeneration())
 		n.tokens = cmp.Or(r.GetTokens(), n.tokens)

@@ -11,10 +11,11 @@ import (
 
 // Notes returns the risks that an operator should know of beforehand. They may be intended, so they leave the verdict alone.
 func (v *View) Notes(hasBackups bool) []client.StatusNote {
-	if !hasBackups {
-		return v.spareReplicaNotes()
+	notes := v.spareReplicaNotes()
+	if hasBackups {
+		notes = append(notes, v.unsavedNotes()...)
 	}
-	return append(v.spareReplicaNotes(), v.unsavedNotes()...)
+	return append(notes, v.tcpNotes()...)
 }
 
 // unsavedNotes names the tracked topics that are neither in the backups nor have opted out.

@@ -80,14 +80,16 @@ func (r *reporter) report(ctx actor.Context, request *GetReport, then func(*Repo
 			out.Problems, out.Program = r.currentProblems(ctx), r.describeProgram(ctx, request.GetProgram())
 		}
 		describe(ctx, groups[:min(len(groups), pageSize)], func(replicas []*Replica) {
-			r.open--
 			out.Replicas = replicas
 			local := r.cfg.Local()
 			out.Stopping, out.Generation = local.Stopping, local.Generation
 			if r.cfg.Tokens != nil {
 				out.Tokens = r.cfg.Tokens()
 			}
-			then(out)
+			r.addTCPFailures(ctx, request, out, func() {
+				r.open--
+				then(out)
+			})
 		})
 	})
 }

@@ -92,7 +92,9 @@ type Report struct {
 	// From feature level 6. The generation of the process, of which gossip and the metadata learn a moment after its start.
 	Generation uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
 	// The fingerprint of its tokens, or 0 if it has none or is below feature level 11.
-	Tokens        uint64 `protobuf:"fixed64,8,opt,name=tokens,proto3" json:"tokens,omitempty"`
+	Tokens uint64 `protobuf:"fixed64,8,opt,name=tokens,proto3" json:"tokens,omitempty"`
+	// From feature level 12, on the first page only.
+	TcpFailures   []*TCPFailure `protobuf:"bytes,9,rep,name=tcp_failures,json=tcpFailures,proto3" json:"tcp_failures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -183,6 +185,66 @@ func (x *Report) GetTokens() uint64 {
 	return 0
 }
 
+func (x *Report) GetTcpFailures() []*TCPFailure {
+	if x != nil {
+		return x.TcpFailures
+	}
+	return nil
+}
+
+// TCPFailure says why a node that wants to use TCP to a peer can't.
+type TCPFailure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Peer          uint64                 `protobuf:"varint,1,opt,name=peer,proto3" json:"peer,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TCPFailure) Reset() {
+	*x = TCPFailure{}
+	mi := &file_node_internal_survey_survey_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TCPFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TCPFailure) ProtoMessage() {}
+
+func (x *TCPFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_survey_survey_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TCPFailure.ProtoReflect.Descriptor instead.
+func (*TCPFailure) Descriptor() ([]byte, []int) {
+	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *TCPFailure) GetPeer() uint64 {
+	if x != nil {
+		return x.Peer
+	}
+	return 0
+}
+
+func (x *TCPFailure) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Program describes the kinds that a node runs.
 type Program struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -198,7 +260,7 @@ type Program struct {
 
 func (x *Program) Reset() {
 	*x = Program{}
-	mi := &file_node_internal_survey_survey_proto_msgTypes[2]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -210,7 +272,7 @@ func (x *Program) String() string {
 func (*Program) ProtoMessage() {}
 
 func (x *Program) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_survey_survey_proto_msgTypes[2]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -223,7 +285,7 @@ func (x *Program) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Program.ProtoReflect.Descriptor instead.
 func (*Program) Descriptor() ([]byte, []int) {
-	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{2}
+	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Program) GetHash() uint64 {
@@ -288,7 +350,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_node_internal_survey_survey_proto_msgTypes[3]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -300,7 +362,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_survey_survey_proto_msgTypes[3]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -313,7 +375,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{3}
+	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Replica) GetGroup() string {
@@ -492,7 +554,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_node_internal_survey_survey_proto_msgTypes[4]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +566,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_survey_survey_proto_msgTypes[4]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +579,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{4}
+	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Problem) GetCause() string {
@@ -566,7 +628,7 @@ type GetLogs struct {
 
 func (x *GetLogs) Reset() {
 	*x = GetLogs{}
-	mi := &file_node_internal_survey_survey_proto_msgTypes[5]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -578,7 +640,7 @@ func (x *GetLogs) String() string {
 func (*GetLogs) ProtoMessage() {}
 
 func (x *GetLogs) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_survey_survey_proto_msgTypes[5]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -591,7 +653,7 @@ func (x *GetLogs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLogs.ProtoReflect.Descriptor instead.
 func (*GetLogs) Descriptor() ([]byte, []int) {
-	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{5}
+	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetLogs) GetQuery() []byte {
@@ -612,7 +674,7 @@ type Logs struct {
 
 func (x *Logs) Reset() {
 	*x = Logs{}
-	mi := &file_node_internal_survey_survey_proto_msgTypes[6]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -624,7 +686,7 @@ func (x *Logs) String() string {
 func (*Logs) ProtoMessage() {}
 
 func (x *Logs) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_survey_survey_proto_msgTypes[6]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -637,7 +699,7 @@ func (x *Logs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Logs.ProtoReflect.Descriptor instead.
 func (*Logs) Descriptor() ([]byte, []int) {
-	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{6}
+	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Logs) GetReport() []byte {
@@ -654,7 +716,7 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"!node/internal/survey/survey.proto\x12\x10rivven.survey.v1\";\n" +
 	"\tGetReport\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x18\n" +
-	"\aprogram\x18\x02 \x01(\x06R\aprogram\"\xab\x02\n" +
+	"\aprogram\x18\x02 \x01(\x06R\aprogram\"\xec\x02\n" +
 	"\x06Report\x125\n" +
 	"\breplicas\x18\x01 \x03(\v2\x19.rivven.survey.v1.ReplicaR\breplicas\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1a\n" +
@@ -665,7 +727,12 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
 	"generation\x12\x16\n" +
-	"\x06tokens\x18\b \x01(\x06R\x06tokens\"P\n" +
+	"\x06tokens\x18\b \x01(\x06R\x06tokens\x12?\n" +
+	"\ftcp_failures\x18\t \x03(\v2\x1c.rivven.survey.v1.TCPFailureR\vtcpFailures\"8\n" +
+	"\n" +
+	"TCPFailure\x12\x12\n" +
+	"\x04peer\x18\x01 \x01(\x04R\x04peer\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"P\n" +
 	"\aProgram\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\x06R\x04hash\x12\x14\n" +
 	"\x05kinds\x18\x02 \x01(\fR\x05kinds\x12\x1b\n" +
@@ -721,25 +788,27 @@ func file_node_internal_survey_survey_proto_rawDescGZIP() []byte {
 	return file_node_internal_survey_survey_proto_rawDescData
 }
 
-var file_node_internal_survey_survey_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_node_internal_survey_survey_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_node_internal_survey_survey_proto_goTypes = []any{
-	(*GetReport)(nil), // 0: rivven.survey.v1.GetReport
-	(*Report)(nil),    // 1: rivven.survey.v1.Report
-	(*Program)(nil),   // 2: rivven.survey.v1.Program
-	(*Replica)(nil),   // 3: rivven.survey.v1.Replica
-	(*Problem)(nil),   // 4: rivven.survey.v1.Problem
-	(*GetLogs)(nil),   // 5: rivven.survey.v1.GetLogs
-	(*Logs)(nil),      // 6: rivven.survey.v1.Logs
+	(*GetReport)(nil),  // 0: rivven.survey.v1.GetReport
+	(*Report)(nil),     // 1: rivven.survey.v1.Report
+	(*TCPFailure)(nil), // 2: rivven.survey.v1.TCPFailure
+	(*Program)(nil),    // 3: rivven.survey.v1.Program
+	(*Replica)(nil),    // 4: rivven.survey.v1.Replica
+	(*Problem)(nil),    // 5: rivven.survey.v1.Problem
+	(*GetLogs)(nil),    // 6: rivven.survey.v1.GetLogs
+	(*Logs)(nil),       // 7: rivven.survey.v1.Logs
 }
 var file_node_internal_survey_survey_proto_depIdxs = []int32{
-	3, // 0: rivven.survey.v1.Report.replicas:type_name -> rivven.survey.v1.Replica
-	4, // 1: rivven.survey.v1.Report.problems:type_name -> rivven.survey.v1.Problem
-	2, // 2: rivven.survey.v1.Report.program:type_name -> rivven.survey.v1.Program
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 0: rivven.survey.v1.Report.replicas:type_name -> rivven.survey.v1.Replica
+	5, // 1: rivven.survey.v1.Report.problems:type_name -> rivven.survey.v1.Problem
+	3, // 2: rivven.survey.v1.Report.program:type_name -> rivven.survey.v1.Program
+	2, // 3: rivven.survey.v1.Report.tcp_failures:type_name -> rivven.survey.v1.TCPFailure
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_survey_survey_proto_init() }
@@ -753,7 +822,7 @@ func file_node_internal_survey_survey_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_survey_survey_proto_rawDesc), len(file_node_internal_survey_survey_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

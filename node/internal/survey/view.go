@@ -55,13 +55,14 @@ type node struct {
 	clockOffset time.Duration
 	clockError  time.Duration
 
-	reported   bool   // all its replicas were asked
-	generation uint64 // of the process that has reported; 0 if it is too old to say
-	tokens     uint64 // their fingerprint, or 0
-	stopping   bool
-	copying    bool // it sends a snapshot
-	problems   []*Problem
-	program    *program
+	reported    bool   // all its replicas were asked
+	generation  uint64 // of the process that has reported; 0 if it is too old to say
+	tokens      uint64 // their fingerprint, or 0
+	stopping    bool
+	copying     bool // it sends a snapshot
+	problems    []*Problem
+	tcpFailures []*TCPFailure
+	program     *program
 }
 
 // sighting is a replica, and the node that described it.

@@ -18,7 +18,7 @@ import (
 // closeTimeout is how long a node that stops waits for its peers to acknowledge what it has sent.
 const closeTimeout = 3 * time.Second
 
-// StartRemote opens the UDP sockets and sets the system's address. accepted lists, by actor, the messages that other
+// StartRemote opens the sockets and sets the system's address. accepted lists, by actor, the messages that other
 // nodes may send. The caller's options supply the identity, and the certificates or a transport.
 func StartRemote(system *actors.System, cfg Settings, accepted map[string][]proto.Message, opts ...remote.ConfigOption) (*remote.Remote, error) {
 	host, port, err := splitHostPort(cfg.Bind)
@@ -32,6 +32,9 @@ func StartRemote(system *actors.System, cfg Settings, accepted map[string][]prot
 		remote.WithLogger(system.Log().Named("remote")),
 		remote.WithResolver(cfg.Resolver),
 	)
+	if cfg.TCP {
+		opts = append(opts, remote.WithTCP(cfg.TCPPort))
+	}
 	for _, name := range slices.Sorted(maps.Keys(accepted)) {
 		if len(accepted[name]) > 0 {
 			opts = append(opts, remote.WithReserved(name, accepted[name]...))

@@ -17,8 +17,10 @@ type Settings struct {
 	Bind, Advertise   string
 	Peers, KnownPeers []string
 
-	GossipPort  int                // 0: gossip uses the main port
-	ProbePeriod time.Duration      // of the membership
-	BulkRate    int                // in KiB per second
+	GossipPort  int           // 0: gossip uses the main port
+	ProbePeriod time.Duration // of the membership
+	BulkRate    int           // in KiB per second
+	TCP         bool
+	TCPPort     int                // 0: the number of the main port
 	Resolver    transport.Resolver // nil: the system's
 }

@@ -59,10 +59,20 @@ func (a program) peerTables(b *bytes.Buffer, p *client.Peers, classes bool) {
 		t.Row(nodeText(peer), orDash(peer.Name), peerStateCell(peer.State), peer.Address, rtt, lossText(peer), sum.SentMessages, sum.ReceivedMessages, droppedCell(sum.Dropped))
 	}
 	t.Write(b, a.Color)
+	var overTCP []uint64
 	for _, peer := range p.Peers {
 		if peer.LastError != "" && peer.State != client.PeerConnected {
 			b.WriteString("\n" + command.Wrap(peer.Address+": "+peer.LastError, 80) + "\n")
 		}
+		if peer.TCPError != "" {
+			b.WriteString("\n" + command.Wrap(peer.Address+": TCP doesn't work: "+peer.TCPError, 80) + "\n")
+		}
+		if peer.TCPStreams > 0 {
+			overTCP = append(overTCP, peer.ID)
+		}
+	}
+	if len(overTCP) > 0 {
+		b.WriteString("\n" + command.Wrap("it uses TCP to "+plural.Nodes(overTCP), 80) + "\n")
 	}
 	if classes && !perClass.Empty() {
 		b.WriteByte('\n')
