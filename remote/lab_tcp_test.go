@@ -18,6 +18,7 @@ const (
 	tcpWorks      tcpFault = iota
 	tcpFiltered            // dials get no answer, and what is written is lost
 	tcpLosesAcks           // only what the dialer writes arrives
+	tcpLosesData           // only what the other end writes arrives
 	tcpHangs               // writes block
 	tcpLosesLarge          // as on a path with too small an MTU
 	tcpFaults
@@ -142,7 +143,8 @@ func (c *labConn) Write(p []byte) (int, error) {
 	l.tcp.written += len(p)
 	l.mu.Unlock()
 	switch {
-	case isCut && !l.sparesTCP.Load(), fault == tcpFiltered, fault == tcpLosesAcks && !c.isDialer, fault == tcpLosesLarge && len(p) > 4000:
+	case isCut && !l.sparesTCP.Load(), fault == tcpFiltered, fault == tcpLosesAcks && !c.isDialer, fault == tcpLosesData && c.isDialer,
+		fault == tcpLosesLarge && len(p) > 4000:
 		return len(p), nil
 	case fault == tcpHangs:
 		n, _ := c.Conn.Write(p[:len(p)/2])

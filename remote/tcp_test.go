@@ -151,8 +151,27 @@ func TestChangesBetweenTCPAndQUICLoseNothing(t *testing.T) {
 	})
 }
 
+// A request and its answer must not wait for the silence one after the other.
+func TestIdleStreamsNoticeSilentTCP(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		f := l.startFlow(t, WithConnectionIdle(0))
+		f.awaitTCP(time.Second)
+		conns := len(l.tcpConns())
+		pass(time.Minute)
+		if status := f.status(); status.TCPStreams != len(heavyClasses) || len(l.tcpConns()) != conns || f.from.logs.FilterMessageSnippet("TCP").Len() > 0 {
+			t.Fatalf("idle connections were given up: %+v", status)
+		}
+		l.breakTCP(tcpFiltered)
+		pass(quictransport.TCPSilence + 100*l.latency)
+		f.send(10)
+		if took := f.arrives(); took > 10*l.latency {
+			t.Errorf("messages waited for %v", took)
+		}
+	})
+}
+
 func TestUnusableTCPDelaysNothing(t *testing.T) {
-	for _, fault := range []tcpFault{tcpFiltered, tcpLosesAcks, tcpHangs, tcpLosesLarge} {
+	for _, fault := range []tcpFault{tcpFiltered, tcpLosesAcks, tcpLosesData, tcpHangs, tcpLosesLarge} {
 		t.Run(fmt.Sprint(fault), func(t *testing.T) {
 			inLab(t, func(t *testing.T, l *lab) {
 				l.breakTCP(fault)

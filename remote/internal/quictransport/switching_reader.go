@@ -142,26 +142,22 @@ func (t *tcpReceiver) read(p []byte) int {
 }
 
 func (t *tcpReceiver) writeAcks(ctx context.Context) {
-	delay := time.NewTimer(ackDelay)
-	defer delay.Stop()
+	timer := time.NewTimer(ackRepeat)
+	defer timer.Stop()
+	wait := func(limit time.Duration, wake <-chan struct{}) {
+		timer.Reset(limit)
+		select {
+		case <-wake:
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+	}
 	var b [8]byte
-	for {
-		select {
-		case <-t.ackSoon:
-		case <-ctx.Done():
-			return
-		}
-		delay.Reset(ackDelay)
-		select {
-		case <-t.ackNow:
-		case <-delay.C:
-		case <-ctx.Done():
-			return
-		}
+	for ctx.Err() == nil {
+		wait(ackRepeat-ackDelay, t.ackSoon)
+		wait(ackDelay, t.ackNow)
 		count := t.received.Load()
-		if t.acked.Swap(count) == count {
-			continue
-		}
+		t.acked.Store(count)
 		binary.BigEndian.PutUint64(b[:], count)
 		if t.conn.write(b[:]) != nil {
 			return

@@ -96,7 +96,7 @@ func TestSenderKeepsWhatIsNotAcknowledged(t *testing.T) {
 	if err := s.onAck(2); err != nil {
 		t.Fatal(err)
 	}
-	for _, count := range []uint64{0, 2, 7, 1 << 63} {
+	for _, count := range []uint64{0, 1, 7, 1 << 63} {
 		if s.onAck(count) == nil {
 			t.Errorf("%d bytes were acknowledged after 2 of 6", count)
 		}

@@ -78,6 +78,7 @@ func (w *switchingWriter) choosePath() error {
 		return nil
 	}
 	w.tcp = next
+	next.expectAck()
 	return w.writeRecord(record{recordToTCP, next.attempt}, nil)
 }
 

@@ -21,7 +21,6 @@ type tcpSender struct {
 	fail    context.CancelCauseFunc
 	gotAck  chan struct{}
 
-	// mu also orders the changes of the read deadline, which is set exactly while unacked isn't empty.
 	mu      sync.Mutex
 	acked   uint64
 	unacked byteQueue
@@ -36,12 +35,12 @@ func newTCPSender(ctx context.Context, conn *tcpConn, attempt uint64, silence fu
 
 func (s *tcpSender) hasFailed() bool { return s.ctx.Err() != nil }
 
+// expectAck sets the time by which the peer must show that the connection works.
+func (s *tcpSender) expectAck() { _ = s.conn.tls.SetReadDeadline(time.Now().Add(s.silence())) }
+
 // send keeps p even if it can't be written, so that takeUnacked returns it.
 func (s *tcpSender) send(p []byte) {
 	s.mu.Lock()
-	if s.unacked.size == 0 {
-		_ = s.conn.tls.SetReadDeadline(time.Now().Add(s.silence()))
-	}
 	s.unacked.append(p)
 	s.mu.Unlock()
 	if err := s.conn.write(p); err != nil {
@@ -96,16 +95,17 @@ func (s *tcpSender) readAcks() error {
 func (s *tcpSender) onAck(count uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if sent := s.acked + uint64(s.unacked.size); count <= s.acked || count > sent { //nolint:gosec // not negative
+	if sent := s.acked + uint64(s.unacked.size); count < s.acked || count > sent { //nolint:gosec // not negative
 		return fmt.Errorf("the peer acknowledges %d of %d bytes, after %d", count, sent, s.acked)
+	}
+	if count == s.acked && s.unacked.size > 0 {
+		return nil // the way back works, but that says nothing about these bytes
 	}
 	s.unacked.drop(int(count - s.acked)) //nolint:gosec // at most its size
 	s.acked = count
 	notify(s.gotAck)
-	if s.unacked.size == 0 {
-		return s.conn.tls.SetReadDeadline(time.Time{})
-	}
-	return s.conn.tls.SetReadDeadline(time.Now().Add(s.silence()))
+	s.expectAck()
+	return nil
 }
 
 const blockBytes = 32 << 10
