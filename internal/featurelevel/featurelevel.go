@@ -191,4 +191,8 @@ const (
 const (
 	// InheritedLimits adds the settings that end with ".inherited", in which a topic remembers the default retention that a client has replaced.
 	InheritedLimits = 12
+	// CompactDelete adds the setting log.compact.delete, with which a compacted topic takes a retention and trims.
+	CompactDelete = 12
+	// CleanerCheckpoints lets the cleaner note in a log what it knows of it, and which codec its producers use.
+	CleanerCheckpoints = 12
 )

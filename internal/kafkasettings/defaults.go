@@ -6,12 +6,12 @@ import "maps"
 const noLimit = "-1"
 
 // WithDefaults returns the settings of a new log together with the cluster's defaults. What the topic says wins, under our
-// name or under Kafka's. A topic that is adopted or compacted gets no default retention, which would delete what it should keep.
+// name or under Kafka's. A topic that is adopted or only compacted gets no default retention, which would delete what it should keep.
 func WithDefaults(settings, defaults map[string]string, isAdopted bool) map[string]string {
 	all := map[string]string{}
 	maps.Copy(all, defaults)
 	for _, limit := range [][2]string{{maxAgeKey, "retention.ms"}, {maxBytesKey, "retention.bytes"}} {
-		if isAdopted || settings[CompactKey] == "true" || settings[Prefix+limit[1]] != "" {
+		if isAdopted || !(Topic{Settings: settings}).Deletes() || settings[Prefix+limit[1]] != "" {
 			delete(all, limit[0])
 		}
 	}

@@ -16,7 +16,7 @@ import "strings"
 const inheritedSuffix = ".inherited"
 
 // Limits has the settings that a topic can inherit from the cluster's defaults.
-var Limits = []*Setting{Named("retention.ms"), Named("retention.bytes")}
+var Limits = []*Setting{retentionMs, retentionBytes}
 
 // IsInheritedKey reports whether a key remembers the default that a topic has inherited.
 func IsInheritedKey(key string) bool {
@@ -56,6 +56,13 @@ func (c *Change) RememberInherited(s *Setting, defaults map[string]string) {
 	before := Topic{Settings: c.before}
 	if before.Inherits(s, defaults) && !c.Inherits(s, defaults) {
 		c.Put(s.Ours()+inheritedSuffix, c.before[s.Ours()])
+	}
+}
+
+// DropInherited follows a switch to the policy compact. An inherited limit would otherwise stay behind as the topic's own.
+func (c *Change) DropInherited(s *Setting, defaults map[string]string) {
+	if (Topic{Settings: c.before}).Inherits(s, defaults) {
+		c.Reset(s)
 	}
 }
 

@@ -60,11 +60,16 @@ type Setting struct {
 	refuseIn func(t Topic, value string) error
 }
 
+var (
+	retentionMs    = &Setting{Name: "retention.ms", values: longs(-1), standard: "-1", twin: &maxAge}
+	retentionBytes = &Setting{Name: "retention.bytes", BrokerName: "log.retention.bytes", values: longs(math.MinInt64), standard: "-1", twin: &maxBytes}
+)
+
 // All has the settings of Kafka 4.4.
 var All = []*Setting{
 	// These are honoured.
-	{Name: "retention.ms", values: longs(-1), standard: "-1", twin: &maxAge},
-	{Name: "retention.bytes", BrokerName: "log.retention.bytes", values: longs(math.MinInt64), standard: "-1", twin: &maxBytes},
+	retentionMs,
+	retentionBytes,
 	{Name: "min.insync.replicas", BrokerName: "min.insync.replicas", values: ints(1, math.MaxInt32), standardIn: majority, twin: &minInSync, refuseIn: refuseMinimum},
 	{Name: "unclean.leader.election.enable", BrokerName: "unclean.leader.election.enable", values: booleans, standard: "false", twin: &uncleanElection},
 	{Name: "compression.type", BrokerName: "compression.type", values: oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), standardIn: standardCompression, twin: &compression},
@@ -77,9 +82,10 @@ var All = []*Setting{
 	{Name: "max.compaction.lag.ms", BrokerName: "log.cleaner.max.compaction.lag.ms", values: longs(1), standard: unlimited, twin: cleanerTime(MaxLagKey)},
 	{Name: "delete.retention.ms", BrokerName: "log.cleaner.delete.retention.ms", values: longs(0), standard: "86400000", twin: cleanerTime(KeepTombstonesKey)},
 
-	// These only make the cleaner look at a compacted log sooner.
+	// These only make the cleaner work on a compacted log sooner.
 	{Name: "segment.bytes", BrokerName: "log.segment.bytes", values: ints(1<<20, math.MaxInt32), standard: "1073741824"},
 	{Name: "segment.ms", values: longs(1), standard: "604800000"},
+	{Name: "min.cleanable.dirty.ratio", BrokerName: "log.cleaner.min.cleanable.ratio", values: ratios, standard: "0.5"},
 
 	// These take only the values that describe what a log does anyway.
 	{Name: "remote.storage.enable", values: booleans, standard: "false", refuse: allBut("false", "this server has no tiered storage")},
@@ -98,7 +104,6 @@ var All = []*Setting{
 	{Name: "leader.replication.throttled.replicas", values: listOf(replicas).or("*")},
 	{Name: "local.retention.bytes", BrokerName: "log.local.retention.bytes", values: longs(-2), standard: "-2"},
 	{Name: "local.retention.ms", BrokerName: "log.local.retention.ms", values: longs(-2), standard: "-2"},
-	{Name: "min.cleanable.dirty.ratio", BrokerName: "log.cleaner.min.cleanable.ratio", values: ratios, standard: "0.5"},
 	{Name: "preallocate", BrokerName: "log.preallocate", values: booleans, standard: "false"},
 	{Name: "remote.copy.lag.bytes", BrokerName: "log.remote.copy.lag.bytes", values: longs(-1), standard: "-1"},
 	{Name: "remote.copy.lag.ms", BrokerName: "log.remote.copy.lag.ms", values: longs(-1), standard: "0"},

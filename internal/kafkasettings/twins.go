@@ -24,7 +24,7 @@ const (
 	largestSize = 1 << 62
 )
 
-// As in Kafka, a compacted topic stores the retention that a client gives, and ignores it.
+// As in Kafka, a topic with the policy compact stores the retention that a client gives, and ignores it.
 var maxAge = twin{
 	name: maxAgeKey,
 	read: func(t Topic) string {
@@ -32,7 +32,7 @@ var maxAge = twin{
 		return textIf(err == nil && age > 0, age.Milliseconds())
 	},
 	write: func(c *Change, value string) {
-		if millis := number(value); value == "" || c.IsCompacted() || millis < 0 || millis > longestAge.Milliseconds() {
+		if millis := number(value); value == "" || !c.Deletes() || millis < 0 || millis > longestAge.Milliseconds() {
 			c.Remove(maxAgeKey)
 		} else {
 			c.Put(maxAgeKey, (time.Duration(max(millis, leastMillis)) * time.Millisecond).String())
@@ -47,7 +47,7 @@ var maxBytes = twin{
 		return textIf(err == nil && size > 0, size)
 	},
 	write: func(c *Change, value string) {
-		if size := number(value); value == "" || c.IsCompacted() || size < 0 || size > largestSize {
+		if size := number(value); value == "" || !c.Deletes() || size < 0 || size > largestSize {
 			c.Remove(maxBytesKey)
 		} else {
 			c.Put(maxBytesKey, fmt.Sprintf("%dB", max(size, leastBytes)))

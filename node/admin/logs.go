@@ -152,7 +152,7 @@ func (s topicHandlers) logIn(r *http.Request, trims bool) (topic.Key, error) {
 		return topic.Key{}, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("topic %q has no partition %d", d.Name, number)}
 	}
 	p := &d.Partitions[number]
-	if trims && d.Settings[kafkasettings.CompactKey] == "true" { // its leader refuses too, but a dry run wouldn't ask it
+	if trims && !(kafkasettings.Topic{Settings: d.Settings}).Deletes() { // its leader refuses too, but a dry run wouldn't ask it
 		return p.Key, invalid("topic %q is compacted, and a trim would remove the last values of its keys", d.Name)
 	}
 	if d.Tracked && p.Leader == 0 {

@@ -32,6 +32,10 @@ type Kafka struct {
 	// doesn't exist. Default: such topics are refused. [kafka.create_partitions]
 	CreatePartitions int
 
+	// CompactDelete says what a new topic with cleanup.policy=compact,delete gets. With "clean" it is a compacted topic with a
+	// retention. With "expire" it has only the retention, unless it asks for a maximum lag. Default: "expire". [kafka.compact_delete]
+	CompactDelete string
+
 	// SecondBind and SecondAdvertise are like Bind and Advertise, for clients in another network, who reach the nodes at
 	// other addresses. Default: no second listener. [kafka.second_bind_address, kafka.second_advertise_address]
 	SecondBind, SecondAdvertise string
@@ -61,6 +65,9 @@ func (c Config) checkKafka(k *checker) {
 	server := c.Kafka
 	if server.CreatePartitions < 0 || server.CreatePartitions > maxCreatedPartitions {
 		k.fault("kafka.create_partitions", "is %d, not between 1 and %d", server.CreatePartitions, maxCreatedPartitions)
+	}
+	if v := server.CompactDelete; v != "" && v != "clean" && v != "expire" {
+		k.fault("kafka.compact_delete", `is %s, not "clean" or "expire"`, shortQuote(v))
 	}
 	if v := server.MinTLSVersion; v != "" && v != "1.2" && v != "1.3" {
 		k.fault("kafka.tls_min_version", `is %s, not "1.2" or "1.3"`, shortQuote(v))

@@ -28,9 +28,14 @@ func compactedSettingsScript(s *side) {
 	s.compareSettingsAt(table, "2")
 	s.ask("replace all settings", replaceRequest(table, "segment.ms=3", "retention.ms=1", "max.compaction.lag.ms=7", "cleanup.policy=compact"))
 	s.compareSettingsAt(table, "3")
-	for _, edit := range []string{"cleanup.policy=delete", "cleanup.policy+=delete", "cleanup.policy"} {
+	for _, edit := range []string{"cleanup.policy=delete", "cleanup.policy"} {
 		s.ask("another policy by "+edit, edited(alterRequest(table, edit), onlyCheck))
 	}
+	s.ask("add a retention", alterRequest(table, "segment.ms=5", "cleanup.policy+=delete"))
+	s.compareSettingsAt(table, "5")
+	s.ask("take it away again", alterRequest(table, "segment.ms=6", "cleanup.policy-=delete"))
+	s.compareSettingsAt(table, "6")
+	s.compareSettingsAt(s.topic("erased", 1, "cleanup.policy=compact,delete", "max.compaction.lag.ms=60000", "retention.ms=5000", "segment.ms=7"), "7")
 	windows := s.topic("windows", 1, "cleanup.policy=compact,delete", "retention.ms=5000", "segment.ms=4")
 	s.compareSettingsAt(windows, "4")
 	s.ask("only a retention", edited(alterRequest(windows, "cleanup.policy=delete"), onlyCheck))

@@ -149,7 +149,7 @@ var intended = []intention{
 	},
 	{
 		step: "compacted-settings: a maximum lag with a retention", kafka: "0", we: "INVALID_CONFIG",
-		reason: "With compact,delete only the retention removes records, so we couldn't keep that promise.",
+		reason: "The topic was created without a cleaner, so we couldn't keep that promise.",
 	},
 	{
 		step: "values: cleanup.policy=|values: max.decompressed.message.bytes=*", kafka: "0", we: "INVALID_CONFIG",

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node"
 )
 
 // The producer's compressed batches are stored untouched, and the survivors fill several carriers.
@@ -60,5 +62,76 @@ func TestCompactedTopic(t *testing.T) {
 		if r := got[i]; r.Offset != want.Offset || string(r.Value) != string(want.Value) || r.Timestamp.UnixMilli() != want.Timestamp.UnixMilli() {
 			t.Fatalf("record %d is %.10q at offset %d, want %.10q at %d", i, r.Value, r.Offset, want.Value, want.Offset)
 		}
+	}
+}
+
+func TestCompactDeleteIsCleanedOnlyIfAskedFor(t *testing.T) {
+	const both = "cleanup.policy=compact,delete"
+	c := startNodes(t, 1, nil)
+	w := c.dial(0)
+	wantCode(t, "creating", w.createTopic("as-before", 1, both), nil)
+	wantCode(t, "creating with the largest lag", w.createTopic("unlimited", 1, both, "max.compaction.lag.ms=9223372036854775807"), nil)
+	wantCode(t, "creating with a lag", w.createTopic("lag", 1, "max.compaction.lag.ms=60000", both, "retention.ms=-1"), nil)
+	for name, want := range map[string]string{"as-before": "", "unlimited": "", "lag": "true"} {
+		if got := c.described(name).Settings; got["log.compact"] != want || got["log.compact.delete"] != want {
+			t.Errorf("the topic %s has %v", name, got)
+		}
+	}
+	wantCode(t, "switching a topic without a cleaner", w.alter("as-before", "cleanup.policy=compact"), kerr.InvalidConfig)
+}
+
+func startCleaningAll(t *testing.T) *cluster {
+	return startCluster(t, func(cfg *node.Config) {
+		cfg.Kafka.CompactDelete, cfg.LogDefaults = "clean", map[string]string{"log.max_age": "7d"}
+	})
+}
+
+func TestToolsSwitchBetweenCompactAndCompactDelete(t *testing.T) {
+	c := startCleaningAll(t)
+	w := c.dial(0)
+	want := func(name, maxAge string, own ...string) {
+		t.Helper()
+		w.wantOwn(name, own...)
+		if got := c.described(name).Settings; got["log.max_age"] != maxAge || got["log.compact"] != "true" {
+			t.Errorf("the topic %s has %v, want log.max_age=%s", name, got, maxAge)
+		}
+	}
+	wantCode(t, "creating", w.createTopic("own", 1, "retention.ms=60000", "cleanup.policy=delete,compact"), nil)
+	want("own", "1m0s", "cleanup.policy=delete,compact", "retention.ms=60000")
+	wantCode(t, "taking delete out", w.alter("own", "cleanup.policy-=delete"), nil)
+	want("own", "", "cleanup.policy=compact", "retention.ms=60000")
+	wantCode(t, "putting it back", w.alter("own", "cleanup.policy+=delete"), nil)
+	want("own", "1m0s", "cleanup.policy=compact,delete", "retention.ms=60000")
+	wantCode(t, "replacing all settings", w.replace("own", "cleanup.policy=compact"), nil)
+	want("own", "", "cleanup.policy=compact")
+	wantCode(t, "ending the compaction", w.alter("own", "cleanup.policy=delete"), kerr.InvalidConfig)
+
+	wantCode(t, "creating", w.createTopic("inherits", 1, "cleanup.policy=compact,delete"), nil)
+	want("inherits", "7d", "cleanup.policy=compact,delete")
+	wantCode(t, "switching", w.alter("inherits", "cleanup.policy=compact"), nil)
+	want("inherits", "", "cleanup.policy=compact")
+	wantCode(t, "switching back", w.alter("inherits", "cleanup.policy=compact,delete"), nil)
+	want("inherits", "", "cleanup.policy=compact,delete") // the default would begin to delete a table's keys
+}
+
+func TestCompactDeleteTopicIsTrimmedAndExpires(t *testing.T) {
+	const name = "windows"
+	c := startCleaningAll(t)
+	w := c.dial(0)
+	wantCode(t, "creating", w.createTopic(name, 1, "cleanup.policy=compact,delete"), nil)
+	client := c.client(kgo.DefaultProduceTopic(name), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	must(t, client.ProduceSync(c.ctx, kgo.KeyStringRecord("a", "1"), kgo.KeyStringRecord("b", "1"), kgo.KeyStringRecord("c", "1"), kgo.KeyStringRecord("b", "2")).FirstErr())
+	trim := deleteRecordsOf(name, 0, 1)
+	if p := w.ask(trim).(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0]; p.ErrorCode != 0 || p.LowWatermark != 1 {
+		t.Fatalf("the trim has given %+v", p)
+	}
+	wantCode(t, "fetching below the start", w.fetch(fetchRequest(name, 0))[0].ErrorCode, kerr.OffsetOutOfRange)
+	if got := w.records(fetchRequest(name, 1)); len(got) != 2 || got[0].Offset != 2 || got[1].Offset != 3 {
+		t.Errorf("the log has %v, want the offsets 2 and 3", got)
+	}
+	wantCode(t, "purging", w.alter(name, "retention.ms=1000"), nil)
+	c.until("the log is empty", func() bool { return w.listOffset(name, -2).Offset == 4 })
+	if p := w.fetch(fetchRequest(name, 4))[0]; p.ErrorCode != 0 || p.HighWatermark != 4 || w.listOffset(name, -1).Offset != 4 {
+		t.Errorf("a fetch at the end of the empty log has given %+v", p)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
@@ -112,7 +113,7 @@ func (c *call) deleteRecords(r *kmsg.DeleteRecordsRequest, out *kmsg.DeleteRecor
 		}
 		for i, p := range t.Partitions {
 			info, err := lookup.find(ctx, p.Partition)
-			if err == nil && info.isCompacted {
+			if err == nil && !(kafkasettings.Topic{Settings: info.settings}).Deletes() {
 				err = kerr.PolicyViolation
 			}
 			answer := &answers[i]

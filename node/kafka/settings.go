@@ -33,19 +33,21 @@ func settingsOf(d topic.Description) kafkasettings.Topic {
 func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, cluster inheritance) (*kafkasettings.Change, error) {
 	change := kafkasettings.New(factor).Change()
 	var edits []edit
+	given := map[string]string{}
 	for _, c := range configs {
 		switch {
 		case c.Value == nil: // the default
 		case c.Name == recordsSetting: // it decides which timestamps the topic can have
 			change.Put(c.Name, *c.Value)
-		case c.Name == kafkasettings.CompactKey: // it decides whether a retention takes effect
+		case c.Name == kafkasettings.CompactKey, c.Name == kafkasettings.DeleteKey: // they decide whether a retention takes effect
 			change.Put(c.Name, *c.Value)
 		default:
-			if c.Name == kafkasettings.CleanupPolicy && kafkasettings.AsksForCompaction(*c.Value) {
-				change.Put(kafkasettings.CompactKey, "true")
-			}
+			given[c.Name] = *c.Value
 			edits = append(edits, edit{Name: c.Name, Value: c.Value})
 		}
+	}
+	if kafkasettings.NeedsCleaner(given, cluster.cleansAll) {
+		change.Put(kafkasettings.CompactKey, "true")
 	}
 	err := applyEdits(change, edits)
 	cluster.settle(change, edits)
@@ -59,6 +61,9 @@ func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, clus
 func checkLevel(change *kafkasettings.Change, level uint32) error {
 	if change.IsCompacted() && level < featurelevel.Compaction {
 		return refuse(kerr.InvalidConfig, "cleanup.policy=compact needs feature level %d: upgrade all nodes first", featurelevel.Compaction)
+	}
+	if change.IsCompacted() && change.Deletes() && level < featurelevel.CompactDelete {
+		return refuse(kerr.InvalidConfig, "cleaning a topic with cleanup.policy=compact,delete needs feature level %d: upgrade all nodes first", featurelevel.CompactDelete)
 	}
 	for key, value := range change.Written {
 		if s := kafkasettings.StoredAt(key); s != nil && level < featurelevel.KafkaSettings {

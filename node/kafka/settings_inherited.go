@@ -15,10 +15,15 @@ type inheritance struct {
 	defaults map[string]string
 	// level is the cluster's feature level.
 	level uint32
+	// cleansAll gives every new topic with the policy compact,delete a cleaner.
+	cleansAll bool
 }
 
 func (c *call) inheritance() inheritance {
-	return inheritance{c.Node.Config().LogDefaults, c.brokers.view.Load().state.MinFeatureLevel()}
+	cfg, level := c.Node.Config(), c.brokers.view.Load().state.MinFeatureLevel()
+	// During an upgrade, such topics are created as before, because a refusal would stop the apps that need them.
+	cleansAll := cfg.Kafka.CompactDelete == "clean" && level >= featurelevel.CompactDelete
+	return inheritance{cfg.LogDefaults, level, cleansAll}
 }
 
 // settle completes a change to which a client's edits have been applied.
@@ -33,6 +38,10 @@ func (in inheritance) settle(change *kafkasettings.Change, edits []edit) {
 		_, hasValue := change.Get(s)
 		switch {
 		case namesOurKey: // it means just what it says, as in our own commands
+		case !change.Deletes():
+			if !isSet {
+				change.DropInherited(s, in.defaults)
+			}
 		case !hasValue:
 			change.ReturnToInherited(s, in.defaults)
 		case isSet && mayMark(featurelevel.KafkaSettings):

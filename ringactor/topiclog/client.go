@@ -56,14 +56,15 @@ func (c *Client) ready() error {
 
 // Bounds returns the cursors before a partition's oldest event, and after its newest acknowledged one. The leader first
 // makes sure that it still leads, so the end includes every append that had returned before the call.
-// A compacted log always starts at offset 0.
+// A compacted log starts at offset 0, unless a retention or a trim has removed records.
 func (c *Client) Bounds(ctx context.Context, topic string, partition uint32) (start, end Cursor, err error) {
 	call := c.callFor(ctx, topic, partition)
 	answer, err := call.repeat(ctx, func() (*logpb.Answer, error) { return call.askUnlessCompacted(ctx, &logpb.Request{}) })
 	if errors.Is(err, errCompacted) {
 		var bounds compacted.Bounds
-		bounds, err = call.view(&fetch{}).Bounds(ctx)
-		answer = &logpb.Answer{End: logpb.MarkOf(bounds.End)}
+		if bounds, err = call.view(&fetch{}).Bounds(ctx); err == nil {
+			answer = &logpb.Answer{Start: &logpb.Mark{Offset: bounds.Base.Floor}, End: logpb.MarkOf(bounds.End)}
+		}
 	}
 	if err != nil {
 		return Cursor{}, Cursor{}, err
@@ -72,8 +73,7 @@ func (c *Client) Bounds(ctx context.Context, topic string, partition uint32) (st
 }
 
 // Seek returns the cursor before the first event whose Time isn't before t, to the millisecond. If there is none, it
-// returns the end of the log. It reads only a few batches, however long the log is. Only in a compacted log may
-// a node have to read the cleaned part once.
+// returns the end of the log. It reads only a few batches, however long the log is, or a few dozen in a compacted log.
 func (c *Client) Seek(ctx context.Context, topic string, partition uint32, t time.Time) (Cursor, error) {
 	call := c.callFor(ctx, topic, partition)
 	answer, err := call.repeat(ctx, func() (*logpb.Answer, error) {
@@ -95,15 +95,22 @@ func (c *Client) Seek(ctx context.Context, topic string, partition uint32, t tim
 
 // Trim removes the events before a cursor from all in-sync replicas, and returns the log's new start. That can be a little
 // earlier than the cursor, because the events of one append go together. It is safe to repeat. Errors: a *[LostError],
-// and [partition.ErrInvalid] for a compacted topic.
+// and [partition.ErrInvalid] for a compacted topic without log.compact.delete=true. With that setting, a trim waits for the
+// cleaner to copy the records that stay. If ctx ends first, the error matches [partition.ErrUnknownOutcome].
 func (c *Client) Trim(ctx context.Context, topic string, partition uint32, before Cursor) (start Cursor, err error) {
 	call := c.callFor(ctx, topic, partition)
 	answer, err := call.repeat(ctx, func() (*logpb.Answer, error) {
 		if err := call.checkTopic(ctx, before); err != nil {
 			return nil, err
 		}
+		if call.route.IsCompacted() {
+			return nil, errCompacted
+		}
 		return call.change(ctx, &logpb.Request{Trim: before.mark()})
 	})
+	if errors.Is(err, errCompacted) {
+		return call.trimCompacted(ctx, before)
+	}
 	if err != nil {
 		return Cursor{}, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/compacted"
@@ -148,6 +149,28 @@ func (f *fetch) runCompacted(ctx context.Context) (Page, error) {
 	}
 }
 
+// trimCompacted is the rest of Trim for a compacted topic. Only a pass of the cleaner removes records there, so it waits for one.
+func (c *call) trimCompacted(ctx context.Context, before Cursor) (start Cursor, _ error) {
+	const pause = 100 * time.Millisecond
+	for view := c.view(&fetch{needsLeader: true}); ; c.mayHaveEffect = true {
+		floor, err := view.RequestFloor(ctx, before.mark().Position())
+		if broken, ok := errors.AsType[*compacted.Break](err); ok {
+			return Cursor{}, c.name.Explain(&LostError{Why: broken.Why, Next: c.cursorAt(&logpb.Mark{Offset: broken.Next})})
+		}
+		switch {
+		case err == nil && floor >= before.Offset:
+			return c.cursorAt(&logpb.Mark{Offset: floor}), nil
+		case err == nil && c.node.Env.Boot()+pause < c.deadline && live.Sleep(ctx, c.system, pause) == nil:
+		case err == nil:
+			return Cursor{}, c.name.Explain(fmt.Errorf("%w: its cleaner hasn't removed the records yet, and goes on with that", partition.ErrUnknownOutcome))
+		case !c.mayHaveEffect && errors.Is(err, partition.ErrInvalid):
+			return Cursor{}, err
+		default: // the leader may have noted the request, whatever has failed since
+			return Cursor{}, fmt.Errorf("%w: %s", partition.ErrUnknownOutcome, err.Error())
+		}
+	}
+}
+
 // reserve takes a reader's part of the client's memory for a page from carriers.
 func (f *fetch) reserve() int {
 	f.borrow()
@@ -157,7 +180,7 @@ func (f *fetch) reserve() int {
 func (f *fetch) compactedPage(found compacted.Page, from topic.Position) (Page, error) {
 	page := Page{
 		Topic: f.name.Topic, Partition: f.name.Partition,
-		Next: f.cursorAt(logpb.MarkOf(from)), Start: f.cursorAt(nil), End: f.cursorAt(logpb.MarkOf(found.End)),
+		Next: f.cursorAt(logpb.MarkOf(from)), Start: f.cursorAt(&logpb.Mark{Offset: found.Start}), End: f.cursorAt(logpb.MarkOf(found.End)),
 	}
 	f.goesOn = found.GoesOn
 	if err := f.fill(&page, found.Carried, found.Batches); err != nil {

@@ -136,12 +136,25 @@ func TestCompactedLogIsCleanedWhenItHasDoubled(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		const live = 100 * 1000
 		c.create("orders", withRecords("true", "log.compact", "true"))
+		n := c.leader("orders")
+		// A new base shows as a jump in the size of the log, because each append adds only a twentieth of the table.
+		var growths []int
+		grown := 0
 		for round := range 12 {
-			for chunk := range slices.Chunk(table(100, 1000, fmt.Sprint(round)), 10) {
-				c.put(c.Node(1), chunk...)
-				c.sleep(200 * time.Millisecond)
-				c.check(storedBytes(c.Node(2)) < 5*live, "a disk has %d bytes for %d", storedBytes(c.Node(2)), live)
+			for chunk := range slices.Chunk(table(100, 1000, fmt.Sprint(round)), 5) {
+				before := storedBytes(n)
+				c.put(n, chunk...)
+				c.sleep(500 * time.Millisecond)
+				grown += live / 20
+				if storedBytes(n) > before+live/2 {
+					growths, grown = append(growths, grown), 0
+				}
+				c.check(storedBytes(n) < 4*live, "a disk has %d bytes for %d", storedBytes(n), live)
 			}
+		}
+		c.check(len(growths) >= 10, "the table was rewritten 11 times, and cleaned %d times", len(growths))
+		for _, growth := range growths[min(1, len(growths)):] { // the first pass comes while the table still grows
+			c.check(growth >= live*8/10 && growth <= live*11/10, "a log of %d live bytes was cleaned after it had grown by %v", live, growths)
 		}
 		c.sleep(2 * time.Minute)
 		c.On(testkit.Match{Kind: "turn"}, func(e testkit.Event) {

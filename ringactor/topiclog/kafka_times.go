@@ -50,6 +50,13 @@ func (s *timeSearch) findHighest(ctx context.Context, start, end uint64) error {
 	} else if _, err := s.skip(ctx, start, end, math.MaxInt64); err != nil {
 		return err
 	}
+	if logsettings.IsCompactedHex(s.topicID) { // the leader's guess leaves out the records in carriers
+		latest, err := s.compactedView(ctx).LatestProduced(ctx)
+		if err != nil {
+			return err
+		}
+		s.least = max(s.least, latest)
+	}
 	peak := min(max(s.peak, start), end)
 	if err := s.scan(ctx, peak, end); err != nil {
 		return err
@@ -58,6 +65,12 @@ func (s *timeSearch) findHighest(ctx context.Context, start, end uint64) error {
 		s.least = s.found.Millis // of equal times, the first counts
 	}
 	return s.scan(ctx, start, peak)
+}
+
+func (s *timeSearch) compactedView(ctx context.Context) *compacted.View {
+	call := s.client.callFor(ctx, s.topic, s.partition)
+	call.route.Key = topic.Key{Topic: s.topic, TopicID: s.topicID, Partition: s.partition}
+	return call.view(&fetch{})
 }
 
 // scan looks at the events from one offset up to another.
@@ -108,9 +121,7 @@ func (s *timeSearch) skip(ctx context.Context, from, to uint64, millis int64) (u
 		return max(from, at.Offset), err
 	}
 	if logsettings.IsCompactedHex(s.topicID) { // the leader knows only the times of the records that aren't in carriers
-		call := s.client.callFor(ctx, s.topic, s.partition)
-		call.route.Key = topic.Key{Topic: s.topic, TopicID: s.topicID, Partition: s.partition}
-		older, err := call.view(&fetch{}).SkipBase(ctx, func(r compacted.Reach) bool { return r.ProducedMs >= millis })
+		older, err := s.compactedView(ctx).SkipBase(ctx, func(r compacted.Reach) bool { return r.ProducedMs >= millis })
 		if err != nil {
 			return from, err
 		}

@@ -77,6 +77,17 @@ func (d *Disk) Spare(bytes int) bool {
 	return d.grant(bytes, !d.known || int64(bytes) <= d.spareRoom())
 }
 
+// RoomWithMargin returns what a write may take that will free more than it takes, such as the copy of a compacted log's
+// survivors. It leaves an eighth of the margin for elections and trims, in case the copy is never finished. It never blocks.
+func (d *Disk) RoomWithMargin() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.known || d.distrust > 0 {
+		return 0
+	}
+	return max(d.spareRoom()-d.margin()/8, 0)
+}
+
 func (d *Disk) grant(bytes int, fits bool) bool {
 	if fits {
 		d.granted += int64(bytes)

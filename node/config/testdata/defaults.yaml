@@ -142,6 +142,9 @@ cluster:
     # tls_min_version: "1.3"
     # If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.
     # create_partitions: 6
+    # With "clean", a new topic with cleanup.policy=compact,delete is compacted and has a retention, as in Kafka.
+    # With "expire", it has only the retention. Default: "expire".
+    # compact_delete: clean
 
   backup:
     # Where the cluster writes its restore points: a directory, or

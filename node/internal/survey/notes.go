@@ -5,17 +5,36 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 // Notes returns the risks that an operator should know of beforehand. They may be intended, so they leave the verdict alone.
 func (v *View) Notes(hasBackups bool) []client.StatusNote {
-	notes := v.spareReplicaNotes()
+	notes := append(v.spareReplicaNotes(), v.unboundedNotes()...)
 	if hasBackups {
 		notes = append(notes, v.unsavedNotes()...)
 	}
 	return append(notes, v.tcpNotes()...)
+}
+
+// unboundedNotes names the topics whose clients expect compaction to keep them small, although they have no cleaner.
+func (v *View) unboundedNotes() []client.StatusNote {
+	var note client.StatusNote
+	for _, t := range v.tracked {
+		if (kafkasettings.Topic{Settings: t.config.SettingsMap()}).GrowsWithoutBound() {
+			note.Topics = append(note.Topics, t.config.Name)
+		}
+	}
+	if len(note.Topics) == 0 {
+		return nil
+	}
+	note.Message = fmt.Sprintf("nothing limits the size of %s with cleanup.policy=compact,delete, such as %s, because there is neither a cleaner nor a retention",
+		plural.Of(len(note.Topics), "topic"), note.Topics[0])
+	note.NextStep = fmt.Sprintf(`set a retention, as with "rivven-node topics update %s --set log.max_age=7d"; `+
+		`or set kafka.compact_delete to "clean" on all nodes, and copy the records to a new topic`, note.Topics[0])
+	return []client.StatusNote{note}
 }
 
 // unsavedNotes names the tracked topics that are neither in the backups nor have opted out.

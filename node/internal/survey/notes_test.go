@@ -3,6 +3,8 @@ package survey
 import (
 	"strings"
 	"testing"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 func TestNoteOnMissingSparesHasARemedyThatFits(t *testing.T) {
@@ -36,5 +38,27 @@ func TestNoteOnMissingSparesGivesWayToTheFinding(t *testing.T) {
 	f.judgeTopics()
 	if notes := f.Notes(false); len(notes) > 0 {
 		t.Errorf("got %+v for a topic that takes no writes, want no note", notes)
+	}
+}
+
+func TestNoteNamesTopicsThatAreNeitherCleanedNorLimited(t *testing.T) {
+	const both = "log.kafka.cleanup.policy=compact,delete"
+	for settings, isNamed := range map[string]bool{
+		both:                                       true,
+		both + " log.max_age=7d":                   false,
+		both + " log.max_bytes=1GB":                false,
+		"log.kafka.cleanup.policy=delete":          false,
+		"log.compact=true log.compact.delete=true": false,
+	} {
+		f := newTopicFixture()
+		for setting := range strings.FieldsSeq(settings) {
+			key, value, _ := strings.Cut(setting, "=")
+			f.t.Settings = append(f.t.Settings, &metadata.TopicSetting{Key: key, Value: value})
+		}
+		f.current = true
+		f.judgeTopics()
+		if notes := f.Notes(false); (len(notes) == 1 && strings.Contains(notes[0].Message, "compact,delete")) != isNamed {
+			t.Errorf("with %s, the notes are %+v", settings, notes)
+		}
 	}
 }

@@ -64,7 +64,7 @@ func Parse(settings map[string]string) (Retention, error) {
 			if _, err := parseSpan(key, settings[key]); err != nil {
 				return Retention{}, err
 			}
-		case Protected, Records, Backup, Compact:
+		case Protected, Records, Backup, Compact, CompactDelete:
 			if settings[key] != "true" && settings[key] != "false" {
 				return Retention{}, fmt.Errorf("the setting %s is %.50q: want true or false", key, settings[key])
 			}
@@ -88,7 +88,7 @@ func Compresses(value string) bool { return value == "s2" || value == asProduced
 
 // CheckKey refuses a key that begins with "log.", in upper or lower case, unless this version knows it.
 func CheckKey(key string) error {
-	known := []string{MaxAge, MaxBytes, Compression, Protected, Records, Backup, Compact, MinLag, MaxLag, KeepTombstones}
+	known := []string{MaxAge, MaxBytes, Compression, Protected, Records, Backup, Compact, MinLag, MaxLag, KeepTombstones, CompactDelete}
 	isForKafka := kafkasettings.StoredAt(key) != nil || kafkasettings.IsInheritedKey(key)
 	if !slices.Contains(known, key) && !isForKafka && strings.HasPrefix(strings.ToLower(key), prefix) {
 		return fmt.Errorf("the setting %.50q is unknown: keys that begin with %q belong to the library, which has %s", key, prefix, strings.Join(known, ", "))
@@ -107,6 +107,9 @@ func Level(key, value string) uint32 {
 	}
 	if kafkasettings.IsInheritedKey(key) {
 		return featurelevel.InheritedLimits
+	}
+	if key == CompactDelete {
+		return featurelevel.CompactDelete
 	}
 	if strings.HasPrefix(key, Compact) {
 		return featurelevel.Compaction

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -48,15 +49,17 @@ func checkChange(t *metadata.Topic, update *metadata.UpdateTopicConfig) error {
 	case changes(logsettings.Compact):
 		return kafkasettings.ErrCompactionIsFixed
 	}
-	if err := checkSettings(t, update.SetSettings, update.RemoveSettings); err != nil || t == nil || len(set) == 0 {
+	if err := checkSettings(t, update.SetSettings, update.RemoveSettings); err != nil || t == nil || len(set) == 0 && !changes(logsettings.CompactDelete) {
 		return err
 	}
+	all := map[string]string{}
+	maps.Copy(all, set)
 	for _, s := range t.Settings {
 		if !changes(s.Key) {
-			set[s.Key] = s.Value
+			all[s.Key] = s.Value
 		}
 	}
-	return logsettings.CheckCompaction(set)
+	return logsettings.CheckCompaction(all)
 }
 
 // newestSetting returns the setting that needs the highest feature level, and that level. It returns nil and 0 if every

@@ -74,6 +74,16 @@ type bitset []uint64
 
 func (b bitset) has(i uint64) bool { return i/64 < uint64(len(b)) && b[i/64]>>(i%64)&1 != 0 }
 
+// firstMissing returns the lowest number that the set lacks.
+func (b bitset) firstMissing() uint64 {
+	for i, word := range b {
+		if ^word != 0 {
+			return uint64(64*i + bits.TrailingZeros64(^word))
+		}
+	}
+	return uint64(64 * len(b))
+}
+
 func (b *bitset) add(i uint64) {
 	for uint64(len(*b)) <= i/64 {
 		*b = append(*b, 0)
@@ -150,15 +160,20 @@ func (m *marks) kill(number uint64, size int) {
 	}
 }
 
-// endScan reports whether another scan is needed. If not, it frees the table.
+// endScan reports whether another scan is needed. If not, the table stays, so that later records can still be seen.
 func (m *marks) endScan() (again bool) {
 	m.flush()
 	again = m.hasLeftSome
-	if !again {
-		m.slots, m.judged = nil, nil
+	if again {
+		clear(m.slots)
+		m.count = 0
+		m.hasLeftSome = false
 	}
-	clear(m.slots)
-	m.count = 0
-	m.hasLeftSome = false
 	return again
+}
+
+// freeTable ends the marking.
+func (m *marks) freeTable() {
+	m.flush()
+	m.slots, m.judged = nil, nil
 }

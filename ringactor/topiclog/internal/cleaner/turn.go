@@ -49,6 +49,11 @@ func (t *turn) run(ctx context.Context) error {
 		}
 	case t.pending != nil:
 		return t.finish(ctx)
+	case t.failures == 0 && t.lookAt(t.term.latest()) > t.began:
+		t.checkpoint(ctx, bounds)
+		return nil
+	case t.skim(ctx, bounds):
+		return nil
 	}
 	return t.look(ctx, bounds)
 }
@@ -59,20 +64,18 @@ func (t *turn) nowMs() int64 { return t.topics.Time().ForWriting(t.env).UnixMill
 // survey finds out what earlier leaders have done. It finishes a pass that lacks only its trim, because there may be no
 // room for another. Unless isDone, the records need a look at once.
 func (t *turn) survey(ctx context.Context, bounds compacted.Bounds) (isDone bool, _ error) {
+	if isResumed, err := t.resume(ctx, bounds); isResumed || err != nil {
+		return t.failures == 0, err
+	}
 	f := t.term.latest()
 	base, later, err := t.log.Survey(ctx, bounds.Base.Horizon, bounds.StoredEnd)
 	if err != nil {
 		return false, err
 	}
-	t.isSurveyed = true
-	t.pending = nil
-	t.base = base
-	t.bytes = base.Bytes
-	t.ripeAt = 0
-	t.acceptances = f.Acceptances
+	t.startFrom(base, bounds, f)
 	t.lookedAt = t.env.Boot() - time.Duration(min(max(t.nowMs()-f.OldestMs, 0), f.Policy.Period.Milliseconds()))*time.Millisecond
 	switch {
-	case later.Horizon > 0:
+	case later.Horizon > 0 && t.mayTakeEffect(later):
 		return true, t.switchTo(ctx, later)
 	case !base.IsWhole():
 		return false, t.log.CheckBase(ctx)
@@ -82,11 +85,28 @@ func (t *turn) survey(ctx context.Context, bounds compacted.Bounds) (isDone bool
 	return t.failures == 0, nil
 }
 
+// startFrom makes the plan that of a log of which only the base is known.
+func (t *turn) startFrom(base compacted.Summary, bounds compacted.Bounds, f Facts) {
+	t.isSurveyed, t.isResumed = true, false
+	t.pending = nil
+	t.base = base
+	t.bytes, t.scannedBytes = base.Bytes, base.Bytes
+	t.inheritedEnd = bounds.End.Offset
+	t.acceptances = f.Acceptances
+	t.ripeAt, t.expiresAt = 0, 0
+	t.allowance, t.servedFloor = allowance{}, 0
+	t.saved = lastCheckpoint{at: t.env.Boot(), bytes: f.Bytes, end: bounds.StoredEnd, isStale: true}
+}
+
 // finish reads the new base back, and only then removes what it replaces.
 func (t *turn) finish(ctx context.Context) error {
 	p := t.pending
 	t.pending = nil
 	base, _, err := t.log.Survey(ctx, p.horizon, p.end)
+	if err == nil && !t.mayTakeEffect(base) { // its carriers go with the next trim
+		t.isSurveyed = false
+		return nil
+	}
 	if err == nil {
 		err = t.switchTo(ctx, base)
 	}
@@ -106,7 +126,8 @@ func (t *turn) switchTo(ctx context.Context, base compacted.Summary) error {
 	}
 	t.meters.passes.Add(1)
 	t.base = base
-	t.bytes = base.Bytes
+	t.bytes, t.scannedBytes = base.Bytes, base.Bytes
+	t.saved.isStale = true
 	return t.close(ctx)
 }
 

@@ -21,7 +21,8 @@ import (
 // Kind is the first byte of a hidden event. No record begins with any of these.
 //
 // Stored format: the numbers of [Hidden.fields] follow as varints, and in a carrier the records of [Hidden.Add] follow them.
-// Another layout needs another kind.
+// In version 2, an opening may go on with an [Extension], and a closing with a [Checkpoint]. Version 1 ignores both, and
+// still reads the right records. Any other layout needs another kind.
 type Kind byte
 
 const (
@@ -29,7 +30,7 @@ const (
 	Opening Kind = 0xc0 + iota
 	// Carrier contains all survivors from one offset up to another.
 	Carrier
-	// Closing says by its time when the log was trimmed to a base.
+	// Closing says by its time when the log was trimmed to a base, unless it only carries a checkpoint.
 	Closing
 	// Waiver says that an operator has given up the missing carriers of a base.
 	Waiver
@@ -56,6 +57,8 @@ type Hidden struct {
 
 	// Past is set in an opening.
 	Past
+	// Checkpoint may be set in a closing.
+	Checkpoint *Checkpoint
 
 	// A carrier has Count records, and covers the offsets from From up to Reach.Offset.
 	From, Count uint64
@@ -75,7 +78,22 @@ type Past struct {
 	EndsSince uint64
 	// Losses are sorted, and don't overlap.
 	Losses []Loss
+	Extension
 }
+
+// Extension is the part of an opening that came with version 2. It is stored only if it isn't the zero value.
+type Extension struct {
+	// Floor is where the log starts for readers. A retention or a trim has removed all records below it. It never falls
+	// from one base to the next, and never passes the end of the last record.
+	Floor uint64
+	// Retention is the one that the topic had when the floor was chosen.
+	Retention Retention
+	// Codec is Kafka's number for the compression that a producer has last used, or 0.
+	Codec uint64
+}
+
+// Retention has the limits of a topic with the policy compact,delete. A field that is 0 sets no limit.
+type Retention struct{ MaxAgeMs, MaxBytes int64 }
 
 // Loss is a range of offsets whose records an operator has given up.
 type Loss struct {
@@ -131,6 +149,13 @@ func (h *Hidden) fields(c *codec) {
 	switch h.Kind {
 	case Opening:
 		h.Past.fields(c)
+	case Closing:
+		if c.isReading && len(c.data) > 0 {
+			h.Checkpoint = new(Checkpoint)
+		}
+		if h.Checkpoint != nil {
+			h.Checkpoint.fields(c)
+		}
 	case Carrier:
 		c.unsigned(&h.From, &h.Count, &h.Reach.Offset)
 		c.signed(&h.Reach.TimeMs)
@@ -157,6 +182,11 @@ func (p *Past) fields(c *codec) {
 		c.unsigned(&p.Losses[i].From, &p.Losses[i].To)
 		c.signed(&p.Losses[i].NoticedMs)
 	}
+	if c.isReading && len(c.data) > 0 || p.Extension != (Extension{}) {
+		c.unsigned(&p.Floor, &p.Codec)
+		c.signed(&p.Retention.MaxAgeMs)
+		c.signed(&p.Retention.MaxBytes)
+	}
 }
 
 // Encode returns the event.
@@ -173,7 +203,7 @@ func Parse(event []byte) *Hidden {
 	}
 	h, c := &Hidden{Kind: Kind(event[0])}, codec{data: event[1:], isReading: true}
 	h.fields(&c)
-	if c.failed || h.Visible > h.At || h.From > h.Reach.Offset || h.Reach.Offset > h.Horizon {
+	if c.failed || h.Visible > h.At || h.Floor > h.At || h.From > h.Reach.Offset || h.Reach.Offset > h.Horizon {
 		return nil
 	}
 	if h.Kind == Carrier {

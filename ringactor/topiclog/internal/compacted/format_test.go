@@ -32,13 +32,28 @@ func goldenEvents() []*Hidden {
 	}
 }
 
-// The file is stored data, so it is never written again.
+func goldenEventsOfVersion2() []*Hidden {
+	opening := goldenEvents()[0]
+	opening.Extension = Extension{Floor: 2, Retention: Retention{MaxAgeMs: 60_000, MaxBytes: 1024}, Codec: 4}
+	checkpoint := &Checkpoint{
+		Records: 1, Bytes: 2, ClosedMs: 3, Policy: 4, ScannedEnd: 5, ScannedMs: 6, CleanEnd: 7, CleanBytes: 8, ScannedBytes: 9,
+		RipeMs: 10, ExpiresMs: math.MaxInt64, AllowedRecords: -1, AllowedBytes: 11,
+	}
+	return []*Hidden{opening, {Kind: Closing, Epoch: 6, At: 12, Visible: 8, Horizon: 10, Checkpoint: checkpoint}}
+}
+
+// The files are stored data, so they are never written again.
 func TestGoldenEvents(t *testing.T) {
-	text, err := os.ReadFile("testdata/events-1.hex")
+	checkGolden(t, "testdata/events-1.hex", goldenEvents())
+	checkGolden(t, "testdata/events-2.hex", goldenEventsOfVersion2())
+}
+
+func checkGolden(t *testing.T, file string, events []*Hidden) {
+	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range goldenEvents() {
+	for i, want := range events {
 		stored, _ := hex.DecodeString(strings.Fields(string(text))[i])
 		got := Parse(stored)
 		if !reflect.DeepEqual(got, want) || !bytes.Equal(want.Encode(), stored) {
@@ -60,7 +75,7 @@ func TestLargestRecordFitsIntoACarrier(t *testing.T) {
 }
 
 func FuzzHidden(f *testing.F) {
-	for _, h := range goldenEvents() {
+	for _, h := range append(goldenEvents(), goldenEventsOfVersion2()...) {
 		f.Add(h.Encode())
 	}
 	f.Fuzz(func(t *testing.T, event []byte) {

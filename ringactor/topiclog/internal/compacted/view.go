@@ -80,7 +80,7 @@ func isGap(err error) bool { return gapIn(err) != nil }
 // errOutdated makes a call begin again with what it has just learned.
 var errOutdated = fmt.Errorf("%w: the log has another leader, or has just been cleaned", partition.ErrUnavailable)
 
-// View shows one caller a compacted log as readers see it: it starts at offset 0, has holes, and ends after its last record.
+// View shows one caller a compacted log as readers see it: it starts at its base's floor, has holes, and ends after its last record.
 type View struct {
 	stored Stored
 	cache  *Cache
@@ -226,6 +226,14 @@ type Bounds struct {
 
 // Bounds asks the leader.
 func (v *View) Bounds(ctx context.Context) (bounds Bounds, _ error) {
+	if v.known.getBase() == nil { // loadBase would read a whole batch of records just to learn that there is no opening
+		if _, err := v.bounds(ctx); err != nil && !errors.Is(err, errOutdated) {
+			return bounds, err
+		}
+		if v.start == 0 {
+			v.known.setBase(&Base{})
+		}
+	}
 	err := v.withBase(ctx, func(b *Base) error {
 		a, err := v.bounds(ctx)
 		if err == nil {
@@ -241,7 +249,9 @@ func (v *View) Bounds(ctx context.Context) (bounds Bounds, _ error) {
 type Page struct {
 	Carried []Record
 	Batches []*logpb.Batch
-	End     topic.Position
+	// Start is the floor.
+	Start uint64
+	End   topic.Position
 	// GoesOn means that the records up to End are safe, but that no leader has said where the log ends.
 	GoesOn bool
 }
@@ -253,6 +263,7 @@ func (p *Page) IsEmpty() bool { return len(p.Carried)+len(p.Batches) == 0 }
 func (v *View) Read(ctx context.Context, q Query) (page Page, _ error) {
 	err := v.withBase(ctx, func(b *Base) (err error) {
 		page, err = v.next(ctx, b, q)
+		page.Start = b.Floor
 		if err == nil {
 			page.End.Offset, err = v.visibleEnd(ctx, page.End.Offset)
 		}
@@ -276,6 +287,9 @@ func (v *View) Scan(ctx context.Context, offset uint64) (page Page, _ error) {
 // next returns a page with the stored end.
 func (v *View) next(ctx context.Context, b *Base, q Query) (page Page, err error) {
 	cursor := *q.From
+	if cursor.Offset < b.Floor {
+		return page, v.confirm(ctx, belowFloor(cursor.Offset, b.Floor))
+	}
 	if err := v.checkCursor(ctx, b, cursor); err != nil {
 		return page, err
 	}
@@ -341,6 +355,9 @@ func (v *View) readNewer(ctx context.Context, q Query) (page Page, next uint64, 
 	if page.IsEmpty() { // the last event of an idle log tells that all carriers can be skipped
 		_, err = v.visibleEnd(ctx, page.End.Offset)
 	}
+	if page.IsEmpty() && len(c.Batches) > 0 && err == nil {
+		err = v.skipHidden(ctx, next-1, page.End.Offset)
+	}
 	return page, next, err
 }
 
@@ -395,7 +412,7 @@ func (v *View) FindTime(ctx context.Context, ms int64) (at topic.Position, _ err
 			}
 			from = f.covered
 		}
-		at, err = v.firstSince(ctx, b, from, ms)
+		at, err = v.firstSince(ctx, b, max(from, b.Floor), ms)
 		return err
 	})
 	return at, err

@@ -35,6 +35,8 @@ type Summary struct {
 	Bytes   int64
 	// ClosedMs is a time by which the log had been trimmed to the base, or 0 if it has no closing.
 	ClosedMs int64
+	// Extension comes from the opening.
+	Extension
 
 	// The carriers follow each other without a hole up to covered, and their last record ends at recordsEnd.
 	covered, recordsEnd uint64
@@ -46,6 +48,7 @@ func (s *Summary) IsWhole() bool { return s.covered == s.Horizon }
 func (s *Summary) add(h *Hidden, batch *logpb.Batch) error {
 	switch {
 	case h.Horizon != s.Horizon:
+	case h.Checkpoint != nil: // its own time is later than the trim
 	case h.Kind == Closing:
 		s.ClosedMs = max(s.ClosedMs, batch.Time)
 	case h.Kind == Carrier:
@@ -84,7 +87,10 @@ func (v *View) Survey(ctx context.Context, horizon, end uint64) (first, later Su
 			switch h := c.hidden[i]; {
 			case h == nil:
 			case h.Kind == Opening:
-				latest = Summary{Horizon: batch.Offset}
+				latest = Summary{Horizon: batch.Offset, Extension: h.Extension}
+				if batch.Offset == horizon {
+					first.Extension = h.Extension
+				}
 			case h.Horizon == horizon:
 				err = first.add(h, batch)
 			default:
@@ -124,7 +130,7 @@ func (v *View) Close(ctx context.Context, s Summary) error {
 	}
 	h := &Hidden{Kind: Closing, Horizon: s.Horizon, At: bounds.StoredEnd, Visible: bounds.End.Offset}
 	if h.Visible <= s.Horizon { // if the last records were lost, readers would otherwise never reach the end
-		h.Visible = s.recordsEnd
+		h.Visible = max(s.recordsEnd, s.Floor)
 	}
 	_, err = v.append(ctx, h)
 	return err

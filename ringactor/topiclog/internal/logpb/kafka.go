@@ -68,6 +68,17 @@ func (x *Batch) kafkaBody() []byte {
 // IsKafka reports whether the batch comes from [WrapKafka].
 func (x *Batch) IsKafka() bool { return x.kafkaBody() != nil }
 
+// KafkaCodec returns the newest codec with which a producer has compressed any part of the batch.
+func (x *Batch) KafkaCodec() (codec kafkabatch.Codec) {
+	if body := x.kafkaBody(); body != nil && body[0] == markKafka {
+		batches, _ := x.AppendKafka(nil) // whoever reads the events reports the error
+		for _, b := range batches {
+			codec = max(codec, b.Codec())
+		}
+	}
+	return codec
+}
+
 // WeightFor is Weight for a reader that may keep Kafka's batches as they are.
 func (x *Batch) WeightFor(keepsKafka bool) int {
 	if body := x.kafkaBody(); keepsKafka && body != nil && body[0] == markKafka {

@@ -2021,9 +2021,11 @@ type Report struct {
 	// Its log is damaged, and can only be copied as a whole.
 	Damaged bool `protobuf:"varint,8,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	// Only for a compacted log: the bytes that its disk can still take.
-	RoomLeft      *int64 `protobuf:"varint,9,opt,name=room_left,json=roomLeft,proto3,oneof" json:"room_left,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RoomLeft *int64 `protobuf:"varint,9,opt,name=room_left,json=roomLeft,proto3,oneof" json:"room_left,omitempty"`
+	// The same with the part of its margin that the cleaner may use. A follower below feature level 12 leaves it out.
+	RoomWithMargin int64 `protobuf:"varint,10,opt,name=room_with_margin,json=roomWithMargin,proto3" json:"room_with_margin,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Report) Reset() {
@@ -2115,6 +2117,13 @@ func (x *Report) GetDamaged() bool {
 func (x *Report) GetRoomLeft() int64 {
 	if x != nil && x.RoomLeft != nil {
 		return *x.RoomLeft
+	}
+	return 0
+}
+
+func (x *Report) GetRoomWithMargin() int64 {
+	if x != nil {
+		return x.RoomWithMargin
 	}
 	return 0
 }
@@ -2306,7 +2315,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x05probe\x18\n" +
 	" \x01(\x04R\x05probe\x122\n" +
 	"\x06stamps\x18\v \x01(\v2\x1a.rivven.topiclog.v1.StampsR\x06stamps\x12\x18\n" +
-	"\adiscard\x18\f \x01(\bR\adiscard\"\xba\x02\n" +
+	"\adiscard\x18\f \x01(\bR\adiscard\"\xe4\x02\n" +
 	"\x06Report\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\x06R\binstance\x12.\n" +
@@ -2316,7 +2325,9 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x05probe\x18\x06 \x01(\x04R\x05probe\x12,\n" +
 	"\x04room\x18\a \x01(\x0e2\x18.rivven.topiclog.v1.RoomR\x04room\x12\x18\n" +
 	"\adamaged\x18\b \x01(\bR\adamaged\x12 \n" +
-	"\troom_left\x18\t \x01(\x03H\x00R\broomLeft\x88\x01\x01B\f\n" +
+	"\troom_left\x18\t \x01(\x03H\x00R\broomLeft\x88\x01\x01\x12(\n" +
+	"\x10room_with_margin\x18\n" +
+	" \x01(\x03R\x0eroomWithMarginB\f\n" +
 	"\n" +
 	"_room_left*7\n" +
 	"\x04Room\x12\x0f\n" +

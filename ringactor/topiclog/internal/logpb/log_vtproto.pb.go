@@ -1843,6 +1843,11 @@ func (m *Report) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.RoomWithMargin != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RoomWithMargin))
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.RoomLeft != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.RoomLeft))
 		i--
@@ -2639,6 +2644,9 @@ func (m *Report) SizeVT() (n int) {
 	}
 	if m.RoomLeft != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.RoomLeft))
+	}
+	if m.RoomWithMargin != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.RoomWithMargin))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -7472,6 +7480,25 @@ func (m *Report) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.RoomLeft = &v
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RoomWithMargin", wireType)
+			}
+			m.RoomWithMargin = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RoomWithMargin |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -7,8 +7,10 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/status/logstatus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/cleaner"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/compacted"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
@@ -34,6 +36,14 @@ func (r *replica) roomLeft() int64 {
 	return math.MaxInt64
 }
 
+// roomWithMargin is roomLeft for a pass that may use the disk's margin.
+func (r *replica) roomWithMargin() int64 {
+	if r.disk.room == nil {
+		return math.MaxInt64
+	}
+	return max(r.roomLeft(), r.disk.room.RoomWithMargin())
+}
+
 func startCleaning(ctx actor.Context, l *leader) *cleaning {
 	if !l.isCompacted() {
 		return nil
@@ -43,8 +53,12 @@ func startCleaning(ctx actor.Context, l *leader) *cleaning {
 }
 
 func (c *cleaning) onChange() {
-	if c != nil {
-		c.facts.Policy = logsettings.CompactionOf(c.l.Settings())
+	if c == nil {
+		return
+	}
+	c.facts.Policy = logsettings.CompactionOf(c.l.Settings())
+	if !c.facts.Policy.Deletes {
+		c.facts.WantedFloor = 0
 	}
 }
 
@@ -57,6 +71,20 @@ func (c *cleaning) checkAppend(w *write) (refusal *partition.Failed) {
 		w.isHidden, refusal = compacted.CheckBatch(w.Batch, c.l.epoch)
 	}
 	return refusal
+}
+
+// takesTrim reports whether a request is a client's trim of a topic with the policy compact,delete.
+func (c *cleaning) takesTrim(m *logpb.Request) bool {
+	return c != nil && c.facts.Policy.Deletes && m.CleanerEpoch == 0
+}
+
+// onTrim passes a client's trim on to the cleaner. The answer only waits until the followers have the present start, from
+// whose opening the client learns how far the log is trimmed.
+func (c *cleaning) onTrim(ctx actor.Context, before topic.Position) {
+	if before.Epoch == c.l.epoch && before.Offset <= c.l.safe {
+		c.facts.WantedFloor = max(c.facts.WantedFloor, before.Offset)
+	}
+	c.l.retention.admit(ctx, topic.Position{})
 }
 
 // refusesTrim lets only the cleaner trim, and only if it has read its base from this leader.
@@ -87,10 +115,14 @@ func (c *cleaning) advance(ctx actor.Context, now time.Duration) (wakeAt time.Du
 	f.OldestMs = l.disk.OldestMs
 	f.Bytes = l.disk.Bytes
 	f.SegmentBytes = l.disk.SegmentBytes
-	f.Room, f.Fullest = l.roomLeft(), l.Host().Node
+	f.HasGaps = len(l.disk.Gaps) > 0
+	f.HasVersion2 = l.level() >= featurelevel.CleanerCheckpoints
+	f.Room = cleaner.Room{Bytes: l.roomLeft(), Node: l.Host().Node}
+	f.RoomWithMargin = cleaner.Room{Bytes: l.roomWithMargin(), Node: l.Host().Node}
 	for _, feed := range l.feeds.all {
-		if feed.roomLeft != nil && *feed.roomLeft < f.Room && l.feeds.isRequired(feed) {
-			f.Room, f.Fullest = *feed.roomLeft, feed.Node
+		if feed.roomLeft != nil && l.feeds.isRequired(feed) {
+			f.Room.Include(*feed.roomLeft, feed.Node)
+			f.RoomWithMargin.Include(max(*feed.roomLeft, feed.roomWithMargin), feed.Node)
 		}
 	}
 	l.health.state.Cleaning, wakeAt = c.term.Advance(ctx, *f, now)

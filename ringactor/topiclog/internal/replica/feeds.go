@@ -38,7 +38,8 @@ type feed struct {
 	room   logpb.Room
 	fullAt uint64
 	// roomLeft is nil unless the follower of a compacted log has reported.
-	roomLeft *int64
+	roomLeft       *int64
+	roomWithMargin int64
 	// toldSafe is the highest safe offset that was sent. startDueAt is when it must have moved its start, or 0.
 	toldSafe   uint64
 	startDueAt time.Duration
@@ -155,7 +156,7 @@ func (fs *feeds) onReport(ctx actor.Context, node uint64, report *logpb.Report) 
 	}
 	f.update(report, l.env.Boot())
 	f.probe, f.damaged = report.Probe, report.Damaged
-	f.roomLeft = report.RoomLeft
+	f.roomLeft, f.roomWithMargin = report.RoomLeft, report.RoomWithMargin
 	if !f.isSidelined || fs.isRequired(f) { // otherwise the watermark would hold writes back to let it rejoin
 		l.onSynced(f.Peer, f.end)
 	}

@@ -193,6 +193,7 @@ func (f *follower) report(ctx actor.Context) {
 	}
 	if f.isCompacted() {
 		note.Report.RoomLeft = new(f.roomLeft())
+		note.Report.RoomWithMargin = f.roomWithMargin()
 	}
 	ctx.Send(f.node.exchange, &exchange.Tell{Port: f.port, To: f.peer(f.Leader.Node), Note: note, Released: f.stored})
 	f.stored = exchange.Held{}

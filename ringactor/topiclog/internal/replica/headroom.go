@@ -12,3 +12,12 @@ func (f *follower) takeRoom(bytes int) bool {
 	}
 	return f.disk.room.Spare(bytes)
 }
+
+// takeRoom asks the leader's disk for the bytes of an append. The cleaner's events may use the margin, because only they
+// can make a compacted log shrink. The cleaner itself checks that they fit on the followers.
+func (ws *writes) takeRoom(w *write, followersAreFull bool) bool {
+	if w.isHidden {
+		return ws.l.disk.room.Spare(roomFor(w.Batch))
+	}
+	return !followersAreFull && ws.l.disk.room.Admit(roomFor(w.Batch))
+}

@@ -119,6 +119,12 @@ func (l *leader) onRequest(ctx actor.Context, m *logpb.Request) {
 	case m.AcceptGaps:
 		l.cleaning.onAcceptance()
 		l.mending.acceptAll(ctx, l.answer())
+	case m.Trim != nil && l.cleaning.takesTrim(m):
+		if doubt != nil {
+			ctx.Respond(doubt)
+		} else {
+			l.cleaning.onTrim(ctx, m.Trim.Position())
+		}
 	case m.Trim != nil && l.cleaning.refusesTrim(m):
 		ctx.Respond(failure(partition.CodeInvalid, "a compacted topic can't be trimmed, because keys would lose their last values: write tombstones instead"))
 	case m.Trim != nil && (l.known || m.Trim.Offset <= l.safe):

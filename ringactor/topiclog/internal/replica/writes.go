@@ -255,7 +255,7 @@ func (ws *writes) nextJob(ctx actor.Context) *job {
 		if w.Stamped && !ws.isNextOfWriter(ctx, w) {
 			continue
 		}
-		if areFull || !l.disk.room.Admit(roomFor(w.Batch)) {
+		if !ws.takeRoom(w, areFull) {
 			ws.answer(ctx, w, ws.noRoom())
 			continue
 		}
