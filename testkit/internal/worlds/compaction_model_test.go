@@ -84,6 +84,8 @@ type tableReader struct {
 	at        topiclog.Cursor
 	seen      []*tableRecord
 	began     time.Duration
+	// start is where the log started when the reader got its first page.
+	start uint64
 }
 
 // readSlowly may fail among the faults. Passes overtake it.
@@ -126,14 +128,20 @@ func (c *compaction) follow(ctx context.Context, n *node.Node) {
 // read checks all further records of a partition. It pauses once, after one of the first pages.
 func (c *compaction) read(ctx context.Context, n *node.Node, r *tableReader, pageBytes int, pause time.Duration) error {
 	for c.Failure() == nil {
-		asked := c.Now()
+		asked, trimmed := c.Now(), c.doneTrims[r.partition]
 		page, err := topiclog.NewClient(n).Fetch(ctx, tableTopic, r.partition, r.at, pageBytes, 0)
+		if lost, ok := errors.AsType[*topiclog.LostError](err); ok && c.deletes && lost.Next.Offset > r.at.Offset {
+			c.checkStart(r.partition, lost.Next.Offset)
+			*r = tableReader{partition: r.partition, began: c.Now()}
+			return err
+		}
 		if err != nil {
 			c.Require(lastValuesStay, !errors.Is(err, partition.ErrCursorLost) && !strings.Contains(err.Error(), "accept-loss"), "at %v: %v", r.at, err)
 			return err
 		}
 		c.take(r, page)
-		if len(page.Events) == 0 {
+		if len(page.Events) == 0 { // the leader has confirmed such a page
+			c.Require(trimsStay, page.Start.Offset >= trimmed, "the log was trimmed to %d, and starts at %v", trimmed, page.Start)
 			c.judge(r, asked)
 			break
 		}
@@ -146,6 +154,10 @@ func (c *compaction) read(ctx context.Context, n *node.Node, r *tableReader, pag
 }
 
 func (c *compaction) take(reader *tableReader, page topiclog.Page) {
+	c.checkStart(reader.partition, page.Start.Offset)
+	if reader.at == (topiclog.Cursor{}) && page.Start.Offset > 0 {
+		reader.at, reader.start = page.Start, page.Start.Offset
+	}
 	for _, e := range page.Events {
 		r := c.records[e.ProducedAt.UnixMilli()]
 		c.place(r, e.Next)
@@ -158,7 +170,7 @@ func (c *compaction) take(reader *tableReader, page topiclog.Page) {
 		reader.at = e.Next
 	}
 	at := reader.at
-	c.Require(boundsAreTrue, page.Start.Offset == 0 && page.Next.Offset == at.Offset && page.End.Offset >= at.Offset, "after %v: %v to %v", at, page.Start, page.End)
+	c.Require(boundsAreTrue, page.Start.Offset <= at.Offset && page.Next.Offset == at.Offset && page.End.Offset >= at.Offset, "after %v: %v to %v", at, page.Start, page.End)
 }
 
 // seek looks for the time of a value that a reader has seen. Unless that has been superseded, the answer must not pass it.
@@ -168,12 +180,14 @@ func (c *compaction) seek(ctx context.Context, n *node.Node, reader *tableReader
 	if err != nil {
 		return
 	}
-	mayBeGone := r.value == nil || slices.ContainsFunc(c.records, func(other *tableRecord) bool {
+	mayBeGone := r.value == nil || c.mayBeRemoved(r) || slices.ContainsFunc(c.records, func(other *tableRecord) bool {
 		return other.partition == r.partition && other.key == r.key && (other.knownAt == 0 || other.next.Offset > r.next.Offset)
 	})
 	c.Require(timesAreFound, mayBeGone || at.Offset < r.next.Offset, "the time of %v leads to %v", r, at)
 	page, err := logs.Fetch(ctx, tableTopic, r.partition, at, 1, 0)
-	c.Require(timesAreFound, !errors.Is(err, partition.ErrCursorLost), "at %v: %v", at, err)
+	if lost, ok := errors.AsType[*topiclog.LostError](err); ok {
+		c.Require(timesAreFound, c.deletes && lost.Next.Offset > at.Offset, "at %v: %v", at, err)
+	}
 	if len(page.Events) > 0 {
 		c.Require(timesAreFound, !page.Events[0].Time.Before(r.written), "the time of %v leads to %+v", r, page.Events[0])
 	}
@@ -192,6 +206,7 @@ func (c *compaction) judge(reader *tableReader, asked time.Duration) {
 		case r.partition != number || r.isUndone:
 		case r.knownAt == 0:
 			mayBeDeleted[r.key] = mayBeDeleted[r.key] || r.value == nil
+		case r.next.Offset <= reader.start: // checkStart has judged that
 		case r.next.Offset > end:
 			c.Require(lastValuesStay, r.knownAt >= asked, "the log ends at %d, without %v", end, r)
 		case c.Now()-r.sentAt < c.minLag && !slices.Contains(seen, r):

@@ -26,6 +26,7 @@ const (
 // compaction is a cluster that cleans and saves a compacted topic. compaction_model_test.go has its writers and readers.
 type compaction struct {
 	*logBackups
+	deletion
 	minLag, keepTombstones time.Duration
 	disk                   testkit.AppDiskModel
 	records                []*tableRecord
@@ -39,7 +40,8 @@ type compaction struct {
 }
 
 // TestCompaction cleans a topic every few seconds among crashes, power cuts, elections, moves, absent, wiped and damaged
-// replicas, full disks and slow backups. It then destroys all disks, and restores one of the backups.
+// replicas, full disks and slow backups. Half of the seeds also trim it, and most of those give it a retention.
+// It then destroys all disks, and restores one of the backups.
 func TestCompaction(t *testing.T) {
 	await.Medium(t)
 	var c *compaction
@@ -59,6 +61,7 @@ func TestCompaction(t *testing.T) {
 				c.pause(3 * time.Second)
 			}
 			c.isLoaded = false
+			c.setMaxLag()
 			c.awaitClean()
 			if w.Failure() == nil {
 				c.restore()
@@ -75,15 +78,30 @@ func (c *compaction) start() {
 	c.keepTombstones = time.Duration(3+c.rand.IntN(4)) * time.Second
 	c.disk.Latency = testkit.Dist{Min: time.Millisecond << c.rand.IntN(5)} // slow disks let faults meet a pass
 	c.resetDisks()
-	c.create(tableTopic, topic.Config{Partitions: tablePartitions, Settings: &topic.Settings{
-		"log.compact": "true", "log.compact.min_lag": c.minLag.String(), "log.compact.max_lag": max(c.minLag, time.Second).String(),
+	settings := topic.Settings{
+		"log.compact": "true", "log.compact.min_lag": c.minLag.String(), "log.compact.max_lag": c.maxLag(),
 		"log.compact.keep_tombstones": c.keepTombstones.String(), "log.compression": []string{"none", "s2"}[c.rand.IntN(2)],
-	}})
+	}
+	c.drawPolicy(settings)
+	c.create(tableTopic, topic.Config{Partitions: tablePartitions, Settings: &settings})
 	c.isLoaded = true
 	c.every(150*time.Millisecond, c.write)
 	c.every(time.Second, c.readSlowly)
 	c.every(time.Second, c.follow)
+	if c.deletes {
+		c.every(6*time.Second, c.trim)
+	}
 	c.RunFor(5 * time.Second)
+}
+
+func (c *compaction) maxLag() string { return max(c.minLag, time.Second).String() }
+
+// setMaxLag makes the cleaner remove even the last dead record.
+func (c *compaction) setMaxLag() {
+	change := &topic.SettingsChange{Set: map[string]string{"log.compact.max_lag": c.maxLag()}}
+	c.insist("the maximum lag is set", func(ctx context.Context, n *node.Node) error {
+		return n.Topics().Update(ctx, tableTopic, topic.Update{Settings: change})
+	})
 }
 
 // every starts tasks on random nodes, with a mean pause between them.
@@ -210,5 +228,13 @@ func (c *compaction) restore() {
 			}
 		}
 	}
+	c.doneTrims = [tablePartitions]uint64{}
+	restored := c.starts()
+	c.setMaxLag()
 	c.awaitClean()
+	if c.maxAge > 0 || c.maxBytes > 0 {
+		c.RunFor(2 * c.maxAge)
+		starts := c.starts()
+		c.Require(restoreKeepsIt, starts == restored, "the logs were restored with the starts %v, and now have %v", restored, starts)
+	}
 }
