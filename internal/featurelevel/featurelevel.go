@@ -195,4 +195,7 @@ const (
 	CompactDelete = 12
 	// CleanerCheckpoints lets the cleaner note in a log what it knows of it, and which codec its producers use.
 	CleanerCheckpoints = 12
+	// LargeBatches lets a log in our own files store a batch of Kafka's clients with more than 1 MiB. Such a log, and restore
+	// points with logs, get formats that older versions refuse.
+	LargeBatches = 12
 )

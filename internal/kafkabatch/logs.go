@@ -6,11 +6,21 @@ import (
 	"time"
 )
 
+// An append of Kafka's clients may be larger than one of Go's, if its log is in our own files.
+const (
+	// MaxEventBytes limits its events without compression. That leaves room for 16 MiB of records, which can grow as events.
+	MaxEventBytes = 17 << 20
+	// MaxStored limits it with compression, and also each single event. So either fits into one message between two
+	// nodes, and into one record of a backup.
+	MaxStored = 4<<20 - 64<<10
+)
+
 // Checked is a batch that every consumer can read. Its offsets are consecutive, each record has a time, and the header
 // names the highest. A log trusts that, so one that isn't true would stop all consumers of its partition.
 type Checked struct {
 	Batch
-	// EventBytes is at least the size of the batch, and at least the size of its records as events.
+	// EventBytes is at least the size of the batch, and at least the size of its records as events. If they have more than
+	// 1 MiB without compression, it is at least that size too.
 	EventBytes int
 }
 
@@ -45,6 +55,8 @@ const HighestTime = math.MinInt64
 type Logs[Stamp, Record, Cursor, Page any] interface {
 	// Append is like AppendRecords, and takes either records or batches. It stores batches as they are, so their topic must
 	// have records and log.compression=producer. For a stamp with First, it also reports whether the log already had the stamp.
+	//
+	// It fails with partition.ErrTooLarge if the append has more than 1 MiB, and the log or the cluster's feature level can't take that.
 	Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, records []Record, batches []Checked) (_ Cursor, isRepeat bool, _ error)
 	// Fetch is like the client's. The batches that it returns and the page's events are consecutive together.
 	Fetch(ctx context.Context, topic string, partition uint32, from Cursor, how Reading) (Page, []Stored, error)

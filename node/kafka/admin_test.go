@@ -253,7 +253,7 @@ func springGetsItsTopic(c *cluster) {
 	}
 	w.wantOwn("spring", "retention.ms=3600000", "max.message.bytes=2097152")
 	wantCode(c.t, "a record", w.produce("spring", 5, kafka.Batch(nil, "a")).ErrorCode, nil)
-	wantCode(c.t, "a record above our limit", w.produce("spring", 5, kafka.Batch(nil, strings.Repeat("x", 1500<<10))).ErrorCode, kerr.MessageTooLarge)
+	wantCode(c.t, "a large record", w.produce("spring", 5, kafka.Batch(nil, strings.Repeat("x", 1500<<10))).ErrorCode, nil)
 
 	w.ask(&kmsg.CreatePartitionsRequest{Version: 3, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "spring", Count: 8}}})
 	wantCode(c.t, "alter", w.alter("spring", "retention.ms=7200000"), nil)

@@ -48,4 +48,21 @@ func largeBatchesScript(s *side) {
 	}
 	s.ask("the end", listOffsetsOf(orders, -1, 0))
 	s.produce("an idempotent producer", orders, 0, kafka.Batch(func(b *kmsg.RecordBatch) { zip(b); from(7, 0)(b) }, values...))
+	if s.age > 0 { // the rest takes a while, and doesn't depend on the versions
+		return
+	}
+	large := s.topic("large", 1, keepAll, tenMiB)
+	s.produce("a plain record of 3 MB", large, 0, kafka.Batch(nil, strings.Repeat("x", 3_000_000)))
+	s.produce("a record of 2 MB that compresses well", large, 0, kafka.Batch(zip, strings.Repeat("y", 2_000_000)))
+	s.ask("the first record", fetchOf(large, 0))
+	s.ask("the second record", fetchOf(large, 1))
+	many := slices.Repeat(values, 10)
+	s.produce("16 MB of an idempotent producer", orders, 0, kafka.Batch(func(b *kmsg.RecordBatch) { zip(b); from(8, 0)(b) }, many...))
+	s.ask("the end after that", listOffsetsOf(orders, -1, 0))
+	s.produce("3 MB without the setting", orders, 0, kafka.Batch(nil, strings.Repeat("x", 3_000_000)))
+	limited := s.topic("limited", 1, keepAll, tenMiB, "max.decompressed.message.bytes=1500000")
+	s.produce("a compressed record above the topic's limit", limited, 0, kafka.Batch(zip, strings.Repeat("y", 2_000_000)))
+	s.produce("a plain record above it", limited, 0, kafka.Batch(nil, strings.Repeat("y", 2_000_000)))
+	s.produce("beyond our limits as sent", large, 0, kafka.Batch(nil, strings.Repeat("x", 5_000_000)))
+	s.produce("beyond our limits before compression", s.topic("huge", 1, keepAll), 0, kafka.Batch(zip, slices.Repeat(values, 12)...))
 }

@@ -56,12 +56,8 @@ var intended = []intention{
 		reason: "A fetch that begins within a batch gets the rest of it as events, which don't name their producer. Consumers need that only for transactions.",
 	},
 	{
-		step: "codecs: a large record that compresses well", kafka: "0", we: "MESSAGE_TOO_LARGE",
-		reason: "An event is limited by its size without compression.",
-	},
-	{
-		step: "large-batches: an idempotent producer", kafka: "0", we: "MESSAGE_TOO_LARGE",
-		reason: "The batch would become several appends, and a log remembers too few of a writer's appends to recognize each repeat.",
+		step: "large-batches: beyond our limits*", kafka: "0", we: "MESSAGE_TOO_LARGE",
+		reason: "A batch and a record must fit into one message between two nodes, and a node decompresses at most 16 MiB.",
 	},
 	{
 		step: "fetch: room for less than a batch", field: "*.Records[1]|*.Records[2]", we: "absent",

@@ -49,7 +49,7 @@ type appending struct {
 	cancel    context.CancelFunc
 
 	// Until isSent is set, later batches may add to these. appends.mu guards them. cost is taken from the pool of batches.
-	// An append has either records, or batches that are kept as they came, or the parts of one large batch.
+	// An append has either records, or batches that are kept as they came. A large batch may have parts too, or only those.
 	records     []topiclog.Record
 	kept        []kafkabatch.Checked
 	parts       []part
@@ -57,6 +57,10 @@ type appending struct {
 	buffers     [][]byte // into which the records point
 	size, cost  int      // size is the most that the records take as events
 	isSent      bool
+	// plain has the first batch's records without compression, or is nil if the append needs them only as they came.
+	// plainBytes is their size in either case.
+	plain      []byte
+	plainBytes int
 
 	// offset and err are final when done is closed.
 	offset uint64
@@ -201,7 +205,7 @@ func (as *appends) finish(s *server, a *appending) {
 	s.batches.adjust(-a.cost)
 	recycle(a.buffers...)
 	a.records, a.buffers = nil, nil
-	a.kept, a.parts = nil, nil
+	a.kept, a.parts, a.plain = nil, nil, nil
 	isWorthKeeping := a.err != nil && a.isIdempotent && len(as.latest) <= maxFailed
 	if as.latest[a.key] == a && !isWorthKeeping {
 		delete(as.latest, a.key)
@@ -212,7 +216,7 @@ func (as *appends) finish(s *server, a *appending) {
 // store makes one attempt. stamp is nil unless the producer is idempotent.
 func (a *appending) store(ctx context.Context, logs *topiclog.Client, stamp *topiclog.Stamp) (_ topiclog.Cursor, isRepeat bool, _ error) {
 	if a.parts != nil {
-		at, err := a.appendParts(ctx, logs)
+		at, err := a.appendLarge(ctx, logs)
 		return at, false, err
 	}
 	return batchesOf(logs).Append(ctx, a.key.Topic, a.key.Partition, stamp, a.records, a.kept)

@@ -26,10 +26,14 @@ const (
 )
 
 const (
-	// maxPlainBytes limits the records of an append without compression.
-	maxPlainBytes = storage.MaxBytes
-	// maxBatchBytes leaves room for the header, and for records that compression makes larger.
-	maxBatchBytes = maxPlainBytes + 32<<10
+	// maxPlainBytes limits the records of an ordinary batch without compression, and maxLargeBytes those of a large one (large.go).
+	maxPlainBytes, maxLargeBytes = storage.MaxBytes, 16 << 20
+	// maxBatchBytes limits a batch as it is sent, whatever max.message.bytes says, and a record without compression.
+	maxBatchBytes = kafkabatch.MaxStored - keptOverhead
+	// defaultBatchBytes applies without that setting. It leaves room for the header, and for records that compression makes larger.
+	defaultBatchBytes = maxPlainBytes + 32<<10
+	// maxHeaders limits those of one record, because a reader needs headerCost for a header of two bytes.
+	maxHeaders = maxPlainBytes / 2
 	// maxCompactedBytes keeps a record with its time within the limit of a compacted log.
 	maxCompactedBytes = maxPlainBytes - 256 - binary.MaxVarintLen64
 	// recordCost and headerCost are the sizes of a topiclog.Record and a topiclog.Header.
@@ -39,7 +43,8 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
-	errBatchTooLarge  = refuse(kerr.MessageTooLarge, "a batch or a record may have 1 MiB; before compression a batch may have %d MiB, or 1 MiB and %d records if its producer is idempotent", maxLargeBytes>>20, storage.MaxEvents)
+	errBatchTooLarge  = refuse(kerr.MessageTooLarge, "a batch may have %d bytes, and %d MiB before compression; if its producer is idempotent, it may have %d records", maxBatchBytes, maxLargeBytes>>20, storage.MaxEvents)
+	errHugeRecord     = refuse(kerr.MessageTooLarge, "a record may have %d bytes before compression, and %d headers", maxBatchBytes, maxHeaders)
 	errBadRecords     = refuse(kerr.InvalidRecord, "the records of the batch are malformed")
 	errPlainTopic     = refuse(kerr.InvalidRecord, "the topic stores no keys, headers or null values, because it was created without %s=true", recordsSetting)
 	errNoKey          = refuse(kerr.InvalidRecord, "the topic is compacted, so each record needs a key")
@@ -105,6 +110,12 @@ func checkRecords(b *kmsg.RecordBatch, plain []byte, t *topicInfo) (summary, err
 		}
 		if t.needsKeys && r.Key == nil {
 			return s, errNoKey
+		}
+		if r.ContentBytes > maxBatchBytes || r.Headers > maxHeaders {
+			return s, errHugeRecord
+		}
+		if t.maxUnpackedRecord > 0 && r.ContentBytes > t.maxUnpackedRecord && b.Attributes&codecMask != 0 {
+			return s, refuse(kerr.InvalidRecord, "a record has %d bytes before compression, and the topic's %s is %d", r.ContentBytes, maxUnpackedSetting, t.maxUnpackedRecord)
 		}
 		if t.isCompacted && r.ContentBytes > maxCompactedBytes {
 			return s, errRecordTooLarge

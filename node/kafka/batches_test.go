@@ -7,12 +7,9 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -25,7 +22,7 @@ func TestBatches(t *testing.T) {
 	shared := startCluster(t, nil)
 	for name, test := range map[string]func(*cluster){
 		"PassThrough": batchesPassThrough, "OldTopicsStayPlain": oldTopicsStayPlain, "TopicsCodec": topicsCodec,
-		"SeekByRecordTime": seekByRecordTime, "LargeAreCheckedFirst": largeAreCheckedFirst,
+		"SeekByRecordTime": seekByRecordTime,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := *shared
@@ -167,82 +164,6 @@ func seekByRecordTime(c *cluster) {
 		highest := edited(listOffsetsOf(name, -3, 0), func(r *kmsg.ListOffsetsRequest) { r.Version = 7 })
 		if got := w.ask(highest).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; got.Offset != 47 || got.Timestamp != times[47] {
 			c.t.Errorf("the highest time of %s is %+v", name, got)
-		}
-	}
-}
-
-// orders returns records of 300 bytes, which begin with the name of their batch and their place in it.
-func orders(name string, count int) (values []string) {
-	for i := range count {
-		values = append(values, fmt.Sprintf("%-300s", fmt.Sprint(name, " ", i)))
-	}
-	return values
-}
-
-func largeAreCheckedFirst(c *cluster) {
-	c.create("large", 1)
-	w, zip := c.dial(0), allCodecs[1]
-	cut := func(b *kmsg.RecordBatch) {
-		b.Records = b.Records[:len(b.Records)-1]
-		zip(b)
-	}
-	wantCode(c.t, "a malformed last record", w.produce("large", 0, kafka.Batch(cut, orders("a", 5000)...)).ErrorCode, kerr.InvalidRecord)
-	wantCode(c.t, "a large last record", w.produce("large", 0, kafka.Batch(zip, append(orders("a", 5000), strings.Repeat("x", 1<<20))...)).ErrorCode, kerr.MessageTooLarge)
-	wantCode(c.t, "more than 16 MiB", w.produce("large", 0, kafka.Batch(zip, orders("a", 55_000)...)).ErrorCode, kerr.MessageTooLarge)
-	end := int64(0)
-	for _, values := range [][]string{orders("a", 5000), orders("a", 53_000), make([]string, 100_000), {"last"}} {
-		if got := w.produce("large", 0, kafka.Batch(zip, values...)); got.ErrorCode != 0 || got.BaseOffset != end {
-			c.t.Fatalf("%d records get %+v, want offset %d", len(values), got, end)
-		}
-		end += int64(len(values))
-	}
-}
-
-// Two producers' parts mix, and the leader dies after the first part of some batch. Every answer must still be true.
-func TestLargeBatchesMeetEachOtherAndAFailover(t *testing.T) {
-	const batches, count = 3, 20_000
-	c := startCluster(t, nil)
-	wantCode(t, "the first record", c.dial(0).produce("ready", 0, kafka.Batch(nil, "first 0")).ErrorCode, nil)
-	leader := int(c.described("ready").Partitions[0].Leader) - 1
-	logs := topiclog.NewClient(c.nodes[(leader+1)%3])
-	var answers [2][batches]kmsg.ProduceResponseTopicPartition
-	var all sync.WaitGroup
-	for p := range answers {
-		w := c.dial((leader + 1 + p) % 3)
-		all.Go(func() {
-			for i := range batches {
-				answers[p][i] = w.produce("ready", 0, kafka.Batch(allCodecs[3], orders(fmt.Sprintf("%d-%d", p, i), count)...))
-			}
-		})
-	}
-	_, err := logs.Fetch(c.ctx, "ready", 0, topiclog.Cursor{Offset: 1}, 1, time.Minute)
-	c.kill(leader)
-	all.Wait()
-	must(t, err)
-
-	offsets := map[string][]int64{}
-	for e, err := range logs.Read(c.ctx, "ready", 0, topiclog.Cursor{}) {
-		must(t, err)
-		name, place, _ := strings.Cut(strings.TrimSpace(string(e.Data)), " ")
-		if place != fmt.Sprint(len(offsets[name])) {
-			t.Fatalf("record %s of batch %s follows %d others", place, name, len(offsets[name]))
-		}
-		offsets[name] = append(offsets[name], int64(e.Offset))
-		if e.Behind == 0 {
-			break
-		}
-	}
-	for p := range answers {
-		for i, a := range answers[p] {
-			stored := offsets[fmt.Sprintf("%d-%d", p, i)]
-			isTrue := a.ErrorCode == kerr.RequestTimedOut.Code || a.ErrorCode != 0 && len(stored) == 0
-			if a.ErrorCode == 0 && len(stored) == count {
-				isTrue = a.BaseOffset == stored[0] && stored[count-1]-stored[0] == count-1 || a.BaseOffset == -1 && stored[count-1]-stored[0] >= count
-			}
-			t.Logf("batch %d-%d has code %d and offset %d", p, i, a.ErrorCode, a.BaseOffset)
-			if !isTrue {
-				t.Errorf("that isn't true of its %d stored records", len(stored))
-			}
 		}
 	}
 }

@@ -21,10 +21,12 @@ const unpackers = 4
 // codecsByName has the values of compression.type that name a codec.
 var codecsByName = map[string]kafkabatch.Codec{"gzip": kafkabatch.Gzip, "snappy": kafkabatch.Snappy, "lz4": kafkabatch.LZ4, "zstd": kafkabatch.Zstd}
 
+var errOverflow = refuse(kerr.MessageTooLarge, "a batch may have %d MiB before compression", maxLargeBytes>>20)
+
 // An unpacker decompresses one batch at a time, and compresses it again if its topic wants another codec. It makes what it needs on first use.
 type unpacker struct {
 	kafkabatch.Unpacker
-	// scratch is a byte larger than an append may be, so filling it shows that the batch is too large.
+	// scratch is a byte larger than an ordinary batch, so filling it shows that the batch is a large one.
 	scratch []byte
 
 	gzip *gzip.Writer
@@ -44,7 +46,7 @@ func (u *unpacker) unpack(codec kafkabatch.Codec, packed, buffer []byte) ([]byte
 	case errors.Is(err, kafkabatch.ErrUnknownCodec):
 		return nil, refuse(kerr.UnsupportedCompressionType, "the compression %d is unknown", codec)
 	case errors.Is(err, kafkabatch.ErrTooLarge):
-		return nil, errBatchTooLarge
+		return nil, errOverflow
 	case err != nil:
 		return nil, refuse(kerr.InvalidRecord, "the batch can't be decompressed: %v", err)
 	default:

@@ -15,6 +15,8 @@ import (
 
 var WriterOf = writerOf
 
+const MaxBatchBytes = maxBatchBytes
+
 const MemoryBudget = requestsBudget + batchesBudget + answersBudget + aheadBudget
 
 // Frames encodes requests as a client sends them.

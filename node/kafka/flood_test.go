@@ -11,6 +11,7 @@ import (
 	"net"
 	"runtime"
 	"runtime/metrics"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -20,10 +21,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/node/kafka"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 var floodConnections = flag.Int("kafka.connections", 150, "the size of TestFlood, whose full size is 2000")
+
+// outsideTheBudget is what the manual allows for the pages on their way from the log, and for the codecs.
+// forUnpacking is what it adds for large batches that have to be cut into pages.
+const outsideTheBudget, forUnpacking = 192 << 20, 128 << 20
 
 // liveMemory takes what a collection has marked. The heap's size would include the garbage that the flood has made
 // while that collection was sweeping, which can be as much again.
@@ -115,8 +121,81 @@ func TestFlood(t *testing.T) {
 		slowest = max(slowest, time.Since(began))
 		peak = max(peak, liveMemory())
 	}
-	// The pages on their way from the log, the codecs and the connections are outside the budget.
-	limit := uint64(kafka.MemoryBudget + 192<<20 + *floodConnections*64<<10)
+	limit := uint64(kafka.MemoryBudget + outsideTheBudget + *floodConnections*64<<10)
+	t.Logf("%d connections took %d MiB of at most %d, and the quiet client waited for up to %v", *floodConnections, (peak-before)>>20, limit>>20, slowest)
+	if peak > before+limit {
+		t.Error("that is too much memory")
+	}
+}
+
+// The flood has the largest batches as sent, those that expand the most, and consumers for whom such batches must be unpacked.
+// There is only one node, because each node that leads such a log has its own memory for unpacking.
+func TestFloodOfLargeBatches(t *testing.T) {
+	const partitions = 8
+	c := startNodes(t, 1, nil)
+	quiet := c.dial(0)
+	wantCode(t, "quiet", quiet.createTopic("quiet", 1), nil)
+	for name, setting := range map[string]string{"kept": "compression.type=producer", "unpacked": "compression.type=uncompressed", "events": "message.timestamp.type=LogAppendTime"} {
+		wantCode(t, name, codeFor(creationRequest(name, partitions, 1, tenMiB, "retention.bytes=20000000", setting))(quiet), nil)
+	}
+	largest := kafka.Batch(nil, noise(kafka.MaxBatchBytes-1000))
+	expanding := kafka.Batch(allCodecs[4], slices.Repeat([]string{strings.Repeat("x", 245)}, storage.MaxEvents)...)
+	hugeRecords := kafka.Batch(allCodecs[4], slices.Repeat([]string{strings.Repeat("x", kafka.MaxBatchBytes-100)}, 4)...)
+	tooLarge := kafka.Batch(allCodecs[4], strings.Repeat("x", 64<<20))
+	for name, batch := range map[string][]byte{"read-largest": largest, "read-expanding": expanding, "read-huge": hugeRecords} {
+		wantCode(t, name, codeFor(creationRequest(name, partitions, 1, tenMiB, "compression.type=uncompressed"))(quiet), nil)
+		for p := range int32(partitions) {
+			wantCode(t, name, quiet.produce(name, p, batch).ErrorCode, nil)
+		}
+	}
+	var frames [][]byte
+	for p := range int32(partitions) {
+		frames = append(frames, kafka.Frames(kafka.Produce("kept", p, largest)), kafka.Frames(kafka.Produce("kept", p, tooLarge)))
+		for _, name := range []string{"kept", "unpacked", "events"} {
+			frames = append(frames, kafka.Frames(kafka.Produce(name, p, expanding)), kafka.Frames(kafka.Produce(name, p, hugeRecords)))
+		}
+		for _, name := range []string{"read-largest", "read-expanding", "read-huge"} {
+			frames = append(frames, kafka.Frames(fetchRequest(name, make([]int64, partitions)...)))
+		}
+	}
+
+	before := liveMemory()
+	var sockets []net.Conn
+	for range *floodConnections {
+		sockets = append(sockets, c.dial(0).Conn)
+	}
+	var flood sync.WaitGroup
+	defer func() {
+		for _, socket := range sockets {
+			socket.Close()
+		}
+		flood.Wait()
+	}()
+	for i, w := range sockets {
+		w.(*net.TCPConn).SetWriteBuffer(64 << 10) // filling the kernel's buffers with gigabytes would stall the process
+		flood.Go(func() {
+			for err := error(nil); err == nil; {
+				_, err = w.Write(frames[i%len(frames)])
+			}
+		})
+		flood.Go(func() { io.Copy(io.Discard, w) })
+	}
+
+	var peak uint64
+	var slowest time.Duration
+	stored := func(name string) bool { return quiet.listOffset(name, -1).Offset > 0 }
+	for i := int64(0); i < 10 || !stored("kept") || !stored("unpacked") || !stored("events"); i++ {
+		began := time.Now()
+		if got := quiet.produce("quiet", 0, kafka.Batch(allCodecs[3], strings.Repeat("q", 20<<10))); got.ErrorCode != 0 || got.BaseOffset != i {
+			t.Fatalf("the quiet client's record %d: %+v", i, got)
+		}
+		if got := quiet.records(edited(fetchRequest("quiet", i), func(r *kmsg.FetchRequest) { r.MaxWaitMillis = 30_000 })); len(got) != 1 {
+			t.Fatalf("the quiet client's fetch %d has %d records", i, len(got))
+		}
+		slowest = max(slowest, time.Since(began))
+		peak = max(peak, liveMemory())
+	}
+	limit := uint64(kafka.MemoryBudget + outsideTheBudget + forUnpacking + *floodConnections*64<<10)
 	t.Logf("%d connections took %d MiB of at most %d, and the quiet client waited for up to %v", *floodConnections, (peak-before)>>20, limit>>20, slowest)
 	if peak > before+limit {
 		t.Error("that is too much memory")

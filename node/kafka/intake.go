@@ -8,11 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
-// An intake checks the records of one batch, and puts them into an append in one of three forms: the batch as it came, its
-// records as events, or several parts of those (large.go).
+// An intake checks the records of one batch, and puts them into an append in one of two forms: the batch as it came, or its
+// records as events. A large batch may also get parts, in case its log can't take it whole (large.go).
 type intake struct {
 	*production
 	append *appending
@@ -21,6 +20,8 @@ type intake struct {
 	raw    []byte
 	// lacked is the memory for which the intake has to wait.
 	lacked int
+	// buffer holds the records of a batch that decompresses to more than an unpacker has room for. Otherwise it is nil.
+	buffer []byte
 }
 
 var errMustWait = errors.New("the batch has to wait for memory")
@@ -28,15 +29,15 @@ var errMustWait = errors.New("the batch has to wait for memory")
 func (in *intake) codec() kafkabatch.Codec { return kafkabatch.Batch(in.raw).Codec() }
 
 func (in *intake) run() error {
-	err := in.withPlain(nil, in.take)
+	err := in.withPlain(in.take)
 	if errors.Is(err, errMustWait) {
 		// Waiting with an unpacker would hold up the small batches of other clients, so the batch is decompressed again afterwards.
 		if err := in.awaitMemory(in.lacked); err != nil {
 			return err
 		}
-		err = in.withPlain(nil, in.take)
+		err = in.withPlain(in.take)
 	}
-	if errors.Is(err, errBatchTooLarge) && !in.append.isIdempotent {
+	if errors.Is(err, errOverflow) {
 		return in.takeLarge()
 	}
 	return err
@@ -50,9 +51,9 @@ func (in *intake) awaitMemory(cost int) error {
 	return err
 }
 
-// withPlain calls use with the records without compression. use must not wait, and may keep the records only if they are in buffer.
+// withPlain calls use with the records without compression. use must not wait, and may keep the records only if they are in in.buffer or in.raw.
 // It gets no unpacker unless the batch or its topic has a codec.
-func (in *intake) withPlain(buffer []byte, use func(plain []byte, u *unpacker) error) (err error) {
+func (in *intake) withPlain(use func(plain []byte, u *unpacker) error) (err error) {
 	var u *unpacker
 	if in.codec() != kafkabatch.None || in.topic.codec != kafkabatch.None {
 		select {
@@ -64,9 +65,7 @@ func (in *intake) withPlain(buffer []byte, use func(plain []byte, u *unpacker) e
 	}
 	plain := in.header.Records
 	if in.codec() != kafkabatch.None {
-		plain, err = u.unpack(in.codec(), plain, buffer)
-	} else if len(plain) > maxPlainBytes {
-		err = errBatchTooLarge
+		plain, err = u.unpack(in.codec(), plain, in.buffer)
 	}
 	if err != nil {
 		return err
@@ -74,47 +73,111 @@ func (in *intake) withPlain(buffer []byte, use func(plain []byte, u *unpacker) e
 	return use(plain, u)
 }
 
+// A plan says in which forms a batch goes into its append.
+type plan struct {
+	summary
+	// kept is the batch that consumers will get, or nil.
+	kept []byte
+	// decodes means that the append gets all records as events.
+	decodes bool
+	parts   []part
+}
+
+// needsPlain reports whether the append keeps the records without compression.
+func (p *plan) needsPlain() bool { return p.decodes || p.parts != nil }
+
+// size returns the most that the log counts for the whole batch.
+func (p *plan) size(plainBytes int) int {
+	switch {
+	case p.kept == nil:
+		return p.eventBytes
+	case plainBytes > maxPlainBytes:
+		return max(p.eventBytes, len(p.kept)+keptOverhead, plainBytes)
+	}
+	return max(p.eventBytes, len(p.kept)+keptOverhead)
+}
+
+// cost returns the memory that the append takes until it has ended.
+func (p *plan) cost(plainBytes int) int {
+	// The log's client makes a copy, and counts it without compression. It gets either the whole batch or one part at a time.
+	appending := p.size(plainBytes)
+	if p.decodes {
+		appending = p.decodingCost()
+	}
+	if p.parts != nil && !p.decodes { // the buffer below already counts the records without compression
+		appending = len(p.kept)
+	}
+	for _, part := range p.parts {
+		appending = max(appending, part.decodingCost())
+	}
+	if p.needsPlain() {
+		appending += bufferCost(plainBytes)
+	}
+	return callCost + bufferCost(len(p.kept)) + appending
+}
+
+func (in *intake) plan(plain []byte, u *unpacker) (p plan, err error) {
+	if p.summary, err = checkRecords(in.header, plain, in.topic); err != nil {
+		return p, err
+	}
+	if p.fitsOneAppend() {
+		p.kept, err = in.keptForm(plain, u, p.summary)
+	}
+	p.decodes = p.kept == nil && p.fitsOneAppend() && p.decodingCost() <= maxDecodingCost
+	if !in.append.isIdempotent && (p.size(len(plain)) > maxPlainBytes || !p.fitsOneAppend()) {
+		p.parts = splitRecords(plain, p.summary)
+	}
+	if err == nil && p.kept == nil && !p.needsPlain() {
+		err = errBatchTooLarge
+	}
+	return p, err
+}
+
 func (in *intake) take(plain []byte, u *unpacker) error {
 	a := in.append
-	s, err := checkRecords(in.header, plain, in.topic)
+	p, err := in.plan(plain, u)
 	if err != nil {
 		return err
 	}
-	// eventBytes may be a little too high, so where the batch can't be split, the log's own count decides.
-	if s.count > storage.MaxEvents || s.eventBytes > maxPlainBytes && s.count > 1 && !a.isIdempotent {
-		return errBatchTooLarge
+	cost := p.cost(len(plain))
+	if a.cost > 0 {
+		in.batches.adjust(cost - a.cost)
+	} else if !in.batches.tryTake(cost) {
+		in.lacked = cost
+		return errMustWait
 	}
-	a.recordCount, a.size = s.count, s.eventBytes
-	kept, err := in.keptForm(plain, u, s)
-	if err != nil {
-		return err
-	}
-	cost := callCost + bufferCost(len(plain)) + s.decodingCost()
-	if kept != nil {
-		a.size = max(s.eventBytes, len(kept)+keptOverhead)
-		cost = callCost + bufferCost(len(kept)) + a.size // the log's client makes a copy, and counts it without compression
-	}
-	if a.cost == 0 {
-		if !in.batches.tryTake(cost) {
-			in.lacked = cost
-			return errMustWait
-		}
-		a.cost = cost
+	a.cost, a.recordCount, a.size, a.plainBytes = cost, p.count, p.size(len(plain)), len(plain)
+	if p.needsPlain() {
+		a.plain = in.retain(plain)
 	}
 	switch {
-	case kept != nil:
-		a.kept = []kafkabatch.Checked{{Batch: kept, EventBytes: a.size}}
-		a.buffers = [][]byte{kept}
-		return nil
+	case p.kept != nil:
+		a.kept = []kafkabatch.Checked{{Batch: p.kept, EventBytes: a.size}}
+		a.buffers = append(a.buffers, p.kept)
 	case in.codec() == kafkabatch.None:
-		a.buffers = [][]byte{in.raw}
+		a.buffers = append(a.buffers, in.raw)
 	default:
 		recycle(in.raw)
-		plain = append(newBuffer(len(plain)), plain...)
-		a.buffers = [][]byte{plain}
 	}
-	a.records = decodeRecords(plain, s)
+	if p.decodes {
+		a.records = decodeRecords(a.plain, p.summary)
+	}
+	a.parts = p.parts
 	return nil
+}
+
+// retain returns the records without compression, in memory that lasts as long as the append.
+func (in *intake) retain(plain []byte) []byte {
+	switch {
+	case in.codec() == kafkabatch.None:
+		return plain
+	case in.buffer != nil && cap(in.buffer) <= bufferCost(len(plain)):
+		in.append.buffers, in.buffer = append(in.append.buffers, in.buffer), nil
+		return plain
+	}
+	plain = append(newBuffer(len(plain)), plain...)
+	in.append.buffers = append(in.append.buffers, plain)
+	return plain
 }
 
 // keptOverhead is the room that the log needs beside a batch.
@@ -122,7 +185,12 @@ const keptOverhead = 16
 
 // keptForm returns the batch that consumers will get, or nil if the records have to be stored as events.
 func (in *intake) keptForm(plain []byte, u *unpacker, s summary) (_ []byte, err error) {
-	if !in.topic.keepsBatches || !s.isRegular || s.eventBytes > maxPlainBytes {
+	limit, isKept := maxPlainBytes, in.topic.keepsBatches && s.eventBytes <= maxPlainBytes
+	if len(plain) > maxPlainBytes {
+		// It may fit only with its producer's codec. If the topic keeps no batches, consumers still get it without compression.
+		limit, isKept = kafkabatch.MaxStored, in.topic.hasRecords
+	}
+	if !isKept || !s.isRegular {
 		return nil, nil
 	}
 	header, kept := *in.header, in.raw
@@ -137,7 +205,7 @@ func (in *intake) keptForm(plain []byte, u *unpacker, s summary) (_ []byte, err 
 	case header.MaxTimestamp != in.header.MaxTimestamp:
 		kept = sealBatch(&header)
 	}
-	if len(kept)+keptOverhead > maxPlainBytes {
+	if len(kept)+keptOverhead > limit {
 		return nil, err
 	}
 	return kept, err

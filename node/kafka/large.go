@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -10,81 +11,84 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
-// Kafka limits a batch after its compression, and a log before it. So a batch that is too large for one append becomes several.
+// A batch is large if it has more than 1 MiB without compression. It is stored as one append, like any other, unless
+//
+//   - its log is in an app's own storage, or the cluster is still being upgraded,
+//   - it has more records than an append may have, or
+//   - it has to be stored as events, and those don't compress well enough or have millions of headers.
+//
+// It is then stored in parts. Other records can land between them, so the producer may not learn its offsets.
 //
 // That isn't done for idempotent producers. A log remembers the last eight appends of a writer, which covers a client's
 // five open batches, but not their parts. After a failover the log couldn't tell whether a repeat was stored.
 
 const (
-	// maxLargeBytes limits the records of such a batch without compression.
-	maxLargeBytes = 16 << 20
+	// largeCost is claimed before a large batch is decompressed. It covers the buffer, and whatever a batch that is kept needs.
+	largeCost = batchesBudget / 2
+	// maxDecodingCost limits the memory for the events of one append. It is enough for the most records with the most bytes.
+	maxDecodingCost = 24 << 20
 	// partCost is the memory that a part may take while it is being appended, unless it has only one record.
 	partCost = 8 << 20
 )
 
 // A part is some consecutive records of a large batch.
 type part struct {
-	plain []byte
+	// bytes is their size without compression.
+	bytes int
 	summary
 }
 
-// takeLarge checks the whole batch before any of it is stored.
-func (in *intake) takeLarge() error {
-	const cost = callCost + maxLargeBytes + maxLargeBytes/4 + partCost
-	if err := in.awaitMemory(cost); err != nil {
-		return err
-	}
-	a := in.append
-	buffer := newBuffer(maxLargeBytes + 1)[:maxLargeBytes+1]
-	a.buffers = [][]byte{buffer}
-	return in.withPlain(buffer, func(plain []byte, _ *unpacker) error {
-		whole, err := checkRecords(in.header, plain, in.topic)
-		if err != nil {
-			return err
-		}
-		if len(plain) <= partCost { // the usual case, in which the large buffer can go at once
-			plain = append(newBuffer(len(plain)), plain...)
-			a.buffers[0] = plain
-			recycle(buffer)
-		}
-		a.parts, err = splitRecords(plain, whole)
-		a.recordCount = whole.count
-		needed := 0
-		for _, p := range a.parts {
-			needed = max(needed, p.decodingCost())
-		}
-		needed += callCost + cap(a.buffers[0])
-		in.batches.adjust(needed - a.cost)
-		a.cost = needed
-		return err
-	})
+func (s summary) fitsOneAppend() bool {
+	return s.count <= storage.MaxEvents && s.eventBytes <= kafkabatch.MaxEventBytes
 }
 
-// splitRecords takes what checkRecords has accepted.
-func splitRecords(plain []byte, whole summary) (parts []part, _ error) {
+// takeLarge decompresses a batch again, into memory from the pool. Most large batches need far less, and give the rest back at once.
+func (in *intake) takeLarge() error {
+	if err := in.awaitMemory(largeCost); err != nil {
+		return err
+	}
+	in.buffer = newBuffer(maxLargeBytes + 1)[:maxLargeBytes+1]
+	err := in.withPlain(in.take)
+	recycle(in.buffer) // it is nil if the append has kept it
+	return err
+}
+
+// splitRecords takes what checkRecords has accepted. It returns nil if a single record is too large for a part.
+func splitRecords(plain []byte, whole summary) (parts []part) {
 	empty := summary{firstTime: whole.firstTime, dropsTimes: whole.dropsTimes}
 	present, size := empty, 0
 	for r := kafkabatch.NewReader(plain); r.Next(); {
 		grown := present.with(&r)
 		if size > 0 && (grown.eventBytes > maxPlainBytes || grown.count > storage.MaxEvents || grown.decodingCost() > partCost) {
-			parts = append(parts, part{plain[:size], present})
+			parts = append(parts, part{size, present})
 			plain = plain[size:]
 			grown = empty.with(&r)
 		}
 		if grown.eventBytes > maxPlainBytes {
-			return nil, errBatchTooLarge
+			return nil
 		}
 		present = grown
 		size = len(plain) - len(r.Rest())
 	}
-	return append(parts, part{plain, present}), nil
+	return append(parts, part{len(plain), present})
 }
 
-// appendParts stores one part after the other, and returns the cursor before the first.
+// appendLarge stores a batch that has parts, and returns the cursor before its first record. It tries the whole batch first.
+func (a *appending) appendLarge(ctx context.Context, logs *topiclog.Client) (topiclog.Cursor, error) {
+	if a.records != nil || a.kept != nil {
+		at, _, err := batchesOf(logs).Append(ctx, a.key.Topic, a.key.Partition, nil, a.records, a.kept)
+		if !errors.Is(err, partition.ErrTooLarge) || errors.Is(err, partition.ErrUnknownOutcome) {
+			return at, err
+		}
+	}
+	return a.appendParts(ctx, logs)
+}
+
+// appendParts stores one part after the other.
 func (a *appending) appendParts(ctx context.Context, logs *topiclog.Client) (first topiclog.Cursor, _ error) {
-	stored := uint64(0)
+	stored, rest := uint64(0), a.plain
 	for i, p := range a.parts {
-		at, err := logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, nil, decodeRecords(p.plain, p.summary)...)
+		at, err := logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, nil, decodeRecords(rest[:p.bytes], p.summary)...)
 		switch {
 		case i == 0:
 			first = at
@@ -99,6 +103,7 @@ func (a *appending) appendParts(ctx context.Context, logs *topiclog.Client) (fir
 			return first, err
 		}
 		stored += uint64(p.count)
+		rest = rest[p.bytes:]
 	}
 	return first, nil
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -197,8 +196,8 @@ func (p *production) fill(a *appending, t *topicInfo, raw []byte) error {
 	if err := p.checkProduce(t.name); err != nil {
 		return err
 	}
-	if limit, err := strconv.Atoi(t.settings[maxBatchSetting]); err == nil && len(raw) > limit {
-		return refuse(kerr.MessageTooLarge, "the batch has %d bytes, and the topic's %s is %d", len(raw), maxBatchSetting, limit)
+	if err := t.checkBatchSize(len(raw)); err != nil {
+		return err
 	}
 	if p.acks != 0 && p.isOffline(a.key) { // waiting would hold up the answers for all other partitions
 		return errOffline

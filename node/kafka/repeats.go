@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
@@ -38,6 +37,11 @@ func (a *appending) differsFromLog(ctx context.Context, s *server, at topiclog.C
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
+	plain, err := a.plainRecords(ctx, s)
+	if err != nil {
+		return false, err
+	}
+	sent, nextSent := kafkabatch.NewReader(plain), at.Offset
 	for next := at.Offset; next < at.Offset+a.count; {
 		page, err := s.logs.Fetch(ctx, a.key.Topic, a.key.Partition, topiclog.Cursor{TopicID: at.TopicID, Offset: next}, a.size, 0)
 		if _, isRemoved := errors.AsType[*topiclog.LostError](err); isRemoved {
@@ -46,48 +50,48 @@ func (a *appending) differsFromLog(ctx context.Context, s *server, at topiclog.C
 		if err != nil || len(page.Events) == 0 {
 			return false, err
 		}
-		if isOther, err := a.differsFrom(ctx, s, page.Events, at.Offset); isOther || err != nil {
-			return isOther, err
+		for _, e := range page.Events {
+			for ; nextSent <= e.Offset; nextSent++ { // compaction may have left holes
+				if !sent.Next() {
+					return false, nil
+				}
+			}
+			if !hasContent(e, &sent) {
+				return true, nil
+			}
 		}
 		next = page.Next.Offset
 	}
 	return false, nil
 }
 
-// differsFrom takes the batch's first record to be at an offset. It ignores timestamps, which kafkajs sets again in each attempt.
-func (a *appending) differsFrom(ctx context.Context, s *server, events []topiclog.Event, first uint64) (_ bool, err error) {
-	records := a.records
-	if a.kept != nil {
-		select {
-		case u := <-s.unpackers:
-			defer func() { s.unpackers <- u }()
-			records, err = u.recordsOf(a.kept[0].Batch)
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
+// plainRecords returns the batch's records without compression. The append's cost covers them, because the log's copy is gone.
+func (a *appending) plainRecords(ctx context.Context, s *server) ([]byte, error) {
+	if a.kept == nil {
+		return a.plain, nil
 	}
-	return slices.ContainsFunc(events, func(e topiclog.Event) bool {
-		i := e.Offset - first
-		return i < uint64(len(records)) && !hasContent(e, records[i])
-	}), err
+	b := a.kept[0]
+	if b.Codec() == kafkabatch.None {
+		return b.Records(), nil
+	}
+	select {
+	case u := <-s.unpackers:
+		defer func() { s.unpackers <- u }()
+		return u.unpack(b.Codec(), b.Records(), make([]byte, a.plainBytes+1))
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
-// recordsOf takes a checked batch. Its result is valid until the unpacker's next call.
-func (u *unpacker) recordsOf(b kafkabatch.Batch) (_ []topiclog.Record, err error) {
-	plain := b.Records()
-	if b.Codec() != kafkabatch.None {
-		if plain, err = u.unpack(b.Codec(), plain, nil); err != nil {
-			return nil, err
+// hasContent compares an event with a reader's present record. It ignores timestamps, which kafkajs sets again in each attempt.
+func hasContent(e topiclog.Event, r *kafkabatch.Reader) bool {
+	if !bytes.Equal(e.Key, r.Key) || !bytes.Equal(e.Data, r.Value) || len(e.Headers) != r.Headers {
+		return false
+	}
+	for _, h := range e.Headers {
+		if key, value := r.NextHeader(); h.Key != string(key) || !bytes.Equal(h.Value, value) {
+			return false
 		}
 	}
-	var s summary
-	for r := kafkabatch.NewReader(plain); r.Next(); {
-		s = s.with(&r)
-	}
-	return decodeRecords(plain, s), nil
-}
-
-func hasContent(e topiclog.Event, r topiclog.Record) bool {
-	isSameHeader := func(a, b topiclog.Header) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) }
-	return bytes.Equal(e.Key, r.Key) && bytes.Equal(e.Data, r.Data) && slices.EqualFunc(e.Headers, r.Headers, isSameHeader)
+	return true
 }

@@ -20,6 +20,8 @@ const (
 	// ourPrefix begins the keys of our own settings, which clients may give beside Kafka's.
 	ourPrefix       = "log."
 	maxBatchSetting = kafkasettings.MaxMessageBytes
+	// maxUnpackedSetting limits a record of a compressed batch.
+	maxUnpackedSetting = "max.decompressed.message.bytes"
 )
 
 // An edit is what any request does to one setting. Only a deletion has no value.

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -35,6 +38,8 @@ type topicInfo struct {
 	hasRecords bool
 	settings   map[string]string
 	times      timeRules
+	// maxUnpackedRecord is the value of maxUnpackedSetting, or 0.
+	maxUnpackedRecord int
 	// needsKeys is also true with the policy compact,delete, which has no cleaner.
 	isCompacted, needsKeys bool
 	// keepsBatches means that consumers get the batches of producers. Unless codec is None, they all have that one.
@@ -46,15 +51,29 @@ type topicInfo struct {
 
 func infoOf(d topic.Description, partitions int) *topicInfo {
 	keepsBatches, codec := settingsOf(d).Batches()
+	maxUnpacked, _ := strconv.Atoi(strings.TrimSpace(d.Settings[kafkasettings.Prefix+maxUnpackedSetting])) // 0 if it isn't set
 	return &topicInfo{
 		name: d.Name, id: d.ID, partitions: partitions, hasRecords: d.Settings[recordsSetting] == "true", settings: d.Settings,
-		epoch: kafkagroups.HighestEpoch(d.Partitions), restoreEpoch: d.RestoreEpoch, times: timeRulesOf(d.Settings),
+		epoch: kafkagroups.HighestEpoch(d.Partitions), restoreEpoch: d.RestoreEpoch, times: timeRulesOf(d.Settings), maxUnpackedRecord: maxUnpacked,
 		keepsBatches: keepsBatches, codec: codecsByName[codec], isCompacted: settingsOf(d).IsCompacted(), needsKeys: settingsOf(d).NeedsKeys(),
 	}
 }
 
 func (t *topicInfo) key(partition int32) topic.Key {
 	return topic.Key{Topic: t.name, TopicID: t.id, Partition: uint32(partition)}
+}
+
+// checkBatchSize takes the size of a batch as it is sent.
+func (t *topicInfo) checkBatchSize(size int) error {
+	switch limit, err := strconv.Atoi(t.settings[maxBatchSetting]); {
+	case size > maxBatchBytes:
+		return errBatchTooLarge
+	case err == nil && size > limit:
+		return refuse(kerr.MessageTooLarge, "the batch has %d bytes, and the topic's %s is %d", size, maxBatchSetting, limit)
+	case err != nil && size > defaultBatchBytes:
+		return refuse(kerr.MessageTooLarge, "the batch has %d bytes: for more than 1 MiB, set the topic's %s", size, maxBatchSetting)
+	}
+	return nil
 }
 
 func (t *topicInfo) check(partition int32) error {

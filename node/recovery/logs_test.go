@@ -100,7 +100,7 @@ func writePoint(t *testing.T, dir string) {
 		l.Put(piece.From, points.LogExtent{Extent: extent, End: piece.End(), Bytes: piece.Bytes(), Joins: i})
 	}
 	meta := &points.Chain{Group: actors.GroupMeta, Snapshot: points.Snapshot{Index: 1, Term: 1}, End: points.Position{Index: 1, Term: 1}}
-	check(t, w.Close(t.Context(), points.Name{Ticket: 1, Token: 0xabc, Time: time.UnixMilli(0)}, &points.Manifest{Chains: []*points.Chain{meta}, Logs: []*points.Log{l}, HasNewBatches: true}))
+	check(t, w.Close(t.Context(), points.Name{Ticket: 1, Token: 0xabc, Time: time.UnixMilli(0)}, &points.Manifest{Chains: []*points.Chain{meta}, Logs: []*points.Log{l}, HasNewBatches: true, HasLargeBatches: true}))
 }
 
 func openPoint(t *testing.T, dir string) *points.Reader {
@@ -159,20 +159,22 @@ func hasLog(t *testing.T, to recovery.Target, want string) {
 	}
 }
 
-// The golden data has the formats RVBACK02, RVPOIN02, RVBACK03 and RVPOIN03. It is never rewritten: a new format gets data of its own.
+// The golden data has the formats RVBACK02 to RVBACK04, and RVPOIN02 to RVPOIN04. It is never rewritten: a new format gets data of its own.
 func TestGoldenLogsAreRestored(t *testing.T) {
 	golden, err := os.ReadFile("testdata/logs-format2.backup")
 	check(t, err)
 	golden3, err := os.ReadFile("testdata/logs-format3.backup")
 	check(t, err)
-	for _, file := range [][]byte{golden, golden3, fileOf(t, 0, ordersPieces()...)} {
+	golden4, err := os.ReadFile("testdata/logs-format4.backup")
+	check(t, err)
+	for _, file := range [][]byte{golden, golden3, golden4, fileOf(t, 0, ordersPieces()...)} {
 		to := logTarget(t)
 		check(t, restoreFile(file, to))
 		hasLog(t, to, wholeLog)
 	}
 	fresh := t.TempDir()
 	writePoint(t, fresh)
-	for _, dir := range []string{"testdata/logs-format2", "testdata/logs-format3", fresh} {
+	for _, dir := range []string{"testdata/logs-format2", "testdata/logs-format3", "testdata/logs-format4", fresh} {
 		to := logTarget(t)
 		result, err := recovery.RestorePoint(t.Context(), openPoint(t, dir), to)
 		check(t, err)

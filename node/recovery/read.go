@@ -10,6 +10,7 @@ import (
 	"hash"
 	"hash/crc64"
 	"io"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -42,7 +43,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 	if _, err := io.ReadFull(r.in, magic); err != nil || string(magic[:6]) != streamMagic[:6] {
 		return nil, fmt.Errorf("%w: it does not start like a backup", ErrDamaged)
 	}
-	if string(magic) != streamMagic && string(magic) != streamMagic2 && string(magic) != streamMagicWithLogs {
+	if !slices.Contains([]string{streamMagic, earlierMagicsWithLogs[2], earlierMagicsWithLogs[3], streamMagicWithLogs}, string(magic)) {
 		return nil, fmt.Errorf("%w: backup format %q, this version reads up to %q: use the version that wrote it, or a newer one", ErrNewerFormat, magic[6:], streamMagicWithLogs[6:])
 	}
 	kind, body, err := r.frame()
@@ -50,8 +51,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 		err = r.expect(kind, frameHeader, body, &r.head)
 	}
 	wantMagic, wantFormat := r.head.version()
-	if r.head.HasLogs && r.head.Format == streamFormat2 {
-		wantMagic, wantFormat = streamMagic2, streamFormat2
+	if earlier := earlierMagicsWithLogs[r.head.Format]; r.head.HasLogs && earlier != "" {
+		wantMagic, wantFormat = earlier, r.head.Format
 	}
 	if err == nil && r.head.Format != wantFormat {
 		err = fmt.Errorf("%w: backup format %d, this version reads %d", ErrNewerFormat, r.head.Format, wantFormat)

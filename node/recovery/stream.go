@@ -19,7 +19,7 @@ import (
 //
 // The bodies of header, group, sum and end are JSON. Each log frame is a record of package logcopy. Only a backup with logs has a
 // later version, so that earlier releases can read all others. The third differs from the second only in that its logs may contain
-// batches which release 0.10 would restore, but couldn't read.
+// batches which release 0.10 would restore, but couldn't read. The fourth does the same for release 0.11 and large batches.
 const (
 	streamMagic      = "RVBACK01"
 	streamFormat     = 1
@@ -27,11 +27,12 @@ const (
 	maxFrameBytes    = 1 << 20
 	maxJSONBytes     = 256 << 10
 
-	streamMagicWithLogs  = "RVBACK03"
-	streamFormatWithLogs = 3
-	streamMagic2         = "RVBACK02"
-	streamFormat2        = 2
+	streamMagicWithLogs  = "RVBACK04"
+	streamFormatWithLogs = 4
 )
+
+// earlierMagicsWithLogs has the magics of the earlier formats with logs.
+var earlierMagicsWithLogs = map[int]string{2: "RVBACK02", 3: "RVBACK03"}
 
 type frameKind byte
 

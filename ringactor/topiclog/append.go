@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
@@ -133,6 +134,9 @@ func (c *Client) submit(ctx context.Context, a *dispatch.Append, writer, sequenc
 	}
 	defer func() { c.room.give(a.Name, size, now, err == nil) }()
 	a.Batch = events.encode(bytes, isWrapped, c.node.Compresses(a.Topic))
+	if stored := len(a.Batch.Events); stored > kafkabatch.MaxStored {
+		return Cursor{}, a.Explain(fmt.Errorf("%w: the append has %d bytes with compression, want at most %d: nothing was stored", partition.ErrTooLarge, stored, kafkabatch.MaxStored))
+	}
 	a.HasRecords, a.Convert = isWrapped, convertBatch
 	a.Batch.Writer, a.Batch.Sequence = writer, sequence
 	if timeout := live.Remaining(ctx, math.MinInt64); timeout != math.MinInt64 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/status/logstatus"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -212,7 +213,7 @@ func TestMalformedBodyIsRefused(t *testing.T) {
 			}
 			return logpb.Encode(events, true).Events
 		}
-		for _, body = range [][]byte{[]byte("garbage"), compress(1000)[:6], compress(500, 500), compress(storage.MaxBytes + 1), compress(8 << 20)} {
+		for _, body = range [][]byte{[]byte("garbage"), compress(1000)[:6], compress(500, 500), compress(kafkabatch.MaxEventBytes + 1), compress(32 << 20)} {
 			_, err := c.logs(n).Append(c.ctx, "orders", 0, []byte("tea"))
 			c.check(errors.Is(err, partition.ErrInvalid), "%.20q: %v", body, err)
 		}

@@ -3,6 +3,7 @@ package topiclog
 import (
 	"context"
 
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 )
@@ -17,7 +18,8 @@ type kafkaLogs struct{ client *Client }
 // Append implements [kafkabatch.Logs].
 func (k kafkaLogs) Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, records []Record, batches []kafkabatch.Checked) (_ Cursor, isRepeat bool, _ error) {
 	a := appendTo(topic, partition)
-	at, err := k.client.append(ctx, a, stamp, content{records: records, kafka: batches})
+	mayBeLarge := k.client.err == nil && k.client.node.View.Table().Level >= featurelevel.LargeBatches
+	at, err := k.client.append(ctx, a, stamp, content{records: records, kafka: batches, mayBeLarge: mayBeLarge})
 	return at, err == nil && a.IsRepeat, err
 }
 

@@ -46,7 +46,7 @@ type Page struct {
 }
 
 // Fetch returns the next events from a cursor on. They have at most maxBytes, and at most [storage.MaxBytes], but
-// there is always room for one event. At the end of the log, Fetch waits for events for up to wait, and then returns
+// there is always room for one event, which can have nearly 4 MiB if one of Kafka's clients has written it. At the end of the log, Fetch waits for events for up to wait, and then returns
 // a page without any.
 //
 // Errors: those of [Client.Read]. If ctx has no deadline, Fetch waits for a leader for 30 seconds.

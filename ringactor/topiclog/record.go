@@ -75,10 +75,10 @@ func (c *Client) formOf(topic string) form {
 	return formPlain
 }
 
-// wraps reports whether to encode events as records, given their size in that form. That is done for an unknown topic
+// wraps reports whether to encode events as records, given their size in that form and its limit. That is done for an unknown topic
 // too, if they fit, because it loses nothing: [convertBatch] unwraps them if the topic turns out to be plain.
-func (f form) wraps(size int) bool {
-	return f == formRecords || f == formUnknown && size <= storage.MaxBytes
+func (f form) wraps(size, limit int) bool {
+	return f == formRecords || f == formUnknown && size <= limit
 }
 
 // convertBatch is called for a batch that doesn't have the form of its topic.
@@ -141,6 +141,16 @@ type content struct {
 	records []Record
 	kafka   []kafkabatch.Checked
 	hidden  []byte
+	// mayBeLarge is set for Kafka's clients, once all nodes can read large batches.
+	mayBeLarge bool
+}
+
+// limit returns how many bytes the events may have.
+func (c content) limit() int {
+	if c.mayBeLarge {
+		return kafkabatch.MaxEventBytes
+	}
+	return storage.MaxBytes
 }
 
 func (c content) count() int {
@@ -154,7 +164,7 @@ func (c content) count() int {
 // measure decides whether the events are wrapped for a topic, and returns their size.
 func (c content) measure(f form) (size int, isWrapped bool, _ error) {
 	if c.hidden != nil {
-		return len(c.hidden), true, checkSize(1, len(c.hidden))
+		return len(c.hidden), true, checkSize(1, len(c.hidden), c.limit())
 	}
 	if len(c.kafka) > 0 { // if the topic has just been replaced by a plain one, convertBatch unwraps them
 		f = formRecords
@@ -162,17 +172,17 @@ func (c content) measure(f form) (size int, isWrapped bool, _ error) {
 	if f != formPlain {
 		size = c.size(true)
 	}
-	if isWrapped = f.wraps(size); isWrapped {
-		return size, true, checkSize(c.count(), size)
+	if isWrapped = f.wraps(size, c.limit()); isWrapped {
+		return size, true, checkSize(c.count(), size, c.limit())
 	}
 	if slices.ContainsFunc(c.records, func(r Record) bool { return r.Key != nil || len(r.Headers) > 0 }) {
 		if f == formUnknown {
-			return 0, false, checkSize(c.count(), size)
+			return 0, false, checkSize(c.count(), size, c.limit())
 		}
 		return 0, false, errPlainTopic
 	}
 	size = c.size(false)
-	return size, false, checkSize(c.count(), size)
+	return size, false, checkSize(c.count(), size, c.limit())
 }
 
 func (c content) size(isWrapped bool) (size int) {
@@ -196,6 +206,8 @@ func (c content) encode(size int, isWrapped, compress bool) *logpb.Batch {
 	if len(c.kafka) > 0 {
 		return logpb.WrapKafka(c.kafka)
 	}
+	// Whatever the topic says, the events may fit into a message only with compression.
+	compress = compress || size+3*c.count() > kafkabatch.MaxStored
 	return logpb.Build(c.count(), compress, func(body []byte) []byte {
 		body = slices.Grow(body, size+3*c.count())
 		for _, value := range c.values {
@@ -209,13 +221,13 @@ func (c content) encode(size int, isWrapped, compress bool) *logpb.Batch {
 }
 
 // checkSize checks the limits of a batch.
-func checkSize(count, size int) error {
+func checkSize(count, size, limit int) error {
 	switch {
 	case count == 0:
 		return fmt.Errorf("%w: there are no events to append", partition.ErrInvalid)
-	case size > storage.MaxBytes || count > storage.MaxEvents:
+	case size > limit || count > storage.MaxEvents:
 		return fmt.Errorf("%w: the append has %d events with %d bytes, want at most %d with %d: nothing was stored",
-			partition.ErrTooLarge, count, size, storage.MaxEvents, storage.MaxBytes)
+			partition.ErrTooLarge, count, size, storage.MaxEvents, limit)
 	}
 	return nil
 }

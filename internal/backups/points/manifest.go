@@ -19,7 +19,8 @@ import (
 // Only a manifest with the logs of topics has the second version. An older release would take their objects for unused
 // ones, and delete them.
 // The third version differs only in that its logs may contain batches which release 0.10 would restore, but couldn't read.
-const manifestMagic, manifestMagicWithLogs, manifestMagic3 = "RVPOIN01", "RVPOIN02", "RVPOIN03"
+// The fourth does the same for release 0.11 and large batches.
+const manifestMagic, manifestMagicWithLogs, manifestMagic3, manifestMagic4 = "RVPOIN01", "RVPOIN02", "RVPOIN03", "RVPOIN04"
 
 // The errors of points that can't be read.
 var (
@@ -47,6 +48,8 @@ type Manifest struct {
 	Logs []*Log `json:"logs,omitempty"`
 	// HasNewBatches gives a manifest with logs the third version.
 	HasNewBatches bool `json:"new_batches,omitempty"`
+	// HasLargeBatches gives it the fourth.
+	HasLargeBatches bool `json:"large_batches,omitempty"`
 }
 
 // Chain is a snapshot of a group, and every entry after it up to the point.
@@ -187,6 +190,9 @@ func (m *Manifest) encode() ([]byte, error) {
 }
 
 func (m *Manifest) magic() string {
+	if len(m.Logs) > 0 && m.HasLargeBatches {
+		return manifestMagic4
+	}
 	if len(m.Logs) > 0 && m.HasNewBatches {
 		return manifestMagic3
 	}
@@ -202,8 +208,8 @@ func decodeManifest(data []byte) (*Manifest, error) {
 	switch {
 	case len(data) < len(manifestMagic) || string(data[:version]) != manifestMagic[:version]:
 		return nil, fmt.Errorf("%w: it does not start like a manifest", ErrDamaged)
-	case !slices.Contains([]string{manifestMagic, manifestMagicWithLogs, manifestMagic3}, string(data[:len(manifestMagic)])):
-		return nil, fmt.Errorf("%w, %q, and this version reads up to %q: use the version that wrote it", ErrNewerFormat, data[version:len(manifestMagic)], manifestMagic3[version:])
+	case !slices.Contains([]string{manifestMagic, manifestMagicWithLogs, manifestMagic3, manifestMagic4}, string(data[:len(manifestMagic)])):
+		return nil, fmt.Errorf("%w, %q, and this version reads up to %q: use the version that wrote it", ErrNewerFormat, data[version:len(manifestMagic)], manifestMagic4[version:])
 	}
 	m := &Manifest{}
 	text, err := packing.Keys(nil).Unpack(data[len(manifestMagic):])

@@ -289,7 +289,9 @@ func (q *queue) sendReady(ctx actor.Context, r Route, room int, now time.Duratio
 			return true
 		}
 		// The leader may hold an append that follows another, and would then hold back the outcomes of all in its request.
-		if len(group) > 0 && (!shares || size >= requestBytes || a.Follows != nil || group[0].Follows != nil) {
+		// A large append travels alone too, because it nearly fills the largest message.
+		travelsAlone := a.Follows != nil || len(a.Batch.Events) > logpb.MaxOrdinaryBody
+		if len(group) > 0 && (!shares || size >= requestBytes || travelsAlone || group[0].Follows != nil) {
 			q.sendGroup(ctx, r, group, fence, now)
 			group, size = nil, 0
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -28,8 +29,12 @@ const (
 // can ask for up to LongPark.
 const MaxPark, LongPark = 10 * time.Second, 30 * time.Second
 
-// MaxBody is the largest size of a batch's events together with their lengths, of which each takes at most three bytes.
-const MaxBody = storage.MaxBytes + 3*storage.MaxEvents
+// MaxBody is the largest size of a batch's events together with their lengths, which take at most three bytes on average.
+// MaxOrdinaryBody is that of a batch that isn't large; see [Batch.IsLarge].
+const (
+	MaxBody         = kafkabatch.MaxEventBytes + 3*storage.MaxEvents
+	MaxOrdinaryBody = storage.MaxBytes + 3*storage.MaxEvents
+)
 
 // MaxPage is the most that a reader can ask for at once. A node below feature level 9 gives at most storage.MaxBytes.
 const MaxPage = 6 << 20
@@ -124,6 +129,23 @@ func (x *Batch) Weight() int {
 	return max(size, len(x.Events))
 }
 
+// IsLarge reports whether the events exceed [storage.MaxBytes]. Only Kafka's clients write such batches. An app's own storage
+// is promised none, and releases up to 0.11 take them for damage.
+func (x *Batch) IsLarge() bool {
+	// The weight includes one to three bytes for the length of each event. [WrapKafka] always counts three.
+	switch weight, count := x.Weight(), int(x.GetCount()); {
+	case weight-count <= storage.MaxBytes:
+		return false
+	case weight-3*count > storage.MaxBytes:
+		return true
+	case x.IsKafka():
+		return false
+	}
+	total := 0
+	_ = x.Visit(func(event []byte) { total += len(event) }) // whoever reads a malformed batch gets the error
+	return total > storage.MaxBytes
+}
+
 var errMalformed = errors.New("the events of a batch are malformed, or exceed its limits")
 
 // plain returns the body without compression, in buffer if that is needed and large enough.
@@ -162,7 +184,7 @@ func split(body []byte, count uint32, events [][]byte, visit func(event []byte))
 		}
 		body, total = body[end:], total+int(length)
 	}
-	if len(body) > 0 || total > storage.MaxBytes {
+	if len(body) > 0 || total > kafkabatch.MaxEventBytes {
 		return errMalformed
 	}
 	return nil

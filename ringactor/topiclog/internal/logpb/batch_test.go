@@ -33,7 +33,9 @@ func FuzzUnpack(f *testing.F) {
 // FuzzCompressed checks that a leader accepts just the bodies that a reader can unpack, and that these keep the limits.
 func FuzzCompressed(f *testing.F) {
 	f.Add(uint32(2), logpb.Encode([][]byte{make([]byte, 1000), []byte("tea")}, true).Events)
-	f.Add(uint32(1), logpb.Encode([][]byte{make([]byte, storage.MaxBytes+1)}, true).Events)
+	for _, size := range []int{storage.MaxBytes, storage.MaxBytes + 1, kafkabatch.MaxEventBytes + 1} {
+		f.Add(uint32(2), logpb.Encode([][]byte{make([]byte, size), nil}, true).Events)
+	}
 	f.Add(uint32(1), []byte("\xff\xff\xff\xff\x0f"))
 	records := (&kmsg.Record{Length: 12, Value: []byte("tea"), Headers: []kmsg.Header{{Key: "h"}}}).AppendTo(nil)
 	raw := (&kmsg.RecordBatch{Length: int32(49 + len(records)), Magic: 2, NumRecords: 1, Records: records}).AppendTo(nil)
@@ -46,7 +48,11 @@ func FuzzCompressed(f *testing.F) {
 		if checked := packed.Check(); (checked == nil) != (err == nil) {
 			t.Fatalf("Check says %v, and Unpack %v", checked, err)
 		}
-		if size := len(bytes.Join(batch.Events, nil)); err == nil && (size > min(storage.MaxBytes, packed.Weight()) || len(batch.Events) != int(count)) {
+		size := len(bytes.Join(batch.Events, nil))
+		if err == nil && !packed.IsKafka() && packed.IsLarge() != (size > storage.MaxBytes) {
+			t.Fatalf("%d events with %d bytes count as large: %t", count, size, packed.IsLarge())
+		}
+		if err == nil && (size > min(kafkabatch.MaxEventBytes, packed.Weight()) || len(batch.Events) != int(count)) {
 			t.Fatalf("%d events with the weight %d have %d bytes", count, packed.Weight(), size)
 		}
 	})

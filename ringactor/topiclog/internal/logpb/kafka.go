@@ -117,7 +117,7 @@ func (x *Batch) AppendKafka(list []kafkabatch.Stored) (_ []kafkabatch.Stored, er
 // A translator turns Kafka's batches into events, for Go's readers, an own storage, and a page that begins within a batch.
 type translator struct {
 	unpacker kafkabatch.Unpacker
-	plain    [storage.MaxBytes + 1]byte
+	plain    []byte
 }
 
 var translators = sync.Pool{New: func() any { return new(translator) }}
@@ -135,6 +135,9 @@ func (x *Batch) translateKafka(buffer []byte) ([]byte, error) {
 	}
 	t := translators.Get().(*translator)
 	defer translators.Put(t)
+	if room := max(x.Weight(), storage.MaxBytes) + 1; len(t.plain) < room { // see kafkabatch.Checked
+		t.plain = make([]byte, room)
+	}
 	body := slices.Grow(buffer[:0], x.Weight())
 	for _, b := range batches {
 		if body, err = t.appendEvents(body, b.Batch); err != nil || len(body) > x.Weight() {
@@ -147,7 +150,7 @@ func (x *Batch) translateKafka(buffer []byte) ([]byte, error) {
 func (t *translator) appendEvents(body []byte, b kafkabatch.Batch) (_ []byte, err error) {
 	plain := b.Records()
 	if b.Codec() != kafkabatch.None {
-		if plain, err = t.unpacker.Unpack(b.Codec(), plain, t.plain[:]); err != nil {
+		if plain, err = t.unpacker.Unpack(b.Codec(), plain, t.plain); err != nil {
 			return nil, err
 		}
 	}

@@ -260,7 +260,7 @@ func (m *mending) onAnswer(ctx actor.Context, q gapQuery, answer *logpb.Answer) 
 	}, func(ctx context.Context, log segments.Log) (err error) {
 		if disk.Spare(size) {
 			defer disk.Done(size)
-		} else if gap.To.Pos-gap.From.Pos > 2*logpb.MaxBody { // a smaller gap most likely still has its blocks
+		} else if gap.To.Pos-gap.From.Pos > 2*logpb.MaxOrdinaryBody { // a smaller gap most likely still has its blocks
 			return nil
 		}
 		filled, err = log.Fill(ctx, gap, patch)

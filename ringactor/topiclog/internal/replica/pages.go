@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -27,7 +28,7 @@ func pageOf(batches []*logpb.Batch, q query, high uint64) (page []*logpb.Batch, 
 		if len(page) > 0 && b.End().Offset-page[0].Offset > storage.MaxEvents { // a reader needs memory even for an empty event
 			break
 		}
-		fits := size <= maxBytes || len(page) == 0 && (b.Count == 1 || maxBytes >= storage.MaxBytes)
+		fits := size <= maxBytes || len(page) == 0 && (b.Count == 1 || maxBytes >= storage.MaxBytes && !q.mustCut(b))
 		if b.Offset > from || b.End().Offset > high || !fits && len(page) > 0 {
 			break
 		}
@@ -48,6 +49,12 @@ func pageOf(batches []*logpb.Batch, q query, high uint64) (page []*logpb.Batch, 
 	}
 	return page, cut, nil
 }
+
+// mustCut reports whether a batch is too large even for a full page. Kafka's consumers take any batch as its producer has sent it.
+func (q query) mustCut(b *logpb.Batch) bool { return !(q.keepsKafka && b.IsKafka()) && b.IsLarge() }
+
+// isHeavy reports whether unpacking a batch takes much memory and time.
+func isHeavy(b *logpb.Batch) bool { return b.Weight() > logpb.MaxOrdinaryBody }
 
 // cutBatch is a batch that was unpacked to be cut, or a part of one.
 type cutBatch struct {
@@ -138,19 +145,29 @@ func (es *errands) read(ctx context.Context, log packedLog, e *errand) ([]*logpb
 	if part := es.rests.take(es.history, from, e.maxBytes); len(part.Events) > 0 && part.End().Offset <= e.high {
 		return []*logpb.Batch{part.packFor(e.query)}, nil
 	}
-	page, cut, err := pageOf(es.last, e.query, e.high)
+	page, err := es.pageFromLast(e)
 	if len(page) == 0 && err == nil {
 		if es.last, err = readBatches(ctx, log, e); err == nil {
-			page, cut, err = pageOf(es.last, e.query, e.high)
+			page, err = es.pageFromLast(e)
 		}
 	}
 	if len(page) == 0 {
 		return nil, cmp.Or(err, noEventAt(from))
 	}
+	return page, nil
+}
+
+// pageFromLast makes a page of the batches that were read last, and keeps the rest of one that it cuts.
+func (es *errands) pageFromLast(e *errand) ([]*logpb.Batch, error) {
+	if slices.ContainsFunc(es.last, isHeavy) {
+		es.rests.unpacking.Lock()
+		defer es.rests.unpacking.Unlock()
+	}
+	page, cut, err := pageOf(es.last, e.query, e.high)
 	if cut != nil && page[0].End() != cut.End() {
 		es.rests.put(es.history, *cut, page[0].End().Offset)
 	}
-	return page, nil
+	return page, err
 }
 
 // readBatches returns about enough for a page. A log counts bytes without compression, so a page of Kafka's batches takes several reads.

@@ -335,6 +335,9 @@ func (rs *reads) wake(ctx actor.Context, passed []*logpb.Batch, high uint64) {
 		return cmp.Or(storage.Compare(a.from, b.from), cmp.Compare(a.maxBytes, b.maxBytes), cmp.Compare(a.Node, b.Node))
 	}
 	slices.SortFunc(woken, order)
+	if i := slices.IndexFunc(passed, isHeavy); i >= 0 { // a job reads those, so that cutting them doesn't hold up the actor
+		passed = passed[:i]
+	}
 	for len(woken) > 0 {
 		var same []*reader
 		first := woken[0]

@@ -8,6 +8,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
@@ -155,6 +157,10 @@ func (ws *writes) refusal(w *write, size int) *partition.Failed {
 		return l.node.busy("too many appends are waiting on its leader's node")
 	case w.Batch.Compressed && !l.hasLevel(), w.Batch.IsKafka() && !l.allowsKafka():
 		return failure(partition.CodeUnavailable, "its leader knows a node that can't read compressed events")
+	case len(w.Batch.Events) > kafkabatch.MaxStored, !l.disk.isFiles && w.Batch.IsLarge():
+		return failure(partition.CodeTooLarge, "the batch is too large for this log's storage, so nothing was stored")
+	case l.level() < featurelevel.LargeBatches && w.Batch.IsLarge():
+		return failure(partition.CodeUnavailable, "its leader knows a node that can't read large batches")
 	case w.check(logsettings.HasRecordsHex(l.disk.key.TopicID)) != nil:
 		return malformed()
 	}

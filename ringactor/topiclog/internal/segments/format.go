@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"slices"
 
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -27,6 +28,8 @@ const (
 	recordsDigit, recordsDigitAt = "1", 6
 	// It has kafkaDigit instead once it may contain Kafka's batches, which release 0.10 would take for damage.
 	kafkaDigit = "2"
+	// Release 0.11 would do the same with a large batch. From the first one on, a log has largeDigit, or plainLargeDigit without records.
+	largeDigit, plainLargeDigit = "3", "4"
 
 	slotSize          = 512
 	headSize          = 2 * slotSize
@@ -82,6 +85,8 @@ type state struct {
 	hasRecords bool
 	// allowsKafka means that a log with records may contain Kafka's batches, and have a file with its records' times.
 	allowsKafka bool
+	// allowsLarge means that the log may contain large batches. In a log with records it implies allowsKafka.
+	allowsLarge bool
 
 	// The remaining fields belong to version 2. saves counts the changes of the state, and is 0 in version 1.
 	saves uint64
@@ -109,21 +114,36 @@ func (s *state) isVersion2() bool { return s.saves > 0 }
 
 // magic returns the variant of a head's magic that this state has.
 func (s *state) magic(plain string) string {
+	digit := plain[recordsDigitAt : recordsDigitAt+1]
 	switch {
+	case s.allowsLarge && s.hasRecords:
+		digit = largeDigit
+	case s.allowsLarge:
+		digit = plainLargeDigit
 	case s.allowsKafka:
-		return plain[:recordsDigitAt] + kafkaDigit + plain[recordsDigitAt+1:]
+		digit = kafkaDigit
 	case s.hasRecords:
-		return plain[:recordsDigitAt] + recordsDigit + plain[recordsDigitAt+1:]
+		digit = recordsDigit
 	}
-	return plain
+	return plain[:recordsDigitAt] + digit + plain[recordsDigitAt+1:]
+}
+
+// variantOf returns a state with only what the variant of a magic says.
+func variantOf(magic []byte) (s state) {
+	if len(magic) <= recordsDigitAt {
+		return s
+	}
+	digit := string(magic[recordsDigitAt])
+	s.allowsLarge = digit == largeDigit || digit == plainLargeDigit
+	s.allowsKafka = digit == largeDigit || digit == kafkaDigit
+	s.hasRecords = s.allowsKafka || digit == recordsDigit
+	return s
 }
 
 // isKnownHeadMagic reports whether this program can read a head with that magic.
 func isKnownHeadMagic(magic string) bool {
-	records, kafka := state{hasRecords: true}, state{allowsKafka: true}
-	return slices.ContainsFunc([]string{headMagic, headMagic2, headMagic3, headMagic4}, func(plain string) bool {
-		return magic == plain || magic == records.magic(plain) || magic == kafka.magic(plain)
-	})
+	variant := variantOf([]byte(magic))
+	return slices.ContainsFunc([]string{headMagic, headMagic2, headMagic3, headMagic4}, func(plain string) bool { return magic == variant.magic(plain) })
 }
 
 // encodeRecord returns a magic, some numbers, and their checksum.
@@ -184,8 +204,7 @@ func decodeCursor(f []uint64) cursor {
 func decodeState(data []byte) (s state, ok bool) {
 	var f [24]uint64
 	isVersion3, size := false, stateSize2
-	s.allowsKafka = len(data) > recordsDigitAt && data[recordsDigitAt] == kafkaDigit[0]
-	s.hasRecords = s.allowsKafka || len(data) > recordsDigitAt && data[recordsDigitAt] == recordsDigit[0]
+	s = variantOf(data)
 	switch {
 	case decodeRecord(data, s.magic(headMagic4), f[:]):
 		isVersion3, size = f[15]&flagJournaled != 0, stateSize4
@@ -199,7 +218,7 @@ func decodeState(data []byte) (s state, ok bool) {
 		start: decodeCursor(f[7:]), check: decodeCursor(f[10:]), synced: int64(f[13]), run: uint32(f[14]),
 		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0, journaled: f[15]&flagJournaled != 0,
 		isVersion3: isVersion3, saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
-		trimmed: decodeCursor(f[21:]), hasRecords: s.hasRecords, allowsKafka: s.allowsKafka,
+		trimmed: decodeCursor(f[21:]), hasRecords: s.hasRecords, allowsKafka: s.allowsKafka, allowsLarge: s.allowsLarge,
 	}
 	if s.isVersion2() {
 		s.landmarks = decodeLandmarks(data, size)
@@ -311,7 +330,7 @@ func decodeFrame(data []byte, salt uint64, pos int64) (f frame, ok bool) {
 		size, _ := binary.Uvarint(data[frameHeaderSize:])
 		f.weight = max(f.bodySize, f.count, uint32(min(size, logpb.MaxBody)))
 	}
-	return f, f.layout <= compressed && f.count <= storage.MaxEvents && f.count <= f.weight && f.bodySize <= logpb.MaxBody
+	return f, f.layout <= compressed && f.count <= storage.MaxEvents && f.count <= f.weight && f.bodySize <= kafkabatch.MaxStored
 }
 
 // isIntact checks the body of a frame. data has all of the frame's bytes.

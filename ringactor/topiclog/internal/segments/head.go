@@ -85,20 +85,21 @@ func (l *log) restoreSlots(ctx context.Context) error {
 	return l.writeSlots(ctx)
 }
 
-// upgrade turns a log of version 1 into one of version 2, and prepares a log with records for Kafka's batches.
+// upgrade turns a log of version 1 into one of version 2, and prepares it for Kafka's batches and for large ones.
 // Its frames stay as they are. Errors: [ErrFull].
 func (l *log) upgrade(ctx context.Context) error {
-	allowsKafka := l.state.allowsKafka || l.state.hasRecords && l.mayHoldKafka
+	allowsLarge := l.state.allowsLarge || l.mayHoldLarge
+	allowsKafka := l.state.allowsKafka || l.state.hasRecords && (l.mayHoldKafka || allowsLarge)
 	if l.state.isVersion2() {
-		if l.state.allowsKafka == allowsKafka {
+		if l.state.allowsKafka == allowsKafka && l.state.allowsLarge == allowsLarge {
 			return nil
 		}
-		l.state.allowsKafka = true
+		l.state.allowsKafka, l.state.allowsLarge = allowsKafka, allowsLarge
 		return l.save(ctx)
 	}
 	next, data := l.state, make([]byte, headSize)
 	next.saves, next.settled = 1, false
-	next.allowsKafka = allowsKafka
+	next.allowsKafka, next.allowsLarge = allowsKafka, allowsLarge
 	copy(data, next.encode())
 	err := l.files.Create(ctx, l.stateName())
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -49,9 +50,9 @@ type log struct {
 	// err ends the log's use. What the files show after a failed change may not be what the disk has.
 	err error
 
-	mayUpgrade, allowsLingering, mayHoldKafka bool
-	room                                      *room.Disk
-	onClosed                                  func() // nil until Attach
+	mayUpgrade, allowsLingering, mayHoldKafka, mayHoldLarge bool
+	room                                                    *room.Disk
+	onClosed                                                func() // nil until Attach
 	// gaps has those that were found, in order. A change replaces the slice, and sets gapsChanged until it is saved.
 	gaps        []*logpb.Gap
 	gapsChanged bool
@@ -125,6 +126,9 @@ func (l *log) Append(ctx context.Context, batches []storage.Batch) error {
 	packed := make([]*logpb.Batch, len(batches))
 	for i := range batches {
 		packed[i] = logpb.Pack(&batches[i])
+		if packed[i].IsLarge() {
+			return fmt.Errorf("a batch has %d events in %d bytes, want at most %d with %d", packed[i].Count, packed[i].Weight(), storage.MaxEvents, storage.MaxBytes)
+		}
 	}
 	return l.AppendPacked(ctx, packed)
 }
@@ -158,7 +162,8 @@ func (l *log) prepareFor(ctx context.Context, end topic.Position, batches []*log
 		return err
 	}
 	l.mayHoldKafka = l.mayHoldKafka || slices.ContainsFunc(batches, (*logpb.Batch).IsKafka) // the leader has known the level first
-	if slices.ContainsFunc(batches, func(b *logpb.Batch) bool { return b.Compressed || b.Skip > 0 || b.Count > 0 && l.mayUpgrade }) {
+	l.mayHoldLarge = l.mayHoldLarge || slices.ContainsFunc(batches, (*logpb.Batch).IsLarge)
+	if l.mayHoldLarge || slices.ContainsFunc(batches, func(b *logpb.Batch) bool { return b.Compressed || b.Skip > 0 || b.Count > 0 && l.mayUpgrade }) {
 		return l.upgrade(ctx)
 	}
 	return nil
@@ -167,8 +172,8 @@ func (l *log) prepareFor(ctx context.Context, end topic.Position, batches []*log
 func checkBatches(end topic.Position, batches []*logpb.Batch) error {
 	for _, b := range batches {
 		// Only the leader unpacks a compressed body to check it.
-		if b.Count > storage.MaxEvents || b.Weight() > logpb.MaxBody || !b.Compressed && b.Check() != nil {
-			return fmt.Errorf("a batch has %d events in %d bytes, want at most %d with %d", b.Count, b.Weight(), storage.MaxEvents, storage.MaxBytes)
+		if b.Count > storage.MaxEvents || b.Weight() > logpb.MaxBody || len(b.Events) > kafkabatch.MaxStored || !b.Compressed && b.Check() != nil {
+			return fmt.Errorf("a batch has %d events in %d bytes, want at most %d with %d", b.Count, b.Weight(), storage.MaxEvents, kafkabatch.MaxEventBytes)
 		}
 		if b.Skip < 0 || b.Offset < end.Offset || b.Offset > end.Offset && b.Skip == 0 || storage.Compare(b.End(), end) <= 0 {
 			return fmt.Errorf("a batch from offset %d to %+v can't follow %+v", b.Offset, b.End(), end)
