@@ -95,6 +95,9 @@ func (r Role) check() error {
 	}
 	base, states, kinds := r.split()
 	_, err := base.With(states, kinds)
+	if err != nil && base != Admin && base != ReadOnly && base != Caller {
+		return fmt.Errorf("%w, nor a role for Kafka's clients, such as %s", err, kafkaRoleExample)
+	}
 	return err
 }
 

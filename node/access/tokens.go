@@ -71,6 +71,7 @@ type Tokens struct {
 	entries []entry
 	read    os.FileInfo // of the file when it was last read, nil if it did not exist or shrank meanwhile
 	removed removals
+	fault   error // of the last reading
 }
 
 // OpenTokens reads a token file. The error contains the line of the first fault. Later changes of the file take effect with the next
@@ -89,7 +90,20 @@ func (t *Tokens) Reload() error {
 	return t.load()
 }
 
-func (t *Tokens) load() error {
+// Fault returns the reason why the file's present content is refused, or nil. A node doesn't start with such a file.
+// The error may quote a word of the file. t may be nil.
+func (t *Tokens) Fault() error {
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.refresh()
+	return t.fault
+}
+
+func (t *Tokens) load() (err error) {
+	defer func() { t.fault = err }()
 	t.read, _ = os.Stat(t.path) // before reading, so that a change meanwhile is noticed
 	text, mode, err := readFile(t.path)
 	if err != nil {
@@ -252,7 +266,7 @@ func parseEntry(fields []string) (e entry, plain bool, err error) {
 		fields = []string{string(Admin), "admin", fields[0]}
 	case 3:
 	default:
-		return entry{}, false, fmt.Errorf("it has %d words, want \"ROLE NAME TOKEN\"", len(fields))
+		return entry{}, false, fmt.Errorf("it has %d words, want \"ROLE NAME TOKEN\", where a role has no spaces, as in %s", len(fields), kafkaRoleExample)
 	}
 	e.principal = Principal{Name: fields[1], Role: Role(fields[0])}
 	if err := e.principal.Role.check(); err != nil {

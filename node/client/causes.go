@@ -72,6 +72,8 @@ const (
 	CauseKafkaNodeLimit     Cause = "kafka_node_limit"     // 75: Kafka's clients are near a limit of a node
 	CauseTokensDiffer       Cause = "tokens_differ"        // 76: the nodes accept different tokens
 	CauseCleanerStalled     Cause = "cleaner_stalled"      // 77: a compacted log can't be cleaned
+	CauseFileRefused        Cause = "file_refused"         // 78: a node has refused a changed file, and may not start again
+	CauseLogDiskSlow        Cause = "log_disk_slow"        // 79: the disk of a busy node's logs is slow or saturated
 
 	// End of what is generated.
 )

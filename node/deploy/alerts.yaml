@@ -589,6 +589,24 @@ groups:
           description: The log keeps growing, and deleted values stay on the disks.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvencleanerstalled
 
+      - alert: RivvenFileRefused
+        expr: max by (job) (rivven_health_findings{cause="file_refused"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A node has refused a changed file, and may not start again
+          description: The node goes on with the previous content, so a revoked token may still work.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenfilerefused
+
+      - alert: RivvenLogDiskSlow
+        expr: max by (job) (max_over_time(rivven_health_findings{cause="log_disk_slow"}[2m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of a busy node's logs is slow or saturated
+          description: The node stays in the in-sync sets, so appends wait for its disk.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenlogdiskslow
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

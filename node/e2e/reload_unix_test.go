@@ -76,6 +76,20 @@ func TestReloadAfterSIGHUP(t *testing.T) {
 			return nil
 		})
 	}
+	awaitRefusal := func(want bool) {
+		c.until(fmt.Sprint("can-stop knows of the refusal: ", want), 20*time.Second, func(ctx context.Context) error {
+			check, err := m.client().CanStop(ctx, uint64(m.id))
+			if err == nil && strings.Contains(fmt.Sprint(check.Reasons), "after SIGHUP") != want {
+				err = fmt.Errorf("the reasons are %q", check.Reasons)
+			}
+			return err
+		})
+	}
+	awaitRefusal(true)
+	writeFile(t, m.config, []byte(m.yaml()))
+	m.signal(syscall.SIGHUP)
+	notified("READY=1")
+	awaitRefusal(false)
 	c.write(m, "after")
 	m.signal(interrupt)
 	notified("STOPPING=1")

@@ -37,6 +37,7 @@ func init() {
 		t.slowDisks(2e6, t.Nodes()...)
 		t.isMerelyBusier(2, 300_000, 330*time.Millisecond)
 	})
+	add("throttled-disk-of-a-busier-node", (*throttled).isReportedIfBusier)
 	add("throttled-disk-more-syncs", func(t *throttled) {
 		t.queueSyncs(5 * time.Millisecond)
 		t.isMerelyBusier(30, 10, 400*time.Millisecond)
@@ -116,14 +117,16 @@ func (t *throttled) memberships() (count int) {
 }
 
 // expectSlow checks which nodes the status reports as slow.
-func (t *throttled) expectSlow(want ...uint64) {
+func (t *throttled) expectSlow(want ...uint64) { t.expectFinding(client.CauseNodeSlow, want...) }
+
+func (t *throttled) expectFinding(cause client.Cause, want ...uint64) {
 	var got []uint64
 	for _, f := range t.operator.findings() {
-		if f.Cause == client.CauseNodeSlow {
+		if f.Cause == cause {
 			got = append(got, f.Nodes...)
 		}
 	}
-	t.check(slices.Equal(got, want), "the slow nodes are %v, want %v", got, want)
+	t.check(slices.Equal(got, want), "the nodes with %s are %v, want %v", cause, got, want)
 }
 
 func (t *throttled) leaves(size int) {
@@ -198,6 +201,7 @@ func (t *throttled) allAreSlow() {
 	t.stayInSync("orders")
 	t.write("callers", 60_000, 2*verdictWithin)
 	t.expectSlow()
+	t.expectFinding(client.CauseLogDiskSlow)
 }
 
 func (t *throttled) onlyRaftIsSlow() {
@@ -210,8 +214,26 @@ func (t *throttled) onlyRaftIsSlow() {
 	t.expectSlow(3)
 }
 
-// isMerelyBusier gives the patient further partitions of its own, which all get an event at the same moment.
+// isReportedIfBusier has a slow disk whose node writes more than the others.
+func (t *throttled) isReportedIfBusier() {
+	t.elect("orders", t.Node(1))
+	t.addImports(4, 300_000, time.Second)
+	t.stayInSync("orders")
+	t.throttleLogs()
+	t.write("callers", 100, 2*verdictWithin)
+	t.expectSlow()
+	t.expectFinding(client.CauseLogDiskSlow, 3)
+}
+
 func (t *throttled) isMerelyBusier(partitions, size int, every time.Duration) {
+	t.addImports(partitions, size, every)
+	t.stayInSync("orders")
+	t.write("callers", 100, 20*time.Second)
+	t.expectSlow()
+}
+
+// addImports gives the patient further partitions of its own, which all get an event at the same moment.
+func (t *throttled) addImports(partitions, size int, every time.Duration) {
 	t.create("imports", topic.Config{Partitions: partitions, ReplicationFactor: 1})
 	for p := range uint32(partitions) {
 		t.must(t.topics().Reassign(t.ctx, "imports", p, []uint64{3}))
@@ -225,7 +247,4 @@ func (t *throttled) isMerelyBusier(partitions, size int, every time.Duration) {
 			}
 		})
 	}
-	t.stayInSync("orders")
-	t.write("callers", 100, 20*time.Second)
-	t.expectSlow()
 }

@@ -579,4 +579,23 @@ var (
 			Description: "The log keeps growing, and deleted values stay on the disks.",
 		},
 	})
+	FileRefused = declare(Type{
+		Cause: "file_refused", ExitCode: 78, Impact: Advisory,
+		Summary: "a node has refused a changed file, and may not start again",
+		Detail:  "This covers the token file, the certificates and the configuration.",
+		Link:    "operate/security.md#files-that-a-node-refuses",
+		Alert: &Alert{
+			Name: "RivvenFileRefused", For: 5 * time.Minute,
+			Description: "The node goes on with the previous content, so a revoked token may still work.",
+		},
+	})
+	LogDiskSlow = declare(Type{
+		Cause: "log_disk_slow", ExitCode: 79, Impact: Advisory,
+		Summary: "the disk of a busy node's logs is slow or saturated",
+		Link:    "operate/overload.md#a-slow-disk-under-logs",
+		Alert: &Alert{
+			Name: "RivvenLogDiskSlow", For: 10 * time.Minute, Window: 2 * time.Minute,
+			Description: "The node stays in the in-sync sets, so appends wait for its disk.",
+		},
+	})
 )

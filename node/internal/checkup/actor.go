@@ -49,6 +49,8 @@ type checkup struct {
 	sampler sampler
 	judge   slowness.Judge
 	shown   slowness.Verdict
+	// warning is what the node has last reported about the disk of its logs.
+	warning string
 
 	rounds     int
 	due        time.Duration // when the round should end
@@ -125,6 +127,7 @@ func (c *checkup) endRound(ctx actor.Context, s slowness.Sample) {
 		c.send(ctx, actors.Datagram, witness, inquiry)
 	}
 	c.publish(ctx, c.judge.Verdict())
+	c.warnOfLogs(ctx, c.judge.LogsWarning())
 	c.beginRound(ctx)
 }
 
@@ -225,6 +228,17 @@ func (c *checkup) publish(ctx actor.Context, v slowness.Verdict) {
 	}
 	c.shown = v
 	c.show(ctx)
+}
+
+func (c *checkup) warnOfLogs(ctx actor.Context, warning string) {
+	if warning == c.warning {
+		return
+	}
+	c.warning = warning
+	actors.ReportProblem(ctx.ActorSystem(), actors.Problem{
+		Cause: finding.LogDiskSlow.Cause, Message: warning,
+		NextStep: "check the disk, or move replicas to other nodes; it stays in the in-sync sets, so appends wait for it",
+	})
 }
 
 // show updates the finding and the metric.

@@ -68,6 +68,20 @@ func (c *Certificate) Current() *tls.Certificate {
 	return c.inUse
 }
 
+// Fault returns the reason why the files aren't in use, or why the node wouldn't start with them. c may be nil.
+func (c *Certificate) Fault() error {
+	if c == nil {
+		return nil
+	}
+	inUse := c.Current()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.refusal != "" {
+		return errors.New(c.refusal)
+	}
+	return checkValidity(inUse.Leaf)
+}
+
 func (c *Certificate) checkReplacement(next *x509.Certificate) error {
 	if err := CheckHosts(c.cfg, next); err != nil && CheckHosts(c.cfg, c.inUse.Leaf) == nil {
 		return err

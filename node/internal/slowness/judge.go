@@ -72,6 +72,9 @@ type Judge struct {
 
 	// These are strikes and clearAt for the cause LogDisk alone.
 	logStrikes, logsClearAt int
+	// logsExcusedAt is when load alone has last excused the logs, and logsWarning the evidence if that was a repetition.
+	logsExcusedAt int
+	logsWarning   string
 }
 
 type dated struct {
@@ -127,6 +130,9 @@ func (j *Judge) try(suspected []Cause, peers Peers) (found Verdict, next Inquiry
 		}
 		if result == worse && (found.Cause == "" || c == j.verdict.Cause) {
 			found = Verdict{Cause: c, Evidence: evidence}
+		}
+		if result == excused && c == LogDisk {
+			j.noteExcusedLogs()
 		}
 		if result != excused {
 			open = true

@@ -1,6 +1,9 @@
 package slowness
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // The logs of topics are measured apart from Raft's log. They may lie on another disk, whose quick syncs would hide the
 // slow ones. And their verdict costs in-sync replicas and not just an election, so load excuses them more readily.
@@ -47,4 +50,38 @@ func (j *Judge) updateLogs(isProven bool) {
 		j.logsClearAt = j.clearAt
 	}
 	j.verdict.HasSlowLogs = j.round < j.logsClearAt
+}
+
+// Load can also hide a fault. A disk whose syncs take 100 ms looks just like a healthy one at its limit, if its node writes a
+// tenth more than the others: a throttled volume is quick up to its limit, and both disks keep up with their bytes. Acting
+// on that would cost a busy node its in-sync replicas, so the operator is told instead.
+
+// noteExcusedLogs is called when the witnesses have excused the logs. It starts or prolongs a warning if only load has done
+// that, now and at the inquiry before. One time isn't enough, because a node looks busier than its peers while all load rises.
+func (j *Judge) noteExcusedLogs() {
+	here, faster, evidence := j.logs.syncTime.frequent(), 0, ""
+	for _, t := range j.heard {
+		if t.Logs.Syncs > 0 && j.net(here) > timeFactor*t.Logs.SyncTime {
+			faster++
+			evidence = fmt.Sprintf("the disk of its logs is slow or saturated: syncs take %v, against %v on node %d, which writes less",
+				here.Round(time.Millisecond), t.Logs.SyncTime.Round(100*time.Microsecond), t.Witness)
+		}
+	}
+	switch since := j.round - j.logsExcusedAt; {
+	case faster < minWitnesses, since < excusedFor: // the same testimonies may be weighed in several rounds
+		return
+	case j.logsExcusedAt > 0 && since <= window:
+		j.logsWarning = evidence
+	default:
+		j.logsWarning = ""
+	}
+	j.logsExcusedAt = j.round
+}
+
+// LogsWarning describes a disk of logs that holds up appends, but against which there is no verdict. Otherwise it returns "".
+func (j *Judge) LogsWarning() string {
+	if j.verdict.HasSlowLogs || j.round-j.logsExcusedAt > window {
+		return ""
+	}
+	return j.logsWarning
 }

@@ -92,3 +92,30 @@ func TestLogsRecoverWhileAnotherCauseLasts(t *testing.T) {
 		t.Errorf("got %+v, and then %+v", during, after)
 	}
 }
+
+func TestSlowDiskOfABusierNodeIsOnlyReported(t *testing.T) {
+	usual := load(200, 3*ms, 2000)
+	for name, test := range map[string]struct {
+		change     condition
+		isReported bool
+	}{
+		"a tenth more bytes":      {logs(load(30, 100*ms, 2200), usual), true},
+		"half as much load again": {logs(load(300, 400*ms, 3000), usual), true},
+		"equally saturated":       {logs(load(30, 400*ms, 2200), load(30, 300*ms, 2000)), false},
+		"busier, but quick":       {logs(load(300, 5*ms, 3000), usual), false},
+	} {
+		c := cluster{judges: make([]Judge, 3)}
+		c.run(window, logs(usual, usual))
+		c.run(2*window, test.change)
+		for round := range 100 {
+			c.run(1, test.change)
+			if j := &c.judges[0]; j.Verdict() != (Verdict{}) || (j.LogsWarning() != "") != test.isReported {
+				t.Fatalf("%s, round %d: the verdict is %+v, and the warning %q", name, round, j.Verdict(), j.LogsWarning())
+			}
+		}
+		c.run(2*window, logs(usual, usual))
+		if warning := c.judges[0].LogsWarning(); warning != "" {
+			t.Errorf("%s: after the fault has ended, the warning is %q", name, warning)
+		}
+	}
+}

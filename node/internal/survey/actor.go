@@ -40,6 +40,9 @@ type Config struct {
 	Local func() Local
 	// Tokens returns the fingerprint of the tokens that the node accepts, or 0. It may be nil.
 	Tokens func() uint64
+	// RefusedFiles describes the files that the node can't use. It is asked for each report, so that a check before a restart
+	// sees a change that was just made. It may be nil.
+	RefusedFiles func() []string
 	// Logs answers the query of a [GetLogs]. It may be nil.
 	Logs func(query []byte) (report []byte)
 	// WantsTCP makes the node report the peers to which it can't use TCP.

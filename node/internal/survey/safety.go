@@ -127,7 +127,7 @@ func (g *Group) lacksOnlyAbsentNodes() bool {
 }
 
 // CanStop says whether each group keeps a quorum of voters that have caught up if a node stops, and each
-// partition of a topic enough replicas.
+// partition of a topic enough replicas. It also refuses a node that might not start again.
 func (v *View) CanStop(id uint64) client.StopCheck {
 	out := client.StopCheck{Node: id, Answer: client.StopSafe, Reasons: []string{}}
 	add := func(answer client.StopAnswer, reason string) {
@@ -139,6 +139,9 @@ func (v *View) CanStop(id uint64) client.StopCheck {
 		} else {
 			out.More++
 		}
+	}
+	for _, reason := range v.obstaclesToStart(id) {
+		add(client.StopUnsafe, reason)
 	}
 	if doubt := cmp.Or(v.doubt(), v.unreported()); doubt != "" {
 		add(client.StopUnknown, doubt)

@@ -18,10 +18,11 @@ func (a program) membersCanStop(o *command.Connection) *cobra.Command {
 		Long: `Say whether every Raft group keeps a quorum of voters that have caught up if
 the node stops now. Every partition of a tracked topic must also keep its
 minimum of in-sync replicas, and that of an untracked topic a replica that can
-lead. Nothing is reserved, so stop one node at a time.
+lead. A node that has refused one of its files can't stop either, because it
+may not start again. Nothing is reserved, so stop one node at a time.
 
 Exit codes: 0 the node can stop, 3 there is no such node, 4 a group or a topic
-needs the node, 5 that is unknown.`,
+needs the node, or it has refused a file, 5 that is unknown.`,
 		RunE: withNode(o, func(ctx context.Context, c *client.Client, node uint64) error {
 			check, err := c.CanStop(ctx, node)
 			if err != nil {

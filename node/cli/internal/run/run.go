@@ -16,6 +16,8 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace"
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/otlp"
@@ -188,8 +190,14 @@ func (r *runner) reload() {
 	if err == nil {
 		changed, needRestart, err = r.node.Reload(cfg)
 	}
+	problem := actors.Problem{Cause: finding.FileRefused.Cause}
 	if err != nil {
 		r.log.Error("configuration not reloaded after SIGHUP, nothing has changed", zap.Error(err))
+		problem.Message = "its configuration was refused after SIGHUP"
+		problem.NextStep = `run "rivven-node config check" on that node, correct the file, and send SIGHUP again`
+	}
+	actors.ReportProblem(r.node.System(), problem) // without a message, it withdraws an earlier one
+	if err != nil {
 		return
 	}
 	for _, warning := range cfg.Warnings() {
