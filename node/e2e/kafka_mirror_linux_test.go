@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
@@ -25,6 +26,9 @@ controller.listener.names=CONTROLLER
 log.dirs=%[3]s
 offsets.topic.replication.factor=1
 offsets.topic.num.partitions=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=1
 `
 
 // migration follows the manual's page from a real Kafka to our nodes.
@@ -47,7 +51,7 @@ func TestKafkaProgramMirrorMaker(t *testing.T) {
 	m := &migration{java: javaWith(t, "KAFKA_CONNECT_LIBS")}
 	files := map[string]string{}
 	for _, b := range blocksOf(t, filepath.Join(repositoryRoot(t), "docs", fromKafkaPage)) {
-		files[b.language] = b.text
+		files[b.language] = cmp.Or(files[b.language], b.text) // the later properties are for TLS
 	}
 	m.kafkaHost = startKafkaHost(t, strings.TrimPrefix(files["yaml"], "cluster:\n"))
 	m.startSource(broker)
@@ -60,7 +64,10 @@ func TestKafkaProgramMirrorMaker(t *testing.T) {
 	log, stop := m.launch([]string{"bash", "-ec"}, m.script(t, "connect-mirror-maker.sh"))
 	m.awaitOrders()
 	m.throughKill("orders", m.sendOrders, m.awaitOrders)
-	m.sendOrders()
+	m.sendLastOrders()
+	for _, name := range []string{"kafka.conf", "rivven.conf"} {
+		writeFile(t, filepath.Join(m.dir, name), nil)
+	}
 	for _, step := range []struct{ block, prints string }{{"diff", ""}, {"consumers list", "billing"}} {
 		m.until(step.block, kafkaPatience, func(ctx context.Context) error {
 			out, err := exec.CommandContext(ctx, "bash", "-ec", m.script(t, step.block)).CombinedOutput()
@@ -124,6 +131,18 @@ func createThroughKafka(ctx context.Context, through kmsg.Requestor, name string
 
 // sendOrders gives each partition further records, whose keys are their offsets in Kafka.
 func (m *migration) sendOrders() {
+	m.sendOrdersThrough(m.source.client(kgo.RecordPartitioner(kgo.ManualPartitioner())))
+}
+
+// sendLastOrders uses a transaction, so that each partition in Kafka ends with a marker that isn't copied.
+func (m *migration) sendLastOrders() {
+	producer := m.source.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.TransactionalID("shop"))
+	m.must(producer.BeginTransaction())
+	m.sendOrdersThrough(producer)
+	m.must(producer.EndTransaction(m.t.Context(), kgo.TryCommit))
+}
+
+func (m *migration) sendOrdersThrough(producer *kgo.Client) {
 	var records []*kgo.Record
 	for range 1000 {
 		for p := range int32(programPartitions) {
@@ -131,7 +150,7 @@ func (m *migration) sendOrders() {
 		}
 		m.orders++
 	}
-	m.must(m.source.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(m.t.Context(), records...).FirstErr())
+	m.must(producer.ProduceSync(m.t.Context(), records...).FirstErr())
 }
 
 func (m *migration) deleteAndCommit() {
