@@ -4186,6 +4186,8 @@ components:
           - kafka_node_limit
           - tokens_differ
           - cleaner_stalled
+          - file_refused
+          - log_disk_slow
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
