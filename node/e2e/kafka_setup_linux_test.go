@@ -181,7 +181,7 @@ func TestKafkaSetupReportsFailedHandshakes(t *testing.T) {
 		for i, wrong := range []*tls.Config{
 			{RootCAs: x509.NewCertPool(), ServerName: "localhost"},
 			{RootCAs: ours, ServerName: "kafka.test"},
-			{RootCAs: ours, ServerName: "localhost", MaxVersion: tls.VersionTLS12},
+			{RootCAs: ours, ServerName: "localhost", MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11},
 		} {
 			if tls.Client(dial(), wrong).Handshake() == nil {
 				t.Fatalf("handshake %d succeeds", i)

@@ -52,7 +52,7 @@ func (c *conn) noteFailedHandshake(err error) {
 	if state.HandshakeComplete || isProbe {
 		return
 	}
-	advice := "the client needs TLS 1.3, must trust the certificate's CA, and must dial a host that the certificate names"
+	advice := "the client needs the TLS of kafka.tls_min_version, which is 1.2 by default, must trust the certificate's CA, and must dial a host that the certificate names"
 	if _, isPlain := errors.AsType[tls.RecordHeaderError](err); isPlain {
 		advice = "the client doesn't use TLS: give it security.protocol=SASL_SSL"
 	}
