@@ -32,6 +32,7 @@ var blocksNotRun = []struct{ page, text, reason string }{
 	{logBackupsPage, "topics create", "needs an app with logs; TestLogsComeBack runs it"},
 	{fromKafkaPage, "connect-mirror-maker.sh", "needs Kafka; TestKafkaProgramMirrorMaker runs it"},
 	{fromKafkaPage, "diff", "needs Kafka; TestKafkaProgramMirrorMaker runs it"},
+	{fromKafkaPage, "kafka-configs.sh", "needs Kafka; TestKafkaProgramMirrorMaker runs it"},
 	{fromKafkaPage, "consumers list", "needs Kafka; TestKafkaProgramMirrorMaker runs it"},
 	{raftPage, "tls ca create", "needs the counter; TestPartsAlone runs it"},
 	{raftPage, "recover plan", "needs the counter; TestPartsAlone runs it"},

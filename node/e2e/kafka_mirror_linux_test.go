@@ -57,6 +57,7 @@ func TestKafkaProgramMirrorMaker(t *testing.T) {
 	m.startSource(broker)
 	m.sendOrders()
 	m.feed(m.source.address, "prices", 100, func(i int) string { return fmt.Sprint(i%10, ":", i) })
+	m.feed(m.source.address, "erased", 100, func(i int) string { return fmt.Sprint(i%10, ":", i) })
 	m.deleteAndCommit()
 
 	const haste = "sync.topic.configs.interval.seconds = 3\n" // the retention must outlast what happens only every ten minutes
@@ -82,6 +83,7 @@ func TestKafkaProgramMirrorMaker(t *testing.T) {
 	m.awaitOrders()
 	m.groupGoesOn()
 	m.clean("prices")
+	m.pageCatchesOtherSettings(t)
 	for topic, want := range map[string]string{"orders": "604800000", "clicks": "3600000"} {
 		if got := m.retentionOf(topic); got != want {
 			t.Errorf("%s has retention.ms=%s, want %s", topic, got, want)
@@ -93,14 +95,29 @@ func TestKafkaProgramMirrorMaker(t *testing.T) {
 	m.noPanics()
 }
 
+// pageCatchesOtherSettings lets a producer create a topic whose settings we refuse, as MirrorMaker's would.
+func (m *migration) pageCatchesOtherSettings(t *testing.T) {
+	const keepsAll = "cleanup.policy="
+	m.must(createThroughKafka(t.Context(), m.source.client(), "ledger", 1, keepsAll))
+	if err := createThroughKafka(t.Context(), m.client(), "ledger", 1, keepsAll); err == nil {
+		t.Fatal("the topic isn't refused")
+	}
+	m.feed(m.brokers, "ledger", 1, func(int) string { return "1:tea" })
+	out, err := exec.CommandContext(t.Context(), "bash", "-ec", m.script(t, "kafka-configs.sh")).Output()
+	if want := "ledger cleanup.policy=\n"; err != nil || string(out) != want {
+		t.Errorf("the comparison of the settings prints %q, want %q: %v", out, want, err)
+	}
+}
+
 // script returns a block of the page. Maven has MirrorMaker's class, but not the script that starts it.
 func (m *migration) script(t *testing.T, text string) string {
 	const frame = `cd %q
 rivven-node() { %q "$@" --server 127.0.0.1:%d; }
 connect-mirror-maker.sh() { exec '%s' org.apache.kafka.connect.mirror.MirrorMaker "$@"; }
+kafka-configs.sh() { '%s' org.apache.kafka.tools.ConfigCommand "$@"; }
 %s`
 	block := m.addresses.Replace(blockWith(t, fromKafkaPage, text).text)
-	return fmt.Sprintf(frame, m.dir, m.programs.node, m.members[0].admin, strings.Join(m.java, "' '"), block)
+	return fmt.Sprintf(frame, m.dir, m.programs.node, m.members[0].admin, strings.Join(m.java, "' '"), strings.Join(javaWith(t, "KAFKA_LIBS"), "' '"), block)
 }
 
 func (m *migration) startSource(java []string) {
@@ -113,6 +130,7 @@ func (m *migration) startSource(java []string) {
 	m.until("Kafka starts", kafkaPatience, admin.Ping)
 	m.must(createThroughKafka(m.t.Context(), admin, "orders", programPartitions))
 	m.must(createThroughKafka(m.t.Context(), admin, "prices", 1, "cleanup.policy=compact"))
+	m.must(createThroughKafka(m.t.Context(), admin, "erased", 1, "cleanup.policy=compact,delete", "max.compaction.lag.ms=86400000", "retention.ms=-1"))
 	m.must(createThroughKafka(m.t.Context(), admin, "clicks", 1, "retention.ms=3600000"))
 }
 

@@ -210,6 +210,40 @@ func TestKafkaProgramStreams(t *testing.T) {
 	k.noPanics()
 }
 
+func TestKafkaProgramStreamsWithWindows(t *testing.T) {
+	t.Parallel()
+	const words, perRound, changelog = 100, 10, "windowed-store-changelog"
+	java := javaWith(t, "KAFKA_STREAMS_LIBS")
+	k := startKafkaHost(t, createsTopics+"    compact_delete: clean\n")
+	for round := 1; round <= 2; round++ { // the second has to restore its counts from the cleaned changelog
+		k.feed(k.brokers, "words", words*perRound, func(i int) string { return fmt.Sprint(i, ":word", i%words) })
+		_, stop := k.launch(java, "testdata/WindowedCount.java", k.brokers, t.TempDir())
+		k.awaitRecords("counts", "%s", func(counts []string) error {
+			final := slices.DeleteFunc(counts, func(count string) bool { return count != fmt.Sprint(round*perRound) })
+			if len(final) != words {
+				return fmt.Errorf("%d of %d words have their count", len(final), words)
+			}
+			return nil
+		})
+		stop()
+		if round == 1 {
+			k.command(k.members[0], "topics", "update", changelog, "--set", "log.compact.max_lag=1s")
+			k.awaitRecords(changelog, "%o", func(offsets []string) error {
+				if len(offsets) != words {
+					return fmt.Errorf("%d records for %d words", len(offsets), words)
+				}
+				return nil
+			})
+		}
+	}
+	described, err := k.api.Topic(t.Context(), changelog)
+	k.must(err)
+	if s := described.Settings; s["log.compact.delete"] != "true" || s["log.max_age"] == "" {
+		t.Errorf("the changelog has the settings %v", s)
+	}
+	k.noPanics()
+}
+
 const workerProperties = `
 bootstrap.servers=%s
 listeners=%s

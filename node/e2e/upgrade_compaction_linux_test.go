@@ -83,3 +83,69 @@ func TestUpgradeKeepsCompactedLogsFromOldNodes(t *testing.T) {
 		return nil
 	})
 }
+
+// Old and new leaders take turns at cleaning one log, and each has to go on with the other's base.
+func TestUpgradeKeepsCleaningCompactedLogs(t *testing.T) {
+	t.Parallel()
+	needKcat(t)
+	const keys = 2000 // enough for several carriers, and for checkpoints
+	stock := newStockKafka(t, 3)
+	k, first := kafkaHost{stock, stock.address}, stock.members[0]
+	ours := k.programs
+	k.programs = programs{node: releases[slices.IndexFunc(releases, func(r release) bool { return r.level == 11 })].build(t).node}
+	k.startAndWait(k.members...)
+	k.programs = ours
+	k.command(first, "topics", "create", "table", "--partitions", "1", "--set", "log.compact=true", "--set", "log.compact.max_lag=1s")
+
+	padding, want, round := strings.Repeat("x", 1000), map[int]int{}, 0
+	write := func(count int) {
+		round++
+		k.feed(k.brokers, "table", count, func(i int) string {
+			want[i] = round
+			return fmt.Sprint(i, ":", round, padding)
+		})
+	}
+	awaitClean := func() {
+		k.awaitRecords("table", "%k %s", func(lines []string) error {
+			for _, line := range lines {
+				var key, got int
+				if fmt.Sscanf(line, "%d %d", &key, &got); got != want[key] {
+					return fmt.Errorf("key %d has a value from round %d, want %d", key, got, want[key])
+				}
+			}
+			if len(lines) != keys {
+				return fmt.Errorf("%d records, want %d", len(lines), keys)
+			}
+			return nil
+		})
+	}
+	cleanOnEachNode := func() {
+		for _, m := range k.members {
+			k.until("the node leads", patience, func(context.Context) error {
+				_, err := k.try(first, "topics", "elect", "table", "0", "--node", fmt.Sprint(m.id))
+				return err
+			})
+			write(keys / (round + 1)) // so each round leaves some values that only carriers have
+			awaitClean()
+		}
+	}
+	write(keys)
+	write(keys / 2)
+	awaitClean()
+	for _, next := range k.members {
+		if out, err := k.try(first, "topics", "update", "table", "--set", "log.compact.delete=true"); err == nil {
+			t.Fatalf("before node %d is upgraded, the topic takes the new setting: %s", next.id, out)
+		}
+		k.stop(next)
+		k.startAndWait(next)
+		cleanOnEachNode()
+	}
+	k.command(first, "topics", "update", "table", "--set", "log.compact.delete=true", "--set", "log.max_age=1s")
+	k.awaitRecords("table", "%k", func(lines []string) error {
+		if len(lines) > 0 {
+			return fmt.Errorf("%d records haven't expired", len(lines))
+		}
+		return nil
+	})
+	k.noPanics()
+}
