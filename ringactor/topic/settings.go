@@ -20,6 +20,7 @@ import (
 //	log.max_bytes  how much it keeps of each partition, such as 500MiB or 10GB; at least 1KiB
 //	log.records    true if each event has a key, headers and its producer's time; fixed when the topic is created
 //	log.compact    true if only the last record of each key is kept; also fixed, see docs/cluster/compaction.md
+//	               (such a topic takes a retention only with log.compact.delete=true)
 //
 // All other keys are the app's.
 type Settings map[string]string
