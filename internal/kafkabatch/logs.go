@@ -60,6 +60,9 @@ type Logs[Stamp, Record, Cursor, Page any] interface {
 	Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, records []Record, batches []Checked) (_ Cursor, isRepeat bool, _ error)
 	// Fetch is like the client's. The batches that it returns and the page's events are consecutive together.
 	Fetch(ctx context.Context, topic string, partition uint32, from Cursor, how Reading) (Page, []Stored, error)
+	// CleanedCodec returns the codec that the producers of a compacted log have last used, if the record at an offset has been
+	// cleaned, and so has lost its batch. Otherwise it returns None. It only looks at what an earlier Fetch has learned.
+	CleanedCodec(topic string, partition uint32, at Cursor) Codec
 	// FindTime returns the first event whose producer's time isn't before millis, or nil. An event without that time has the leader's.
 	FindTime(ctx context.Context, topic string, partition uint32, millis int64) (*Found, error)
 }

@@ -135,3 +135,38 @@ func TestCompactDeleteTopicIsTrimmedAndExpires(t *testing.T) {
 		t.Errorf("a fetch at the end of the empty log has given %+v", p)
 	}
 }
+
+func TestCleanedRecordsGoOutCompressed(t *testing.T) {
+	const keys, valueBytes = 500, 1000
+	c := startCluster(t, nil)
+	w := c.dial(0)
+	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+	for number, codec := range codecs {
+		name := fmt.Sprint("table", number)
+		wantCode(t, "creating", w.createTopic(name, 3, "cleanup.policy=compact", "max.compaction.lag.ms=1000"), nil)
+		records := make([]*kgo.Record, 2*keys)
+		for i := range records {
+			records[i] = kgo.KeyStringRecord(fmt.Sprint(i%keys), fmt.Sprintf("%-*d", valueBytes, i))
+		}
+		producer := c.client(kgo.DefaultProduceTopic(name), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec))
+		must(t, producer.ProduceSync(c.ctx, records...).FirstErr())
+	}
+	for number := range codecs {
+		fetchIn := func(version int16) *kmsg.FetchRequest {
+			return edited(fetchOf(fmt.Sprint("table", number), 0), func(r *kmsg.FetchRequest) { r.Version = version })
+		}
+		c.until("the log is cleaned", func() bool { return w.records(fetchIn(12))[0].Offset >= keys })
+		got, size := w.records(fetchIn(12)), len(w.fetch(fetchIn(12))[0].RecordBatches)
+		if len(got) != keys || int(got[0].Attrs.CompressionType()) != number || number > 0 && size > keys*valueBytes/5 {
+			t.Errorf("%d records of the codec %d go out with the codec %d, in %d bytes", len(got), number, got[0].Attrs.CompressionType(), size)
+		}
+		for i, r := range got {
+			if want := fmt.Sprintf("%-*d", valueBytes, keys+i); string(r.Value) != want {
+				t.Fatalf("record %d is %.10q, want %.10q", i, r.Value, want)
+			}
+		}
+		if old := w.records(fetchIn(9)); old[0].Attrs.CompressionType() == 4 {
+			t.Error("a client from before zstd gets that codec")
+		}
+	}
+}

@@ -294,6 +294,9 @@ func (f *fetching) read(ctx context.Context, s *slot, room int) bool {
 			q.maxBytes = min(q.maxBytes, room)
 		}
 		p, err = readPage(ctx, f.logs, q, room, 0)
+		if err == nil && s.isCompacted {
+			f.compressCleaned(ctx, q, p)
+		}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 )
 
@@ -26,4 +27,10 @@ func (k kafkaLogs) Append(ctx context.Context, topic string, partition uint32, s
 // Fetch implements [kafkabatch.Logs].
 func (k kafkaLogs) Fetch(ctx context.Context, topic string, partition uint32, from Cursor, how kafkabatch.Reading) (Page, []kafkabatch.Stored, error) {
 	return k.client.fetchPage(ctx, dispatch.Name{Topic: topic, Partition: partition}, from, how)
+}
+
+// CleanedCodec implements [kafkabatch.Logs].
+func (k kafkaLogs) CleanedCodec(name string, partition uint32, at Cursor) kafkabatch.Codec {
+	codec := k.client.node.Compacted.CodecAt(topic.Key{Topic: name, TopicID: at.TopicID, Partition: partition}, at.Offset)
+	return kafkabatch.Codec(min(codec, uint64(kafkabatch.Zstd)))
 }

@@ -37,6 +37,14 @@ func (c *Cache) Bytes() int {
 	return c.recentBytes + c.olderBytes
 }
 
+// CodecAt returns the codec in the [Extension] of a log's base, if that base is known and covers an offset. Otherwise it returns 0.
+func (c *Cache) CodecAt(key topic.Key, offset uint64) uint64 {
+	if b := c.get(key, 0).getBase(); b != nil && offset < b.Horizon {
+		return b.Codec
+	}
+	return 0
+}
+
 // get returns what is known of a log in an epoch, or with 0 in the epoch that was last seen.
 func (c *Cache) get(key topic.Key, epoch uint64) *knowledge {
 	c.mu.Lock()
