@@ -93,7 +93,13 @@ func TestCatchingUpOverANarrowLink(t *testing.T) {
 // appendLines appends lines through the first broker, and returns how long that took.
 func (e *eventsRun) appendLines(name string, partition int, lines string) time.Duration {
 	e.t.Helper()
-	address := fmt.Sprintf("http://%s/events?topic=%s&partition=%d&writer=1&sequence=%d", e.brokers[0], name, partition, e.calls.Add(1))
+	return e.appendLinesAs(1, name, partition, lines)
+}
+
+// appendLinesAs is for concurrent appends, each of which needs a writer of its own.
+func (e *eventsRun) appendLinesAs(writer int, name string, partition int, lines string) time.Duration {
+	e.t.Helper()
+	address := fmt.Sprintf("http://%s/events?topic=%s&partition=%d&writer=%d&sequence=%d", e.brokers[0], name, partition, writer, e.calls.Add(1))
 	began := time.Now()
 	e.until("an append to "+name, patience, func(context.Context) error {
 		res, err := e.http.Post(address, "text/plain", strings.NewReader(lines))

@@ -122,8 +122,10 @@ func (n *network) awaitTCP() {
 	})
 }
 
-// narrowLinks limits what each node sends to the others to 100 Mbit/s. Each queue holds a fifth of a second.
-const narrowLinks = `tc qdisc add dev lo root handle 1: htb
+// narrowLinks limits what each node sends to the others to 100 Mbit/s. Each queue holds a fifth of a second. TCP uses cubic,
+// which is the usual default and fills queues.
+const narrowLinks = `ip route replace local 127.0.1.0/24 dev lo table local congctl cubic
+tc qdisc add dev lo root handle 1: htb
 for id in 1 2 3; do
 	tc class add dev lo parent 1: classid 1:$id htb rate 10gbit quantum 1514
 	tc qdisc add dev lo parent 1:$id tbf rate 100mbit burst 32k latency 200ms
@@ -132,7 +134,7 @@ done`
 
 // TestNetworkSparesAQuietTopic fills the links with the appends of greedy producers, and logs how long those of another topic take.
 func TestNetworkSparesAQuietTopic(t *testing.T) {
-	const producers, quietWrites = 16, 300
+	const producers, quietWrites = 16, 500
 	inNamespaceWith(t, "node/examples/events", func(n *network) {
 		e := &eventsRun{example: &example{appCluster: n.appCluster}, brokers: []string{fmt.Sprint("127.0.0.1:", n.ports[0])}}
 		e.programs = programs{node: n.programs.app}
@@ -160,7 +162,7 @@ func TestNetworkSparesAQuietTopic(t *testing.T) {
 		for i := range producers {
 			greedy.Go(func() {
 				for !isOver.Load() {
-					e.appendLines("greedy", i%6, batch)
+					e.appendLinesAs(1+i, "greedy", i%6, batch)
 					batches.Add(1)
 				}
 			})
@@ -174,12 +176,12 @@ func TestNetworkSparesAQuietTopic(t *testing.T) {
 
 		times := make([]time.Duration, quietWrites)
 		var quiet sync.WaitGroup
-		tick := time.NewTicker(50 * time.Millisecond)
+		tick := time.NewTicker(20 * time.Millisecond)
 		defer tick.Stop()
 		began, before := time.Now(), batches.Load()
 		for i := range times {
 			<-tick.C
-			quiet.Go(func() { times[i] = e.appendLines("quiet", i%3, "tea") })
+			quiet.Go(func() { times[i] = e.appendLinesAs(1+i, "quiet", i%3, "tea") })
 		}
 		quiet.Wait()
 		rate := float64(batches.Load()-before) * batchKiB / 1024 / time.Since(began).Seconds()
