@@ -58,6 +58,8 @@ func (l *lab) tcpConns() (conns []*labConn) {
 	return conns
 }
 
+func (l *lab) tcpFailures() float64 { return l.metrics.read("rivven_remote_tcp_failures_total") }
+
 func (l *lab) tcpBytes() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

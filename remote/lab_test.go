@@ -37,6 +37,7 @@ type lab struct {
 	toll    map[string]*toll
 	rand    *rand.Rand
 
+	metrics   *ledger // of all nodes together
 	tcp       labTCP
 	sparesTCP atomic.Bool // cut and silence affect only UDP
 }
@@ -44,8 +45,9 @@ type lab struct {
 func newLab() *lab {
 	return &lab{
 		latency: time.Millisecond, nodes: make(map[string]simnet.PacketReceiver), deaf: make(map[string]bool), mute: make(map[string]bool), toll: make(map[string]*toll),
-		rand: rand.New(rand.NewPCG(1, 2)),
-		tcp:  labTCP{listeners: make(map[netip.AddrPort]*labListener), open: make(map[*labConn]struct{})},
+		rand:    rand.New(rand.NewPCG(1, 2)),
+		metrics: &ledger{values: make(map[string]float64)},
+		tcp:     labTCP{listeners: make(map[netip.AddrPort]*labListener), open: make(map[*labConn]struct{})},
 	}
 }
 
@@ -160,7 +162,7 @@ func (l *lab) start(t *testing.T, host string, node, generation uint64, opts ...
 		t.Fatal(err)
 	}
 	certificate := issue(t, ca, node, time.Now())
-	return startNodeAt(t, host, 9093, node, append(opts, WithTLS(certs.Static(ca.Pool(), certificate)), WithIdentity(id), WithStatelessResetKey([32]byte{byte(node)}), l.connectTCP, func(c *Config) {
+	return startNodeWith(t, l.metrics, host, 9093, node, append(opts, WithTLS(certs.Static(ca.Pool(), certificate)), WithIdentity(id), WithStatelessResetKey([32]byte{byte(node)}), l.connectTCP, func(c *Config) {
 		c.listen = func(address *net.UDPAddr) (net.PacketConn, error) {
 			return &labSocket{simnet.NewSimConn(address, l), l}, nil
 		}

@@ -158,7 +158,7 @@ func TestIdleStreamsNoticeSilentTCP(t *testing.T) {
 		f.awaitTCP(time.Second)
 		conns := len(l.tcpConns())
 		pass(time.Minute)
-		if status := f.status(); status.TCPStreams != len(heavyClasses) || len(l.tcpConns()) != conns || f.from.logs.FilterMessageSnippet("TCP").Len() > 0 {
+		if status := f.status(); status.TCPStreams != len(heavyClasses) || len(l.tcpConns()) != conns || l.tcpFailures() > 0 {
 			t.Fatalf("idle connections were given up: %+v", status)
 		}
 		l.breakTCP(tcpFiltered)
@@ -185,11 +185,15 @@ func TestUnusableTCPDelaysNothing(t *testing.T) {
 				if status := f.status(); status.TCPStreams != 0 || status.TCPError == "" {
 					t.Errorf("%d streams use TCP, and the error is %q", status.TCPStreams, status.TCPError)
 				}
-				if f.from.logs.FilterMessageSnippet("TCP to a peer has failed").Len() == 0 {
-					t.Error("the failure wasn't logged")
+				streams := func() float64 { return l.metrics.read("rivven_remote_peer_tcp_streams", "node", "2") }
+				if failures := l.tcpFailures(); failures < 9 || failures > 30 || streams() != 0 {
+					t.Errorf("the metrics have %v failures and %v streams", failures, streams())
 				}
 				l.breakTCP(tcpWorks)
 				f.awaitTCP(tcpReturn)
+				if pass(publishInterval); streams() != 3 {
+					t.Errorf("the metric has %v streams", streams())
+				}
 			})
 		})
 	}
@@ -241,8 +245,8 @@ func TestTCPEndsWithItsQUICConnection(t *testing.T) {
 						t.Errorf("%s still has its connection", conn.own)
 					}
 				}
-				if lines := f.from.logs.FilterMessageSnippet("TCP to a peer has failed").All(); len(conns) != 2*len(heavyClasses) || len(lines) > 0 {
-					t.Errorf("there were %d ends of connections, and the log has %v", len(conns), lines)
+				if len(conns) != 2*len(heavyClasses) || l.tcpFailures() > 0 {
+					t.Errorf("there were %d ends of connections, and %v failures", len(conns), l.tcpFailures())
 				}
 			})
 		})

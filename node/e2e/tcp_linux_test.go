@@ -122,14 +122,17 @@ func (n *network) awaitTCP() {
 	})
 }
 
-// narrowLinks limits what each node sends to the others to 100 Mbit/s. Each queue holds a fifth of a second. TCP uses cubic,
-// which is the usual default and fills queues.
+// narrowLinks limits what each node sends to the others to 100 Mbit/s. Each queue holds a fifth of a second. It lies behind the
+// sender's interface, as in a router, because TCP keeps local queues short. TCP uses cubic, which is the usual default and fills queues.
 const narrowLinks = `ip route replace local 127.0.1.0/24 dev lo table local congctl cubic
-tc qdisc add dev lo root handle 1: htb
+ip link add name router up type ifb
+tc qdisc add dev lo ingress
+tc filter add dev lo ingress protocol ip u32 match ip src 127.0.1.0/24 action mirred egress redirect dev router
+tc qdisc add dev router root handle 1: htb
 for id in 1 2 3; do
-	tc class add dev lo parent 1: classid 1:$id htb rate 10gbit quantum 1514
-	tc qdisc add dev lo parent 1:$id tbf rate 100mbit burst 32k latency 200ms
-	tc filter add dev lo parent 1: protocol ip u32 match ip src 127.0.1.$id/32 flowid 1:$id
+	tc class add dev router parent 1: classid 1:$id htb rate 10gbit quantum 1514
+	tc qdisc add dev router parent 1:$id tbf rate 100mbit burst 32k latency 200ms
+	tc filter add dev router parent 1: protocol ip u32 match ip src 127.0.1.$id/32 flowid 1:$id
 done`
 
 // TestNetworkSparesAQuietTopic fills the links with the appends of greedy producers, and logs how long those of another topic take.

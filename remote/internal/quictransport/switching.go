@@ -51,13 +51,10 @@ func readRecord(from io.Reader) (record, error) {
 const (
 	// The receiver acknowledges as soon as it has read ackBytes more, and fewer bytes after ackDelay. An acknowledgement is the count of all
 	// bytes so far, in eight bytes.
-	ackBytes = 256 << 10
 	ackDelay = 100 * time.Millisecond
 	// ackRepeat is how often an idle connection repeats its acknowledgement, so that all streams notice a silent path at the same time.
 	// Otherwise a request, its replication and their answers would each wait for TCPSilence in turn.
 	ackRepeat = 500 * time.Millisecond
-	// unackedBytesMax is what the sender keeps at most. It then waits, as for the window of a QUIC stream.
-	unackedBytesMax = streamWindowMax
 	// TCPSilence is how long the sender waits for an acknowledgement, on top of silentRoundTrips round trips of QUIC.
 	TCPSilence       = 2 * time.Second
 	silentRoundTrips = 4

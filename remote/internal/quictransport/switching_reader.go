@@ -74,7 +74,10 @@ func (r *switchingReader) readData(p []byte) (int, error) {
 }
 
 func (r *switchingReader) switchToTCP(attempt uint64) {
-	tcp := &tcpReceiver{conn: r.binding.takeOffer(r.class, attempt), ackSoon: make(chan struct{}, 1), ackNow: make(chan struct{}, 1), ended: make(chan error, 1)}
+	tcp := &tcpReceiver{
+		conn: r.binding.takeOffer(r.class, attempt), class: r.class,
+		ackSoon: make(chan struct{}, 1), ackNow: make(chan struct{}, 1), ended: make(chan error, 1),
+	}
 	r.tcp = tcp
 	ctx, cancel := context.WithCancel(r.ctx)
 	if tcp.conn != nil {
@@ -116,6 +119,7 @@ func (r *switchingReader) readTCP(p []byte) (int, error) {
 // tcpReceiver reads one TCP connection, and acknowledges what it has read.
 type tcpReceiver struct {
 	conn            *tcpConn // nil if the sender had given it up before its announcement arrived
+	class           actors.Class
 	received, acked atomic.Uint64
 	ackSoon, ackNow chan struct{}
 
@@ -134,7 +138,7 @@ func (t *tcpReceiver) read(p []byte) int {
 		return 0
 	}
 	acked := t.acked.Load()
-	if t.received.Add(uint64(n))-acked >= ackBytes { //nolint:gosec // not negative
+	if t.received.Add(uint64(n))-acked >= uint64(ackBytes(t.class)) { //nolint:gosec // not negative
 		notify(t.ackNow)
 	}
 	notify(t.ackSoon)

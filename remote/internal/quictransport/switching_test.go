@@ -91,7 +91,7 @@ func TestNothingIsReadFromTCPAfterQUICHasEnded(t *testing.T) {
 func TestSenderKeepsWhatIsNotAcknowledged(t *testing.T) {
 	dialer, acceptor := tcpPair(t)
 	go func() { _, _ = io.Copy(io.Discard, acceptor.tls) }()
-	s := newTCPSender(t.Context(), dialer, 1, func() time.Duration { return time.Hour })
+	s := newTCPSender(t.Context(), dialer, 1, newTCPWindow(actors.Default, 0, time.Now()), func() time.Duration { return time.Hour })
 	s.send([]byte("abcdef"))
 	if err := s.onAck(2); err != nil {
 		t.Fatal(err)

@@ -3,7 +3,6 @@ package quictransport
 import (
 	"context"
 	"io"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -49,18 +48,16 @@ func (w *switchingWriter) Write(p []byte) (int, error) {
 		w.stopDialing = cancel
 		w.c.spawn(&w.c.writers, func() { w.keepDialing(ctx) })
 	}
-	for piece := range slices.Chunk(p, tcpPieceBytes) {
-		if w.tcp != nil {
-			w.tcp.awaitAcks(w.tcp.ctx, unackedBytesMax-len(piece))
-		}
+	for rest := p; len(rest) > 0; {
 		if err := w.choosePath(); err != nil {
 			return 0, err
 		}
-		if w.tcp != nil {
-			w.tcp.send(piece)
-		} else if err := w.writeData(piece); err != nil {
-			return 0, err
+		if w.tcp == nil {
+			return len(p), w.writeData(rest)
 		}
+		n := w.tcp.awaitRoom(len(rest))
+		w.tcp.send(rest[:n])
+		rest = rest[n:]
 	}
 	return len(p), nil
 }
@@ -118,7 +115,7 @@ func (w *switchingWriter) writeRecord(r record, data []byte) error {
 func (w *switchingWriter) Close() error {
 	if w.tcp != nil {
 		ctx, cancel := context.WithTimeout(w.tcp.ctx, lastAcksWait)
-		w.tcp.awaitAcks(ctx, ackBytes)
+		w.tcp.awaitAcks(ctx, ackBytes(w.class))
 		cancel()
 	}
 	if w.stopDialing != nil {
@@ -166,7 +163,8 @@ func (w *switchingWriter) useTCP(ctx context.Context, attempt uint64) error {
 		return err
 	}
 	silence := func() time.Duration { return TCPSilence + silentRoundTrips*w.c.Path().RTT }
-	sender := newTCPSender(ctx, conn, attempt, silence)
+	window := newTCPWindow(w.class, w.c.Conn.ConnectionStats().MinRTT, time.Now())
+	sender := newTCPSender(ctx, conn, attempt, window, silence)
 	w.dialed.Store(sender)
 	binding.record(w.class, nil)
 	notify(w.changed)

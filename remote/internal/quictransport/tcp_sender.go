@@ -24,10 +24,11 @@ type tcpSender struct {
 	mu      sync.Mutex
 	acked   uint64
 	unacked byteQueue
+	window  tcpWindow
 }
 
-func newTCPSender(ctx context.Context, conn *tcpConn, attempt uint64, silence func() time.Duration) *tcpSender {
-	s := &tcpSender{conn: conn, attempt: attempt, silence: silence, gotAck: make(chan struct{}, 1)}
+func newTCPSender(ctx context.Context, conn *tcpConn, attempt uint64, window tcpWindow, silence func() time.Duration) *tcpSender {
+	s := &tcpSender{conn: conn, attempt: attempt, window: window, silence: silence, gotAck: make(chan struct{}, 1)}
 	s.ctx, s.fail = context.WithCancelCause(ctx)
 	context.AfterFunc(s.ctx, conn.close)
 	return s
@@ -46,6 +47,16 @@ func (s *tcpSender) send(p []byte) {
 	if err := s.conn.write(p); err != nil {
 		s.fail(err)
 	}
+}
+
+// awaitRoom waits until the window has room, or the connection has failed. It returns how many of n bytes may be sent.
+func (s *tcpSender) awaitRoom(n int) int {
+	s.mu.Lock()
+	window := s.window.size
+	s.mu.Unlock()
+	n = min(n, tcpPieceBytes, window/2)
+	s.awaitAcks(s.ctx, window-n)
+	return n
 }
 
 // awaitAcks waits until at most limit bytes are unacknowledged, or ctx ends.
@@ -103,6 +114,7 @@ func (s *tcpSender) onAck(count uint64) error {
 	}
 	s.unacked.drop(int(count - s.acked)) //nolint:gosec // at most its size
 	s.acked = count
+	s.window.onAck(count, time.Now())
 	notify(s.gotAck)
 	s.expectAck()
 	return nil
