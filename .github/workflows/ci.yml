@@ -48,7 +48,7 @@ jobs:
         steps: # bash .ci/run --list describes them
           - app_seeds builds tools ring node
           - hunts scenarios kit properties
-          - docs examples networks processes
+          - docs examples networks tcp processes
           - kafka_clients
           - kafka_programs
           - upgrade_data upgrades

@@ -24,6 +24,7 @@ COPY --from=build --chown=65532:65532 /out/data /var/lib/rivven
 ENV RIVVEN_DATA_DIR=/var/lib/rivven
 USER 65532:65532
 VOLUME /var/lib/rivven
+# With RIVVEN_REMOTE_TCP=true, the nodes also need 9093/tcp.
 EXPOSE 9093/udp 7946/udp 9095/tcp
 ENTRYPOINT ["/usr/bin/rivven-node"]
 CMD ["run"]

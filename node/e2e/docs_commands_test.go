@@ -16,6 +16,7 @@ const fromKafkaPage = "operate/from-kafka.md"
 // that block contains. The tests of deployment.md are under node/deploy.
 var blocksNotRun = []struct{ page, text, reason string }{
 	{"operate/deployment.md", "sysctl -w", "changes the kernel's settings"},
+	{"operate/tcp.md", "sysctl -w", "changes the kernel's settings"},
 	{"operate/deployment.md", "useradd", "needs root and systemd; TestSystemdUnit checks the unit"},
 	{"operate/deployment.md", "docker build", "needs Docker and a registry; TestImage follows the Dockerfile"},
 	{"operate/deployment.md", "docker run", "needs Docker; TestImage runs the image's program"},

@@ -7,6 +7,9 @@ cluster:
       - "1@rivven-0.rivven:9093"
       - "2@rivven-1.rivven:9093"
       - "3@rivven-2.rivven:9093"
+  # To carry the heavy traffic between nodes over TCP, add this, and the port "cluster-tcp" in statefulset.yaml and service.yaml:
+  # remote:
+  #   tcp: true
   admin:
     # Reached with "kubectl exec" and "kubectl port-forward" only.
     bind_address: "127.0.0.1:9094"

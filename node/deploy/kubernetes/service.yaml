@@ -12,6 +12,10 @@ spec:
     - name: cluster
       port: 9093
       protocol: UDP
+    # With remote.tcp in node.yaml:
+    # - name: cluster-tcp
+    #   port: 9093
+    #   protocol: TCP
     - name: gossip
       port: 7946
       protocol: UDP

@@ -84,6 +84,10 @@ spec:
             - name: cluster
               containerPort: 9093
               protocol: UDP
+            # With remote.tcp in node.yaml:
+            # - name: cluster-tcp
+            #   containerPort: 9093
+            #   protocol: TCP
             - name: gossip
               containerPort: 7946
               protocol: UDP
