@@ -109,6 +109,17 @@ func TestSenderKeepsWhatIsNotAcknowledged(t *testing.T) {
 	}
 }
 
+func TestCorruptAcknowledgementEndsAConnectionThatTakesNoWrites(t *testing.T) {
+	dialer, acceptor := tcpPair(t)
+	s := newTCPSender(t.Context(), dialer, 1, newTCPWindow(actors.Default, 0, time.Now()), func() time.Duration { return time.Hour })
+	failure := make(chan error)
+	go func() { failure <- s.readAcks() }()
+	must(acceptor.socket.Conn.Write([]byte("no record")))
+	if await(t, failure) == nil || !s.hasFailed() {
+		t.Error("the connection is still in use")
+	}
+}
+
 func TestByteQueue(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{})
 	numbers := rand.New(random)

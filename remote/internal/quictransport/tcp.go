@@ -180,8 +180,7 @@ func (t *Transport) admitTCP(raw net.Conn, config *tls.Config) error {
 	if err := owner.offerTCP(request, conn); err != nil {
 		return err
 	}
-	_, err = conn.tls.Write([]byte{tcpAccepted})
-	return err
+	return conn.write([]byte{tcpAccepted})
 }
 
 // dialTCP opens a TCP connection to the IP address at which the peer has answered over QUIC.

@@ -68,6 +68,7 @@ func (c *tcpConn) handshake() error {
 // establish lifts the limit for strangers. From now on close also discards what the kernel hasn't sent, because QUIC either sends those
 // bytes again or has ended too.
 func (c *tcpConn) establish(readAhead int) {
+	c.socket.isEstablished = true
 	c.socket.in = c.socket.Conn
 	if readAhead > 0 {
 		c.socket.in = bufio.NewReaderSize(c.socket.Conn, readAhead)
@@ -80,12 +81,8 @@ func (c *tcpConn) establish(readAhead int) {
 // close never blocks, as the farewell of TLS could. The QUIC stream says where the data ends.
 func (c *tcpConn) close() { _ = c.socket.Close() }
 
-// write sends p with one system call, where TLS would make one for each record.
+// write sends p with one system call, where TLS would make one for each record. The connection must be established.
 func (c *tcpConn) write(p []byte) error {
-	if len(p) <= tlsRecordBytes {
-		_, err := c.tls.Write(p)
-		return err
-	}
 	c.socket.swapGathered(transport.TakeLarge(len(p) + (len(p)/tlsRecordBytes+1)*tlsRecordOverhead)[:0])
 	_, err := c.tls.Write(p)
 	records := c.socket.swapGathered(nil)
@@ -97,24 +94,29 @@ func (c *tcpConn) write(p []byte) error {
 }
 
 // tcpSocket lies between TLS and the system.
+//
+// Once it is established, its Write never blocks. TLS also writes from within a read, to send an alert, and that read would otherwise hang
+// beyond its deadline if the path is silent. Such alerts are dropped, because the connection is closed next.
 type tcpSocket struct {
 	net.Conn
-	in io.Reader
+	in            io.Reader
+	isEstablished bool
 
-	mu       sync.Mutex // TLS also writes from a read, when it sends an alert
-	gathered []byte     // takes the writes unless it is nil
+	mu       sync.Mutex
+	gathered []byte // nil outside of tcpConn.write
 }
 
 func (s *tcpSocket) Read(p []byte) (int, error) { return s.in.Read(p) }
 
 func (s *tcpSocket) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	if s.gathered == nil {
-		s.mu.Unlock()
+	if !s.isEstablished {
 		return s.Conn.Write(p)
 	}
-	s.gathered = append(s.gathered, p...)
-	s.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.gathered != nil {
+		s.gathered = append(s.gathered, p...)
+	}
 	return len(p), nil
 }
 
