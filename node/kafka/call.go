@@ -200,7 +200,7 @@ func (c *call) read(f *frame) (answer func() kmsg.Response, _ error) {
 	}
 	c.noteOpening()
 	if !isHarmlessWhenLate(kmsg.Key(c.key)) {
-		f.fail(c.checkFresh())
+		f.fail(c.checkFresh(false))
 	}
 	if f.err != nil {
 		return nil, f.err

@@ -11,12 +11,12 @@ func TestOnlySleepMakesAJumpOfTheWallClockAPause(t *testing.T) {
 		var p pauses
 		awake, _ := p.check(t.Context())
 		p.seenOnWall = p.seenOnWall.Add(-time.Hour)
-		if p.check(t.Context()); awake.Err() != nil {
+		if p.check(t.Context()); awake.ctx.Err() != nil {
 			t.Error("setting the clock counts as a pause")
 		}
 		p.seenOnWall = p.seenOnWall.Add(-time.Hour)
 		p.suspended -= time.Hour
-		if p.check(t.Context()); awake.Err() == nil {
+		if p.check(t.Context()); awake.ctx.Err() == nil {
 			t.Error("an hour of sleep goes unnoticed")
 		}
 	})

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -29,7 +30,7 @@ func TestOnlyChangesThatMayHaveWaitedThroughAPauseAreDropped(t *testing.T) {
 		expect("a question after a long pause", busy, &kmsg.ApiVersionsRequest{}, true)
 		expect("a change on a connection that began after the pause", greeted(t, s), change, true)
 		expect("a change after a long pause", busy, change, false)
-		if awake.Err() == nil || !s.hasRefused(afterPause) {
+		if awake.ctx.Err() == nil || !s.hasRefused(afterPause) {
 			t.Error("the changes from before the pause go on, or the refusal isn't counted")
 		}
 
@@ -87,6 +88,24 @@ func TestWhatAPauseCostsAClient(t *testing.T) {
 			s.pauses.check(s.ctx)
 			if !holds() {
 				t.Errorf("it isn't true that %s", name)
+			}
+		})
+	}
+}
+
+func TestIdempotentBatchesAreDroppedOnlyAfterALongPause(t *testing.T) {
+	for pause, want := range map[time.Duration]error{2500 * time.Millisecond: nil, longPauseLimit: nil, longPauseLimit + 1: errAfterPause} {
+		synctest.Test(t, func(t *testing.T) {
+			s := serverWithoutNode(nil)
+			c := &call{server: s, conn: &conn{emptyAt: time.Now()}}
+			c.checkFresh(true)
+			open := c.awake
+			<-time.After(pause)
+			if err := c.checkFresh(true); !errors.Is(err, want) || (open.Err() == nil) != (want == nil) {
+				t.Errorf("after %v, a queued batch gets %v, and an open append %v", pause, err, open.Err())
+			}
+			if c.checkFresh(false) == nil {
+				t.Errorf("after %v, another producer's batch is served", pause)
 			}
 		})
 	}

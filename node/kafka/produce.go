@@ -155,7 +155,7 @@ func (p *production) readPartition(f *frame, lookup *topicLookup, answer *kmsg.P
 	a := p.readBatch(f, info, answer.Partition, size)
 	ctx := p.server.ctx
 	if p.acks != 0 { // otherwise the client has neither given up nor repeated the batch
-		f.fail(p.checkFresh())
+		f.fail(p.checkFresh(a.isIdempotent))
 		ctx = p.awake
 	}
 	a.err = cmp.Or(f.err, a.err) // start gives the memory back
