@@ -178,24 +178,23 @@ func TestCompactedLogKeepsItsTimersThroughElections(t *testing.T) {
 	})
 }
 
-// The disk is slow to read, so the producer appends several times the log while the cleaner marks it.
+// The disk is slow, so the producers append many times the live data while the cleaner marks the log.
 func TestCompactedLogDoesNotCopyDeadLatecomers(t *testing.T) {
 	await.Medium(t)
 	simulate(t, testkit.Scenario{Nodes: 1}, func(c *cluster) {
-		const live, rounds = 10 * 1000, 400
+		const producers, appends, keys, size = 4, 50, 10, 1000
 		c.create("orders", withReplicas(1, cleanedWith()))
-		n := c.Node(1)
+		n, records := c.Node(1), make([]topiclog.Record, 5*keys)
+		for i := range records {
+			records[i] = topiclog.Record{Key: []byte(label(i % keys)), Data: make([]byte, size)}
+		}
 		c.sleep(5 * time.Second)
 		n.AppDisk().SetModel(testkit.AppDiskModel{Latency: testkit.Dist{Min: time.Millisecond}})
-		before, peak, running := c.writtenBytes, 0, 4
-		for range running {
+		before, peak, running := c.writtenBytes, 0, producers
+		for range producers {
 			n.Go("producer", func(ctx context.Context, _ *node.Node) error {
 				defer func() { running-- }()
-				records := make([]topiclog.Record, 10)
-				for i := range records {
-					records[i] = topiclog.Record{Key: []byte(label(i)), Data: make([]byte, 1000)}
-				}
-				for range rounds / 4 {
+				for range appends {
 					_, err := c.logs(n).AppendRecords(ctx, "orders", 0, nil, records...)
 					c.must(err)
 					peak = max(peak, storedBytes(n))
@@ -205,8 +204,8 @@ func TestCompactedLogDoesNotCopyDeadLatecomers(t *testing.T) {
 		}
 		c.await("the producers have ended", 10*time.Minute, func() bool { return running == 0 })
 		c.sleep(5 * time.Minute)
-		written := c.writtenBytes - before
-		c.check(written < rounds*live*5/4, "%d bytes were written for %d, and the log has peaked at %d", written, rounds*live, peak)
+		written, appended := c.writtenBytes-before, producers*appends*len(records)*size
+		c.check(written < appended*11/10, "%d bytes were written for %d, and the log has peaked at %d", written, appended, peak)
 	})
 }
 
