@@ -86,6 +86,13 @@ func SetProtoactorLogger(as *actor.ActorSystem, log *slog.Logger) {
 	}
 }
 
+// WithProcess makes a new PID send to a process of the caller's choice, and returns that PID. Its copies and other nodes
+// still look the actor up by its id. Apps don't need it.
+func WithProcess(pid *actor.PID, process actor.Process) *actor.PID {
+	*pidProcess.in(pid) = &process
+	return pid
+}
+
 // forgetStopped makes the PID of a stopped actor drop the process that it has cached, as the next message to it would.
 // A parent keeps the PIDs of its former children in the spare part of a slice, and with them all their memory.
 func forgetStopped(pid *actor.PID) {

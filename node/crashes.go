@@ -108,7 +108,7 @@ func (c *crashMonitor) tick(ctx actor.Context, self *membership.Member) {
 	}
 	if self != nil && c.guard.Changed() {
 		owns := func(tag string) bool { return tag == tagCrashes }
-		ctx.Send(c.node.Swim(), &nodeview.ReplaceTags{Owns: owns, Tags: c.announce(self.GetTags())})
+		ctx.Send(c.node.swimPID(), &nodeview.ReplaceTags{Owns: owns, Tags: c.announce(self.GetTags())})
 	}
 	c.schedule(ctx)
 }

@@ -118,7 +118,7 @@ func (d *drainer) finishRequests(ctx actor.Context) {
 		d.finishAttempts(ctx)
 		return
 	}
-	actors.Ask(ctx, d.root.node.PartitionManager(), &router.Drain{}, routerTimeout, func(any, error) {
+	actors.Ask(ctx, d.root.node.managerPID(), &router.Drain{}, routerTimeout, func(any, error) {
 		d.finishAttempts(ctx)
 	})
 }
@@ -238,7 +238,7 @@ func (d *drainer) checkHandOver(ctx actor.Context, m *handOverCheck) {
 		d.stopActors(ctx)
 		return
 	}
-	actors.Ask(ctx, d.root.node.PartitionManager(), &nodeview.CountLed{}, time.Second, func(res any, _ error) {
+	actors.Ask(ctx, d.root.node.managerPID(), &nodeview.CountLed{}, time.Second, func(res any, _ error) {
 		led, answered := res.(*nodeview.Led)
 		env := actors.EnvOf(ctx)
 		if answered && led.Transferable < m.left {

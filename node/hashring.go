@@ -10,7 +10,8 @@ import (
 // needs no consensus: two nodes may see different rings while the membership changes. The partitions of topics are
 // placed by the metadata, not by this ring.
 //
-// The snapshot does not change: call HashRing again for the next lookup. It is empty until the node is ready.
+// The snapshot does not change: call HashRing again for the next lookup. It is empty until the node is ready. After an event
+// of the membership it shows at least that change.
 func (n *Node) HashRing() *ring.Snapshot { return n.ring.Snapshot() }
 
 // KeyOwner returns the member that the hash ring assigns a key to. An actor called name on that member has the PID

@@ -140,7 +140,7 @@ func (h health) localState() admin.LocalState {
 }
 
 func (h health) ownStatus(ctx context.Context) (*consensus.Status, error) {
-	return consensus.Reply[*consensus.Status](live.Ask(ctx, h.node.system.ActorSystem, h.node.Group(), &consensus.GetStatus{}))
+	return consensus.Reply[*consensus.Status](live.Ask(ctx, h.node.system.ActorSystem, h.node.groupPID(), &consensus.GetStatus{}))
 }
 
 // waitUntilCaughtUp waits up to catchUpTime until this replica has applied what the leader has committed now. It returns "" then, and
@@ -150,7 +150,7 @@ func (h health) waitUntilCaughtUp(ctx context.Context, status *consensus.Status)
 	if status.GetRole() != consensus.RoleLeader {
 		leader := status.GetLeader()
 		theirs, err := consensus.Reply[*consensus.Status](
-			live.Ask(ctx, h.node.system.ActorSystem, actor.NewPID(leader.GetAddress(), h.node.Group().GetId()), &consensus.GetStatus{}))
+			live.Ask(ctx, h.node.system.ActorSystem, actor.NewPID(leader.GetAddress(), h.node.groupPID().GetId()), &consensus.GetStatus{}))
 		switch {
 		case err != nil:
 			return fmt.Sprintf("unknown, because the leader, node %d at %s, does not answer: %v", leader.GetNodeId(), leader.GetAddress(), err)

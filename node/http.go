@@ -45,7 +45,7 @@ func (r *root) startHTTPServers(actor.Context) error {
 	server, err := admin.New(admin.Config{
 		System: n.system.ActorSystem,
 		PIDs: admin.PIDs{
-			Meta: n.Group(), Metadata: n.metadata(), Swim: n.Swim(), Ring: n.PartitionManager(), Remote: r.pid(actors.NameRemote), Health: r.pid(actors.NameHealth),
+			Meta: n.groupPID(), Metadata: n.metadata(), Swim: n.swimPID(), Ring: n.managerPID(), Remote: r.pid(actors.NameRemote), Health: r.pid(actors.NameHealth),
 		},
 		Self: admin.Self{
 			ID: n.cfg.ID, Name: n.cfg.NodeName, ClusterName: n.cfg.Name, Address: n.Address(), GossipAddress: n.GossipAddress(), ClusterID: n.ClusterID,

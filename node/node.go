@@ -23,6 +23,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
 	"github.com/hupe1980/rivven-cluster/node/internal/spool"
 	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -42,6 +43,7 @@ type Node struct {
 	done    chan struct{}
 	state   atomic.Pointer[nodeState]
 	ring    *swimwiring.Ring
+	early   *wiring.Early
 	spools  []*spool.Queue
 
 	plainLog *zap.Logger // the system's logger before the node began to keep its lines; nil if it doesn't
@@ -170,7 +172,6 @@ func (p *plan) newNode() *Node {
 		n.opts.registry, n.opts.gatherer = own, own
 	}
 	n.state.Store(&nodeState{})
-	n.ring = swimwiring.NewRing(n.cfg.Partitioning.VirtualNodes)
 	return n
 }
 
@@ -199,6 +200,8 @@ func (n *Node) install(system *actor.ActorSystem) {
 	}
 	publishBuildInfo(n.opts.metrics)
 	n.root = system.NewLocalPID(actors.NameNode)
+	n.ring = swimwiring.NewRing(n.system, n.cfg.Partitioning.VirtualNodes)
+	n.early = wiring.EarlyOf(system)
 }
 
 // fail stops the node. Err returns the first error.
@@ -323,8 +326,14 @@ func (n *Node) AdminAddress() string { return n.state.Load().adminAddress }
 // HealthAddress returns the address that serves only health and metrics, or "" if there is none.
 func (n *Node) HealthAddress() string { return n.state.Load().healthAddress }
 
-// Swim returns the PID of the membership actor.
-func (n *Node) Swim() *actor.PID { return n.system.NewLocalPID(actors.NameSwim) }
+// Swim returns the PID of the membership actor. You can use it at once, like those of [Node.PartitionManager] and
+// [Node.Group]. Together they keep up to 4,096 messages until the node belongs to a cluster.
+func (n *Node) Swim() *actor.PID { return n.early.PID(actors.NameSwim) }
 
 // PartitionManager returns the PID of the partition manager.
-func (n *Node) PartitionManager() *actor.PID { return n.system.NewLocalPID(actors.NameRing) }
+func (n *Node) PartitionManager() *actor.PID { return n.early.PID(actors.NameRing) }
+
+// The node's own code uses these PIDs instead. They keep no messages, so a request fails at once while its actor is missing.
+func (n *Node) swimPID() *actor.PID    { return n.system.NewLocalPID(actors.NameSwim) }
+func (n *Node) managerPID() *actor.PID { return n.system.NewLocalPID(actors.NameRing) }
+func (n *Node) groupPID() *actor.PID   { return n.system.NewLocalPID(actors.RaftName(n.opts.group)) }

@@ -26,7 +26,7 @@ func (h health) lostQuorum() string {
 	if err != nil {
 		return ""
 	}
-	res, err := live.Ask(ctx, h.node.system.ActorSystem, h.node.Swim(), &membership.GetMembers{})
+	res, err := live.Ask(ctx, h.node.system.ActorSystem, h.node.swimPID(), &membership.GetMembers{})
 	known, ok := res.(*membership.Members)
 	if err != nil || !ok {
 		return ""
@@ -61,7 +61,7 @@ func (m *quorumMonitor) schedule(ctx actor.Context) {
 }
 
 func (m *quorumMonitor) check(ctx actor.Context, members membership.View) {
-	actors.Ask(ctx, m.node.Group(), &consensus.GetStatus{}, healthTimeout, func(res any, err error) {
+	actors.Ask(ctx, m.node.groupPID(), &consensus.GetStatus{}, healthTimeout, func(res any, err error) {
 		status, err := consensus.Reply[*consensus.Status](res, err)
 		if err != nil {
 			return // the group logs its own failures

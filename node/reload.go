@@ -58,7 +58,7 @@ func (n *Node) Reload(cfg Config) (changed, needRestart []string, err error) {
 func (n *Node) reconfigureRing() {
 	for sent := (*Config)(nil); sent != n.reloaded.Load(); {
 		sent = n.reloaded.Load()
-		n.system.Root.Send(n.PartitionManager(), &ringactor.Reconfigure{
+		n.system.Root.Send(n.managerPID(), &ringactor.Reconfigure{
 			ReplicationFactor: sent.Partitioning.ReplicationFactor,
 			FailoverGrace:     sent.Partitioning.FailoverGrace,
 			ReplacementDelay:  sent.Partitioning.ReplacementDelay,

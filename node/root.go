@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/events"
@@ -24,6 +25,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/observer"
 )
 
@@ -132,6 +134,8 @@ func (r *root) start(ctx actor.Context) {
 	r.log = n.system.Log().Named("node")
 	r.quorum = quorumMonitor{node: n, log: r.log}
 	r.members = make(membership.View)
+	nodeview.RosterOf(n.System()).Clear()
+	n.early.Hold(n.system.Metrics(), r.lateActors()...)
 	if err := r.open(ctx); err != nil {
 		n.setErr(fmt.Errorf("start node %d: %w", n.cfg.ID, err))
 		if ctx.Parent() != nil { // nobody has the Node, so nobody can ask for its error
@@ -144,6 +148,21 @@ func (r *root) start(ctx actor.Context) {
 	if n.opts.started != nil {
 		n.opts.started(n)
 	}
+}
+
+// lateActors returns the ids of the actors whose PIDs the node hands out, and which only onReady spawns.
+func (r *root) lateActors() (ids []string) {
+	run := r.node.opts.components
+	if run.swim {
+		ids = append(ids, actors.NameSwim)
+	}
+	if run.raft {
+		ids = append(ids, actors.RaftName(r.node.opts.group))
+	}
+	if run.ring {
+		ids = append(ids, actors.NameRing)
+	}
+	return ids
 }
 
 // open starts the remote before any other actor, because the remote sets the system's address, which protoactor reads without a lock.
@@ -197,11 +216,22 @@ func (r *root) onReady(ctx actor.Context, m *bootstrap.Ready) {
 		return
 	}
 	r.publish(func(f *nodeState) { f.clusterID, f.peers, f.waitingFor = m.ClusterID, peers, nil })
+	r.node.early.Release(actors.NameSwim, actors.RaftName(r.node.opts.group))
+	if run.ring {
+		r.releaseManager(ctx)
+	}
 	r.log.Info("node runs", zap.Uint64("node_id", r.node.cfg.ID), zap.String("cluster_id", m.ClusterID),
 		zap.String("address", r.node.Address()), zap.String("admin", r.node.AdminAddress()), zap.Bool("joined", m.Joined))
 	if r.spawned = true; !run.swim { // otherwise it is ready once it has a hash ring
 		close(r.node.ready)
 	}
+}
+
+// releaseManager passes the app's early messages to the partition manager once that has the metadata. It would refuse them before.
+func (r *root) releaseManager(ctx actor.Context) {
+	actors.Ask(ctx, r.node.managerPID(), &nodeview.AwaitKinds[metadata.State]{}, nodeview.MaxTopicsWait, func(any, error) {
+		r.node.early.Release(actors.NameRing)
+	})
 }
 
 func (r *root) publish(change func(*nodeState)) {
@@ -210,7 +240,7 @@ func (r *root) publish(change func(*nodeState)) {
 	r.node.state.Store(&next)
 }
 
-// onMembershipEvent passes changes of the membership to the remote, the hash ring and the quorum check.
+// onMembershipEvent passes changes of the membership to the remote and the quorum check.
 func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 	switch event.(type) {
 	case *membership.Snapshot:
@@ -219,7 +249,6 @@ func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 			swimwiring.SendLiveness(ctx, r.node.cfg.ID, m)
 			r.crashes.hear(ctx, m)
 		}
-		r.node.ring.Update(r.members, r.log)
 		r.quorum.schedule(ctx)
 		if r.spawned && !isClosed(r.node.ready) {
 			close(r.node.ready)
@@ -228,7 +257,6 @@ func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 		if m := r.members.Apply(event); m != nil {
 			swimwiring.SendLiveness(ctx, r.node.cfg.ID, m)
 			r.crashes.hear(ctx, m)
-			r.node.ring.Update(r.members, r.log)
 			r.quorum.schedule(ctx)
 		}
 	}
@@ -254,6 +282,7 @@ func (r *root) close() {
 	if r.node.system == nil || isClosed(r.node.done) { // it has never started, or is closed
 		return
 	}
+	r.node.early.Release(r.lateActors()...)
 	if r.kafka != nil {
 		r.kafka.Close()
 	}

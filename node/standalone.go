@@ -56,12 +56,12 @@ func StartSwim(ctx context.Context, cfg Config, opts ...Option) (*Node, error) {
 }
 
 // Group returns the PID of the node's own Raft group: the metadata, or the group of StartRaft.
-func (n *Node) Group() *actor.PID { return n.system.NewLocalPID(actors.RaftName(n.opts.group)) }
+func (n *Node) Group() *actor.PID { return n.early.PID(actors.RaftName(n.opts.group)) }
 
 // metadata returns the actor that the node's own actors ask instead of its replica: the proxy, if the group has the metadata.
 func (n *Node) metadata() *actor.PID {
 	if run := n.opts.components; run.raft && run.ring {
 		return n.system.NewLocalPID(actors.NameMetadata)
 	}
-	return n.Group()
+	return n.groupPID()
 }

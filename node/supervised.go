@@ -13,8 +13,8 @@ import (
 // all faults of the config, or else of the kinds.
 //
 // A node that fails stops, and its parent gets *actor.Terminated. The parent may then spawn the props again, or restart
-// the actor at any time. Each start makes a new [Node]; see [WithStarted] and [Get]. PIDs stay valid, but subscriptions
-// and the app's own Raft groups end with their node.
+// the actor at any time. Each start makes a new [Node]; see [WithStarted] and [Get]. PIDs stay valid, and so does
+// membership.Follow. Other subscriptions and the app's own Raft groups end with their node.
 //
 // No other actor may send messages while the first node of a system starts, because protoactor keeps the system's address,
 // which that node sets, in a field without a lock. Later nodes must have the same address.

@@ -24,9 +24,9 @@ func (r *root) spawnSurvey(ctx actor.Context) error {
 	n, store := r.node, r.storage.Store
 	props := survey.Props(survey.Config{
 		NodeID:   n.cfg.ID,
-		Meta:     n.Group(),
+		Meta:     n.groupPID(),
 		Metadata: n.metadata(),
-		Swim:     n.Swim(),
+		Swim:     n.swimPID(),
 		Remote:   r.pid(actors.NameRemote),
 		Groups:   store.Groups,
 		Kinds:    n.opts.kinds,

@@ -169,7 +169,7 @@ func (r *root) spawnSwim(ctx actor.Context) error {
 	if err := r.spawn(ctx, props, err, actors.NameSwim); err != nil {
 		return err
 	}
-	ctx.Request(r.node.Swim(), &membership.Subscribe{})
+	ctx.Request(r.node.swimPID(), &membership.Subscribe{})
 	return nil
 }
 
@@ -203,7 +203,7 @@ func (r *root) spawnGroup(ctx actor.Context) error {
 		}
 	}
 	if r.node.opts.components.ring {
-		if err := r.spawn(ctx, observer.FeedProps(r.node.Group()), nil, actors.NameMetadataFeed); err != nil {
+		if err := r.spawn(ctx, observer.FeedProps(r.node.groupPID()), nil, actors.NameMetadataFeed); err != nil {
 			return err
 		}
 	}
@@ -213,7 +213,7 @@ func (r *root) spawnGroup(ctx actor.Context) error {
 // spawnProxy starts the actor through which the others use the metadata.
 func (r *root) spawnProxy(ctx actor.Context) error {
 	return r.spawn(ctx, observer.ProxyProps(observer.ProxyConfig{
-		NodeID: r.node.cfg.ID, ClusterID: r.identity.ClusterID, Group: r.node.Group(), Membership: r.membership(), Relayed: relayedTypes(),
+		NodeID: r.node.cfg.ID, ClusterID: r.identity.ClusterID, Group: r.node.groupPID(), Membership: r.membership(), Relayed: relayedTypes(),
 	}), nil, actors.NameMetadata)
 }
 
@@ -286,7 +286,7 @@ func (r *root) membership() *actor.PID {
 	if !r.node.opts.components.swim {
 		return nil
 	}
-	return r.node.Swim()
+	return r.node.swimPID()
 }
 
 // spawnRouter starts the router before the node belongs to a cluster, so that the first requests of an app wait until it does.
@@ -305,7 +305,7 @@ func (r *root) spawnRing(ctx actor.Context) error {
 		return err
 	}
 	props, err := ringactor.Props(ringactor.Config{
-		NodeID: cfg.ID, Meta: r.node.metadata(), Membership: r.node.Swim(), Members: r.clusterMembers, Kinds: r.node.opts.kinds, InitialVoters: len(initialVoters.GetVoters()),
+		NodeID: cfg.ID, Meta: r.node.metadata(), Membership: r.node.swimPID(), Members: r.clusterMembers, Kinds: r.node.opts.kinds, InitialVoters: len(initialVoters.GetVoters()),
 		LogDefaults:       cfg.LogDefaults,
 		ReplicationFactor: cfg.Partitioning.ReplicationFactor, FailoverGrace: cfg.Partitioning.FailoverGrace, ReplacementDelay: cfg.Partitioning.ReplacementDelay,
 		CheckTags: checkTags(cfg, r.node.opts.kinds), Draining: &r.drainingNodes, ClusterID: r.storage.Store.Identity().ClusterID, DataDir: cfg.DataDir,

@@ -53,6 +53,7 @@ type shell struct {
 	log     *zap.Logger
 	core    *swim.Core
 	metrics *instruments
+	roster  *nodeview.Roster
 
 	alarm     actors.Alarm
 	due       time.Duration
@@ -123,6 +124,8 @@ func (a *shell) start(ctx actor.Context) {
 		panic(err)
 	}
 	a.core, a.kept.core = core, core
+	a.roster = nodeview.RosterOf(ctx.ActorSystem())
+	a.roster.Apply(a.snapshot())
 	now := a.env.Boot()
 	a.perform(ctx, core.Start(now))
 	a.perform(ctx, core.Join(now, seeds))
@@ -130,6 +133,7 @@ func (a *shell) start(ctx actor.Context) {
 		sub.window, sub.count, sub.behind = now, 0, false
 		ctx.Send(sub.pid, a.snapshot())
 	}
+	ctx.ActorSystem().EventStream.Publish(a.snapshot()) // for membership.Follow
 	if a.kept.leaving {
 		a.perform(ctx, core.Leave(now))
 	}

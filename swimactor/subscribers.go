@@ -73,6 +73,7 @@ func (a *shell) snapshot() *membership.Snapshot {
 
 // publish sends an event to all subscribers within their limit. The others receive a snapshot at the end of the window.
 func (a *shell) publish(ctx actor.Context, event any) {
+	a.roster.Apply(event) // first, because a subscriber may ask the node about the members at once
 	now := a.env.Boot()
 	for _, sub := range a.kept.subscribers.all {
 		if sub.behind {

@@ -2,7 +2,7 @@
 // subscribe to changes, leave the cluster, and change this node's tags. Apps need this package only to
 // follow the members of a cluster.
 //
-// A subscriber sends [Subscribe]. It receives a [Snapshot], and then [Joined], [Updated], [Suspected], [Died], [Left] and [Recovered] in the order in which they happen. A
+// An actor calls [Follow], or sends [Subscribe] as a request. It receives a [Snapshot], and then [Joined], [Updated], [Suspected], [Died], [Left] and [Recovered] in the order in which they happen. A
 // [View] applies them to a table of members.
 //
 // Messages are used by pointer and must not be changed after they were sent.

@@ -34,9 +34,9 @@ type Membership struct {
 	Protocol swim.Config
 }
 
-// Swim returns the PID of the membership actor, which takes the messages of package [membership] once the node is
-// ready. There is no such actor without [Config.Membership].
-func (n *Node) Swim() *actor.PID { return n.node.System.NewLocalPID(actors.NameSwim) }
+// Swim returns the PID of the membership actor, which takes the messages of package [membership]. They wait until the node
+// is ready, as those to [Node.Group] do. There is no such actor without [Config.Membership].
+func (n *Node) Swim() *actor.PID { return n.replica.early.PID(actors.NameSwim) }
 
 // SwimMembers returns the nodes that the membership knows, including this one and those that have recently died or
 // left. It first waits until the node is ready, and fails without [Config.Membership].

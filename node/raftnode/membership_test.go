@@ -193,3 +193,26 @@ func TestBadMembershipFailsTheStart(t *testing.T) {
 	n, err := Start(t.Context(), system, cfg)
 	stopAtEnd(t, n, err)
 }
+
+func TestPIDsWaitUntilTheNodeIsReady(t *testing.T) {
+	simulate(t, withMembership(), func(w *world) {
+		h := w.add()
+		h.start()
+		w.RunUntil(func() bool { return h.replica.early != nil }, time.Second)
+		var members, status any
+		h.machine.System().Root.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
+			switch m := ctx.Message().(type) {
+			case *actor.Started:
+				w.require("the node isn't ready yet", !h.isReady(), "it is")
+				ctx.Request(h.Swim(), &membership.Subscribe{})
+				ctx.Request(h.Group(), &consensus.GetStatus{})
+			case *membership.Snapshot:
+				members = m
+			case *consensus.Status:
+				status = m
+			}
+		}))
+		h.works()
+		w.require("early requests are answered", members != nil && status != nil, "got %v and %v", members, status)
+	})
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/internal/part"
@@ -74,8 +75,9 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	return nil
 }
 
-// Group returns the PID of the replica, which takes the messages of package [consensus] once the node is ready.
-func (n *Node) Group() *actor.PID { return n.replica.group.PID() }
+// Group returns the PID of the replica, which takes the messages of package [consensus]. Up to 4,096 of them wait until
+// the node is ready.
+func (n *Node) Group() *actor.PID { return n.replica.early.PID(actors.RaftName(n.replica.group.Name)) }
 
 // Propose returns the state machine's result for a command, once a majority has the command on disk. It works on every
 // node, and first waits until the node is ready. After [consensus.ErrUnknownOutcome] the command may still take effect.

@@ -45,7 +45,8 @@ type replica struct {
 	// open opens the storage, and returns further options for the remote. A simulation replaces it.
 	open func() ([]remote.ConfigOption, error)
 
-	member       *swimwiring.Member // runs only with Config.Membership
+	early        *wiring.Early
+	member       swimwiring.Member // runs only with Config.Membership
 	self         *actors.PeerInfo
 	certificates *certs.Source
 	joined       bool
@@ -68,7 +69,6 @@ func newReplica(cfg Config) (*replica, error) {
 	r := &replica{cfg: cfg, group: raftwiring.Group{Name: cfg.Group, DataDir: cfg.DataDir, Raft: settings}, ready: make(chan struct{})}
 	r.open = r.openFiles
 	r.fault.Notify = cfg.OnFault
-	r.member = swimwiring.NewMember()
 	r.waiting.Store(&joining.Waiting{For: []string{"no peer has answered yet"}})
 	return r, nil
 }
@@ -77,6 +77,9 @@ func (r *replica) Open(ctx actor.Context, n *part.Node) error {
 	g := &r.group
 	g.System, g.Config, g.Members = n.System, n.Config, new(actors.Members)
 	r.certificates = n.Certificates
+	r.member.Open(n.System)
+	r.early = wiring.EarlyOf(n.System.ActorSystem)
+	r.early.Hold(n.System.Metrics(), r.lateActors()...)
 	options, err := r.open()
 	if err != nil {
 		return err
@@ -110,6 +113,14 @@ func (r *replica) Open(ctx actor.Context, n *part.Node) error {
 		wiring.Spawn(ctx, ticker.Props(), nil, actors.NameTicks),
 		wiring.Spawn(ctx, props, err, actors.NameBootstrap),
 	)
+}
+
+// lateActors returns the ids of the actors whose PIDs the node hands out, and which only onJoined spawns.
+func (r *replica) lateActors() []string {
+	if r.cfg.Membership == nil {
+		return []string{actors.RaftName(r.group.Name)}
+	}
+	return []string{actors.NameSwim, actors.RaftName(r.group.Name)}
 }
 
 func (r *replica) openFiles() ([]remote.ConfigOption, error) {
@@ -172,6 +183,7 @@ func (r *replica) onJoined(ctx actor.Context) error {
 	if err := r.spawnGroup(ctx); err != nil {
 		return err
 	}
+	r.early.Release(r.lateActors()...)
 	if !r.member.Runs() {
 		r.becomeReady()
 	}
@@ -217,6 +229,7 @@ func (r *replica) handOver(ctx actor.Context, then func()) {
 }
 
 func (r *replica) Close() error {
+	r.early.Release(r.lateActors()...)
 	if r.group.Store == nil {
 		return nil
 	}

@@ -56,7 +56,7 @@ type Node struct {
 // because protoactor reads the system's address without a lock.
 func Start(ctx context.Context, system *actor.ActorSystem, cfg Config) (*Node, error) {
 	settings := wiring.Settings{Advertise: cfg.Address, Bind: cfg.Bind, Peers: cfg.Peers, ProbePeriod: swimwiring.ProbePeriod(cfg.Protocol)}
-	m := &member{Member: swimwiring.NewMember(), cfg: cfg, hasRing: make(chan struct{})}
+	m := &member{cfg: cfg, hasRing: make(chan struct{})}
 	n, err := part.Start(ctx, system, settings, cfg.TLS, m)
 	if err != nil {
 		return nil, err
@@ -102,12 +102,13 @@ func (n *Node) Err() error { return n.node.Err() }
 
 // member is the part that the node runs.
 type member struct {
-	*swimwiring.Member
+	swimwiring.Member
 	cfg     Config
 	hasRing chan struct{} // closed once the ring contains this node
 }
 
 func (m *member) Open(ctx actor.Context, n *part.Node) error {
+	m.Member.Open(n.System)
 	env := n.System.Env()
 	self, err := n.Listen(map[string][]proto.Message{actors.NameSwim: swimactor.WireTypes()}, remote.WithIdentity(remote.Identity{
 		NodeID: n.Config.ID, Name: n.Config.NodeName, ClusterID: n.Config.Name, DirectoryID: env.NewID(), Generation: uint64(max(env.Now().UnixMilli(), 1)),

@@ -34,7 +34,10 @@ type AwaitTopics[S any] struct {
 	MayBeStale bool
 }
 
-// TopicsAnswer answers all three.
+// AwaitKinds is like [AwaitTopics], but waits for a change of the kinds, their partitions or the nodes.
+type AwaitKinds[S any] struct{ Seen *S }
+
+// TopicsAnswer answers all four.
 type TopicsAnswer[S any] struct {
 	// Err matches an error of package partition.
 	Err error
@@ -64,3 +67,6 @@ type Led struct {
 	// Transferable counts those of the partitions that another replica could lead.
 	All, Transferable int
 }
+
+// IgnoreDeadLetterLogging keeps protoactor quiet while no node runs.
+func (*AwaitKinds[S]) IgnoreDeadLetterLogging() {}

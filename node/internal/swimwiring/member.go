@@ -6,29 +6,31 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
 	"github.com/hupe1980/rivven-cluster/ringactor/ring"
 	"github.com/hupe1980/rivven-cluster/swimactor"
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
 )
 
-// Member runs the membership for the packages swimnode and raftnode, and passes its news on to the remote and the ring.
+// Member runs the membership for the packages swimnode and raftnode, and passes its news on to the remote.
 // Its methods run in the node's root actor.
 type Member struct {
-	Ring *Ring
+	Ring *Ring // nil until Open
 
 	id   uint64
-	log  *zap.Logger
 	view membership.View // nil until Spawn
 }
 
-// NewMember returns a member that doesn't run yet, and whose ring is empty.
-func NewMember() *Member { return &Member{Ring: NewRing(ring.DefaultVirtualNodes)} }
+// Open gives a node that starts its empty ring.
+func (m *Member) Open(system *actors.System) {
+	nodeview.RosterOf(system.ActorSystem).Clear()
+	m.Ring = NewRing(system, ring.DefaultVirtualNodes)
+}
 
 // Spawn starts the membership actor as a child, and subscribes to it.
 func (m *Member) Spawn(ctx actor.Context, cfg swimactor.Config) error {
@@ -37,7 +39,7 @@ func (m *Member) Spawn(ctx actor.Context, cfg swimactor.Config) error {
 	if err := wiring.Spawn(ctx, props, err, actors.NameSwim); err != nil {
 		return err
 	}
-	m.id, m.log, m.view = cfg.NodeID, actors.Of(ctx).Log().Named("node"), membership.View{}
+	m.id, m.view = cfg.NodeID, membership.View{}
 	ctx.Request(ctx.ActorSystem().NewLocalPID(actors.NameSwim), &membership.Subscribe{})
 	return nil
 }
@@ -57,11 +59,9 @@ func (m *Member) Receive(ctx actor.Context) {
 		for _, other := range m.view.Sorted() {
 			SendLiveness(ctx, m.id, other)
 		}
-		m.Ring.Update(m.view, m.log)
 	case *membership.Joined, *membership.Updated, *membership.Recovered, *membership.Died, *membership.Left:
 		if other := m.view.Apply(event); other != nil {
 			SendLiveness(ctx, m.id, other)
-			m.Ring.Update(m.view, m.log)
 		}
 	}
 }

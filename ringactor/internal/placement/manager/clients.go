@@ -35,10 +35,14 @@ type topicClients struct {
 	sessions clientsession.Sessions
 	calls    int
 
-	// watchers wait for the topics to differ from those in watched, which they have all seen. Each watcher gets one
-	// answer and then asks again, so nothing queues up for a slow watcher.
-	watchers []*actor.PID
-	watched  *metadata.State
+	ofTopics, ofKinds watchers
+}
+
+// watchers wait for a part of the metadata to differ from that in seen, which they have all seen. Each watcher gets one
+// answer and then asks again, so nothing queues up for a slow watcher.
+type watchers struct {
+	pids []*actor.PID
+	seen *metadata.State
 }
 
 // clientRetry is the timer after which a call is sent again.
@@ -61,14 +65,9 @@ func (c *topicClients) receive(ctx actor.Context) {
 	case *nodeview.WriteTopics:
 		c.write(ctx, msg, answer)
 	case *nodeview.AwaitTopics[metadata.State]:
-		switch {
-		case c.differsFrom(msg.Seen), c.m.cache.loaded && msg.MayBeStale != c.m.links.own.OutOfTouch:
-			answer(nil, nil)
-		case len(c.watchers) >= maxWatchers:
-			answer(nil, c.refuse(partition.CodeBusy, "node %d has %d watchers of topics, which is the limit", c.m.cfg.NodeID, maxWatchers))
-		default:
-			c.watchers, c.watched = append(c.watchers, sender), msg.Seen
-		}
+		c.await(ctx, &c.ofTopics, msg.Seen, c.topicsDiffer(msg.Seen) || c.m.cache.loaded && msg.MayBeStale != c.m.links.own.OutOfTouch)
+	case *nodeview.AwaitKinds[metadata.State]:
+		c.await(ctx, &c.ofKinds, msg.Seen, c.kindsDiffer(msg.Seen))
 	case *topicview.Refresh:
 		c.m.view.refresh(ctx, msg.Topic, sender)
 	case *clientRetry:
@@ -91,28 +90,49 @@ func (c *topicClients) refuse(code partition.Code, format string, args ...any) e
 	return failed(code, format, args...).AsError()
 }
 
-func (c *topicClients) differsFrom(seen *metadata.State) bool {
+// await answers the sender if it has news, and otherwise makes it a watcher.
+func (c *topicClients) await(ctx actor.Context, w *watchers, seen *metadata.State, hasNews bool) {
+	switch {
+	case hasNews:
+		ctx.Respond(c.answer(nil, nil))
+	case len(w.pids) >= maxWatchers:
+		ctx.Respond(c.answer(nil, c.refuse(partition.CodeBusy, "node %d has %d watchers of topics, which is the limit", c.m.cfg.NodeID, maxWatchers)))
+	default:
+		w.pids, w.seen = append(w.pids, ctx.Sender()), seen
+	}
+}
+
+func (c *topicClients) topicsDiffer(seen *metadata.State) bool {
 	return c.m.cache.loaded && (seen == nil || !c.m.cache.state.SameTopics(*seen))
 }
 
+func (c *topicClients) kindsDiffer(seen *metadata.State) bool {
+	return c.m.cache.loaded && (seen == nil || !c.m.cache.state.SameKinds(*seen))
+}
+
 func (c *topicClients) onTableChanged(ctx actor.Context) {
-	if c.differsFrom(c.watched) {
-		c.wake(ctx)
+	if c.topicsDiffer(c.ofTopics.seen) {
+		c.wake(ctx, &c.ofTopics)
+	}
+	if c.kindsDiffer(c.ofKinds.seen) {
+		c.wake(ctx, &c.ofKinds)
 	}
 }
 
 func (c *topicClients) onTick(ctx actor.Context) {
 	if c.m.ticks%int(nodeview.MaxTopicsWait/tickInterval) == 0 {
-		c.m.metrics.source.Gauge("rivven_ring_topic_watchers", "Watchers that wait for a change of the topics; at most 4,096.").Set(float64(len(c.watchers)))
-		c.wake(ctx)
+		c.m.metrics.source.Gauge("rivven_ring_topic_watchers", "Watchers that wait for a change of the topics; at most 4,096.").Set(float64(len(c.ofTopics.pids)))
+		c.m.metrics.source.Gauge("rivven_ring_owner_watchers", "Subscribers that wait for a change of the owners of partitions; at most 4,096, and further ones poll.").Set(float64(len(c.ofKinds.pids)))
+		c.wake(ctx, &c.ofTopics)
+		c.wake(ctx, &c.ofKinds)
 	}
 }
 
-func (c *topicClients) wake(ctx actor.Context) {
-	for _, watcher := range c.watchers {
+func (c *topicClients) wake(ctx actor.Context, w *watchers) {
+	for _, watcher := range w.pids {
 		ctx.Send(watcher, c.answer(nil, nil))
 	}
-	c.watchers, c.watched = nil, nil
+	*w = watchers{}
 }
 
 // write proposes a command for a topic once it knows that all nodes understand it. It reads the feature

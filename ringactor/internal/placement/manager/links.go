@@ -72,7 +72,7 @@ func (w *linkWatch) onTick(ctx actor.Context) {
 	own.OutOfTouch = w.leaderless >= cutTicks
 	before := w.own
 	if w.own = own; own.OutOfTouch != before.OutOfTouch && m.cache.loaded {
-		m.clients.wake(ctx)
+		m.clients.wake(ctx, &m.clients.ofTopics)
 	}
 	if m.isController() {
 		w.collect(ctx)

@@ -1,0 +1,11 @@
+package page
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors/membership"
+)
+
+type board struct{ members membership.View }
+
+// insert: membership.Follow(
