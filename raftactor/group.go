@@ -123,6 +123,9 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.restarting(ctx)
 	case *actor.Terminated:
 		g.events.remove(m.Who)
+		if m.Who.GetId() == g.events.asksFirst.GetId() {
+			g.events.asksFirst = nil
+		}
 	case *actor.DeadLetterResponse:
 		g.handleDeadLetter(ctx, m.Target)
 
@@ -188,7 +191,11 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 	case *consensus.ReadIndex:
 		g.serve(ctx, r, func() { g.reads.readIndex(ctx, r) })
 	case *consensus.TransferLeadership:
-		g.serve(ctx, r, func() { g.leadership.transferTo(ctx, r, m) })
+		g.serve(ctx, r, func() { g.leadership.transferTo(ctx, r, m, g.events.asksFirst) })
+	case *handover.AskFirst:
+		g.events.asksFirst = r.from
+	case *handover.Yielded:
+		g.serve(ctx, r, func() { g.leadership.transferTo(ctx, r, &consensus.TransferLeadership{ToReplica: m.ToReplica}, nil) })
 	case *consensus.ChangeMembership:
 		g.serve(ctx, r, func() { g.changes.request(ctx, r, m) })
 	case *consensus.TakeSnapshot:

@@ -5,6 +5,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 )
 
 // leadership transfers this replica's leadership to another voter.
@@ -24,7 +25,8 @@ type pendingTransfer struct {
 	sent     bool   // the other replica was told to campaign
 }
 
-func (l *leadership) transferTo(ctx actor.Context, r request, m *consensus.TransferLeadership) {
+// transferTo begins a transfer. If askFirst isn't nil, it leaves that to this actor: see [handover.Yield].
+func (l *leadership) transferTo(ctx actor.Context, r request, m *consensus.TransferLeadership, askFirst *actor.PID) {
 	if !l.isLeader() {
 		l.forwarder.forward(ctx, r, m.GetForwarded(), &consensus.TransferLeadership{ToReplica: m.GetToReplica(), Forwarded: true}, nil)
 		return
@@ -43,6 +45,10 @@ func (l *leadership) transferTo(ctx actor.Context, r request, m *consensus.Trans
 	}
 	if !l.config.Voter(to) {
 		l.fail(ctx, r.from, consensus.CodeInvalid, "replica %d is not a voter, so it can't lead", to)
+		return
+	}
+	if askFirst != nil {
+		ctx.Send(askFirst, &handover.Yield{ToReplica: to, Caller: r.from})
 		return
 	}
 	l.begin(r.from, to)

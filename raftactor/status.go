@@ -20,6 +20,8 @@ const subscribersMax = 1024
 type subscribers struct {
 	pids    []*actor.PID
 	ofState []*actor.PID // those that also receive the changes of the state
+	// asksFirst is nil, or the subscriber that has sent handover.AskFirst.
+	asksFirst *actor.PID
 }
 
 // subscribe answers with the applied index, after which events begin, and with the current leader.
@@ -51,10 +53,10 @@ func (s *subscribers) publish(ctx actor.Context, event any) {
 
 // publishLeader also publishes on the system's event stream, for those who follow all groups of a node.
 func (s *subscribers) publishLeader(ctx actor.Context, event *consensus.LeaderChanged) {
+	ctx.ActorSystem().EventStream.Publish(event) // first, so that a subscriber finds the new leader in raftnode's WatchLeader
 	for _, pid := range s.pids {
 		ctx.Send(pid, event)
 	}
-	ctx.ActorSystem().EventStream.Publish(event)
 }
 
 func (s *subscribers) remove(subscriber *actor.PID) {

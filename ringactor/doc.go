@@ -94,8 +94,8 @@
 // # Ordinary actors and state machines
 //
 // [Actors] places protoactor actors by key, with their state in memory. [Singleton] and [SingletonFunc]
-// run one in the whole cluster, and [IdentityOf] returns its key and fencing token. An actor must not
-// wait, so it sends its requests to [Kind.PID]. Any actor can [Subscribe] to a subject, and any code can
+// run one in the whole cluster, and [PerPartition] one for each partition. [IdentityOf] returns an actor's key,
+// partition and fencing token. An actor must not wait, so it sends its requests to [Kind.PID]. Any actor can [Subscribe] to a subject, and any code can
 // [Publish] to it.
 //
 // [Machine] replicates a state machine of your own, to which [Apply] sends commands and [Read] queries.

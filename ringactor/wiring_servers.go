@@ -77,7 +77,7 @@ func (s *nodeServers) opener(open func(partition.Group) Replica) func(partition.
 // ordinaryOpener opens the partitions of a kind of ordinary actors, whose state is only in memory. The actors that
 // enforce limits don't retire, because the activities that a draining node waits for need them.
 func (s *nodeServers) ordinaryOpener(k Kind) func(partition.Group) manager.Replica {
-	host := ordinary.NewHost(k.ordinary, k.Type == metadata.KindSingleton, s.cluster.ID, s.meta)
+	host := ordinary.NewHost(k.ordinary, k.Type, s.cluster.ID, s.meta)
 	return func(g partition.Group) manager.Replica {
 		r := manager.Replica{Machine: ordinary.NewMachine, Server: host.Server(g)}
 		if g.Kind != limiter.Kind {

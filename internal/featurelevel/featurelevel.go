@@ -189,6 +189,8 @@ const (
 
 // Level 12.
 const (
+	// PerPartition adds the kinds with one actor for each partition, and the records of who runs those actors.
+	PerPartition = 12
 	// InheritedLimits adds the settings that end with ".inherited", in which a topic remembers the default retention that a client has replaced.
 	InheritedLimits = 12
 	// CompactDelete adds the setting log.compact.delete, with which a compacted topic takes a retention and trims.

@@ -26,6 +26,9 @@ type Standing struct {
 	Outside bool
 	// Preferred means that it is this replica's turn for the sake of balance.
 	Preferred bool
+	// Eager is the same for all replicas of a group, and doesn't count in the ranking. It means that the preferred replica
+	// should get the leadership soon after it is back, however often that has happened.
+	Eager bool
 }
 
 // IsFlawless reports whether the replica can lead, and is where an operator wants it.

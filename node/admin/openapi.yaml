@@ -4537,8 +4537,8 @@ components:
         name: {type: string}
         type:
           type: string
-          enum: [durable, machine, actors, singleton]
-          description: '"durable", "machine", "actors" or "singleton".'
+          enum: [durable, machine, actors, singleton, per_partition]
+          description: '"durable", "machine", "actors", "singleton" or "per_partition".'
         replication_factor: {type: integer, minimum: 1}
         partitions: {type: integer, minimum: 1, description: With those that are being split off.}
         moving: {type: integer, minimum: 0, description: Partitions whose replicas are being created or moved.}
@@ -4638,8 +4638,8 @@ components:
         name: {type: string}
         type:
           type: string
-          enum: [durable, machine, actors, singleton]
-          description: '"durable", "machine", "actors" or "singleton".'
+          enum: [durable, machine, actors, singleton, per_partition]
+          description: '"durable", "machine", "actors", "singleton" or "per_partition".'
         replication_factor: {type: integer, minimum: 1}
         partitions: {type: integer, minimum: 1, description: With those that are being split off.}
         moving: {type: integer, minimum: 0, description: Partitions whose replicas are being created or moved.}

@@ -173,7 +173,7 @@ type TopicOptions struct {
 // KindStatus describes a kind of replicated actors.
 type KindStatus struct {
 	Name              string `json:"name"`
-	Type              string `json:"type" jsonschema:"enum=durable,enum=machine,enum=actors,enum=singleton"` // "durable", "machine", "actors" or "singleton"
+	Type              string `json:"type" jsonschema:"enum=durable,enum=machine,enum=actors,enum=singleton,enum=per_partition"` // "durable", "machine", "actors", "singleton" or "per_partition"
 	ReplicationFactor uint32 `json:"replication_factor" jsonschema:"minimum=1"`
 	Partitions        uint32 `json:"partitions" jsonschema:"minimum=1"` // with those that are being split off
 	Moving            uint32 `json:"moving"`                            // partitions whose replicas are being created or moved

@@ -40,6 +40,10 @@ func TestMain(m *testing.M) {
 	if services := os.Getenv(ordersEnvironment); services != "" {
 		os.Exit(runOrders(services))
 	}
+	if partitions := os.Getenv(feedsEnvironment); partitions != "" {
+		runFeeds(partitions)
+		return
+	}
 	if os.Getenv(customersEnvironment) != "" {
 		os.Exit(runCustomers())
 	}

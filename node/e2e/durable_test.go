@@ -48,6 +48,14 @@ var sums = ringactor.Durable("sum", func(_ *ringactor.Turn, sum *wrapperspb.Int6
 
 // runApp runs a node with the kind until SIGTERM.
 func runApp(file string) {
+	kind := sums
+	if os.Getenv(crashesEnvironment) != "" {
+		kind = fragile
+	}
+	runKind(file, kind)
+}
+
+func runKind(file string, kind ringactor.Kind) {
 	cfg, err := config.Load(file)
 	if err != nil {
 		log.Fatal(err)
@@ -57,10 +65,6 @@ func runApp(file string) {
 	logger, err := zap.NewProduction()
 	if err != nil {
 		log.Fatal(err)
-	}
-	kind := sums
-	if os.Getenv(crashesEnvironment) != "" {
-		kind = fragile
 	}
 	n, err := node.Start(ctx, actor.NewActorSystem(), cfg, node.WithKinds(kind), node.WithLogger(logger))
 	if err != nil {

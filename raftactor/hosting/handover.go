@@ -1,6 +1,7 @@
 package hosting
 
 import (
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -58,6 +59,11 @@ func (h *host) standing(r *replica, p *consensus.Peer) (s leaderrank.Standing) {
 	return s
 }
 
+// isEager returns [leaderrank.Standing.Eager].
+func (h *host) isEager(r *replica) bool {
+	return h.standings != nil && h.standings.Of(r.group, h.cfg.Replica.NodeID).Eager
+}
+
 // isShort reports whether this node's replica of a group is short of room.
 func (h *host) isShort(group string) bool {
 	shared := h.cfg.Replica.Store.Budget
@@ -85,13 +91,17 @@ func (h *host) noticeShortages() {
 }
 
 // pause returns how long nothing has to be done for a group that has settled. A replica that would have to hand over
-// at once if it were elected is checked more often.
+// at once if it were elected is checked more often, and so is the eager leader of a group that another should lead.
 func (h *host) pause(r *replica) time.Duration {
 	s := situation{wanted: r.wants.Replicas}
 	for _, w := range s.wanted {
 		s.members = append(s.members, member{peer: w.Peer, self: w.Peer.GetReplica() == h.cfg.Replica.Replica, standing: h.standing(r, w.Peer)})
 	}
-	if _, lost := s.best(func(member) bool { return true }); lost.IsUrgent() || r.short {
+	isPreferred := func(w consensus.HostedReplica) bool {
+		return w.Preferred && w.Peer.GetReplica() == h.cfg.Replica.Replica
+	}
+	waitsForBalance := r.leader.term != 0 && !slices.ContainsFunc(s.wanted, isPreferred) && h.isEager(r)
+	if _, lost := s.best(func(member) bool { return true }); lost.IsUrgent() || r.short || waitsForBalance {
 		return awayIntervals * h.cfg.Interval
 	}
 	return idleIntervals * h.cfg.Interval
@@ -101,6 +111,9 @@ func (h *host) pause(r *replica) time.Duration {
 func (h *host) balance(ctx actor.Context, r *replica, s situation) {
 	now := h.env.Boot()
 	to, lost := s.nextLeader()
+	if h.isEager(r) {
+		r.backoff = balanceBackoff{}
+	}
 	if to.GetReplica() != r.leader.preferred {
 		r.leader.preferred, r.leader.balanceAt = to.GetReplica(), now+r.backoff.delay(to.GetReplica(), now)
 	}

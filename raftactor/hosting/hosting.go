@@ -231,7 +231,10 @@ func (h *host) updateChanged(ctx actor.Context) {
 			h.want(ctx, h.replica(group), list.Groups[at])
 		}
 		if i, known := h.find(group); known {
-			h.locate(ctx, h.replicas[i])
+			r := h.replicas[i]
+			if h.locate(ctx, r); r.pid != nil && h.isEager(r) {
+				r.due = h.env.Boot() // the change may be the record of its election
+			}
 			h.scheduleWork(ctx)
 		}
 	}

@@ -81,7 +81,12 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 		return LevelHomes, true
 	case *StopSplits, *CancelSplit:
 		return LevelCancelSplits, true
+	case *RecordOwner:
+		return featurelevel.PerPartition, true
 	case *CreateKind:
+		if c.GetType() == KindPerPartition {
+			return featurelevel.PerPartition, true
+		}
 		if c.GetManyKinds() {
 			return LevelManyKinds, true
 		}
@@ -243,6 +248,8 @@ func (s *transition) coordinate(command proto.Message) (proto.Message, error) {
 		return s.releaseLock(c)
 	case *IssueToken:
 		return s.issueToken(c)
+	case *RecordOwner:
+		return s.recordOwner(c)
 	}
 	return &Noop{}, nil
 }

@@ -10,9 +10,10 @@ const (
 
 // The values of [KindType].
 const (
-	KindUnspecified = KindType_KIND_TYPE_UNSPECIFIED
-	KindDurable     = KindType_KIND_TYPE_DURABLE
-	KindMachine     = KindType_KIND_TYPE_MACHINE
-	KindActors      = KindType_KIND_TYPE_ACTORS
-	KindSingleton   = KindType_KIND_TYPE_SINGLETON
+	KindUnspecified  = KindType_KIND_TYPE_UNSPECIFIED
+	KindDurable      = KindType_KIND_TYPE_DURABLE
+	KindMachine      = KindType_KIND_TYPE_MACHINE
+	KindActors       = KindType_KIND_TYPE_ACTORS
+	KindSingleton    = KindType_KIND_TYPE_SINGLETON
+	KindPerPartition = KindType_KIND_TYPE_PER_PARTITION
 )

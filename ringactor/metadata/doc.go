@@ -12,6 +12,7 @@
 //	CreateKind, DeleteKind, MoveKindPartition, SettleKindPartition      kinds, whose partitions are Raft groups of their own
 //	SetConfig, Txn                                                      configuration keys
 //	BeginEpoch, RaiseTokens, IssueToken                                 the counter of tokens
+//	RecordOwner                                                         who runs the actor of a partition
 //	GrantLease, RevokeLease, StartKeeper, KeepLeases                    leases
 //	AcquireLock, ReleaseLock                                            locks, semaphores and elections
 //	Batch (all or nothing), Noop

@@ -100,7 +100,7 @@ func ValidKind(k *Kind) error {
 	case k.Type != KindDurable && k.Type != KindMachine && !k.Type.IsOrdinary():
 		return refuse(ReasonInvalid, "kind %q can't have type %d", k.Name, k.Type)
 	case k.Type == KindSingleton && k.Partitions != 1:
-		return refuse(ReasonInvalid, "singleton %q has %d partitions, want 1", k.Name, k.Partitions)
+		return refuse(ReasonInvalid, "singleton %q has %d partitions, want 1: ringactor.PerPartition runs one actor for each partition", k.Name, k.Partitions)
 	case k.Partitions == 0 || k.Partitions > MaxKindPartitions:
 		return refuse(ReasonInvalid, "kind %q has %d partitions, want 1 to %d", k.Name, k.Partitions, MaxKindPartitions)
 	case k.ReplicationFactor == 0 || k.ReplicationFactor > MaxReplicationFactor:

@@ -86,6 +86,8 @@ const (
 	KindType_KIND_TYPE_ACTORS KindType = 3
 	// Feature level 3. One ordinary actor, or one function.
 	KindType_KIND_TYPE_SINGLETON KindType = 4
+	// Feature level 12. One ordinary actor, or one function, for each partition.
+	KindType_KIND_TYPE_PER_PARTITION KindType = 5
 )
 
 // Enum value maps for KindType.
@@ -96,13 +98,15 @@ var (
 		2: "KIND_TYPE_MACHINE",
 		3: "KIND_TYPE_ACTORS",
 		4: "KIND_TYPE_SINGLETON",
+		5: "KIND_TYPE_PER_PARTITION",
 	}
 	KindType_value = map[string]int32{
-		"KIND_TYPE_UNSPECIFIED": 0,
-		"KIND_TYPE_DURABLE":     1,
-		"KIND_TYPE_MACHINE":     2,
-		"KIND_TYPE_ACTORS":      3,
-		"KIND_TYPE_SINGLETON":   4,
+		"KIND_TYPE_UNSPECIFIED":   0,
+		"KIND_TYPE_DURABLE":       1,
+		"KIND_TYPE_MACHINE":       2,
+		"KIND_TYPE_ACTORS":        3,
+		"KIND_TYPE_SINGLETON":     4,
+		"KIND_TYPE_PER_PARTITION": 5,
 	}
 )
 
@@ -936,6 +940,9 @@ type KindPartition struct {
 	Stopped bool `protobuf:"varint,12,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	// Groups of this partition with a lower id belonged to splits that were cancelled.
 	LowestGroupId uint64 `protobuf:"varint,13,opt,name=lowest_group_id,json=lowestGroupId,proto3" json:"lowest_group_id,omitempty"`
+	// Feature level 12. The node that has last started the partition's actor, and that actor's fencing token. See RecordOwner.
+	Owner         uint64 `protobuf:"varint,14,opt,name=owner,proto3" json:"owner,omitempty"`
+	OwnerToken    uint64 `protobuf:"varint,15,opt,name=owner_token,json=ownerToken,proto3" json:"owner_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1057,6 +1064,20 @@ func (x *KindPartition) GetStopped() bool {
 func (x *KindPartition) GetLowestGroupId() uint64 {
 	if x != nil {
 		return x.LowestGroupId
+	}
+	return 0
+}
+
+func (x *KindPartition) GetOwner() uint64 {
+	if x != nil {
+		return x.Owner
+	}
+	return 0
+}
+
+func (x *KindPartition) GetOwnerToken() uint64 {
+	if x != nil {
+		return x.OwnerToken
 	}
 	return 0
 }
@@ -4727,7 +4748,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x0emin_partitions\x18\a \x01(\rR\rminPartitions\x12\x1f\n" +
 	"\vlast_cancel\x18\b \x01(\x04R\n" +
 	"lastCancel\x12\x12\n" +
-	"\x04home\x18\t \x01(\x04R\x04home\"\xb8\x03\n" +
+	"\x04home\x18\t \x01(\x04R\x04home\"\xef\x03\n" +
 	"\rKindPartition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
@@ -4742,7 +4763,10 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	" \x01(\tR\vsplitReason\x12)\n" +
 	"\x10preferred_leader\x18\v \x01(\x04R\x0fpreferredLeader\x12\x18\n" +
 	"\astopped\x18\f \x01(\bR\astopped\x12&\n" +
-	"\x0flowest_group_id\x18\r \x01(\x04R\rlowestGroupId\"@\n" +
+	"\x0flowest_group_id\x18\r \x01(\x04R\rlowestGroupId\x12\x14\n" +
+	"\x05owner\x18\x0e \x01(\x04R\x05owner\x12\x1f\n" +
+	"\vowner_token\x18\x0f \x01(\x04R\n" +
+	"ownerToken\"@\n" +
 	"\vKindReplica\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\"g\n" +
@@ -5043,13 +5067,14 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10NODE_STATE_ALIVE\x10\x01\x12\x13\n" +
 	"\x0fNODE_STATE_DEAD\x10\x02\x12\x13\n" +
-	"\x0fNODE_STATE_LEFT\x10\x03*\x82\x01\n" +
+	"\x0fNODE_STATE_LEFT\x10\x03*\x9f\x01\n" +
 	"\bKindType\x12\x19\n" +
 	"\x15KIND_TYPE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11KIND_TYPE_DURABLE\x10\x01\x12\x15\n" +
 	"\x11KIND_TYPE_MACHINE\x10\x02\x12\x14\n" +
 	"\x10KIND_TYPE_ACTORS\x10\x03\x12\x17\n" +
-	"\x13KIND_TYPE_SINGLETON\x10\x04B7Z5github.com/hupe1980/rivven-cluster/ringactor/metadatab\x06proto3"
+	"\x13KIND_TYPE_SINGLETON\x10\x04\x12\x1b\n" +
+	"\x17KIND_TYPE_PER_PARTITION\x10\x05B7Z5github.com/hupe1980/rivven-cluster/ringactor/metadatab\x06proto3"
 
 var (
 	file_ringactor_metadata_metadata_proto_rawDescOnce sync.Once

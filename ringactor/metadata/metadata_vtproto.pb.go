@@ -816,6 +816,16 @@ func (m *KindPartition) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OwnerToken != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OwnerToken))
+		i--
+		dAtA[i] = 0x78
+	}
+	if m.Owner != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Owner))
+		i--
+		dAtA[i] = 0x70
+	}
 	if m.LowestGroupId != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LowestGroupId))
 		i--
@@ -4531,6 +4541,12 @@ func (m *KindPartition) SizeVT() (n int) {
 	}
 	if m.LowestGroupId != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.LowestGroupId))
+	}
+	if m.Owner != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Owner))
+	}
+	if m.OwnerToken != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.OwnerToken))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -8436,6 +8452,44 @@ func (m *KindPartition) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.LowestGroupId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 14:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Owner", wireType)
+			}
+			m.Owner = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Owner |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OwnerToken", wireType)
+			}
+			m.OwnerToken = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OwnerToken |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -79,8 +79,10 @@ func (x *IssueToken) GetEpoch() *BeginEpoch {
 
 // TokenIssued is the result of IssueToken.
 type TokenIssued struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         uint64                 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Token uint64                 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
+	// The number of the kind's partitions, if it has one actor for each.
+	Partitions    uint32 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -122,6 +124,76 @@ func (x *TokenIssued) GetToken() uint64 {
 	return 0
 }
 
+func (x *TokenIssued) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+// RecordOwner says which node runs the actor of a partition, in a kind with one actor for each. It changes nothing
+// unless the token is higher than that of the recorded owner. Feature level 12.
+type RecordOwner struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the group.
+	Group         string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	NodeId        uint64 `protobuf:"varint,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Token         uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordOwner) Reset() {
+	*x = RecordOwner{}
+	mi := &file_ringactor_metadata_token_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordOwner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordOwner) ProtoMessage() {}
+
+func (x *RecordOwner) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_token_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordOwner.ProtoReflect.Descriptor instead.
+func (*RecordOwner) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_token_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RecordOwner) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *RecordOwner) GetNodeId() uint64 {
+	if x != nil {
+		return x.NodeId
+	}
+	return 0
+}
+
+func (x *RecordOwner) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
 var File_ringactor_metadata_token_proto protoreflect.FileDescriptor
 
 const file_ringactor_metadata_token_proto_rawDesc = "" +
@@ -130,9 +202,16 @@ const file_ringactor_metadata_token_proto_rawDesc = "" +
 	"\n" +
 	"IssueToken\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x124\n" +
-	"\x05epoch\x18\x02 \x01(\v2\x1e.rivven.metadata.v1.BeginEpochR\x05epoch\"#\n" +
+	"\x05epoch\x18\x02 \x01(\v2\x1e.rivven.metadata.v1.BeginEpochR\x05epoch\"C\n" +
 	"\vTokenIssued\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\x04R\x05tokenB7Z5github.com/hupe1980/rivven-cluster/ringactor/metadatab\x06proto3"
+	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x01(\rR\n" +
+	"partitions\"R\n" +
+	"\vRecordOwner\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x17\n" +
+	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x14\n" +
+	"\x05token\x18\x03 \x01(\x04R\x05tokenB7Z5github.com/hupe1980/rivven-cluster/ringactor/metadatab\x06proto3"
 
 var (
 	file_ringactor_metadata_token_proto_rawDescOnce sync.Once
@@ -146,14 +225,15 @@ func file_ringactor_metadata_token_proto_rawDescGZIP() []byte {
 	return file_ringactor_metadata_token_proto_rawDescData
 }
 
-var file_ringactor_metadata_token_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_ringactor_metadata_token_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_ringactor_metadata_token_proto_goTypes = []any{
 	(*IssueToken)(nil),  // 0: rivven.metadata.v1.IssueToken
 	(*TokenIssued)(nil), // 1: rivven.metadata.v1.TokenIssued
-	(*BeginEpoch)(nil),  // 2: rivven.metadata.v1.BeginEpoch
+	(*RecordOwner)(nil), // 2: rivven.metadata.v1.RecordOwner
+	(*BeginEpoch)(nil),  // 3: rivven.metadata.v1.BeginEpoch
 }
 var file_ringactor_metadata_token_proto_depIdxs = []int32{
-	2, // 0: rivven.metadata.v1.IssueToken.epoch:type_name -> rivven.metadata.v1.BeginEpoch
+	3, // 0: rivven.metadata.v1.IssueToken.epoch:type_name -> rivven.metadata.v1.BeginEpoch
 	1, // [1:1] is the sub-list for method output_type
 	1, // [1:1] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
@@ -173,7 +253,7 @@ func file_ringactor_metadata_token_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_token_proto_rawDesc), len(file_ringactor_metadata_token_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -90,9 +91,14 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 		return nil, failed(partition.CodeInvalid, "the keys of kind %q are %s, which take messages only: use ringactor.Request, also to read", k.name, k.sortOfActors())
 	case len(q.id) > 0 && k.kind.GetType().IsOrdinary():
 		return nil, failed(partition.CodeInvalid, "the keys of kind %q are ordinary actors, which remember no request ids: send the request without one", k.name)
+	case q.headers.Bytes() > protocol.MaxHeaderBytes && k.kind.GetType().IsOrdinary():
+		return nil, failed(partition.CodeTooLarge, "a message to kind %q has %d bytes of headers: want at most %d", k.name, q.headers.Bytes(), protocol.MaxHeaderBytes)
 	}
 	index := q.index
-	if q.key != "" {
+	switch {
+	case k.kind.GetType() == metadata.KindPerPartition:
+		index = keymap.PartitionOrNumberOf(q.key, k.kind.GetPartitions())
+	case q.key != "":
 		index = k.layout.Of(q.key)
 	}
 	if index >= k.kind.GetPartitions() && k.r.table.KindPartition(k.name, index) == nil {

@@ -118,6 +118,7 @@ func (p *partitionRoute) onOrdinaryReplies(ctx actor.Context, node uint64, m *du
 				q = p.open[0]
 			}
 			if q != nil && q.ambiguous && q.sentTo == node {
+				q.answerHeaders = reply.GetHeaders()
 				p.r.finishAt(ctx, q, answerOf(reply), now)
 			}
 		}

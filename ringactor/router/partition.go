@@ -183,6 +183,9 @@ func (p *partitionRoute) markSent(q *request, traced *actors.Traces, now time.Du
 		Baggage: q.trace.Baggage(), Principal: q.principal,
 		AgeUs: uint32(now.Microseconds() - q.arrived.Microseconds()), //nolint:gosec // at most maxTimeout
 	}
+	if p.isOrdinary {
+		sent.Headers = q.headers
+	}
 	traced.Add(q.number, q.trace)
 	p.inFlightBytes += q.bytes
 	if q.stream != 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/pubsub"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // PID returns the address of a key of a kind. It is valid on every node, also after it travelled in a message.
@@ -36,7 +37,7 @@ type process struct {
 
 // SendUserMessage hands a message to the router. It encodes the message in the sender's turn, which spares the router the work.
 func (p *process) SendUserMessage(pid *actor.PID, message any) {
-	_, content, sender := actor.UnwrapEnvelope(message)
+	header, content, sender := actor.UnwrapEnvelope(message)
 	switch content.(type) {
 	case *actor.PoisonPill, *actor.DeadLetterResponse:
 		return // a key can't be stopped, and its handler gets only messages of the application
@@ -46,7 +47,7 @@ func (p *process) SendUserMessage(pid *actor.PID, message any) {
 		}
 		return
 	}
-	request, failure := forRouter(p.kind, pid.Id, content)
+	forwarded, failure := forRouter(p.kind, pid.Id, content)
 	if failure != nil {
 		if sender != nil {
 			p.system.Root.Send(sender, failure)
@@ -56,7 +57,12 @@ func (p *process) SendUserMessage(pid *actor.PID, message any) {
 	router, ok := p.system.ProcessRegistry.GetLocal(actors.NameRouter)
 	switch {
 	case ok:
-		router.SendUserMessage(p.router, &actor.MessageEnvelope{Message: request, Sender: sender})
+		envelope := &actor.MessageEnvelope{Message: forwarded, Sender: sender}
+		if q, isRequest := forwarded.(*request); isRequest {
+			q.headers = protocol.PackHeaders(header)
+			q.headers.AddTo(envelope) // the router finds the trace there
+		}
+		router.SendUserMessage(p.router, envelope)
 	case sender != nil:
 		p.system.Root.Send(sender, failed(partition.CodeUnavailable, "the request to %s/%s had no effect: this node is starting or stopping", p.kind, pid.Id))
 	default:

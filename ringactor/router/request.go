@@ -51,6 +51,7 @@ type request struct {
 
 	idOnlyForChanges bool // see [WithFirstAttemptID]
 	principal        string
+	headers          protocol.Headers // only ordinary actors get them
 
 	// The rest belongs to the router.
 	priority.Slot // in the queue of deadlines
@@ -76,8 +77,9 @@ type request struct {
 	replied             bool          // its answer is that of the partition, and not one that the router has made
 	waiter              *waiter       // nil unless its answer was deferred
 	// lockedOut is set while it waits in the router for a locked key.
-	lockedOut *partition.Failed
-	follower  *request // see noteFollowers
+	lockedOut     *partition.Failed
+	follower      *request         // see noteFollowers
+	answerHeaders protocol.Headers // of an ordinary actor
 
 	// Of a proposal and a query.
 	call   *clientsession.Call

@@ -197,7 +197,7 @@ func (r *router) accept(ctx actor.Context, q *request) {
 	q.arrived = r.env.Boot()
 	q.deadline = q.arrived + min(q.timeout, maxTimeout)
 	q.class = loadshedding.ClassOf(q.timeout)
-	q.bytes = len(q.content.GetValue()) + len(q.key) + len(q.id) + len(q.trace.Baggage()) + len(q.principal)
+	q.bytes = len(q.content.GetValue()) + len(q.key) + len(q.id) + len(q.trace.Baggage()) + len(q.principal) + q.headers.Bytes()
 	q.route = r.route(q.kind)
 	if over := r.overLimit(q); over != nil {
 		q.route.metrics.count(over.GetCode())
@@ -271,7 +271,11 @@ func (r *router) reportDrained(ctx actor.Context) {
 }
 
 func (r *router) respond(ctx actor.Context, q *request, answer proto.Message) {
-	if q.sender != nil {
+	if q.sender != nil && len(q.answerHeaders) > 0 {
+		envelope := &actor.MessageEnvelope{Message: answer}
+		q.answerHeaders.AddTo(envelope)
+		ctx.Send(q.sender, envelope)
+	} else if q.sender != nil {
 		ctx.Send(q.sender, answer)
 	} else if failure, _ := answer.(*partition.Failed); failure.GetCode() == partition.CodePanicked {
 		boundary.TestOf(ctx.ActorSystem()).Panicked(boundary.Panic{Actor: boundary.Actor{Kind: q.kind, Key: q.key}, Text: failure.GetMessage()})

@@ -11,7 +11,7 @@ import { readRunCount } from "./runs.js";
 import { isWorkflow, readShape } from "./shapes.js";
 import { mayReadStates, state } from "./state.js";
 
-const types = { durable: "Durable actors", machine: "State machine", actors: "Ordinary actors", singleton: "Singleton" };
+const types = { durable: "Durable actors", machine: "State machine", actors: "Ordinary actors", singleton: "Singleton", per_partition: "One actor for each partition" };
 
 export const typeOf = (kind) => (isWorkflow(kind.name) ? "Workflow" : (types[kind.type] ?? kind.type));
 

@@ -15,17 +15,21 @@ import (
 
 // Released data contains these kinds. Never change them.
 var (
-	clerks = ringactor.Actors("clerk", actor.PropsFromFunc(clerk), ringactor.Partitions(2))
-	notary = ringactor.Singleton("notary", actor.PropsFromFunc(tellToken))
+	clerks  = ringactor.Actors("clerk", actor.PropsFromFunc(clerk), ringactor.Partitions(2))
+	notary  = ringactor.Singleton("notary", actor.PropsFromFunc(tellToken))
+	tellers = ringactor.PerPartition("teller", 2, actor.PropsFromFunc(tellToken))
 )
 
 func init() {
-	kinds = append(kinds, clerks, notary)
+	kinds = append(kinds, clerks, notary, tellers)
 	routes["clerk"] = func(ctx context.Context, n *node.Node, r request) (number, error) {
 		return askOrdinary(ctx, n, clerks, r.Key, fmt.Sprintln(r.ID, r.Amount), r.ID != 0 || r.Amount == 0)
 	}
 	routes["notary"] = func(ctx context.Context, n *node.Node, _ request) (number, error) {
 		return askOrdinary(ctx, n, notary, "", "", true)
+	}
+	routes["teller"] = func(ctx context.Context, n *node.Node, r request) (number, error) {
+		return askOrdinary(ctx, n, tellers, r.Key, "", true)
 	}
 }
 

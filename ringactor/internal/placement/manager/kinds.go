@@ -32,6 +32,7 @@ const kindTag = "kind."
 
 var kindTypes = map[string]metadata.KindType{
 	"durable": metadata.KindDurable, "machine": metadata.KindMachine, "actors": metadata.KindActors, "singleton": metadata.KindSingleton,
+	"per_partition": metadata.KindPerPartition,
 }
 
 // kindTagValue returns the value of a kind's tag. Log messages use it to show a kind's settings.

@@ -21,6 +21,8 @@ const (
 	kindCreationDelay = 7 * time.Second
 	// movesPerNode, times the number of nodes, bounds the partitions whose replicas move at the same time.
 	movesPerNode = 4
+	// emptyMovesPerNode is the same for each kind with one actor for each partition, whose replicas have no state to copy.
+	emptyMovesPerNode = 32
 )
 
 // kindPlanner creates the kinds that nodes announce, and moves their replicas. It runs on the controller.
@@ -112,7 +114,10 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 			sets = append(sets, placement.ReplicaSet{Name: created.Name, Index: i, Factor: int(created.ReplicationFactor), Kind: restricted})
 		}
 	}
-	moves, err := placement.PlanReplicas(sets, hosts.nodes, movesPerNode*len(nodes)+countStalled(sets, nodes))
+	isAlone := func(kind string) bool {
+		return cmp.Or(t.state.Kind(kind), created).GetType() == metadata.KindPerPartition
+	}
+	moves, err := planReplicas(sets, hosts.nodes, isAlone)
 	if err != nil {
 		k.m.log.Error("planning the replicas of kinds failed", zap.Error(err))
 		return
@@ -130,6 +135,36 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 	if len(moves) == 0 {
 		k.balancedState, k.balancedNodes = &t.state, nodes
 	}
+}
+
+// planReplicas balances the replicas of all kinds together, except for those that have to be planned alone. The actors of a kind
+// with one for each partition can be spread evenly only if every node has its share of that very kind's replicas.
+func planReplicas(sets []placement.ReplicaSet, nodes []placement.Node, isAlone func(kind string) bool) (moves []placement.ReplicaMove, _ error) {
+	plans := [][]placement.ReplicaSet{nil} // the first is the common one
+	for len(sets) > 0 {
+		count := slices.IndexFunc(sets, func(s placement.ReplicaSet) bool { return s.Name != sets[0].Name })
+		if count < 0 {
+			count = len(sets)
+		}
+		if isAlone(sets[0].Name) {
+			plans = append(plans, sets[:count])
+		} else {
+			plans[0] = append(plans[0], sets[:count]...)
+		}
+		sets = sets[count:]
+	}
+	for i, plan := range plans {
+		limit := emptyMovesPerNode * len(nodes)
+		if i == 0 {
+			limit = movesPerNode * len(nodes)
+		}
+		more, err := placement.PlanReplicas(plan, nodes, limit+countStalled(plan, nodes))
+		if err != nil {
+			return nil, err
+		}
+		moves = append(moves, more...)
+	}
+	return moves, nil
 }
 
 // isBalanced reports whether nothing has changed since a plan without moves.

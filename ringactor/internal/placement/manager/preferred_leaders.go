@@ -27,6 +27,9 @@ func runsKind(n *metadata.Node, kind string) bool {
 // If a partition can be led from the kind's preferred zone, only the nodes there are candidates.
 func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 {
 	zone := topicelections.LeaderZone(state, leaderrank.Kind(k.Name))
+	if k.Type == metadata.KindPerPartition {
+		return evenOwners(state, k, zone)
+	}
 	leaders, moves := map[uint32]uint64{}, false
 	keys := map[uint64]int{} // the share of the kind's keys that each node leads
 	share := func(p *metadata.KindPartition) int { return 1 << 20 / int(k.Modulus(p)) }
@@ -40,13 +43,7 @@ func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 
 	rotation, byLoad := placement.NewRotation(k.Name), len(leaders) > 0
 	var candidates []uint64
 	for p := range state.KindPartitionsOf(k.Name) {
-		candidates = candidates[:0]
-		binding := bindingZone(state, zone, p)
-		for _, r := range p.Replicas {
-			if mayLeadFrom(binding, state.Node(r.NodeId), k.Name) {
-				candidates = append(candidates, r.NodeId)
-			}
-		}
+		candidates = appendCandidates(candidates[:0], state, zone, p)
 		switch {
 		case slices.Contains(candidates, k.Home):
 			leaders[p.Partition] = k.Home
@@ -63,6 +60,31 @@ func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 
 		}
 	}
 	return leaders
+}
+
+// evenOwners is preferredLeaders for a kind with one actor for each partition, whose replicas have settled. Each move restarts
+// an actor, so it begins with the owners that the metadata records.
+func evenOwners(state metadata.State, k *metadata.Kind, zone string) map[uint32]uint64 {
+	candidates, owners := make([][]uint64, k.Partitions), make([]uint64, k.Partitions)
+	for p := range state.KindPartitionsOf(k.Name) {
+		candidates[p.Partition], owners[p.Partition] = appendCandidates(nil, state, zone, p), p.Owner
+	}
+	even, leaders := evenLeaders(candidates, owners, func(node uint64) uint32 { return state.Node(node).GetWeight() }), map[uint32]uint64{}
+	for partition := range k.Partitions {
+		leaders[partition] = even[partition]
+	}
+	return leaders
+}
+
+// appendCandidates appends the nodes that may lead a partition, given the kind's preferred zone.
+func appendCandidates(candidates []uint64, state metadata.State, zone string, p *metadata.KindPartition) []uint64 {
+	binding := bindingZone(state, zone, p)
+	for _, r := range p.Replicas {
+		if mayLeadFrom(binding, state.Node(r.NodeId), p.Kind) {
+			candidates = append(candidates, r.NodeId)
+		}
+	}
+	return candidates
 }
 
 // bindingZone returns the preferred zone if a partition can be led from there, and otherwise "". Whether the nodes there

@@ -19,10 +19,11 @@ import (
 
 // Identity tells an ordinary actor which kind and key it serves, and its fencing token.
 type Identity struct {
-	Kind      string
-	Partition uint32
-	Key       string
-	Token     uint64
+	Kind       string
+	Partition  uint32
+	Key        string
+	Token      uint64
+	Partitions uint32 // 0 unless the kind has one actor for each
 }
 
 // identitySlot is the place of the identity among the extensions of a context. protoactor gives out ids from 1, and
@@ -81,7 +82,7 @@ func (s *server) activate(ctx actor.Context, k *key) (err error) {
 		}
 	}()
 	a := &activation{
-		identity: Identity{Kind: s.id.Kind, Partition: s.id.Partition, Key: k.name, Token: s.token},
+		identity: Identity{Kind: s.id.Kind, Partition: s.id.Partition, Key: k.name, Token: s.token, Partitions: s.partitions},
 		env:      s.env, mailbox: &k.mailbox, answers: s.answers, metrics: &s.metrics, crashes: s.crashes, anyStarted: &s.anyStarted, cantStart: &k.cantStart, startedAt: s.env.Boot(),
 	}
 	if err := s.admitStart(a); err != nil {
@@ -163,7 +164,9 @@ func (a *activation) take() any {
 		return nil
 	}
 	envelope := &actor.MessageEnvelope{Message: content, Sender: m.sender}
+	m.headers.AddTo(envelope)
 	m.trace.AddTo(envelope)
+	m.headers = nil
 	return envelope
 }
 

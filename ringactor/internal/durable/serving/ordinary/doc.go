@@ -1,5 +1,5 @@
-// Package ordinary runs the actors of kinds without stored state: ordinary actors by key, and
-// singletons. Each partition has a Raft group with an empty state machine, which only elects a
+// Package ordinary runs the actors of kinds without stored state: ordinary actors by key, singletons,
+// and one actor for each partition. Each partition has a Raft group with an empty state machine, which only elects a
 // leader. The server beside the leader gets a fencing token from the metadata, and then starts the
 // actors. ringactor/DESIGN.md has the reasons.
 //

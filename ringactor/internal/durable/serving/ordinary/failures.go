@@ -55,7 +55,10 @@ func (s *server) noteFailure(system *actor.ActorSystem, key, why string) {
 		Message:  fmt.Sprintf("singleton %s has failed %d times in a row", s.id.Kind, f.count),
 		NextStep: fmt.Sprintf(`read the errors in the node's log, and repair what they name; "rivven-node kinds describe %s" shows which node leads now`, s.id.Kind),
 	}
-	if !s.host.singleton {
+	switch {
+	case s.host.perPartition:
+		p.Message = fmt.Sprintf("the actor of partition %s/%d has failed %d times in a row", s.id.Kind, s.id.Partition, f.count)
+	case !s.host.singleton:
 		p.Message = fmt.Sprintf("actors of kind %s have failed to start %d times in a row", s.id.Kind, f.count)
 		p.Private = fmt.Sprintf("key %.100q: %s", key, why)
 	}

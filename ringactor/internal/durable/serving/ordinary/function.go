@@ -13,7 +13,7 @@ import (
 // function is the actor that runs a singleton which the app has given as a function. It stops when the
 // function returns.
 type function struct {
-	run       func(context.Context, *actor.ActorSystem, uint64) error
+	run       func(context.Context, *actor.ActorSystem, Identity) error
 	of        *activation
 	log       *zap.Logger
 	cancel    func()
@@ -45,7 +45,7 @@ func (f *function) Receive(ctx actor.Context) {
 		f.cancel = actors.Go(ctx, 0, func(ctx context.Context) {
 			ended := &runEnded{errPanicked}
 			defer system.Root.Send(self, ended)
-			ended.err = f.run(ctx, system, token)
+			ended.err = f.run(ctx, system, f.of.identity)
 		})
 	case *cancelRun:
 		f.cancelled = true

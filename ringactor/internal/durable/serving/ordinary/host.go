@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // Defaults of [Settings].
@@ -38,7 +39,7 @@ const (
 type Settings struct {
 	// One of Props and Run is set.
 	Props *actor.Props
-	Run   func(ctx context.Context, system *actor.ActorSystem, token uint64) error
+	Run   func(ctx context.Context, system *actor.ActorSystem, id Identity) error
 
 	IdleTimeout  time.Duration // if negative, idle actors are never stopped
 	MaxActors    int
@@ -66,10 +67,11 @@ func (s Settings) Validate() error {
 
 // Host is what the servers of one kind share on one node. Safe for concurrent use.
 type Host struct {
-	settings  Settings
-	singleton bool
-	clusterID string
-	meta      *actor.PID // nil means this node's metadata actor
+	settings Settings
+	// singleton means that a partition has one actor, which starts without a message. That includes perPartition.
+	singleton, perPartition bool
+	clusterID               string
+	meta                    *actor.PID // nil means this node's metadata actor
 
 	bytes   atomic.Int64 // the size of all waiting messages
 	retired atomic.Bool  // the node stops, so no server serves again
@@ -80,14 +82,15 @@ type Host struct {
 
 // NewHost returns the host of a kind. meta is the actor of the metadata group, or nil for the usual
 // one.
-func NewHost(s Settings, singleton bool, clusterID string, meta *actor.PID) *Host {
+func NewHost(s Settings, kindType metadata.KindType, clusterID string, meta *actor.PID) *Host {
 	s.IdleTimeout = cmp.Or(s.IdleTimeout, defaultIdleTimeout)
 	s.MaxActors = cmp.Or(s.MaxActors, defaultMaxActors)
 	s.MailboxLimit = cmp.Or(s.MailboxLimit, defaultMailboxLimit)
+	singleton := kindType != metadata.KindActors
 	if singleton {
 		s.IdleTimeout = -1
 	}
-	return &Host{settings: s, singleton: singleton, clusterID: clusterID, meta: meta}
+	return &Host{settings: s, singleton: singleton, perPartition: kindType == metadata.KindPerPartition, clusterID: clusterID, meta: meta}
 }
 
 // Server returns the props of a partition's server. Call it once for each group and process, because the props hold the

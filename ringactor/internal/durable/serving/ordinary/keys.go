@@ -93,7 +93,7 @@ func (s *server) use(k *key, now time.Duration) {
 func (s *server) deliver(ctx actor.Context, name string, m *message, now time.Duration) *partition.Failed {
 	switch {
 	case s.host.settings.Props == nil:
-		return failed(partition.CodeInvalid, "singleton %q is a function, which takes no messages", s.id.Kind)
+		return failed(partition.CodeInvalid, "kind %q runs a function, which takes no messages", s.id.Kind)
 	case m.content == nil || name == "" || len(name) > durable.MaxKey:
 		return failed(partition.CodeInvalid, "a request needs a message and a key of 1 to %d bytes", durable.MaxKey)
 	case s.crashes.Paused():

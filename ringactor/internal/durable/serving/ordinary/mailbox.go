@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // message is what a router has sent to a key.
@@ -20,6 +21,7 @@ type message struct {
 	number   uint64
 	key      *key
 	content  *anypb.Any // nil once the actor has taken it
+	headers  protocol.Headers
 	trace    actors.TraceContext
 	arrived  time.Duration
 	deadline time.Duration  // 0 if it wants no answer
@@ -27,7 +29,7 @@ type message struct {
 	reply    *durable.Reply // set by returnAddress when the request is answered
 }
 
-func (m *message) bytes() int { return len(m.content.GetValue()) + messageOverhead }
+func (m *message) bytes() int { return len(m.content.GetValue()) + m.headers.Bytes() + messageOverhead }
 
 // mailbox holds the messages of a key until an actor begins to handle them, so they outlive an actor
 // that stops. protoactor's mailbox only has an [actors.Deferred] for each. Safe for concurrent use.

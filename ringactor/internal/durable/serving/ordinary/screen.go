@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 )
 
 // setAsidePause is how often a singleton that was stopped for crashing processes checks whether it may run again.
@@ -15,6 +16,11 @@ const setAsidePause = time.Minute
 
 // admitSingleton asks the node's crash guard whether the singleton may start now. If not, it schedules another try.
 func (s *server) admitSingleton(ctx actor.Context, k *key) bool {
+	if s.host.perPartition {
+		// Only its start and its messages are screened. A process that is killed takes many such actors with it, and
+		// trying each of them as a suspect would delay the others.
+		return !s.crashes.Paused()
+	}
 	var verdict crashes.Verdict
 	s.singletonRun.Close()
 	s.singletonRun, verdict = s.crashes.Begin(crashes.Piece{Sort: crashes.Attempt, Kind: s.id.Kind, Type: "the singleton"})
@@ -31,11 +37,11 @@ func (s *server) admitSingleton(ctx actor.Context, k *key) bool {
 // admitStart asks the node's crash guard whether a key's actor may start, because it may load a state
 // that crashes the process.
 func (s *server) admitStart(a *activation) error {
-	if s.host.singleton || !s.crashes.ScreensTurns() {
+	if s.host.singleton && !s.host.perPartition || !s.crashes.ScreensTurns() {
 		return nil
 	}
 	var verdict crashes.Verdict
-	a.run, verdict = s.crashes.Begin(crashes.Piece{Sort: crashes.Turn, Kind: s.id.Kind, Key: a.identity.Key, Type: "the start of an actor"})
+	a.run, verdict = s.crashes.Begin(crashes.Piece{Sort: crashes.Turn, Kind: s.id.Kind, Key: a.identity.screenedKey(), Type: "the start of an actor"})
 	if verdict != crashes.Proceed {
 		return errors.New("processes have died while it started")
 	}
@@ -52,7 +58,7 @@ func (a *activation) admit(m *message) *partition.Failed {
 	}
 	var verdict crashes.Verdict
 	a.run, verdict = a.crashes.Begin(crashes.Piece{
-		Sort: crashes.Turn, Kind: a.identity.Kind, Key: a.identity.Key, Type: string(m.content.MessageName()), Content: m.content.GetValue(),
+		Sort: crashes.Turn, Kind: a.identity.Kind, Key: a.identity.screenedKey(), Type: string(m.content.MessageName()), Content: m.content.GetValue(),
 	})
 	switch verdict {
 	case crashes.Proceed:
@@ -61,4 +67,12 @@ func (a *activation) admit(m *message) *partition.Failed {
 		return failed(partition.CodePanicked, "this message was set aside, because processes keep dying while they handle it")
 	}
 	return busy("the node is trying other work that may have ended its process")
+}
+
+// screenedKey keeps the crashes of one partition's actor from counting against the others.
+func (id *Identity) screenedKey() string {
+	if id.Partitions > 0 {
+		return keymap.NumberedKey(id.Partition)
+	}
+	return id.Key
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
@@ -54,6 +55,11 @@ type server struct {
 	grace   *graceEnded   // nil unless actors of an earlier leadership may finish
 
 	retirement *retirement // nil unless a [Retire] has no answer yet
+
+	// These are used only if the kind has one actor for each partition.
+	partitions uint32            // how many it has
+	yields     []*handover.Yield // transfers that wait for the actor to stop
+	transfers  int               // those that the replica has not answered yet
 
 	sessions map[uint64]*session   // by node id; they survive a restart of the server
 	searches map[uint64]*actor.PID // routers that look for the leader, by node id
@@ -106,6 +112,10 @@ func (s *server) Receive(ctx actor.Context) {
 		}
 	case *Retire:
 		s.retire(ctx)
+	case *handover.Yield:
+		s.yields = append(s.yields, m)
+	case *recordDue:
+		s.recordOwner(ctx, m.token)
 	case *vitals.GetServing:
 		ctx.Respond(&vitals.Serving{Obstacle: s.obstacle()})
 
@@ -147,6 +157,7 @@ func (s *server) Receive(ctx actor.Context) {
 	case *restartDue:
 		s.onRestartDue(m)
 	}
+	s.continueYields(ctx)
 	s.sendReplies(ctx)
 	s.continueRetirement(ctx)
 }
@@ -171,7 +182,7 @@ func (s *server) stop(ctx actor.Context) {
 	s.collectAnswers(ctx)
 	s.endService()
 	s.endStreak(ctx.ActorSystem(), false)
-	s.grace, s.retirement = nil, nil
+	s.grace, s.retirement, s.yields = nil, nil, nil
 	s.singletonRun.Close()
 	for _, k := range s.allKeys() {
 		s.dropWaiting(k, "its node has stopped the partition")
@@ -191,6 +202,9 @@ func (s *server) subscribe(ctx actor.Context) {
 		return
 	}
 	ctx.Watch(s.group)
+	if s.host.perPartition {
+		ctx.Request(s.group, &handover.AskFirst{})
+	}
 	ctx.Request(s.group, &consensus.Subscribe{LeaderOnly: true})
 	s.renewIn(ctx, renewInterval)
 }

@@ -80,7 +80,8 @@ func (s *server) take(ctx actor.Context, r *session, requests []*durable.Request
 			continue
 		}
 		r.taken = q.GetNumber()
-		m := &message{session: r, number: q.GetNumber(), content: q.GetMessage(), trace: traces[q.GetNumber()], arrived: now}
+		m := &message{session: r, number: q.GetNumber(), content: q.GetMessage(), headers: q.GetHeaders(), arrived: now}
+		m.trace = traces[q.GetNumber()].WithBaggage(q.GetBaggage())
 		if q.GetTimeoutMs() == 0 {
 			urgent = true
 		} else {

@@ -33,7 +33,7 @@ type tokenAttempt struct {
 // tokenConfirmed tells the server that it has a valid fencing token, and may begin to serve.
 type tokenConfirmed struct {
 	attempt *tokenAttempt
-	token   uint64
+	issued  *metadata.TokenIssued
 }
 
 // getToken schedules a request to the metadata for a new fencing token, after a pause.
@@ -50,21 +50,24 @@ func (s *server) askForToken(ctx actor.Context, a *tokenAttempt) {
 		return
 	}
 	timeout := tokenTimeouts.At(a.failures / 4) // the disks may only be slow
-	meta := cmp.Or(s.host.meta, ctx.ActorSystem().NewLocalPID(actors.RaftName(actors.GroupMeta)))
 	command := &metadata.IssueToken{Group: s.name, Epoch: metadata.NewEpoch(s.host.clusterID, s.env.Now())}
-	actors.Ask(ctx, meta, consensus.NewPropose(command), timeout, func(res any, err error) {
+	actors.Ask(ctx, s.metadata(ctx), consensus.NewPropose(command), timeout, func(res any, err error) {
 		issued, err := consensus.Reply[*metadata.TokenIssued](res, err)
 		if err != nil || a != s.attempt {
 			s.retry(ctx, a, err)
 			return
 		}
-		s.confirm(ctx, a, issued.GetToken(), timeout)
+		s.confirm(ctx, a, issued, timeout)
 	})
+}
+
+func (s *server) metadata(ctx actor.Context) *actor.PID {
+	return cmp.Or(s.host.meta, ctx.ActorSystem().NewLocalPID(actors.RaftName(actors.GroupMeta)))
 }
 
 // confirm accepts a new fencing token if this replica still leads. A follower would get a read index, too, so the
 // group's status must also show this replica as the leader of the same term.
-func (s *server) confirm(ctx actor.Context, a *tokenAttempt, token uint64, timeout time.Duration) {
+func (s *server) confirm(ctx actor.Context, a *tokenAttempt, issued *metadata.TokenIssued, timeout time.Duration) {
 	actors.Ask(ctx, s.group, &consensus.ReadIndex{}, timeout, func(res any, err error) {
 		if _, err := consensus.Reply[*consensus.ReadIndexed](res, err); err != nil {
 			s.retry(ctx, a, err)
@@ -75,7 +78,7 @@ func (s *server) confirm(ctx actor.Context, a *tokenAttempt, token uint64, timeo
 				s.retry(ctx, a, cmp.Or(err, consensus.ErrNotLeader))
 				return
 			}
-			ctx.Send(ctx.Self(), &tokenConfirmed{a, token})
+			ctx.Send(ctx.Self(), &tokenConfirmed{a, issued})
 		})
 	})
 }
@@ -109,10 +112,14 @@ func (s *server) onToken(ctx actor.Context, m *tokenConfirmed) {
 	if s.grace != nil {
 		s.endGrace(ctx)
 	}
-	s.attempt, s.token, s.serving = nil, m.token, true
+	s.attempt, s.token, s.serving = nil, m.issued.GetToken(), true
+	s.partitions = m.issued.GetPartitions()
 	s.crashes.Watch()
 	s.answerSearches(ctx)
 	if s.host.singleton {
 		s.settle(ctx, s.keyOf(""))
+	}
+	if s.host.perPartition {
+		s.recordOwner(ctx, s.token)
 	}
 }

@@ -145,7 +145,9 @@ type Request struct {
 	// Whom the router's node has authenticated as the caller.
 	Principal string `protobuf:"bytes,8,opt,name=principal,proto3" json:"principal,omitempty"`
 	// How long before clock_us the router got the request. A server may ignore it.
-	AgeUs         uint32 `protobuf:"varint,9,opt,name=age_us,json=ageUs,proto3" json:"age_us,omitempty"`
+	AgeUs uint32 `protobuf:"varint,9,opt,name=age_us,json=ageUs,proto3" json:"age_us,omitempty"`
+	// Those of a message to an ordinary actor: names and values in turns. A server below feature level 12 ignores them.
+	Headers       [][]byte `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -248,6 +250,13 @@ func (x *Request) GetAgeUs() uint32 {
 		return x.AgeUs
 	}
 	return 0
+}
+
+func (x *Request) GetHeaders() [][]byte {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
 }
 
 // Replies answers requests of a stream, in any order.
@@ -362,7 +371,9 @@ type Reply struct {
 	// The handler's answer, unset where it returned none.
 	Message *anypb.Any `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// Set where the request failed. Unless its code is UNKNOWN_OUTCOME, it had no effect.
-	Failed        *partition.Failed `protobuf:"bytes,3,opt,name=failed,proto3" json:"failed,omitempty"`
+	Failed *partition.Failed `protobuf:"bytes,3,opt,name=failed,proto3" json:"failed,omitempty"`
+	// Those of an ordinary actor's answer, as in Request.
+	Headers       [][]byte `protobuf:"bytes,4,rep,name=headers,proto3" json:"headers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -414,6 +425,13 @@ func (x *Reply) GetMessage() *anypb.Any {
 func (x *Reply) GetFailed() *partition.Failed {
 	if x != nil {
 		return x.Failed
+	}
+	return nil
+}
+
+func (x *Reply) GetHeaders() [][]byte {
+	if x != nil {
+		return x.Headers
 	}
 	return nil
 }
@@ -511,7 +529,7 @@ const file_ringactor_internal_durable_wire_protocol_requests_proto_rawDesc = "" 
 	"\bposition\x18\x04 \x01(\x04R\bposition\x12\x1a\n" +
 	"\banswered\x18\x05 \x01(\x04R\banswered\x126\n" +
 	"\brequests\x18\x06 \x03(\v2\x1a.rivven.durable.v1.RequestR\brequests\x12\x19\n" +
-	"\bclock_us\x18\a \x01(\x03R\aclockUs\"\xaa\x02\n" +
+	"\bclock_us\x18\a \x01(\x03R\aclockUs\"\xc4\x02\n" +
 	"\aRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
@@ -523,7 +541,9 @@ const file_ringactor_internal_durable_wire_protocol_requests_proto_rawDesc = "" 
 	"\abaggage\x18\x0f \x01(\tR\abaggage\x12-\n" +
 	"\x13id_only_for_changes\x18\a \x01(\bR\x10idOnlyForChanges\x12\x1c\n" +
 	"\tprincipal\x18\b \x01(\tR\tprincipal\x12\x15\n" +
-	"\x06age_us\x18\t \x01(\rR\x05ageUs\"\x8c\x02\n" +
+	"\x06age_us\x18\t \x01(\rR\x05ageUs\x12\x18\n" +
+	"\aheaders\x18\n" +
+	" \x03(\fR\aheaders\"\x8c\x02\n" +
 	"\aReplies\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x122\n" +
@@ -532,11 +552,12 @@ const file_ringactor_internal_durable_wire_protocol_requests_proto_rawDesc = "" 
 	"\tpublished\x18\x05 \x01(\bR\tpublished\x12\x18\n" +
 	"\areplied\x18\x06 \x03(\tR\areplied\x12,\n" +
 	"\x04late\x18\a \x03(\v2\x18.rivven.durable.v1.ReplyR\x04late\x12\x17\n" +
-	"\aecho_us\x18\b \x01(\x03R\x06echoUs\"\x84\x01\n" +
+	"\aecho_us\x18\b \x01(\x03R\x06echoUs\"\x9e\x01\n" +
 	"\x05Reply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\amessage\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\amessage\x123\n" +
-	"\x06failed\x18\x03 \x01(\v2\x1b.rivven.partition.v1.FailedR\x06failed\"\x98\x01\n" +
+	"\x06failed\x18\x03 \x01(\v2\x1b.rivven.partition.v1.FailedR\x06failed\x12\x18\n" +
+	"\aheaders\x18\x04 \x03(\fR\aheaders\"\x98\x01\n" +
 	"\bRedirect\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x12\x12\n" +

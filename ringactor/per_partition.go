@@ -1,0 +1,53 @@
+package ringactor
+
+import (
+	"context"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// PerPartition returns a kind with one actor for each of 1 to 1,024 partitions, spread evenly over the nodes that run the kind.
+//
+//	var feeds = ringactor.PerPartition("feed", 12, actor.PropsFromProducer(func() actor.Actor { return &feed{} }))
+//
+// Each actor is like a [Singleton]: it starts without a message, is never idle, and is restarted when it fails. [IdentityOf]
+// tells it its partition and its fencing token. [Kind.PID] and [Request] reach the actor of a key's partition from any node,
+// and [Kind.PartitionPID] that of a numbered one. [SubscribeOwners] says which node runs which.
+//
+// When a partition moves as planned, its actor has two seconds to stop, and the next one starts only after that. An actor
+// whose node is paused or cut off can overlap with its successor, so give the token to all that it writes to.
+//
+// The number of partitions is fixed once the cluster has created the kind.
+func PerPartition(name string, partitions uint32, props *actor.Props, options ...KindOption) Kind {
+	k := Kind{Name: name, Type: metadata.KindPerPartition, Partitions: partitions, ReplicationFactor: 3}
+	k.ordinary.Props = props
+	return k.With(options...)
+}
+
+// PerPartitionFunc is [PerPartition] for a function that may block, as with [SingletonFunc]. It takes no messages.
+func PerPartitionFunc(name string, partitions uint32, run func(ctx context.Context, n Node, id Identity) error, options ...KindOption) Kind {
+	k := PerPartition(name, partitions, nil, options...)
+	if run != nil {
+		k.ordinary.Run = func(ctx context.Context, system *actor.ActorSystem, id ordinary.Identity) error {
+			return run(ctx, nodeOf{system}, exportIdentity(id))
+		}
+	}
+	return k
+}
+
+// PartitionKey returns the key that stands for a numbered partition of a [PerPartition] kind, such as "$partition/3". Use it
+// with [Request]. A message to a partition that the kind doesn't have fails with [ErrInvalid].
+func PartitionKey(partition uint32) string { return keymap.NumberedKey(partition) }
+
+// PartitionPID returns the PID of a partition's actor in a [PerPartition] kind. Like [Kind.PID], it is valid on every
+// node, and stays so when the actor moves.
+func (k Kind) PartitionPID(partition uint32) *actor.PID { return k.PID(PartitionKey(partition)) }
+
+// Owns reports whether the messages to a key go to this actor of a [PerPartition] kind. It is false for other actors.
+func (id Identity) Owns(key string) bool {
+	return id.Partitions > 0 && keymap.PartitionOrNumberOf(key, id.Partitions) == id.Partition
+}
