@@ -3,6 +3,7 @@ package actors
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 )
@@ -127,6 +128,7 @@ type invokerContext interface {
 	actor.MessageInvoker
 	Self() *actor.PID
 	ActorSystem() *actor.ActorSystem
+	ReceiveTimeout() time.Duration // for the test kit
 }
 
 // stoppingInvoker rejects messages after the actor was told to stop: user messages become dead letters, so that requests are answered, and continuations are dropped.

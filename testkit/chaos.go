@@ -60,9 +60,14 @@ type Plan struct {
 	Down Dist
 	// Fixed, if not nil, are the faults themselves.
 	Fixed []Fault
+	// Outage pauses a node, cuts it off or crashes it, for longer than one of the timers after which its work moves: an election,
+	// Partitioning.FailoverGrace or, rarely, Partitioning.ReplacementDelay. One node is out at a time, and Outage is the
+	// mean time from its return to the next. The faults end only when the last outage has, which may be after Scenario.For.
+	Outage time.Duration
 }
 
-// Mixed is a plan with the common faults that a cluster and its app must survive. No fault takes the disks of a majority.
+// Mixed is a plan with the common faults that a cluster and its app must survive. No fault takes the disks of a majority. They last
+// only a few seconds, so prefer [Thorough].
 var Mixed = Plan{
 	Crash: 6 * time.Second, Pause: 8 * time.Second, Partition: 9 * time.Second, Cut: 7 * time.Second, Flap: 15 * time.Second,
 	Skew: 20 * time.Second, Stall: 12 * time.Second, SyncFail: 25 * time.Second, OnEvent: 0.0005, Boundary: 0.05,
@@ -151,7 +156,7 @@ func (p Plan) draw(w *World) []Fault {
 	add("link", p.Link, func(f *Fault) { other(f); length(f, 15*time.Second, 15*time.Second); f.Arg = r.IntN(1 << 16) })
 	add("writeerr", p.WriteErr, func(f *Fault) { length(f, 100*time.Millisecond, time.Second); f.Arg = r.IntN(2) })
 	add("damage", p.Damage, func(f *Fault) { length(f, 100*time.Millisecond, time.Second); f.Arg = r.IntN(1 << 16) })
-	return out
+	return append(out, p.drawOutages(w)...)
 }
 
 // chaos injects the faults of one run.
@@ -166,6 +171,7 @@ type chaos struct {
 	healedAt   time.Duration
 	drainRand  *rand.Rand
 	clocks     []*wrongClock
+	absent     *Node            // nil unless a node is in an outage
 	damaged    *damagedDisk     // nil for none
 	atBoundary *boundary.Faults // nil for none
 }
@@ -224,6 +230,8 @@ func (c *chaos) inject(f Fault) {
 		c.damage(n, f)
 	case "wipe":
 		c.wipe(n, f.During)
+	case outageKind:
+		c.beginOutage(n, f)
 	default:
 		c.runOperatorAction(f)
 	}
@@ -380,7 +388,8 @@ func (c *chaos) kindsCanSpare(n *Node) bool {
 	return true
 }
 
-// canSpare reports whether a majority of the scenario's nodes is up without this one.
+// canSpare reports whether a majority of the scenario's nodes is up without this one. A node in an outage can't be
+// spared, because a crash would end the outage.
 func (c *chaos) canSpare(n *Node) bool {
 	w := c.world
 	up := 0
@@ -389,7 +398,7 @@ func (c *chaos) canSpare(n *Node) bool {
 			up++
 		}
 	}
-	return up > w.scenario.Nodes/2
+	return n != c.absent && up > w.scenario.Nodes/2
 }
 
 func (c *chaos) reviveAfter(n *Node, d time.Duration) {

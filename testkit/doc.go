@@ -8,7 +8,7 @@
 //
 //	func TestCart(t *testing.T) {
 //		testkit.Run(t, testkit.Scenario{
-//			Nodes: 3, For: 30 * time.Second, Chaos: testkit.Mixed,
+//			Nodes: 3, For: 30 * time.Second, Chaos: testkit.Thorough,
 //			Setup: func(w *testkit.World) {
 //				cart, _ := w.Node(1).Spawn(actor.PropsFromProducer(newCart), "cart")
 //				buyer := w.Probe("buyer")
@@ -90,5 +90,5 @@
 // # Limits
 //
 // A world runs on one goroutine, so tests may run side by side with t.Parallel. Actors that start goroutines or use protoactor's own
-// timers need [Scenario.Bubble], which is several times slower.
+// timers need [Scenario.Bubble], which is several times slower. [Scenario.FailOnRealTimers] checks that.
 package testkit

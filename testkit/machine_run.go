@@ -80,8 +80,8 @@ func newMachineRun(w *World) *machineRun {
 	switch {
 	case m.New == nil || m.Command == nil:
 		w.failWorld("a Machine needs New and Command")
-	case len(s.Kinds) > 0 || s.KindsOf != nil || s.Configure != nil || s.OnReady != nil || s.Serve != nil || s.ActorsOnly || s.Workload != (Workload{}):
-		w.failWorld("a MachineScenario has no full nodes: leave out Kinds, KindsOf, Configure, OnReady, Serve, ActorsOnly and Workload")
+	case len(s.Kinds) > 0 || s.KindsOf != nil || s.Configure != nil || s.OnStart != nil || s.OnReady != nil || s.Serve != nil || s.ActorsOnly || s.Workload != (Workload{}):
+		w.failWorld("a MachineScenario has no full nodes: leave out Kinds, KindsOf, Configure, OnStart, OnReady, Serve, ActorsOnly and Workload")
 	case max(p.Wipe, p.Demote, p.Move, p.Drain, p.Factor, p.Split, p.Link, p.Lose) > 0:
 		w.failWorld("a MachineScenario has no full nodes: leave out the faults Wipe, Demote, Move, Drain, Factor, Split, Link and Lose")
 	default:

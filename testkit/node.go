@@ -40,8 +40,9 @@ type Node struct {
 	leaving      bool
 	downSince    time.Duration
 	stalledTo    time.Duration
-	budgeted     bool   // it may compact as on a full disk
-	threshold    uint64 // of snapshots
+	budgeted     bool                // it may compact as on a full disk
+	threshold    uint64              // of snapshots
+	partitioning config.Partitioning // with its defaults
 
 	// snapshotFailed is the metadata's index when a fault of the disk last prevented a snapshot.
 	snapshotFailed uint64
@@ -126,6 +127,9 @@ func (n *Node) start() {
 		w.scenario.Configure(n.ID(), &cfg)
 	}
 	n.threshold = cfg.Raft.SnapshotThreshold
+	complete := cfg.Clone()
+	complete.EnsureDefaults()
+	n.partitioning = complete.Partitioning
 	n.budgeted = cfg.Budget != config.Budget{}
 	kinds := n.withConfiguredLogs(cfg, w.kindsOf(n))
 	w.observed.ofApps.noteKinds(kinds)
@@ -142,6 +146,12 @@ func (n *Node) start() {
 	}
 	if w.scenario.ActorsOnly {
 		options = append(options, node.WithActorsOnly())
+	}
+	if w.scenario.OnStart != nil {
+		options = append(options, node.WithStarted(func(running *node.Node) {
+			n.running = running
+			w.callApp(w.scenario.OnStart, n)
+		}))
 	}
 	if w.moreOptions != nil {
 		options = append(options, w.moreOptions(n, system.ActorSystem, &cfg)...)
@@ -186,9 +196,7 @@ func (n *Node) awaitReady(life int) {
 	case n.running.ClusterID() == "" || n.Paused():
 		w.After(every, func() { n.awaitReady(life) })
 	default:
-		if w.scenario.OnReady != nil {
-			w.scenario.OnReady(w, n)
-		}
+		w.callApp(w.scenario.OnReady, n)
 		for _, f := range w.onReady {
 			f(n)
 		}

@@ -56,6 +56,8 @@ func (s *story) addFault(f Fault) {
 	text := fmt.Sprintf("%s of node %d", f.Kind, f.Node)
 	if f.Kind == "partition" {
 		text = "partition of the network"
+	} else if f.Kind == outageKind {
+		text += []string{" (paused)", " (cut off)", " (crashed)"}[min(max(f.Arg, outagePause), outageCrash)]
 	} else if f.Other != 0 {
 		text = fmt.Sprintf("%s from node %d to node %d", f.Kind, f.Node, f.Other)
 	}

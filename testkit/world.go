@@ -63,7 +63,7 @@ type Scenario struct {
 	KindsOf func(id int) []ringactor.Kind
 	// Configure changes the config of a node before each start. The default of Raft.SnapshotThreshold is 100 here.
 	Configure func(id int, cfg *node.Config)
-	// OnReady is called after each start of a node, once the node belongs to a cluster. Start the app's own actors there.
+	// OnReady is called after each start of a node, once the node belongs to a cluster. See also OnStart.
 	OnReady func(*World, *Node)
 	// Serve is the app's own code that blocks. It runs after each start of each node, as with [Node.Go].
 	Serve func(ctx context.Context, n *node.Node) error
@@ -83,7 +83,7 @@ type Scenario struct {
 	Vary func(r *rand.Rand, s *Scenario)
 	// Bubble runs the world under testing/synctest. It is for tasks that use goroutines, channels,
 	// package time or context.WithTimeout, and for actors that use goroutines, RequestFuture with a
-	// timeout or SetReceiveTimeout.
+	// timeout, SetReceiveTimeout or protoactor's scheduler.
 	Bubble bool
 	// ActorsOnly is for apps without a cluster: the nodes run the actors that the scenario spawns and what connects them, but no Raft, membership or
 	// partitions.
@@ -95,6 +95,12 @@ type Scenario struct {
 	// same results. The scenario's functions must then share no variables between seeds: make those
 	// in Vary or Setup. It has no effect with Bubble.
 	Parallel bool
+	// OnStart is called after each start of a node, as soon as it listens and before it belongs to a cluster. That is when
+	// node.Start returns, so spawn the app's own actors here. It must not run the world.
+	OnStart func(*World, *Node)
+	// FailOnRealTimers fails the test if an actor uses protoactor's scheduler or SetReceiveTimeout without Bubble. Otherwise
+	// that is only a warning in the test's log, because a timer that never matters does no harm.
+	FailOnRealTimers bool
 
 	newApp       func(*World) App // nil unless AppScenario has made it
 	machine      *Machine         // nil unless MachineScenario has made it
@@ -148,7 +154,8 @@ type World struct {
 	machine   *machineRun // nil unless the scenario is a MachineScenario
 	story     *story      // nil unless the run may be reported
 	servers   map[*Node]servers
-	leftovers []string // at the end of the run
+	leftovers []string        // at the end of the run
+	scheduler *schedulerWatch // nil unless the seed is watched
 
 	applyTimes map[int]time.Duration // by node: what its state machines take for a message, beside the model's time
 
@@ -161,7 +168,7 @@ func newWorld(t testing.TB, s Scenario, c world.Config) *World {
 	w := &World{t: t, scenario: s, sometimes: make(map[string]bool), clients: make(map[int]*Client)}
 	w.chaos.world, w.checks.world = w, w
 	c.AllowPanics = s.AllowPanics
-	c.BeforeTurn, c.AfterStep = w.beforeTurn, w.checks.checkInvariants
+	c.BeforeTurn, c.AfterStep = w.beforeTurn, w.afterStep
 	c.TurnTime = w.withSlowAppliers(s.Turns.time(world.SeededRand(c.Seed, "turns")))
 	w.World = world.New(c)
 	w.load = w.newLoad()
@@ -187,6 +194,23 @@ func (w *World) beforeTurn(h *world.Host, actor string, message any) {
 	w.observed.onTurn(h, actor, message)
 	if len(w.chaos.byStep) > 0 {
 		w.chaos.injectPlanned()
+	}
+	if w.scheduler != nil && !actors.Reserved(actor) {
+		w.scheduler.record(true)
+	}
+}
+
+func (w *World) afterStep() {
+	w.scheduler.record(false)
+	w.checks.checkInvariants()
+}
+
+// callApp calls the scenario's OnStart or OnReady, which may be nil.
+func (w *World) callApp(f func(*World, *Node), n *Node) {
+	if f != nil {
+		w.scheduler.record(true)
+		f(w, n)
+		w.scheduler.record(false)
 	}
 }
 

@@ -17,6 +17,7 @@ type mailbox struct {
 	life      int
 	invoker   actor.MessageInvoker
 	id        string
+	timeouts  interface{ ReceiveTimeout() time.Duration } // the actor's context; may be nil
 	system    messageQueue
 	user      messageQueue
 	suspended bool
@@ -45,6 +46,7 @@ func (m *mailbox) RegisterHandlers(invoker actor.MessageInvoker, _ actor.Dispatc
 	if self, ok := invoker.(interface{ Self() *actor.PID }); ok {
 		m.id = self.Self().GetId()
 	}
+	m.timeouts, _ = invoker.(interface{ ReceiveTimeout() time.Duration })
 }
 
 func (m *mailbox) Start()                {}
@@ -123,7 +125,19 @@ func (m *mailbox) handle(message any, invoke func(any)) {
 			m.busyUntil = w.now + w.charge(m.host, m.id, func() { m.invoke(message, invoke) })
 		}
 		m.host.endTurn(m)
+		if w.withTimeout == nil && m.timeouts != nil && m.timeouts.ReceiveTimeout() > 0 {
+			w.withTimeout = m
+		}
 	}
+}
+
+// ActorWithReceiveTimeout names the first actor that has ended a turn with a receive timeout, or returns "". Outside
+// of [World.RunInBubble], such a timeout runs in real time.
+func (w *World) ActorWithReceiveTimeout() string {
+	if w.withTimeout == nil {
+		return ""
+	}
+	return w.withTimeout.String()
 }
 
 // ChargeTurns lets turns take the time that a benchmark measures for them. charge must call turn, and returns how long

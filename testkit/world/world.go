@@ -48,11 +48,13 @@ type World struct {
 	matchers []*matcher
 	failure  *Failure
 	stopped  bool
-	turns    int    // since the clock moved
-	changes  uint64 // what was scheduled and counted
-	tasks    tasks
-	stepping int  // calls of Step that have not returned
-	closed   bool // see Close
+
+	withTimeout *mailbox // see ActorWithReceiveTimeout
+	turns       int      // since the clock moved
+	changes     uint64   // what was scheduled and counted
+	tasks       tasks
+	stepping    int  // calls of Step that have not returned
+	closed      bool // see Close
 }
 
 // Failure is the reason why a run ended early.

@@ -18,7 +18,7 @@ import (
 // TestBrokerUnderFaults checks that each acknowledged event is read at its offset, while nodes lose power,
 // pause and are cut off, and one of them loses all its logs.
 func TestBrokerUnderFaults(t *testing.T) {
-	testkit.Run(t, testkit.AppScenario(func(w *testkit.World) testkit.App {
+	s := testkit.AppScenario(func(w *testkit.World) testkit.App {
 		broker := eventlog.Broker{Disk: func(h topic.Host) eventlog.Disk { return w.Node(int(h.Node)).AppDisk() }}
 		var keys []topic.Key
 		var acks []ack
@@ -56,7 +56,9 @@ func TestBrokerUnderFaults(t *testing.T) {
 				return nil
 			},
 		}
-	}))
+	})
+	s.FailOnRealTimers = true
+	testkit.Run(t, s)
 }
 
 type ack struct {

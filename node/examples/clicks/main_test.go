@@ -68,7 +68,7 @@ func TestButtonsWorkAgainAfterALongCut(t *testing.T) {
 		return total
 	}
 	testkit.Run(t, testkit.Scenario{
-		For:       time.Millisecond,
+		For: time.Millisecond, FailOnRealTimers: true,
 		Kinds:     []ringactor.Kind{topiclog.Topics("*", files), customers},
 		Configure: func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" },
 		Setup: func(w *testkit.World) {

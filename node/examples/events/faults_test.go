@@ -20,7 +20,7 @@ import (
 // TestEventsUnderFaults checks that each order is read exactly once, although its producer sends it at least twice.
 // Meanwhile nodes lose power, pause and are cut off, and one of them loses all its logs.
 func TestEventsUnderFaults(t *testing.T) {
-	testkit.Run(t, testkit.AppScenario(func(w *testkit.World) testkit.App {
+	s := testkit.AppScenario(func(w *testkit.World) testkit.App {
 		files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return w.Node(int(h.Node)).AppDisk() })
 		orders, sent := request{topic: "orders"}, []string{}
 		return testkit.App{
@@ -55,7 +55,9 @@ func TestEventsUnderFaults(t *testing.T) {
 				return err
 			},
 		}
-	}))
+	})
+	s.FailOnRealTimers = true
+	testkit.Run(t, s)
 }
 
 func TestEventsStayTextInATerminal(t *testing.T) {
@@ -67,7 +69,7 @@ func TestEventsStayTextInATerminal(t *testing.T) {
 
 func TestConsumeNamesThePartitionsThatItLeavesOut(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{
-		For:       time.Millisecond,
+		For: time.Millisecond, FailOnRealTimers: true,
 		Configure: func(_ int, cfg *node.Config) { cfg.Logs.Topics = "*" },
 		Setup: func(w *testkit.World) {
 			w.RunFor(15 * time.Second)

@@ -1,0 +1,47 @@
+//go:build long
+
+package scenarios_test
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit"
+)
+
+// writersOfPartitions is an app whose partition actors write to a store outside, which should refuse those of old epochs.
+// They move only after the failover grace.
+func writersOfPartitions(plan testkit.Plan, isFenced bool) testkit.Scenario {
+	return testkit.Scenario{Chaos: plan, Vary: func(_ *rand.Rand, s *testkit.Scenario) {
+		type due struct{}
+		var w *testkit.World
+		epochs := map[uint32]uint64{}
+		s.Setup = func(world *testkit.World) { w = world }
+		s.Kinds = []ringactor.Kind{{Name: "feed", Partitions: 6, Props: func(id ringactor.Identity) *actor.Props {
+			return actor.PropsFromFunc(func(ctx actor.Context) {
+				switch ctx.Message().(type) {
+				case *actor.Started, *due:
+					actors.EnvOf(ctx).After(time.Second, ctx.Self(), &due{})
+					if !isFenced || id.Epoch >= epochs[id.Partition] {
+						w.Require("no old actor writes", id.Epoch >= epochs[id.Partition], "%+v after epoch %d", id, epochs[id.Partition])
+						epochs[id.Partition] = id.Epoch
+					}
+				}
+			})
+		}}}
+	}}
+}
+
+func TestOutagesFindAMissingFence(t *testing.T) {
+	const defaultSeeds = 3
+	if err := testkit.Find(writersOfPartitions(testkit.Thorough, false), defaultSeeds); err == nil || !strings.Contains(err.Error(), "no old actor writes") {
+		t.Errorf("without a fence: %v", err)
+	}
+	testkit.Run(t, writersOfPartitions(testkit.Thorough, true))
+}
