@@ -39,8 +39,16 @@ interrupt() { # the log of dev
 	dev=
 	cat "$1"
 }
+end_demo() { # it must have gone on with another leader
+	await_lines "$TMPDIR/demo.log" '/leader 2/ { led = 1 } led && /leader [13] .* order/'
+	interrupt "$TMPDIR/demo.log"
+}
 go() {
 	case "$*" in
+	"build "*/feeds)
+		[ -z "$dev" ] || end_demo
+		command go "$@"
+		;;
 	"test ./...") ;;
 	"run "*" dev kill "*) command go "$@" ;;
 	"run "*" dev --demo"*)
@@ -52,10 +60,7 @@ go() {
 		await_lines "$TMPDIR/demo.log" '/leader 2  in sync .1 2 3.  order/'
 		;;
 	"run "*" dev"*)
-		if [ -n "$dev" ]; then # the demo must go on with another leader
-			await_lines "$TMPDIR/demo.log" '/leader 2/ { led = 1 } led && /leader [13] .* order/'
-			interrupt "$TMPDIR/demo.log"
-		fi
+		[ -z "$dev" ] || end_demo
 		local data=$TMPDIR/${2##*/} place
 		case "$*" in *--ephemeral*) ;; *) place=$data ;; esac
 		command go run "$2" version # links it once for both commands
@@ -133,6 +138,9 @@ func TestReadme(t *testing.T) {
 	out := runCommands(t, script.String())
 	if !regexp.MustCompile(`(?m)^order \d+ from node \d\ntea$`).MatchString(out) || strings.Count(out, "\ntea\n") != 1 {
 		t.Error("consume didn't print the demo's orders, and then the tea once")
+	}
+	if !regexp.MustCompile(`TEA costs \d+ members map.1:true 2:true 3:true`).MatchString(out) {
+		t.Error("the feeds have shown no price beside all members")
 	}
 	if !strings.Contains(out, "stored\ngreen\n") {
 		t.Error("the key-value store didn't return its value")

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/raftnode"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
@@ -25,5 +26,11 @@ func _(system *actor.ActorSystem, peers []string, newCounter func() consensus.Ma
 	tls := certs.FromFiles("ca.pem", "node.pem", "node.key")
 	// insert: raftnode.Start(
 	use(sum, members)
+	return err
+}
+
+func _(ctx actor.Context, cfg node.Config, newFeed actor.Producer, order *wrapperspb.StringValue) error {
+	// insert: feeds := ringactor.PerPartition(
+	// insert: ctx.Send(feeds.PID(
 	return err
 }

@@ -8,4 +8,4 @@ import (
 
 type board struct{ members membership.View }
 
-// insert: membership.Follow(
+// insert: func (b *board)
