@@ -70,7 +70,7 @@ var rules = []rule{
 		"actors github.com/asynkron/protoactor-go/... go.uber.org/zap/...", "a pure core has no actor, no clock and no log",
 	},
 	{"ours !node/... !testkit/... !remote !internal/process/lifetime !ringactor/router !ringactor/topic !ringactor/topiclog !ringactor/topiclog/consumer !ringactor/topiclog/internal/replica !ringactor/topiclog/internal/cleaner !~fronts/kindclient !~serving/activityrunner", "actors/live", "simulated code takes its time from actors.Env, and only calls from outside of actors wait"},
-	{"ours", "github.com/asynkron/protoactor-go/... " + protoactorCore, "the rest of protoactor-go has clocks and goroutines that the simulator can't replace"},
+	{"ours !node/examples/feeds", "github.com/asynkron/protoactor-go/... " + protoactorCore, "the rest of protoactor-go has clocks and goroutines that the simulator can't replace"},
 	{"ours !raftactor/logstore !internal/disk/boltfile !internal/disk/checkpoint/statefile", "go.etcd.io/bbolt/...", "files lie behind the seams of the log store and of checkpoints"},
 	{"ours !remote/internal/quictransport", "github.com/quic-go/...", "the network lies behind the seam of transports"},
 	{"ours !raftactor/...", "go.etcd.io/raft/... !go.etcd.io/raft/v3/raftpb", "only a group's actor runs Raft"},

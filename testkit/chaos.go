@@ -60,9 +60,9 @@ type Plan struct {
 	Down Dist
 	// Fixed, if not nil, are the faults themselves.
 	Fixed []Fault
-	// Outage pauses a node, cuts it off or crashes it, for longer than one of the timers after which its work moves: an election,
-	// Partitioning.FailoverGrace or, rarely, Partitioning.ReplacementDelay. One node is out at a time, and Outage is the
-	// mean time from its return to the next. The faults end only when the last outage has, which may be after Scenario.For.
+	// Outage pauses a node, cuts it off or crashes it, for longer than an election takes. One node is out at a time, and Outage is
+	// the mean time from its return to the next. A last outage goes on after Scenario.For, until Partitioning.FailoverGrace
+	// has passed or, in one seed of eight, Partitioning.ReplacementDelay. The faults end only with that outage.
 	Outage time.Duration
 }
 

@@ -1,9 +1,6 @@
 package testkit
 
-import (
-	"math/rand/v2"
-	"time"
-)
+import "time"
 
 // Thorough is [Mixed] with outages, which last until the cluster has moved the node's work elsewhere. Only then does a
 // missing fence show, so use it for apps. Its other faults are those that Mixed has with the same seed.
@@ -22,41 +19,41 @@ const (
 	outageCrash
 )
 
-// drawOutages returns outages that follow each other. The last one may end long after Scenario.For.
+// detectionTime is longer than an election, or than the membership needs to declare a node dead.
+const detectionTime = 8 * time.Second
+
+// drawOutages returns outages that follow each other. The earlier ones outlast an election. The last one begins while the
+// clients still run, and outlasts a longer timer after all other faults have ended, because a node that restarts begins its timers again.
 func (p Plan) drawOutages(w *World) (out []Fault) {
 	if p.Outage <= 0 {
 		return nil
 	}
 	r := w.SeededRand("outages")
+	draw := func(at, timer time.Duration) Fault {
+		return Fault{
+			At: at, Kind: outageKind, Node: 1 + r.IntN(w.scenario.Nodes), During: timer + detectionTime + time.Duration(r.Int64N(int64(detectionTime))),
+			// A node that comes back with its memory does the most harm, so crashes are rare.
+			Arg: oneOf(r, outagePause, outagePause, outagePause, outagePause, outageCutOff, outageCutOff, outageCutOff, outageCrash),
+		}
+	}
+	timers, lastAt := w.Node(1).partitioning, w.scenario.For*3/4
+	timer := timers.FailoverGrace
+	if r.IntN(8) == 0 { // rarely, because it takes minutes
+		timer = max(timer, timers.ReplacementDelay)
+	}
+	last := draw(lastAt, w.scenario.For-lastAt+timer)
 	gap := func() time.Duration { return time.Duration(r.ExpFloat64() * float64(p.Outage)) }
-	for at := gap(); at < w.scenario.For; at += out[len(out)-1].During + gap() {
-		f := Fault{At: at, Kind: outageKind, Node: 1 + r.IntN(w.scenario.Nodes)}
-		// A node that comes back with its memory does the most harm, so crashes are rare.
-		f.Arg = oneOf(r, outagePause, outagePause, outagePause, outageCutOff, outageCutOff, outageCrash)
-		f.During = w.Node(f.Node).drawOutageLength(r)
+	for f := draw(gap(), 0); f.At+f.During < lastAt; f = draw(f.At+f.During+gap(), 0) {
 		out = append(out, f)
 	}
-	return out
+	return append(out, last)
 }
 
-// drawOutageLength returns a time that outlasts one of the timers after which a node's work moves.
-func (n *Node) drawOutageLength(r *rand.Rand) time.Duration {
-	const detection = 8 * time.Second // an election and a verdict of the membership take less
-	var timer time.Duration
-	switch draw := r.IntN(10); {
-	case draw < 6:
-		timer = n.partitioning.FailoverGrace
-	case draw < 7: // rarely, because it takes minutes
-		timer = n.partitioning.ReplacementDelay
-	}
-	return timer + detection + time.Duration(r.Int64N(int64(detection)))
-}
-
-// endOfOutages returns when the last outage among the faults is over, or 0.
+// endOfOutages returns when the node of the last outage among the faults has been back for long enough to do harm, or 0.
 func endOfOutages(faults []Fault) (end time.Duration) {
 	for _, f := range faults {
 		if f.Kind == outageKind {
-			end = max(end, f.At+f.During)
+			end = max(end, f.At+f.During+detectionTime)
 		}
 	}
 	return end

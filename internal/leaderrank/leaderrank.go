@@ -29,6 +29,8 @@ type Standing struct {
 	// Eager is the same for all replicas of a group, and doesn't count in the ranking. It means that the preferred replica
 	// should get the leadership soon after it is back, however often that has happened.
 	Eager bool
+	// Owner doesn't count either. It means that the metadata records this replica as the last leader of an eager group.
+	Owner bool
 }
 
 // IsFlawless reports whether the replica can lead, and is where an operator wants it.

@@ -21,6 +21,8 @@ var balanceAfter = backoff.Policy{Min: 10 * time.Second, Max: 30 * time.Minute}
 const (
 	// backoffLifetime is the time without a transfer after which the backoff starts over. It is long, because the other replicas may take turns with this one.
 	backoffLifetime = 12 * time.Hour
+	// eagerDelay takes the place of balanceAfter for an eager group. A join can take three rounds of transfers, which must fit into half a minute.
+	eagerDelay = 5 * time.Second
 	// lagTolerated is how far a replica may be behind in any case: a busy group defers its appends.
 	lagTolerated = 200 * time.Millisecond
 	// transfersMax is the number of transfers in progress at which those for balance wait.
@@ -64,6 +66,17 @@ func (h *host) isEager(r *replica) bool {
 	return h.standings != nil && h.standings.Of(r.group, h.cfg.Replica.NodeID).Eager
 }
 
+func (h *host) isPreferred(r *replica) bool {
+	return slices.ContainsFunc(r.wants.Replicas, func(w consensus.HostedReplica) bool {
+		return w.Preferred && w.Peer.GetReplica() == h.cfg.Replica.Replica
+	})
+}
+
+// ownsTooMuch reports whether this replica is the owner of an eager group that another should lead.
+func (h *host) ownsTooMuch(r *replica) bool {
+	return h.standings != nil && !h.isPreferred(r) && h.standings.Of(r.group, h.cfg.Replica.NodeID).Owner
+}
+
 // isShort reports whether this node's replica of a group is short of room.
 func (h *host) isShort(group string) bool {
 	shared := h.cfg.Replica.Store.Budget
@@ -91,17 +104,13 @@ func (h *host) noticeShortages() {
 }
 
 // pause returns how long nothing has to be done for a group that has settled. A replica that would have to hand over
-// at once if it were elected is checked more often, and so is the eager leader of a group that another should lead.
+// at once if it were elected is checked more often, and so is one that owns too much.
 func (h *host) pause(r *replica) time.Duration {
 	s := situation{wanted: r.wants.Replicas}
 	for _, w := range s.wanted {
 		s.members = append(s.members, member{peer: w.Peer, self: w.Peer.GetReplica() == h.cfg.Replica.Replica, standing: h.standing(r, w.Peer)})
 	}
-	isPreferred := func(w consensus.HostedReplica) bool {
-		return w.Preferred && w.Peer.GetReplica() == h.cfg.Replica.Replica
-	}
-	waitsForBalance := r.leader.term != 0 && !slices.ContainsFunc(s.wanted, isPreferred) && h.isEager(r)
-	if _, lost := s.best(func(member) bool { return true }); lost.IsUrgent() || r.short || waitsForBalance {
+	if _, lost := s.best(func(member) bool { return true }); lost.IsUrgent() || r.short || h.ownsTooMuch(r) {
 		return awayIntervals * h.cfg.Interval
 	}
 	return idleIntervals * h.cfg.Interval
@@ -111,11 +120,12 @@ func (h *host) pause(r *replica) time.Duration {
 func (h *host) balance(ctx actor.Context, r *replica, s situation) {
 	now := h.env.Boot()
 	to, lost := s.nextLeader()
-	if h.isEager(r) {
-		r.backoff = balanceBackoff{}
-	}
 	if to.GetReplica() != r.leader.preferred {
-		r.leader.preferred, r.leader.balanceAt = to.GetReplica(), now+r.backoff.delay(to.GetReplica(), now)
+		delay := r.backoff.delay(to.GetReplica(), now)
+		if h.isEager(r) {
+			delay = eagerDelay
+		}
+		r.leader.preferred, r.leader.balanceAt = to.GetReplica(), now+delay
 	}
 	switch {
 	case to == nil:

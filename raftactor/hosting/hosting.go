@@ -231,10 +231,7 @@ func (h *host) updateChanged(ctx actor.Context) {
 			h.want(ctx, h.replica(group), list.Groups[at])
 		}
 		if i, known := h.find(group); known {
-			r := h.replicas[i]
-			if h.locate(ctx, r); r.pid != nil && h.isEager(r) {
-				r.due = h.env.Boot() // the change may be the record of its election
-			}
+			h.locate(ctx, h.replicas[i])
 			h.scheduleWork(ctx)
 		}
 	}
@@ -267,10 +264,11 @@ func (h *host) want(ctx actor.Context, r *replica, g consensus.HostedGroup) {
 	r.wants, r.manager = g, h.last.from
 	r.wanted = slices.ContainsFunc(g.Replicas, func(w consensus.HostedReplica) bool { return w.Peer.GetReplica() == h.cfg.Replica.Replica })
 	r.removed = r.removed && !r.wanted
-	if slices.ContainsFunc(g.Replicas, func(w consensus.HostedReplica) bool {
-		return w.Preferred && w.Peer.GetReplica() == h.cfg.Replica.Replica
-	}) {
+	if h.isPreferred(r) {
 		r.backoff = balanceBackoff{} // the leadership comes back by choice, and not because another replica has failed
+	}
+	if r.pid != nil && h.ownsTooMuch(r) {
+		r.due = min(r.due, h.env.Boot()+h.cfg.Interval) // it may have been elected since its last check
 	}
 	if changed {
 		r.confirmMembers(ctx)

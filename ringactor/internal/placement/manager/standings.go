@@ -55,6 +55,7 @@ func (s standings) of(group string, node uint64) leaderrank.Standing {
 	case p != nil:
 		standing.Draining = n.GetDrain() && runsKind(n, id.Kind)
 		standing.Eager = s.state.Kind(id.Kind).GetType() == metadata.KindPerPartition
+		standing.Owner = standing.Eager && p.Owner == node
 		if !isSplitting(s.state, p) { // a new leader would start copying the keys all over again
 			zone = topicelections.LeaderZone(s.state, leaderrank.Kind(id.Kind))
 		}
