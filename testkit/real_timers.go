@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-// Without a bubble, protoactor's timers run in real time, which hardly passes during a seed. The actor then gets almost none
+// Without a bubble, protoactor's timers run in real time, which hardly passes during a seed. The actor then gets none
 // of its ticks, and the test proves little. The world sees a receive timeout in the actor's context.
 //
 // protoactor's scheduler calls package time directly, and leaves no such trace. But each of its timers is an allocation. So for
@@ -99,5 +99,5 @@ func callerOfScheduler(stack []uintptr) string {
 
 // realTimerText tells the test's author about a timer that the simulation doesn't drive.
 func realTimerText(timer string) string {
-	return timer + ", whose timers run in real time, so the actor gets almost none of their messages: set Scenario.Bubble"
+	return timer + ", whose timers run in real time, so the actor gets none of their messages: set Scenario.Bubble"
 }

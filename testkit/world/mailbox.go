@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
 )
 
 // A turn is one message handled by one actor. The scheduler draws the next actor from those that have a message; within an actor the order
@@ -20,6 +22,7 @@ type mailbox struct {
 	timeouts  interface{ ReceiveTimeout() time.Duration } // the actor's context; may be nil
 	system    messageQueue
 	user      messageQueue
+	isOfApp   bool
 	suspended bool
 	ready     bool          // it has a turn to come
 	spentAt   time.Duration // the end of its last turn that took time, see World.Spend
@@ -37,6 +40,10 @@ func (m *mailbox) post(q *messageQueue, message any) {
 		b.keep(m.String(), func() string { return contentKey(message) }, func() { m.post(q, message) })
 		return
 	}
+	if m.isOfApp && m.host.world.bubble == nil && isRealTimer() {
+		m.host.world.withRealTimer.CompareAndSwap(nil, m)
+		return
+	}
 	q.push(message)
 	m.schedule()
 }
@@ -46,6 +53,7 @@ func (m *mailbox) RegisterHandlers(invoker actor.MessageInvoker, _ actor.Dispatc
 	if self, ok := invoker.(interface{ Self() *actor.PID }); ok {
 		m.id = self.Self().GetId()
 	}
+	m.isOfApp = !actors.Reserved(m.id)
 	m.timeouts, _ = invoker.(interface{ ReceiveTimeout() time.Duration })
 }
 
@@ -125,19 +133,10 @@ func (m *mailbox) handle(message any, invoke func(any)) {
 			m.busyUntil = w.now + w.charge(m.host, m.id, func() { m.invoke(message, invoke) })
 		}
 		m.host.endTurn(m)
-		if w.withTimeout == nil && m.timeouts != nil && m.timeouts.ReceiveTimeout() > 0 {
-			w.withTimeout = m
+		if m.timeouts != nil && m.timeouts.ReceiveTimeout() > 0 {
+			w.withRealTimer.CompareAndSwap(nil, m)
 		}
 	}
-}
-
-// ActorWithReceiveTimeout names the first actor that has ended a turn with a receive timeout, or returns "". Outside
-// of [World.RunInBubble], such a timeout runs in real time.
-func (w *World) ActorWithReceiveTimeout() string {
-	if w.withTimeout == nil {
-		return ""
-	}
-	return w.withTimeout.String()
 }
 
 // ChargeTurns lets turns take the time that a benchmark measures for them. charge must call turn, and returns how long

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -49,12 +50,12 @@ type World struct {
 	failure  *Failure
 	stopped  bool
 
-	withTimeout *mailbox // see ActorWithReceiveTimeout
-	turns       int      // since the clock moved
-	changes     uint64   // what was scheduled and counted
-	tasks       tasks
-	stepping    int  // calls of Step that have not returned
-	closed      bool // see Close
+	withRealTimer atomic.Pointer[mailbox] // see ActorWithRealTimer
+	turns         int                     // since the clock moved
+	changes       uint64                  // what was scheduled and counted
+	tasks         tasks
+	stepping      int  // calls of Step that have not returned
+	closed        bool // see Close
 }
 
 // Failure is the reason why a run ended early.

@@ -66,3 +66,21 @@ func TestBubbleIsTheRemedy(t *testing.T) {
 		}
 	}
 }
+
+// A timer that fires sends from a goroutine of its own, which would corrupt the world's queues.
+func TestRealTimersThatFireAreKeptOut(t *testing.T) {
+	ticks, fired := 0, make(chan struct{}, 1)
+	noteSend := func(next actor.SenderFunc) actor.SenderFunc {
+		return func(c actor.SenderContext, to *actor.PID, e *actor.MessageEnvelope) {
+			next(c, to, e)
+			fired <- struct{}{}
+		}
+	}
+	s := scenario(func(ctx actor.Context) {
+		scheduler.NewTimerScheduler(actor.NewRootContext(ctx.ActorSystem(), nil, noteSend)).SendOnce(0, ctx.Self(), tick{})
+		<-fired
+	}, &ticks)
+	if err := testkit.Find(s, 1); err == nil || ticks > 0 {
+		t.Errorf("got %d ticks and the error %v", ticks, err)
+	}
+}
