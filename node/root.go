@@ -165,9 +165,34 @@ func (r *root) lateActors() (ids []string) {
 	return ids
 }
 
-// open starts the remote before any other actor, because the remote sets the system's address, which protoactor reads without a lock.
+// open builds the first half of the supervision tree: all that runs before the node belongs to a cluster. Bootstrap then
+// forms or joins one, and onReady builds the second half.
 func (r *root) open(ctx actor.Context) error {
-	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, lifetime.Begin, r.spawnSurvey, r.openCrashNotes, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.openAccess, r.openKafkaCertificate, r.startHTTPServers, r.startKafka} {
+	for _, step := range []func(actor.Context) error{
+		// The data directory has the identity with which the remote introduces this node.
+		r.openStorage,
+		// No actor may run before the remote has set the system's address, which protoactor reads without a lock.
+		r.startRemote,
+
+		// Later actors look these up as they start: the supervisor of on-demand actors, the actor to which they
+		// report problems, and the guard against code that crashes the process.
+		lifetime.Begin,
+		r.spawnSurvey,
+		r.openCrashNotes,
+
+		// The Raft logs, their snapshots and their timer. The backups read them.
+		r.spawnStorage,
+		r.spawnBackup,
+		// The router keeps an app's first requests until the node has joined.
+		r.spawnRouter,
+
+		// The listeners come last, after their tokens and certificates. They open before the join, so that a port that is
+		// taken stops the start, and so that an operator can ask why the node waits.
+		r.openAccess,
+		r.openKafkaCertificate,
+		r.startHTTPServers,
+		r.startKafka,
+	} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -185,7 +210,7 @@ func (r *root) open(ctx actor.Context) error {
 	return nil
 }
 
-// onReady starts the actors that need a cluster.
+// onReady builds the second half of the supervision tree: the actors that need a cluster. Each comes after those that it uses.
 func (r *root) onReady(ctx actor.Context, m *bootstrap.Ready) {
 	r.identity = r.storage.Store.Identity() // the join may have raised the generation
 	r.identity.ClusterID, r.observedReplicas = m.ClusterID, m.ObservedReplicas
@@ -194,13 +219,25 @@ func (r *root) onReady(ctx actor.Context, m *bootstrap.Ready) {
 	}
 	r.knownMembers = m.KnownMembers
 	run := r.node.opts.components
+	hasMetadata := run.raft && run.ring
 	for _, step := range []struct {
 		runs  bool
 		spawn func(actor.Context) error
 	}{
-		{run.swim, r.spawnSwim}, {run.raft, r.spawnGroup}, {run.raft && run.ring, r.spawnProxy},
-		{r.history != nil, r.spawnEvents}, {run.raft && run.ring, r.spawnHosting}, {run.ring, r.spawnRing},
-		{run.raft && run.ring, r.spawnRepair}, {run.raft && run.ring, r.spawnCoordinator}, {run.raft && run.ring && run.swim, r.spawnCheckup},
+		// The membership tells the Raft groups where their peers are.
+		{run.swim, r.spawnSwim},
+		// The node's own group, which in a full node has the metadata, and the proxy through which the others use that.
+		{run.raft, r.spawnGroup},
+		{hasMetadata, r.spawnProxy},
+		// The admin API's history follows the members and the metadata.
+		{r.history != nil, r.spawnEvents},
+		// The hosting runs the groups of kinds. The partition manager tells it which.
+		{hasMetadata, r.spawnHosting},
+		{run.ring, r.spawnRing},
+		// These only serve requests, or watch the actors above.
+		{hasMetadata, r.spawnRepair},
+		{hasMetadata, r.spawnCoordinator},
+		{hasMetadata && run.swim, r.spawnCheckup},
 	} {
 		if !step.runs {
 			continue
