@@ -111,6 +111,18 @@ func (g *group) confirmMembers(m *ConfirmMembers) {
 	g.senders.roster.Confirm(m.Peers)
 }
 
+// dispatchTransfer handles the steps of a transfer, which [handover.Yield] describes.
+func (g *group) dispatchTransfer(ctx actor.Context, r request) {
+	switch m := r.message.(type) {
+	case *handover.AskFirst:
+		g.events.asksFirst = r.from
+	case *consensus.TransferLeadership:
+		g.serve(ctx, r, func() { g.leadership.transferTo(ctx, r, m, g.events.asksFirst) })
+	case *handover.Yielded:
+		g.serve(ctx, r, func() { g.leadership.transferTo(ctx, r, &consensus.TransferLeadership{ToReplica: m.ToReplica}, nil) })
+	}
+}
+
 // dispatch shows every message that a group handles, and which part handles it.
 func (g *group) dispatch(ctx actor.Context, r request) {
 	switch m := r.message.(type) {
@@ -122,10 +134,7 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 	case *actor.Restarting:
 		g.restarting(ctx)
 	case *actor.Terminated:
-		g.events.remove(m.Who)
-		if m.Who.GetId() == g.events.asksFirst.GetId() {
-			g.events.asksFirst = nil
-		}
+		g.events.onStopped(m.Who)
 	case *actor.DeadLetterResponse:
 		g.handleDeadLetter(ctx, m.Target)
 
@@ -190,12 +199,8 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.serve(ctx, r, func() { g.reads.query(ctx, r, m) })
 	case *consensus.ReadIndex:
 		g.serve(ctx, r, func() { g.reads.readIndex(ctx, r) })
-	case *consensus.TransferLeadership:
-		g.serve(ctx, r, func() { g.leadership.transferTo(ctx, r, m, g.events.asksFirst) })
-	case *handover.AskFirst:
-		g.events.asksFirst = r.from
-	case *handover.Yielded:
-		g.serve(ctx, r, func() { g.leadership.transferTo(ctx, r, &consensus.TransferLeadership{ToReplica: m.ToReplica}, nil) })
+	case *consensus.TransferLeadership, *handover.AskFirst, *handover.Yielded:
+		g.dispatchTransfer(ctx, r)
 	case *consensus.ChangeMembership:
 		g.serve(ctx, r, func() { g.changes.request(ctx, r, m) })
 	case *consensus.TakeSnapshot:

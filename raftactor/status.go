@@ -59,6 +59,13 @@ func (s *subscribers) publishLeader(ctx actor.Context, event *consensus.LeaderCh
 	}
 }
 
+func (s *subscribers) onStopped(who *actor.PID) {
+	s.remove(who)
+	if who.GetId() == s.asksFirst.GetId() {
+		s.asksFirst = nil
+	}
+}
+
 func (s *subscribers) remove(subscriber *actor.PID) {
 	same := func(pid *actor.PID) bool { return pid.Id == subscriber.Id && pid.Address == subscriber.Address }
 	s.pids, s.ofState = slices.DeleteFunc(s.pids, same), slices.DeleteFunc(s.ofState, same)
