@@ -16,7 +16,7 @@ import (
 //
 // Each actor is like a [Singleton]: it starts without a message, is never idle, and is restarted when it fails. [IdentityOf]
 // tells it its partition and its fencing token. [Kind.PID] and [Request] reach the actor of a key's partition from any node,
-// and [Kind.PartitionPID] that of a numbered one. [SubscribeOwners] says which node runs which.
+// and with [PartitionKey] that of a numbered one. [SubscribeOwners] says which node runs which.
 //
 // When a partition moves as planned, its actor has two seconds to stop, and the next one starts only after that. An actor
 // whose node is paused or cut off can overlap with its successor, so give the token to all that it writes to.
@@ -40,12 +40,8 @@ func PerPartitionFunc(name string, partitions uint32, run func(ctx context.Conte
 }
 
 // PartitionKey returns the key that stands for a numbered partition of a [PerPartition] kind, such as "$partition/3". Use it
-// with [Request]. A message to a partition that the kind doesn't have fails with [ErrInvalid].
+// with [Kind.PID] or [Request]. A message to a partition that the kind doesn't have fails with [ErrInvalid].
 func PartitionKey(partition uint32) string { return keymap.NumberedKey(partition) }
-
-// PartitionPID returns the PID of a partition's actor in a [PerPartition] kind. Like [Kind.PID], it is valid on every
-// node, and stays so when the actor moves.
-func (k Kind) PartitionPID(partition uint32) *actor.PID { return k.PID(PartitionKey(partition)) }
 
 // Owns reports whether the messages to a key go to this actor of a [PerPartition] kind. It is false for other actors.
 func (id Identity) Owns(key string) bool {
