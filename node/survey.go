@@ -34,6 +34,8 @@ func (r *root) spawnSurvey(ctx actor.Context) error {
 		Metrics:  n.opts.components.ring,
 		WantsTCP: n.cfg.Remote.TCP,
 		Tokens:   func() uint64 { return n.state.Load().tokens.Fingerprint() },
+
+		RefusedFiles: r.refusedFiles,
 		Local: func() survey.Local {
 			f := n.state.Load()
 			return survey.Local{
