@@ -307,10 +307,12 @@ func TestLargeBatchesAreStoredAsBeforeWhereTheyDoNotFit(t *testing.T) {
 	})
 	zip := allCodecs[1]
 	record := kafka.Batch(zip, strings.Repeat("x", 2<<20))
+	probe := upgrading.dial(0)
+	upgrading.until("the node knows of the old level", func() bool { return probe.produce("ready", 0, record).ErrorCode == kerr.MessageTooLarge.Code })
 	for _, c := range []*cluster{upgrading, startWithOwnStorage(t)} {
 		w := c.dial(0)
-		c.until("a large record is refused", func() bool { return w.produce("ready", 0, record).ErrorCode == kerr.MessageTooLarge.Code })
 		c.create("parts", 1)
+		wantCode(t, "a large record", w.produce("parts", 0, record).ErrorCode, kerr.MessageTooLarge)
 		values := orders("a", 53_000)
 		idempotent := kafka.Batch(func(b *kmsg.RecordBatch) { zip(b); from(7, 0)(b) }, values...)
 		wantCode(t, "an idempotent producer", w.produce("parts", 0, idempotent).ErrorCode, kerr.MessageTooLarge)
