@@ -23,17 +23,19 @@ var tableMB = flag.Int("e2e.table-mb", 200, "the size of the table in TestCleani
 // It returns how many were refused.
 func (k recordedKafka) writeKilobytes(records, keys int, options ...kgo.Opt) (refused int64) {
 	producer := k.client(append(options, kgo.DefaultProduceTopic("table"))...)
+	ctx, cancel := context.WithTimeout(k.t.Context(), 3*patience) // a producer waits for a full disk for ever
+	defer cancel()
 	var failed atomic.Int64
 	for n := 0; n < records && failed.Load() == 0; n++ {
 		r := &kgo.Record{Key: fmt.Appendf(nil, "%08d", n%keys), Value: make([]byte, 992), Timestamp: time.UnixMilli(int64(n + 1))}
 		rand.Read(r.Value)
-		producer.Produce(k.t.Context(), r, func(_ *kgo.Record, err error) {
+		producer.Produce(ctx, r, func(_ *kgo.Record, err error) {
 			if err != nil && failed.Add(1) == 1 {
 				k.t.Logf("a record is refused: %v", err)
 			}
 		})
 	}
-	k.must(producer.Flush(k.t.Context()))
+	k.must(producer.Flush(ctx))
 	return failed.Load()
 }
 
