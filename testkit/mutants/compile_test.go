@@ -32,7 +32,7 @@ type listed struct {
 
 func newCompiler(t *testing.T, root string) *compiler {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-export", "-json=ImportPath,Dir,Export,GoFiles", "./testkit", "./ringactor/workflow", "./ringactor/topiclog", "./node/kafka")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-export", "-json=ImportPath,Dir,Export,GoFiles", "./testkit", "./ringactor/workflow", "./ringactor/topiclog", "./node/kafka", "./node/examples/feeds")
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if err != nil {
