@@ -23,62 +23,31 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-func init() {
-	on(0, 2, (*call).describeCluster)
-	on(0, 5, (*call).describeLogDirs)
-}
-
 const (
-	// A client says which sort of endpoint it believes to have reached.
-	brokerEndpoint, controllerEndpoint = 1, 2
 	// reportTimeout is how long a node may take for one report about its logs.
 	reportTimeout = 2 * time.Second
 	// replicaCost is the memory for one replica in such a report and in the answer.
 	replicaCost = 512
 )
 
-func (c *call) describeCluster(r *kmsg.DescribeClusterRequest, out *kmsg.DescribeClusterResponse) {
-	var err error
-	switch {
-	case c.principal.Role == "":
-		err = c.forbid(kerr.ClusterAuthorizationFailed, "")
-	case r.EndpointType == controllerEndpoint:
-		err = refuse(kerr.MismatchedEndpointType, "this is a broker, and the cluster has no endpoints for controllers")
-	case r.EndpointType != brokerEndpoint:
-		err = refuse(kerr.UnsupportedEndpointType, "the type of endpoint %d is unknown", r.EndpointType)
-	}
-	if err != nil {
-		out.ErrorCode, out.ErrorMessage = codeOf(err, nil), messageOf(err)
-		return
-	}
-	view := c.clientView()
-	out.ClusterID, out.ControllerID = c.Node.ClusterID(), view.controller()
-	if r.IncludeClusterAuthorizedOperations {
-		out.ClusterAuthorizedOperations = c.clusterOperations()
-	}
-	for _, b := range view.list {
-		out.Brokers = append(out.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
-	}
-}
-
 // describeLogDirs shows this node's disks. Behind one address the only broker stands for all nodes, so it shows all their disks.
-func (c *call) describeLogDirs(r *kmsg.DescribeLogDirsRequest, out *kmsg.DescribeLogDirsResponse) {
+func (h *adminHandlers) describeLogDirs(c *call, r *kmsg.DescribeLogDirsRequest, out *kmsg.DescribeLogDirsResponse) {
 	if !c.principal.Role.Allows(access.ReadOnly) {
 		out.ErrorCode = codeOf(c.forbid(kerr.ClusterAuthorizationFailed, ""), nil)
 		return
 	}
-	view := c.clientView()
+	view := h.brokers.forListener(c.listenerIndex())
 	var nodes []*nodeFolders
 	for n := range view.state.Nodes() {
 		if view.isShared && n.State != metadata.NodeLeft || brokerID(n.NodeId) == view.self.NodeID {
-			nodes = append(nodes, &nodeFolders{call: c, node: n, hasFailed: !view.isRunning(n.NodeId)})
+			nodes = append(nodes, &nodeFolders{ctx: c.ctx, system: h.Node.System(), node: n, hasFailed: !view.isRunning(n.NodeId)})
 		}
 	}
 	isWanted := wantedPartitions(r.Topics)
-	err := c.reserve(c.topics.countPartitions(nil, true, c.mayDescribe) * (partitionCost + min(len(nodes), metadata.MaxReplicationFactor)*replicaCost))
+	err := c.reserve(h.topics.countPartitions(nil, true, c.mayDescribe) * (partitionCost + min(len(nodes), metadata.MaxReplicationFactor)*replicaCost))
 	var jobs []func()
 	if err == nil {
-		err = c.eachTopic(func(d topic.Description) {
+		err = h.topics.each(c.ctx, c, func(d topic.Description) {
 			for _, n := range nodes {
 				for _, q := range n.queriesFor(d, isWanted) {
 					jobs = append(jobs, func() { n.readReplicas(q, isWanted) })
@@ -87,7 +56,7 @@ func (c *call) describeLogDirs(r *kmsg.DescribeLogDirsRequest, out *kmsg.Describ
 		})
 	}
 	if err != nil {
-		c.conn.close() // older versions have no place for an error, and an empty answer means a refusal there
+		c.closeConnection() // older versions have no place for an error, and an empty answer means a refusal there
 		return
 	}
 	c.inParallel(len(nodes), func(i int) { nodes[i].readDisks() })
@@ -127,8 +96,9 @@ type folder struct {
 
 // nodeFolders collects what one node stores, from the same reports as the admin API.
 type nodeFolders struct {
-	call *call
-	node *metadata.Node
+	ctx    context.Context
+	system *actor.ActorSystem
+	node   *metadata.Node
 
 	mu      sync.Mutex
 	folders []folder
@@ -157,10 +127,10 @@ func (n *nodeFolders) ask(q logwatch.Query, use func(logwatch.Report)) {
 	if hasFailed {
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.call.ctx, reportTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, reportTimeout)
 	defer cancel()
 	query, _ := json.Marshal(q) // it has only strings and numbers
-	res, _ := live.Ask(ctx, n.call.Node.System(), actor.NewPID(n.node.Address, actors.NameHealth), &survey.GetLogs{Query: query})
+	res, _ := live.Ask(ctx, n.system, actor.NewPID(n.node.Address, actors.NameHealth), &survey.GetLogs{Query: query})
 	answer, _ := res.(*survey.Logs)
 
 	n.mu.Lock()

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,14 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
-
-func init() {
-	on(0, 4, (*call).describeConfigs)
-	on(0, 2, (*call).alterConfigs)
-	on(0, 1, (*call).incrementalAlterConfigs)
-}
 
 const (
 	// maxConfigsBytes limits the memory for the settings in one answer, which can be a thousand times as large as its request.
@@ -41,7 +33,7 @@ type (
 // configsRoom is the memory that an answer has left for settings.
 type configsRoom int
 
-func (c *call) reserveConfigs(topics int) (configsRoom, error) {
+func reserveConfigs(c *call, topics int) (configsRoom, error) {
 	bytes := min(topics*configsCost, maxConfigsBytes)
 	return configsRoom(bytes), c.reserve(bytes)
 }
@@ -70,20 +62,21 @@ func encodedSize(configs []config) (size int) {
 
 // describing is one DescribeConfigs request.
 type describing struct {
+	*adminHandlers
 	*call
 	request *kmsg.DescribeConfigsRequest
-	reader  freshReader
+	reader  *freshReader
 	room    configsRoom
 	// lists lets topics with the same settings share their memory, because tools ask for all topics at once.
 	lists map[string][]config
 }
 
-func (c *call) describeConfigs(r *kmsg.DescribeConfigsRequest, out *kmsg.DescribeConfigsResponse) {
-	room, err := c.reserveConfigs(len(r.Resources))
+func (h *adminHandlers) describeConfigs(c *call, r *kmsg.DescribeConfigsRequest, out *kmsg.DescribeConfigsResponse) {
+	room, err := reserveConfigs(c, len(r.Resources))
 	if err != nil {
 		return
 	}
-	d := &describing{call: c, request: r, reader: freshReader{client: c.Node.Topics()}, room: room, lists: map[string][]config{}}
+	d := &describing{adminHandlers: h, call: c, request: r, reader: h.topics.newFreshReader(), room: room, lists: map[string][]config{}}
 	for _, wanted := range r.Resources {
 		configs, err := d.configsOf(wanted)
 		out.Resources = append(out.Resources, kmsg.DescribeConfigsResponseResource{
@@ -93,7 +86,7 @@ func (c *call) describeConfigs(r *kmsg.DescribeConfigsRequest, out *kmsg.Describ
 		c.answerSize += adminEntryBytes + len(wanted.ResourceName) + encodedSize(configs)
 	}
 	if d.room < 0 {
-		c.meters.refused(tooLarge)
+		h.meters.refused(tooLarge)
 	}
 }
 
@@ -200,9 +193,9 @@ func ourConfigs(t kafkasettings.Topic, names []string) (configs []config) {
 }
 
 // brokerConfigs says what a new topic gets, under the names of a broker's settings.
-func (c *call) brokerConfigs() []config {
+func (h *adminHandlers) brokerConfigs() []config {
 	const static, standard = kmsg.ConfigSourceStaticBrokerConfig, kmsg.ConfigSourceDefaultConfig
-	cfg := c.Node.Config()
+	cfg := h.Node.Config()
 	t := kafkasettings.New(cfg.Partitioning.ReplicationFactor)
 	t.Settings = kafkasettings.WithDefaults(t.Settings, cfg.LogDefaults, false)
 	fromTopic := func(name string, s *kafkasettings.Setting) config {
@@ -227,111 +220,4 @@ func (c *call) brokerConfigs() []config {
 		configs[i].ReadOnly = true
 	}
 	return configs
-}
-
-type (
-	alteration = kmsg.IncrementalAlterConfigsRequestResource
-	altered    = kmsg.IncrementalAlterConfigsResponseResource
-)
-
-// alterOptions apply to all topics of a request.
-type alterOptions struct {
-	// resetsOthers gives those of Kafka's settings their defaults that the request doesn't name. It keeps all other keys.
-	resetsOthers bool
-	onlyChecks   bool
-}
-
-func (c *call) alterConfigs(r *kmsg.AlterConfigsRequest, out *kmsg.AlterConfigsResponse) {
-	all := make([]alteration, len(r.Resources))
-	for i, resource := range r.Resources {
-		all[i] = alteration{ResourceType: resource.ResourceType, ResourceName: resource.ResourceName}
-		for _, given := range resource.Configs {
-			all[i].Configs = append(all[i].Configs, edit{Name: given.Name, Value: given.Value})
-		}
-	}
-	for _, answer := range c.alterAll(all, alterOptions{resetsOthers: true, onlyChecks: r.ValidateOnly}) {
-		out.Resources = append(out.Resources, kmsg.AlterConfigsResponseResource(answer))
-	}
-}
-
-func (c *call) incrementalAlterConfigs(r *kmsg.IncrementalAlterConfigsRequest, out *kmsg.IncrementalAlterConfigsResponse) {
-	out.Resources = c.alterAll(r.Resources, alterOptions{onlyChecks: r.ValidateOnly})
-}
-
-// alterAll changes several topics at once, because each change waits for the majority, and tools name all their topics in one request.
-func (c *call) alterAll(all []alteration, options alterOptions) []altered {
-	ctx, cancel := context.WithTimeout(c.ctx, alterTimeout)
-	defer cancel()
-	_, checkOnce := withoutRepeats(all, func(a alteration) string { return a.ResourceType.String() + "/" + a.ResourceName })
-	answers := make([]altered, len(all))
-	var jobs []func()
-	for i, a := range all {
-		jobs = append(jobs, func() {
-			err := c.alter(ctx, a, options, checkOnce(a))
-			answers[i] = altered{ResourceType: a.ResourceType, ResourceName: a.ResourceName, ErrorCode: codeOf(err, kerr.RequestTimedOut), ErrorMessage: messageOf(err)}
-		})
-	}
-	c.runAll(jobs)
-	return answers
-}
-
-// alter refuses a topic with repetition, unless that is nil.
-func (c *call) alter(ctx context.Context, a alteration, options alterOptions, repetition error) error {
-	switch {
-	case a.ResourceType == kmsg.ConfigResourceTypeTopic:
-		return c.change(a.ResourceName, summaryOf(a.Configs), options.onlyChecks, func() error {
-			if err := cmp.Or(repetition, checkEdits(a.Configs)); err != nil {
-				return err
-			}
-			return c.alterTopic(ctx, a, options)
-		})
-	case !c.isAdmin():
-		return c.forbid(kerr.ClusterAuthorizationFailed, "")
-	case a.ResourceType == kmsg.ConfigResourceTypeBroker:
-		return refuse(kerr.InvalidRequest, "a broker's settings come from its node's configuration")
-	}
-	return errNoSettings
-}
-
-func (c *call) alterTopic(ctx context.Context, a alteration, options alterOptions) error {
-	for _, e := range a.Configs {
-		if err := c.checkMaySet(a.ResourceName, e.Name); err != nil {
-			return err
-		}
-	}
-	d, err := describe(ctx, c.Node.Topics(), a.ResourceName)
-	if err != nil {
-		return err
-	}
-	change := settingsOf(d).Change()
-	if options.resetsOthers {
-		for _, s := range kafkasettings.All {
-			change.Reset(s)
-		}
-	}
-	if err := applyEdits(change, a.Configs); err != nil {
-		return err
-	}
-	c.inheritance().settle(change, a.Configs)
-	if err := checkLevel(change, c.brokers.view.Load().state.MinFeatureLevel()); err != nil {
-		return err
-	}
-	update := updateOf(change)
-	if options.onlyChecks || update == (topic.Update{}) {
-		return nil
-	}
-	return asConfigError(c.Node.Topics().Update(ctx, d.Name, update))
-}
-
-// summaryOf describes edits for the audit stream.
-func summaryOf(edits []edit) string {
-	var parts []string
-	for _, e := range edits[:min(len(edits), len(kafkasettings.All))] {
-		part := fmt.Sprintf("%s %.60s", strings.ToLower(e.Op.String()), e.Name)
-		if e.Value != nil {
-			part += fmt.Sprintf("=%.40s", *e.Value)
-		}
-		parts = append(parts, part)
-	}
-	return strings.Join(parts, ", ")
 }

@@ -9,19 +9,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// Kafka's tools move replicas with these two requests (KIP-455), and change a topic's replication factor that way. Terraform's
-// provider deletes the topic and creates it again unless a broker offers both. So they are offered even while some nodes are too
-// old to serve them: a request that fails is better than a deletion.
-func init() {
-	on(0, 1, (*call).alterReassignments)
-	on(0, 0, (*call).listReassignments)
-}
-
 var errReassignment = refuse(kerr.InvalidReplicaAssignment,
 	`the cluster places replicas itself: use "rivven-node topics update --replication-factor" or "rivven-node topics reassign"`)
 
 // alterReassignments always refuses.
-func (c *call) alterReassignments(r *kmsg.AlterPartitionAssignmentsRequest, out *kmsg.AlterPartitionAssignmentsResponse) {
+func (h *adminHandlers) alterReassignments(c *call, r *kmsg.AlterPartitionAssignmentsRequest, out *kmsg.AlterPartitionAssignmentsResponse) {
 	err := errReassignment
 	if c.principal.Role == "" {
 		err = c.forbid(kerr.ClusterAuthorizationFailed, "")
@@ -31,16 +23,16 @@ func (c *call) alterReassignments(r *kmsg.AlterPartitionAssignmentsRequest, out 
 }
 
 // listReassignments lists the moves of the topics that the client may see, whoever has planned them.
-func (c *call) listReassignments(r *kmsg.ListPartitionReassignmentsRequest, out *kmsg.ListPartitionReassignmentsResponse) {
+func (h *adminHandlers) listReassignments(c *call, r *kmsg.ListPartitionReassignmentsRequest, out *kmsg.ListPartitionReassignmentsResponse) {
 	wanted := map[topic.Key]bool{}
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
 			wanted[topic.Key{Topic: t.Topic, Partition: uint32(p)}] = true
 		}
 	}
-	err := c.reserve(c.topics.countPartitions(nil, true, c.mayDescribe) * partitionCost)
+	err := c.reserve(h.topics.countPartitions(nil, true, c.mayDescribe) * partitionCost)
 	if err == nil {
-		err = c.eachTopic(func(d topic.Description) {
+		err = h.topics.each(c.ctx, c, func(d topic.Description) {
 			t := kmsg.ListPartitionReassignmentsResponseTopic{Topic: d.Name}
 			for _, p := range d.Partitions {
 				if p.Move != nil && (r.Topics == nil || wanted[topic.Key{Topic: d.Name, Partition: p.Key.Partition}]) {

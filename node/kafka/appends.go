@@ -120,7 +120,7 @@ type appends struct {
 }
 
 // start takes an append with records or with an error. It returns the append in which the records travel, and how many precede them there.
-func (as *appends) start(ctx context.Context, s *server, a *appending) (_ *appending, skip int) {
+func (as *appends) start(ctx context.Context, h *produceHandlers, a *appending) (_ *appending, skip int) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	if as.latest == nil {
@@ -130,7 +130,7 @@ func (as *appends) start(ctx context.Context, s *server, a *appending) (_ *appen
 	}
 	previous := as.latest[a.key]
 	if a.isIdempotent && !a.succeeds(previous) {
-		as.stranded.resume(a, s.momentOf(a.key))
+		as.stranded.resume(a, h.momentOf(a.key))
 	}
 	// The leader would let such a batch wait for seconds. If its predecessor was in fact stored through another node, it costs one retry.
 	if a.err == nil && (a.succeeds(previous) && previous.hasFailed() || a.skipsStartOfEpoch(previous)) {
@@ -151,14 +151,14 @@ func (as *appends) start(ctx context.Context, s *server, a *appending) (_ *appen
 		as.latest[a.key] = a
 	}
 	if a.err != nil {
-		as.finish(s, a)
+		as.finish(h, a)
 		return a, 0
 	}
 	if a.succeeds(previous) {
 		previous.successor = a
 	}
 	ctx, a.cancel = context.WithTimeout(ctx, a.timeout)
-	go as.run(ctx, s, a, previous)
+	go as.run(ctx, h, a, previous)
 	return a, 0
 }
 
@@ -168,7 +168,7 @@ func (a *appending) canTake(next *appending) bool {
 }
 
 // run goes on if the client leaves, because one that wants no answers may do so at once.
-func (as *appends) run(ctx context.Context, s *server, a, previous *appending) {
+func (as *appends) run(ctx context.Context, h *produceHandlers, a, previous *appending) {
 	defer a.cancel()
 	if previous != nil && !a.isIdempotent {
 		<-previous.done
@@ -181,28 +181,28 @@ func (as *appends) run(ctx context.Context, s *server, a, previous *appending) {
 	var at topiclog.Cursor
 	var err error
 	if a.isIdempotent {
-		at, reached, err = a.appendOnce(ctx, s, reached)
+		at, reached, err = a.appendOnce(ctx, h, reached)
 	} else {
-		at, _, err = a.store(ctx, s.logs, nil)
+		at, _, err = a.store(ctx, h.logs, nil)
 	}
 
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	a.offset, a.err = at.Offset, err
 	if found := gapOf(reached, err); found != noGap && !a.succeeds(previous) {
-		a.err = as.stranded.note(a, found, s.momentOf(a.key))
+		a.err = as.stranded.note(a, found, h.momentOf(a.key))
 	}
 	if err == nil {
-		s.meters.producedRecords.Add(uint64(a.recordCount))
+		h.meters.producedRecords.Add(uint64(a.recordCount))
 		if reached.Sequence&countMask >= lap/2 {
 			as.reached[a.key] = reached
 		}
 	}
-	as.finish(s, a)
+	as.finish(h, a)
 }
 
-func (as *appends) finish(s *server, a *appending) {
-	s.batches.adjust(-a.cost)
+func (as *appends) finish(h *produceHandlers, a *appending) {
+	h.batches.adjust(-a.cost)
 	recycle(a.buffers...)
 	a.records, a.buffers = nil, nil
 	a.kept, a.parts, a.plain = nil, nil, nil
@@ -225,22 +225,22 @@ func (a *appending) store(ctx context.Context, logs *topiclog.Client, stamp *top
 // appendOnce stores the batch of an idempotent producer. recent is any earlier stamp in the partition, or zero.
 //
 // A batch doesn't say how often its producer's sequences have wrapped. If the guess from recent is wrong, the refusal tells.
-func (a *appending) appendOnce(ctx context.Context, s *server, recent topiclog.Stamp) (topiclog.Cursor, topiclog.Stamp, error) {
+func (a *appending) appendOnce(ctx context.Context, h *produceHandlers, recent topiclog.Stamp) (topiclog.Cursor, topiclog.Stamp, error) {
 	if recent.Writer != a.writer {
 		recent.Sequence = 0
 	}
 	stamp := a.stampNear(recent.Sequence)
-	at, isRepeat, err := a.store(ctx, s.logs, &stamp)
+	at, isRepeat, err := a.store(ctx, h.logs, &stamp)
 	switch refused, ok := errors.AsType[*topiclog.StampError](err); {
 	case !ok, ctx.Err() != nil:
 	case refused.Last>>epochShift > a.epoch && errors.Is(err, partition.ErrInvalid):
 		err = errOldEpoch
 	case refused.Last>>epochShift == a.epoch && a.stampNear(refused.Last).Sequence != stamp.Sequence:
 		stamp = a.stampNear(refused.Last)
-		at, isRepeat, err = a.store(ctx, s.logs, &stamp)
+		at, isRepeat, err = a.store(ctx, h.logs, &stamp)
 	}
 	if isRepeat {
-		at, err = a.settleRepeat(ctx, s, at)
+		at, err = a.settleRepeat(ctx, h, at)
 	}
 	return at, stamp, err
 }

@@ -3,7 +3,6 @@ package kafka
 import (
 	"encoding/binary"
 	"hash/crc32"
-	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -23,6 +22,8 @@ const (
 
 	codecMask, logAppendTimeFlag, transactionalFlag, controlFlag = 0x07, 0x08, 0x10, 0x20
 	noTimestamp                                                  = -1
+	// noEpoch stands for a leader's epoch, because ours have 64 bits.
+	noEpoch = -1
 )
 
 const (
@@ -49,7 +50,6 @@ var (
 	errPlainTopic     = refuse(kerr.InvalidRecord, "the topic stores no keys, headers or null values, because it was created without %s=true", recordsSetting)
 	errNoKey          = refuse(kerr.InvalidRecord, "the topic is compacted, so each record needs a key")
 	errRecordTooLarge = refuse(kerr.MessageTooLarge, "a record of a compacted topic may have %d bytes", maxCompactedBytes)
-	errTransactions   = refuse(kerr.TransactionalIDAuthorizationFailed, "this server has no transactions")
 )
 
 // parseBatch checks all but the records. They share the memory of raw.
@@ -85,6 +85,9 @@ type summary struct {
 	isRegular bool
 }
 
+// emptied returns the summary of none of the records, to which those of a part can be added.
+func (s summary) emptied() summary { return summary{firstTime: s.firstTime, dropsTimes: s.dropsTimes} }
+
 // with adds a reader's present record.
 func (s summary) with(r *kafkabatch.Reader) summary {
 	millis := s.firstTime + r.TimeDelta
@@ -100,7 +103,7 @@ func (s summary) with(r *kafkabatch.Reader) summary {
 func (s summary) decodingCost() int { return s.eventBytes + s.count*recordCost + s.headers*headerCost }
 
 // checkRecords reads the uncompressed records of a batch. It allocates nothing.
-func checkRecords(b *kmsg.RecordBatch, plain []byte, t *topicInfo) (summary, error) {
+func checkRecords(b *kmsg.RecordBatch, plain []byte, t *recordRules) (summary, error) {
 	s := summary{firstTime: b.FirstTimestamp, dropsTimes: t.times.usesAppendTime}
 	s.isRegular = !s.dropsTimes && b.Attributes&^codecMask == 0 && b.LastOffsetDelta == b.NumRecords-1
 	r, now := kafkabatch.NewReader(plain), time.Now().UnixMilli()
@@ -152,92 +155,17 @@ func decodeRecords(plain []byte, s summary) []topiclog.Record {
 	return records
 }
 
-// encodeEvents returns as many events as fit into limit, but at least one, as batches without compression.
-//
-// An event without a producer's time gets the leader's. Kafka has only one such time for each batch, so a new one begins
-// whenever that changes.
-func encodeEvents(events []topiclog.Event, limit int) (out []byte, count int) {
-	size, first := 0, 0
-	for ; count < len(events); count++ {
-		e, grown := &events[count], size
-		if count == 0 || !sharesBatch(&events[first], e) {
-			first = count
-			grown += batchHeaderBytes
-		}
-		body := recordSize(e, offsetDelta(&events[first], e), timeDelta(&events[first], e))
-		grown += kbin.VarintLen(int32(body)) + body
-		if count > 0 && grown > limit {
-			break
-		}
-		size = grown
-	}
-	out = newBuffer(size)
-	for rest := events[:count]; len(rest) > 0; {
-		n := 1
-		for n < len(rest) && sharesBatch(&rest[0], &rest[n]) {
-			n++
-		}
-		out, rest = appendBatch(out, rest[:n]), rest[n:]
-	}
-	return out, count
+// keptOverhead is the room that the log needs beside a batch.
+const keptOverhead = 16
+
+// sealBatch encodes a batch with its length and its checksum.
+func sealBatch(b *kmsg.RecordBatch) []byte {
+	b.Length = int32(batchHeaderBytes - lengthEnd + len(b.Records))
+	raw := b.AppendTo(newBuffer(batchHeaderBytes + len(b.Records)))
+	binary.BigEndian.PutUint32(raw[checksumEnd-4:], crc32.Checksum(raw[checksumEnd:], castagnoli))
+	return raw
 }
 
-func sharesBatch(first, e *topiclog.Event) bool {
-	if e.Offset-first.Offset > math.MaxInt32 { // compaction can leave holes of any size
-		return false
-	}
-	if first.ProducedAt.IsZero() {
-		return e.ProducedAt.IsZero() && e.Time.Equal(first.Time)
-	}
-	return !e.ProducedAt.IsZero()
-}
-
-func offsetDelta(first, e *topiclog.Event) int { return int(e.Offset - first.Offset) }
-
-func timeDelta(first, e *topiclog.Event) int64 {
-	return e.ProducedAt.UnixMilli() - first.ProducedAt.UnixMilli()
-}
-
-// recordSize returns the size of a record without its own length.
-func recordSize(e *topiclog.Event, index int, delta int64) int {
-	size := 1 + kbin.VarlongLen(delta) + kbin.VarintLen(int32(index)) + fieldSize(len(e.Key)) + fieldSize(len(e.Data)) + kbin.VarintLen(int32(len(e.Headers)))
-	for _, h := range e.Headers {
-		size += fieldSize(len(h.Key)) + fieldSize(len(h.Value))
-	}
-	return size
-}
-
-// fieldSize is right for null too, whose length takes one byte like that of an empty field.
-func fieldSize(length int) int { return kbin.VarintLen(int32(length)) + length }
-
-func appendBatch(out []byte, events []topiclog.Event) []byte {
-	first, begin := &events[0], len(out)
-	b := kmsg.RecordBatch{
-		FirstOffset: int64(first.Offset), LastOffsetDelta: int32(offsetDelta(first, &events[len(events)-1])), NumRecords: int32(len(events)), Magic: batchVersion,
-		FirstTimestamp: first.ProducedAt.UnixMilli(), MaxTimestamp: first.ProducedAt.UnixMilli(),
-		PartitionLeaderEpoch: noEpoch, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
-	}
-	out = append(out, make([]byte, batchHeaderBytes)...)
-	for i := range events {
-		e := &events[i]
-		delta := timeDelta(first, e)
-		b.MaxTimestamp = max(b.MaxTimestamp, b.FirstTimestamp+delta)
-		out = kbin.AppendVarint(out, int32(recordSize(e, offsetDelta(first, e), delta)))
-		out = kbin.AppendVarlong(append(out, 0), delta)
-		out = kbin.AppendVarint(out, int32(offsetDelta(first, e)))
-		out = kbin.AppendVarintBytes(out, e.Key)
-		out = kbin.AppendVarintBytes(out, e.Data)
-		out = kbin.AppendVarint(out, int32(len(e.Headers)))
-		for _, h := range e.Headers {
-			out = kbin.AppendVarintBytes(kbin.AppendVarintString(out, h.Key), h.Value)
-		}
-	}
-	if first.ProducedAt.IsZero() {
-		b.Attributes = logAppendTimeFlag
-		b.FirstTimestamp, b.MaxTimestamp = first.Time.UnixMilli(), first.Time.UnixMilli()
-	}
-	b.Length = int32(len(out) - begin - lengthEnd)
-	b.AppendTo(out[:begin]) // fills the room that was left for it
-	binary.BigEndian.PutUint32(out[begin+checksumEnd-4:], crc32.Checksum(out[begin+checksumEnd:], castagnoli))
-	return out
+func (s summary) fitsOneAppend() bool {
+	return s.count <= storage.MaxEvents && s.eventBytes <= kafkabatch.MaxEventBytes
 }

@@ -2,46 +2,17 @@ package kafka
 
 import (
 	"bytes"
-	"compress/gzip"
 	"errors"
 	"reflect"
 	"runtime"
 	"testing"
 	"time"
 
-	"github.com/klauspost/compress/snappy"
-	"github.com/klauspost/compress/snappy/xerial"
-	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
-
-type packing struct {
-	codec  kafkabatch.Codec
-	packed []byte
-}
-
-// packings has each codec, and both forms of those that clients use in two ways.
-func packings(plain []byte) []packing {
-	var zipped, framed, streamed bytes.Buffer
-	stream, _ := zstd.NewWriter(&streamed, zstd.WithWindowSize(8<<20))
-	for _, w := range []interface {
-		Write([]byte) (int, error)
-		Close() error
-	}{gzip.NewWriter(&zipped), lz4.NewWriter(&framed), stream} {
-		w.Write(plain)
-		w.Close()
-	}
-	return []packing{
-		{kafkabatch.Gzip, zipped.Bytes()}, {kafkabatch.LZ4, framed.Bytes()},
-		{kafkabatch.Snappy, snappy.Encode(nil, plain)}, {kafkabatch.Snappy, xerial.Encode(nil, plain)},
-		{kafkabatch.Zstd, streamed.Bytes()}, {kafkabatch.Zstd, stream.EncodeAll(plain, nil)},
-	}
-}
 
 func TestUnpackIsBounded(t *testing.T) {
 	var u unpacker
@@ -80,7 +51,7 @@ func TestBadBatches(t *testing.T) {
 	} {
 		b, err := parseBatch(test.raw)
 		if err == nil {
-			_, err = checkRecords(&b, b.Records, &topicInfo{hasRecords: true})
+			_, err = checkRecords(&b, b.Records, &recordRules{hasRecords: true})
 		}
 		if !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", name, err, test.want)
@@ -116,7 +87,7 @@ func FuzzRecords(f *testing.F) {
 	f.Add(appendBatch(nil, []topiclog.Event{{Key: []byte("k"), Headers: []topiclog.Header{{Key: "h"}, {Value: []byte{}}}}})[batchHeaderBytes:], uint8(1))
 	f.Fuzz(func(t *testing.T, plain []byte, count uint8) {
 		_, _ = parseBatch(plain)
-		s, err := checkRecords(&kmsg.RecordBatch{NumRecords: int32(count)}, plain, &topicInfo{hasRecords: true})
+		s, err := checkRecords(&kmsg.RecordBatch{NumRecords: int32(count)}, plain, &recordRules{hasRecords: true})
 		if err != nil || count == 0 {
 			return
 		}

@@ -3,18 +3,12 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
-	"math"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/cespare/xxhash/v2"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
@@ -36,90 +30,6 @@ const (
 
 // addressTags has a member's tag for each of its listeners. Other versions read them, so they are a format.
 var addressTags = [...]string{kafkalink.AddressTag, kafkalink.AddressTag + "-second"}
-
-type broker = kmsg.MetadataResponseBroker
-
-// brokerView is what a node knows about the servers of the cluster. It never changes.
-type brokerView struct {
-	// byListener has the views for all listeners, which differ only in list, self and isShared.
-	byListener []*brokerView
-	// list has the servers that take clients, and is never empty.
-	list []broker
-	// self is this node's entry, even while the list lacks it.
-	self broker
-	// isShared means that all nodes advertise the same address.
-	isShared bool
-	// isCutOff means that clients are better off with another node.
-	isCutOff bool
-	// state is the node's copy of the metadata.
-	state metadata.State
-	// isUpgraded means that all nodes serve our versions of the requests, and can store the owner and the cluster of a group.
-	isUpgraded bool
-	// isUp says for each known member whether its process runs.
-	isUp map[uint64]bool
-	// patterns match the names of the topics that the running nodes store.
-	patterns []string
-}
-
-// forKey returns the broker for a key, such as a group. Any broker could serve it, but all nodes should name the same one,
-// and a key should move only if its broker comes or goes.
-func (v *brokerView) forKey(key string) broker {
-	hash := xxhash.Sum64String(key)
-	weight := func(b broker) uint64 { return mix(hash, uint64(b.NodeID)) }
-	return slices.MaxFunc(v.list, func(a, b broker) int { return cmp.Compare(weight(a), weight(b)) })
-}
-
-func (v *brokerView) has(id int32) bool {
-	return slices.ContainsFunc(v.list, func(b broker) bool { return b.NodeID == id })
-}
-
-// isRunning goes by the metadata for a node that the membership doesn't know yet, or has forgotten.
-func (v *brokerView) isRunning(node uint64) bool {
-	if isUp, isKnown := v.isUp[node]; isKnown {
-		return isUp
-	}
-	return v.state.Node(node).GetState() == metadata.NodeAlive
-}
-
-// reachesMostNodes reports whether most of the nodes that the metadata has last seen alive are still up.
-func (v *brokerView) reachesMostNodes() bool {
-	surplus := 0
-	for n := range v.state.Nodes() {
-		if v.isUp[n.NodeId] {
-			surplus++
-		} else if n.State == metadata.NodeAlive {
-			surplus--
-		}
-	}
-	return surplus > 0
-}
-
-// stores reports whether a new topic with this name would get replicas.
-func (v *brokerView) stores(topic string) bool {
-	return slices.ContainsFunc(v.patterns, func(pattern string) bool { return metadata.MatchTopic(pattern, topic) })
-}
-
-// mix hashes two numbers. Writers in stored logs depend on it, so it must never change.
-func mix(a, b uint64) uint64 {
-	var both [16]byte
-	binary.BigEndian.PutUint64(both[:8], a)
-	binary.BigEndian.PutUint64(both[8:], b)
-	return xxhash.Sum64(both[:])
-}
-
-// brokerID is the node's id if that fits into Kafka's 31 bits.
-func brokerID(node uint64) int32 {
-	if node <= math.MaxInt32 {
-		return int32(node)
-	}
-	return int32(mix(node, 0)%math.MaxInt32) + 1
-}
-
-func brokerAt(id int32, address string) (broker, bool) {
-	host, portText, _ := net.SplitHostPort(address)
-	port, err := strconv.ParseUint(portText, 10, 16)
-	return broker{NodeID: id, Host: host, Port: int32(port)}, err == nil
-}
 
 // brokers announces this node's server in a tag, and follows the tags of the other members.
 type brokers struct {
@@ -148,33 +58,29 @@ func newBrokers(addresses ...string) *brokers {
 	return b
 }
 
+// current returns the view of the first listener. All that doesn't concern addresses is the same for the others.
+func (b *brokers) current() *brokerView { return b.view.Load() }
+
+// forListener returns the brokers as the clients of one listener can reach them.
+func (b *brokers) forListener(index int) *brokerView { return b.current().byListener[index] }
+
 // follow returns once the members and the metadata are known.
 func (b *brokers) follow(ctx context.Context, node kafkalink.Node) error {
 	known := make(chan struct{})
 	markKnown := sync.OnceFunc(func() { close(known) })
 	receive := func(c actor.Context) {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		switch m := c.Message().(type) {
+		switch c.Message().(type) {
 		case *actor.Started:
+			b.mu.Lock()
+			defer b.mu.Unlock()
 			b.announce(node)
 			c.Request(node.Swim(), &membership.Subscribe{})
 			c.Request(c.ActorSystem().NewLocalPID(actors.NameRemote), &actors.SubscribePeers{})
 			return
-		case *actors.PeerDown:
-			if m.Exited && m.Peer != nil {
-				b.exited[m.Peer.NodeID] = m.Peer.Generation
-			}
-		case *actors.PeerUp:
-			delete(b.exited, m.Peer.NodeID)
-		case *membership.Isolated:
-			b.isIsolated = m.Isolated
 		case *membership.Snapshot:
-			b.self = m.Self
 			defer markKnown()
 		}
-		b.members.Apply(c.Message())
-		b.publish()
+		b.observe(c.Message())
 	}
 	if _, err := lifetime.Of(node.System()).Spawn(brokersActor, func() actor.Actor { return actor.ReceiveFunc(receive) }); err != nil {
 		return err
@@ -190,6 +96,26 @@ func (b *brokers) follow(ctx context.Context, node kafkalink.Node) error {
 		}
 	}()
 	return ctx.Err()
+}
+
+// observe takes an actor's message from the membership or the remote, and publishes the views that follow from it.
+func (b *brokers) observe(message any) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch m := message.(type) {
+	case *actors.PeerDown:
+		if m.Exited && m.Peer != nil {
+			b.exited[m.Peer.NodeID] = m.Peer.Generation
+		}
+	case *actors.PeerUp:
+		delete(b.exited, m.Peer.NodeID)
+	case *membership.Isolated:
+		b.isIsolated = m.Isolated
+	case *membership.Snapshot:
+		b.self = m.Self
+	}
+	b.members.Apply(message)
+	b.publish()
 }
 
 type metadataRequest = nodeview.AwaitTopics[metadata.State]
@@ -265,7 +191,9 @@ func (b *brokers) viewFor(listener int) *brokerView {
 		}
 		v.patterns = append(v.patterns, strings.Split(m.Tags[topicsTag], ",")...)
 		if other, ok := brokerAt(brokerID(m.NodeId), address); ok {
-			other.Rack = orNull(cmp.Or(m.Zone(), m.Tags[membership.TagRack])) // Kafka knows only the widest failure domain
+			if rack := cmp.Or(m.Zone(), m.Tags[membership.TagRack]); rack != "" { // Kafka knows only the widest failure domain
+				other.Rack = &rack
+			}
 			v.list = append(v.list, other)
 			areAllTwins = areAllTwins && address == own
 		}

@@ -10,6 +10,17 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 )
 
+// The node's memory budget for Kafka's clients is 256 MiB, in four pools. See DESIGN.md for why they can't deadlock.
+const (
+	requestsBudget = 64 << 20
+	batchesBudget  = 64 << 20
+	answersBudget  = 96 << 20
+	aheadBudget    = 32 << 20
+	// allowance is what one request and one answer of each connection may take outside the budget, so that a heartbeat
+	// never waits for memory.
+	allowance = 16 << 10
+)
+
 // A pool is a part of the memory budget. Whoever waits for a pool must hold nothing of it that it would give back only afterwards.
 //
 // A flood of large requests must not delay a quiet client, so they leave a sixteenth of the pool free, and the smallest waiter
@@ -94,11 +105,14 @@ func (p *pool) isContended() bool {
 	return len(p.waiters) > 0 || p.used > p.capacity
 }
 
-func (p *pool) isHalfFull() bool {
+// inUseNow returns the bytes that have been taken and not given back.
+func (p *pool) inUseNow() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.used > p.capacity/2
+	return p.used
 }
+
+func (p *pool) isHalfFull() bool { return p.inUseNow() > p.capacity/2 }
 
 func (p *pool) isSmall(bytes int) bool { return bytes <= p.capacity/256 }
 

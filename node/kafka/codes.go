@@ -70,3 +70,6 @@ func messageOf(err error) *string {
 
 // errRedirected sends a client away from a node that drains. It has no effect.
 var errRedirected = refuse(kerr.NotLeaderForPartition, "this node is about to stop")
+
+// errTransactions refuses all that belongs to a transaction. Clients give up at once after its code.
+var errTransactions = refuse(kerr.TransactionalIDAuthorizationFailed, "this server has no transactions")

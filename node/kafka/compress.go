@@ -10,6 +10,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 )
@@ -18,10 +19,19 @@ import (
 // which is outside the budget, and leaves processors for other clients.
 const unpackers = 4
 
-// codecsByName has the values of compression.type that name a codec.
-var codecsByName = map[string]kafkabatch.Codec{"gzip": kafkabatch.Gzip, "snappy": kafkabatch.Snappy, "lz4": kafkabatch.LZ4, "zstd": kafkabatch.Zstd}
-
 var errOverflow = refuse(kerr.MessageTooLarge, "a batch may have %d MiB before compression", maxLargeBytes>>20)
+
+// unpackerPool holds the unpackers that are free. A user receives one, and sends it back when it is done.
+type unpackerPool chan *unpacker
+
+// newUnpackerPool returns a full pool.
+func newUnpackerPool() unpackerPool {
+	free := make(unpackerPool, unpackers)
+	for range unpackers {
+		free <- &unpacker{}
+	}
+	return free
+}
 
 // An unpacker decompresses one batch at a time, and compresses it again if its topic wants another codec. It makes what it needs on first use.
 type unpacker struct {
@@ -85,4 +95,26 @@ func (u *unpacker) pack(codec kafkabatch.Codec, plain []byte) (_ []byte, err err
 	_, unwritten := stream.Write(plain)
 	err = errors.Join(err, unwritten, stream.Close())
 	return out.Bytes(), err
+}
+
+// packBatches takes batches without compression, and compresses each of them.
+func (u *unpacker) packBatches(codec kafkabatch.Codec, batches []byte) (packed []byte, err error) {
+	for len(batches) > 0 {
+		var raw kafkabatch.Batch
+		var b kmsg.RecordBatch
+		if raw, batches, err = kafkabatch.Cut(batches); err == nil {
+			err = b.ReadFrom(raw)
+		}
+		if err == nil {
+			b.Attributes |= int16(codec)
+			b.Records, err = u.pack(codec, b.Records)
+		}
+		if err != nil {
+			return nil, err
+		}
+		sealed := sealBatch(&b)
+		packed = append(packed, sealed...)
+		recycle(sealed)
+	}
+	return packed, nil
 }

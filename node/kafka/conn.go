@@ -22,7 +22,7 @@ const lingerTimeout = 500 * time.Millisecond
 // conn is the connection of one client. One goroutine reads its requests, and each request gets another that writes its
 // answer after that of the request before it. Several Produce requests can be open at once, but any other request runs alone.
 type conn struct {
-	server   *server
+	server   *wireServer
 	listener *listener
 	socket   net.Conn
 	in       *bufio.Reader
@@ -45,7 +45,8 @@ type conn struct {
 	openedAt time.Duration
 	// waiting is a request that waits for events or for a group, and can be answered early.
 	waiting atomic.Pointer[call]
-	appends appends
+	// readProduce is made for the first Produce request, and keeps the order of the batches. Only the reading goroutine uses it.
+	readProduce streamReader
 	session
 	identity atomic.Pointer[identity]
 
@@ -71,7 +72,7 @@ func violate(why reason, format string, args ...any) error {
 	return &violation{why, fmt.Sprintf(format, args...)}
 }
 
-func newConn(s *server, l *listener, socket net.Conn) *conn {
+func newConn(s *wireServer, l *listener, socket net.Conn) *conn {
 	c := &conn{server: s, listener: l, socket: socket, in: bufio.NewReader(socket), remote: socket.RemoteAddr().String(), open: make(chan struct{}, maxPipelined)}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.emptyAt = time.Now()

@@ -4,27 +4,25 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 // noNode is enough for requests that are refused.
@@ -47,22 +45,45 @@ func testTokens(t testing.TB) *access.Tokens {
 }
 
 func serverWithoutNode(tokens *access.Tokens) *server {
-	s := newServer(kafkalink.Host{Node: noNode{}, Listeners: []kafkalink.Listener{{Advertise: "localhost:9092"}}, Tokens: tokens, Log: zap.NewNop(), Metrics: actors.NoMetrics})
-	close(s.joined)
+	s := newServer(kafkalink.Host{Node: noNode{}, Listeners: []kafkalink.Listener{{Advertise: "localhost:9092"}}, Tokens: tokens, Log: zap.NewNop(), Metrics: &refusals{Metrics: actors.NoMetrics}})
+	s.wire.letIn()
 	return s
 }
 
-func (s *server) hasRefused(why reason) bool {
-	s.meters.mu.Lock()
-	defer s.meters.mu.Unlock()
-	return !s.meters.loggedAt[why].IsZero()
+// refusals notes the reasons whose counters have grown.
+type refusals struct {
+	actors.Metrics
+	reasons sync.Map
 }
+
+type refusalCounter struct {
+	*refusals
+	why reason
+}
+
+func (r *refusals) Counter(name, help string, labels ...string) actors.Counter {
+	if name != "rivven_kafka_refusals_total" {
+		return r.Metrics.Counter(name, help, labels...)
+	}
+	return refusalCounter{r, reason(labels[1])}
+}
+
+func (c refusalCounter) Add(uint64) { c.reasons.Store(c.why, true) }
+
+func (s *server) refusals() (all []reason) {
+	for why := range s.Metrics.(*refusals).reasons.Range {
+		all = append(all, why.(reason))
+	}
+	return all
+}
+
+func (s *server) hasRefused(why reason) bool { return slices.Contains(s.refusals(), why) }
 
 // connect returns the client's end of a connection without buffers.
 func connect(t *testing.T, s *server) net.Conn {
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { theirs.Close() })
-	s.admit(newConn(s, s.listeners[0], ours))
+	s.wire.admit(ours, 0)
 	return theirs
 }
 
@@ -112,8 +133,8 @@ func TestViolationsEndTheConnection(t *testing.T) {
 			s := serverWithoutNode(tokens)
 			socket := test.connect(t, s)
 			socket.Write(test.send)
-			if _, err := socket.Read(make([]byte, 1)); !errors.Is(err, io.EOF) || !s.hasRefused(test.want) || s.requests.used != 0 {
-				t.Errorf("%s: got %v and the refusals %v, with %d bytes in use", name, err, s.meters.loggedAt, s.requests.used)
+			if _, err := socket.Read(make([]byte, 1)); !errors.Is(err, io.EOF) || !s.hasRefused(test.want) || s.wire.requests.inUseNow() != 0 {
+				t.Errorf("%s: got %v and the refusals %v, with %d bytes in use", name, err, s.refusals(), s.wire.requests.inUseNow())
 			}
 		})
 	}
@@ -132,9 +153,9 @@ func TestTimeouts(t *testing.T) {
 		"stranger":                    {connect: connect, after: signInTimeout, want: notSignedIn},
 		"idle":                        {connect: signedIn, after: idleTimeout, want: idle},
 		"slow sender":                 {connect: signedIn, send: large[:1000], after: idleTimeout, want: idle},
-		"slow sender in the way":      {signedIn, large[:1000], func(s *server) *pool { return s.requests }, stallTimeout, stalled},
+		"slow sender in the way":      {signedIn, large[:1000], func(s *server) *pool { return s.wire.requests }, stallTimeout, stalled},
 		"never reads":                 {connect: signedIn, send: large, after: idleTimeout, want: idle},
-		"never reads, and in the way": {signedIn, large, func(s *server) *pool { return s.answers }, stallTimeout, stalled},
+		"never reads, and in the way": {signedIn, large, func(s *server) *pool { return s.wire.answers }, stallTimeout, stalled},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := serverWithoutNode(tokens)
@@ -148,14 +169,14 @@ func TestTimeouts(t *testing.T) {
 				go p.take(t.Context(), p.capacity/2)
 				synctest.Wait()
 			}
-			s.sweep(s.now() + test.after)
+			s.wire.sweep(s.wire.now() + test.after)
 			if s.hasRefused(test.want) {
 				t.Errorf("%s: the connection has ended early", name)
 			}
-			s.sweep(s.now() + test.after + 1)
+			s.wire.sweep(s.wire.now() + test.after + 1)
 			synctest.Wait()
-			if !s.hasRefused(test.want) || len(s.openConns()) > 0 || s.requests.isContended() || s.answers.isContended() {
-				t.Errorf("%s: the refusals are %v, and %d connections are open", name, s.meters.loggedAt, len(s.openConns()))
+			if !s.hasRefused(test.want) || len(s.wire.openConns()) > 0 || s.wire.requests.isContended() || s.wire.answers.isContended() {
+				t.Errorf("%s: the refusals are %v, and %d connections are open", name, s.refusals(), len(s.wire.openConns()))
 			}
 		})
 	}
@@ -169,7 +190,7 @@ func TestStrangersMakeRoom(t *testing.T) {
 			connect(t, s)
 		}
 		signedIn(t, s)
-		if open := len(s.openConns()); open != maxConnections || !s.hasRefused(tooManyConnections) {
+		if open := len(s.wire.openConns()); open != maxConnections || !s.hasRefused(tooManyConnections) {
 			t.Errorf("%d connections are open", open)
 		}
 	})
@@ -179,9 +200,8 @@ func TestIsolatedNodeSendsClientsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := serverWithoutNode(nil)
 		open := connect(t, s)
-		s.brokers.isIsolated = true
-		s.brokers.publish()
-		s.sweep(s.now())
+		s.brokers.observe(&membership.Isolated{Isolated: true})
+		s.wire.sweep(s.wire.now())
 		for _, socket := range []net.Conn{open, connect(t, s)} {
 			if _, err := socket.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 				t.Errorf("got %v", err)
@@ -198,53 +218,12 @@ func TestBareSASL(t *testing.T) {
 		socket.Write(Frames(handshake))
 		ReadAnswer(socket, handshake)
 		socket.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(message))), message...))
-		if _, err := io.ReadFull(socket, make([]byte, 4)); err != nil || s.openConns()[0].strangerSince.Load() != 0 {
+		_, err := io.ReadFull(socket, make([]byte, 4))
+		s.wire.sweep(s.wire.now() + signInTimeout + 1)
+		if err != nil || s.hasRefused(notSignedIn) {
 			t.Errorf("the client isn't signed in: %v", err)
 		}
 	})
-}
-
-func TestBrokers(t *testing.T) {
-	b := newBrokers("a:1")
-	b.self = 1
-	for i, step := range []struct {
-		node    uint64
-		state   membership.State
-		address string
-		want    string
-	}{
-		{1, membership.StateAlive, "", "[1]"},
-		{2, membership.StateAlive, "", "[1]"},
-		{2, membership.StateAlive, "b:1", "[1 2]"},
-		{2, membership.StateDead, "b:1", "[1]"},
-		{2, membership.StateAlive, "a:1", "[0]"},
-		{2, membership.StateLeft, "", "[0]"}, // a restart behind a balancer changes nothing
-	} {
-		b.members[step.node] = &membership.Member{NodeId: step.node, State: step.state, Tags: map[string]string{kafkalink.AddressTag: step.address}}
-		b.publish()
-		var ids []int32
-		for _, broker := range b.view.Load().list {
-			ids = append(ids, broker.NodeID)
-		}
-		if fmt.Sprint(ids) != step.want {
-			t.Errorf("step %d: the brokers are %v, want %s", i, ids, step.want)
-		}
-	}
-}
-
-func TestUnknownOutcomesAndPassingErrorsAreRetriable(t *testing.T) {
-	for _, err := range []error{
-		partition.ErrBusy, partition.ErrOverBudget, partition.ErrNoLeader, &topiclog.GapError{},
-		errors.Join(topiclog.ErrOutOfSequence, partition.ErrInvalid),
-		errors.Join(topiclog.ErrUnknownWriter, partition.ErrInvalid, partition.ErrUnknownOutcome),
-	} {
-		var answer kmsg.ProduceResponseTopicPartition
-		setProduceError(&answer, err)
-		got := kerr.TypedErrorForCode(answer.ErrorCode)
-		if !got.Retriable || errors.Is(err, partition.ErrUnknownOutcome) != (got == kerr.RequestTimedOut) {
-			t.Errorf("%v becomes %v", err, got)
-		}
-	}
 }
 
 // fill gives each array in a request two elements, and each struct a tagged field.
@@ -269,9 +248,9 @@ func fill(value reflect.Value) {
 
 // examples has a request for each version of each route.
 func examples() (all []kmsg.Request) {
-	for key, r := range routes {
-		for version := r.least; version <= r.most; version++ {
-			request := kmsg.RequestForKey(key)
+	for _, r := range serverWithoutNode(nil).routes() {
+		for version := r.minVersion; version <= r.maxVersion; version++ {
+			request := r.key.Request()
 			fill(reflect.ValueOf(request).Elem())
 			request.SetVersion(version)
 			all = append(all, request)
@@ -316,9 +295,12 @@ func FuzzConnection(f *testing.F) {
 	f.Fuzz(func(t *testing.T, input []byte) {
 		synctest.Test(t, func(t *testing.T) { // a Fetch may wait for half a minute
 			s := serverWithoutNode(tokens)
-			newConn(s, s.listeners[0], script{Reader: bytes.NewReader(input)}).serve()
-			if s.hasRefused(panicked) || s.requests.used != 0 || s.answers.used != 0 {
-				t.Errorf("the refusals are %v, with %d and %d bytes in use", s.meters.loggedAt, s.requests.used, s.answers.used)
+			s.wire.admit(script{Reader: bytes.NewReader(input)}, 0)
+			for synctest.Wait(); len(s.wire.openConns()) > 0; synctest.Wait() {
+				<-time.After(time.Second)
+			}
+			if s.hasRefused(panicked) || s.wire.requests.inUseNow() != 0 || s.wire.answers.inUseNow() != 0 {
+				t.Errorf("the refusals are %v, with %d and %d bytes in use", s.refusals(), s.wire.requests.inUseNow(), s.wire.answers.inUseNow())
 			}
 		})
 	})

@@ -1,13 +1,20 @@
 package kafka
 
 import (
+	"bytes"
+	"compress/gzip"
 	"encoding/binary"
 	"io"
 	"slices"
 	"time"
 
+	"github.com/klauspost/compress/snappy"
+	"github.com/klauspost/compress/snappy/xerial"
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
@@ -75,4 +82,27 @@ func Produce(topic string, partition int32, batch []byte) *kmsg.ProduceRequest {
 	return &kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}},
 	}}
+}
+
+type packing struct {
+	codec  kafkabatch.Codec
+	packed []byte
+}
+
+// packings has each codec, and both forms of those that clients use in two ways.
+func packings(plain []byte) []packing {
+	var zipped, framed, streamed bytes.Buffer
+	stream, _ := zstd.NewWriter(&streamed, zstd.WithWindowSize(8<<20))
+	for _, w := range []interface {
+		Write([]byte) (int, error)
+		Close() error
+	}{gzip.NewWriter(&zipped), lz4.NewWriter(&framed), stream} {
+		w.Write(plain)
+		w.Close()
+	}
+	return []packing{
+		{kafkabatch.Gzip, zipped.Bytes()}, {kafkabatch.LZ4, framed.Bytes()},
+		{kafkabatch.Snappy, snappy.Encode(nil, plain)}, {kafkabatch.Snappy, xerial.Encode(nil, plain)},
+		{kafkabatch.Zstd, streamed.Bytes()}, {kafkabatch.Zstd, stream.EncodeAll(plain, nil)},
+	}
 }

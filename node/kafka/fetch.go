@@ -11,10 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
-
-func init() { on(4, 12, (*call).fetch) }
 
 const (
 	maxFetchBytes = 8 << 20
@@ -28,6 +27,21 @@ const (
 	// fetchEntryBytes is the size of a partition's entry in the answer, without its events.
 	fetchEntryBytes = 42
 )
+
+// fetchHandlers answers the requests of consumers that read logs.
+type fetchHandlers struct {
+	topics *topics
+	logs   *topiclog.Client
+	meters *meters
+	tails  *tails
+	// answers is the pool from which calls take the memory for their responses.
+	answers   *pool
+	unpackers unpackerPool
+	// readers has an element for each read of a log that runs on this node, and room for maxReaders.
+	readers chan struct{}
+
+	marks marks
+}
 
 // A slot is one partition of a Fetch request.
 type slot struct {
@@ -46,6 +60,7 @@ type slot struct {
 // fetching is one Fetch request. It reads a partition only if no tail is waiting at its offset, so an idle partition costs
 // each request no more than a lookup.
 type fetching struct {
+	*fetchHandlers
 	*call
 	slots []slot
 	wake  chan struct{}
@@ -64,18 +79,18 @@ type fetching struct {
 	isUrgent bool
 }
 
-func (c *call) fetch(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
+func (h *fetchHandlers) fetch(c *call, r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	if r.SessionID != 0 && r.SessionEpoch > 0 { // the server begins no session, but a client may end or replace one
 		out.ErrorCode = kerr.FetchSessionIDNotFound.Code
 		return
 	}
-	f := &fetching{call: c, wake: make(chan struct{}, 1), maxBytes: min(max(int(r.MaxBytes), 0), maxFetchBytes)}
-	f.trustsFrom = c.conn.openedAt
+	f := &fetching{fetchHandlers: h, call: c, wake: make(chan struct{}, 1), maxBytes: min(max(int(r.MaxBytes), 0), maxFetchBytes)}
+	f.trustsFrom = c.connectedAt()
 	if r.MaxWaitMillis <= 0 || r.MinBytes <= 0 {
 		f.trustsFrom = c.began
 	}
 	f.prepare(r, out)
-	defer c.tails.leave(f)
+	defer h.tails.leave(f)
 
 	timer := time.NewTimer(min(time.Duration(r.MaxWaitMillis)*time.Millisecond, maxFetchWait))
 	defer timer.Stop()
@@ -139,7 +154,7 @@ func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	}
 	f.slots = make([]slot, 0, count)
 	for _, t := range r.Topics {
-		lookup := topicLookup{server: f.server, name: t.Topic}
+		lookup := topicLookup{topics: f.topics, name: t.Topic}
 		if f.isRedirecting() {
 			lookup.err = errRedirected
 		} else {

@@ -15,25 +15,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-func init() {
-	on(0, 9, (*call).offsetCommit)
-	on(0, 9, (*call).offsetFetch)
-	on(0, 0, (*call).offsetDelete)
-}
-
-func (c *call) checkConsume(topic string) error {
-	if !c.principal.Role.MayConsume(topic) {
-		return c.forbid(kerr.TopicAuthorizationFailed, topic)
-	}
-	return nil
-}
-
 // offsetCommit stores all the offsets that are valid in one step.
-func (c *call) offsetCommit(r *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitResponse) {
+func (h *groupsHandlers) offsetCommit(c *call, r *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitResponse) {
 	// A client may send its last commit and close the connection without waiting.
 	ctx, cancel := context.WithTimeout(c.awake, groupsTimeout)
 	defer cancel()
-	err := c.checkGroup(r.Group)
+	err := checkGroup(c, r.Group)
 	var valid []*groupspb.TopicOffsets
 	for _, t := range r.Topics {
 		answer := kmsg.OffsetCommitResponseTopic{Topic: t.Topic}
@@ -41,17 +28,17 @@ func (c *call) offsetCommit(r *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitR
 			answer.Partitions = append(answer.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition})
 		}
 		if err == nil {
-			if offsets := c.validOffsets(ctx, t, answer.Partitions); len(offsets.GetOffsets()) > 0 {
+			if offsets := h.validOffsets(ctx, c, t, answer.Partitions); len(offsets.GetOffsets()) > 0 {
 				valid = append(valid, offsets)
 			}
 		}
 		out.Topics = append(out.Topics, answer)
 	}
 	if len(valid) > 0 && r.Generation >= 0 { // the commit of an outsider may be a tool's reset
-		err = c.checkMembersCommit(ctx, r.Group, valid)
+		err = h.checkMembersCommit(ctx, c, r.Group, valid)
 	}
 	if len(valid) > 0 && err == nil {
-		err = c.ownedGroups().Commit(ctx, r.Group, c.callerOf(r.MemberID, r.InstanceID, r.Generation), valid...)
+		err = h.ownedGroups(c).Commit(ctx, r.Group, h.callerOf(r.MemberID, r.InstanceID, r.Generation), valid...)
 	}
 	for _, t := range out.Topics {
 		for i, p := range t.Partitions {
@@ -61,7 +48,7 @@ func (c *call) offsetCommit(r *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitR
 }
 
 // validOffsets returns the offsets of a topic that may be committed, and gives the others their codes in answers.
-func (c *call) validOffsets(ctx context.Context, t kmsg.OffsetCommitRequestTopic, answers []kmsg.OffsetCommitResponseTopicPartition) *groupspb.TopicOffsets {
+func (h *groupsHandlers) validOffsets(ctx context.Context, c *call, t kmsg.OffsetCommitRequestTopic, answers []kmsg.OffsetCommitResponseTopicPartition) *groupspb.TopicOffsets {
 	var highest int32
 	for _, p := range t.Partitions {
 		highest = max(highest, p.Partition)
@@ -69,7 +56,7 @@ func (c *call) validOffsets(ctx context.Context, t kmsg.OffsetCommitRequestTopic
 	var info *topicInfo
 	err := c.checkConsume(t.Topic)
 	if err == nil {
-		info, err = c.topic(ctx, t.Topic, highest)
+		info, err = h.topics.find(ctx, t.Topic, highest)
 	}
 	if err != nil {
 		for i := range answers {
@@ -92,8 +79,8 @@ func (c *call) validOffsets(ctx context.Context, t kmsg.OffsetCommitRequestTopic
 }
 
 // offsetDelete removes all the offsets that it may in one step.
-func (c *call) offsetDelete(r *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDeleteResponse) {
-	out.ErrorCode = groupCode(c.checkGroup(r.Group))
+func (h *groupsHandlers) offsetDelete(c *call, r *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDeleteResponse) {
+	out.ErrorCode = groupCode(checkGroup(c, r.Group))
 	if out.ErrorCode != 0 {
 		return
 	}
@@ -102,7 +89,7 @@ func (c *call) offsetDelete(r *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDeleteR
 	var valid []*groupspb.TopicPartitions
 	var open [][]kmsg.OffsetDeleteResponseTopicPartition // the answers for each of valid
 	for _, t := range r.Topics {
-		lookup := topicLookup{server: c.server, name: t.Topic, err: c.checkConsume(t.Topic)}
+		lookup := topicLookup{topics: h.topics, name: t.Topic, err: c.checkConsume(t.Topic)}
 		found := &groupspb.TopicPartitions{Topic: t.Topic}
 		answers := make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -122,7 +109,7 @@ func (c *call) offsetDelete(r *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDeleteR
 			open = append(open, answers)
 		}
 	}
-	codes, err := c.groups.DeleteOffsets(ctx, r.Group, valid...)
+	codes, err := h.groups.DeleteOffsets(ctx, r.Group, valid...)
 	if err != nil {
 		out.ErrorCode, out.Topics = groupCode(err), nil
 		c.audit(r.Group, out.ErrorCode, "")
@@ -150,7 +137,7 @@ func newCommitted(earlierBytes int) committed {
 }
 
 // offsetFetch says "no offset" only if it is sure, because a client then jumps to the start or the end.
-func (c *call) offsetFetch(r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResponse) {
+func (h *groupsHandlers) offsetFetch(c *call, r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResponse) {
 	ctx, cancel := context.WithTimeout(c.ctx, groupsTimeout)
 	defer cancel()
 	hasOneGroup := r.Version < 8
@@ -160,19 +147,19 @@ func (c *call) offsetFetch(r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResp
 	var stored committed
 	for _, g := range r.Groups {
 		stored = newCommitted(stored.bytes)
-		err := c.checkDescribeGroup(g.Group)
+		err := checkDescribeGroup(c, g.Group)
 		if err == nil && (g.Topics == nil || len(g.Topics) > 0) {
-			err = c.readCommitted(ctx, g, &stored)
+			err = h.readCommitted(ctx, c, g, &stored)
 		}
 		if err == nil {
-			err = c.checkRestored(ctx, g.Topics, &stored)
+			err = h.checkRestored(ctx, c, g.Topics, &stored)
 		}
 		if isPassing(err) {
 			// No code makes all clients ask again. After NOT_COORDINATOR, librdkafka keeps its partitions but never reads them.
-			c.conn.close()
+			c.closeConnection()
 			return
 		}
-		out.Groups = append(out.Groups, c.answerOffsets(g, &stored, err))
+		out.Groups = append(out.Groups, answerOffsets(c, g, &stored, err))
 	}
 	if hasOneGroup {
 		setOnlyGroup(out, out.Groups[0])
@@ -201,11 +188,11 @@ func setOnlyGroup(out *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup
 	}
 }
 
-func (c *call) maySeeOffsets(topic string) bool {
+func maySeeOffsets(c *call, topic string) bool {
 	return c.principal.Role.MayConsume(topic) || c.principal.Role.Allows(access.ReadOnly)
 }
 
-func (c *call) answerOffsets(g kmsg.OffsetFetchRequestGroup, stored *committed, err error) kmsg.OffsetFetchResponseGroup {
+func answerOffsets(c *call, g kmsg.OffsetFetchRequestGroup, stored *committed, err error) kmsg.OffsetFetchResponseGroup {
 	wanted := g.Topics
 	if wanted == nil && err == nil {
 		wanted = stored.topics
@@ -214,7 +201,7 @@ func (c *call) answerOffsets(g kmsg.OffsetFetchRequestGroup, stored *committed, 
 	for _, t := range wanted {
 		answer := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
 		code := out.ErrorCode // the oldest versions have only the codes of the partitions
-		if code == 0 && !c.maySeeOffsets(t.Topic) {
+		if code == 0 && !maySeeOffsets(c, t.Topic) {
 			code = groupCode(c.forbid(kerr.TopicAuthorizationFailed, t.Topic))
 		}
 		for _, number := range t.Partitions {
@@ -230,16 +217,16 @@ func (c *call) answerOffsets(g kmsg.OffsetFetchRequestGroup, stored *committed, 
 	return out
 }
 
-func (c *call) readCommitted(ctx context.Context, g kmsg.OffsetFetchRequestGroup, into *committed) error {
+func (h *groupsHandlers) readCommitted(ctx context.Context, c *call, g kmsg.OffsetFetchRequestGroup, into *committed) error {
 	var names []string
 	for _, t := range g.Topics {
 		names = append(names, t.Topic)
 	}
-	return c.groups.Offsets(ctx, g.Group, names, func(t *groupspb.TopicOffsets) error {
-		if !c.maySeeOffsets(t.Topic) {
+	return h.groups.Offsets(ctx, g.Group, names, func(t *groupspb.TopicOffsets) error {
+		if !maySeeOffsets(c, t.Topic) {
 			return nil
 		}
-		if isPresent, err := c.hasID(ctx, t.Topic, t.TopicId); !isPresent {
+		if isPresent, err := h.hasID(ctx, t.Topic, t.TopicId); !isPresent {
 			for _, o := range t.Offsets {
 				into.ofOtherTopics[topic.Key{Topic: t.Topic, Partition: uint32(o.Partition)}] = &groupspb.Offset{Epoch: o.Epoch}
 				into.bytes += offsetCost
@@ -263,12 +250,12 @@ func (c *call) readCommitted(ctx context.Context, g kmsg.OffsetFetchRequestGroup
 
 // checkRestored refuses to tell a consumer an offset with which it would skip events after a restore. The code isn't
 // OFFSET_OUT_OF_RANGE, after which clients reset their positions by themselves.
-func (c *call) checkRestored(ctx context.Context, wanted []kmsg.OffsetFetchRequestGroupTopic, stored *committed) error {
+func (h *groupsHandlers) checkRestored(ctx context.Context, c *call, wanted []kmsg.OffsetFetchRequestGroupTopic, stored *committed) error {
 	var jobs []func()
 	var faults []error
 	isChecked := map[*groupspb.Offset]bool{} // a request may repeat a partition
 	for _, t := range wanted {
-		lookup := topicLookup{server: c.server, name: t.Topic}
+		lookup := topicLookup{topics: h.topics, name: t.Topic}
 		for _, number := range t.Partitions {
 			other := stored.ofOtherTopics[topic.Key{Topic: t.Topic, Partition: uint32(number)}]
 			o := cmp.Or(other, stored.offsets[t.Topic][number])
@@ -281,7 +268,7 @@ func (c *call) checkRestored(ctx context.Context, wanted []kmsg.OffsetFetchReque
 			}
 			if i := len(jobs); err == nil && o.Epoch < info.restoreEpoch {
 				isChecked[o] = true
-				jobs = append(jobs, func() { faults[i] = c.checkOffset(ctx, info, number, o, other != nil) })
+				jobs = append(jobs, func() { faults[i] = h.checkOffset(ctx, info, number, o, other != nil) })
 			}
 		}
 	}
@@ -290,12 +277,12 @@ func (c *call) checkRestored(ctx context.Context, wanted []kmsg.OffsetFetchReque
 	return errors.Join(faults...)
 }
 
-func (c *call) checkOffset(ctx context.Context, t *topicInfo, partition int32, o *groupspb.Offset, isOfOtherTopic bool) error {
+func (h *groupsHandlers) checkOffset(ctx context.Context, t *topicInfo, partition int32, o *groupspb.Offset, isOfOtherTopic bool) error {
 	if isOfOtherTopic {
-		if isDisplaced, err := kafkagroups.IsDisplaced(ctx, c.logs, t.key(partition), o); !isDisplaced {
+		if isDisplaced, err := kafkagroups.IsDisplaced(ctx, h.logs, t.key(partition), o); !isDisplaced {
 			return err
 		}
-	} else if offset, err := kafkagroups.RestoredOffset(ctx, c.logs, t.key(partition), t.restoreEpoch, o); offset >= o.Offset {
+	} else if offset, err := kafkagroups.RestoredOffset(ctx, h.logs, t.key(partition), t.restoreEpoch, o); offset >= o.Offset {
 		return err
 	}
 	return kerr.PolicyViolation
@@ -306,11 +293,11 @@ const offsetCost = 128
 
 // hasID reports whether a topic exists with an id. Only the metadata's majority can deny that, because this node's copy
 // may not yet have the topic for which another node has taken a commit.
-func (c *call) hasID(ctx context.Context, name, id string) (bool, error) {
-	if t, err := c.topic(ctx, name, 0); err == nil && t.id == id {
+func (h *groupsHandlers) hasID(ctx context.Context, name, id string) (bool, error) {
+	if t, err := h.topics.find(ctx, name, 0); err == nil && t.id == id {
 		return true, nil
 	}
-	d, err := describe(ctx, c.Node.Topics(), name)
+	d, err := h.topics.describe(ctx, name)
 	if errors.Is(err, errNoTopic) {
 		return false, nil
 	}

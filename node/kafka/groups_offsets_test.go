@@ -16,7 +16,7 @@ func TestOffsetFetchEndsTheConnectionIfTheGroupIsUnavailable(t *testing.T) {
 	system := live.NewSystem().ActorSystem // it has no groups
 	defer system.Shutdown()
 	s := serverWithoutNode(nil)
-	s.groups = kafkagroups.NewClient(system)
+	s.groups.groups = kafkagroups.NewClient(system)
 	socket := connect(t, s)
 	request := &kmsg.OffsetFetchRequest{Version: 5, Group: "billing", Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
 	socket.Write(Frames(request))

@@ -51,11 +51,11 @@ func (s *safeOffsets) add(hashes []uint64) {
 
 // checkMembersCommit keeps a member from overwriting an offset at which a restore has stopped its group. A member that runs
 // while a topic's deletion is undone never asks for its offsets again, and its commit would hide that it has skipped events.
-func (c *call) checkMembersCommit(ctx context.Context, group string, commit []*groupspb.TopicOffsets) error {
+func (h *groupsHandlers) checkMembersCommit(ctx context.Context, c *call, group string, commit []*groupspb.TopicOffsets) error {
 	unchecked := kmsg.OffsetFetchRequestGroup{Group: group}
 	var hashes []uint64
 	for _, t := range commit {
-		info, err := c.topic(ctx, t.Topic, 0)
+		info, err := h.topics.find(ctx, t.Topic, 0)
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (c *call) checkMembersCommit(ctx context.Context, group string, commit []*g
 		}
 		wanted := kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic}
 		for _, o := range t.Offsets {
-			if hash := hashOfOffset(group, info, o.Partition); !c.safeOffsets.has(hash) {
+			if hash := hashOfOffset(group, info, o.Partition); !h.safeOffsets.has(hash) {
 				wanted.Partitions = append(wanted.Partitions, o.Partition)
 				hashes = append(hashes, hash)
 			}
@@ -77,12 +77,12 @@ func (c *call) checkMembersCommit(ctx context.Context, group string, commit []*g
 		return nil
 	}
 	stored := newCommitted(0)
-	if err := c.readCommitted(ctx, unchecked, &stored); err != nil {
+	if err := h.readCommitted(ctx, c, unchecked, &stored); err != nil {
 		return err
 	}
-	if err := c.checkRestored(ctx, unchecked.Topics, &stored); err != nil {
+	if err := h.checkRestored(ctx, c, unchecked.Topics, &stored); err != nil {
 		return err
 	}
-	c.safeOffsets.add(hashes)
+	h.safeOffsets.add(hashes)
 	return nil
 }

@@ -1,9 +1,8 @@
 package kafka
 
 import (
-	"encoding/binary"
+	"context"
 	"errors"
-	"hash/crc32"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,7 +12,8 @@ import (
 // An intake checks the records of one batch, and puts them into an append in one of two forms: the batch as it came, or its
 // records as events. A large batch may also get parts, in case its log can't take it whole (large.go).
 type intake struct {
-	*production
+	*produceHandlers
+	ctx    context.Context
 	append *appending
 	topic  *topicInfo
 	header *kmsg.RecordBatch
@@ -117,7 +117,7 @@ func (p *plan) cost(plainBytes int) int {
 }
 
 func (in *intake) plan(plain []byte, u *unpacker) (p plan, err error) {
-	if p.summary, err = checkRecords(in.header, plain, in.topic); err != nil {
+	if p.summary, err = checkRecords(in.header, plain, &in.topic.recordRules); err != nil {
 		return p, err
 	}
 	if p.fitsOneAppend() {
@@ -180,9 +180,6 @@ func (in *intake) retain(plain []byte) []byte {
 	return plain
 }
 
-// keptOverhead is the room that the log needs beside a batch.
-const keptOverhead = 16
-
 // keptForm returns the batch that consumers will get, or nil if the records have to be stored as events.
 func (in *intake) keptForm(plain []byte, u *unpacker, s summary) (_ []byte, err error) {
 	limit, isKept := maxPlainBytes, in.topic.keepsBatches && s.eventBytes <= maxPlainBytes
@@ -209,12 +206,4 @@ func (in *intake) keptForm(plain []byte, u *unpacker, s summary) (_ []byte, err 
 		return nil, err
 	}
 	return kept, err
-}
-
-// sealBatch encodes a batch with its length and its checksum.
-func sealBatch(b *kmsg.RecordBatch) []byte {
-	b.Length = int32(batchHeaderBytes - lengthEnd + len(b.Records))
-	raw := b.AppendTo(newBuffer(batchHeaderBytes + len(b.Records)))
-	binary.BigEndian.PutUint32(raw[checksumEnd-4:], crc32.Checksum(raw[checksumEnd:], castagnoli))
-	return raw
 }

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"slices"
 	"strings"
@@ -12,8 +13,22 @@ import (
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 )
+
+func handlersWithoutNode() *produceHandlers {
+	return &produceHandlers{batches: newPool("batches", batchesBudget, actors.NoMetrics), unpackers: newUnpackerPool()}
+}
+
+// takeBatch puts a batch into an append, as a request does once the client's role and the partition are checked.
+func (h *produceHandlers) takeBatch(ctx context.Context, a *appending, t *topicInfo, raw []byte) error {
+	header, err := parseBatch(raw)
+	if err != nil {
+		return err
+	}
+	return (&intake{produceHandlers: h, ctx: ctx, append: a, topic: t, header: &header, raw: raw}).run()
+}
 
 // A batch that is stored as it came must be readable for every consumer. Any other that we can read becomes events.
 func TestOnlyOrdinaryBatchesAreKept(t *testing.T) {
@@ -26,10 +41,10 @@ func TestOnlyOrdinaryBatchesAreKept(t *testing.T) {
 			return slices.Concat(packings(plain[:100])[packing].packed, packings(plain[100:])[packing].packed)
 		}
 	}
-	s := serverWithoutNode(nil)
+	h := handlersWithoutNode()
 	take := func(name string, edit func(*kmsg.RecordBatch)) *appending {
-		p, a := &production{call: &call{server: s, conn: &conn{server: s}, ctx: t.Context()}}, &appending{}
-		if err := p.fill(a, &topicInfo{hasRecords: true, keepsBatches: true}, Batch(edit, values...)); err != nil {
+		a := &appending{}
+		if err := h.takeBatch(t.Context(), a, &topicInfo{recordRules: recordRules{hasRecords: true}, keepsBatches: true}, Batch(edit, values...)); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 		return a

@@ -38,10 +38,6 @@ type part struct {
 	summary
 }
 
-func (s summary) fitsOneAppend() bool {
-	return s.count <= storage.MaxEvents && s.eventBytes <= kafkabatch.MaxEventBytes
-}
-
 // takeLarge decompresses a batch again, into memory from the pool. Most large batches need far less, and give the rest back at once.
 func (in *intake) takeLarge() error {
 	if err := in.awaitMemory(largeCost); err != nil {
@@ -55,7 +51,7 @@ func (in *intake) takeLarge() error {
 
 // splitRecords takes what checkRecords has accepted. It returns nil if a single record is too large for a part.
 func splitRecords(plain []byte, whole summary) (parts []part) {
-	empty := summary{firstTime: whole.firstTime, dropsTimes: whole.dropsTimes}
+	empty := whole.emptied()
 	present, size := empty, 0
 	for r := kafkabatch.NewReader(plain); r.Next(); {
 		grown := present.with(&r)

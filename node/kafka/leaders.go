@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,32 +9,19 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// failoverTime is how long a partition may lack a leader before clients are told, if a replica that could lead is running.
-const failoverTime = 5 * time.Second
-
-var errOffline = refuse(kerr.NotLeaderForPartition, "the partition has no leader, and no running replica can take over")
-
-// isOffline reports whether a partition has no leader and won't get one soon. Clients then send their records without
-// keys elsewhere. An ordinary failover doesn't count, because a node waits through it, whereas a client would use up its retries.
-func (s *server) isOffline(key topic.Key) bool {
-	view := s.brokers.view.Load()
-	inSync := view.state.Partition(key.Topic, key.Partition).GetIsr()
-	return len(inSync) > 0 && !slices.ContainsFunc(inSync, view.isRunning) || s.topics.timeWithoutLeader(key) > failoverTime
-}
-
-func (s *server) topicMetadata(view *brokerView, name string, d topic.Description) kmsg.MetadataResponseTopic {
+func (h *discoveryHandlers) topicMetadata(view *brokerView, name string, d topic.Description) kmsg.MetadataResponseTopic {
 	t := kmsg.NewMetadataResponseTopic()
 	t.Topic, t.TopicID = &name, uuidOf(d.ID)
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(d.Partitions))
 	for i, p := range d.Partitions {
-		t.Partitions[i] = view.partitionMetadata(p, d.ReplicationFactor, s.isOffline(p.Key))
+		t.Partitions[i] = partitionMetadata(view, p, d.ReplicationFactor, h.topics.isOffline(h.brokers.current(), p.Key))
 	}
 	return t
 }
 
 // partitionMetadata names another broker as the leader if the true one takes no clients, because any node serves any partition.
 // Behind one address, the only broker takes the place of the best replica, and the other replicas keep their ids.
-func (v *brokerView) partitionMetadata(p topic.Partition, factor int, isOffline bool) kmsg.MetadataResponseTopicPartition {
+func partitionMetadata(v *brokerView, p topic.Partition, factor int, isOffline bool) kmsg.MetadataResponseTopicPartition {
 	out := kmsg.MetadataResponseTopicPartition{Partition: int32(p.Key.Partition), LeaderEpoch: noEpoch}
 	ranked := rankReplicas(p)
 	// The cluster moves replicas by itself, and tools would take the additional copy of a move for a changed replication factor.

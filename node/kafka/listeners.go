@@ -20,24 +20,17 @@ type listener struct {
 	isRedirecting atomic.Bool
 }
 
-func (s *server) accept(l *listener) {
+func (s *wireServer) accept(l *listener) {
 	for {
 		socket, err := l.Accept()
 		switch {
 		case err == nil:
-			s.admit(newConn(s, l, socket))
+			s.admit(socket, l.index)
 		case errors.Is(err, net.ErrClosed), !sleep(s.ctx, acceptPause):
 			return
 		}
 	}
 }
-
-// clientView returns the brokers as this request's client can reach them.
-func (c *call) clientView() *brokerView {
-	return c.brokers.view.Load().byListener[c.conn.listener.index]
-}
-
-func (c *call) isRedirecting() bool { return c.conn.listener.isRedirecting.Load() }
 
 // noteFailedHandshake is called with the error that has ended a connection, and reports it if TLS was never set up.
 func (c *conn) noteFailedHandshake(err error) {

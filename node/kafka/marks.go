@@ -63,7 +63,7 @@ func (f *fetching) markRest() {
 		if s.answer.HighWatermark >= 0 || s.answer.ErrorCode != 0 {
 			continue
 		}
-		if m := f.marks.get(s.key); m.askedAt >= f.conn.openedAt && m.end > s.offset {
+		if m := f.marks.get(s.key); m.askedAt >= f.connectedAt() && m.end > s.offset {
 			s.setBounds(m.start, m.end)
 			if len(unmarked) >= boundsAtOnce {
 				continue
@@ -101,3 +101,6 @@ func (f *fetching) askForMark(ctx context.Context, s *slot) {
 		}
 	}
 }
+
+// sweep is called several times a second, with the time of the server's clock.
+func (h *fetchHandlers) sweep(now time.Duration) { h.marks.expire(now) }

@@ -46,14 +46,3 @@ func (c *call) clusterOperations() int32 {
 		bitsIf(c.principal.Role.Allows(access.ReadOnly), describeBit) |
 		bitsIf(c.isAdmin(), createBit|alterBit|alterConfigsBit|clusterActionBit)
 }
-
-func (c *call) addOperations(r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
-	if r.IncludeClusterAuthorizedOperations {
-		out.AuthorizedOperations = c.clusterOperations()
-	}
-	for i, t := range out.Topics {
-		if r.IncludeTopicAuthorizedOperations && t.Topic != nil {
-			out.Topics[i].AuthorizedOperations = c.topicOperations(*t.Topic)
-		}
-	}
-}

@@ -102,7 +102,7 @@ func (c *call) noteOpening() {
 	if c.previous != nil || key != kmsg.ApiVersions && key != kmsg.SASLHandshake || c.conn.in.Buffered() > 0 {
 		return
 	}
-	awake, _ := c.pauses.check(c.server.ctx)
+	awake, _ := c.server.pauses.check(c.server.ctx)
 	c.conn.emptyAt = awake.thawedAt.Add(thawGrace)
 	c.conn.hasWaitedToBegin = true
 }
@@ -119,7 +119,7 @@ func (c *conn) awaitGrace() {
 // checkFresh fails if the request may have been waiting since a pause. Its connection then ends, and a client that is
 // still there repeats the request on a new one.
 func (c *call) checkFresh(isIdempotent bool) error {
-	awake, sinceLongPause := c.pauses.check(c.server.ctx)
+	awake, sinceLongPause := c.server.pauses.check(c.server.ctx)
 	if isIdempotent {
 		awake = sinceLongPause
 	}
@@ -128,17 +128,4 @@ func (c *call) checkFresh(isIdempotent bool) error {
 		return errAfterPause
 	}
 	return nil
-}
-
-// isHarmlessWhenLate lists the requests that change nothing. They are served after a pause, because batches without
-// acknowledgements may follow on their connection, and nobody would repeat those. Heartbeat isn't among them: a late one
-// would give a member that has died meanwhile a whole new session.
-func isHarmlessWhenLate(key kmsg.Key) bool {
-	switch key {
-	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.FindCoordinator, kmsg.InitProducerID,
-		kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetFetch, kmsg.ListPartitionReassignments,
-		kmsg.ListGroups, kmsg.DescribeGroups, kmsg.DescribeConfigs, kmsg.DescribeCluster, kmsg.DescribeLogDirs:
-		return true
-	}
-	return false
 }

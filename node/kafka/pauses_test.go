@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"errors"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -22,7 +21,7 @@ func TestOnlyChangesThatMayHaveWaitedThroughAPauseAreDropped(t *testing.T) {
 		}
 		// Nothing sweeps this server, so a wait is a pause for it.
 		busy, quiet := signedIn(t, s), signedIn(t, s)
-		awake, _ := s.pauses.check(s.ctx)
+		awake, _ := s.wire.pauses.check(s.ctx)
 		<-time.After(pauseLimit)
 		expect("a change after a short pause", busy, change, true)
 
@@ -82,30 +81,12 @@ func TestWhatAPauseCostsAClient(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := serverWithoutNode(tokens)
-			s.pauses.check(s.ctx)
+			s.wire.pauses.check(s.ctx)
 			holds := test(t, s)
 			<-time.After(2500 * time.Millisecond)
-			s.pauses.check(s.ctx)
+			s.wire.pauses.check(s.ctx)
 			if !holds() {
 				t.Errorf("it isn't true that %s", name)
-			}
-		})
-	}
-}
-
-func TestIdempotentBatchesAreDroppedOnlyAfterALongPause(t *testing.T) {
-	for pause, want := range map[time.Duration]error{2500 * time.Millisecond: nil, longPauseLimit: nil, longPauseLimit + 1: errAfterPause} {
-		synctest.Test(t, func(t *testing.T) {
-			s := serverWithoutNode(nil)
-			c := &call{server: s, conn: &conn{emptyAt: time.Now()}}
-			c.checkFresh(true)
-			open := c.awake
-			<-time.After(pause)
-			if err := c.checkFresh(true); !errors.Is(err, want) || (open.Err() == nil) != (want == nil) {
-				t.Errorf("after %v, a queued batch gets %v, and an open append %v", pause, err, open.Err())
-			}
-			if c.checkFresh(false) == nil {
-				t.Errorf("after %v, another producer's batch is served", pause)
 			}
 		})
 	}

@@ -2,9 +2,11 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,12 +14,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
-
-func init() {
-	addRoute(kmsg.Produce.Int16(), 0, 12, nil) // versions below 3 have the old format, but librdkafka compresses only if 0 is listed
-	on(0, 5, (*call).initProducerID)
-}
 
 const (
 	// maxEntries limits the topics and partitions of a Produce request. entryCost is the memory for the answer of one.
@@ -28,8 +27,24 @@ const (
 	minProduceTimeout, maxProduceTimeout = time.Second, 30 * time.Second
 )
 
+// produceHandlers answers the requests of producers.
+type produceHandlers struct {
+	// lifetime ends when the server is closed.
+	lifetime context.Context
+	clock
+	brokers *brokers
+	topics  *topics
+	logs    *topiclog.Client
+	meters  *meters
+	// batches is the memory for batches whose appends haven't ended.
+	batches   *pool
+	unpackers unpackerPool
+	// readers has an element for each read of a log that runs on this node. Fetch shares it.
+	readers chan struct{}
+}
+
 // initProducerID draws ids at random, because a counter would repeat itself after a restore.
-func (c *call) initProducerID(r *kmsg.InitProducerIDRequest, out *kmsg.InitProducerIDResponse) {
+func (h *produceHandlers) initProducerID(c *call, r *kmsg.InitProducerIDRequest, out *kmsg.InitProducerIDResponse) {
 	switch {
 	case r.TransactionalID != nil:
 		out.ErrorCode = codeOf(errTransactions, nil)
@@ -45,7 +60,9 @@ func (c *call) initProducerID(r *kmsg.InitProducerIDRequest, out *kmsg.InitProdu
 // production is one Produce request. It is read from the connection one batch at a time, and each batch is on its way to the
 // log before the next is read. So a request needs memory for only one compressed batch, and batches keep their order.
 type production struct {
+	*produceHandlers
 	*call
+	appends *appends
 	acks    int16
 	timeout time.Duration
 	// refusal applies to all partitions, unless it is nil.
@@ -67,11 +84,19 @@ type receipt struct {
 	wantsTime bool
 }
 
-func (c *call) readProduce(f *frame) (answer func() kmsg.Response, _ error) {
-	p := &production{call: c, response: &kmsg.ProduceResponse{Version: c.version}}
+// newReader returns the handler for the Produce requests of one connection.
+func (h *produceHandlers) newReader() streamReader {
+	ofConnection := &appends{}
+	return func(c *call, f *frame) (func() kmsg.Response, error) {
+		p := &production{produceHandlers: h, call: c, appends: ofConnection, response: &kmsg.ProduceResponse{Version: c.version}}
+		return p.read(f)
+	}
+}
+
+func (p *production) read(f *frame) (answer func() kmsg.Response, _ error) {
 	p.entriesLeft = min(2*(f.left/batchHeaderBytes)+8, maxEntries) // each batch may have a topic of its own
 	buffer := bufferCost(min(f.left, maxBatchBytes))
-	f.fail(c.claimRequest(callCost + buffer + p.entriesLeft*entryCost))
+	f.fail(p.claimRequest(callCost + buffer + p.entriesLeft*entryCost))
 	p.readOptions(f)
 
 	topics := p.count(f)
@@ -126,7 +151,7 @@ func (p *production) count(f *frame) int {
 }
 
 func (p *production) readTopic(f *frame, t *kmsg.ProduceResponseTopic) {
-	lookup := topicLookup{server: p.server, name: t.Topic, err: p.refusal}
+	lookup := topicLookup{topics: p.topics, name: t.Topic, err: p.refusal}
 	if lookup.err == nil && f.err == nil {
 		lookup.err = p.checkProduce(t.Topic)
 	}
@@ -153,14 +178,14 @@ func (p *production) readPartition(f *frame, lookup *topicLookup, answer *kmsg.P
 		return
 	}
 	a := p.readBatch(f, info, answer.Partition, size)
-	ctx := p.server.ctx
+	ctx := p.lifetime
 	if p.acks != 0 { // otherwise the client has neither given up nor repeated the batch
 		f.fail(p.checkFresh(a.isIdempotent))
 		ctx = p.awake
 	}
 	a.err = cmp.Or(f.err, a.err) // start gives the memory back
 	r := receipt{answer: answer, wantsTime: info.times.usesAppendTime}
-	r.append, r.skip = p.conn.appends.start(ctx, p.server, a)
+	r.append, r.skip = p.appends.start(ctx, p.produceHandlers, a)
 	p.receipts = append(p.receipts, r)
 }
 
@@ -178,9 +203,9 @@ func (p *production) readBatch(f *frame, t *topicInfo, partition int32, size int
 	}
 	switch {
 	case errors.Is(a.err, kerr.MessageTooLarge):
-		p.meters.refused(tooLarge, zap.String("remote", p.conn.remote), zap.String("topic", t.name), zap.Error(a.err))
+		p.meters.refused(tooLarge, zap.String("remote", p.remote()), zap.String("topic", t.name), zap.Error(a.err))
 	case errors.Is(a.err, kerr.InvalidRecord), errors.Is(a.err, kerr.CorruptMessage):
-		p.meters.refused(malformed, zap.String("remote", p.conn.remote), zap.String("topic", t.name), zap.Error(a.err))
+		p.meters.refused(malformed, zap.String("remote", p.remote()), zap.String("topic", t.name), zap.Error(a.err))
 	}
 	return a
 }
@@ -196,16 +221,16 @@ func (p *production) fill(a *appending, t *topicInfo, raw []byte) error {
 	if err := p.checkProduce(t.name); err != nil {
 		return err
 	}
-	if err := t.checkBatchSize(len(raw)); err != nil {
+	if err := checkBatchSize(t, len(raw)); err != nil {
 		return err
 	}
-	if p.acks != 0 && p.isOffline(a.key) { // waiting would hold up the answers for all other partitions
+	if p.acks != 0 && p.topics.isOffline(p.brokers.current(), a.key) { // waiting would hold up the answers for all other partitions
 		return errOffline
 	}
 	if state := p.topics.trouble(a.key); state != "" && p.batches.isHalfFull() { // its batches may keep their memory for long
 		return refuse(kerr.NotEnoughReplicas, "the partition is %s", state)
 	}
-	return (&intake{production: p, append: a, topic: t, header: &b, raw: raw}).run()
+	return (&intake{produceHandlers: p.produceHandlers, ctx: p.ctx, append: a, topic: t, header: &b, raw: raw}).run()
 }
 
 // answer waits for all appends, even if the client wants no answer, so that it can't have more requests open than any other.
@@ -233,3 +258,18 @@ func setProduceError(answer *kmsg.ProduceResponseTopicPartition, err error) {
 	answer.ErrorCode = codeOf(err, passing)
 	answer.ErrorMessage = messageOf(err)
 }
+
+// checkBatchSize takes the size of a batch as it is sent.
+func checkBatchSize(t *topicInfo, size int) error {
+	switch limit, err := strconv.Atoi(t.settings[kafkasettings.MaxMessageBytes]); {
+	case size > maxBatchBytes:
+		return errBatchTooLarge
+	case err == nil && size > limit:
+		return refuse(kerr.MessageTooLarge, "the batch has %d bytes, and the topic's %s is %d", size, kafkasettings.MaxMessageBytes, limit)
+	case err != nil && size > defaultBatchBytes:
+		return refuse(kerr.MessageTooLarge, "the batch has %d bytes: for more than 1 MiB, set the topic's %s", size, kafkasettings.MaxMessageBytes)
+	}
+	return nil
+}
+
+var errOffline = refuse(kerr.NotLeaderForPartition, "the partition has no leader, and no running replica can take over")

@@ -1,13 +1,17 @@
 package kafka
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 func TestBatchesThatWaitForMemoryHoldNoUnpacker(t *testing.T) {
@@ -19,20 +23,19 @@ func TestBatchesThatWaitForMemoryHoldNoUnpacker(t *testing.T) {
 	}
 	large := strings.Repeat("x", 1_000_000)
 	synctest.Test(t, func(t *testing.T) {
-		s := serverWithoutNode(nil)
-		stored := make(chan string, 2*unpackers+1)
+		h := handlersWithoutNode()
+		stored := make(chan string, 2*cap(h.unpackers)+1)
 		produce := func(batch []byte) {
-			p := &production{call: &call{server: s, conn: &conn{server: s}, ctx: t.Context()}}
 			var a appending
-			if err := p.fill(&a, &topicInfo{}, batch); err != nil {
+			if err := h.takeBatch(t.Context(), &a, &topicInfo{}, batch); err != nil {
 				t.Error(err)
 				return
 			}
 			stored <- string(a.records[0].Data)
 		}
 		const flood = batchesBudget - batchesBudget/16
-		s.batches.adjust(flood)
-		for range 2 * unpackers {
+		h.batches.adjust(flood)
+		for range 2 * cap(h.unpackers) {
 			go produce(zipped(large))
 		}
 		synctest.Wait()
@@ -41,11 +44,26 @@ func TestBatchesThatWaitForMemoryHoldNoUnpacker(t *testing.T) {
 		if len(stored) != 1 || <-stored != "quiet" {
 			t.Error("the quiet client's batch isn't the only one that has passed")
 		}
-		s.batches.adjust(-flood)
-		for range 2 * unpackers {
+		h.batches.adjust(-flood)
+		for range 2 * cap(h.unpackers) {
 			if got := <-stored; got != large {
 				t.Errorf("after its wait, a record has %d bytes", len(got))
 			}
 		}
 	})
+}
+
+func TestUnknownOutcomesAndPassingErrorsAreRetriable(t *testing.T) {
+	for _, err := range []error{
+		partition.ErrBusy, partition.ErrOverBudget, partition.ErrNoLeader, &topiclog.GapError{},
+		errors.Join(topiclog.ErrOutOfSequence, partition.ErrInvalid),
+		errors.Join(topiclog.ErrUnknownWriter, partition.ErrInvalid, partition.ErrUnknownOutcome),
+	} {
+		var answer kmsg.ProduceResponseTopicPartition
+		setProduceError(&answer, err)
+		got := kerr.TypedErrorForCode(answer.ErrorCode)
+		if !got.Retriable || errors.Is(err, partition.ErrUnknownOutcome) != (got == kerr.RequestTimedOut) {
+			t.Errorf("%v becomes %v", err, got)
+		}
+	}
 }

@@ -16,34 +16,34 @@ import (
 
 // settleRepeat returns where the records of a batch are, once the log has found its stamp at a cursor. If other records are
 // there, it stores the batch without a stamp. Refusing it could stall the producer, whose next batch gets the same sequences.
-func (a *appending) settleRepeat(ctx context.Context, s *server, at topiclog.Cursor) (topiclog.Cursor, error) {
-	isOther, err := a.differsFromLog(ctx, s, at)
+func (a *appending) settleRepeat(ctx context.Context, h *produceHandlers, at topiclog.Cursor) (topiclog.Cursor, error) {
+	isOther, err := a.differsFromLog(ctx, h, at)
 	if err != nil {
 		return at, fmt.Errorf("%w: the log has a batch with these sequences, but can't show it: %s", partition.ErrUnknownOutcome, err.Error())
 	}
 	if !isOther {
 		return at, nil
 	}
-	s.meters.reusedSequences.Add(1)
-	at, _, err = a.store(ctx, s.logs, nil)
+	h.meters.reusedSequences.Add(1)
+	at, _, err = a.store(ctx, h.logs, nil)
 	return at, err
 }
 
 // differsFromLog compares the batch with the records from a cursor on, as far as the log still has them.
-func (a *appending) differsFromLog(ctx context.Context, s *server, at topiclog.Cursor) (bool, error) {
+func (a *appending) differsFromLog(ctx context.Context, h *produceHandlers, at topiclog.Cursor) (bool, error) {
 	select {
-	case s.readers <- struct{}{}:
-		defer func() { <-s.readers }()
+	case h.readers <- struct{}{}:
+		defer func() { <-h.readers }()
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
-	plain, err := a.plainRecords(ctx, s)
+	plain, err := a.plainRecords(ctx, h)
 	if err != nil {
 		return false, err
 	}
 	sent, nextSent := kafkabatch.NewReader(plain), at.Offset
 	for next := at.Offset; next < at.Offset+a.count; {
-		page, err := s.logs.Fetch(ctx, a.key.Topic, a.key.Partition, topiclog.Cursor{TopicID: at.TopicID, Offset: next}, a.size, 0)
+		page, err := h.logs.Fetch(ctx, a.key.Topic, a.key.Partition, topiclog.Cursor{TopicID: at.TopicID, Offset: next}, a.size, 0)
 		if _, isRemoved := errors.AsType[*topiclog.LostError](err); isRemoved {
 			return false, nil
 		}
@@ -66,7 +66,7 @@ func (a *appending) differsFromLog(ctx context.Context, s *server, at topiclog.C
 }
 
 // plainRecords returns the batch's records without compression. The append's cost covers them, because the log's copy is gone.
-func (a *appending) plainRecords(ctx context.Context, s *server) ([]byte, error) {
+func (a *appending) plainRecords(ctx context.Context, h *produceHandlers) ([]byte, error) {
 	if a.kept == nil {
 		return a.plain, nil
 	}
@@ -75,8 +75,8 @@ func (a *appending) plainRecords(ctx context.Context, s *server) ([]byte, error)
 		return b.Records(), nil
 	}
 	select {
-	case u := <-s.unpackers:
-		defer func() { s.unpackers <- u }()
+	case u := <-h.unpackers:
+		defer func() { h.unpackers <- u }()
 		return u.unpack(b.Codec(), b.Records(), make([]byte, a.plainBytes+1))
 	case <-ctx.Done():
 		return nil, ctx.Err()

@@ -18,21 +18,14 @@ import (
 
 const (
 	// ourPrefix begins the keys of our own settings, which clients may give beside Kafka's.
-	ourPrefix       = "log."
-	maxBatchSetting = kafkasettings.MaxMessageBytes
-	// maxUnpackedSetting limits a record of a compressed batch.
-	maxUnpackedSetting = "max.decompressed.message.bytes"
+	ourPrefix = "log."
 )
 
 // An edit is what any request does to one setting. Only a deletion has no value.
 type edit = kmsg.IncrementalAlterConfigsRequestResourceConfig
 
-func settingsOf(d topic.Description) kafkasettings.Topic {
-	return kafkasettings.Topic{Settings: d.Settings, ReplicationFactor: d.ReplicationFactor, MinInSync: d.MinInSync, UncleanElection: d.UncleanElection}
-}
-
 // newSettings returns the settings of a new topic in a cluster with a feature level and defaults.
-func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, cluster inheritance) (*kafkasettings.Change, error) {
+func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, in inheritance) (*kafkasettings.Change, error) {
 	change := kafkasettings.New(factor).Change()
 	var edits []edit
 	given := map[string]string{}
@@ -48,15 +41,15 @@ func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, clus
 			edits = append(edits, edit{Name: c.Name, Value: c.Value})
 		}
 	}
-	if kafkasettings.NeedsCleaner(given, cluster.cleansAll) {
+	if kafkasettings.NeedsCleaner(given, in.cleansAll) {
 		change.Put(kafkasettings.CompactKey, "true")
 	}
 	err := applyEdits(change, edits)
-	cluster.settle(change, edits)
-	if cluster.level < featurelevel.KafkaSettings { // a refusal would break the clients that create topics during an upgrade
+	in.settle(change, edits)
+	if in.level < featurelevel.KafkaSettings { // a refusal would break the clients that create topics during an upgrade
 		change.DropIneffective()
 	}
-	return change, cmp.Or(err, checkLevel(change, cluster.level))
+	return change, cmp.Or(err, checkLevel(change, in.level))
 }
 
 // checkLevel says in the client's terms what the cluster would refuse, also if the client only wants a change checked.

@@ -19,8 +19,8 @@ type inheritance struct {
 	cleansAll bool
 }
 
-func (c *call) inheritance() inheritance {
-	cfg, level := c.Node.Config(), c.brokers.view.Load().state.MinFeatureLevel()
+func (h *adminHandlers) inheritance() inheritance {
+	cfg, level := h.Node.Config(), h.brokers.current().state.MinFeatureLevel()
 	// During an upgrade, such topics are created as before, because a refusal would stop the apps that need them.
 	cleansAll := cfg.Kafka.CompactDelete == "clean" && level >= featurelevel.CompactDelete
 	return inheritance{cfg.LogDefaults, level, cleansAll}

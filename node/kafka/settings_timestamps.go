@@ -1,19 +1,43 @@
 package kafka
 
 import (
-	"context"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
-// appendTimeTimeout is how long the answer for stored batches waits for their times.
-const appendTimeTimeout = time.Second
+const (
+	// recordsSetting gives a topic's events keys, headers and the producer's time.
+	recordsSetting = "log.records"
+	// maxUnpackedSetting limits a record of a compressed batch.
+	maxUnpackedSetting = "max.decompressed.message.bytes"
+)
+
+// recordRules is what a topic's settings demand of new records.
+type recordRules struct {
+	// hasRecords means that its events have keys, headers and the producer's time.
+	hasRecords bool
+	times      timeRules
+	// maxUnpackedRecord is the value of maxUnpackedSetting, or 0.
+	maxUnpackedRecord int
+	// needsKeys is also true with the policy compact,delete, which has no cleaner.
+	isCompacted, needsKeys bool
+}
+
+// rulesOf reads the rules from a topic's settings.
+func rulesOf(t kafkasettings.Topic) recordRules {
+	maxUnpacked, _ := strconv.Atoi(strings.TrimSpace(t.Settings[kafkasettings.Prefix+maxUnpackedSetting])) // 0 if it isn't set
+	return recordRules{
+		hasRecords:        t.Settings[recordsSetting] == "true",
+		times:             timeRulesOf(t.Settings),
+		maxUnpackedRecord: maxUnpacked,
+		isCompacted:       t.IsCompacted(),
+		needsKeys:         t.NeedsKeys(),
+	}
+}
 
 // timeRules is what a topic's settings say about the timestamps of new records. The zero value takes them as they are.
 type timeRules struct {
@@ -47,35 +71,4 @@ func (rules timeRules) check(millis, now int64) error {
 		return refuse(kerr.InvalidTimestamp, "the timestamp %d is later than %s allows", millis, kafkasettings.TimestampAfter)
 	}
 	return nil
-}
-
-// addAppendTimes tells a producer the times that consumers will see. An append doesn't return its time, so this reads it
-// from the log, which is also right for a repeated batch. If that fails, the batch is still acknowledged, without a time.
-func (p *production) addAppendTimes() {
-	var jobs []func()
-	for _, r := range p.receipts {
-		if r.wantsTime && r.append.err == nil {
-			deadline := time.Now().Add(appendTimeTimeout)
-			jobs = append(jobs, func() { r.answer.LogAppendTime = p.readAppendTime(r.append, deadline) })
-		}
-	}
-	if len(jobs) > 0 {
-		p.runAll(jobs)
-	}
-}
-
-func (p *production) readAppendTime(a *appending, deadline time.Time) int64 {
-	ctx, cancel := context.WithDeadline(p.ctx, deadline)
-	defer cancel()
-	select {
-	case p.readers <- struct{}{}:
-		defer func() { <-p.readers }()
-	case <-ctx.Done():
-		return noTimestamp
-	}
-	found, err := p.logs.Fetch(ctx, a.key.Topic, a.key.Partition, topiclog.Cursor{TopicID: a.key.TopicID, Offset: a.offset}, 1, 0)
-	if err != nil || len(found.Events) == 0 {
-		return noTimestamp
-	}
-	return found.Events[0].Time.UnixMilli()
 }

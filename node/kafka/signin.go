@@ -1,9 +1,8 @@
 package kafka
 
 import (
-	"fmt"
+	"net"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,11 +10,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/access"
 )
-
-func init() {
-	on(0, 1, (*call).saslHandshake) // librdkafka offers SASL only if version 0 is listed
-	on(0, 2, (*call).saslAuthenticate)
-}
 
 const plainMechanism = "PLAIN"
 
@@ -46,7 +40,7 @@ func (c *conn) authenticate() access.Principal {
 // reauthenticate is called wherever the client can have delayed its request: after reading from it, and after waiting for events.
 func (c *call) reauthenticate() { c.principal = c.conn.authenticate() }
 
-func (c *call) saslHandshake(r *kmsg.SASLHandshakeRequest, out *kmsg.SASLHandshakeResponse) {
+func saslHandshake(c *call, r *kmsg.SASLHandshakeRequest, out *kmsg.SASLHandshakeResponse) {
 	out.SupportedMechanisms = []string{plainMechanism}
 	if r.Mechanism != plainMechanism {
 		out.ErrorCode = kerr.UnsupportedSaslMechanism.Code
@@ -55,7 +49,7 @@ func (c *call) saslHandshake(r *kmsg.SASLHandshakeRequest, out *kmsg.SASLHandsha
 	c.conn.expectsBareToken = r.Version == 0
 }
 
-func (c *call) saslAuthenticate(r *kmsg.SASLAuthenticateRequest, out *kmsg.SASLAuthenticateResponse) {
+func saslAuthenticate(c *call, r *kmsg.SASLAuthenticateRequest, out *kmsg.SASLAuthenticateResponse) {
 	if !c.conn.signIn(r.SASLAuthBytes) {
 		out.ErrorCode = kerr.SaslAuthenticationFailed.Code
 		out.ErrorMessage = new(`the password is no valid token: "rivven-node access create" makes one`)
@@ -99,59 +93,31 @@ func (c *conn) signIn(message []byte) bool {
 	return false
 }
 
-// mayDescribe reports whether the client may know that a topic exists, and see its partitions and settings.
-func (c *call) mayDescribe(topic string) bool {
-	role := c.principal.Role
-	return role.MayProduce(topic) || role.MayConsume(topic) || role.MayManage(topic) || role.Allows(access.ReadOnly)
-}
+// identity is who has signed in on a connection, for the goroutines that don't serve it.
+type identity struct{ name, token string }
 
-func (c *call) checkProduce(topic string) error {
-	if !c.principal.Role.MayProduce(topic) {
-		return c.forbid(kerr.TopicAuthorizationFailed, topic)
+// user returns the name of the client's token, or its host if it has none.
+func (c *conn) user() string {
+	if id := c.identity.Load(); id != nil {
+		return id.name
 	}
-	return nil
+	host, _, _ := net.SplitHostPort(c.remote)
+	return host
 }
 
-// checkMaySet keeps our own settings for admins, because they decide about backups and the protection from deletion.
-func (c *call) checkMaySet(topic, setting string) error {
-	if c.isAdmin() || !strings.HasPrefix(setting, ourPrefix) {
-		return nil
+// markRevoked lets the sweep close the connections of revoked tokens, even if they send nothing.
+func (s *wireServer) markRevoked() {
+	isValid := map[string]bool{}
+	for _, c := range s.openConns() {
+		id := c.identity.Load()
+		if id == nil {
+			continue
+		}
+		if _, isKnown := isValid[id.token]; !isKnown {
+			_, isValid[id.token] = s.Tokens.Authenticate(id.token)
+		}
+		if !isValid[id.token] {
+			c.strangerSince.CompareAndSwap(0, int64(s.now()))
+		}
 	}
-	err := c.forbid(kerr.TopicAuthorizationFailed, topic)
-	return refuse(kerr.TopicAuthorizationFailed, "%v: only an admin changes %.60s", err, setting)
-}
-
-func (c *call) isAdmin() bool { return c.principal.Role.Allows(access.Admin) }
-
-// forbid records that the client's role doesn't allow the request for a topic or a group, and returns the error with the given code.
-func (c *call) forbid(code *kerr.Error, name string) error {
-	err := refuse(code, "the role of %s doesn't allow this", c.principal.Name)
-	if c.principal.Role == "" {
-		err = refuse(code, "the client has no valid token: use SASL PLAIN, with a token as the password")
-	}
-	c.meters.refused(forbidden, zap.String("remote", c.conn.remote), zap.String("principal", c.principal.Name), zap.String("request", routes[c.key].name), zap.Error(err))
-	c.Audit.WriteRefusal(c.conn.auditRecord(c.principal, c.auditPath(name), code.Code))
-	return err
-}
-
-// audit records a change to a topic or a group, with the code that the client gets. detail may be empty.
-func (c *call) audit(name string, code int16, detail string) {
-	record := c.conn.auditRecord(c.principal, c.auditPath(name), code)
-	record.Detail = detail
-	c.Audit.Write(record)
-}
-
-func (c *call) auditPath(name string) string {
-	return fmt.Sprintf("%s/%.*s", routes[c.key].name, maxNameBytes, name)
-}
-
-func (c *conn) auditRecord(who access.Principal, path string, code int16) access.Record {
-	record := access.Record{Time: time.Now(), Remote: c.remote, Method: "KAFKA", Path: path, Result: "ok"}
-	if c.server.Tokens != nil {
-		record.Principal, record.Role = who.Name, who.Role
-	}
-	if code != 0 {
-		record.Result = strings.ToLower(kerr.TypedErrorForCode(code).Message)
-	}
-	return record
 }

@@ -74,9 +74,9 @@ type moment struct {
 	isInSync bool
 }
 
-func (s *server) momentOf(key topic.Key) moment {
-	p := s.brokers.view.Load().state.Partition(key.Topic, key.Partition)
-	return moment{s.now(), len(p.GetIsr()) >= len(p.GetReplicas())}
+func (h *produceHandlers) momentOf(key topic.Key) moment {
+	p := h.brokers.current().state.Partition(key.Topic, key.Partition)
+	return moment{h.now(), len(p.GetIsr()) >= len(p.GetReplicas())}
 }
 
 // note remembers a batch that was refused for a gap, and returns the error for its client.

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
@@ -53,6 +55,11 @@ type tails struct {
 	count int
 }
 
+// newTails returns tails that end with ctx, and keep their pages in memory. The caller sets their client for logs before the first request.
+func newTails(ctx context.Context, counts *meters, memory *pool) *tails {
+	return &tails{ctx: ctx, meters: counts, memory: memory, byKey: map[topic.Key][]*tail{}}
+}
+
 func (ts *tails) find(key topic.Key, offset uint64) *tail {
 	for _, t := range ts.byKey[key] {
 		if t.offset == offset {
@@ -77,7 +84,7 @@ func (ts *tails) begin(s *slot, start uint64, by *call) bool {
 		return false
 	}
 	ctx, cancel := context.WithCancel(ts.ctx)
-	t := &tail{key: s.key, offset: s.offset, start: start, checkedAt: by.began, user: by.conn.user(), cancel: cancel, waiters: map[*fetching]struct{}{}}
+	t := &tail{key: s.key, offset: s.offset, start: start, checkedAt: by.began, user: by.user(), cancel: cancel, waiters: map[*fetching]struct{}{}}
 	ts.byKey[s.key] = append(ts.byKey[s.key], t)
 	ts.count++
 	go ts.run(ctx, t, s.pageQuery)
@@ -187,4 +194,17 @@ func (t *tail) wakeAll() {
 		f.signal()
 	}
 	clear(t.waiters)
+}
+
+// problem reports the largest user if the node is near its limit of tails.
+func (ts *tails) problem() actors.Problem {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	u := kafkagroups.Usage{}
+	for _, some := range ts.byKey {
+		for _, t := range some {
+			u[t.user]++
+		}
+	}
+	return u.Problem(maxTails, "partitions at whose ends they wait", "add nodes, or let the largest user read fewer partitions; beyond the limit, records arrive later")
 }

@@ -3,45 +3,30 @@ package kafka
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
 const (
-	// lookupTimeout is how long a request waits for the metadata's majority to say whether a topic exists.
-	lookupTimeout = 2 * time.Second
 	// rewatchPause follows the end of a watch, which only the node's limit of watchers causes.
 	rewatchPause = time.Second
-
-	recordsSetting = "log.records"
 )
 
 // topicInfo is what Produce and Fetch need to know about a tracked topic. It never changes.
 type topicInfo struct {
 	name, id   string
 	partitions int
-	// hasRecords means that its events have keys, headers and the producer's time.
-	hasRecords bool
 	settings   map[string]string
-	times      timeRules
-	// maxUnpackedRecord is the value of maxUnpackedSetting, or 0.
-	maxUnpackedRecord int
-	// needsKeys is also true with the policy compact,delete, which has no cleaner.
-	isCompacted, needsKeys bool
+	recordRules
 	// keepsBatches means that consumers get the batches of producers. Unless codec is None, they all have that one.
 	keepsBatches bool
 	codec        kafkabatch.Codec
@@ -51,29 +36,21 @@ type topicInfo struct {
 
 func infoOf(d topic.Description, partitions int) *topicInfo {
 	keepsBatches, codec := settingsOf(d).Batches()
-	maxUnpacked, _ := strconv.Atoi(strings.TrimSpace(d.Settings[kafkasettings.Prefix+maxUnpackedSetting])) // 0 if it isn't set
 	return &topicInfo{
-		name: d.Name, id: d.ID, partitions: partitions, hasRecords: d.Settings[recordsSetting] == "true", settings: d.Settings,
-		epoch: kafkagroups.HighestEpoch(d.Partitions), restoreEpoch: d.RestoreEpoch, times: timeRulesOf(d.Settings), maxUnpackedRecord: maxUnpacked,
-		keepsBatches: keepsBatches, codec: codecsByName[codec], isCompacted: settingsOf(d).IsCompacted(), needsKeys: settingsOf(d).NeedsKeys(),
+		name:         d.Name,
+		id:           d.ID,
+		partitions:   partitions,
+		settings:     d.Settings,
+		recordRules:  rulesOf(settingsOf(d)),
+		keepsBatches: keepsBatches,
+		codec:        codecsByName[codec],
+		epoch:        kafkagroups.HighestEpoch(d.Partitions),
+		restoreEpoch: d.RestoreEpoch,
 	}
 }
 
 func (t *topicInfo) key(partition int32) topic.Key {
 	return topic.Key{Topic: t.name, TopicID: t.id, Partition: uint32(partition)}
-}
-
-// checkBatchSize takes the size of a batch as it is sent.
-func (t *topicInfo) checkBatchSize(size int) error {
-	switch limit, err := strconv.Atoi(t.settings[maxBatchSetting]); {
-	case size > maxBatchBytes:
-		return errBatchTooLarge
-	case err == nil && size > limit:
-		return refuse(kerr.MessageTooLarge, "the batch has %d bytes, and the topic's %s is %d", size, maxBatchSetting, limit)
-	case err != nil && size > defaultBatchBytes:
-		return refuse(kerr.MessageTooLarge, "the batch has %d bytes: for more than 1 MiB, set the topic's %s", size, maxBatchSetting)
-	}
-	return nil
 }
 
 func (t *topicInfo) check(partition int32) error {
@@ -85,10 +62,17 @@ func (t *topicInfo) check(partition int32) error {
 
 // topics is this node's copy of the tracked topics, so that the usual request asks no actor about them.
 type topics struct {
+	client func() *topic.Client
+
 	mu     sync.RWMutex
 	byName map[string]*topicInfo
 	// troubled has the states of the partitions that can't acknowledge a write, by the ids of their topics.
 	troubled map[string]map[uint32]trouble
+}
+
+// newTopics returns an empty copy. It calls client only when it needs the metadata, so the node may still be starting.
+func newTopics(client func() *topic.Client) *topics {
+	return &topics{client: client, byName: map[string]*topicInfo{}}
 }
 
 type trouble struct {
@@ -100,10 +84,10 @@ type trouble struct {
 func (t trouble) hasNoLeader() bool { return t.state == topic.Offline || t.state == topic.Recovering }
 
 // follow calls changed for each partition whose assignment has changed.
-func (ts *topics) follow(ctx context.Context, client *topic.Client, changed func(topic.Key)) {
+func (ts *topics) follow(ctx context.Context, changed func(topic.Key)) {
 	for {
 		isFirst := true
-		for deltas, err := range client.WatchDeltas(ctx, "*") {
+		for deltas, err := range ts.client().WatchDeltas(ctx, "*") {
 			if err == nil {
 				ts.apply(deltas, isFirst)
 			}
@@ -186,66 +170,6 @@ func uuidOf(id string) (uuid [16]byte) {
 	return uuid
 }
 
-// topic returns a tracked topic. If this node knows no such topic, or none with the given partition, it asks the metadata's
-// majority, because the client may just have changed the topic through another node. The result may still lack the partition.
-func (s *server) topic(ctx context.Context, name string, partition int32) (*topicInfo, error) {
-	s.topics.mu.RLock()
-	t := s.topics.byName[name]
-	s.topics.mu.RUnlock()
-	if t != nil && int(partition) < t.partitions {
-		return t, nil
-	}
-	d, err := describe(ctx, s.Node.Topics(), name)
-	switch {
-	case err == nil:
-		return infoOf(d, len(d.Partitions)), nil
-	case t != nil:
-		return t, nil
-	case errors.Is(err, kerr.InvalidTopicException): // Kafka checks a name only where it could create the topic
-		return nil, errNoTopic
-	}
-	return nil, err
-}
-
-// A topicLookup finds one topic for all its partitions in a request, so that missing ones don't each cost a question to the majority.
-type topicLookup struct {
-	server *server
-	name   string
-
-	info *topicInfo
-	// err may be set from the start, to refuse all partitions.
-	err     error
-	isFresh bool
-}
-
-// find returns an error unless the topic has the partition.
-func (l *topicLookup) find(ctx context.Context, partition int32) (*topicInfo, error) {
-	if l.err == nil && !l.isFresh && (l.info == nil || int(partition) >= l.info.partitions) {
-		l.info, l.err = l.server.topic(ctx, l.name, partition)
-		l.isFresh = l.err == nil && int(partition) >= l.info.partitions
-	}
-	if l.err != nil {
-		return nil, l.err
-	}
-	return l.info, l.info.check(partition)
-}
-
-// describe hides the topics that store no events.
-func describe(ctx context.Context, client *topic.Client, name string) (topic.Description, error) {
-	if err := metadata.ValidTopicName(name); err != nil {
-		return topic.Description{}, refuse(kerr.InvalidTopicException, "%v", err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	d, err := client.Describe(ctx, name)
-	if errors.Is(err, partition.ErrNotFound) || err == nil && !d.Tracked {
-		return topic.Description{}, errNoTopic
-	}
-	return d, err
-}
-
-var errNoTopic = refuse(kerr.UnknownTopicOrPartition, "the topic doesn't exist, or is no log")
-
 // countPartitions returns the size of the named topics, or of all, as far as they are visible.
 func (ts *topics) countPartitions(names []string, wantsAll bool, isVisible func(string) bool) (count int) {
 	ts.mu.RLock()
@@ -259,4 +183,21 @@ func (ts *topics) countPartitions(names []string, wantsAll bool, isVisible func(
 		}
 	}
 	return count
+}
+
+// codecsByName has the values of compression.type that name a codec.
+var codecsByName = map[string]kafkabatch.Codec{"gzip": kafkabatch.Gzip, "snappy": kafkabatch.Snappy, "lz4": kafkabatch.LZ4, "zstd": kafkabatch.Zstd}
+
+func settingsOf(d topic.Description) kafkasettings.Topic {
+	return kafkasettings.Topic{Settings: d.Settings, ReplicationFactor: d.ReplicationFactor, MinInSync: d.MinInSync, UncleanElection: d.UncleanElection}
+}
+
+// failoverTime is how long a partition may lack a leader before clients are told, if a replica that could lead is running.
+const failoverTime = 5 * time.Second
+
+// isOffline reports whether a partition has no leader and won't get one soon. Clients then send their records without
+// keys elsewhere. An ordinary failover doesn't count, because a node waits through it, whereas a client would use up its retries.
+func (ts *topics) isOffline(view *brokerView, key topic.Key) bool {
+	inSync := view.state.Partition(key.Topic, key.Partition).GetIsr()
+	return len(inSync) > 0 && !slices.ContainsFunc(inSync, view.isRunning) || ts.timeWithoutLeader(key) > failoverTime
 }

@@ -1,16 +1,18 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
 func TestOnlyALastingShortageOfMemoryNamesItsLargestUser(t *testing.T) {
-	s := serverWithoutNode(nil)
+	s := newWireServer(t.Context(), wireConfig{
+		requests: newPool("requests", requestsBudget, actors.NoMetrics),
+		answers:  newPool("answers", answersBudget, actors.NoMetrics),
+	})
 	hold := func(host string, bytes int) *claim {
 		c := &conn{remote: host + ":1000"}
 		c.answers.pool = s.answers
@@ -24,28 +26,17 @@ func TestOnlyALastingShortageOfMemoryNamesItsLargestUser(t *testing.T) {
 	watch := usageWatch{server: s, maxConnections: maxConnections}
 	for range 2 {
 		for range shortLooks - 1 {
-			if p := watch.look(); p != (actors.Problem{}) {
+			if p := cmp.Or(watch.look()); p != (actors.Problem{}) {
 				t.Fatalf("ordinary back pressure is reported as %+v", p)
 			}
 		}
-		if p := watch.look(); p.Private != fmt.Sprintf(`"10.0.0.7" has %d of them`, answersBudget) {
+		if p := cmp.Or(watch.look()); p.Private != fmt.Sprintf(`"10.0.0.7" has %d of them`, answersBudget) {
 			t.Fatalf("a lasting shortage is reported as %+v", p)
 		}
 		greedy.set(0)
-		if p := watch.look(); p != (actors.Problem{}) {
+		if p := cmp.Or(watch.look()); p != (actors.Problem{}) {
 			t.Fatalf("after the shortage the node reports %+v", p)
 		}
 		greedy.set(answersBudget)
-	}
-}
-
-func TestManyWaitingReadsNameTheirLargestUser(t *testing.T) {
-	s := serverWithoutNode(nil)
-	for partition := range uint32(maxTails * 4 / 5) {
-		s.tails.byKey[topic.Key{Topic: "orders", Partition: partition}] = []*tail{{user: "greedy"}}
-	}
-	watch := usageWatch{server: s, maxConnections: maxConnections}
-	if p := watch.look(); !strings.Contains(p.Message, "at whose ends they wait") || !strings.Contains(p.Private, "greedy") {
-		t.Errorf("the node reports %+v", p)
 	}
 }

@@ -1,14 +1,12 @@
 package kafka
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-func init() { on(0, 4, (*call).apiVersions) }
 
 // versionsOfLevel10 has the requests that nodes with feature level 10 serve, each with its newest version.
 var versionsOfLevel10 = map[kmsg.Key]int16{
@@ -21,20 +19,21 @@ var versionsOfLevel10 = map[kmsg.Key]int16{
 
 // apiVersions offers only what all nodes serve. Some clients ask each broker just once, and their next connection may
 // reach another node behind the same address, or this node after a downgrade.
-func (c *call) apiVersions(r *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsResponse) {
-	if r.Version > routes[r.Key()].most {
-		out.Version = 0
-		out.ErrorCode = kerr.UnsupportedVersion.Code
-	}
-	view := c.brokers.view.Load()
+func (s *server) apiVersions(_ *call, r *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsResponse) {
+	view := s.brokers.current()
 	hasOldNode := !view.isUpgraded && view.state.NodeCount() > 0
-	for _, key := range slices.Sorted(maps.Keys(routes)) {
-		most, isOffered := routes[key].most, true
+	for _, row := range s.wire.routes {
+		if row.key == kmsg.ApiVersions && r.Version > row.maxVersion {
+			out.Version = 0
+			out.ErrorCode = kerr.UnsupportedVersion.Code
+		}
+		newest, isOffered := row.maxVersion, true
 		if hasOldNode {
-			most, isOffered = versionsOfLevel10[kmsg.Key(key)]
+			newest, isOffered = versionsOfLevel10[row.key]
 		}
 		if isOffered {
-			out.ApiKeys = append(out.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MinVersion: routes[key].least, MaxVersion: most})
+			out.ApiKeys = append(out.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: row.key.Int16(), MinVersion: row.minVersion, MaxVersion: newest})
 		}
 	}
+	slices.SortFunc(out.ApiKeys, func(a, b kmsg.ApiVersionsResponseApiKey) int { return cmp.Compare(a.ApiKey, b.ApiKey) })
 }
