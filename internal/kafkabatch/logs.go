@@ -67,6 +67,27 @@ type Logs[Stamp, Record, Cursor, Page any] interface {
 	FindTime(ctx context.Context, topic string, partition uint32, millis int64) (*Found, error)
 }
 
-// LogsOf is a function from a *topiclog.Client to its [Logs], whose type this layer can't name. Package topiclog sets
-// it, so that it needn't export anything that apps don't need.
-var LogsOf any
+// A Seam lets a topiclog.Client carry its [Logs] without exporting anything that apps don't need. The client embeds the seam
+// under an unexported name. The seam's only method is unexported too, so [LogsOf] is the only way to call it.
+type Seam[Stamp, Record, Cursor, Page any] struct {
+	implementation Logs[Stamp, Record, Cursor, Page]
+}
+
+// NewSeam returns the seam that leads to an implementation.
+func NewSeam[Stamp, Record, Cursor, Page any](implementation Logs[Stamp, Record, Cursor, Page]) Seam[Stamp, Record, Cursor, Page] {
+	return Seam[Stamp, Record, Cursor, Page]{implementation}
+}
+
+func (s *Seam[Stamp, Record, Cursor, Page]) logs() Logs[Stamp, Record, Cursor, Page] {
+	return s.implementation
+}
+
+// A Client embeds a [Seam], as *topiclog.Client does.
+type Client[Stamp, Record, Cursor, Page any] interface {
+	logs() Logs[Stamp, Record, Cursor, Page]
+}
+
+// LogsOf returns what a client can do with Kafka's batches.
+func LogsOf[Stamp, Record, Cursor, Page any](client Client[Stamp, Record, Cursor, Page]) Logs[Stamp, Record, Cursor, Page] {
+	return client.logs()
+}

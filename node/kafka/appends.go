@@ -219,7 +219,7 @@ func (a *appending) store(ctx context.Context, logs *topiclog.Client, stamp *top
 		at, err := a.appendLarge(ctx, logs)
 		return at, false, err
 	}
-	return batchesOf(logs).Append(ctx, a.key.Topic, a.key.Partition, stamp, a.records, a.kept)
+	return kafkabatch.LogsOf(logs).Append(ctx, a.key.Topic, a.key.Partition, stamp, a.records, a.kept)
 }
 
 // appendOnce stores the batch of an idempotent producer. recent is any earlier stamp in the partition, or zero.

@@ -12,7 +12,7 @@ import (
 // The page stays as it is if anything goes wrong, because consumers read it either way.
 func (h *fetchHandlers) compressCleaned(ctx context.Context, q pageQuery, p *page) {
 	at := topiclog.Cursor{TopicID: q.key.TopicID, Offset: q.offset}
-	codec := batchesOf(h.logs).CleanedCodec(q.key.Topic, q.key.Partition, at)
+	codec := kafkabatch.LogsOf(h.logs).CleanedCodec(q.key.Topic, q.key.Partition, at)
 	if codec == kafkabatch.None || codec > q.newestCodec || p.count == 0 || p.codec != kafkabatch.None {
 		return
 	}

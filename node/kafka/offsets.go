@@ -75,7 +75,7 @@ func (h *fetchHandlers) findOffset(ctx context.Context, c *call, key topic.Key, 
 	} else if millis < 0 {
 		return kerr.UnsupportedVersion
 	}
-	found, err := batchesOf(h.logs).FindTime(ctx, key.Topic, key.Partition, millis)
+	found, err := kafkabatch.LogsOf(h.logs).FindTime(ctx, key.Topic, key.Partition, millis)
 	if err == nil && found != nil {
 		answer.Offset, answer.Timestamp = int64(found.Offset), found.Millis
 	}

@@ -14,13 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
-type batchLogs = kafkabatch.Logs[topiclog.Stamp, topiclog.Record, topiclog.Cursor, topiclog.Page]
-
-// batchesOf returns what a client can do with Kafka's batches.
-func batchesOf(logs *topiclog.Client) batchLogs {
-	return kafkabatch.LogsOf.(func(*topiclog.Client) batchLogs)(logs)
-}
-
 // A page has consecutive events as Kafka's batches.
 type page struct {
 	batches []byte
@@ -72,12 +65,12 @@ func readPage(ctx context.Context, logs *topiclog.Client, q pageQuery, limit int
 func (q pageQuery) fetch(ctx context.Context, logs *topiclog.Client, wait time.Duration) (topiclog.Page, []kafkabatch.Stored, error) {
 	from := topiclog.Cursor{TopicID: q.key.TopicID, Offset: q.offset}
 	how := kafkabatch.Reading{MaxBytes: q.maxBytes, Wait: wait, KeepsBatches: q.newestCodec != kafkabatch.None, IsFollowUp: q.isFollowUp}
-	events, kept, err := batchesOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
+	events, kept, err := kafkabatch.LogsOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
 	if !slices.ContainsFunc(kept, func(b kafkabatch.Stored) bool { return b.Codec() > q.newestCodec }) {
 		return events, kept, err
 	}
 	how.KeepsBatches = false
-	return batchesOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
+	return kafkabatch.LogsOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
 }
 
 // encodePage puts events and stored batches together in the order of their offsets.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/compacted"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
@@ -22,6 +23,8 @@ import (
 // When the node stops, all calls end at once: with [partition.ErrUnknownOutcome] if a change was on its way, and
 // otherwise with [partition.ErrUnavailable]. The client works again once a new node has started in the same actor system.
 type Client struct {
+	kafkaSeam
+
 	system *actor.ActorSystem
 	// node is nil if err says why.
 	node *dispatch.Dispatcher
@@ -39,6 +42,7 @@ func NewClient(n interface{ System() *actor.ActorSystem }) *Client { return newC
 
 func newClient(system *actor.ActorSystem) *Client {
 	c := &Client{system: system, room: appendRoom{shares: map[dispatch.Name]appendShare{}}}
+	c.kafkaSeam = kafkabatch.NewSeam(kafkaLogs{c})
 	if c.node, c.err = dispatch.Of(c.system); c.err == nil {
 		c.writer = c.node.NewWriter()
 		_ = c.node.Start() // takes the actors' names early; each call tries again, and reports the error

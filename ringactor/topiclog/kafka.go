@@ -9,9 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 )
 
-func init() {
-	kafkabatch.LogsOf = func(c *Client) kafkabatch.Logs[Stamp, Record, Cursor, Page] { return kafkaLogs{c} }
-}
+// kafkaSeam is embedded in a client, so that [kafkabatch.LogsOf] finds its kafkaLogs.
+type kafkaSeam = kafkabatch.Seam[Stamp, Record, Cursor, Page]
 
 // kafkaLogs is the part of a client that only the server for Kafka's clients uses.
 type kafkaLogs struct{ client *Client }

@@ -20,7 +20,7 @@ import (
 type batchLogs = kafkabatch.Logs[topiclog.Stamp, topiclog.Record, topiclog.Cursor, topiclog.Page]
 
 func (c *cluster) batchLogs(n *testkit.Node) batchLogs {
-	return kafkabatch.LogsOf.(func(*topiclog.Client) batchLogs)(c.logs(n))
+	return kafkabatch.LogsOf(c.logs(n))
 }
 
 // kafkaBatch gives its records consecutive times.
