@@ -22,6 +22,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/kafkatest"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/layout"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
@@ -46,7 +51,7 @@ func testTokens(t testing.TB) *access.Tokens {
 
 func serverWithoutNode(tokens *access.Tokens) *server {
 	s := newServer(kafkalink.Host{Node: noNode{}, Listeners: []kafkalink.Listener{{Advertise: "localhost:9092"}}, Tokens: tokens, Log: zap.NewNop(), Metrics: &refusals{Metrics: actors.NoMetrics}})
-	s.wire.letIn()
+	s.wire.LetIn()
 	return s
 }
 
@@ -58,39 +63,39 @@ type refusals struct {
 
 type refusalCounter struct {
 	*refusals
-	why reason
+	why meters.Reason
 }
 
 func (r *refusals) Counter(name, help string, labels ...string) actors.Counter {
 	if name != "rivven_kafka_refusals_total" {
 		return r.Metrics.Counter(name, help, labels...)
 	}
-	return refusalCounter{r, reason(labels[1])}
+	return refusalCounter{r, meters.Reason(labels[1])}
 }
 
 func (c refusalCounter) Add(uint64) { c.reasons.Store(c.why, true) }
 
-func (s *server) refusals() (all []reason) {
+func (s *server) refusals() (all []meters.Reason) {
 	for why := range s.Metrics.(*refusals).reasons.Range {
-		all = append(all, why.(reason))
+		all = append(all, why.(meters.Reason))
 	}
 	return all
 }
 
-func (s *server) hasRefused(why reason) bool { return slices.Contains(s.refusals(), why) }
+func (s *server) hasRefused(why meters.Reason) bool { return slices.Contains(s.refusals(), why) }
 
 // connect returns the client's end of a connection without buffers.
 func connect(t *testing.T, s *server) net.Conn {
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { theirs.Close() })
-	s.wire.admit(ours, 0)
+	s.wire.Admit(ours, 0)
 	return theirs
 }
 
 func signedIn(t *testing.T, s *server) net.Conn {
 	socket, request := connect(t, s), &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00\x00" + testToken)}
-	socket.Write(Frames(request))
-	if answer, err := ReadAnswer(socket, request); err != nil || answer.(*kmsg.SASLAuthenticateResponse).ErrorCode != 0 {
+	socket.Write(kafkatest.Frames(request))
+	if answer, err := kafkatest.ReadAnswer(socket, request); err != nil || answer.(*kmsg.SASLAuthenticateResponse).ErrorCode != 0 {
 		t.Fatal(answer, err)
 	}
 	return socket
@@ -103,59 +108,59 @@ func manyPartitions(count int) *kmsg.FetchRequest {
 func TestViolationsEndTheConnection(t *testing.T) {
 	tokens := testTokens(t)
 	sized := func(size uint32, r kmsg.Request) []byte {
-		return append(binary.BigEndian.AppendUint32(nil, size), Frames(r)[4:12]...)
+		return append(binary.BigEndian.AppendUint32(nil, size), kafkatest.Frames(r)[4:12]...)
 	}
 	endless := func(start []byte) []byte {
 		frame := binary.AppendUvarint(start, 1<<32-1)
 		binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
 		return frame
 	}
-	lying := Frames(manyPartitions(100))
+	lying := kafkatest.Frames(manyPartitions(100))
 	copy(lying[len(lying)-100*16-4:], []byte{0, 0, 6, 0})
 	for name, test := range map[string]struct {
 		connect func(*testing.T, *server) net.Conn
 		send    []byte
-		want    reason
+		want    meters.Reason
 	}{
-		"large before signing in":   {connect, sized(maxStrangerBytes+100, Produce("t", 0, nil)), tooLarge},
-		"large fetch":               {signedIn, sized(maxRequestBytes+100, manyPartitions(0)), tooLarge},
-		"large produce":             {signedIn, sized(1<<30, Produce("t", 0, nil)), tooLarge},
-		"negative size":             {connect, sized(1<<31, manyPartitions(0)), malformed},
-		"HTTP":                      {connect, []byte("GET / HTTP/1.1\r\n\r\n"), unsupported},
-		"transactions":              {signedIn, Frames(&kmsg.EndTxnRequest{}), unsupported},
-		"an array that lies":        {signedIn, lying, malformed},
-		"too many compact elements": {signedIn, Frames(&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: make([]string, maxElements+1)}), tooLarge},
-		"endless tags in a header":  {signedIn, endless(Frames(&kmsg.ProduceRequest{Version: 9})[:18]), tooLarge},
-		"endless tags in a body":    {signedIn, endless(Frames(&kmsg.FindCoordinatorRequest{Version: 4})[:21]), malformed},
-		"too many elements":         {signedIn, Frames(manyPartitions(maxElements)), tooLarge},
+		"large before signing in":   {connect, sized(wire.MaxStrangerBytes+100, kafkatest.Produce("t", 0, nil)), meters.TooLarge},
+		"large fetch":               {signedIn, sized(wire.MaxRequestBytes+100, manyPartitions(0)), meters.TooLarge},
+		"large produce":             {signedIn, sized(1<<30, kafkatest.Produce("t", 0, nil)), meters.TooLarge},
+		"negative size":             {connect, sized(1<<31, manyPartitions(0)), meters.Malformed},
+		"HTTP":                      {connect, []byte("GET / HTTP/1.1\r\n\r\n"), meters.Unsupported},
+		"transactions":              {signedIn, kafkatest.Frames(&kmsg.EndTxnRequest{}), meters.Unsupported},
+		"an array that lies":        {signedIn, lying, meters.Malformed},
+		"too many compact elements": {signedIn, kafkatest.Frames(&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: make([]string, wire.MaxElements+1)}), meters.TooLarge},
+		"endless tags in a header":  {signedIn, endless(kafkatest.Frames(&kmsg.ProduceRequest{Version: 9})[:18]), meters.TooLarge},
+		"endless tags in a body":    {signedIn, endless(kafkatest.Frames(&kmsg.FindCoordinatorRequest{Version: 4})[:21]), meters.Malformed},
+		"too many elements":         {signedIn, kafkatest.Frames(manyPartitions(wire.MaxElements)), meters.TooLarge},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := serverWithoutNode(tokens)
 			socket := test.connect(t, s)
 			socket.Write(test.send)
-			if _, err := socket.Read(make([]byte, 1)); !errors.Is(err, io.EOF) || !s.hasRefused(test.want) || s.wire.requests.inUseNow() != 0 {
-				t.Errorf("%s: got %v and the refusals %v, with %d bytes in use", name, err, s.refusals(), s.wire.requests.inUseNow())
+			if _, err := socket.Read(make([]byte, 1)); !errors.Is(err, io.EOF) || !s.hasRefused(test.want) || s.wire.Requests.Used() != 0 {
+				t.Errorf("%s: got %v and the refusals %v, with %d bytes in use", name, err, s.refusals(), s.wire.Requests.Used())
 			}
 		})
 	}
 }
 
 func TestTimeouts(t *testing.T) {
-	tokens, large := testTokens(t), Frames(manyPartitions(10_000))
+	tokens, large := testTokens(t), kafkatest.Frames(manyPartitions(10_000))
 	for name, test := range map[string]struct {
 		connect func(*testing.T, *server) net.Conn
 		send    []byte
 		// contended is a pool for which others wait.
-		contended func(*server) *pool
+		contended func(*server) *budget.Pool
 		after     time.Duration
-		want      reason
+		want      meters.Reason
 	}{
-		"stranger":                    {connect: connect, after: signInTimeout, want: notSignedIn},
-		"idle":                        {connect: signedIn, after: idleTimeout, want: idle},
-		"slow sender":                 {connect: signedIn, send: large[:1000], after: idleTimeout, want: idle},
-		"slow sender in the way":      {signedIn, large[:1000], func(s *server) *pool { return s.wire.requests }, stallTimeout, stalled},
-		"never reads":                 {connect: signedIn, send: large, after: idleTimeout, want: idle},
-		"never reads, and in the way": {signedIn, large, func(s *server) *pool { return s.wire.answers }, stallTimeout, stalled},
+		"stranger":                    {connect: connect, after: wire.SignInTimeout, want: meters.NotSignedIn},
+		"idle":                        {connect: signedIn, after: wire.IdleTimeout, want: meters.Idle},
+		"slow sender":                 {connect: signedIn, send: large[:1000], after: wire.IdleTimeout, want: meters.Idle},
+		"slow sender in the way":      {signedIn, large[:1000], func(s *server) *budget.Pool { return s.wire.Requests }, wire.StallTimeout, meters.Stalled},
+		"never reads":                 {connect: signedIn, send: large, after: wire.IdleTimeout, want: meters.Idle},
+		"never reads, and in the way": {signedIn, large, func(s *server) *budget.Pool { return s.wire.Answers }, wire.StallTimeout, meters.Stalled},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := serverWithoutNode(tokens)
@@ -165,18 +170,18 @@ func TestTimeouts(t *testing.T) {
 			synctest.Wait()
 			if test.contended != nil {
 				p := test.contended(s)
-				p.adjust(p.capacity/2 - p.capacity/16)
-				go p.take(t.Context(), p.capacity/2)
+				p.Adjust(p.Capacity/2 - p.Capacity/16)
+				go p.Take(t.Context(), p.Capacity/2)
 				synctest.Wait()
 			}
-			s.wire.sweep(s.wire.now() + test.after)
+			s.wire.Sweep(s.wire.Now() + test.after)
 			if s.hasRefused(test.want) {
 				t.Errorf("%s: the connection has ended early", name)
 			}
-			s.wire.sweep(s.wire.now() + test.after + 1)
+			s.wire.Sweep(s.wire.Now() + test.after + 1)
 			synctest.Wait()
-			if !s.hasRefused(test.want) || len(s.wire.openConns()) > 0 || s.wire.requests.isContended() || s.wire.answers.isContended() {
-				t.Errorf("%s: the refusals are %v, and %d connections are open", name, s.refusals(), len(s.wire.openConns()))
+			if !s.hasRefused(test.want) || len(s.wire.OpenConns()) > 0 || s.wire.Requests.IsContended() || s.wire.Answers.IsContended() {
+				t.Errorf("%s: the refusals are %v, and %d connections are open", name, s.refusals(), len(s.wire.OpenConns()))
 			}
 		})
 	}
@@ -186,11 +191,11 @@ func TestStrangersMakeRoom(t *testing.T) {
 	tokens := testTokens(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := serverWithoutNode(tokens)
-		for range maxConnections {
+		for range wire.MaxConnections {
 			connect(t, s)
 		}
 		signedIn(t, s)
-		if open := len(s.wire.openConns()); open != maxConnections || !s.hasRefused(tooManyConnections) {
+		if open := len(s.wire.OpenConns()); open != wire.MaxConnections || !s.hasRefused(meters.TooManyConnections) {
 			t.Errorf("%d connections are open", open)
 		}
 	})
@@ -200,8 +205,8 @@ func TestIsolatedNodeSendsClientsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := serverWithoutNode(nil)
 		open := connect(t, s)
-		s.brokers.observe(&membership.Isolated{Isolated: true})
-		s.wire.sweep(s.wire.now())
+		s.brokers.Observe(&membership.Isolated{Isolated: true})
+		s.wire.Sweep(s.wire.Now())
 		for _, socket := range []net.Conn{open, connect(t, s)} {
 			if _, err := socket.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 				t.Errorf("got %v", err)
@@ -215,12 +220,12 @@ func TestBareSASL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, handshake, message := serverWithoutNode(tokens), &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}, "\x00any\x00"+testToken
 		socket := connect(t, s)
-		socket.Write(Frames(handshake))
-		ReadAnswer(socket, handshake)
+		socket.Write(kafkatest.Frames(handshake))
+		kafkatest.ReadAnswer(socket, handshake)
 		socket.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(message))), message...))
 		_, err := io.ReadFull(socket, make([]byte, 4))
-		s.wire.sweep(s.wire.now() + signInTimeout + 1)
-		if err != nil || s.hasRefused(notSignedIn) {
+		s.wire.Sweep(s.wire.Now() + wire.SignInTimeout + 1)
+		if err != nil || s.hasRefused(meters.NotSignedIn) {
 			t.Errorf("the client isn't signed in: %v", err)
 		}
 	})
@@ -249,8 +254,8 @@ func fill(value reflect.Value) {
 // examples has a request for each version of each route.
 func examples() (all []kmsg.Request) {
 	for _, r := range serverWithoutNode(nil).routes() {
-		for version := r.minVersion; version <= r.maxVersion; version++ {
-			request := r.key.Request()
+		for version := r.MinVersion; version <= r.MaxVersion; version++ {
+			request := r.Key.Request()
 			fill(reflect.ValueOf(request).Elem())
 			request.SetVersion(version)
 			all = append(all, request)
@@ -264,9 +269,9 @@ func TestLayoutsFitAllRoutes(t *testing.T) {
 		if request.Key() == kmsg.ApiVersions.Int16() {
 			continue
 		}
-		body, l := request.AppendTo(nil), layoutOf(request.Key(), request.GetVersion())
-		_, _, fitsLess := l.strip(bytes.Clone(body[:max(len(body)-1, 0)]))
-		stripped, _, fits := l.strip(bytes.Clone(body))
+		body, l := request.AppendTo(nil), layout.Of(request.Key(), request.GetVersion())
+		_, _, fitsLess := l.Strip(bytes.Clone(body[:max(len(body)-1, 0)]))
+		stripped, _, fits := l.Strip(bytes.Clone(body))
 		isWhole := bytes.Count(stripped, []byte("text")) == bytes.Count(body, []byte("text")) && request.ReadFrom(stripped) == nil
 		if !fits || fitsLess && len(body) > 0 || !isWhole || bytes.Contains(stripped, []byte("tagged")) {
 			t.Errorf("the layout doesn't fit version %d of %s", request.GetVersion(), kmsg.NameForKey(request.Key()))
@@ -288,19 +293,19 @@ func (script) SetReadDeadline(time.Time) error { return nil }
 
 func FuzzConnection(f *testing.F) {
 	for _, request := range examples() {
-		f.Add(Frames(request))
+		f.Add(kafkatest.Frames(request))
 	}
-	f.Add(Frames(&kmsg.FetchRequest{Version: 12, MinBytes: 1, MaxWaitMillis: 30_000}, &kmsg.ApiVersionsRequest{}))
+	f.Add(kafkatest.Frames(&kmsg.FetchRequest{Version: 12, MinBytes: 1, MaxWaitMillis: 30_000}, &kmsg.ApiVersionsRequest{}))
 	tokens := testTokens(f)
 	f.Fuzz(func(t *testing.T, input []byte) {
 		synctest.Test(t, func(t *testing.T) { // a Fetch may wait for half a minute
 			s := serverWithoutNode(tokens)
-			s.wire.admit(script{Reader: bytes.NewReader(input)}, 0)
-			for synctest.Wait(); len(s.wire.openConns()) > 0; synctest.Wait() {
+			s.wire.Admit(script{Reader: bytes.NewReader(input)}, 0)
+			for synctest.Wait(); len(s.wire.OpenConns()) > 0; synctest.Wait() {
 				<-time.After(time.Second)
 			}
-			if s.hasRefused(panicked) || s.wire.requests.inUseNow() != 0 || s.wire.answers.inUseNow() != 0 {
-				t.Errorf("the refusals are %v, with %d and %d bytes in use", s.refusals(), s.wire.requests.inUseNow(), s.wire.answers.inUseNow())
+			if s.hasRefused(meters.Panicked) || s.wire.Requests.Used() != 0 || s.wire.Answers.Used() != 0 {
+				t.Errorf("the refusals are %v, with %d and %d bytes in use", s.refusals(), s.wire.Requests.Used(), s.wire.Answers.Used())
 			}
 		})
 	})

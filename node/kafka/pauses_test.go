@@ -7,6 +7,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/kafkatest"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
 )
 
 func TestOnlyChangesThatMayHaveWaitedThroughAPauseAreDropped(t *testing.T) {
@@ -14,26 +18,26 @@ func TestOnlyChangesThatMayHaveWaitedThroughAPauseAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, change := serverWithoutNode(tokens), &kmsg.OffsetCommitRequest{Group: "billing"}
 		expect := func(what string, socket net.Conn, request kmsg.Request, isServed bool) {
-			socket.Write(Frames(request))
-			if _, err := ReadAnswer(socket, request); (err == nil) != isServed {
+			socket.Write(kafkatest.Frames(request))
+			if _, err := kafkatest.ReadAnswer(socket, request); (err == nil) != isServed {
 				t.Errorf("%s: the error is %v", what, err)
 			}
 		}
 		// Nothing sweeps this server, so a wait is a pause for it.
 		busy, quiet := signedIn(t, s), signedIn(t, s)
-		awake, _ := s.wire.pauses.check(s.ctx)
-		<-time.After(pauseLimit)
+		awake, _ := s.wire.Pauses.Check(s.ctx)
+		<-time.After(wire.PauseLimit)
 		expect("a change after a short pause", busy, change, true)
 
-		<-time.After(pauseLimit + 1)
+		<-time.After(wire.PauseLimit + 1)
 		expect("a question after a long pause", busy, &kmsg.ApiVersionsRequest{}, true)
 		expect("a change on a connection that began after the pause", greeted(t, s), change, true)
 		expect("a change after a long pause", busy, change, false)
-		if awake.ctx.Err() == nil || !s.hasRefused(afterPause) {
+		if awake.Ctx.Err() == nil || !s.hasRefused(meters.AfterPause) {
 			t.Error("the changes from before the pause go on, or the refusal isn't counted")
 		}
 
-		<-time.After(thawGrace)
+		<-time.After(wire.ThawGrace)
 		expect("a change on a connection that was quiet", quiet, change, true)
 		expect("a change on a new connection", signedIn(t, s), change, true)
 	})
@@ -49,8 +53,8 @@ func greeted(t *testing.T, s *server) net.Conn {
 }
 
 func isServed(socket net.Conn, request kmsg.Request) bool {
-	socket.Write(Frames(request))
-	_, err := ReadAnswer(socket, request)
+	socket.Write(kafkatest.Frames(request))
+	_, err := kafkatest.ReadAnswer(socket, request)
 	return err == nil
 }
 
@@ -72,19 +76,19 @@ func TestWhatAPauseCostsAClient(t *testing.T) {
 		"a change that didn't wait for ApiVersions is dropped": func(t *testing.T, s *server) func() bool {
 			return func() bool {
 				socket, versions := connect(t, s), &kmsg.ApiVersionsRequest{}
-				socket.Write(Frames(versions, change))
-				_, first := ReadAnswer(socket, versions)
-				_, second := ReadAnswer(socket, change)
+				socket.Write(kafkatest.Frames(versions, change))
+				_, first := kafkatest.ReadAnswer(socket, versions)
+				_, second := kafkatest.ReadAnswer(socket, change)
 				return first == nil && second != nil
 			}
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := serverWithoutNode(tokens)
-			s.wire.pauses.check(s.ctx)
+			s.wire.Pauses.Check(s.ctx)
 			holds := test(t, s)
 			<-time.After(2500 * time.Millisecond)
-			s.wire.pauses.check(s.ctx)
+			s.wire.Pauses.Check(s.ctx)
 			if !holds() {
 				t.Errorf("it isn't true that %s", name)
 			}

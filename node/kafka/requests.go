@@ -1,6 +1,10 @@
 package kafka
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
+)
 
 // routes is the table of all requests that the server offers. Any other request, or version, ends its connection.
 // Each handler's comment says what Kafka does, and where we differ. While the cluster is being upgraded, ApiVersions
@@ -15,48 +19,48 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 //   - ElectLeaders and AlterReplicaLogDirs, because the cluster places leaders and replicas itself
 //   - DescribeTopicPartitions (KIP-966), for which clients fall back to Metadata
 //   - client telemetry (KIP-714), and all requests between brokers and controllers
-func (s *server) routes() []route {
-	return []route{
+func (s *server) routes() []wire.Route {
+	return []wire.Route{
 		// Connecting. librdkafka offers SASL only if version 0 of the handshake is listed.
-		{key: kmsg.ApiVersions, minVersion: 0, maxVersion: 4, handler: decoded(s.apiVersions), changesNothing: true},
-		{key: kmsg.SASLHandshake, minVersion: 0, maxVersion: 1, handler: decoded(saslHandshake), changesNothing: true},
-		{key: kmsg.SASLAuthenticate, minVersion: 0, maxVersion: 2, handler: decoded(saslAuthenticate), changesNothing: true},
+		{Key: kmsg.ApiVersions, MinVersion: 0, MaxVersion: 4, Handler: wire.Decoded(s.apiVersions), ChangesNothing: true},
+		{Key: kmsg.SASLHandshake, MinVersion: 0, MaxVersion: 1, Handler: wire.Decoded(wire.SASLHandshake), ChangesNothing: true},
+		{Key: kmsg.SASLAuthenticate, MinVersion: 0, MaxVersion: 2, Handler: wire.Decoded(wire.SASLAuthenticate), ChangesNothing: true},
 
 		// Finding brokers and leaders.
-		{key: kmsg.Metadata, minVersion: 0, maxVersion: 12, handler: decoded(s.discovery.metadata), changesNothing: true},
-		{key: kmsg.DescribeCluster, minVersion: 0, maxVersion: 2, handler: decoded(s.discovery.describeCluster), changesNothing: true},
+		{Key: kmsg.Metadata, MinVersion: 0, MaxVersion: 12, Handler: wire.Decoded(s.discovery.Metadata), ChangesNothing: true},
+		{Key: kmsg.DescribeCluster, MinVersion: 0, MaxVersion: 2, Handler: wire.Decoded(s.discovery.DescribeCluster), ChangesNothing: true},
 
 		// Producing. Versions of Produce below 3 have the old format, but librdkafka compresses only if 0 is listed.
-		{key: kmsg.Produce, minVersion: 0, maxVersion: 12, handler: streamed(s.produce.newReader)},
-		{key: kmsg.InitProducerID, minVersion: 0, maxVersion: 5, handler: decoded(s.produce.initProducerID), changesNothing: true},
+		{Key: kmsg.Produce, MinVersion: 0, MaxVersion: 12, Handler: wire.Streamed(s.produce.NewReader)},
+		{Key: kmsg.InitProducerID, MinVersion: 0, MaxVersion: 5, Handler: wire.Decoded(s.produce.InitProducerID), ChangesNothing: true},
 
 		// Fetching.
-		{key: kmsg.Fetch, minVersion: 4, maxVersion: 12, handler: decoded(s.fetch.fetch), changesNothing: true, mayWait: true},
-		{key: kmsg.ListOffsets, minVersion: 1, maxVersion: 7, handler: decoded(s.fetch.listOffsets), changesNothing: true},
+		{Key: kmsg.Fetch, MinVersion: 4, MaxVersion: 12, Handler: wire.Decoded(s.fetch.Fetch), ChangesNothing: true, MayWait: true},
+		{Key: kmsg.ListOffsets, MinVersion: 1, MaxVersion: 7, Handler: wire.Decoded(s.fetch.ListOffsets), ChangesNothing: true},
 
 		// Consumer groups. Heartbeat counts as a change, because a late one would give a dead member a whole new session.
-		{key: kmsg.FindCoordinator, minVersion: 0, maxVersion: 4, handler: decoded(s.groups.findCoordinator), changesNothing: true},
-		{key: kmsg.JoinGroup, minVersion: 0, maxVersion: 9, handler: decoded(s.groups.joinGroup), mayWait: true},
-		{key: kmsg.SyncGroup, minVersion: 0, maxVersion: 5, handler: decoded(s.groups.syncGroup), mayWait: true},
-		{key: kmsg.Heartbeat, minVersion: 0, maxVersion: 4, handler: decoded(s.groups.heartbeat)},
-		{key: kmsg.LeaveGroup, minVersion: 0, maxVersion: 5, handler: decoded(s.groups.leaveGroup)},
-		{key: kmsg.OffsetCommit, minVersion: 0, maxVersion: 9, handler: decoded(s.groups.offsetCommit)},
-		{key: kmsg.OffsetFetch, minVersion: 0, maxVersion: 9, handler: decoded(s.groups.offsetFetch), changesNothing: true},
-		{key: kmsg.OffsetDelete, minVersion: 0, maxVersion: 0, handler: decoded(s.groups.offsetDelete)},
-		{key: kmsg.DescribeGroups, minVersion: 0, maxVersion: 6, handler: decoded(s.groups.describeGroups), changesNothing: true},
-		{key: kmsg.ListGroups, minVersion: 0, maxVersion: 5, handler: decoded(s.groups.listGroups), changesNothing: true},
-		{key: kmsg.DeleteGroups, minVersion: 0, maxVersion: 2, handler: decoded(s.groups.deleteGroups)},
+		{Key: kmsg.FindCoordinator, MinVersion: 0, MaxVersion: 4, Handler: wire.Decoded(s.groups.FindCoordinator), ChangesNothing: true},
+		{Key: kmsg.JoinGroup, MinVersion: 0, MaxVersion: 9, Handler: wire.Decoded(s.groups.JoinGroup), MayWait: true},
+		{Key: kmsg.SyncGroup, MinVersion: 0, MaxVersion: 5, Handler: wire.Decoded(s.groups.SyncGroup), MayWait: true},
+		{Key: kmsg.Heartbeat, MinVersion: 0, MaxVersion: 4, Handler: wire.Decoded(s.groups.Heartbeat)},
+		{Key: kmsg.LeaveGroup, MinVersion: 0, MaxVersion: 5, Handler: wire.Decoded(s.groups.LeaveGroup)},
+		{Key: kmsg.OffsetCommit, MinVersion: 0, MaxVersion: 9, Handler: wire.Decoded(s.groups.OffsetCommit)},
+		{Key: kmsg.OffsetFetch, MinVersion: 0, MaxVersion: 9, Handler: wire.Decoded(s.groups.OffsetFetch), ChangesNothing: true},
+		{Key: kmsg.OffsetDelete, MinVersion: 0, MaxVersion: 0, Handler: wire.Decoded(s.groups.OffsetDelete)},
+		{Key: kmsg.DescribeGroups, MinVersion: 0, MaxVersion: 6, Handler: wire.Decoded(s.groups.DescribeGroups), ChangesNothing: true},
+		{Key: kmsg.ListGroups, MinVersion: 0, MaxVersion: 5, Handler: wire.Decoded(s.groups.ListGroups), ChangesNothing: true},
+		{Key: kmsg.DeleteGroups, MinVersion: 0, MaxVersion: 2, Handler: wire.Decoded(s.groups.DeleteGroups)},
 
 		// Administration.
-		{key: kmsg.CreateTopics, minVersion: 0, maxVersion: 7, handler: decoded(s.admin.createTopics)},
-		{key: kmsg.DeleteTopics, minVersion: 0, maxVersion: 6, handler: decoded(s.admin.deleteTopics)},
-		{key: kmsg.CreatePartitions, minVersion: 0, maxVersion: 3, handler: decoded(s.admin.createPartitions)},
-		{key: kmsg.DeleteRecords, minVersion: 0, maxVersion: 2, handler: decoded(s.admin.deleteRecords)},
-		{key: kmsg.DescribeConfigs, minVersion: 0, maxVersion: 4, handler: decoded(s.admin.describeConfigs), changesNothing: true},
-		{key: kmsg.AlterConfigs, minVersion: 0, maxVersion: 2, handler: decoded(s.admin.alterConfigs)},
-		{key: kmsg.IncrementalAlterConfigs, minVersion: 0, maxVersion: 1, handler: decoded(s.admin.incrementalAlterConfigs)},
-		{key: kmsg.DescribeLogDirs, minVersion: 0, maxVersion: 5, handler: decoded(s.admin.describeLogDirs), changesNothing: true},
-		{key: kmsg.AlterPartitionAssignments, minVersion: 0, maxVersion: 1, handler: decoded(s.admin.alterReassignments)},
-		{key: kmsg.ListPartitionReassignments, minVersion: 0, maxVersion: 0, handler: decoded(s.admin.listReassignments), changesNothing: true},
+		{Key: kmsg.CreateTopics, MinVersion: 0, MaxVersion: 7, Handler: wire.Decoded(s.admin.CreateTopics)},
+		{Key: kmsg.DeleteTopics, MinVersion: 0, MaxVersion: 6, Handler: wire.Decoded(s.admin.DeleteTopics)},
+		{Key: kmsg.CreatePartitions, MinVersion: 0, MaxVersion: 3, Handler: wire.Decoded(s.admin.CreatePartitions)},
+		{Key: kmsg.DeleteRecords, MinVersion: 0, MaxVersion: 2, Handler: wire.Decoded(s.admin.DeleteRecords)},
+		{Key: kmsg.DescribeConfigs, MinVersion: 0, MaxVersion: 4, Handler: wire.Decoded(s.admin.DescribeConfigs), ChangesNothing: true},
+		{Key: kmsg.AlterConfigs, MinVersion: 0, MaxVersion: 2, Handler: wire.Decoded(s.admin.AlterConfigs)},
+		{Key: kmsg.IncrementalAlterConfigs, MinVersion: 0, MaxVersion: 1, Handler: wire.Decoded(s.admin.IncrementalAlterConfigs)},
+		{Key: kmsg.DescribeLogDirs, MinVersion: 0, MaxVersion: 5, Handler: wire.Decoded(s.admin.DescribeLogDirs), ChangesNothing: true},
+		{Key: kmsg.AlterPartitionAssignments, MinVersion: 0, MaxVersion: 1, Handler: wire.Decoded(s.admin.AlterReassignments)},
+		{Key: kmsg.ListPartitionReassignments, MinVersion: 0, MaxVersion: 0, Handler: wire.Decoded(s.admin.ListReassignments), ChangesNothing: true},
 	}
 }

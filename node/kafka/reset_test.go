@@ -12,7 +12,7 @@ import (
 // franz-go takes an orderly end before the first answer for a wrong setting, and fails its records. It retries after a reset.
 func TestNodeThatIsCutOffResetsConnections(t *testing.T) {
 	s := serverWithoutNode(nil)
-	s.brokers.observe(&membership.Isolated{Isolated: true})
+	s.brokers.Observe(&membership.Isolated{Isolated: true})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -27,7 +27,7 @@ func TestNodeThatIsCutOffResetsConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.wire.admit(ours, 0)
+	s.wire.Admit(ours, 0)
 	_, err = theirs.Read(make([]byte, 1))
 	if _, isReset := errors.AsType[*os.SyscallError](err); !isReset {
 		t.Errorf("the client reads %v, want a reset", err)

@@ -14,6 +14,17 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/admin"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/clock"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/cluster"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/discovery"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/fetch"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/groups"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/produce"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/records"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
@@ -31,21 +42,21 @@ type server struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	wire    *wireServer
-	brokers *brokers
-	topics  *topics
+	wire    *wire.Server
+	brokers *cluster.Brokers
+	topics  *cluster.Topics
 
 	// The handlers get their clients for logs and groups in join, before the first request is read.
-	discovery *discoveryHandlers
-	produce   *produceHandlers
-	fetch     *fetchHandlers
-	groups    *groupsHandlers
-	admin     *adminHandlers
+	discovery *discovery.Handlers
+	produce   *produce.Handlers
+	fetch     *fetch.Handlers
+	groups    *groups.Handlers
+	admin     *admin.Handlers
 }
 
 func start(host kafkalink.Host) kafkalink.Server {
 	s := newServer(host)
-	s.wire.listen()
+	s.wire.Listen()
 	go s.keepSweeping()
 	go s.watchUsage()
 	go func() {
@@ -63,48 +74,48 @@ func newServer(host kafkalink.Host) *server {
 		sockets = append(sockets, l.Listener)
 		addresses = append(addresses, l.Advertise)
 	}
-	s := &server{Host: host, brokers: newBrokers(addresses...), topics: newTopics(host.Node.Topics)}
+	s := &server{Host: host, brokers: cluster.NewBrokers(addresses...), topics: cluster.NewTopics(host.Node.Topics)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 
 	// Several parts share these.
-	uptime := newClock()
-	counts := newMeters(host.Metrics, host.Log)
-	answers := newPool("answers", answersBudget, host.Metrics)
-	unpackers := newUnpackerPool()
-	readers := make(chan struct{}, maxReaders)
+	uptime := clock.New()
+	counts := meters.New(host.Metrics, host.Log)
+	answers := budget.NewPool("answers", budget.Answers, host.Metrics)
+	unpackers := records.NewUnpackers()
+	readers := make(chan struct{}, fetch.MaxReaders)
 
-	s.admin = &adminHandlers{Node: host.Node, brokers: s.brokers, topics: s.topics, meters: counts}
-	s.discovery = &discoveryHandlers{Node: host.Node, brokers: s.brokers, topics: s.topics, meters: counts, create: s.admin.createWithDefaults}
-	s.groups = &groupsHandlers{clusterID: host.Node.ClusterID, brokers: s.brokers, topics: s.topics}
-	s.produce = &produceHandlers{
-		lifetime:  s.ctx,
-		clock:     uptime,
-		brokers:   s.brokers,
-		topics:    s.topics,
-		meters:    counts,
-		batches:   newPool("batches", batchesBudget, host.Metrics),
-		unpackers: unpackers,
-		readers:   readers,
+	s.admin = &admin.Handlers{Node: host.Node, Brokers: s.brokers, Topics: s.topics, Meters: counts}
+	s.discovery = &discovery.Handlers{Node: host.Node, Brokers: s.brokers, Topics: s.topics, Meters: counts, Create: s.admin.CreateWithDefaults}
+	s.groups = &groups.Handlers{ClusterID: host.Node.ClusterID, Brokers: s.brokers, Topics: s.topics}
+	s.produce = &produce.Handlers{
+		Lifetime:  s.ctx,
+		Clock:     uptime,
+		Brokers:   s.brokers,
+		Topics:    s.topics,
+		Meters:    counts,
+		Batches:   budget.NewPool("batches", budget.Batches, host.Metrics),
+		Unpackers: unpackers,
+		Readers:   readers,
 	}
-	s.fetch = &fetchHandlers{
-		topics:    s.topics,
-		meters:    counts,
-		tails:     newTails(s.ctx, counts, newPool("ahead", aheadBudget, host.Metrics)),
-		answers:   answers,
-		unpackers: unpackers,
-		readers:   readers,
+	s.fetch = &fetch.Handlers{
+		Topics:    s.topics,
+		Meters:    counts,
+		Tails:     fetch.NewTails(s.ctx, counts, budget.NewPool("ahead", budget.Ahead, host.Metrics)),
+		Answers:   answers,
+		Unpackers: unpackers,
+		Readers:   readers,
 	}
-	s.wire = newWireServer(s.ctx, wireConfig{
-		routes:   s.routes(),
-		sockets:  sockets,
+	s.wire = wire.NewServer(s.ctx, wire.Config{
+		Routes:   s.routes(),
+		Sockets:  sockets,
 		Tokens:   host.Tokens,
 		Audit:    host.Audit,
 		Metrics:  host.Metrics,
-		meters:   counts,
-		clock:    uptime,
-		requests: newPool("requests", requestsBudget, host.Metrics),
-		answers:  answers,
-		isCutOff: func() bool { return s.brokers.current().isCutOff },
+		Meters:   counts,
+		Clock:    uptime,
+		Requests: budget.NewPool("requests", budget.Requests, host.Metrics),
+		Answers:  answers,
+		IsCutOff: func() bool { return s.brokers.Current().IsCutOff },
 	})
 	return s
 }
@@ -116,44 +127,44 @@ func (s *server) join() error {
 		return err
 	}
 	for {
-		if _, err := s.topics.describe(s.ctx, "any"); err == nil || errors.Is(err, errNoTopic) {
+		if _, err := s.topics.Describe(s.ctx, "any"); err == nil || errors.Is(err, cluster.ErrNoTopic) {
 			break
 		}
-		if !sleep(s.ctx, joinRetry) {
+		if !clock.Sleep(s.ctx, joinRetry) {
 			return s.ctx.Err()
 		}
 	}
 	logs := topiclog.NewClient(s.Node)
-	s.produce.logs = logs
-	s.fetch.logs = logs
-	s.admin.logs = logs
-	s.groups.logs = logs
-	s.groups.groups = kafkagroups.NewClient(s.Node.System())
-	s.fetch.tails.logs = topiclog.NewClient(s.Node)
-	go s.topics.follow(s.ctx, s.fetch.tails.endAll)
-	if err := s.brokers.follow(s.ctx, s.Node); err != nil {
+	s.produce.Logs = logs
+	s.fetch.Logs = logs
+	s.admin.Logs = logs
+	s.groups.Logs = logs
+	s.groups.Client = kafkagroups.NewClient(s.Node.System())
+	s.fetch.Tails.Logs = topiclog.NewClient(s.Node)
+	go s.topics.Follow(s.ctx, s.fetch.Tails.EndAll)
+	if err := s.brokers.Follow(s.ctx, s.Node); err != nil {
 		return err
 	}
-	s.wire.letIn()
+	s.wire.LetIn()
 	return nil
 }
 
 func (s *server) keepSweeping() {
-	for sleep(s.ctx, sweepInterval) {
-		now := s.wire.now()
-		s.wire.sweep(now)
-		s.fetch.sweep(now)
+	for clock.Sleep(s.ctx, wire.SweepInterval) {
+		now := s.wire.Now()
+		s.wire.Sweep(now)
+		s.fetch.Sweep(now)
 	}
 }
 
 // watchUsage keeps the finding about this node's limits current.
 func (s *server) watchUsage() {
-	watch := newUsageWatch(s.wire)
+	watch := wire.NewUsageWatch(s.wire)
 	var reported actors.Problem
-	for sleep(s.ctx, usageInterval) {
-		s.wire.markRevoked()
-		connections, memory := watch.look()
-		if p := cmp.Or(connections, s.fetch.tails.problem(), memory); p != reported {
+	for clock.Sleep(s.ctx, usageInterval) {
+		s.wire.MarkRevoked()
+		connections, memory := watch.Look()
+		if p := cmp.Or(connections, s.fetch.Tails.Problem(), memory); p != reported {
 			reported = p
 			p.Cause = string(client.CauseKafkaNodeLimit)
 			actors.ReportProblem(s.Node.System(), p)
@@ -163,25 +174,25 @@ func (s *server) watchUsage() {
 
 // Drain implements [kafkalink.Server].
 func (s *server) Drain(ctx context.Context) {
-	views := s.brokers.current().byListener // what the clients were told before the drain
-	s.brokers.withdraw(s.Node)
+	views := s.brokers.Current().ByListener // what the clients were told before the drain
+	s.brokers.Withdraw(s.Node)
 	var all sync.WaitGroup
 	for listener, view := range views {
 		switch {
-		case view.isShared:
-			all.Go(func() { s.wire.stopAccepting(ctx, listener) })
-		case len(view.list) > 1:
-			all.Go(func() { s.wire.redirect(ctx, listener) })
+		case view.IsShared:
+			all.Go(func() { s.wire.StopAccepting(ctx, listener) })
+		case len(view.List) > 1:
+			all.Go(func() { s.wire.Redirect(ctx, listener) })
 		}
 	}
 	all.Wait()
-	s.wire.retireAll(ctx)
+	s.wire.RetireAll(ctx)
 	s.Close()
 }
 
 // Close implements [kafkalink.Server].
 func (s *server) Close() {
-	s.wire.stopListening()
+	s.wire.StopListening()
 	s.cancel()
-	s.wire.closeAll()
+	s.wire.CloseAll()
 }

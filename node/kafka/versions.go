@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
 )
 
 // versionsOfLevel10 has the requests that nodes with feature level 10 serve, each with its newest version.
@@ -19,20 +21,20 @@ var versionsOfLevel10 = map[kmsg.Key]int16{
 
 // apiVersions offers only what all nodes serve. Some clients ask each broker just once, and their next connection may
 // reach another node behind the same address, or this node after a downgrade.
-func (s *server) apiVersions(_ *call, r *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsResponse) {
-	view := s.brokers.current()
-	hasOldNode := !view.isUpgraded && view.state.NodeCount() > 0
-	for _, row := range s.wire.routes {
-		if row.key == kmsg.ApiVersions && r.Version > row.maxVersion {
+func (s *server) apiVersions(_ *wire.Call, r *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsResponse) {
+	view := s.brokers.Current()
+	hasOldNode := !view.IsUpgraded && view.State.NodeCount() > 0
+	for _, row := range s.wire.Routes {
+		if row.Key == kmsg.ApiVersions && r.Version > row.MaxVersion {
 			out.Version = 0
 			out.ErrorCode = kerr.UnsupportedVersion.Code
 		}
-		newest, isOffered := row.maxVersion, true
+		newest, isOffered := row.MaxVersion, true
 		if hasOldNode {
-			newest, isOffered = versionsOfLevel10[row.key]
+			newest, isOffered = versionsOfLevel10[row.Key]
 		}
 		if isOffered {
-			out.ApiKeys = append(out.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: row.key.Int16(), MinVersion: row.minVersion, MaxVersion: newest})
+			out.ApiKeys = append(out.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: row.Key.Int16(), MinVersion: row.MinVersion, MaxVersion: newest})
 		}
 	}
 	slices.SortFunc(out.ApiKeys, func(a, b kmsg.ApiVersionsResponseApiKey) int { return cmp.Compare(a.ApiKey, b.ApiKey) })

@@ -1,0 +1,205 @@
+package cluster
+
+import (
+	"context"
+	"encoding/hex"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/clock"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+)
+
+const (
+	// rewatchPause follows the end of a watch, which only the node's limit of watchers causes.
+	rewatchPause = time.Second
+)
+
+// Topic is what Produce and Fetch need to know about a tracked topic. It never changes.
+type Topic struct {
+	Name, ID   string
+	partitions int
+	Settings   map[string]string
+	records.Rules
+	// KeepsBatches means that consumers get the batches of producers. Unless codec is None, they all have that one.
+	KeepsBatches bool
+	Codec        kafkabatch.Codec
+	// Epoch is the highest leader epoch of its partitions.
+	Epoch, RestoreEpoch uint64
+}
+
+func infoOf(d topic.Description, partitions int) *Topic {
+	keepsBatches, codec := SettingsOf(d).Batches()
+	return &Topic{
+		Name:         d.Name,
+		ID:           d.ID,
+		partitions:   partitions,
+		Settings:     d.Settings,
+		Rules:        records.RulesOf(SettingsOf(d)),
+		KeepsBatches: keepsBatches,
+		Codec:        codecsByName[codec],
+		Epoch:        kafkagroups.HighestEpoch(d.Partitions),
+		RestoreEpoch: d.RestoreEpoch,
+	}
+}
+
+func (t *Topic) Key(partition int32) topic.Key {
+	return topic.Key{Topic: t.Name, TopicID: t.ID, Partition: uint32(partition)}
+}
+
+func (t *Topic) Check(partition int32) error {
+	if partition < 0 || int(partition) >= t.partitions {
+		return kerr.UnknownTopicOrPartition
+	}
+	return nil
+}
+
+// Topics is this node's copy of the tracked topics, so that the usual request asks no actor about them.
+type Topics struct {
+	client func() *topic.Client
+
+	mu     sync.RWMutex
+	byName map[string]*Topic
+	// troubled has the states of the partitions that can't acknowledge a write, by the ids of their topics.
+	troubled map[string]map[uint32]trouble
+}
+
+// NewTopics returns an empty copy. It calls client only when it needs the metadata, so the node may still be starting.
+func NewTopics(client func() *topic.Client) *Topics {
+	return &Topics{client: client, byName: map[string]*Topic{}}
+}
+
+type trouble struct {
+	state topic.State
+	since time.Time
+}
+
+// HasNoLeader is false for a partition that is starting, because that gets its leader in a moment.
+func (t trouble) hasNoLeader() bool { return t.state == topic.Offline || t.state == topic.Recovering }
+
+// Follow calls changed for each partition whose assignment has changed.
+func (ts *Topics) Follow(ctx context.Context, changed func(topic.Key)) {
+	for {
+		isFirst := true
+		for deltas, err := range ts.client().WatchDeltas(ctx, "*") {
+			if err == nil {
+				ts.apply(deltas, isFirst)
+			}
+			isFirst = false
+			for _, d := range deltas {
+				for _, p := range d.Partitions {
+					changed(p.Key)
+				}
+			}
+		}
+		ts.apply(nil, true) // requests now ask the metadata themselves
+		if !clock.Sleep(ctx, rewatchPause) {
+			return
+		}
+	}
+}
+
+func (ts *Topics) apply(deltas []topic.Delta, isFirst bool) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if isFirst {
+		ts.byName = map[string]*Topic{}
+		ts.troubled = map[string]map[uint32]trouble{}
+	}
+	for _, d := range deltas {
+		if d.Deleted || !d.Topic.Tracked {
+			delete(ts.byName, d.Topic.Name)
+			delete(ts.troubled, d.Topic.ID)
+			continue
+		}
+		partitions, epoch := 0, kafkagroups.HighestEpoch(d.Partitions)
+		if old := ts.byName[d.Topic.Name]; old != nil && old.ID == d.Topic.ID {
+			partitions = old.partitions
+			epoch = max(epoch, old.Epoch)
+		}
+		for _, p := range d.Partitions {
+			partitions = max(partitions, int(p.Key.Partition)+1)
+			ts.noteState(p.Key, p.State)
+		}
+		info := infoOf(d.Topic, partitions)
+		info.Epoch = epoch
+		ts.byName[d.Topic.Name] = info
+	}
+}
+
+func (ts *Topics) noteState(key topic.Key, state topic.State) {
+	switch states := ts.troubled[key.TopicID]; {
+	case state == topic.Online || state == topic.UnderReplicated:
+		delete(states, key.Partition)
+	case states == nil:
+		ts.troubled[key.TopicID] = map[uint32]trouble{key.Partition: {state, time.Now()}}
+	case states[key.Partition].state != state:
+		states[key.Partition] = trouble{state, time.Now()}
+	}
+}
+
+// TroubleOf returns "" for a partition that takes writes, as far as this node knows.
+func (ts *Topics) TroubleOf(key topic.Key) topic.State {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	return ts.troubled[key.TopicID][key.Partition].state
+}
+
+// HasNoLeader reports whether a read would only wait.
+func (ts *Topics) HasNoLeader(key topic.Key) bool { return ts.timeWithoutLeader(key) > 0 }
+
+func (ts *Topics) timeWithoutLeader(key topic.Key) time.Duration {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	if t := ts.troubled[key.TopicID][key.Partition]; t.hasNoLeader() {
+		return max(time.Since(t.since), 1)
+	}
+	return 0
+}
+
+// UUIDOf returns a topic's stored id, which survives a restore, as Kafka's id.
+func UUIDOf(id string) (uuid [16]byte) {
+	raw, _ := hex.DecodeString(id) // the metadata has encoded it
+	copy(uuid[:], raw)
+	return uuid
+}
+
+// CountPartitions returns the size of the named topics, or of all, as far as they are visible.
+func (ts *Topics) CountPartitions(names []string, wantsAll bool, isVisible func(string) bool) (count int) {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	if wantsAll {
+		names = slices.Collect(maps.Keys(ts.byName))
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if t := ts.byName[name]; t != nil && isVisible(name) {
+			count += t.partitions
+		}
+	}
+	return count
+}
+
+// codecsByName has the values of compression.type that name a codec.
+var codecsByName = map[string]kafkabatch.Codec{"gzip": kafkabatch.Gzip, "snappy": kafkabatch.Snappy, "lz4": kafkabatch.LZ4, "zstd": kafkabatch.Zstd}
+
+func SettingsOf(d topic.Description) kafkasettings.Topic {
+	return kafkasettings.Topic{Settings: d.Settings, ReplicationFactor: d.ReplicationFactor, MinInSync: d.MinInSync, UncleanElection: d.UncleanElection}
+}
+
+// failoverTime is how long a partition may lack a leader before clients are told, if a replica that could lead is running.
+const failoverTime = 5 * time.Second
+
+// IsOffline reports whether a partition has no leader and won't get one soon. Clients then send their records without
+// keys elsewhere. An ordinary failover doesn't count, because a node waits through it, whereas a client would use up its retries.
+func (ts *Topics) IsOffline(view *View, key topic.Key) bool {
+	inSync := view.State.Partition(key.Topic, key.Partition).GetIsr()
+	return len(inSync) > 0 && !slices.ContainsFunc(inSync, view.IsRunning) || ts.timeWithoutLeader(key) > failoverTime
+}

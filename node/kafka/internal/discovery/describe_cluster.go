@@ -1,0 +1,36 @@
+package discovery
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/errcode"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
+)
+
+// A client says which sort of endpoint it believes to have reached.
+const brokerEndpoint, controllerEndpoint = 1, 2
+
+func (h *Handlers) DescribeCluster(c *wire.Call, r *kmsg.DescribeClusterRequest, out *kmsg.DescribeClusterResponse) {
+	var err error
+	switch {
+	case c.Principal.Role == "":
+		err = c.Forbid(kerr.ClusterAuthorizationFailed, "")
+	case r.EndpointType == controllerEndpoint:
+		err = errcode.Refuse(kerr.MismatchedEndpointType, "this is a broker, and the cluster has no endpoints for controllers")
+	case r.EndpointType != brokerEndpoint:
+		err = errcode.Refuse(kerr.UnsupportedEndpointType, "the type of endpoint %d is unknown", r.EndpointType)
+	}
+	if err != nil {
+		out.ErrorCode, out.ErrorMessage = errcode.Of(err, nil), errcode.Message(err)
+		return
+	}
+	view := h.Brokers.ForListener(c.ListenerIndex())
+	out.ClusterID, out.ControllerID = h.Node.ClusterID(), view.Controller()
+	if r.IncludeClusterAuthorizedOperations {
+		out.ClusterAuthorizedOperations = c.ClusterOperations()
+	}
+	for _, b := range view.List {
+		out.Brokers = append(out.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
+	}
+}

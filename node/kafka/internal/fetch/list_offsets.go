@@ -1,0 +1,87 @@
+package fetch
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/cluster"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/errcode"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/records"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+)
+
+const (
+	// These stand for the bounds of a log, in place of a time or an offset.
+	latest, earliest = -1, -2
+	// highest asks for the record with the highest time.
+	highest = -3
+	// seekTimeout is long, because the first search in a log from an older release reads it. It is below the clients' 30 seconds.
+	seekTimeout = 25 * time.Second
+)
+
+func (h *Handlers) ListOffsets(c *wire.Call, r *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResponse) {
+	ctx, cancel := context.WithTimeout(c.Ctx, readTimeout)
+	defer cancel()
+	seeking, stop := context.WithTimeout(c.Ctx, seekTimeout)
+	defer stop()
+	var jobs []func()
+	for _, t := range r.Topics {
+		lookup := cluster.Lookup{Topics: h.Topics, Name: t.Topic}
+		if c.IsRedirecting() {
+			lookup.Err = errcode.ErrRedirected
+		} else if !c.MayDescribeTopic(t.Topic) {
+			lookup.Err = c.Forbid(kerr.TopicAuthorizationFailed, t.Topic)
+		}
+		answers := make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
+		out.Topics = append(out.Topics, kmsg.ListOffsetsResponseTopic{Topic: t.Topic, Partitions: answers})
+		for i, p := range t.Partitions {
+			info, err := lookup.Find(ctx, p.Partition)
+			answer := &answers[i]
+			*answer = kmsg.ListOffsetsResponseTopicPartition{
+				Partition: p.Partition, ErrorCode: errcode.Of(err, kerr.NotLeaderForPartition), Timestamp: records.NoTimestamp, Offset: -1, LeaderEpoch: records.NoEpoch,
+			}
+			if err == nil {
+				ctx, millis := ctx, p.Timestamp
+				if millis != latest && millis != earliest {
+					ctx = seeking
+				}
+				jobs = append(jobs, func() {
+					answer.ErrorCode = errcode.Of(h.findOffset(ctx, c, info.Key(answer.Partition), millis, answer), kerr.NotLeaderForPartition)
+				})
+			}
+		}
+	}
+	c.RunAll(jobs)
+}
+
+// findOffset goes by the times that consumers see. It leaves the answer as it is if no event is that late.
+func (h *Handlers) findOffset(ctx context.Context, c *wire.Call, key topic.Key, millis int64, answer *kmsg.ListOffsetsResponseTopicPartition) error {
+	if h.Topics.HasNoLeader(key) {
+		return kerr.NotLeaderForPartition
+	}
+	if millis == latest || millis == earliest {
+		start, end, err := h.Logs.Bounds(ctx, key.Topic, key.Partition)
+		if millis == earliest {
+			end = start
+		}
+		if err == nil {
+			answer.Offset = int64(end.Offset)
+		}
+		return err
+	}
+	if millis == highest && c.Version >= 7 {
+		millis = kafkabatch.HighestTime
+	} else if millis < 0 {
+		return kerr.UnsupportedVersion
+	}
+	found, err := kafkabatch.LogsOf(h.Logs).FindTime(ctx, key.Topic, key.Partition, millis)
+	if err == nil && found != nil {
+		answer.Offset, answer.Timestamp = int64(found.Offset), found.Millis
+	}
+	return err
+}

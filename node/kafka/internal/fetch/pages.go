@@ -1,0 +1,135 @@
+package fetch
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+// A page has consecutive events as Kafka's batches.
+type page struct {
+	batches []byte
+	count   int
+	// codec is the newest that any of the batches has.
+	codec kafkabatch.Codec
+	// next is the offset after the events. start and end are the bounds of the log.
+	next, start, end uint64
+}
+
+// A pageQuery says what a reader wants next.
+type pageQuery struct {
+	key      topic.Key
+	offset   uint64
+	maxBytes int
+	// newestCodec is the last that the reader understands. Batches with a later one are decompressed for it.
+	newestCodec kafkabatch.Codec
+	// isFollowUp is the field of kafkabatch.Reading.
+	isFollowUp bool
+}
+
+// readPage asks the log for maxBytes, and returns at most limit, but always one batch if there is any.
+func readPage(ctx context.Context, logs *topiclog.Client, q pageQuery, limit int, wait time.Duration) (*page, error) {
+	for {
+		events, kept, err := q.fetch(ctx, logs, wait)
+		if err == nil {
+			return encodePage(events, kept, limit), nil
+		}
+		lost, isLost := errors.AsType[*topiclog.LostError](err)
+		if !isLost {
+			return nil, err
+		}
+		// A client that hears OFFSET_OUT_OF_RANGE jumps to the end, so it must hear that only if its offset is outside the log.
+		start, end, err := logs.Bounds(ctx, q.key.Topic, q.key.Partition)
+		switch {
+		case err != nil:
+			return nil, err
+		case start.TopicID != q.key.TopicID: // this node's copy of the topics lags
+			return nil, kerr.NotLeaderForPartition
+		case q.offset < start.Offset || q.offset > end.Offset:
+			return nil, kerr.OffsetOutOfRange
+		case lost.Next.Offset <= q.offset: // the log has just grown
+			return nil, kerr.NotLeaderForPartition
+		}
+		q.offset = lost.Next.Offset // the loss of these events was accepted, and clients take a hole for compaction
+	}
+}
+
+func (q pageQuery) fetch(ctx context.Context, logs *topiclog.Client, wait time.Duration) (topiclog.Page, []kafkabatch.Stored, error) {
+	from := topiclog.Cursor{TopicID: q.key.TopicID, Offset: q.offset}
+	how := kafkabatch.Reading{MaxBytes: q.maxBytes, Wait: wait, KeepsBatches: q.newestCodec != kafkabatch.None, IsFollowUp: q.isFollowUp}
+	events, kept, err := kafkabatch.LogsOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
+	if !slices.ContainsFunc(kept, func(b kafkabatch.Stored) bool { return b.Codec() > q.newestCodec }) {
+		return events, kept, err
+	}
+	how.KeepsBatches = false
+	return kafkabatch.LogsOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
+}
+
+// encodePage puts events and stored batches together in the order of their offsets.
+func encodePage(from topiclog.Page, kept []kafkabatch.Stored, limit int) *page {
+	p := &page{next: from.Next.Offset, start: from.Start.Offset, end: from.End.Offset}
+	size := 0
+	for _, b := range kept {
+		size += len(b.Batch)
+	}
+	p.batches = budget.NewBuffer(size)
+	events := from.Events
+	for _, b := range kept {
+		before := 0
+		for before < len(events) && events[before].Offset < b.Offset {
+			before++
+		}
+		if !p.addEvents(events[:before], limit) || !p.addStored(b, limit) {
+			return p
+		}
+		events = events[before:]
+	}
+	p.addEvents(events, limit)
+	return p
+}
+
+// addEvents reports whether all events have fitted.
+func (p *page) addEvents(events []topiclog.Event, limit int) bool {
+	if len(events) == 0 {
+		return true
+	}
+	encoded, count := records.EncodeEvents(events, limit-len(p.batches))
+	if p.count > 0 && len(p.batches)+len(encoded) > limit {
+		return false
+	}
+	if cap(p.batches) == 0 {
+		p.batches = encoded
+	} else {
+		p.batches = append(p.batches, encoded...)
+		budget.Recycle(encoded)
+	}
+	p.count += count
+	p.next = events[count-1].Offset + 1
+	return count == len(events)
+}
+
+// addStored reports whether the batch has fitted.
+func (p *page) addStored(b kafkabatch.Stored, limit int) bool {
+	begin := len(p.batches)
+	if p.count > 0 && begin+len(b.Batch) > limit {
+		return false
+	}
+	p.batches = append(p.batches, b.Batch...)
+	// These overwrite the two fields of the header that a broker sets. The checksum covers neither.
+	kbin.AppendInt64(p.batches[:begin], int64(b.Offset))
+	kbin.AppendInt32(p.batches[:begin+records.LengthEnd], records.NoEpoch)
+	p.count += b.Count()
+	p.codec = max(p.codec, b.Codec())
+	p.next = b.Offset + uint64(b.Count())
+	return true
+}

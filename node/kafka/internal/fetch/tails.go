@@ -1,0 +1,214 @@
+package fetch
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/clock"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+const (
+	// maxTails stays below the limit of readers in the log's client. Further partitions are read once for each request.
+	maxTails = 16000
+	// tailWait is how long a tail waits before it checks whether any client still asks for it.
+	tailWait = 30 * time.Second
+	// aheadTimeout is how long a tail keeps its page for a client to come.
+	aheadTimeout = time.Second
+	// tailPause follows an error, so that a request can't go round in a tight loop of reading and waiting.
+	tailPause = 50 * time.Millisecond
+)
+
+// A tail waits for the next event at the end of a partition, for all requests that ask for that offset. It outlives them,
+// so that an idle partition costs its leader nothing, however often its consumers ask.
+type tail struct {
+	key           topic.Key
+	offset, start uint64
+	cancel        context.CancelFunc
+	// user has begun the tail.
+	user string
+
+	// tails.mu guards the rest.
+	waiters map[*fetching]struct{}
+	// isWanted means that a request has come since the last check.
+	isWanted bool
+	// checkedAt is when the latest request began that has found the end of the log here.
+	checkedAt time.Duration
+	// page is what the wait has brought. The first request that comes takes it, and others read the log themselves.
+	page *page
+}
+
+// Tails has all tails of a node.
+type Tails struct {
+	ctx    context.Context
+	meters *meters.Meters
+	// Logs is a client of their own, because a client divides its memory among all its readers.
+	Logs   *topiclog.Client
+	memory *budget.Pool
+
+	mu    sync.Mutex
+	byKey map[topic.Key][]*tail
+	count int
+}
+
+// NewTails returns tails that end with ctx, and keep their pages in memory. The caller sets their client for logs before the first request.
+func NewTails(ctx context.Context, counts *meters.Meters, memory *budget.Pool) *Tails {
+	return &Tails{ctx: ctx, meters: counts, memory: memory, byKey: map[topic.Key][]*tail{}}
+}
+
+func (ts *Tails) find(key topic.Key, offset uint64) *tail {
+	for _, t := range ts.byKey[key] {
+		if t.offset == offset {
+			return t
+		}
+	}
+	return nil
+}
+
+// begin makes sure that a tail waits at a slot's offset, which a read has just shown to be the end of the log. It fails
+// if the node has too many.
+func (ts *Tails) begin(s *slot, start uint64, by *wire.Call) bool {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if t := ts.find(s.key, s.offset); t != nil {
+		t.start = max(t.start, start)
+		t.checkedAt = max(t.checkedAt, by.Began)
+		return true
+	}
+	if ts.count >= maxTails {
+		ts.meters.Refused(meters.TooManyTails)
+		return false
+	}
+	ctx, cancel := context.WithCancel(ts.ctx)
+	t := &tail{key: s.key, offset: s.offset, start: start, checkedAt: by.Began, user: by.User(), cancel: cancel, waiters: map[*fetching]struct{}{}}
+	ts.byKey[s.key] = append(ts.byKey[s.key], t)
+	ts.count++
+	go ts.run(ctx, t, s.pageQuery)
+	return true
+}
+
+// join returns the page that a tail has for a slot, and whether this request has waited for it.
+// Otherwise it sets the slot's tail to one that is still waiting, or to nil.
+func (ts *Tails) join(f *fetching, s *slot) (_ *page, wasAwaited bool) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	t := ts.find(s.key, s.offset)
+	awaited := s.tail
+	s.tail = nil
+	switch {
+	case t == nil, t.page == nil && t.checkedAt < f.trustsFrom:
+	case t.page == nil:
+		t.waiters[f] = struct{}{}
+		t.isWanted = true
+		s.tail = t
+		s.setBounds(t.start, t.offset)
+	case t.page.codec <= s.newestCodec && len(t.page.batches) <= min(withOverhead(s.maxBytes), f.maxBytes-f.size):
+		p := t.page
+		ts.remove(t)
+		return p, t == awaited
+	}
+	return nil, false
+}
+
+func (ts *Tails) leave(f *fetching) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for i := range f.slots {
+		if t := f.slots[i].tail; t != nil {
+			delete(t.waiters, f)
+		}
+	}
+}
+
+// EndAll is called when a partition may have another leader. The old one may be frozen, and then never answers.
+func (ts *Tails) EndAll(key topic.Key) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for _, t := range slices.Clone(ts.byKey[key]) {
+		ts.remove(t)
+	}
+}
+
+func (ts *Tails) run(ctx context.Context, t *tail, q pageQuery) {
+	for {
+		p, err := readPage(ctx, ts.Logs, q, withOverhead(q.maxBytes), tailWait)
+		if err != nil { // a request's own read will find the error too
+			clock.Sleep(ctx, tailPause)
+		}
+		if !ts.settle(t, p) {
+			return
+		}
+	}
+}
+
+// settle takes the result of a wait, which is nil after an error. It reports whether the tail should wait again.
+func (ts *Tails) settle(t *tail, p *page) bool {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	switch {
+	case ts.find(t.key, t.offset) != t:
+	case p != nil && p.count == 0 && (t.isWanted || len(t.waiters) > 0):
+		t.isWanted = false
+		t.start = p.start
+		return true
+	case p != nil && p.count > 0 && ts.memory.TryTake(cap(p.batches)):
+		t.page = p
+		t.wakeAll()
+		time.AfterFunc(aheadTimeout, func() {
+			ts.mu.Lock()
+			defer ts.mu.Unlock()
+			ts.remove(t)
+		})
+	default:
+		ts.remove(t)
+	}
+	return false
+}
+
+// remove is safe to repeat. The caller holds mu.
+func (ts *Tails) remove(t *tail) {
+	i := slices.Index(ts.byKey[t.key], t)
+	if i < 0 {
+		return
+	}
+	if rest := slices.Delete(ts.byKey[t.key], i, i+1); len(rest) > 0 {
+		ts.byKey[t.key] = rest
+	} else {
+		delete(ts.byKey, t.key)
+	}
+	ts.count--
+	if t.page != nil {
+		ts.memory.Adjust(-cap(t.page.batches))
+		t.page = nil
+	}
+	t.cancel()
+	t.wakeAll()
+}
+
+func (t *tail) wakeAll() {
+	for f := range t.waiters {
+		f.signal()
+	}
+	clear(t.waiters)
+}
+
+// Problem reports the largest user if the node is near its limit of tails.
+func (ts *Tails) Problem() actors.Problem {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	u := kafkagroups.Usage{}
+	for _, some := range ts.byKey {
+		for _, t := range some {
+			u[t.user]++
+		}
+	}
+	return u.Problem(maxTails, "partitions at whose ends they wait", "add nodes, or let the largest user read fewer partitions; beyond the limit, records arrive later")
+}

@@ -1,0 +1,131 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
+)
+
+// classicType is Kafka's name for the only type of groups that we have.
+const classicType = "classic"
+
+func (h *Handlers) DescribeGroups(c *wire.Call, r *kmsg.DescribeGroupsRequest, out *kmsg.DescribeGroupsResponse) {
+	ctx, cancel := context.WithTimeout(c.Ctx, groupsTimeout)
+	defer cancel()
+	bytes := 0
+	var err error
+	for _, name := range r.Groups {
+		g := kmsg.NewDescribeGroupsResponseGroup()
+		g.Group = name
+		if !isPassing(err) { // otherwise the client has to ask again anyway
+			err = h.describeGroup(ctx, c, &g, &bytes)
+		}
+		g.ErrorCode = groupCode(err)
+		if err == nil && r.IncludeAuthorizedOperations {
+			g.AuthorizedOperations = c.GroupOperations(name)
+		}
+		out.Groups = append(out.Groups, g)
+	}
+}
+
+// describeGroup fills in a group, and adds its size to bytes.
+func (h *Handlers) describeGroup(ctx context.Context, c *wire.Call, g *kmsg.DescribeGroupsResponseGroup, bytes *int) error {
+	if err := checkDescribeGroup(c, g.Group); err != nil {
+		return err
+	}
+	a, err := h.Client.Describe(ctx, g.Group)
+	if errors.Is(err, kafkagroups.NoSuchGroup) {
+		g.State = "Dead"
+		if c.Version < 6 {
+			return nil
+		}
+		g.ErrorMessage = new("Group " + g.Group + " not found.") // Kafka's own words, which its commands print
+	}
+	if err != nil {
+		return err
+	}
+	for _, m := range a.Members {
+		*bytes += wire.ElementCost + len(m.Id) + len(m.Instance) + len(m.Metadata) + len(m.Assignment)
+	}
+	if err := c.GrowAnswer(*bytes); err != nil {
+		return err
+	}
+	g.State, g.ProtocolType = kafkagroups.StateOf(a.Phase), a.ProtocolType
+	if a.Phase == groupspb.Phase_PHASE_STABLE {
+		g.Protocol = a.Protocol
+	}
+	for _, m := range a.Members {
+		g.Members = append(g.Members, kmsg.DescribeGroupsResponseGroupMember{
+			MemberID: m.Id, InstanceID: orNull(m.Instance), ClientID: m.Client, ClientHost: m.Host, ProtocolMetadata: m.Metadata, MemberAssignment: m.Assignment,
+		})
+	}
+	return nil
+}
+
+// ListGroups names only the groups that FindCoordinator sends to this node, because clients ask all brokers and join the answers.
+func (h *Handlers) ListGroups(c *wire.Call, r *kmsg.ListGroupsRequest, out *kmsg.ListGroupsResponse) {
+	const scanBytes = 4 << 20 // what a scan holds at a time
+	if c.Principal.Role == "" {
+		out.ErrorCode = groupCode(c.Forbid(kerr.ClusterAuthorizationFailed, ""))
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.Ctx, groupsTimeout)
+	defer cancel()
+	view := h.Brokers.ForListener(c.ListenerIndex())
+	isWanted := wantedPhases(r)
+	err := c.Reserve(scanBytes + kafkagroups.MaxGroups*wire.ElementCost)
+	if err == nil {
+		err = h.Client.List(ctx, func(name string, g *groupspb.Group) {
+			if isWanted[g.Phase] && view.ForKey(name).NodeID == view.Self.NodeID && c.MayDescribeGroup(name) {
+				out.Groups = append(out.Groups, kmsg.ListGroupsResponseGroup{
+					Group: name, ProtocolType: g.ProtocolType, GroupState: kafkagroups.StateOf(g.Phase), GroupType: classicType,
+				})
+			}
+		})
+	}
+	if err != nil {
+		out.Groups, out.ErrorCode = nil, kerr.CoordinatorLoadInProgress.Code
+	}
+}
+
+// wantedPhases applies the filters once, because they can be long.
+func wantedPhases(r *kmsg.ListGroupsRequest) map[groupspb.Phase]bool {
+	passes := func(filter []string, name string) bool {
+		return len(filter) == 0 || slices.ContainsFunc(filter, func(s string) bool { return strings.EqualFold(strings.TrimSpace(s), name) })
+	}
+	isWanted := map[groupspb.Phase]bool{}
+	for number := range groupspb.Phase_name {
+		phase := groupspb.Phase(number)
+		isWanted[phase] = passes(r.TypesFilter, classicType) && passes(r.StatesFilter, kafkagroups.StateOf(phase))
+	}
+	return isWanted
+}
+
+func (h *Handlers) DeleteGroups(c *wire.Call, r *kmsg.DeleteGroupsRequest, out *kmsg.DeleteGroupsResponse) {
+	ctx, cancel := context.WithTimeout(c.Ctx, groupsTimeout)
+	defer cancel()
+	var err error
+	for _, name := range r.Groups {
+		if !isPassing(err) { // otherwise the client has to ask again anyway
+			err = h.deleteGroup(ctx, c, name)
+		}
+		out.Groups = append(out.Groups, kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: groupCode(err)})
+	}
+}
+
+func (h *Handlers) deleteGroup(ctx context.Context, c *wire.Call, name string) error {
+	if err := checkGroup(c, name); err != nil {
+		return err
+	}
+	err := h.Client.Delete(ctx, name)
+	c.Audit(name, groupCode(err), "")
+	return err
+}

@@ -1,0 +1,90 @@
+package groups
+
+import (
+	"context"
+	"hash/maphash"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/cluster"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+)
+
+// maxSafeOffsets limits safeOffsets to about 10 MiB. Beyond it, commits are checked again.
+const maxSafeOffsets = 1 << 18
+
+// safeOffsets remembers where a group has been found within a restored log, so that only its first commit there costs a read.
+// It keeps hashes, because the names are long.
+type safeOffsets struct {
+	mu     sync.Mutex
+	hashes map[uint64]bool
+}
+
+var safeOffsetsSeed = maphash.MakeSeed()
+
+func hashOfOffset(group string, t *cluster.Topic, partition int32) uint64 {
+	type place struct {
+		group        string
+		key          topic.Key
+		restoreEpoch uint64
+	}
+	return maphash.Comparable(safeOffsetsSeed, place{group, t.Key(partition), t.RestoreEpoch})
+}
+
+func (s *safeOffsets) has(hash uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.hashes[hash]
+}
+
+func (s *safeOffsets) add(hashes []uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.hashes == nil || len(s.hashes)+len(hashes) > maxSafeOffsets {
+		s.hashes = map[uint64]bool{}
+	}
+	for _, hash := range hashes {
+		s.hashes[hash] = true
+	}
+}
+
+// checkMembersCommit keeps a member from overwriting an offset at which a restore has stopped its group. A member that runs
+// while a topic's deletion is undone never asks for its offsets again, and its commit would hide that it has skipped events.
+func (h *Handlers) checkMembersCommit(ctx context.Context, c *wire.Call, group string, commit []*groupspb.TopicOffsets) error {
+	unchecked := kmsg.OffsetFetchRequestGroup{Group: group}
+	var hashes []uint64
+	for _, t := range commit {
+		info, err := h.Topics.Find(ctx, t.Topic, 0)
+		if err != nil {
+			return err
+		}
+		if info.RestoreEpoch == 0 {
+			continue
+		}
+		wanted := kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic}
+		for _, o := range t.Offsets {
+			if hash := hashOfOffset(group, info, o.Partition); !h.safeOffsets.has(hash) {
+				wanted.Partitions = append(wanted.Partitions, o.Partition)
+				hashes = append(hashes, hash)
+			}
+		}
+		if len(wanted.Partitions) > 0 {
+			unchecked.Topics = append(unchecked.Topics, wanted)
+		}
+	}
+	if len(hashes) == 0 {
+		return nil
+	}
+	stored := newCommitted(0)
+	if err := h.readCommitted(ctx, c, unchecked, &stored); err != nil {
+		return err
+	}
+	if err := h.checkRestored(ctx, c, unchecked.Topics, &stored); err != nil {
+		return err
+	}
+	h.safeOffsets.add(hashes)
+	return nil
+}

@@ -1,0 +1,125 @@
+package produce
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/errcode"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+// A batch is stranded if the log lacks its predecessor. Either that was refused or delayed and will still come, or it never will,
+// because the topic was created again, or the log has forgotten an idle producer or lost its end. Kafka takes any sequence from
+// a producer that it doesn't know, and so lets a second batch overtake a refused first one.
+//
+// Only the client knows which case it is, and it shows that by repeating its oldest open batch first. So a stranded batch
+// gets an error that clients retry, and if the client then begins again with that batch, the gap is final.
+
+// maxStranded limits the stranded batches that a connection remembers. One that is forgotten costs its client another retry.
+const maxStranded = 256
+
+// gapPatience is how long a doubtful gap lasts before its producer is told. It is twice the time after which kafkajs gives up
+// a request, and half of that after which Java's client gives up a record.
+const gapPatience = time.Minute
+
+// A gap is the way in which the log lacks a batch's predecessor.
+type gap uint8
+
+const (
+	noGap gap = iota
+	// unknownProducer means that the log remembers nothing of the producer. Once that is final, the batch is stored.
+	unknownProducer
+	// lostBatches means that the log knows an older sequence. Once that is final, the client is told, as by Kafka.
+	lostBatches
+)
+
+// gapOf returns the gap for which the leader has refused a stamp. A batch that overlaps the log's sequences has none.
+func gapOf(stamp topiclog.Stamp, err error) gap {
+	refused, knowsProducer := errors.AsType[*topiclog.StampError](err)
+	switch {
+	case errors.Is(err, partition.ErrUnknownOutcome):
+		return noGap
+	case errors.Is(err, topiclog.ErrUnknownWriter):
+		return unknownProducer
+	case errors.Is(err, topiclog.ErrOutOfSequence) && knowsProducer && refused.Last+1 < stamp.First:
+		return lostBatches
+	}
+	return noGap
+}
+
+// strandedBatches holds the batch at which each producer of a connection is stranded in a partition. appends.mu guards it.
+type strandedBatches map[producerKey]strandedBatch
+
+type producerKey struct {
+	partition topic.Key
+	writer    uint64
+}
+
+type strandedBatch struct {
+	gap         gap
+	epoch, base uint64
+	checksum    int32
+	// wasInSync means that no replica was missing when the batch was refused.
+	wasInSync bool
+	since     time.Duration
+}
+
+// A moment is a time of server.now, with the state of a partition.
+type moment struct {
+	now      time.Duration
+	isInSync bool
+}
+
+func (h *Handlers) momentOf(key topic.Key) moment {
+	p := h.Brokers.Current().State.Partition(key.Topic, key.Partition)
+	return moment{h.Now(), len(p.GetIsr()) >= len(p.GetReplicas())}
+}
+
+// note remembers a batch that was refused for a gap, and returns the error for its client.
+func (sb strandedBatches) note(a *appending, found gap, at moment) error {
+	for next := a.successor; next != nil; next = next.successor {
+		next.cancel() // or the leader would hold each of them in turn, for seconds
+	}
+	if found == lostBatches && a.finalGap == lostBatches {
+		return errcode.Refuse(kerr.OutOfOrderSequenceNumber, "%v", a.err)
+	}
+	for key := range sb {
+		if len(sb) < maxStranded {
+			break
+		}
+		delete(sb, key)
+	}
+	sb[producerKey{a.key, a.writer}] = strandedBatch{
+		gap:       found,
+		epoch:     a.epoch,
+		base:      a.base,
+		checksum:  a.checksum,
+		wasInSync: at.isInSync,
+		since:     cmp.Or(a.strandedAt, at.now),
+	}
+	return a.err
+}
+
+// resume takes the batch with which a producer begins again, and decides whether the gap before it is final.
+//
+// kafkajs keeps no order among concurrent sends, and builds and numbers each attempt again. During and after a failover it comes
+// back with the same sequence while the predecessor is open at another node. So there are two signs of a final gap: the batch
+// has the same bytes, and no replica is missing. One is enough to store a batch. An error fails records, so it needs both, or time.
+func (sb strandedBatches) resume(a *appending, at moment) {
+	key := producerKey{a.key, a.writer}
+	old, isStranded := sb[key]
+	delete(sb, key)
+	isSame, isCalm := a.checksum == old.checksum, old.wasInSync && at.isInSync
+	if !isStranded || a.epoch != old.epoch || a.base != old.base || !isSame && !isCalm {
+		return
+	}
+	a.strandedAt = old.since
+	if old.gap == unknownProducer || isSame && isCalm || at.now-old.since >= gapPatience {
+		a.finalGap = old.gap
+	}
+}

@@ -1,0 +1,32 @@
+package produce
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func TestProducerIsToldOfADoubtfulGapAfterAMinute(t *testing.T) {
+	const attempt = 5 * time.Second
+	for _, c := range []struct {
+		isSame, isInSync bool
+		want             time.Duration
+	}{{true, true, attempt}, {true, false, gapPatience}, {false, true, gapPatience}, {false, false, 0}} {
+		stranded, toldAfter := strandedBatches{}, time.Duration(0)
+		for passed := time.Duration(0); passed < time.Hour && toldAfter == 0; passed += attempt {
+			a, at := &appending{base: 7}, moment{1 + passed, c.isInSync}
+			if !c.isSame {
+				a.checksum = int32(passed / attempt)
+			}
+			stranded.resume(a, at)
+			if errors.Is(stranded.note(a, lostBatches, at), kerr.OutOfOrderSequenceNumber) {
+				toldAfter = passed
+			}
+		}
+		if toldAfter != c.want {
+			t.Errorf("%+v: the producer is told after %v", c, toldAfter)
+		}
+	}
+}

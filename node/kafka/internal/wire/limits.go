@@ -1,0 +1,27 @@
+package wire
+
+import "time"
+
+const (
+	MaxConnections = 4096
+	// maxPipelined limits the Produce requests of a connection that wait for their answers.
+	maxPipelined = 128
+
+	// A Produce request is read batch by batch, so it can be as large as Kafka's clients make it by default.
+	maxProduceBytes = 128 << 20
+	MaxRequestBytes = 2 << 20
+	// MaxStrangerBytes applies until a client has signed in.
+	MaxStrangerBytes = 8 << 10
+	// MaxElements limits the elements in all arrays of a request. ElementCost is the memory that one of them takes,
+	// together with its part of the answer.
+	MaxElements, ElementCost = 1 << 16, 320
+)
+
+const (
+	IdleTimeout   = 10 * time.Minute
+	SignInTimeout = 10 * time.Second
+	// While others wait for the memory that a connection holds, it has StallTimeout to send or take an eighth of a message.
+	StallTimeout = time.Second
+	// SweepInterval is the time between two checks of these timeouts.
+	SweepInterval = 250 * time.Millisecond
+)

@@ -1,0 +1,82 @@
+package wire
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/errcode"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
+)
+
+// MayDescribeTopic reports whether the client may know that a topic exists, and see its partitions and settings.
+func (c *Call) MayDescribeTopic(topic string) bool {
+	role := c.Principal.Role
+	return role.MayProduce(topic) || role.MayConsume(topic) || role.MayManage(topic) || role.Allows(access.ReadOnly)
+}
+
+func (c *Call) CheckProduce(topic string) error {
+	if !c.Principal.Role.MayProduce(topic) {
+		return c.Forbid(kerr.TopicAuthorizationFailed, topic)
+	}
+	return nil
+}
+
+func (c *Call) CheckConsume(topic string) error {
+	if !c.Principal.Role.MayConsume(topic) {
+		return c.Forbid(kerr.TopicAuthorizationFailed, topic)
+	}
+	return nil
+}
+
+// MayDescribeGroup reports whether the client may find a group, and see its members and offsets.
+func (c *Call) MayDescribeGroup(group string) bool {
+	return c.Principal.Role.MayUseGroup(group) || c.Principal.Role.Allows(access.ReadOnly)
+}
+
+// CheckSignedIn refuses a client without a valid token. Any role will do.
+func (c *Call) CheckSignedIn() error {
+	if c.Principal.Role == "" {
+		return c.Forbid(kerr.ClusterAuthorizationFailed, "")
+	}
+	return nil
+}
+
+func (c *Call) IsAdmin() bool { return c.Principal.Role.Allows(access.Admin) }
+
+// Forbid records that the client's role doesn't allow the request for a topic or a group, and returns the error with the given code.
+func (c *Call) Forbid(code *kerr.Error, name string) error {
+	err := errcode.Refuse(code, "the role of %s doesn't allow this", c.Principal.Name)
+	if c.Principal.Role == "" {
+		err = errcode.Refuse(code, "the client has no valid token: use SASL PLAIN, with a token as the password")
+	}
+	c.server.Meters.Refused(meters.Forbidden, zap.String("remote", c.conn.remote), zap.String("principal", c.Principal.Name), zap.String("request", c.route.Key.Name()), zap.Error(err))
+	c.server.Audit.WriteRefusal(c.conn.auditRecord(c.Principal, c.auditPath(name), code.Code))
+	return err
+}
+
+// Audit records a change to a topic or a group, with the code that the client gets. detail may be empty.
+func (c *Call) Audit(name string, code int16, detail string) {
+	record := c.conn.auditRecord(c.Principal, c.auditPath(name), code)
+	record.Detail = detail
+	c.server.Audit.Write(record)
+}
+
+func (c *Call) auditPath(name string) string {
+	return fmt.Sprintf("%s/%.*s", c.route.Key.Name(), maxNameBytes, name)
+}
+
+func (c *Conn) auditRecord(who access.Principal, path string, code int16) access.Record {
+	record := access.Record{Time: time.Now(), Remote: c.remote, Method: "KAFKA", Path: path, Result: "ok"}
+	if c.server.Tokens != nil {
+		record.Principal, record.Role = who.Name, who.Role
+	}
+	if code != 0 {
+		record.Result = strings.ToLower(kerr.TypedErrorForCode(code).Message)
+	}
+	return record
+}

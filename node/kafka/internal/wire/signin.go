@@ -1,0 +1,124 @@
+package wire
+
+import (
+	"net"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
+)
+
+const plainMechanism = "PLAIN"
+
+// session is what a connection knows about its client. It changes only in requests that run alone, so it needs no lock.
+type session struct {
+	// token is empty until the client has signed in.
+	token string
+	// expectsBareToken means that the next message is SASL's own, without a header, as it is after version 0 of the handshake.
+	expectsBareToken bool
+}
+
+// authenticate checks the token again for each request, so that revoking it takes effect on open connections. A client
+// without a valid token is refused with Kafka's codes for a while, because it would retry a closed connection without a word.
+func (c *Conn) authenticate() access.Principal {
+	if c.server.Tokens == nil {
+		return access.Principal{Role: access.Admin}
+	}
+	if c.token != "" {
+		if principal, ok := c.server.Tokens.Authenticate(c.token); ok {
+			c.strangerSince.Store(0)
+			return principal
+		}
+	}
+	c.strangerSince.CompareAndSwap(0, int64(c.server.Now()))
+	return access.Principal{}
+}
+
+// Reauthenticate is called wherever the client can have delayed its request: after reading from it, and after waiting for events.
+func (c *Call) Reauthenticate() { c.Principal = c.conn.authenticate() }
+
+func SASLHandshake(c *Call, r *kmsg.SASLHandshakeRequest, out *kmsg.SASLHandshakeResponse) {
+	out.SupportedMechanisms = []string{plainMechanism}
+	if r.Mechanism != plainMechanism {
+		out.ErrorCode = kerr.UnsupportedSaslMechanism.Code
+		return
+	}
+	c.conn.expectsBareToken = r.Version == 0
+}
+
+func SASLAuthenticate(c *Call, r *kmsg.SASLAuthenticateRequest, out *kmsg.SASLAuthenticateResponse) {
+	if !c.conn.signIn(r.SASLAuthBytes) {
+		out.ErrorCode = kerr.SaslAuthenticationFailed.Code
+		out.ErrorMessage = new(`the password is no valid token: "rivven-node access create" makes one`)
+		c.conn.retire() // one guess for each connection
+	}
+}
+
+func (c *Conn) readBareToken(f *Frame) error {
+	c.expectsBareToken = false
+	if f.Left > MaxStrangerBytes {
+		return Violate(meters.TooLarge, "the message of SASL has %d bytes, want at most %d", f.Left, MaxStrangerBytes)
+	}
+	message := f.Bytes(f.Left)
+	if f.Err != nil {
+		return f.Err
+	}
+	if !c.signIn(message) {
+		c.retire() // this version has no answer for that
+		return nil
+	}
+	return c.write(make([]byte, 4))
+}
+
+// signIn takes the message of SASL PLAIN (RFC 4616): an identity, a user name and a password, with zeros between them.
+// The token names its principal, so only the password counts. Without tokens any password will do.
+func (c *Conn) signIn(message []byte) bool {
+	if c.server.Tokens == nil {
+		return true
+	}
+	c.token = ""
+	if parts := strings.SplitN(string(message), "\x00", 3); len(parts) == 3 && len(message) <= MaxStrangerBytes {
+		c.token = strings.Clone(parts[2])
+	}
+	if principal := c.authenticate(); principal.Role != "" {
+		c.identity.Store(&identity{principal.Name, c.token})
+		return true
+	}
+	c.token = ""
+	c.server.Meters.Refused(meters.NotSignedIn, zap.String("remote", c.remote))
+	c.server.Audit.WriteRefusal(c.auditRecord(access.Principal{}, kmsg.SASLAuthenticate.Name(), kerr.SaslAuthenticationFailed.Code))
+	return false
+}
+
+// identity is who has signed in on a connection, for the goroutines that don't serve it.
+type identity struct{ name, token string }
+
+// user returns the name of the client's token, or its host if it has none.
+func (c *Conn) user() string {
+	if id := c.identity.Load(); id != nil {
+		return id.name
+	}
+	host, _, _ := net.SplitHostPort(c.remote)
+	return host
+}
+
+// MarkRevoked lets the sweep close the connections of revoked tokens, even if they send nothing.
+func (s *Server) MarkRevoked() {
+	isValid := map[string]bool{}
+	for _, c := range s.OpenConns() {
+		id := c.identity.Load()
+		if id == nil {
+			continue
+		}
+		if _, isKnown := isValid[id.token]; !isKnown {
+			_, isValid[id.token] = s.Tokens.Authenticate(id.token)
+		}
+		if !isValid[id.token] {
+			c.strangerSince.CompareAndSwap(0, int64(s.Now()))
+		}
+	}
+}

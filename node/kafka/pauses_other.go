@@ -1,8 +1,0 @@
-//go:build !linux
-
-package kafka
-
-import "time"
-
-// timeSuspended is known only on Linux.
-func timeSuspended() (_ time.Duration, isKnown bool) { return 0, false }
