@@ -17,6 +17,12 @@ import (
 // classicType is Kafka's name for the only type of groups that we have.
 const classicType = "classic"
 
+// DescribeGroups serves versions 0 to 6.
+//
+// Kafka returns each group's state and members, and on request the operations that the client may use (KIP-430). An unknown
+// group has the state Dead. From version 6 on it also gets GROUP_ID_NOT_FOUND (KIP-1043).
+//
+// We hide the members' assignments during a rebalance, because they no longer say who reads a partition.
 func (h *Handlers) DescribeGroups(c *wire.Call, r *kmsg.DescribeGroupsRequest, out *kmsg.DescribeGroupsResponse) {
 	ctx, cancel := context.WithTimeout(c.Ctx, groupsTimeout)
 	defer cancel()
@@ -25,7 +31,7 @@ func (h *Handlers) DescribeGroups(c *wire.Call, r *kmsg.DescribeGroupsRequest, o
 	for _, name := range r.Groups {
 		g := kmsg.NewDescribeGroupsResponseGroup()
 		g.Group = name
-		if !isPassing(err) { // otherwise the client has to ask again anyway
+		if !isRetriable(err) { // otherwise the client has to ask again anyway
 			err = h.describeGroup(ctx, c, &g, &bytes)
 		}
 		g.ErrorCode = groupCode(err)
@@ -70,7 +76,12 @@ func (h *Handlers) describeGroup(ctx context.Context, c *wire.Call, g *kmsg.Desc
 	return nil
 }
 
-// ListGroups names only the groups that FindCoordinator sends to this node, because clients ask all brokers and join the answers.
+// ListGroups serves versions 0 to 5. Version 4 filters by state (KIP-518), and version 5 by type (KIP-848).
+//
+// In Kafka each broker lists the groups that it coordinates, and clients ask all brokers and join the answers.
+//
+// Here every node can see all groups. It lists only those that FindCoordinator sends to it, or clients would count each
+// group once for every broker.
 func (h *Handlers) ListGroups(c *wire.Call, r *kmsg.ListGroupsRequest, out *kmsg.ListGroupsResponse) {
 	const scanBytes = 4 << 20 // what a scan holds at a time
 	if c.Principal.Role == "" {
@@ -109,12 +120,17 @@ func wantedPhases(r *kmsg.ListGroupsRequest) map[groupspb.Phase]bool {
 	return isWanted
 }
 
+// DeleteGroups serves versions 0 to 2 (KIP-229).
+//
+// Kafka deletes a group with its offsets, unless it has members.
+//
+// We do the same, and write each attempt to the audit stream.
 func (h *Handlers) DeleteGroups(c *wire.Call, r *kmsg.DeleteGroupsRequest, out *kmsg.DeleteGroupsResponse) {
 	ctx, cancel := context.WithTimeout(c.Ctx, groupsTimeout)
 	defer cancel()
 	var err error
 	for _, name := range r.Groups {
-		if !isPassing(err) { // otherwise the client has to ask again anyway
+		if !isRetriable(err) { // otherwise the client has to ask again anyway
 			err = h.deleteGroup(ctx, c, name)
 		}
 		out.Groups = append(out.Groups, kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: groupCode(err)})

@@ -7,6 +7,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
 )
 
+// FindCoordinator serves versions 0 to 4. Version 4 asks for several keys at once (KIP-699).
+//
+// Kafka names the broker that leads the group's partition of __consumer_offsets, and no other broker serves the group.
+//
+// Here any node serves any group, so we pick a live broker by a hash of the group's name. All nodes pick the same one,
+// which ListGroups relies on. Any other type of key, such as a transactional id, is refused.
 func (h *Handlers) FindCoordinator(c *wire.Call, r *kmsg.FindCoordinatorRequest, out *kmsg.FindCoordinatorResponse) {
 	for _, key := range r.CoordinatorKeys {
 		out.Coordinators = append(out.Coordinators, h.coordinatorOf(c, key, r.CoordinatorType))
@@ -18,9 +24,10 @@ func (h *Handlers) FindCoordinator(c *wire.Call, r *kmsg.FindCoordinatorRequest,
 	}
 }
 
-func (h *Handlers) coordinatorOf(c *wire.Call, key string, sort int8) kmsg.FindCoordinatorResponseCoordinator {
+func (h *Handlers) coordinatorOf(c *wire.Call, key string, keyType int8) kmsg.FindCoordinatorResponseCoordinator {
+	const groupKey = 0
 	err := errcode.ErrTransactions
-	if sort == 0 {
+	if keyType == groupKey {
 		err = checkDescribeGroup(c, key)
 	}
 	if err != nil {

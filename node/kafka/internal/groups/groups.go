@@ -45,7 +45,8 @@ func groupCode(err error) int16 {
 	return kerr.NotCoordinator.Code
 }
 
-func isPassing(err error) bool { return groupCode(err) == kerr.NotCoordinator.Code }
+// isRetriable reports whether an error may go away by itself, so that the client should repeat its request.
+func isRetriable(err error) bool { return groupCode(err) == kerr.NotCoordinator.Code }
 
 func orEmpty(s *string) string {
 	if s == nil {
@@ -65,6 +66,7 @@ func (h *Handlers) callerOf(member string, instance *string, generation int32) *
 	return &groupspb.Caller{Member: member, Instance: orEmpty(instance), Generation: generation, Cluster: h.clusterForGroups()}
 }
 
+// clusterForGroups returns the cluster's id for a group to store, or "" while some nodes are too old for that.
 func (h *Handlers) clusterForGroups() string {
 	if !h.Brokers.Current().IsUpgraded {
 		return ""

@@ -12,6 +12,18 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
 )
 
+// JoinGroup serves versions 0 to 9.
+//
+// Kafka starts a rebalance, and holds the request until all members have joined or the rebalance timeout has passed. It then
+// names a leader, which alone gets the list of members. From version 4 on, a new member is first sent back with its id and
+// MEMBER_ID_REQUIRED (KIP-394). Version 5 adds static members (KIP-345), and version 9 lets a static leader return without
+// assigning again (KIP-814).
+//
+// We differ in these points:
+//   - A new group doesn't wait for further members before its first assignment.
+//   - A rebalance doesn't wait for a client that has only been given an id.
+//   - A static member that returns with other topics starts a rebalance. On Kafka it keeps its old assignment.
+//   - A session may be as short as a second, and a group's name has 1 to 255 bytes.
 func (h *Handlers) JoinGroup(c *wire.Call, r *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) {
 	out.Generation, out.MemberID = -1, r.MemberID
 	out.ErrorCode = groupCode(checkRebalance(c, r.Group))
@@ -57,6 +69,12 @@ func hashTopics(metadata []byte) (sum uint64) {
 	return sum
 }
 
+// SyncGroup serves versions 0 to 5.
+//
+// Kafka takes the assignments from the leader's request, and holds the other members' requests until that has come. Each member
+// gets its own assignment. From version 5 on, the request must repeat the protocol that JoinGroup has chosen (KIP-559).
+//
+// We do the same.
 func (h *Handlers) SyncGroup(c *wire.Call, r *kmsg.SyncGroupRequest, out *kmsg.SyncGroupResponse) {
 	out.ErrorCode = groupCode(checkRebalance(c, r.Group))
 	if out.ErrorCode != 0 {
@@ -77,6 +95,11 @@ func (h *Handlers) SyncGroup(c *wire.Call, r *kmsg.SyncGroupRequest, out *kmsg.S
 	}
 }
 
+// Heartbeat serves versions 0 to 4.
+//
+// Kafka renews the member's session, and answers REBALANCE_IN_PROGRESS if the member has to join again.
+//
+// We do the same.
 func (h *Handlers) Heartbeat(c *wire.Call, r *kmsg.HeartbeatRequest, out *kmsg.HeartbeatResponse) {
 	err := checkGroup(c, r.Group)
 	if err == nil {
@@ -85,6 +108,12 @@ func (h *Handlers) Heartbeat(c *wire.Call, r *kmsg.HeartbeatRequest, out *kmsg.H
 	out.ErrorCode = groupCode(err)
 }
 
+// LeaveGroup serves versions 0 to 5.
+//
+// Kafka removes a member at once, and starts a rebalance. From version 3 on, a request can remove several members, also by
+// their instance ids, and each gets its own code (KIP-345).
+//
+// We do the same, and ignore the reason that version 5 gives (KIP-800).
 func (h *Handlers) LeaveGroup(c *wire.Call, r *kmsg.LeaveGroupRequest, out *kmsg.LeaveGroupResponse) {
 	out.ErrorCode = groupCode(checkGroup(c, r.Group))
 	if out.ErrorCode != 0 {

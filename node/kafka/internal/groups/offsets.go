@@ -18,7 +18,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// OffsetCommit stores all the offsets that are valid in one step.
+// OffsetCommit serves versions 0 to 9.
+//
+// Kafka stores the offsets if the member and its generation are current. A commit with generation -1 comes from outside
+// the group, as a tool's reset does, and is taken only while the group has no members.
+//
+// We store all valid offsets of a request in one step, and differ in these points:
+//   - The request's retention time and leader epochs are ignored. An offset is stored with our own epoch, and its topic's id.
+//   - A member of an unknown group gets ILLEGAL_GENERATION in all versions. Kafka says GROUP_ID_NOT_FOUND from version 9 on.
+//   - A member can't overwrite an offset that a restore has made invalid (restores.go).
 func (h *Handlers) OffsetCommit(c *wire.Call, r *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitResponse) {
 	// A client may send its last commit and close the connection without waiting.
 	ctx, cancel := context.WithTimeout(c.Awake, groupsTimeout)
@@ -81,7 +89,11 @@ func (h *Handlers) validOffsets(ctx context.Context, c *wire.Call, t kmsg.Offset
 	return valid
 }
 
-// OffsetDelete removes all the offsets that it may in one step.
+// OffsetDelete serves version 0 (KIP-496).
+//
+// Kafka removes a group's offsets for some partitions, unless a member still subscribes to their topic.
+//
+// We do the same. All offsets that may be removed go in one step.
 func (h *Handlers) OffsetDelete(c *wire.Call, r *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDeleteResponse) {
 	out.ErrorCode = groupCode(checkGroup(c, r.Group))
 	if out.ErrorCode != 0 {
@@ -97,7 +109,7 @@ func (h *Handlers) OffsetDelete(c *wire.Call, r *kmsg.OffsetDeleteRequest, out *
 		answers := make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			_, err := lookup.Find(ctx, p.Partition)
-			if isPassing(err) { // clients repeat only whole requests
+			if isRetriable(err) { // clients repeat only whole requests
 				out.ErrorCode, out.Topics = groupCode(err), nil
 				return
 			}
@@ -139,7 +151,14 @@ func newCommitted(earlierBytes int) committed {
 	return committed{offsets: map[string]map[int32]*groupspb.Offset{}, ofOtherTopics: map[topic.Key]*groupspb.Offset{}, bytes: earlierBytes}
 }
 
-// OffsetFetch says "no offset" only if it is sure, because a client then jumps to the start or the end.
+// OffsetFetch serves versions 0 to 9. A null list of topics asks for all (KIP-88), and version 8 for several groups (KIP-709).
+//
+// Kafka returns the committed offsets, and -1 for a partition that has none.
+//
+// After -1 a consumer jumps to the start or the end, so we say it only if we are sure. We differ in these points:
+//   - If the group can't be reached, we close the connection, because no code makes all clients ask again.
+//   - An offset with which a consumer would skip records after a restore gets POLICY_VIOLATION (checkRestored).
+//   - Leader epochs are -1.
 func (h *Handlers) OffsetFetch(c *wire.Call, r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResponse) {
 	ctx, cancel := context.WithTimeout(c.Ctx, groupsTimeout)
 	defer cancel()
@@ -157,7 +176,7 @@ func (h *Handlers) OffsetFetch(c *wire.Call, r *kmsg.OffsetFetchRequest, out *km
 		if err == nil {
 			err = h.checkRestored(ctx, c, g.Topics, &stored)
 		}
-		if isPassing(err) {
+		if isRetriable(err) {
 			// No code makes all clients ask again. After NOT_COORDINATOR, librdkafka keeps its partitions but never reads them.
 			c.CloseConnection()
 			return
@@ -266,7 +285,7 @@ func (h *Handlers) checkRestored(ctx context.Context, c *wire.Call, wanted []kms
 				continue
 			}
 			info, err := lookup.Find(ctx, number)
-			if err != nil && isPassing(err) {
+			if err != nil && isRetriable(err) {
 				return err
 			}
 			if i := len(jobs); err == nil && o.Epoch < info.RestoreEpoch {

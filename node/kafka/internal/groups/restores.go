@@ -16,8 +16,8 @@ import (
 // maxSafeOffsets limits safeOffsets to about 10 MiB. Beyond it, commits are checked again.
 const maxSafeOffsets = 1 << 18
 
-// safeOffsets remembers where a group has been found within a restored log, so that only its first commit there costs a read.
-// It keeps hashes, because the names are long.
+// safeOffsets remembers the partitions of restored topics in which a group's stored offset has been checked, so that only the
+// group's first commit there costs a read. It keeps hashes, because the names are long. Forgetting an entry is always safe.
 type safeOffsets struct {
 	mu     sync.Mutex
 	hashes map[uint64]bool
@@ -53,6 +53,9 @@ func (s *safeOffsets) add(hashes []uint64) {
 
 // checkMembersCommit keeps a member from overwriting an offset at which a restore has stopped its group. A member that runs
 // while a topic's deletion is undone never asks for its offsets again, and its commit would hide that it has skipped events.
+//
+// Say that a group has committed 900, and the topic is restored from a backup that ends at 700. Producers then write other
+// records at 700 to 999. The member reads on from 900 and commits 1000, although it has never seen the new 700 to 899.
 func (h *Handlers) checkMembersCommit(ctx context.Context, c *wire.Call, group string, commit []*groupspb.TopicOffsets) error {
 	unchecked := kmsg.OffsetFetchRequestGroup{Group: group}
 	var hashes []uint64
