@@ -63,7 +63,7 @@ func (l *Lookup) Find(ctx context.Context, partition int32) (*Topic, error) {
 	if l.Err != nil {
 		return nil, l.Err
 	}
-	return l.info, l.info.Check(partition)
+	return l.info, l.info.CheckPartition(partition)
 }
 
 // Describe asks the metadata's majority about a topic.

@@ -55,7 +55,7 @@ func (t *Topic) Key(partition int32) topic.Key {
 	return topic.Key{Topic: t.Name, TopicID: t.ID, Partition: uint32(partition)}
 }
 
-func (t *Topic) Check(partition int32) error {
+func (t *Topic) CheckPartition(partition int32) error {
 	if partition < 0 || int(partition) >= t.partitions {
 		return kerr.UnknownTopicOrPartition
 	}

@@ -78,7 +78,7 @@ func (h *Handlers) validOffsets(ctx context.Context, c *wire.Call, t kmsg.Offset
 	valid := &groupspb.TopicOffsets{Topic: info.Name, TopicId: info.ID}
 	for i, p := range t.Partitions {
 		switch metadata := orEmpty(p.Metadata); {
-		case info.Check(p.Partition) != nil:
+		case info.CheckPartition(p.Partition) != nil:
 			answers[i].ErrorCode = kerr.UnknownTopicOrPartition.Code
 		case len(metadata) > kafkagroups.MaxOffsetMetadata:
 			answers[i].ErrorCode = kerr.OffsetMetadataTooLarge.Code
