@@ -122,7 +122,7 @@ func TestViolationsEndTheConnection(t *testing.T) {
 		send    []byte
 		want    meters.Reason
 	}{
-		"large before signing in":   {connect, sized(wire.MaxStrangerBytes+100, kafkatest.Produce("t", 0, nil)), meters.TooLarge},
+		"large before signing in":   {connect, sized(wire.MaxUnauthenticatedBytes+100, kafkatest.Produce("t", 0, nil)), meters.TooLarge},
 		"large fetch":               {signedIn, sized(wire.MaxRequestBytes+100, manyPartitions(0)), meters.TooLarge},
 		"large produce":             {signedIn, sized(1<<30, kafkatest.Produce("t", 0, nil)), meters.TooLarge},
 		"negative size":             {connect, sized(1<<31, manyPartitions(0)), meters.Malformed},

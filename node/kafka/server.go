@@ -162,8 +162,8 @@ func (s *server) watchUsage() {
 	watch := wire.NewUsageWatch(s.wire)
 	var reported actors.Problem
 	for clock.Sleep(s.ctx, usageInterval) {
-		s.wire.MarkRevoked()
-		connections, memory := watch.Look()
+		s.wire.NoteRevoked()
+		connections, memory := watch.Check()
 		if p := cmp.Or(connections, s.fetch.Tails.Problem(), memory); p != reported {
 			reported = p
 			p.Cause = string(client.CauseKafkaNodeLimit)

@@ -99,7 +99,7 @@ func (h *Handlers) alterTopic(ctx context.Context, c *wire.Call, a alteration, o
 	if err := applyEdits(change, a.Configs); err != nil {
 		return err
 	}
-	h.inheritance().settle(change, a.Configs)
+	h.inheritance().complete(change, a.Configs)
 	if err := checkLevel(change, h.Brokers.Current().State.MinFeatureLevel()); err != nil {
 		return err
 	}

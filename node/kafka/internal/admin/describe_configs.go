@@ -65,8 +65,8 @@ func encodedSize(configs []config) (size int) {
 	return size
 }
 
-// describing is one DescribeConfigs request.
-type describing struct {
+// configsRequest is one DescribeConfigs request.
+type configsRequest struct {
 	*Handlers
 	*wire.Call
 	request *kmsg.DescribeConfigsRequest
@@ -81,7 +81,7 @@ func (h *Handlers) DescribeConfigs(c *wire.Call, r *kmsg.DescribeConfigsRequest,
 	if err != nil {
 		return
 	}
-	d := &describing{Handlers: h, Call: c, request: r, reader: h.Topics.NewFreshReader(), room: room, lists: map[string][]config{}}
+	d := &configsRequest{Handlers: h, Call: c, request: r, reader: h.Topics.NewFreshReader(), room: room, lists: map[string][]config{}}
 	for _, wanted := range r.Resources {
 		configs, err := d.configsOf(wanted)
 		out.Resources = append(out.Resources, kmsg.DescribeConfigsResponseResource{
@@ -95,7 +95,7 @@ func (h *Handlers) DescribeConfigs(c *wire.Call, r *kmsg.DescribeConfigsRequest,
 	}
 }
 
-func (d *describing) configsOf(wanted kmsg.DescribeConfigsRequestResource) ([]config, error) {
+func (d *configsRequest) configsOf(wanted kmsg.DescribeConfigsRequestResource) ([]config, error) {
 	name, names := wanted.ResourceName, wanted.ConfigNames
 	switch isTopic := wanted.ResourceType == kmsg.ConfigResourceTypeTopic; {
 	case isTopic && !d.MayDescribeTopic(name):
@@ -123,7 +123,7 @@ func (d *describing) configsOf(wanted kmsg.DescribeConfigsRequestResource) ([]co
 }
 
 // list returns the named settings, or all without names. Calls with the same key must build the same settings.
-func (d *describing) list(key string, names []string, build func() []config) ([]config, error) {
+func (d *configsRequest) list(key string, names []string, build func() []config) ([]config, error) {
 	configs, isKnown := d.lists[key]
 	cost := 0
 	if !isKnown || len(names) > 0 {
@@ -139,7 +139,7 @@ func (d *describing) list(key string, names []string, build func() []config) ([]
 	return configs, nil
 }
 
-func (d *describing) selectConfigs(all []config, names []string) (selected []config) {
+func (d *configsRequest) selectConfigs(all []config, names []string) (selected []config) {
 	for _, c := range all {
 		if !d.request.IncludeSynonyms {
 			c.ConfigSynonyms = nil

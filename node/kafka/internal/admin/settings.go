@@ -47,7 +47,7 @@ func newSettings(configs []kmsg.CreateTopicsRequestTopicConfig, factor int, in i
 		change.Put(kafkasettings.CompactKey, "true")
 	}
 	err := applyEdits(change, edits)
-	in.settle(change, edits)
+	in.complete(change, edits)
 	if in.level < featurelevel.KafkaSettings { // a refusal would break the clients that create topics during an upgrade
 		change.DropIneffective()
 	}

@@ -26,8 +26,8 @@ func (h *Handlers) inheritance() inheritance {
 	return inheritance{cfg.LogDefaults, level, cleansAll}
 }
 
-// settle completes a change to which a client's edits have been applied.
-func (in inheritance) settle(change *kafkasettings.Change, edits []edit) {
+// complete completes a change to which a client's edits have been applied.
+func (in inheritance) complete(change *kafkasettings.Change, edits []edit) {
 	// A topic without room for another key does without the mark, so that the client's own change still succeeds.
 	mayMark := func(needed uint32) bool {
 		return in.level >= needed && len(change.Settings) < metadata.MaxTopicSettings

@@ -49,8 +49,8 @@ type Brokers struct {
 	// state is the node's copy of the metadata, and isOutOfTouch means that the node hears nothing from the majority.
 	state        metadata.State
 	isOutOfTouch bool
-	// hasTwin means that another node has had the same address for a listener. It stays set while the others restart.
-	hasTwin [len(addressTags)]bool
+	// sharesAddress means that another node has had the same address for a listener. It stays set while the others restart.
+	sharesAddress [len(addressTags)]bool
 }
 
 func NewBrokers(addresses ...string) *Brokers {
@@ -174,12 +174,12 @@ func (b *Brokers) viewFor(listener int) *View {
 	v := &View{State: b.state, isUp: map[uint64]bool{}}
 	v.Self, _ = brokerAt(BrokerID(b.self), own)
 	v.IsUpgraded = b.state.NodeCount() > 0 && b.state.MinFeatureLevel() >= featurelevel.KafkaSettings
-	areAllTwins := true
+	allShareAddress := true
 	for _, m := range b.members.Sorted() {
 		address := m.Tags[addressTags[listener]]
 		switch {
 		case m.NodeId != b.self:
-			b.hasTwin[listener] = b.hasTwin[listener] || address == own
+			b.sharesAddress[listener] = b.sharesAddress[listener] || address == own
 		case b.isWithdrawn:
 			address = ""
 		default:
@@ -196,14 +196,14 @@ func (b *Brokers) viewFor(listener int) *View {
 				other.Rack = &rack
 			}
 			v.List = append(v.List, other)
-			areAllTwins = areAllTwins && address == own
+			allShareAddress = allShareAddress && address == own
 		}
 	}
 	slices.Sort(v.patterns)
 	v.patterns = slices.Compact(v.patterns)
 	// A node that only lacks the metadata's majority goes on, because the others may lack it too, and logs work without it.
 	v.IsCutOff = b.isIsolated || b.isOutOfTouch && !v.reachesMostNodes()
-	v.IsShared = b.hasTwin[listener] && areAllTwins
+	v.IsShared = b.sharesAddress[listener] && allShareAddress
 	if v.IsShared {
 		v.Self.NodeID = SharedID
 	}

@@ -68,8 +68,8 @@ type Topics struct {
 
 	mu     sync.RWMutex
 	byName map[string]*Topic
-	// troubled has the states of the partitions that can't acknowledge a write, by the ids of their topics.
-	troubled map[string]map[uint32]trouble
+	// outages has the states of the partitions that can't acknowledge a write, by the ids of their topics.
+	outages map[string]map[uint32]outage
 }
 
 // NewTopics returns an empty copy. It calls client only when it needs the metadata, so the node may still be starting.
@@ -77,13 +77,13 @@ func NewTopics(client func() *topic.Client) *Topics {
 	return &Topics{client: client, byName: map[string]*Topic{}}
 }
 
-type trouble struct {
+type outage struct {
 	state topic.State
 	since time.Time
 }
 
 // HasNoLeader is false for a partition that is starting, because that gets its leader in a moment.
-func (t trouble) hasNoLeader() bool { return t.state == topic.Offline || t.state == topic.Recovering }
+func (t outage) hasNoLeader() bool { return t.state == topic.Offline || t.state == topic.Recovering }
 
 // Follow calls changed for each partition whose assignment has changed.
 func (ts *Topics) Follow(ctx context.Context, changed func(topic.Key)) {
@@ -112,12 +112,12 @@ func (ts *Topics) apply(deltas []topic.Delta, isFirst bool) {
 	defer ts.mu.Unlock()
 	if isFirst {
 		ts.byName = map[string]*Topic{}
-		ts.troubled = map[string]map[uint32]trouble{}
+		ts.outages = map[string]map[uint32]outage{}
 	}
 	for _, d := range deltas {
 		if d.Deleted || !d.Topic.Tracked {
 			delete(ts.byName, d.Topic.Name)
-			delete(ts.troubled, d.Topic.ID)
+			delete(ts.outages, d.Topic.ID)
 			continue
 		}
 		partitions, epoch := 0, kafkagroups.HighestEpoch(d.Partitions)
@@ -136,21 +136,21 @@ func (ts *Topics) apply(deltas []topic.Delta, isFirst bool) {
 }
 
 func (ts *Topics) noteState(key topic.Key, state topic.State) {
-	switch states := ts.troubled[key.TopicID]; {
+	switch states := ts.outages[key.TopicID]; {
 	case state == topic.Online || state == topic.UnderReplicated:
 		delete(states, key.Partition)
 	case states == nil:
-		ts.troubled[key.TopicID] = map[uint32]trouble{key.Partition: {state, time.Now()}}
+		ts.outages[key.TopicID] = map[uint32]outage{key.Partition: {state, time.Now()}}
 	case states[key.Partition].state != state:
-		states[key.Partition] = trouble{state, time.Now()}
+		states[key.Partition] = outage{state, time.Now()}
 	}
 }
 
-// TroubleOf returns "" for a partition that takes writes, as far as this node knows.
-func (ts *Topics) TroubleOf(key topic.Key) topic.State {
+// OutageOf returns "" for a partition that takes writes, as far as this node knows.
+func (ts *Topics) OutageOf(key topic.Key) topic.State {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
-	return ts.troubled[key.TopicID][key.Partition].state
+	return ts.outages[key.TopicID][key.Partition].state
 }
 
 // HasNoLeader reports whether a read would only wait.
@@ -159,7 +159,7 @@ func (ts *Topics) HasNoLeader(key topic.Key) bool { return ts.timeWithoutLeader(
 func (ts *Topics) timeWithoutLeader(key topic.Key) time.Duration {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
-	if t := ts.troubled[key.TopicID][key.Partition]; t.hasNoLeader() {
+	if t := ts.outages[key.TopicID][key.Partition]; t.hasNoLeader() {
 		return max(time.Since(t.since), 1)
 	}
 	return 0

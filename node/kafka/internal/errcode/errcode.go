@@ -46,7 +46,7 @@ var codes = []struct {
 
 // Of returns Kafka's code for an error, or 0 for nil. An error that may pass, such as overload or a missing leader, gets
 // the code passing, because each request has its own codes after which clients try again.
-func Of(err error, passing *kerr.Error) int16 {
+func Of(err error, retriable *kerr.Error) int16 {
 	if err == nil {
 		return 0
 	}
@@ -58,7 +58,7 @@ func Of(err error, passing *kerr.Error) int16 {
 			return c.theirs.Code
 		}
 	}
-	return passing.Code
+	return retriable.Code
 }
 
 // Message returns the text of an error for an answer, or nil.

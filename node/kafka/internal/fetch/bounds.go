@@ -12,81 +12,81 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// markLife is the time after which a node forgets all marks, including those of deleted topics.
-const markLife = 10 * time.Second
+// boundsTTL is the time after which a node forgets all marks, including those of deleted topics.
+const boundsTTL = 10 * time.Second
 
-// A mark has the bounds of a log. askedAt is a time of server.now before the question, so the end covers all that was acknowledged by then.
-type mark struct {
-	start, end uint64
-	askedAt    time.Duration
+// A logBounds has the bounds of a log. askedAt is a time of server.now before the question, so the end covers all that was acknowledged by then.
+type logBounds struct {
+	start, highWaterMark uint64
+	askedAt              time.Duration
 }
 
-// marks remembers the bounds of logs with a backlog. A full answer must name them for the partitions that it has no room
+// boundsCache remembers the bounds of logs with a backlog. A full answer must name them for the partitions that it has no room
 // for, and asking the leaders of a thousand partitions each time would cost more than the reading.
-type marks struct {
+type boundsCache struct {
 	mu        sync.Mutex
-	byKey     map[topic.Key]mark
+	byKey     map[topic.Key]logBounds
 	clearedAt time.Duration
 }
 
-func (ms *marks) get(key topic.Key) mark {
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	return ms.byKey[key]
+func (bc *boundsCache) get(key topic.Key) logBounds {
+	bc.mu.Lock()
+	defer bc.mu.Unlock()
+	return bc.byKey[key]
 }
 
-func (ms *marks) put(key topic.Key, m mark) {
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	if ms.byKey == nil {
-		ms.byKey = map[topic.Key]mark{}
+func (bc *boundsCache) put(key topic.Key, b logBounds) {
+	bc.mu.Lock()
+	defer bc.mu.Unlock()
+	if bc.byKey == nil {
+		bc.byKey = map[topic.Key]logBounds{}
 	}
-	if m.askedAt > ms.byKey[key].askedAt {
-		ms.byKey[key] = m
-	}
-}
-
-func (ms *marks) expire(now time.Duration) {
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	if now-ms.clearedAt > markLife {
-		ms.byKey = nil
-		ms.clearedAt = now
+	if b.askedAt > bc.byKey[key].askedAt {
+		bc.byKey[key] = b
 	}
 }
 
-// markRest gives bounds to the partitions that the request hasn't read. It asks the leaders about a few. For the others a
+func (bc *boundsCache) expire(now time.Duration) {
+	bc.mu.Lock()
+	defer bc.mu.Unlock()
+	if now-bc.clearedAt > boundsTTL {
+		bc.byKey = nil
+		bc.clearedAt = now
+	}
+}
+
+// fillMissingBounds gives bounds to the partitions that the request hasn't read. It asks the leaders about a few. For the others a
 // remembered mark will do, if it is younger than the connection and doesn't tell the reader that it has reached the end.
-func (f *fetching) markRest() {
-	var unmarked []*slot
+func (f *fetchRequest) fillMissingBounds() {
+	var toAsk []*slot
 	for i, first := 0, rand.IntN(len(f.slots)+1); i < len(f.slots); i++ {
 		s := &f.slots[(first+i)%len(f.slots)]
 		if s.answer.HighWatermark >= 0 || s.answer.ErrorCode != 0 {
 			continue
 		}
-		if m := f.marks.get(s.key); m.askedAt >= f.ConnectedAt() && m.end > s.offset {
-			s.setBounds(m.start, m.end)
-			if len(unmarked) >= wire.JobsAtOnce {
+		if b := f.bounds.get(s.key); b.askedAt >= f.ConnectedAt() && b.highWaterMark > s.offset {
+			s.setBounds(b.start, b.highWaterMark)
+			if len(toAsk) >= wire.JobsAtOnce {
 				continue
 			}
 		}
-		unmarked = append(unmarked, s)
+		toAsk = append(toAsk, s)
 	}
-	if len(unmarked) == 0 {
+	if len(toAsk) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(f.Ctx, stragglerTimeout)
 	defer cancel()
 	var jobs []func()
-	for _, s := range unmarked {
-		jobs = append(jobs, func() { f.askForMark(ctx, s) })
+	for _, s := range toAsk {
+		jobs = append(jobs, func() { f.askForBounds(ctx, s) })
 	}
 	f.RunAll(jobs)
 }
 
-// askForMark leaves the bounds unknown if the leader doesn't answer in time.
-func (f *fetching) askForMark(ctx context.Context, s *slot) {
-	if state := f.Topics.TroubleOf(s.key); state != "" { // no leader could confirm the end
+// askForBounds leaves the bounds unknown if the leader doesn't answer in time.
+func (f *fetchRequest) askForBounds(ctx context.Context, s *slot) {
+	if state := f.Topics.OutageOf(s.key); state != "" { // no leader could confirm the end
 		return
 	}
 	start, end, err := f.Logs.Bounds(ctx, s.key.Topic, s.key.Partition)
@@ -96,12 +96,12 @@ func (f *fetching) askForMark(ctx context.Context, s *slot) {
 		s.answer.ErrorCode = kerr.OffsetOutOfRange.Code
 	default:
 		s.setBounds(start.Offset, end.Offset)
-		f.marks.put(s.key, mark{start.Offset, end.Offset, f.Began})
+		f.bounds.put(s.key, logBounds{start.Offset, end.Offset, f.Began})
 		if s.offset == end.Offset { // so that the next request needn't ask
-			f.Tails.begin(s, start.Offset, f.Call)
+			f.Tails.ensure(s, start.Offset, f.Call)
 		}
 	}
 }
 
 // Sweep is called several times a second, with the time of the server's clock.
-func (h *Handlers) Sweep(now time.Duration) { h.marks.expire(now) }
+func (h *Handlers) Sweep(now time.Duration) { h.bounds.expire(now) }

@@ -47,26 +47,26 @@ type Handlers struct {
 	// Readers has an element for each read of a log that runs on this node, and room for MaxReaders.
 	Readers chan struct{}
 
-	marks marks
+	bounds boundsCache
 }
 
 // A slot is one partition of a Fetch request.
 type slot struct {
 	pageQuery
-	// first is the offset that the client has asked for. The query has the next one to read.
-	first  uint64
-	answer *kmsg.FetchResponseTopicPartition
-	// isSettled means that nothing more can be done for the partition in this request.
-	isSettled bool
+	// fetchOffset is the offset that the client has asked for. The query has the next one to read.
+	fetchOffset uint64
+	answer      *kmsg.FetchResponseTopicPartition
+	// isDone means that nothing more can be done for the partition in this request.
+	isDone bool
 	// IsCompacted means that the log has hidden events, among which a reader could wait although it is past the end.
 	isCompacted bool
 	// tail is where the request waits for the partition's next event, or nil.
 	tail *tail
 }
 
-// fetching is one Fetch request. It reads a partition only if no tail is waiting at its offset, so an idle partition costs
+// fetchRequest is one Fetch request. It reads a partition only if no tail is waiting at its offset, so an idle partition costs
 // each request no more than a lookup.
-type fetching struct {
+type fetchRequest struct {
 	*Handlers
 	*wire.Call
 	slots []slot
@@ -74,16 +74,16 @@ type fetching struct {
 	// entryBytes is the size of the answer without events.
 	entryBytes int
 	// A tail may have events on their way to it. So the request trusts a tail only if a read has found the end of the log
-	// there since trustsFrom. A new reader, or one that won't wait, therefore misses nothing that was acknowledged.
-	trustsFrom time.Duration
+	// there since trustsTailsFrom. A new reader, or one that won't wait, therefore misses nothing that was acknowledged.
+	trustsTailsFrom time.Duration
 
 	// mu guards the rest and AnswerMemory while partitions are being read.
 	mu sync.Mutex
 	// size counts the events in the answer, and promised the room that running reads may fill. Together they stay within maxBytes.
-	size, promised, maxBytes int
-	// lacked is the size of a page that was dropped for lack of memory, or 0.
-	lacked   int
-	isUrgent bool
+	size, reserved, maxBytes int
+	// droppedPageBytes is the size of a page that was dropped for lack of memory, or 0.
+	droppedPageBytes int
+	mustAnswerNow    bool
 }
 
 func (h *Handlers) Fetch(c *wire.Call, r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
@@ -91,10 +91,10 @@ func (h *Handlers) Fetch(c *wire.Call, r *kmsg.FetchRequest, out *kmsg.FetchResp
 		out.ErrorCode = kerr.FetchSessionIDNotFound.Code
 		return
 	}
-	f := &fetching{Handlers: h, Call: c, wake: make(chan struct{}, 1), maxBytes: min(max(int(r.MaxBytes), 0), maxFetchBytes)}
-	f.trustsFrom = c.ConnectedAt()
+	f := &fetchRequest{Handlers: h, Call: c, wake: make(chan struct{}, 1), maxBytes: min(max(int(r.MaxBytes), 0), maxFetchBytes)}
+	f.trustsTailsFrom = c.ConnectedAt()
 	if r.MaxWaitMillis <= 0 || r.MinBytes <= 0 {
-		f.trustsFrom = c.Began
+		f.trustsTailsFrom = c.Began
 	}
 	f.prepare(r, out)
 	defer h.Tails.leave(f)
@@ -103,12 +103,12 @@ func (h *Handlers) Fetch(c *wire.Call, r *kmsg.FetchRequest, out *kmsg.FetchResp
 	defer timer.Stop()
 	for isOver := false; !isOver; {
 		f.collect()
-		if f.size == 0 && f.lacked > 0 {
-			isOver = f.AnswerMemory.Await(c.Ctx, memoryFor(f.lacked)) != nil
-			f.lacked = 0
+		if f.size == 0 && f.droppedPageBytes > 0 {
+			isOver = f.AnswerMemory.Await(c.Ctx, memoryFor(f.droppedPageBytes)) != nil
+			f.droppedPageBytes = 0
 			continue
 		}
-		if f.isUrgent || f.lacked > 0 || f.size >= int(r.MinBytes) {
+		if f.mustAnswerNow || f.droppedPageBytes > 0 || f.size >= int(r.MinBytes) {
 			break
 		}
 		if f.size == 0 {
@@ -122,13 +122,13 @@ func (h *Handlers) Fetch(c *wire.Call, r *kmsg.FetchRequest, out *kmsg.FetchResp
 			isOver = true
 		}
 	}
-	f.markRest()
+	f.fillMissingBounds()
 	f.conclude()
 }
 
 // conclude hands the events over to the call, unless the client's token was revoked while it waited for them, or they
 // were deleted after a tail had read them.
-func (f *fetching) conclude() {
+func (f *fetchRequest) conclude() {
 	f.AnswerSize = f.entryBytes + f.size
 	f.Reauthenticate()
 	for _, s := range f.slots {
@@ -141,7 +141,7 @@ func (f *fetching) conclude() {
 		}
 		f.AnswerParts = append(f.AnswerParts, s.answer.RecordBatches)
 		err := f.CheckConsume(s.key.Topic)
-		if err == nil && (s.answer.ErrorCode == kerr.OffsetOutOfRange.Code || s.answer.LogStartOffset > int64(s.first)) {
+		if err == nil && (s.answer.ErrorCode == kerr.OffsetOutOfRange.Code || s.answer.LogStartOffset > int64(s.fetchOffset)) {
 			err = kerr.OffsetOutOfRange
 		}
 		if err != nil {
@@ -153,7 +153,7 @@ func (f *fetching) conclude() {
 }
 
 // prepare fills the answer with an entry for each partition, and makes slots for those that can be read.
-func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
+func (f *fetchRequest) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	count := 0
 	for _, t := range r.Topics {
 		count += len(t.Partitions)
@@ -174,8 +174,8 @@ func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 			answers[i].Partition = p.Partition
 			answers[i].HighWatermark = -1
 			answers[i].RecordBatches = []byte{} // some clients can't read null here
-			s := slot{first: uint64(p.FetchOffset), answer: &answers[i]}
-			s.pageQuery = pageQuery{offset: s.first, maxBytes: min(max(int(p.PartitionMaxBytes), 0), storage.MaxBytes)}
+			s := slot{fetchOffset: uint64(p.FetchOffset), answer: &answers[i]}
+			s.pageQuery = pageQuery{offset: s.fetchOffset, maxBytes: min(max(int(p.PartitionMaxBytes), 0), storage.MaxBytes)}
 			if info, err := lookup.Find(f.Ctx, p.Partition); err != nil {
 				f.fail(&s, err)
 			} else if p.FetchOffset < 0 {
@@ -191,7 +191,7 @@ func (f *fetching) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 }
 
 // newestCodec follows the topic's present setting, so an operator who takes it back gets plain answers for old batches too.
-func (f *fetching) newestCodec(t *cluster.Topic) kafkabatch.Codec {
+func (f *fetchRequest) newestCodec(t *cluster.Topic) kafkabatch.Codec {
 	const firstWithZstd = 10
 	switch {
 	case !t.KeepsBatches:
@@ -203,25 +203,25 @@ func (f *fetching) newestCodec(t *cluster.Topic) kafkabatch.Codec {
 }
 
 // fail leaves the error to the next request if the slot has events that still exist, because a client would drop them.
-func (f *fetching) fail(s *slot, err error) {
+func (f *fetchRequest) fail(s *slot, err error) {
 	if !s.hasEvents() || errors.Is(err, kerr.OffsetOutOfRange) {
 		s.answer.ErrorCode = errcode.Of(err, kerr.NotLeaderForPartition)
 	}
-	f.settle(s)
+	f.finishSlot(s)
 }
 
-// settle ends the work on a slot, and has the request answered without further waiting.
-func (f *fetching) settle(s *slot) {
-	s.isSettled = true
-	f.isUrgent = true
+// finishSlot ends the work on a slot, and has the request answered without further waiting.
+func (f *fetchRequest) finishSlot(s *slot) {
+	s.isDone = true
+	f.mustAnswerNow = true
 }
 
 // collect adds to the answer what the partitions have now. It begins anywhere, so that all get their turn in a full answer.
-func (f *fetching) collect() {
+func (f *fetchRequest) collect() {
 	var unread []*slot
 	for i, first := 0, rand.IntN(len(f.slots)+1); i < len(f.slots); i++ {
 		s := &f.slots[(first+i)%len(f.slots)]
-		if s.isSettled {
+		if s.isDone {
 			continue
 		}
 		switch p, wasAwaited := f.Tails.join(f, s); {
@@ -242,7 +242,7 @@ func (f *fetching) collect() {
 
 // takeReaders returns how many of the node's readers the request has got. It waits only for the first, so that the queue
 // has one place for each client. While memory is short it takes no more, because their pages would be dropped.
-func (f *fetching) takeReaders(wanted int) (count int) {
+func (f *fetchRequest) takeReaders(wanted int) (count int) {
 	select {
 	case f.Readers <- struct{}{}:
 	case <-f.Ctx.Done():
@@ -259,7 +259,7 @@ func (f *fetching) takeReaders(wanted int) (count int) {
 }
 
 // readAll reads partitions without waiting for events, until the answer is full.
-func (f *fetching) readAll(unread []*slot) {
+func (f *fetchRequest) readAll(unread []*slot) {
 	readers := f.takeReaders(min(len(unread), fetchReaders))
 	ctx, cancel := context.WithCancel(f.Ctx)
 	defer cancel()
@@ -272,7 +272,7 @@ func (f *fetching) readAll(unread []*slot) {
 	f.InParallel(readers, func(int) {
 		defer func() { <-f.Readers }()
 		for ctx.Err() == nil {
-			s, room := f.promise(&unread)
+			s, room := f.reserveNext(&unread)
 			if s == nil {
 				return
 			}
@@ -281,32 +281,32 @@ func (f *fetching) readAll(unread []*slot) {
 			}
 		}
 	})
-	if len(unread) > 0 && f.lacked == 0 { // the client should ask for the rest at once
-		f.isUrgent = true
+	if len(unread) > 0 && f.droppedPageBytes == 0 { // the client should ask for the rest at once
+		f.mustAnswerNow = true
 	}
 }
 
-// promise takes the next partition from a list, and sets room aside for its page, so that no page is read only to be dropped.
+// reserveNext takes the next partition from a list, and sets room aside for its page, so that no page is read only to be dropped.
 // It returns nil if there is too little room. What running reads don't fill is used by their own goroutines.
-func (f *fetching) promise(unread *[]*slot) (_ *slot, room int) {
+func (f *fetchRequest) reserveNext(unread *[]*slot) (_ *slot, room int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(*unread) == 0 || f.lacked > 0 {
+	if len(*unread) == 0 || f.droppedPageBytes > 0 {
 		return nil, 0
 	}
 	s := (*unread)[0]
 	wanted := max(withOverhead(s.maxBytes)-len(s.answer.RecordBatches), 1)
-	room = min(wanted, max(f.maxBytes-f.size-f.promised, 1))
-	if room < wanted && (f.promised > 0 || f.size > 0 && (room < minPageBytes || s.newestCodec != kafkabatch.None && room < s.maxBytes/2)) {
+	room = min(wanted, max(f.maxBytes-f.size-f.reserved, 1))
+	if room < wanted && (f.reserved > 0 || f.size > 0 && (room < minPageBytes || s.newestCodec != kafkabatch.None && room < s.maxBytes/2)) {
 		return nil, 0
 	}
 	*unread = (*unread)[1:]
-	f.promised += room
+	f.reserved += room
 	return s, room
 }
 
 // read reports whether the answer has events afterwards.
-func (f *fetching) read(ctx context.Context, s *slot, room int) bool {
+func (f *fetchRequest) read(ctx context.Context, s *slot, room int) bool {
 	var p *page
 	var err error = kerr.NotLeaderForPartition
 	if !f.Topics.HasNoLeader(s.key) {
@@ -322,13 +322,13 @@ func (f *fetching) read(ctx context.Context, s *slot, room int) bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.promised -= room
+	f.reserved -= room
 	switch {
 	case errors.Is(err, context.Canceled) && (f.size > 0 || f.Ctx.Err() != nil): // it may be no fault of this partition
-		f.isUrgent = true
+		f.mustAnswerNow = true
 	case err != nil:
 		f.fail(s, err)
-	case s.isCompacted && s.offset > p.end:
+	case s.isCompacted && s.offset > p.highWaterMark:
 		f.fail(s, kerr.OffsetOutOfRange)
 	default:
 		f.add(s, p)
@@ -345,30 +345,30 @@ func memoryFor(size int) int { return 2 * budget.BufferCost(size) }
 
 // add puts a page into the answer if there is room. If the page reaches the end of the log, the slot waits for more
 // events, which count towards min_bytes too.
-func (f *fetching) add(s *slot, p *page) {
-	s.setBounds(p.start, p.end)
-	if p.next < p.end {
-		f.marks.put(s.key, mark{p.start, p.end, f.Began})
+func (f *fetchRequest) add(s *slot, p *page) {
+	s.setBounds(p.start, p.highWaterMark)
+	if p.next < p.highWaterMark {
+		f.bounds.put(s.key, logBounds{p.start, p.highWaterMark, f.Began})
 	}
 	switch {
 	case p.count > 0 && !f.take(s, p):
-	case p.count == 0 || p.next >= p.end:
+	case p.count == 0 || p.next >= p.highWaterMark:
 		f.awaitMore(s, p.start)
 	default:
-		f.settle(s) // waiting for min_bytes would only keep the client from the rest
+		f.finishSlot(s) // waiting for min_bytes would only keep the client from the rest
 	}
 }
 
 // take reports whether the answer had room for the events of a page.
-func (f *fetching) take(s *slot, p *page) bool {
+func (f *fetchRequest) take(s *slot, p *page) bool {
 	size := f.size + len(p.batches)
 	isSlotFull := s.hasEvents() && len(s.answer.RecordBatches)+len(p.batches) > withOverhead(s.maxBytes)
 	switch {
 	case isSlotFull, f.size > 0 && size > f.maxBytes:
-		f.settle(s)
+		f.finishSlot(s)
 		return false
 	case memoryFor(size) > budget.Allowance && !f.AnswerMemory.TryGrow(memoryFor(size)):
-		f.lacked = max(f.lacked, len(p.batches), withOverhead(s.maxBytes))
+		f.droppedPageBytes = max(f.droppedPageBytes, len(p.batches), withOverhead(s.maxBytes))
 		return false
 	}
 	f.size = size
@@ -378,16 +378,16 @@ func (f *fetching) take(s *slot, p *page) bool {
 }
 
 // awaitMore has a tail wait at the slot's offset. start is the first offset of the log.
-func (f *fetching) awaitMore(s *slot, start uint64) {
-	if f.Tails.begin(s, start, f.Call) {
+func (f *fetchRequest) awaitMore(s *slot, start uint64) {
+	if f.Tails.ensure(s, start, f.Call) {
 		f.signal() // the next round joins the tail
 	} else {
-		s.isSettled = true
+		s.isDone = true
 	}
 }
 
 // signal makes the request look at its partitions again.
-func (f *fetching) signal() {
+func (f *fetchRequest) signal() {
 	select {
 	case f.wake <- struct{}{}:
 	default:

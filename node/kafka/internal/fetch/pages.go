@@ -23,7 +23,7 @@ type page struct {
 	// codec is the newest that any of the batches has.
 	codec kafkabatch.Codec
 	// next is the offset after the events. start and end are the bounds of the log.
-	next, start, end uint64
+	next, start, highWaterMark uint64
 }
 
 // A pageQuery says what a reader wants next.
@@ -77,7 +77,7 @@ func (q pageQuery) fetch(ctx context.Context, logs *topiclog.Client, wait time.D
 
 // encodePage puts events and stored batches together in the order of their offsets.
 func encodePage(from topiclog.Page, kept []kafkabatch.Stored, limit int) *page {
-	p := &page{next: from.Next.Offset, start: from.Start.Offset, end: from.End.Offset}
+	p := &page{next: from.Next.Offset, start: from.Start.Offset, highWaterMark: from.End.Offset}
 	size := 0
 	for _, b := range kept {
 		size += len(b.Batch)

@@ -37,11 +37,11 @@ type tail struct {
 	user string
 
 	// tails.mu guards the rest.
-	waiters map[*fetching]struct{}
-	// isWanted means that a request has come since the last check.
-	isWanted bool
-	// checkedAt is when the latest request began that has found the end of the log here.
-	checkedAt time.Duration
+	waiters map[*fetchRequest]struct{}
+	// wasJoined means that a request has come since the last check.
+	wasJoined bool
+	// confirmedAt is when the latest request began that has found the end of the log here.
+	confirmedAt time.Duration
 	// page is what the wait has brought. The first request that comes takes it, and others read the log themselves.
 	page *page
 }
@@ -73,14 +73,14 @@ func (ts *Tails) find(key topic.Key, offset uint64) *tail {
 	return nil
 }
 
-// begin makes sure that a tail waits at a slot's offset, which a read has just shown to be the end of the log. It fails
+// ensure makes sure that a tail waits at a slot's offset, which a read has just shown to be the end of the log. It fails
 // if the node has too many.
-func (ts *Tails) begin(s *slot, start uint64, by *wire.Call) bool {
+func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	if t := ts.find(s.key, s.offset); t != nil {
 		t.start = max(t.start, start)
-		t.checkedAt = max(t.checkedAt, by.Began)
+		t.confirmedAt = max(t.confirmedAt, by.Began)
 		return true
 	}
 	if ts.count >= maxTails {
@@ -88,7 +88,7 @@ func (ts *Tails) begin(s *slot, start uint64, by *wire.Call) bool {
 		return false
 	}
 	ctx, cancel := context.WithCancel(ts.ctx)
-	t := &tail{key: s.key, offset: s.offset, start: start, checkedAt: by.Began, user: by.User(), cancel: cancel, waiters: map[*fetching]struct{}{}}
+	t := &tail{key: s.key, offset: s.offset, start: start, confirmedAt: by.Began, user: by.User(), cancel: cancel, waiters: map[*fetchRequest]struct{}{}}
 	ts.byKey[s.key] = append(ts.byKey[s.key], t)
 	ts.count++
 	go ts.run(ctx, t, s.pageQuery)
@@ -97,17 +97,17 @@ func (ts *Tails) begin(s *slot, start uint64, by *wire.Call) bool {
 
 // join returns the page that a tail has for a slot, and whether this request has waited for it.
 // Otherwise it sets the slot's tail to one that is still waiting, or to nil.
-func (ts *Tails) join(f *fetching, s *slot) (_ *page, wasAwaited bool) {
+func (ts *Tails) join(f *fetchRequest, s *slot) (_ *page, wasAwaited bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	t := ts.find(s.key, s.offset)
 	awaited := s.tail
 	s.tail = nil
 	switch {
-	case t == nil, t.page == nil && t.checkedAt < f.trustsFrom:
+	case t == nil, t.page == nil && t.confirmedAt < f.trustsTailsFrom:
 	case t.page == nil:
 		t.waiters[f] = struct{}{}
-		t.isWanted = true
+		t.wasJoined = true
 		s.tail = t
 		s.setBounds(t.start, t.offset)
 	case t.page.codec <= s.newestCodec && len(t.page.batches) <= min(withOverhead(s.maxBytes), f.maxBytes-f.size):
@@ -118,7 +118,7 @@ func (ts *Tails) join(f *fetching, s *slot) (_ *page, wasAwaited bool) {
 	return nil, false
 }
 
-func (ts *Tails) leave(f *fetching) {
+func (ts *Tails) leave(f *fetchRequest) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	for i := range f.slots {
@@ -143,20 +143,20 @@ func (ts *Tails) run(ctx context.Context, t *tail, q pageQuery) {
 		if err != nil { // a request's own read will find the error too
 			clock.Sleep(ctx, tailPause)
 		}
-		if !ts.settle(t, p) {
+		if !ts.deliver(t, p) {
 			return
 		}
 	}
 }
 
-// settle takes the result of a wait, which is nil after an error. It reports whether the tail should wait again.
-func (ts *Tails) settle(t *tail, p *page) bool {
+// deliver takes the result of a wait, which is nil after an error. It reports whether the tail should wait again.
+func (ts *Tails) deliver(t *tail, p *page) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	switch {
 	case ts.find(t.key, t.offset) != t:
-	case p != nil && p.count == 0 && (t.isWanted || len(t.waiters) > 0):
-		t.isWanted = false
+	case p != nil && p.count == 0 && (t.wasJoined || len(t.waiters) > 0):
+		t.wasJoined = false
 		t.start = p.start
 		return true
 	case p != nil && p.count > 0 && ts.memory.TryTake(cap(p.batches)):

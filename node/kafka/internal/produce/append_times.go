@@ -13,7 +13,7 @@ const appendTimeTimeout = time.Second
 
 // addAppendTimes tells a producer the times that consumers will see. An append doesn't return its time, so this reads it
 // from the log, which is also right for a repeated batch. If that fails, the batch is still acknowledged, without a time.
-func (p *production) addAppendTimes() {
+func (p *produceRequest) addAppendTimes() {
 	var jobs []func()
 	for _, r := range p.receipts {
 		if r.wantsTime && r.append.err == nil {
@@ -26,7 +26,7 @@ func (p *production) addAppendTimes() {
 	}
 }
 
-func (p *production) readAppendTime(a *appending, deadline time.Time) int64 {
+func (p *produceRequest) readAppendTime(a *pendingAppend, deadline time.Time) int64 {
 	ctx, cancel := context.WithDeadline(p.Ctx, deadline)
 	defer cancel()
 	select {

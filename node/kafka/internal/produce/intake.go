@@ -17,12 +17,12 @@ import (
 type intake struct {
 	*Handlers
 	ctx    context.Context
-	append *appending
+	append *pendingAppend
 	topic  *cluster.Topic
 	header *kmsg.RecordBatch
 	raw    []byte
-	// lacked is the memory for which the intake has to wait.
-	lacked int
+	// neededBytes is the memory for which the intake has to wait.
+	neededBytes int
 	// buffer holds the records of a batch that decompresses to more than an unpacker has room for. Otherwise it is nil.
 	buffer []byte
 }
@@ -35,7 +35,7 @@ func (in *intake) run() error {
 	err := in.withPlain(in.take)
 	if errors.Is(err, errMustWait) {
 		// Waiting with an unpacker would hold up the small batches of other clients, so the batch is decompressed again afterwards.
-		if err := in.awaitMemory(in.lacked); err != nil {
+		if err := in.awaitMemory(in.neededBytes); err != nil {
 			return err
 		}
 		err = in.withPlain(in.take)
@@ -146,7 +146,7 @@ func (in *intake) take(plain []byte, u *records.Unpacker) error {
 	if a.cost > 0 {
 		in.Batches.Adjust(cost - a.cost)
 	} else if !in.Batches.TryTake(cost) {
-		in.lacked = cost
+		in.neededBytes = cost
 		return errMustWait
 	}
 	a.cost, a.recordCount, a.size, a.plainBytes = cost, p.Count, p.size(len(plain)), len(plain)

@@ -26,7 +26,7 @@ func handlersWithoutNode() *Handlers {
 }
 
 // takeBatch puts a batch into an append, as a request does once the client's role and the partition are checked.
-func (h *Handlers) takeBatch(ctx context.Context, a *appending, t *cluster.Topic, raw []byte) error {
+func (h *Handlers) takeBatch(ctx context.Context, a *pendingAppend, t *cluster.Topic, raw []byte) error {
 	header, err := records.ParseBatch(raw)
 	if err != nil {
 		return err
@@ -46,8 +46,8 @@ func TestOnlyOrdinaryBatchesAreKept(t *testing.T) {
 		}
 	}
 	h := handlersWithoutNode()
-	take := func(name string, edit func(*kmsg.RecordBatch)) *appending {
-		a := &appending{}
+	take := func(name string, edit func(*kmsg.RecordBatch)) *pendingAppend {
+		a := &pendingAppend{}
 		if err := h.takeBatch(t.Context(), a, &cluster.Topic{Rules: records.Rules{HasRecords: true}, KeepsBatches: true}, kafkatest.Batch(edit, values...)); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -72,7 +72,7 @@ func splitRecords(plain []byte, whole records.Summary) (parts []part) {
 }
 
 // appendLarge stores a batch that has parts, and returns the cursor before its first record. It tries the whole batch first.
-func (a *appending) appendLarge(ctx context.Context, logs *topiclog.Client) (topiclog.Cursor, error) {
+func (a *pendingAppend) appendLarge(ctx context.Context, logs *topiclog.Client) (topiclog.Cursor, error) {
 	if a.records != nil || a.kept != nil {
 		at, _, err := kafkabatch.LogsOf(logs).Append(ctx, a.key.Topic, a.key.Partition, nil, a.records, a.kept)
 		if !errors.Is(err, partition.ErrTooLarge) || errors.Is(err, partition.ErrUnknownOutcome) {
@@ -83,7 +83,7 @@ func (a *appending) appendLarge(ctx context.Context, logs *topiclog.Client) (top
 }
 
 // appendParts stores one part after the other.
-func (a *appending) appendParts(ctx context.Context, logs *topiclog.Client) (first topiclog.Cursor, _ error) {
+func (a *pendingAppend) appendParts(ctx context.Context, logs *topiclog.Client) (first topiclog.Cursor, _ error) {
 	stored, rest := uint64(0), a.plain
 	for i, p := range a.parts {
 		at, err := logs.AppendRecords(ctx, a.key.Topic, a.key.Partition, nil, records.Decode(rest[:p.bytes], p.Summary)...)

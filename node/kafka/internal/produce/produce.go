@@ -65,14 +65,14 @@ func (h *Handlers) InitProducerID(c *wire.Call, r *kmsg.InitProducerIDRequest, o
 	}
 }
 
-// production is one Produce request. It is read from the connection one batch at a time, and each batch is on its way to the
+// produceRequest is one Produce request. It is read from the connection one batch at a time, and each batch is on its way to the
 // log before the next is read. So a request needs memory for only one compressed batch, and batches keep their order.
-type production struct {
+type produceRequest struct {
 	*Handlers
 	*wire.Call
-	appends *appends
-	acks    int16
-	timeout time.Duration
+	pipeline *pipeline
+	acks     int16
+	timeout  time.Duration
 	// refusal applies to all partitions, unless it is nil.
 	refusal error
 	// entriesLeft is the number of topics and partitions for whose answers memory is claimed.
@@ -85,23 +85,23 @@ type production struct {
 // A receipt says where the outcome of a partition's batch will be found.
 type receipt struct {
 	answer *kmsg.ProduceResponseTopicPartition
-	append *appending
-	// skip is the number of records in the append that belong to earlier batches.
-	skip int
+	append *pendingAppend
+	// recordsBefore is the number of records in the append that belong to earlier batches.
+	recordsBefore int
 	// wantsTime means that the answer names the leader's time.
 	wantsTime bool
 }
 
 // NewReader returns the handler for the Produce requests of one connection.
 func (h *Handlers) NewReader() wire.StreamReader {
-	ofConnection := &appends{}
+	ofConnection := &pipeline{}
 	return func(c *wire.Call, f *wire.Frame) (func() kmsg.Response, error) {
-		p := &production{Handlers: h, Call: c, appends: ofConnection, response: &kmsg.ProduceResponse{Version: c.Version}}
+		p := &produceRequest{Handlers: h, Call: c, pipeline: ofConnection, response: &kmsg.ProduceResponse{Version: c.Version}}
 		return p.read(f)
 	}
 }
 
-func (p *production) read(f *wire.Frame) (answer func() kmsg.Response, _ error) {
+func (p *produceRequest) read(f *wire.Frame) (answer func() kmsg.Response, _ error) {
 	p.entriesLeft = min(2*(f.Left/records.BatchHeaderBytes)+8, maxEntries) // each batch may have a topic of its own
 	buffer := budget.BufferCost(min(f.Left, records.MaxBatchBytes))
 	f.Fail(p.ClaimRequest(callCost + buffer + p.entriesLeft*entryCost))
@@ -128,11 +128,11 @@ func (p *production) read(f *wire.Frame) (answer func() kmsg.Response, _ error) 
 }
 
 // shrink gives back the memory that was claimed for entries which the request turns out to lack.
-func (p *production) shrink(buffer int) {
+func (p *produceRequest) shrink(buffer int) {
 	p.RequestMemory.Set(min(p.RequestMemory.Bytes, callCost+buffer+p.entries*entryCost))
 }
 
-func (p *production) readOptions(f *wire.Frame) {
+func (p *produceRequest) readOptions(f *wire.Frame) {
 	isTransactional := p.Version >= 3 && f.String() != ""
 	p.acks = f.Int16()
 	// The answer should come before the client gives up, because it would then repeat the request on another connection.
@@ -147,7 +147,7 @@ func (p *production) readOptions(f *wire.Frame) {
 	}
 }
 
-func (p *production) count(f *wire.Frame) int {
+func (p *produceRequest) count(f *wire.Frame) int {
 	count := f.Length()
 	if count > p.entriesLeft {
 		f.Fail(wire.Violate(meters.TooLarge, "Produce has topics or partitions without batches, or more than %d in all", maxEntries))
@@ -158,7 +158,7 @@ func (p *production) count(f *wire.Frame) int {
 	return count
 }
 
-func (p *production) readTopic(f *wire.Frame, t *kmsg.ProduceResponseTopic) {
+func (p *produceRequest) readTopic(f *wire.Frame, t *kmsg.ProduceResponseTopic) {
 	lookup := cluster.Lookup{Topics: p.Topics, Name: t.Topic, Err: p.refusal}
 	if lookup.Err == nil && f.Err == nil {
 		lookup.Err = p.CheckProduce(t.Topic)
@@ -171,7 +171,7 @@ func (p *production) readTopic(f *wire.Frame, t *kmsg.ProduceResponseTopic) {
 	}
 }
 
-func (p *production) readPartition(f *wire.Frame, lookup *cluster.Lookup, answer *kmsg.ProduceResponseTopicPartition) {
+func (p *produceRequest) readPartition(f *wire.Frame, lookup *cluster.Lookup, answer *kmsg.ProduceResponseTopicPartition) {
 	answer.Default()
 	answer.Partition = f.Int32()
 	answer.BaseOffset = -1
@@ -193,18 +193,18 @@ func (p *production) readPartition(f *wire.Frame, lookup *cluster.Lookup, answer
 	}
 	a.err = cmp.Or(f.Err, a.err) // start gives the memory back
 	r := receipt{answer: answer, wantsTime: info.Times.UsesAppendTime}
-	r.append, r.skip = p.appends.start(ctx, p.Handlers, a)
+	r.append, r.recordsBefore = p.pipeline.submit(ctx, p.Handlers, a)
 	p.receipts = append(p.receipts, r)
 }
 
 // readBatch returns an append that has either records or an error.
-func (p *production) readBatch(f *wire.Frame, t *cluster.Topic, partition int32, size int) *appending {
-	a := &appending{key: t.Key(partition), timeout: p.timeout}
+func (p *produceRequest) readBatch(f *wire.Frame, t *cluster.Topic, partition int32, size int) *pendingAppend {
+	a := &pendingAppend{key: t.Key(partition), timeout: p.timeout}
 	if size > records.MaxBatchBytes { // its header still says which batches are its successors
 		var b kmsg.RecordBatch
 		_ = b.ReadFrom(f.Bytes(records.BatchHeaderBytes)) // it fails only for lack of the records
 		f.Skip(size - records.BatchHeaderBytes)
-		a.identify(&b)
+		a.readProducer(&b)
 		a.err = records.ErrBatchTooLarge
 	} else if raw := f.Batch(size); f.Err == nil {
 		a.err = p.fill(a, t, raw)
@@ -219,9 +219,9 @@ func (p *production) readBatch(f *wire.Frame, t *cluster.Topic, partition int32,
 }
 
 // fill gives an append the records of a batch, and the memory for them. It takes ownership of raw.
-func (p *production) fill(a *appending, t *cluster.Topic, raw []byte) error {
+func (p *produceRequest) fill(a *pendingAppend, t *cluster.Topic, raw []byte) error {
 	b, err := records.ParseBatch(raw)
-	a.identify(&b)
+	a.readProducer(&b)
 	if err != nil {
 		return err
 	}
@@ -235,20 +235,20 @@ func (p *production) fill(a *appending, t *cluster.Topic, raw []byte) error {
 	if p.acks != 0 && p.Topics.IsOffline(p.Brokers.Current(), a.key) { // waiting would hold up the answers for all other partitions
 		return errOffline
 	}
-	if state := p.Topics.TroubleOf(a.key); state != "" && p.Batches.IsHalfFull() { // its batches may keep their memory for long
+	if state := p.Topics.OutageOf(a.key); state != "" && p.Batches.IsHalfFull() { // its batches may keep their memory for long
 		return errcode.Refuse(kerr.NotEnoughReplicas, "the partition is %s", state)
 	}
 	return (&intake{Handlers: p.Handlers, ctx: p.Ctx, append: a, topic: t, header: &b, raw: raw}).run()
 }
 
 // answer waits for all appends, even if the client wants no answer, so that it can't have more requests open than any other.
-func (p *production) answer() kmsg.Response {
+func (p *produceRequest) answer() kmsg.Response {
 	for _, r := range p.receipts {
 		<-r.append.done
 		if r.append.err != nil {
 			setProduceError(r.answer, r.append.err)
 		} else if !r.append.isScattered { // otherwise the client would count wrong offsets from the first
-			r.answer.BaseOffset = int64(r.append.offset) + int64(r.skip)
+			r.answer.BaseOffset = int64(r.append.offset) + int64(r.recordsBefore)
 		}
 	}
 	if p.acks == 0 {
@@ -259,11 +259,11 @@ func (p *production) answer() kmsg.Response {
 }
 
 func setProduceError(answer *kmsg.ProduceResponseTopicPartition, err error) {
-	passing := kerr.NotLeaderForPartition
+	retriable := kerr.NotLeaderForPartition
 	if errors.Is(err, partition.ErrBusy) { // the client needn't look for another leader
-		passing = kerr.NotEnoughReplicas
+		retriable = kerr.NotEnoughReplicas
 	}
-	answer.ErrorCode = errcode.Of(err, passing)
+	answer.ErrorCode = errcode.Of(err, retriable)
 	answer.ErrorMessage = errcode.Message(err)
 }
 

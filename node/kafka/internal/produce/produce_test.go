@@ -29,7 +29,7 @@ func TestBatchesThatWaitForMemoryHoldNoUnpacker(t *testing.T) {
 		h := handlersWithoutNode()
 		stored := make(chan string, 2*cap(h.Unpackers)+1)
 		produce := func(batch []byte) {
-			var a appending
+			var a pendingAppend
 			if err := h.takeBatch(t.Context(), &a, &cluster.Topic{}, batch); err != nil {
 				t.Error(err)
 				return

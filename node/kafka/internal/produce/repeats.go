@@ -14,9 +14,9 @@ import (
 // The log recognizes a repeat by its sequences alone, as Kafka does. But kafkajs gives the sequences of a failed send to
 // whatever it sends next, even if that send was stored. Kafka then acknowledges records that it doesn't have.
 
-// settleRepeat returns where the records of a batch are, once the log has found its stamp at a cursor. If other records are
+// resolveRepeat returns where the records of a batch are, once the log has found its stamp at a cursor. If other records are
 // there, it stores the batch without a stamp. Refusing it could stall the producer, whose next batch gets the same sequences.
-func (a *appending) settleRepeat(ctx context.Context, h *Handlers, at topiclog.Cursor) (topiclog.Cursor, error) {
+func (a *pendingAppend) resolveRepeat(ctx context.Context, h *Handlers, at topiclog.Cursor) (topiclog.Cursor, error) {
 	isOther, err := a.differsFromLog(ctx, h, at)
 	if err != nil {
 		return at, fmt.Errorf("%w: the log has a batch with these sequences, but can't show it: %s", partition.ErrUnknownOutcome, err.Error())
@@ -30,7 +30,7 @@ func (a *appending) settleRepeat(ctx context.Context, h *Handlers, at topiclog.C
 }
 
 // differsFromLog compares the batch with the records from a cursor on, as far as the log still has them.
-func (a *appending) differsFromLog(ctx context.Context, h *Handlers, at topiclog.Cursor) (bool, error) {
+func (a *pendingAppend) differsFromLog(ctx context.Context, h *Handlers, at topiclog.Cursor) (bool, error) {
 	select {
 	case h.Readers <- struct{}{}:
 		defer func() { <-h.Readers }()
@@ -66,7 +66,7 @@ func (a *appending) differsFromLog(ctx context.Context, h *Handlers, at topiclog
 }
 
 // plainRecords returns the batch's records without compression. The append's cost covers them, because the log's copy is gone.
-func (a *appending) plainRecords(ctx context.Context, h *Handlers) ([]byte, error) {
+func (a *pendingAppend) plainRecords(ctx context.Context, h *Handlers) ([]byte, error) {
 	if a.kept == nil {
 		return a.plain, nil
 	}

@@ -23,9 +23,9 @@ import (
 // maxStranded limits the stranded batches that a connection remembers. One that is forgotten costs its client another retry.
 const maxStranded = 256
 
-// gapPatience is how long a doubtful gap lasts before its producer is told. It is twice the time after which kafkajs gives up
+// gapTimeout is how long a doubtful gap lasts before its producer is told. It is twice the time after which kafkajs gives up
 // a request, and half of that after which Java's client gives up a record.
-const gapPatience = time.Minute
+const gapTimeout = time.Minute
 
 // A gap is the way in which the log lacks a batch's predecessor.
 type gap uint8
@@ -52,7 +52,7 @@ func gapOf(stamp topiclog.Stamp, err error) gap {
 	return noGap
 }
 
-// strandedBatches holds the batch at which each producer of a connection is stranded in a partition. appends.mu guards it.
+// strandedBatches holds the batch at which each producer of a connection is stranded in a partition. pipeline.mu guards it.
 type strandedBatches map[producerKey]strandedBatch
 
 type producerKey struct {
@@ -61,27 +61,27 @@ type producerKey struct {
 }
 
 type strandedBatch struct {
-	gap         gap
-	epoch, base uint64
-	checksum    int32
+	gap                 gap
+	epoch, baseSequence uint64
+	checksum            int32
 	// wasInSync means that no replica was missing when the batch was refused.
 	wasInSync bool
 	since     time.Duration
 }
 
-// A moment is a time of server.now, with the state of a partition.
-type moment struct {
+// A partitionStatus is a time of server.now, with the state of a partition.
+type partitionStatus struct {
 	now      time.Duration
 	isInSync bool
 }
 
-func (h *Handlers) momentOf(key topic.Key) moment {
+func (h *Handlers) statusOf(key topic.Key) partitionStatus {
 	p := h.Brokers.Current().State.Partition(key.Topic, key.Partition)
-	return moment{h.Now(), len(p.GetIsr()) >= len(p.GetReplicas())}
+	return partitionStatus{h.Now(), len(p.GetIsr()) >= len(p.GetReplicas())}
 }
 
-// note remembers a batch that was refused for a gap, and returns the error for its client.
-func (sb strandedBatches) note(a *appending, found gap, at moment) error {
+// recordRefusal remembers a batch that was refused for a gap, and returns the error for its client.
+func (sb strandedBatches) recordRefusal(a *pendingAppend, found gap, at partitionStatus) error {
 	for next := a.successor; next != nil; next = next.successor {
 		next.cancel() // or the leader would hold each of them in turn, for seconds
 	}
@@ -95,31 +95,31 @@ func (sb strandedBatches) note(a *appending, found gap, at moment) error {
 		delete(sb, key)
 	}
 	sb[producerKey{a.key, a.writer}] = strandedBatch{
-		gap:       found,
-		epoch:     a.epoch,
-		base:      a.base,
-		checksum:  a.checksum,
-		wasInSync: at.isInSync,
-		since:     cmp.Or(a.strandedAt, at.now),
+		gap:          found,
+		epoch:        a.epoch,
+		baseSequence: a.baseSequence,
+		checksum:     a.checksum,
+		wasInSync:    at.isInSync,
+		since:        cmp.Or(a.strandedSince, at.now),
 	}
 	return a.err
 }
 
-// resume takes the batch with which a producer begins again, and decides whether the gap before it is final.
+// judgeRetry takes the batch with which a producer begins again, and decides whether the gap before it is final.
 //
 // kafkajs keeps no order among concurrent sends, and builds and numbers each attempt again. During and after a failover it comes
 // back with the same sequence while the predecessor is open at another node. So there are two signs of a final gap: the batch
 // has the same bytes, and no replica is missing. One is enough to store a batch. An error fails records, so it needs both, or time.
-func (sb strandedBatches) resume(a *appending, at moment) {
+func (sb strandedBatches) judgeRetry(a *pendingAppend, at partitionStatus) {
 	key := producerKey{a.key, a.writer}
 	old, isStranded := sb[key]
 	delete(sb, key)
-	isSame, isCalm := a.checksum == old.checksum, old.wasInSync && at.isInSync
-	if !isStranded || a.epoch != old.epoch || a.base != old.base || !isSame && !isCalm {
+	hasSameBytes, isInSync := a.checksum == old.checksum, old.wasInSync && at.isInSync
+	if !isStranded || a.epoch != old.epoch || a.baseSequence != old.baseSequence || !hasSameBytes && !isInSync {
 		return
 	}
-	a.strandedAt = old.since
-	if old.gap == unknownProducer || isSame && isCalm || at.now-old.since >= gapPatience {
+	a.strandedSince = old.since
+	if old.gap == unknownProducer || hasSameBytes && isInSync || at.now-old.since >= gapTimeout {
 		a.finalGap = old.gap
 	}
 }

@@ -13,15 +13,15 @@ func TestProducerIsToldOfADoubtfulGapAfterAMinute(t *testing.T) {
 	for _, c := range []struct {
 		isSame, isInSync bool
 		want             time.Duration
-	}{{true, true, attempt}, {true, false, gapPatience}, {false, true, gapPatience}, {false, false, 0}} {
+	}{{true, true, attempt}, {true, false, gapTimeout}, {false, true, gapTimeout}, {false, false, 0}} {
 		stranded, toldAfter := strandedBatches{}, time.Duration(0)
 		for passed := time.Duration(0); passed < time.Hour && toldAfter == 0; passed += attempt {
-			a, at := &appending{base: 7}, moment{1 + passed, c.isInSync}
+			a, at := &pendingAppend{baseSequence: 7}, partitionStatus{1 + passed, c.isInSync}
 			if !c.isSame {
 				a.checksum = int32(passed / attempt)
 			}
-			stranded.resume(a, at)
-			if errors.Is(stranded.note(a, lostBatches, at), kerr.OutOfOrderSequenceNumber) {
+			stranded.judgeRetry(a, at)
+			if errors.Is(stranded.recordRefusal(a, lostBatches, at), kerr.OutOfOrderSequenceNumber) {
 				toldAfter = passed
 			}
 		}

@@ -40,10 +40,10 @@ type Conn struct {
 	open chan struct{}
 	// last is the latest request. Only the reading goroutine uses it.
 	last *Call
-	// emptyAt is the last time at which no request was known to be queued. Only the reading goroutine uses it.
-	emptyAt time.Time
-	// hasWaitedToBegin means that the client has waited for a first answer before it sent anything else (see noteOpening).
-	hasWaitedToBegin bool
+	// queueEmptyAt is the last time at which no request was known to be queued. Only the reading goroutine uses it.
+	queueEmptyAt time.Time
+	// awaitedFirstResponse means that the client has waited for a first answer before it sent anything else (see noteOpening).
+	awaitedFirstResponse bool
 	// openedAt is a time of server.now.
 	openedAt time.Duration
 	// waiting is a request that waits for events or for a group, and can be answered early.
@@ -54,9 +54,9 @@ type Conn struct {
 	identity atomic.Pointer[identity]
 
 	// These are times of server.now, or 0. activeAt is when a request last came or was answered. readingSince and writingSince
-	// are when the present chunk of a transfer began. strangerSince is when the client was last found without a valid token.
-	activeAt, readingSince, writingSince, strangerSince atomic.Int64
-	isClosed                                            atomic.Bool
+	// are when the present chunk of a transfer began. unauthenticatedSince is when the client was last found without a valid token.
+	activeAt, readingSince, writingSince, unauthenticatedSince atomic.Int64
+	isClosed                                                   atomic.Bool
 
 	// mu keeps retire from cutting a request in two, of which the first part may already be stored.
 	mu                     sync.Mutex
@@ -78,18 +78,18 @@ func Violate(why meters.Reason, format string, args ...any) error {
 func newConn(s *Server, l *listener, socket net.Conn) *Conn {
 	c := &Conn{server: s, listener: l, socket: socket, in: bufio.NewReader(socket), remote: socket.RemoteAddr().String(), open: make(chan struct{}, maxPipelined)}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
-	c.emptyAt = time.Now()
+	c.queueEmptyAt = time.Now()
 	c.openedAt = s.Now()
 	c.requests.Pool = s.Requests
 	c.answers.Pool = s.Answers
-	c.mark(&c.activeAt)
+	c.setToNow(&c.activeAt)
 	if s.Tokens != nil {
-		c.mark(&c.strangerSince)
+		c.setToNow(&c.unauthenticatedSince)
 	}
 	return c
 }
 
-func (c *Conn) mark(t *atomic.Int64) { t.Store(int64(c.server.Now())) }
+func (c *Conn) setToNow(t *atomic.Int64) { t.Store(int64(c.server.Now())) }
 
 func (c *Conn) serve() {
 	defer c.close()
@@ -123,7 +123,7 @@ func (c *Conn) readRequests() error {
 		if err != nil {
 			return err
 		}
-		c.mark(&c.activeAt)
+		c.setToNow(&c.activeAt)
 		if err := c.readRequest(); err != nil {
 			return err
 		}
@@ -213,7 +213,7 @@ func (c *Conn) checkTimeouts(now time.Duration) {
 	isInTheWay := c.requests.IsInTheWay() || c.answers.IsInTheWay()
 	isStalled := exceeds(&c.readingSince, StallTimeout) || exceeds(&c.writingSince, StallTimeout)
 	switch waiting := c.waiting.Load(); {
-	case exceeds(&c.strangerSince, SignInTimeout):
+	case exceeds(&c.unauthenticatedSince, SignInTimeout):
 		c.end(meters.NotSignedIn)
 	case isInTheWay && isStalled:
 		c.end(meters.Stalled)
@@ -228,7 +228,7 @@ func (c *Conn) checkTimeouts(now time.Duration) {
 func (c *Conn) write(answer []byte) error {
 	defer c.writingSince.Store(0)
 	for chunk := range slices.Chunk(answer, chunkOf(len(answer))) {
-		c.mark(&c.writingSince)
+		c.setToNow(&c.writingSince)
 		if _, err := c.socket.Write(chunk); err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ func TestIdempotentBatchesAreDroppedOnlyAfterALongPause(t *testing.T) {
 	for pause, want := range map[time.Duration]error{2500 * time.Millisecond: nil, longPauseLimit: nil, longPauseLimit + 1: errAfterPause} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &Server{ctx: t.Context()}
-			c := &Call{server: s, conn: &Conn{emptyAt: time.Now()}}
+			c := &Call{server: s, conn: &Conn{queueEmptyAt: time.Now()}}
 			c.CheckFresh(true)
 			open := c.Awake
 			<-time.After(pause)

@@ -10,8 +10,8 @@ const (
 	// A Produce request is read batch by batch, so it can be as large as Kafka's clients make it by default.
 	maxProduceBytes = 128 << 20
 	MaxRequestBytes = 2 << 20
-	// MaxStrangerBytes applies until a client has signed in.
-	MaxStrangerBytes = 8 << 10
+	// MaxUnauthenticatedBytes applies until a client has signed in.
+	MaxUnauthenticatedBytes = 8 << 10
 	// MaxElements limits the elements in all arrays of a request. ElementCost is the memory that one of them takes,
 	// together with its part of the answer.
 	MaxElements, ElementCost = 1 << 16, 320

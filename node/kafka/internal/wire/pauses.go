@@ -35,18 +35,18 @@ type Pauses struct {
 	// suspended is what timeSuspended returned at the start, or at the last jump of the wall clock.
 	suspended time.Duration
 	// sincePause counts pauses beyond PauseLimit, and sinceLongPause only those beyond longPauseLimit.
-	sincePause, sinceLongPause Wakefulness
+	sincePause, sinceLongPause RunningSpan
 }
 
-// A Wakefulness is the time between two pauses.
-type Wakefulness struct {
+// A RunningSpan is the time between two pauses.
+type RunningSpan struct {
 	// thawedAt is when the last pause has ended, and ctx ends with the next.
 	thawedAt time.Time
 	Ctx      context.Context
 	end      context.CancelFunc
 }
 
-func (w *Wakefulness) begin(parent context.Context, thawedAt time.Time) {
+func (w *RunningSpan) begin(parent context.Context, thawedAt time.Time) {
 	if w.end != nil {
 		w.end()
 	}
@@ -56,7 +56,7 @@ func (w *Wakefulness) begin(parent context.Context, thawedAt time.Time) {
 
 // Check notices a pause that has just ended. The sweep calls it several times a second, but requests must call it too,
 // because they may be the first to wake up.
-func (p *Pauses) Check(parent context.Context) (sincePause, sinceLongPause Wakefulness) {
+func (p *Pauses) Check(parent context.Context) (sincePause, sinceLongPause RunningSpan) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
@@ -94,7 +94,7 @@ func (p *Pauses) timeAsleep(now time.Time) time.Duration {
 // older data can be queued for the connection.
 func (c *Conn) noteSilence(since time.Time) {
 	if now := time.Now(); now.Sub(since) > ThawGrace {
-		c.emptyAt = now
+		c.queueEmptyAt = now
 	}
 }
 
@@ -106,14 +106,14 @@ func (c *Call) noteOpening() {
 		return
 	}
 	awake, _ := c.server.Pauses.Check(c.server.ctx)
-	c.conn.emptyAt = awake.thawedAt.Add(ThawGrace)
-	c.conn.hasWaitedToBegin = true
+	c.conn.queueEmptyAt = awake.thawedAt.Add(ThawGrace)
+	c.conn.awaitedFirstResponse = true
 }
 
 // awaitGrace delays the end of a connection whose request was dropped, if the client's next connection would be dropped too.
 // So a pause costs one retry. Old versions of sarama begin with Produce, and would use up all three of theirs within the grace.
 func (c *Conn) awaitGrace() {
-	if !c.hasWaitedToBegin {
+	if !c.awaitedFirstResponse {
 		awake, _ := c.server.Pauses.Check(c.server.ctx)
 		clock.Sleep(c.ctx, time.Until(awake.thawedAt.Add(ThawGrace)))
 	}
@@ -127,7 +127,7 @@ func (c *Call) CheckFresh(isIdempotent bool) error {
 		awake = sinceLongPause
 	}
 	c.Awake = awake.Ctx
-	if c.conn.emptyAt.Before(awake.thawedAt.Add(ThawGrace)) {
+	if c.conn.queueEmptyAt.Before(awake.thawedAt.Add(ThawGrace)) {
 		return errAfterPause
 	}
 	return nil

@@ -50,7 +50,7 @@ func (c *Conn) checkHeader(h header, size int) error {
 	limit := MaxRequestBytes
 	switch {
 	case c.server.Tokens != nil && c.token == "":
-		limit = MaxStrangerBytes
+		limit = MaxUnauthenticatedBytes
 	case h.key == kmsg.Produce.Int16():
 		limit = maxProduceBytes
 	}
@@ -191,7 +191,7 @@ func (c *Call) finish() {
 	c.RequestMemory.Set(0)
 	c.AnswerMemory.Set(0)
 	c.awaitTurn()
-	c.conn.mark(&c.conn.activeAt)
+	c.conn.setToNow(&c.conn.activeAt)
 	<-c.conn.open
 	close(c.done)
 }

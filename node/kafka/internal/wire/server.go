@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// joinPatience is how long a connection waits for a starting node, before its client is sent to another.
-	joinPatience = 3 * time.Second
+	// readyTimeout is how long a connection waits for a starting node, before its client is sent to another.
+	readyTimeout = 3 * time.Second
 	// acceptPause follows an error of the listener, such as a lack of file descriptors.
 	acceptPause = 100 * time.Millisecond
 )
@@ -48,8 +48,8 @@ type Server struct {
 	byKey     map[int16]*Route
 	listeners []*listener
 	Pauses    Pauses
-	// joined is closed once the handlers can serve.
-	joined chan struct{}
+	// ready is closed once the handlers can serve.
+	ready chan struct{}
 
 	mu sync.Mutex
 	// conns has the open connections. Once isClosing is set it only shrinks, and emptied is closed when it is empty.
@@ -64,7 +64,7 @@ func NewServer(ctx context.Context, config Config) *Server {
 		Config:  config,
 		ctx:     ctx,
 		byKey:   indexRoutes(config.Routes, config.Metrics),
-		joined:  make(chan struct{}),
+		ready:   make(chan struct{}),
 		conns:   map[*Conn]struct{}{},
 		emptied: make(chan struct{}),
 	}
@@ -82,7 +82,7 @@ func (s *Server) Listen() {
 }
 
 // LetIn is called once, when the handlers can serve.
-func (s *Server) LetIn() { close(s.joined) }
+func (s *Server) LetIn() { close(s.ready) }
 
 // Admit serves a new connection from the listener with an index, or ends it if the node can take no client.
 func (s *Server) Admit(socket net.Conn, listener int) {
@@ -96,7 +96,7 @@ func (s *Server) Admit(socket net.Conn, listener int) {
 	switch {
 	case s.isClosing:
 		c.close()
-	case len(s.conns) >= MaxConnections && !s.evictStranger():
+	case len(s.conns) >= MaxConnections && !s.evictUnauthenticated():
 		c.end(meters.TooManyConnections)
 	default:
 		s.conns[c] = struct{}{}
@@ -104,9 +104,9 @@ func (s *Server) Admit(socket net.Conn, listener int) {
 		go func() {
 			defer s.forget(c)
 			select {
-			case <-s.joined:
+			case <-s.ready:
 				c.serve()
-			case <-time.After(joinPatience):
+			case <-time.After(readyTimeout):
 				c.end(meters.CutOff)
 			case <-c.ctx.Done():
 				c.close()
@@ -115,12 +115,12 @@ func (s *Server) Admit(socket net.Conn, listener int) {
 	}
 }
 
-// evictStranger ends the connection that has gone longest without signing in, so that those who have no token can't keep
+// evictUnauthenticated ends the connection that has gone longest without signing in, so that those who have no token can't keep
 // out those who do. The caller holds mu.
-func (s *Server) evictStranger() bool {
+func (s *Server) evictUnauthenticated() bool {
 	var oldest *Conn
 	for c := range s.conns {
-		if since := c.strangerSince.Load(); since != 0 && (oldest == nil || since < oldest.strangerSince.Load()) {
+		if since := c.unauthenticatedSince.Load(); since != 0 && (oldest == nil || since < oldest.unauthenticatedSince.Load()) {
 			oldest = c
 		}
 	}

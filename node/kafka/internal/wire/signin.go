@@ -30,11 +30,11 @@ func (c *Conn) authenticate() access.Principal {
 	}
 	if c.token != "" {
 		if principal, ok := c.server.Tokens.Authenticate(c.token); ok {
-			c.strangerSince.Store(0)
+			c.unauthenticatedSince.Store(0)
 			return principal
 		}
 	}
-	c.strangerSince.CompareAndSwap(0, int64(c.server.Now()))
+	c.unauthenticatedSince.CompareAndSwap(0, int64(c.server.Now()))
 	return access.Principal{}
 }
 
@@ -60,8 +60,8 @@ func SASLAuthenticate(c *Call, r *kmsg.SASLAuthenticateRequest, out *kmsg.SASLAu
 
 func (c *Conn) readBareToken(f *Frame) error {
 	c.expectsBareToken = false
-	if f.Left > MaxStrangerBytes {
-		return Violate(meters.TooLarge, "the message of SASL has %d bytes, want at most %d", f.Left, MaxStrangerBytes)
+	if f.Left > MaxUnauthenticatedBytes {
+		return Violate(meters.TooLarge, "the message of SASL has %d bytes, want at most %d", f.Left, MaxUnauthenticatedBytes)
 	}
 	message := f.Bytes(f.Left)
 	if f.Err != nil {
@@ -81,7 +81,7 @@ func (c *Conn) signIn(message []byte) bool {
 		return true
 	}
 	c.token = ""
-	if parts := strings.SplitN(string(message), "\x00", 3); len(parts) == 3 && len(message) <= MaxStrangerBytes {
+	if parts := strings.SplitN(string(message), "\x00", 3); len(parts) == 3 && len(message) <= MaxUnauthenticatedBytes {
 		c.token = strings.Clone(parts[2])
 	}
 	if principal := c.authenticate(); principal.Role != "" {
@@ -106,8 +106,8 @@ func (c *Conn) user() string {
 	return host
 }
 
-// MarkRevoked lets the sweep close the connections of revoked tokens, even if they send nothing.
-func (s *Server) MarkRevoked() {
+// NoteRevoked lets the sweep close the connections of revoked tokens, even if they send nothing.
+func (s *Server) NoteRevoked() {
 	isValid := map[string]bool{}
 	for _, c := range s.OpenConns() {
 		id := c.identity.Load()
@@ -118,7 +118,7 @@ func (s *Server) MarkRevoked() {
 			_, isValid[id.token] = s.Tokens.Authenticate(id.token)
 		}
 		if !isValid[id.token] {
-			c.strangerSince.CompareAndSwap(0, int64(s.Now()))
+			c.unauthenticatedSince.CompareAndSwap(0, int64(s.Now()))
 		}
 	}
 }

@@ -9,15 +9,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
 )
 
-// shortLooks is how many checks in a row must find clients waiting for memory. A shorter wait is ordinary back pressure.
-const shortLooks = 30
+// shortageChecks is how many checks in a row must find clients waiting for memory. A shorter wait is ordinary back pressure.
+const shortageChecks = 30
 
 type UsageWatch struct {
 	server *Server
 	// MaxConnections is lower than the constant if the process may open only few files.
 	maxConnections int
-	// short counts the looks in a row at which clients were waiting for memory.
-	short int
+	// shortChecks counts the looks in a row at which clients were waiting for memory.
+	shortChecks int
 }
 
 // NewUsageWatch returns a watch that has seen no shortage yet.
@@ -25,19 +25,19 @@ func NewUsageWatch(s *Server) *UsageWatch {
 	return &UsageWatch{server: s, maxConnections: min(MaxConnections, filesystem.ShareDescriptors().Connections)}
 }
 
-// Look returns the findings about connections and about memory. Each is zero if all is well.
-func (w *UsageWatch) Look() (crowding, shortage actors.Problem) {
+// Check returns the findings about connections and about memory. Each is zero if all is well.
+func (w *UsageWatch) Check() (crowding, shortage actors.Problem) {
 	connections, memory := kafkagroups.Usage{}, kafkagroups.Usage{}
 	for _, c := range w.server.OpenConns() {
 		user := c.user()
 		connections[user]++
 		memory[user] += int(c.requests.Held.Load() + c.answers.Held.Load())
 	}
-	w.short++
+	w.shortChecks++
 	if !w.server.Requests.IsContended() && !w.server.Answers.IsContended() {
-		w.short = 0
+		w.shortChecks = 0
 	}
-	if w.short >= shortLooks {
+	if w.shortChecks >= shortageChecks {
 		shortage = actors.Problem{
 			Message: fmt.Sprintf("Kafka's clients keep waiting for the %d bytes of memory for requests and answers", budget.Requests+budget.Answers),
 			Private: memory.Largest(), NextStep: "add nodes, or let the largest user send or fetch less at once",

@@ -26,16 +26,16 @@ func TestOnlyALastingShortageOfMemoryNamesItsLargestUser(t *testing.T) {
 	hold("10.0.0.8", 1000)
 	watch := UsageWatch{server: s, maxConnections: MaxConnections}
 	for range 2 {
-		for range shortLooks - 1 {
-			if p := cmp.Or(watch.Look()); p != (actors.Problem{}) {
+		for range shortageChecks - 1 {
+			if p := cmp.Or(watch.Check()); p != (actors.Problem{}) {
 				t.Fatalf("ordinary back pressure is reported as %+v", p)
 			}
 		}
-		if p := cmp.Or(watch.Look()); p.Private != fmt.Sprintf(`"10.0.0.7" has %d of them`, budget.Answers) {
+		if p := cmp.Or(watch.Check()); p.Private != fmt.Sprintf(`"10.0.0.7" has %d of them`, budget.Answers) {
 			t.Fatalf("a lasting shortage is reported as %+v", p)
 		}
 		greedy.Set(0)
-		if p := cmp.Or(watch.Look()); p != (actors.Problem{}) {
+		if p := cmp.Or(watch.Check()); p != (actors.Problem{}) {
 			t.Fatalf("after the shortage the node reports %+v", p)
 		}
 		greedy.Set(budget.Answers)
