@@ -78,6 +78,7 @@ func NewSeam[Stamp, Record, Cursor, Page any](implementation Logs[Stamp, Record,
 	return Seam[Stamp, Record, Cursor, Page]{implementation}
 }
 
+//nolint:unused // it is called through a generic interface, which the check can't follow
 func (s *Seam[Stamp, Record, Cursor, Page]) logs() Logs[Stamp, Record, Cursor, Page] {
 	return s.implementation
 }

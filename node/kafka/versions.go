@@ -19,8 +19,13 @@ var versionsOfLevel10 = map[kmsg.Key]int16{
 	kmsg.CreateTopics: 4, kmsg.DeleteTopics: 3, kmsg.CreatePartitions: 1, kmsg.DescribeConfigs: 2,
 }
 
-// apiVersions offers only what all nodes serve. Some clients ask each broker just once, and their next connection may
-// reach another node behind the same address, or this node after a downgrade.
+// apiVersions serves versions 0 to 4 (KIP-35).
+//
+// Kafka lists the versions that the broker serves. If the request itself is too new, it answers in version 0 with
+// UNSUPPORTED_VERSION, so that the client can try an older one (KIP-511).
+//
+// We offer only what all nodes serve. Some clients ask each broker just once, and their next connection may reach another
+// node behind the same address, or this node after a downgrade. We name none of Kafka's features (KIP-584).
 func (s *server) apiVersions(_ *wire.Call, r *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsResponse) {
 	view := s.brokers.Current()
 	hasOldNode := !view.IsUpgraded && view.State.NodeCount() > 0

@@ -28,6 +28,11 @@ type alterOptions struct {
 	onlyChecks   bool
 }
 
+// AlterConfigs serves versions 0 to 2 (KIP-133).
+//
+// Kafka replaces all settings of a topic or a broker, so those that the request doesn't name return to their defaults.
+//
+// We reset only Kafka's settings, and keep the topic's other keys. The differences of IncrementalAlterConfigs apply too.
 func (h *Handlers) AlterConfigs(c *wire.Call, r *kmsg.AlterConfigsRequest, out *kmsg.AlterConfigsResponse) {
 	all := make([]alteration, len(r.Resources))
 	for i, resource := range r.Resources {
@@ -41,6 +46,12 @@ func (h *Handlers) AlterConfigs(c *wire.Call, r *kmsg.AlterConfigsRequest, out *
 	}
 }
 
+// IncrementalAlterConfigs serves versions 0 and 1 (KIP-339).
+//
+// Kafka sets or deletes single settings of a topic or a broker, or edits those that are lists.
+//
+// We change only topics, because a broker's settings come from its node's configuration. We refuse values whose promise we
+// couldn't keep, such as min.insync.replicas above the replication factor, or compaction for a topic that was created without it.
 func (h *Handlers) IncrementalAlterConfigs(c *wire.Call, r *kmsg.IncrementalAlterConfigsRequest, out *kmsg.IncrementalAlterConfigsResponse) {
 	out.Resources = h.alterAll(c, r.Resources, alterOptions{onlyChecks: r.ValidateOnly})
 }

@@ -17,6 +17,13 @@ import (
 // highWatermark stands for the end of a log, in place of an offset.
 const highWatermark = -1
 
+// DeleteRecords serves versions 0 to 2 (KIP-107).
+//
+// Kafka moves a partition's start to exactly the given offset, or to the high-water mark for -1. It refuses a topic whose
+// cleanup.policy lacks delete.
+//
+// Our logs remove only whole appends. If one has the offsets 2 to 4, deleting all before 3 makes the log start at 2, and the
+// response says so.
 func (h *Handlers) DeleteRecords(c *wire.Call, r *kmsg.DeleteRecordsRequest, out *kmsg.DeleteRecordsResponse) {
 	ctx, cancel := adminContext(c, r.TimeoutMillis)
 	defer cancel()

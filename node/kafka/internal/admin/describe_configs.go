@@ -76,6 +76,15 @@ type configsRequest struct {
 	lists map[string][]config
 }
 
+// DescribeConfigs serves versions 0 to 4 (KIP-133).
+//
+// Kafka returns the settings of topics, brokers and groups, each with the source of its value and its synonyms (KIP-226).
+//
+// We differ in these points:
+//   - A topic shows all of Kafka's settings. Each one's documentation says whether it has an effect here.
+//   - Our own settings, whose names begin with "log.", are shown only if the client names them.
+//   - A broker shows only what a new topic would get, and all of that is read-only. Groups have no settings.
+//   - Once the response is full, the remaining topics get POLICY_VIOLATION.
 func (h *Handlers) DescribeConfigs(c *wire.Call, r *kmsg.DescribeConfigsRequest, out *kmsg.DescribeConfigsResponse) {
 	room, err := reserveConfigs(c, len(r.Resources))
 	if err != nil {

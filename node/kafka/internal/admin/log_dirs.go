@@ -33,7 +33,11 @@ const (
 	replicaCost = 512
 )
 
-// DescribeLogDirs shows this node's disks. Behind one address the only broker stands for all nodes, so it shows all their disks.
+// DescribeLogDirs serves versions 0 to 5 (KIP-113).
+//
+// Kafka returns the broker's folders, with the size and the lag of each replica. Version 4 adds the size of each volume (KIP-827).
+//
+// Here each disk of the node is one folder. Behind one address the only broker stands for all nodes, so it shows all their disks.
 func (h *Handlers) DescribeLogDirs(c *wire.Call, r *kmsg.DescribeLogDirsRequest, out *kmsg.DescribeLogDirsResponse) {
 	if !c.Principal.Role.Allows(access.ReadOnly) {
 		out.ErrorCode = errcode.Of(c.Forbid(kerr.ClusterAuthorizationFailed, ""), nil)

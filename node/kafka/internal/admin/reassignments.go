@@ -15,7 +15,13 @@ import (
 var errReassignment = errcode.Refuse(kerr.InvalidReplicaAssignment,
 	`the cluster places replicas itself: use "rivven-node topics update --replication-factor" or "rivven-node topics reassign"`)
 
-// AlterReassignments always refuses.
+// AlterReassignments serves versions 0 and 1 of AlterPartitionReassignments (KIP-455).
+//
+// Kafka moves a partition's replicas to the given brokers. Tools also change a topic's replication factor that way.
+//
+// We always refuse, because the cluster places replicas itself. The request is still offered, because Terraform's provider
+// deletes the topic and creates it again unless a broker offers both this and ListPartitionReassignments. So both are
+// offered even while some nodes are too old to serve them: a request that fails is better than a deletion.
 func (h *Handlers) AlterReassignments(c *wire.Call, r *kmsg.AlterPartitionAssignmentsRequest, out *kmsg.AlterPartitionAssignmentsResponse) {
 	err := errReassignment
 	if c.Principal.Role == "" {
@@ -25,7 +31,11 @@ func (h *Handlers) AlterReassignments(c *wire.Call, r *kmsg.AlterPartitionAssign
 	out.ErrorCode, out.ErrorMessage = errcode.Of(err, nil), errcode.Message(err)
 }
 
-// ListReassignments lists the moves of the topics that the client may see, whoever has planned them.
+// ListReassignments serves version 0 of ListPartitionReassignments (KIP-455).
+//
+// Kafka lists the moves that tools have asked for, and that are still running.
+//
+// We list the moves of all topics that the client may see, also those that the cluster has planned itself.
 func (h *Handlers) ListReassignments(c *wire.Call, r *kmsg.ListPartitionReassignmentsRequest, out *kmsg.ListPartitionReassignmentsResponse) {
 	wanted := map[topic.Key]bool{}
 	for _, t := range r.Topics {

@@ -26,7 +26,7 @@ func (h *Handlers) inheritance() inheritance {
 	return inheritance{cfg.LogDefaults, level, cleansAll}
 }
 
-// complete completes a change to which a client's edits have been applied.
+// complete applies the rules of inheritance to a change, after a client's edits.
 func (in inheritance) complete(change *kafkasettings.Change, edits []edit) {
 	// A topic without room for another key does without the mark, so that the client's own change still succeeds.
 	mayMark := func(needed uint32) bool {

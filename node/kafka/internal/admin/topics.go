@@ -22,6 +22,16 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
+// CreateTopics serves versions 0 to 7 (KIP-4).
+//
+// Kafka creates each topic by itself, with the broker's default where the partitions or the replication factor are -1 (KIP-464).
+// From version 5 on the response has the topic's settings (KIP-525), and from version 7 on its id (KIP-516).
+//
+// We differ in these points:
+//   - An assignment of replicas is refused, because the cluster places them itself.
+//   - We wait for the change to be committed, even if the request's timeout is 0.
+//   - A setting with a null value gets its default, and a name may differ from another only in dots and underscores.
+//   - A request that only validates gets no id.
 func (h *Handlers) CreateTopics(c *wire.Call, r *kmsg.CreateTopicsRequest, out *kmsg.CreateTopicsResponse) {
 	wanted, checkOnce := withoutRepeats(r.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	room, err := reserveConfigs(c, len(wanted))
@@ -138,6 +148,11 @@ func (h *Handlers) describeNew(ctx context.Context, t newTopic, room *configsRoo
 	return nil
 }
 
+// DeleteTopics serves versions 0 to 6 (KIP-4).
+//
+// Kafka deletes each topic by its name, or from version 6 on by its id (KIP-516).
+//
+// We do the same. A protected topic gets TOPIC_DELETION_DISABLED, and one that is no log counts as unknown.
 func (h *Handlers) DeleteTopics(c *wire.Call, r *kmsg.DeleteTopicsRequest, out *kmsg.DeleteTopicsResponse) {
 	ctx, cancel := adminContext(c, r.TimeoutMillis)
 	defer cancel()
@@ -222,6 +237,11 @@ func unknownIfInvalid(err error) error {
 	return err
 }
 
+// CreatePartitions serves versions 0 to 3 (KIP-195).
+//
+// Kafka grows a topic to the given number of partitions, and optionally takes the brokers for the new ones.
+//
+// We refuse such an assignment, because the cluster places replicas itself.
 func (h *Handlers) CreatePartitions(c *wire.Call, r *kmsg.CreatePartitionsRequest, out *kmsg.CreatePartitionsResponse) {
 	ctx, cancel := adminContext(c, r.TimeoutMillis)
 	defer cancel()

@@ -22,11 +22,15 @@ const (
 	Allowance = 16 << 10
 )
 
-// A Pool is a part of the memory budget. Whoever waits for a pool must hold nothing of it that it would give back only afterwards.
+// A Pool is a part of the memory budget. To rule out deadlocks, a request must hold nothing of a pool while it waits for it,
+// unless that comes back without the request's help.
 //
-// A flood of large requests must not delay a quiet client, so they leave a sixteenth of the pool free, and the smallest waiter
+// A flood of large claims must not delay a quiet client, so they leave a sixteenth of the pool free, and the smallest waiter
 // goes first. Nobody starves: once the oldest waiter has been overtaken by a quarter of the pool, only small claims
-// pass it, and after half of the pool none do.
+// pass it, and after half of the pool none do. A claim is small if it is at most 1/256 of the pool.
+//
+// Say that a pool of 1,600 bytes is full, and claims for 700, 160, 150, 140 and 170 arrive in this order. As memory comes back,
+// 140, 150 and 160 are granted. They add up to more than 400, so the 700 is next, and the 170 has to wait for it.
 type Pool struct {
 	Capacity int
 	inUse    actors.Gauge
@@ -43,6 +47,7 @@ type waiter struct {
 	granted chan struct{}
 }
 
+// NewPool returns an empty pool. The name is the label of its metrics.
 func NewPool(name string, capacity int, metrics actors.Metrics) *Pool {
 	return &Pool{
 		Capacity: capacity,
@@ -113,6 +118,7 @@ func (p *Pool) Used() int {
 	return p.used
 }
 
+// IsHalfFull tells users that might hold their memory for long to leave the rest to others.
 func (p *Pool) IsHalfFull() bool { return p.Used() > p.Capacity/2 }
 
 func (p *Pool) isSmall(bytes int) bool { return bytes <= p.Capacity/256 }

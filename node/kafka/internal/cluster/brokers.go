@@ -32,7 +32,8 @@ const (
 // addressTags has a member's tag for each of its listeners. Other versions read them, so they are a format.
 var addressTags = [...]string{kafkalink.AddressTag, kafkalink.AddressTag + "-second"}
 
-// Brokers announces this node's server in a tag, and follows the tags of the other members.
+// Brokers announces this node's addresses in its tags, and follows the tags of the other members. After each change it publishes
+// new views, which requests read without a lock.
 type Brokers struct {
 	// addresses has what each listener advertises, and view is that of the first.
 	addresses []string
@@ -53,6 +54,7 @@ type Brokers struct {
 	sharesAddress [len(addressTags)]bool
 }
 
+// NewBrokers takes the address that each listener advertises. Until Follow is called, the views name only this node.
 func NewBrokers(addresses ...string) *Brokers {
 	b := &Brokers{addresses: addresses, members: membership.View{}, exited: map[uint64]uint64{}}
 	b.publish()

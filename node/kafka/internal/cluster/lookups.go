@@ -85,6 +85,7 @@ func describe(ctx context.Context, client *topic.Client, name string) (topic.Des
 	return d, err
 }
 
+// ErrNoTopic is also the error for a topic that stores no events, because clients must not see those.
 var ErrNoTopic = errcode.Refuse(kerr.UnknownTopicOrPartition, "the topic doesn't exist, or is no log")
 
 // A Viewer is a client, whose role decides which topics it may see.
@@ -132,6 +133,8 @@ type FreshReader struct {
 // NewFreshReader returns a reader for one request.
 func (ts *Topics) NewFreshReader() *FreshReader { return &FreshReader{client: ts.client()} }
 
+// Describe falls back on this node's copy if the majority doesn't answer in time. A topic that the copy lacks then gets
+// LEADER_NOT_AVAILABLE, because only the majority can say that it doesn't exist.
 func (r *FreshReader) Describe(ctx context.Context, name string) (topic.Description, error) {
 	if !r.hasAsked {
 		fresh, cancel := context.WithTimeout(ctx, freshTimeout)

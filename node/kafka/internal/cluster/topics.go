@@ -18,10 +18,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-const (
-	// rewatchPause follows the end of a watch, which only the node's limit of watchers causes.
-	rewatchPause = time.Second
-)
+// rewatchPause follows the end of a watch, which only the node's limit of watchers causes.
+const rewatchPause = time.Second
 
 // Topic is what Produce and Fetch need to know about a tracked topic. It never changes.
 type Topic struct {
@@ -29,11 +27,13 @@ type Topic struct {
 	partitions int
 	Settings   map[string]string
 	records.Rules
-	// KeepsBatches means that consumers get the batches of producers. Unless codec is None, they all have that one.
+	// KeepsBatches means that consumers get the batches of producers. Unless Codec is None, they all have that one.
 	KeepsBatches bool
 	Codec        kafkabatch.Codec
 	// Epoch is the highest leader epoch of its partitions.
-	Epoch, RestoreEpoch uint64
+	Epoch uint64
+	// RestoreEpoch is 0 unless the topic was restored. Offsets from earlier epochs may then point at other records.
+	RestoreEpoch uint64
 }
 
 func infoOf(d topic.Description, partitions int) *Topic {
@@ -51,10 +51,12 @@ func infoOf(d topic.Description, partitions int) *Topic {
 	}
 }
 
+// Key names a partition. It contains the topic's id, so it doesn't match a later topic with the same name.
 func (t *Topic) Key(partition int32) topic.Key {
 	return topic.Key{Topic: t.Name, TopicID: t.ID, Partition: uint32(partition)}
 }
 
+// CheckPartition returns UNKNOWN_TOPIC_OR_PARTITION unless the topic has the partition.
 func (t *Topic) CheckPartition(partition int32) error {
 	if partition < 0 || int(partition) >= t.partitions {
 		return kerr.UnknownTopicOrPartition
@@ -62,7 +64,8 @@ func (t *Topic) CheckPartition(partition int32) error {
 	return nil
 }
 
-// Topics is this node's copy of the tracked topics, so that the usual request asks no actor about them.
+// Topics is this node's copy of the tracked topics, so that the usual request asks no actor about them. The copy may lag, and is
+// empty while its watch is down. So only the majority says that a topic or a partition doesn't exist (lookups.go).
 type Topics struct {
 	client func() *topic.Client
 
@@ -77,6 +80,7 @@ func NewTopics(client func() *topic.Client) *Topics {
 	return &Topics{client: client, byName: map[string]*Topic{}}
 }
 
+// An outage is a state in which a partition can't acknowledge writes, with the time at which this node has first seen it.
 type outage struct {
 	state topic.State
 	since time.Time
@@ -146,7 +150,7 @@ func (ts *Topics) noteState(key topic.Key, state topic.State) {
 	}
 }
 
-// OutageOf returns "" for a partition that takes writes, as far as this node knows.
+// OutageOf returns the state that keeps a partition from taking writes, or "" if this node knows of none.
 func (ts *Topics) OutageOf(key topic.Key) topic.State {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
@@ -190,6 +194,7 @@ func (ts *Topics) CountPartitions(names []string, wantsAll bool, isVisible func(
 // codecsByName has the values of compression.type that name a codec.
 var codecsByName = map[string]kafkabatch.Codec{"gzip": kafkabatch.Gzip, "snappy": kafkabatch.Snappy, "lz4": kafkabatch.LZ4, "zstd": kafkabatch.Zstd}
 
+// SettingsOf collects all that Kafka counts among a topic's settings.
 func SettingsOf(d topic.Description) kafkasettings.Topic {
 	return kafkasettings.Topic{Settings: d.Settings, ReplicationFactor: d.ReplicationFactor, MinInSync: d.MinInSync, UncleanElection: d.UncleanElection}
 }

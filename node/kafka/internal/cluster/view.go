@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
+// A Broker is a node as clients are told about it.
 type Broker = kmsg.MetadataResponseBroker
 
 // View is what a node knows about the servers of the cluster. It never changes.
@@ -47,6 +48,7 @@ func (v *View) ForKey(key string) Broker {
 	return slices.MaxFunc(v.List, func(a, b Broker) int { return cmp.Compare(weight(a), weight(b)) })
 }
 
+// Has reports whether a broker takes clients.
 func (v *View) Has(id int32) bool {
 	return slices.ContainsFunc(v.List, func(b Broker) bool { return b.NodeID == id })
 }

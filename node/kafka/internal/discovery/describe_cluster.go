@@ -11,6 +11,12 @@ import (
 // A client says which sort of endpoint it believes to have reached.
 const brokerEndpoint, controllerEndpoint = 1, 2
 
+// DescribeCluster serves versions 0 to 2 (KIP-700).
+//
+// Kafka returns the cluster's id, its brokers and one of them as the controller. From version 1 on, a client can ask a controller
+// for the controllers instead (KIP-919).
+//
+// We have no endpoints for controllers. Each node names itself as the controller, because any node takes changes of topics.
 func (h *Handlers) DescribeCluster(c *wire.Call, r *kmsg.DescribeClusterRequest, out *kmsg.DescribeClusterResponse) {
 	var err error
 	switch {

@@ -29,8 +29,16 @@ type Handlers struct {
 	Create func(ctx context.Context, name string, partitions int) error
 }
 
-// Metadata reads from the majority rather than from the server's copy of the topics, so that a client sees what it has
-// just changed through another node.
+// Metadata serves versions 0 to 12. Topics can also be named by their ids (KIP-516).
+//
+// Kafka answers from the broker's cache with the live brokers, and each partition's leader, replicas and in-sync set. It creates
+// an unknown topic if both the client and the broker allow that.
+//
+// We differ in these points:
+//   - We ask the metadata's majority first, so that a client sees what it has just changed through another node.
+//   - The leader that we name is only advice, because any node serves any partition (leaders.go). Leader epochs are -1.
+//   - If all nodes share one address, there is a single broker, with the id 0.
+//   - Topics that aren't logs are hidden, and there is no __consumer_offsets.
 func (h *Handlers) Metadata(c *wire.Call, r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	// Clients ask as soon as a broker dies, and some don't ask again for seconds. This node often learns of the death only
 	// while it reads from the majority, so the view is taken after that read.

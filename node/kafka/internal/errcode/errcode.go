@@ -23,6 +23,7 @@ type refusal struct {
 func (r *refusal) Error() string { return r.text }
 func (r *refusal) Unwrap() error { return r.code }
 
+// Refuse returns an error that has Kafka's code for [Of] and errors.Is, and our own text for [Message].
 func Refuse(code *kerr.Error, format string, args ...any) error {
 	return &refusal{code, fmt.Sprintf(format, args...)}
 }
@@ -34,7 +35,7 @@ var codes = []struct {
 }{
 	{partition.ErrUnknownOutcome, kerr.RequestTimedOut},
 	// After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka repeats even a batch with an unknown outcome under a new epoch.
-	// UNKNOWN_PRODUCER_ID can end it, and stalls Java's client. stranded.go decides when the retries end.
+	// UNKNOWN_PRODUCER_ID can end it, and stalls Java's client. produce/stranded.go decides when the retries end.
 	{topiclog.ErrOutOfSequence, kerr.NotEnoughReplicas},
 	{topiclog.ErrUnknownWriter, kerr.NotEnoughReplicas},
 	{partition.ErrAlreadyExists, kerr.TopicAlreadyExists},
@@ -44,8 +45,9 @@ var codes = []struct {
 	{partition.ErrInvalid, kerr.InvalidRequest},
 }
 
-// Of returns Kafka's code for an error, or 0 for nil. An error that may pass, such as overload or a missing leader, gets
-// the code passing, because each request has its own codes after which clients try again.
+// Of returns Kafka's code for an error, or 0 for nil. An error that may go away by itself, such as overload or a missing leader,
+// gets the code retriable, because each request has its own codes after which clients try again. retriable may be nil only
+// if the error is known to have a code.
 func Of(err error, retriable *kerr.Error) int16 {
 	if err == nil {
 		return 0

@@ -12,17 +12,19 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// boundsTTL is the time after which a node forgets all marks, including those of deleted topics.
+// boundsTTL is the time after which a node forgets all cached bounds, including those of deleted topics.
 const boundsTTL = 10 * time.Second
 
-// A logBounds has the bounds of a log. askedAt is a time of server.now before the question, so the end covers all that was acknowledged by then.
+// logBounds has the start offset and the high-water mark of a log. askedAt is a time of the server's clock before the leader
+// was asked, so the high-water mark covers all that was acknowledged by then.
 type logBounds struct {
 	start, highWaterMark uint64
 	askedAt              time.Duration
 }
 
 // boundsCache remembers the bounds of logs with a backlog. A full answer must name them for the partitions that it has no room
-// for, and asking the leaders of a thousand partitions each time would cost more than the reading.
+// for, and asking the leaders of a thousand partitions each time would cost more than the reading. An entry is only ever
+// replaced by one that was asked for later.
 type boundsCache struct {
 	mu        sync.Mutex
 	byKey     map[topic.Key]logBounds
@@ -55,8 +57,12 @@ func (bc *boundsCache) expire(now time.Duration) {
 	}
 }
 
-// fillMissingBounds gives bounds to the partitions that the request hasn't read. It asks the leaders about a few. For the others a
-// remembered mark will do, if it is younger than the connection and doesn't tell the reader that it has reached the end.
+// fillMissingBounds gives bounds to the partitions that the request hasn't read. It asks the leaders about a few, chosen at
+// random so that all entries are renewed in time. For the others cached bounds will do, if they are younger than the
+// connection and don't tell the reader that it has reached the end.
+//
+// Say that the cache has the high-water mark 500, and the log has grown to 520. A reader at 300 may be told 500, which only
+// understates its lag. A reader at 500 would conclude that it has read everything, so its leader is asked.
 func (f *fetchRequest) fillMissingBounds() {
 	var toAsk []*slot
 	for i, first := 0, rand.IntN(len(f.slots)+1); i < len(f.slots); i++ {

@@ -50,7 +50,7 @@ type Handlers struct {
 	bounds boundsCache
 }
 
-// A slot is one partition of a Fetch request.
+// A slot is one partition of a Fetch request. Its answer has the records from fetchOffset up to the query's offset.
 type slot struct {
 	pageQuery
 	// fetchOffset is the offset that the client has asked for. The query has the next one to read.
@@ -64,8 +64,9 @@ type slot struct {
 	tail *tail
 }
 
-// fetchRequest is one Fetch request. It reads a partition only if no tail is waiting at its offset, so an idle partition costs
-// each request no more than a lookup.
+// fetchRequest is one Fetch request. It works in rounds: each takes the pages that tails have brought, and reads the partitions
+// at whose offsets no tail waits. Between rounds it sleeps until a tail wakes it. So an idle partition costs each request
+// no more than a lookup.
 type fetchRequest struct {
 	*Handlers
 	*wire.Call
@@ -73,19 +74,32 @@ type fetchRequest struct {
 	wake  chan struct{}
 	// entryBytes is the size of the answer without events.
 	entryBytes int
-	// A tail may have events on their way to it. So the request trusts a tail only if a read has found the end of the log
-	// there since trustsTailsFrom. A new reader, or one that won't wait, therefore misses nothing that was acknowledged.
+	// trustsTailsFrom is when the connection was opened, or when the request began if it won't wait. The request joins only
+	// tails that were confirmed since then (see Tails.join).
 	trustsTailsFrom time.Duration
 
 	// mu guards the rest and AnswerMemory while partitions are being read.
 	mu sync.Mutex
-	// size counts the events in the answer, and promised the room that running reads may fill. Together they stay within maxBytes.
+	// size counts the events in the answer, and reserved the room that running reads may fill. Together they stay within maxBytes.
 	size, reserved, maxBytes int
-	// droppedPageBytes is the size of a page that was dropped for lack of memory, or 0.
+	// droppedPageBytes is the memory to wait for after a page was dropped for lack of it, or 0.
 	droppedPageBytes int
-	mustAnswerNow    bool
+	// mustAnswerNow means that the request doesn't wait for min_bytes, because it has an error or has left records unread.
+	mustAnswerNow bool
 }
 
+// Fetch serves versions 4 to 12. Later versions name topics only by their ids.
+//
+// Kafka returns each partition's batches from an offset up to the high-water mark. It waits until it has min_bytes or until
+// max_wait has passed, and returns the first batch even if that exceeds the limits (KIP-74). A fetch session lets a client
+// leave out the partitions that haven't changed (KIP-227).
+//
+// We differ in these points:
+//   - Any node serves any partition, by reading from its leader. We name no follower to read from (KIP-392).
+//   - We decline every session, as a broker may, because an idle partition costs a request only a lookup (tails.go).
+//   - If there is no room for a whole batch, the client may get only its first records.
+//   - A response has about 8 MiB at most, and waits for at most 30 seconds.
+//   - The last stable offset is the high-water mark, because there are no transactions. Leader epochs are ignored.
 func (h *Handlers) Fetch(c *wire.Call, r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	if r.SessionID != 0 && r.SessionEpoch > 0 { // the server begins no session, but a client may end or replace one
 		out.ErrorCode = kerr.FetchSessionIDNotFound.Code

@@ -24,6 +24,12 @@ const (
 	seekTimeout = 25 * time.Second
 )
 
+// ListOffsets serves versions 1 to 7.
+//
+// Kafka returns a partition's start offset, its high-water mark, or the first record whose timestamp isn't before a given one
+// (KIP-79). Version 7 can also ask for the record with the highest timestamp (KIP-734).
+//
+// We do the same. We also answer a partition that is named twice, which Kafka refuses, and leader epochs are -1.
 func (h *Handlers) ListOffsets(c *wire.Call, r *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResponse) {
 	ctx, cancel := context.WithTimeout(c.Ctx, readTimeout)
 	defer cancel()

@@ -16,13 +16,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
-// A page has consecutive events as Kafka's batches.
+// A page is the result of one read: consecutive records, encoded as Kafka's batches. It has one owner, which recycles its buffer.
 type page struct {
 	batches []byte
 	count   int
 	// codec is the newest that any of the batches has.
 	codec kafkabatch.Codec
-	// next is the offset after the events. start and end are the bounds of the log.
+	// next is the offset after the events. start and highWaterMark are the bounds of the log.
 	next, start, highWaterMark uint64
 }
 

@@ -27,26 +27,39 @@ const (
 	tailPause = 50 * time.Millisecond
 )
 
-// A tail waits for the next event at the end of a partition, for all requests that ask for that offset. It outlives them,
-// so that an idle partition costs its leader nothing, however often its consumers ask.
+// A tail waits for the next event at the end of a partition, for all requests that ask for that offset. It is one long read at
+// the leader. It outlives the requests, so that an idle partition costs its leader nothing, however often its consumers ask.
+//
+// Say that a log ends at offset 100, and the consumers A and B both fetch from there:
+//
+//  1. A's request reads the log, finds its end, and starts a tail at 100. B's request joins that tail.
+//  2. Both requests time out empty, and their next ones join the same tail. The leader hears nothing of that.
+//  3. Record 100 arrives. The tail keeps it as a page, and wakes both requests.
+//  4. A's request happens to come first, and takes the page, which ends the tail. B's finds no tail, and reads the log itself.
+//
+// A page goes to only one request, because that recycles its buffer. If no request comes for it within aheadTimeout, it is dropped.
+// A tail without a page ends after a whole tailWait in which no request has joined it, so it outlives its last consumer by
+// up to twice that time.
 type tail struct {
-	key           topic.Key
+	key topic.Key
+	// offset is the high-water mark at which the tail waits, and start is the log's start offset.
 	offset, start uint64
 	cancel        context.CancelFunc
-	// user has begun the tail.
+	// user names the client that has started the tail, for the finding about the limit.
 	user string
 
 	// tails.mu guards the rest.
 	waiters map[*fetchRequest]struct{}
-	// wasJoined means that a request has come since the last check.
+	// wasJoined means that a request has joined during the present tailWait.
 	wasJoined bool
-	// confirmedAt is when the latest request began that has found the end of the log here.
+	// confirmedAt is when the latest request began whose own read has found the end of the log here.
 	confirmedAt time.Duration
 	// page is what the wait has brought. The first request that comes takes it, and others read the log themselves.
 	page *page
 }
 
-// Tails has all tails of a node.
+// Tails has all tails of a node. There is at most one for each partition and offset, and each page that one holds is counted
+// in memory. A tail never reports an error. It ends and wakes its requests, whose own reads then find the error.
 type Tails struct {
 	ctx    context.Context
 	meters *meters.Meters
@@ -95,8 +108,12 @@ func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 	return true
 }
 
-// join returns the page that a tail has for a slot, and whether this request has waited for it.
-// Otherwise it sets the slot's tail to one that is still waiting, or to nil.
+// join returns the page that a tail has for a slot, and whether this request has waited for it. Otherwise it sets the slot's
+// tail to one that is still waiting, or to nil if the request has to read the log itself.
+//
+// That a tail waits at 100 doesn't prove that the log ends there: record 100 may be acknowledged, and still on its way to
+// the tail. A consumer that has connected since then must not be told that 100 is the high-water mark. So a request doesn't join a
+// tail that was last confirmed before its trustsTailsFrom. It reads the log, which confirms the tail if the end is still there.
 func (ts *Tails) join(f *fetchRequest, s *slot) (_ *page, wasAwaited bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -118,6 +135,7 @@ func (ts *Tails) join(f *fetchRequest, s *slot) (_ *page, wasAwaited bool) {
 	return nil, false
 }
 
+// leave is called when a request ends. Its tails go on waiting.
 func (ts *Tails) leave(f *fetchRequest) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -154,7 +172,7 @@ func (ts *Tails) deliver(t *tail, p *page) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	switch {
-	case ts.find(t.key, t.offset) != t:
+	case ts.find(t.key, t.offset) != t: // it was removed meanwhile
 	case p != nil && p.count == 0 && (t.wasJoined || len(t.waiters) > 0):
 		t.wasJoined = false
 		t.start = p.start
@@ -167,7 +185,7 @@ func (ts *Tails) deliver(t *tail, p *page) bool {
 			defer ts.mu.Unlock()
 			ts.remove(t)
 		})
-	default:
+	default: // the read has failed, nobody wants the tail, or there is no memory for its page
 		ts.remove(t)
 	}
 	return false

@@ -78,23 +78,24 @@ func Produce(topic string, partition int32, batch []byte) *kmsg.ProduceRequest {
 	}}
 }
 
-type packing struct {
+// A Packing is records in one compressed form.
+type Packing struct {
 	Codec  kafkabatch.Codec
 	Packed []byte
 }
 
 // Packings has each codec, and both forms of those that clients use in two ways.
-func Packings(plain []byte) []packing {
+func Packings(plain []byte) []Packing {
 	var zipped, framed, streamed bytes.Buffer
 	stream, _ := zstd.NewWriter(&streamed, zstd.WithWindowSize(8<<20))
 	for _, w := range []interface {
 		Write([]byte) (int, error)
 		Close() error
 	}{gzip.NewWriter(&zipped), lz4.NewWriter(&framed), stream} {
-		w.Write(plain)
-		w.Close()
+		_, _ = w.Write(plain) // writing to memory never fails
+		_ = w.Close()
 	}
-	return []packing{
+	return []Packing{
 		{kafkabatch.Gzip, zipped.Bytes()}, {kafkabatch.LZ4, framed.Bytes()},
 		{kafkabatch.Snappy, snappy.Encode(nil, plain)}, {kafkabatch.Snappy, xerial.Encode(nil, plain)},
 		{kafkabatch.Zstd, streamed.Bytes()}, {kafkabatch.Zstd, stream.EncodeAll(plain, nil)},

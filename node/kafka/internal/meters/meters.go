@@ -45,6 +45,7 @@ type Meters struct {
 	loggedAt map[Reason]time.Time
 }
 
+// New registers the counters for all reasons, so that they are exported before the first refusal.
 func New(metrics actors.Metrics, log *zap.Logger) *Meters {
 	m := &Meters{
 		log:             log,

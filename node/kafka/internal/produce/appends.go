@@ -20,10 +20,24 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
+// This file turns the batches of one connection into appends to logs.
+//
+// An idempotent producer numbers its records in each partition, from 0 in each of its epochs. A batch carries the number of its
+// first record, the base sequence. We store it with a topiclog.Stamp, by which the leader orders batches and recognizes repeats.
+// A stamp counts records from 1, and has the epoch in its high bits. In epoch 0:
+//
+//	batch            stamp
+//	base  records    Follows  First  Sequence
+//	0     5          none     1      5
+//	5     3          5        6      8
+//	8     1          8        9      9
+//
+// In epoch 1 all these numbers are 1<<48 higher, so the leader refuses the late batches of epoch 0 as too old.
+
 const (
-	// sequenceRange is the number after which Kafka's sequences begin again at 0. Stamps count on.
+	// sequenceRange is the number at which Kafka's sequences wrap around to 0. Stamps don't wrap (see stampNear).
 	sequenceRange = 1 << 31
-	// A stamp's sequence has the producer's epoch above epochShift, so that the leader refuses the late batches of an older one.
+	// A stamp's sequence has the producer's epoch above epochShift, and the count of its records below.
 	epochShift = 48
 	countMask  = 1<<epochShift - 1
 	// maxFailed limits the failed batches that a connection remembers. Beyond it, successors wait for the leader to refuse them.
@@ -35,32 +49,38 @@ var (
 	errOldEpoch     = errcode.Refuse(kerr.InvalidProducerEpoch, "the producer has gone on in a later epoch")
 )
 
-// pendingAppend is one append to a log: a batch, or several in a row from a producer that isn't idempotent.
+// A pendingAppend is one append to a log, from the moment that its batch is read until its outcome is known. It has one batch
+// of an idempotent producer, or several consecutive batches of others. All its batches share one outcome.
+//
+// Each one is submitted to the pipeline, even if it already has an error, because only that gives its memory back.
 type pendingAppend struct {
 	key     topic.Key
 	timeout time.Duration
-	// writer stands for an idempotent producer. Its batch has count sequences from base on, in one of its epochs.
+
+	// These are set only for an idempotent producer. The batch has count sequences from baseSequence on.
 	isIdempotent        bool
 	writer, epoch       uint64
 	baseSequence, count uint64
 	checksum            int32
-	// finalGap is set if the producer has shown that it won't send the batch's predecessor.
+	// finalGap is set if the producer has shown that it won't send the batch's predecessor (stranded.go).
 	finalGap gap
-	// strandedSince is the time of server.now since which all signs have said so, or 0.
+	// strandedSince is when the predecessor first looked lost, by the server's clock, or 0.
 	strandedSince time.Duration
-	// successor is the producer's next batch, if that has started while this one was open. pipeline.mu guards it.
+	// successor is the producer's next batch, if that was submitted while this one was open. pipeline.mu guards it.
 	successor *pendingAppend
 	cancel    context.CancelFunc
 
-	// Until isSent is set, later batches may add to these. pipeline.mu guards them. cost is taken from the pool of batches.
+	// Until isSent is set, later batches may be merged into these fields. pipeline.mu guards them.
 	// An append has either records, or batches that are kept as they came. A large batch may have parts too, or only those.
 	records     []topiclog.Record
 	kept        []kafkabatch.Checked
 	parts       []part
 	recordCount int
-	buffers     [][]byte // into which the records point
-	size, cost  int      // size is the most that the records take as events
-	isSent      bool
+	// buffers is the memory into which the records point. It is recycled when the append has ended.
+	buffers [][]byte
+	// size is the most that the records take as events, and cost is what the append holds of the pool of batches.
+	size, cost int
+	isSent     bool
 	// plain has the first batch's records without compression, or is nil if the append needs them only as they came.
 	// plainBytes is their size in either case.
 	plain      []byte
@@ -74,6 +94,7 @@ type pendingAppend struct {
 	isScattered bool
 }
 
+// WriterOf returns the writer under which logs know a producer. Stored logs contain it, so it must never change.
 func WriterOf(producer int64) uint64 { return cluster.HashPair(uint64(producer), 0) }
 
 func (a *pendingAppend) readProducer(b *kmsg.RecordBatch) {
@@ -85,6 +106,7 @@ func (a *pendingAppend) readProducer(b *kmsg.RecordBatch) {
 	}
 }
 
+// directlyFollows reports whether this is the next batch after other, from the same idempotent producer in the same epoch.
 func (a *pendingAppend) directlyFollows(other *pendingAppend) bool {
 	return other != nil && a.isIdempotent && other.isIdempotent && a.writer == other.writer && a.epoch == other.epoch &&
 		a.baseSequence == (other.baseSequence+other.count)%sequenceRange
@@ -110,20 +132,25 @@ func (a *pendingAppend) hasFailed() bool {
 	}
 }
 
-// pipeline keeps the order of one connection's batches within each partition.
+// A pipeline keeps the order of one connection's batches within each partition. It knows nothing of other connections.
 //
-// An idempotent producer's batches travel at once, and the leader orders them by their stamps. Any other batch waits for the
-// one before it, and all that have waited together become one append.
+// An idempotent producer's batches travel at once, and the leader orders them by their stamps.
+//
+// Other batches have no stamps, so only one append for each partition is on its way at a time. The next waits until that has
+// ended, and is then sent even if it has failed. Batches that wait together are merged: if B and C arrive while A is on its
+// way, they become one append, and are stored or refused together.
 type pipeline struct {
 	mu sync.Mutex
-	// lastAppends has each partition's last append, while that is open or if it has failed.
+	// lastAppends has each partition's last append while that is open. An idempotent one also stays if it has failed, until the
+	// partition's next batch replaces it.
 	lastAppends map[topic.Key]*pendingAppend
-	// lastStamps has the sequence of the last stamp in each partition, once that is large enough to tell the lap by.
+	// lastStamps has each partition's last stored stamp. It is kept from 2³⁰ records on, to detect a wraparound.
 	lastStamps map[topic.Key]topiclog.Stamp
 	stranded   strandedBatches
 }
 
-// submit takes an append with records or with an error. It returns the append in which the records travel, and how many precede them there.
+// submit takes an append with records or with an error, and doesn't block. It returns the append in which the records travel,
+// which is an earlier one after a merge, and how many records precede them there.
 func (pl *pipeline) submit(ctx context.Context, h *Handlers, a *pendingAppend) (_ *pendingAppend, recordsBefore int) {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
@@ -133,10 +160,13 @@ func (pl *pipeline) submit(ctx context.Context, h *Handlers, a *pendingAppend) (
 		pl.stranded = strandedBatches{}
 	}
 	previous := pl.lastAppends[a.key]
+	// A producer that doesn't continue from its last batch may be repeating one that was refused for a gap.
 	if a.isIdempotent && !a.directlyFollows(previous) {
 		pl.stranded.judgeRetry(a, h.statusOf(a.key))
 	}
-	// The leader would let such a batch wait for seconds. If its predecessor was in fact stored through another node, it costs one retry.
+	// We refuse the successor of a failed batch ourselves, with an error that clients retry. The leader would let it wait for
+	// seconds. If the predecessor was meanwhile stored through another node, this costs one retry: the refused batch now
+	// becomes the partition's last append, so its next attempt doesn't follow a failed one, and goes to the leader.
 	if a.err == nil && (a.directlyFollows(previous) && previous.hasFailed() || a.skipsStartOfEpoch(previous)) {
 		a.err = errAfterFailure
 	}
@@ -166,12 +196,14 @@ func (pl *pipeline) submit(ctx context.Context, h *Handlers, a *pendingAppend) (
 	return a, 0
 }
 
+// canMerge reports whether the next batch can travel in this append.
 func (a *pendingAppend) canMerge(next *pendingAppend) bool {
 	haveOneForm := a.records != nil && next.records != nil || a.kept != nil && next.kept != nil
-	return haveOneForm && !a.isIdempotent && !next.isIdempotent && !a.isSent && a.size+next.size <= records.MaxPlainBytes && a.recordCount+next.recordCount <= storage.MaxEvents
+	fitTogether := a.size+next.size <= records.MaxPlainBytes && a.recordCount+next.recordCount <= storage.MaxEvents
+	return !a.isSent && !a.isIdempotent && !next.isIdempotent && haveOneForm && fitTogether
 }
 
-// run goes on if the client leaves, because one that wants no answers may do so at once.
+// run sends an append, and records its outcome. It goes on if the client leaves, because one with acks=0 may do so at once.
 func (pl *pipeline) run(ctx context.Context, h *Handlers, a, previous *pendingAppend) {
 	defer a.cancel()
 	if previous != nil && !a.isIdempotent {
@@ -179,13 +211,14 @@ func (pl *pipeline) run(ctx context.Context, h *Handlers, a, previous *pendingAp
 	}
 	pl.mu.Lock()
 	a.isSent = true
-	stamp := pl.lastStamps[a.key]
+	recent := pl.lastStamps[a.key]
 	pl.mu.Unlock()
 
 	var at topiclog.Cursor
+	var stamp topiclog.Stamp
 	var err error
 	if a.isIdempotent {
-		at, stamp, err = a.appendIdempotent(ctx, h, stamp)
+		at, stamp, err = a.appendIdempotent(ctx, h, recent)
 	} else {
 		at, _, err = a.store(ctx, h.Logs, nil)
 	}
@@ -193,6 +226,7 @@ func (pl *pipeline) run(ctx context.Context, h *Handlers, a, previous *pendingAp
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	a.offset, a.err = at.Offset, err
+	// Only the oldest open batch can be stranded. A later one may merely have overtaken its predecessor.
 	if found := gapOf(stamp, err); found != noGap && !a.directlyFollows(previous) {
 		a.err = pl.stranded.recordRefusal(a, found, h.statusOf(a.key))
 	}
@@ -205,6 +239,7 @@ func (pl *pipeline) run(ctx context.Context, h *Handlers, a, previous *pendingAp
 	pl.finish(h, a)
 }
 
+// finish gives back the append's memory, and wakes those who wait for its outcome. The caller holds mu.
 func (pl *pipeline) finish(h *Handlers, a *pendingAppend) {
 	h.Batches.Adjust(-a.cost)
 	budget.Recycle(a.buffers...)
@@ -228,7 +263,8 @@ func (a *pendingAppend) store(ctx context.Context, logs *topiclog.Client, stamp 
 
 // appendIdempotent stores the batch of an idempotent producer. recent is any earlier stamp in the partition, or zero.
 //
-// A batch doesn't say how often its producer's sequences have wrapped. If the guess from recent is wrong, the refusal tells.
+// A batch doesn't say how often its producer's sequences have wrapped. We guess that from recent, and assume no wrap on a new
+// connection. If the guess is wrong, the leader's refusal names the writer's last sequence, and a second attempt uses that.
 func (a *pendingAppend) appendIdempotent(ctx context.Context, h *Handlers, recent topiclog.Stamp) (topiclog.Cursor, topiclog.Stamp, error) {
 	if recent.Writer != a.writer {
 		recent.Sequence = 0
@@ -249,8 +285,11 @@ func (a *pendingAppend) appendIdempotent(ctx context.Context, h *Handlers, recen
 	return at, stamp, err
 }
 
-// stampNear returns the stamp of the batch in the lap that brings it closest to a sequence. A stamp's sequence counts the
-// records that the writer has sent in its epoch, so that each batch can name the one that it follows.
+// stampNear returns the stamp of the batch, with the number of wraparounds that brings it closest to a known sequence.
+//
+// Say that the writer has stored 2³¹+10 records. A batch with base sequence 10 is then the next one, and follows 2³¹+10. One with
+// base sequence 2³¹-5 is a repeat from just before the wrap, and follows 2³¹-5. Base sequence 0 is no exception: near 2³¹ it
+// follows 2³¹, and only near 0 does it begin the epoch.
 func (a *pendingAppend) stampNear(sequence uint64) topiclog.Stamp {
 	base, sent := a.baseSequence, sequence&countMask
 	if sequence>>epochShift == a.epoch && sent+sequenceRange/2 > base {
@@ -258,6 +297,7 @@ func (a *pendingAppend) stampNear(sequence uint64) topiclog.Stamp {
 	}
 	previous := a.epoch<<epochShift + base
 	stamp := topiclog.Stamp{Writer: a.writer, First: previous + 1, Sequence: previous + a.count}
+	// An epoch's first batch follows nothing. Nor does one with which a producer that the log has forgotten begins again.
 	if base > 0 && a.finalGap != unknownProducer {
 		stamp.Follows = &previous
 	}

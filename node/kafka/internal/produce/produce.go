@@ -51,7 +51,11 @@ type Handlers struct {
 	Readers chan struct{}
 }
 
-// InitProducerID draws ids at random, because a counter would repeat itself after a restore.
+// InitProducerID serves versions 0 to 5 (KIP-98).
+//
+// Kafka gives an idempotent producer the next id from a counter, with epoch 0. It does so even if the request names an earlier id.
+//
+// We draw the id at random, because a counter would repeat itself after a restore. A transactional id is refused.
 func (h *Handlers) InitProducerID(c *wire.Call, r *kmsg.InitProducerIDRequest, out *kmsg.InitProducerIDResponse) {
 	switch {
 	case r.TransactionalID != nil:
@@ -92,7 +96,18 @@ type receipt struct {
 	wantsTime bool
 }
 
-// NewReader returns the handler for the Produce requests of one connection.
+// NewReader returns the handler for the Produce requests of one connection. It serves versions 0 to 12.
+//
+// Kafka appends one batch to each partition that the broker leads. It answers once the leader has the batch (acks=1), once the
+// in-sync set has it (acks=-1), or never (acks=0). It recognizes an idempotent producer's repeats by their sequences (KIP-98).
+//
+// We differ in these points:
+//   - Any node takes any partition, and passes the batch on to the leader.
+//   - acks=1 waits as long as acks=-1.
+//   - A batch whose predecessor is missing first gets NOT_ENOUGH_REPLICAS, even if its producer is unknown (stranded.go).
+//   - A repeat is compared with the stored records (repeats.go).
+//   - A batch may have about 4 MiB as it is sent, and 16 MiB without compression (large.go).
+//   - Transactions and the formats from before Kafka 0.11 are refused, and the response doesn't name the log's start offset.
 func (h *Handlers) NewReader() wire.StreamReader {
 	ofConnection := &pipeline{}
 	return func(c *wire.Call, f *wire.Frame) (func() kmsg.Response, error) {
@@ -191,7 +206,7 @@ func (p *produceRequest) readPartition(f *wire.Frame, lookup *cluster.Lookup, an
 		f.Fail(p.CheckFresh(a.isIdempotent))
 		ctx = p.Awake
 	}
-	a.err = cmp.Or(f.Err, a.err) // start gives the memory back
+	a.err = cmp.Or(f.Err, a.err) // submit gives the memory back
 	r := receipt{answer: answer, wantsTime: info.Times.UsesAppendTime}
 	r.append, r.recordsBefore = p.pipeline.submit(ctx, p.Handlers, a)
 	p.receipts = append(p.receipts, r)

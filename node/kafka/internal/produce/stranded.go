@@ -18,7 +18,19 @@ import (
 // a producer that it doesn't know, and so lets a second batch overtake a refused first one.
 //
 // Only the client knows which case it is, and it shows that by repeating its oldest open batch first. So a stranded batch
-// gets an error that clients retry, and if the client then begins again with that batch, the gap is final.
+// gets NOT_ENOUGH_REPLICAS, which clients retry. If the client then begins again with that batch, the gap is final.
+//
+//	the log has   the client sends   it gets
+//	nothing       5                  NOT_ENOUGH_REPLICAS
+//	              5 again            stored, and the log refuses 0 to 4 from now on
+//
+//	0             7                  NOT_ENOUGH_REPLICAS
+//	              7 again            OUT_OF_ORDER_SEQUENCE_NUMBER, so it goes on in a new epoch
+//
+//	0             2                  NOT_ENOUGH_REPLICAS
+//	              1, and then 2      both are stored: the predecessor was only late
+//
+// Each connection remembers its own refusals. On a new connection, a repeat counts as a first attempt.
 
 // maxStranded limits the stranded batches that a connection remembers. One that is forgotten costs its client another retry.
 const maxStranded = 256
@@ -38,7 +50,8 @@ const (
 	lostBatches
 )
 
-// gapOf returns the gap for which the leader has refused a stamp. A batch that overlaps the log's sequences has none.
+// gapOf returns the gap for which the leader has refused a stamp. A batch that overlaps the log's sequences has none. Nor has
+// one with an unknown outcome, because it may be stored.
 func gapOf(stamp topiclog.Stamp, err error) gap {
 	refused, knowsProducer := errors.AsType[*topiclog.StampError](err)
 	switch {
@@ -60,16 +73,18 @@ type producerKey struct {
 	writer    uint64
 }
 
+// A strandedBatch is what a connection remembers of a refused batch, to recognize it when it comes again.
 type strandedBatch struct {
 	gap                 gap
 	epoch, baseSequence uint64
 	checksum            int32
 	// wasInSync means that no replica was missing when the batch was refused.
 	wasInSync bool
-	since     time.Duration
+	// since is the first of the refusals in a row that have all looked like a final gap.
+	since time.Duration
 }
 
-// A partitionStatus is a time of server.now, with the state of a partition.
+// A partitionStatus says whether all replicas of a partition are in its in-sync set, at a time of the server's clock.
 type partitionStatus struct {
 	now      time.Duration
 	isInSync bool
@@ -80,7 +95,8 @@ func (h *Handlers) statusOf(key topic.Key) partitionStatus {
 	return partitionStatus{h.Now(), len(p.GetIsr()) >= len(p.GetReplicas())}
 }
 
-// recordRefusal remembers a batch that was refused for a gap, and returns the error for its client.
+// recordRefusal remembers a batch that was refused for a gap, and returns the error for its client. It also cancels the
+// producer's later batches that are in flight, which then fail with errors that clients retry.
 func (sb strandedBatches) recordRefusal(a *pendingAppend, found gap, at partitionStatus) error {
 	for next := a.successor; next != nil; next = next.successor {
 		next.cancel() // or the leader would hold each of them in turn, for seconds
@@ -88,7 +104,7 @@ func (sb strandedBatches) recordRefusal(a *pendingAppend, found gap, at partitio
 	if found == lostBatches && a.finalGap == lostBatches {
 		return errcode.Refuse(kerr.OutOfOrderSequenceNumber, "%v", a.err)
 	}
-	for key := range sb {
+	for key := range sb { // makes room by forgetting any entry
 		if len(sb) < maxStranded {
 			break
 		}
@@ -107,14 +123,22 @@ func (sb strandedBatches) recordRefusal(a *pendingAppend, found gap, at partitio
 
 // judgeRetry takes the batch with which a producer begins again, and decides whether the gap before it is final.
 //
-// kafkajs keeps no order among concurrent sends, and builds and numbers each attempt again. During and after a failover it comes
-// back with the same sequence while the predecessor is open at another node. So there are two signs of a final gap: the batch
-// has the same bytes, and no replica is missing. One is enough to store a batch. An error fails records, so it needs both, or time.
+// The same sequence alone doesn't prove that. kafkajs keeps no order among concurrent sends, and builds and numbers each attempt
+// again. During and after a failover it comes back with the same sequence while the predecessor is open at another node. So
+// we look for two signs: the batch has the same bytes, and the in-sync set was full at the refusal and is full now.
+//
+//	signs   unknownProducer   lostBatches
+//	both    stored            OUT_OF_ORDER_SEQUENCE_NUMBER
+//	one     stored            retried, and OUT_OF_ORDER_SEQUENCE_NUMBER once that has gone on for gapTimeout
+//	none    retried           retried, and gapTimeout begins again, so this can go on for ever
+//
+// The error needs more evidence than storing does, because the client then fails its records.
 func (sb strandedBatches) judgeRetry(a *pendingAppend, at partitionStatus) {
 	key := producerKey{a.key, a.writer}
 	old, isStranded := sb[key]
 	delete(sb, key)
-	hasSameBytes, isInSync := a.checksum == old.checksum, old.wasInSync && at.isInSync
+	hasSameBytes := a.checksum == old.checksum
+	isInSync := old.wasInSync && at.isInSync
 	if !isStranded || a.epoch != old.epoch || a.baseSequence != old.baseSequence || !hasSameBytes && !isInSync {
 		return
 	}

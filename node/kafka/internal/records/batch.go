@@ -31,7 +31,7 @@ const (
 )
 
 const (
-	// MaxPlainBytes limits the records of an ordinary batch without compression, and MaxLargeBytes those of a large one (large.go).
+	// MaxPlainBytes limits the records of an ordinary batch without compression, and MaxLargeBytes those of a large one (produce/large.go).
 	MaxPlainBytes, MaxLargeBytes = storage.MaxBytes, 16 << 20
 	// MaxBatchBytes limits a batch as it is sent, whatever max.message.bytes says, and a record without compression.
 	MaxBatchBytes = kafkabatch.MaxStored - KeptOverhead
@@ -48,6 +48,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
+	// ErrBatchTooLarge is for a batch beyond the limits that no setting can raise.
 	ErrBatchTooLarge  = errcode.Refuse(kerr.MessageTooLarge, "a batch may have %d bytes, and %d MiB before compression; if its producer is idempotent, it may have %d records", MaxBatchBytes, MaxLargeBytes>>20, storage.MaxEvents)
 	errHugeRecord     = errcode.Refuse(kerr.MessageTooLarge, "a record may have %d bytes before compression, and %d headers", MaxBatchBytes, maxHeaders)
 	errBadRecords     = errcode.Refuse(kerr.InvalidRecord, "the records of the batch are malformed")
@@ -170,6 +171,7 @@ func SealBatch(b *kmsg.RecordBatch) []byte {
 	return raw
 }
 
+// FitsOneAppend reports whether a log with large appends could take all the records at once.
 func (s Summary) FitsOneAppend() bool {
 	return s.Count <= storage.MaxEvents && s.EventBytes <= kafkabatch.MaxEventBytes
 }

@@ -21,6 +21,7 @@ import (
 // which is outside the budget, and leaves processors for other clients.
 const maxUnpackers = 4
 
+// ErrOverflow means that the records don't fit the buffer. The client sees it only if that was the largest buffer.
 var ErrOverflow = errcode.Refuse(kerr.MessageTooLarge, "a batch may have %d MiB before compression", MaxLargeBytes>>20)
 
 // Unpackers holds the unpackers that are free. A user receives one, and sends it back when it is done.

@@ -70,6 +70,7 @@ func recordSize(e *topiclog.Event, index int, delta int64) int {
 // fieldSize is right for null too, whose length takes one byte like that of an empty field.
 func fieldSize(length int) int { return kbin.VarintLen(int32(length)) + length }
 
+// AppendBatch encodes events as one batch without compression. There must be at least one, and all must be able to share a batch.
 func AppendBatch(out []byte, events []topiclog.Event) []byte {
 	first, begin := &events[0], len(out)
 	b := kmsg.RecordBatch{

@@ -11,7 +11,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
 )
 
-// Call is one request, from its first byte until its answer is written.
+// Call is one request, from its first byte until its answer is written. It is all that a handler sees of the connection.
+//
+// Its two claims are given back when it ends, whatever the handler does. Answers leave in the order of their requests.
 type Call struct {
 	server *Server
 	route  *Route
@@ -23,7 +25,8 @@ type Call struct {
 	// need the request's memory. The handler should then answer at once, with something that makes the client ask again.
 	Ctx    context.Context
 	cancel context.CancelFunc
-	Began  time.Duration
+	// Began is when the request's header was read, by the server's clock.
+	Began time.Duration
 	// Awake is for changes that go on when the client has gone. It ends if the process stands still, and CheckFresh sets it.
 	Awake context.Context
 
@@ -65,7 +68,7 @@ func (c *Call) Host() string {
 	return host
 }
 
-// Reserve waits until there is room for a large answer. A handler calls it before it builds the answer. It fails only if ctx ends.
+// Reserve waits until there is room for a large answer. A handler calls it before it builds the answer. It fails only if Ctx ends.
 func (c *Call) Reserve(bytes int) error {
 	if bytes <= budget.Allowance {
 		return nil
@@ -93,6 +96,7 @@ func (c *Call) ClaimRequest(bytes int) error {
 	return c.RequestMemory.Await(c.Ctx, bytes)
 }
 
+// IsRedirecting reports whether the node drains, and the handler should send its client to another broker.
 func (c *Call) IsRedirecting() bool { return c.conn.listener.isRedirecting.Load() }
 
 // GrowAnswer claims memory for an answer that is put together from several reads, and has now reached a size. Only its

@@ -44,7 +44,7 @@ type Conn struct {
 	queueEmptyAt time.Time
 	// awaitedFirstResponse means that the client has waited for a first answer before it sent anything else (see noteOpening).
 	awaitedFirstResponse bool
-	// openedAt is a time of server.now.
+	// openedAt is a time of the server's clock.
 	openedAt time.Duration
 	// waiting is a request that waits for events or for a group, and can be answered early.
 	waiting atomic.Pointer[Call]
@@ -53,7 +53,7 @@ type Conn struct {
 	session
 	identity atomic.Pointer[identity]
 
-	// These are times of server.now, or 0. activeAt is when a request last came or was answered. readingSince and writingSince
+	// These are times of the server's clock, or 0. activeAt is when a request last came or was answered. readingSince and writingSince
 	// are when the present chunk of a transfer began. unauthenticatedSince is when the client was last found without a valid token.
 	activeAt, readingSince, writingSince, unauthenticatedSince atomic.Int64
 	isClosed                                                   atomic.Bool
@@ -71,6 +71,7 @@ type violation struct {
 
 func (v *violation) Error() string { return v.text }
 
+// Violate returns an error that ends the connection, after the earlier requests have been answered.
 func Violate(why meters.Reason, format string, args ...any) error {
 	return &violation{why, fmt.Sprintf(format, args...)}
 }

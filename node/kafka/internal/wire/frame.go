@@ -38,6 +38,7 @@ func newFrame(c *Conn) *Frame {
 	return f
 }
 
+// Fail keeps the first error, and ignores nil.
 func (f *Frame) Fail(err error) {
 	if f.Err == nil {
 		f.Err = err
@@ -88,7 +89,10 @@ func (f *Frame) fixed(size int) []byte {
 	return f.number[:size]
 }
 
+// Int16 reads a number of two bytes.
 func (f *Frame) Int16() int16 { return int16(binary.BigEndian.Uint16(f.fixed(2))) }
+
+// Int32 reads a number of four bytes.
 func (f *Frame) Int32() int32 { return int32(binary.BigEndian.Uint32(f.fixed(4))) }
 
 func (f *Frame) uvarint() int {
@@ -141,6 +145,7 @@ func (f *Frame) Batch(size int) []byte {
 	return buffer
 }
 
+// Bytes allocates what it reads, so the caller must have bounded the size.
 func (f *Frame) Bytes(size int) []byte {
 	if !f.has(size) {
 		return nil
@@ -163,6 +168,7 @@ func (f *Frame) String() string {
 	return string(text)
 }
 
+// Skip drops bytes without using memory for them.
 func (f *Frame) Skip(size int) {
 	if f.has(size) {
 		f.receive(size, nil)

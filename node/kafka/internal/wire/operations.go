@@ -28,6 +28,7 @@ func bitsIf(isAllowed bool, bits int32) int32 {
 	return 0
 }
 
+// TopicOperations returns the bits for what the client may do with a topic.
 func (c *Call) TopicOperations(topic string) int32 {
 	return bitsIf(c.MayDescribeTopic(topic), describeBit|describeConfigsBit) |
 		bitsIf(c.Principal.Role.MayConsume(topic), readBit) |
@@ -35,12 +36,14 @@ func (c *Call) TopicOperations(topic string) int32 {
 		bitsIf(c.Principal.Role.MayManage(topic), createBit|deleteBit|alterBit|alterConfigsBit)
 }
 
+// GroupOperations returns the bits for what the client may do with a group.
 func (c *Call) GroupOperations(group string) int32 {
 	return bitsIf(c.MayDescribeGroup(group), describeBit) |
 		bitsIf(c.Principal.Role.MayUseGroup(group), readBit|deleteBit) |
 		bitsIf(c.IsAdmin(), describeConfigsBit|alterConfigsBit)
 }
 
+// ClusterOperations returns the bits for what the client may do with the cluster.
 func (c *Call) ClusterOperations() int32 {
 	return bitsIf(c.Principal.Role != "", describeConfigsBit|idempotentWriteBit) |
 		bitsIf(c.Principal.Role.Allows(access.ReadOnly), describeBit) |

@@ -28,6 +28,19 @@ var errAfterPause = Violate(meters.AfterPause, "the node has stood still, so the
 // Requests queue up in the sockets meanwhile, and their clients go on through other nodes. A broker of Kafka then refuses
 // them, because it no longer leads. Our nodes pass every request on, so an old write would land after newer ones. A
 // socket doesn't tell whether its client has left, because a balancer or unsent data can hold back its end.
+//
+// Say that this node freezes for five seconds, while a commit of offset 100 waits in its socket. The client gives up, and commits
+// 100 and then 200 through another node. If we served the queued commit after the thaw, the group would be back at 100.
+//
+// So after a pause, a request that changes something is dropped, unless its connection has proved that it holds no old data. The
+// request gets no answer, and its connection is closed. Changes that were already on their way are cancelled, although
+// they may still take effect. There are three exceptions:
+//   - Routes that change nothing are always served. Batches with acks=0 may follow them on their connection.
+//   - Batches with acks=0 are always served, because their client has neither given them up nor will it repeat them.
+//   - Batches of idempotent producers are dropped only after longPauseLimit.
+//
+// A connection gives that proof in one of three ways: it was opened at least ThawGrace after the thaw, it has been silent (noteSilence),
+// or its client has waited for a first response (noteOpening).
 type Pauses struct {
 	mu sync.Mutex
 	// seenAt is when the process was last seen running, and seenOnWall the same without its monotonic reading.
@@ -40,7 +53,7 @@ type Pauses struct {
 
 // A RunningSpan is the time between two pauses.
 type RunningSpan struct {
-	// thawedAt is when the last pause has ended, and ctx ends with the next.
+	// thawedAt is when the last pause has ended, and Ctx ends with the next.
 	thawedAt time.Time
 	Ctx      context.Context
 	end      context.CancelFunc
@@ -120,7 +133,7 @@ func (c *Conn) awaitGrace() {
 }
 
 // CheckFresh fails if the request may have been waiting since a pause. Its connection then ends, and a client that is
-// still there repeats the request on a new one.
+// still there repeats the request on a new one. It also sets c.Awake, which the next pause cancels.
 func (c *Call) CheckFresh(isIdempotent bool) error {
 	awake, sinceLongPause := c.server.Pauses.Check(c.server.ctx)
 	if isIdempotent {

@@ -19,6 +19,7 @@ func (c *Call) MayDescribeTopic(topic string) bool {
 	return role.MayProduce(topic) || role.MayConsume(topic) || role.MayManage(topic) || role.Allows(access.ReadOnly)
 }
 
+// CheckProduce refuses a client that may not write to a topic, and audits that.
 func (c *Call) CheckProduce(topic string) error {
 	if !c.Principal.Role.MayProduce(topic) {
 		return c.Forbid(kerr.TopicAuthorizationFailed, topic)
@@ -26,6 +27,7 @@ func (c *Call) CheckProduce(topic string) error {
 	return nil
 }
 
+// CheckConsume refuses a client that may not read a topic, and audits that.
 func (c *Call) CheckConsume(topic string) error {
 	if !c.Principal.Role.MayConsume(topic) {
 		return c.Forbid(kerr.TopicAuthorizationFailed, topic)
@@ -46,6 +48,7 @@ func (c *Call) CheckSignedIn() error {
 	return nil
 }
 
+// IsAdmin is true for every client if the node has no tokens.
 func (c *Call) IsAdmin() bool { return c.Principal.Role.Allows(access.Admin) }
 
 // Forbid records that the client's role doesn't allow the request for a topic or a group, and returns the error with the given code.

@@ -40,7 +40,8 @@ type Config struct {
 	IsCutOff func() bool
 }
 
-// Server owns the listeners and the connections of one node.
+// Server owns the listeners and the connections of one node. It accepts connections from Listen on, and reads them from LetIn on.
+// It never has more than MaxConnections, and admits none after StopListening.
 type Server struct {
 	Config
 	// ctx ends when the server is closed.
@@ -145,6 +146,7 @@ func (s *Server) forget(c *Conn) {
 	}
 }
 
+// OpenConns returns a copy of the set of connections.
 func (s *Server) OpenConns() []*Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()

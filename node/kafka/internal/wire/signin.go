@@ -41,6 +41,12 @@ func (c *Conn) authenticate() access.Principal {
 // Reauthenticate is called wherever the client can have delayed its request: after reading from it, and after waiting for events.
 func (c *Call) Reauthenticate() { c.Principal = c.conn.authenticate() }
 
+// SASLHandshake serves versions 0 and 1.
+//
+// Kafka lists its mechanisms, and agrees on the one that the client names (KIP-43). After version 0, SASL's own messages follow
+// without Kafka's headers. After version 1 they come in SASLAuthenticate.
+//
+// We offer only PLAIN.
 func SASLHandshake(c *Call, r *kmsg.SASLHandshakeRequest, out *kmsg.SASLHandshakeResponse) {
 	out.SupportedMechanisms = []string{plainMechanism}
 	if r.Mechanism != plainMechanism {
@@ -50,6 +56,11 @@ func SASLHandshake(c *Call, r *kmsg.SASLHandshakeRequest, out *kmsg.SASLHandshak
 	c.conn.expectsBareToken = r.Version == 0
 }
 
+// SASLAuthenticate serves versions 0 to 2 (KIP-152).
+//
+// Kafka checks the credentials, and closes the connection after a failure. It can give the session a lifetime (KIP-368).
+//
+// Here the password is a token, and the user name is ignored. A session has no lifetime, because each request checks the token again.
 func SASLAuthenticate(c *Call, r *kmsg.SASLAuthenticateRequest, out *kmsg.SASLAuthenticateResponse) {
 	if !c.conn.signIn(r.SASLAuthBytes) {
 		out.ErrorCode = kerr.SaslAuthenticationFailed.Code

@@ -12,11 +12,13 @@ import (
 // shortageChecks is how many checks in a row must find clients waiting for memory. A shorter wait is ordinary back pressure.
 const shortageChecks = 30
 
+// A UsageWatch tells operators when the node's clients come near a limit that they share, and who uses the most.
+// Only one goroutine may use it.
 type UsageWatch struct {
 	server *Server
 	// MaxConnections is lower than the constant if the process may open only few files.
 	maxConnections int
-	// shortChecks counts the looks in a row at which clients were waiting for memory.
+	// shortChecks counts the checks in a row at which clients were waiting for memory.
 	shortChecks int
 }
 
