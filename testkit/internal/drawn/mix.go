@@ -1,7 +1,7 @@
 // Package drawn describes ordinary workloads for replicated logs. TestDrawnWorkloads draws them from seeds, runs them on
-// the working tree and on earlier releases, and compares what each sort of caller gets.
+// the working tree and on the last release, and compares what each sort of caller gets.
 //
-// The test copies this package and its driver into the tree of each release, so they use only API that all of those have.
+// The test copies this package and its driver into the tree of that release, so they use only API that it has.
 package drawn
 
 import (
