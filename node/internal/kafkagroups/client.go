@@ -23,7 +23,7 @@ import (
 const (
 	// requestTimeout is enough for a failover. After it, Kafka's client had better try another node.
 	requestTimeout = 5 * time.Second
-	// renewTimeout is shorter, because a heartbeat doesn't depend on the keeper's answer.
+	// renewTimeout is shorter, because a heartbeat doesn't depend on the tracker's answer.
 	renewTimeout = time.Second
 	// maxLabel is the size to which the id and the host of a client are cut.
 	maxLabel = 100
@@ -33,14 +33,14 @@ const (
 //
 // An error that is a [Code] is the group's answer. After any other error the request may have taken effect.
 type Client struct {
-	system         *actor.ActorSystem
-	groups, keeper ringactor.Kind
-	user           string
+	system          *actor.ActorSystem
+	groups, tracker ringactor.Kind
+	user            string
 }
 
 // NewClient returns the client of a node.
 func NewClient(system *actor.ActorSystem) *Client {
-	return &Client{system: system, groups: groupsKind(), keeper: keeperKind()}
+	return &Client{system: system, groups: groupsKind(), tracker: trackerKind()}
 }
 
 // For returns a client whose joins and commits make a user the owner of a group that has none.
@@ -103,7 +103,7 @@ func (c *Client) await(ctx context.Context, group string, message proto.Message)
 }
 
 func (c *Client) admit(ctx context.Context, a *groupspb.Admit) error {
-	_, err := c.call(ctx, c.keeper.PID(""), &ringactor.Call{Message: a, Timeout: requestTimeout})
+	_, err := c.call(ctx, c.tracker.PID(""), &ringactor.Call{Message: a, Timeout: requestTimeout})
 	return err
 }
 
@@ -190,7 +190,7 @@ func (c *Client) Join(ctx context.Context, group string, j Join) (*groupspb.Answ
 	}
 	message := j.message(c.newID())
 	message.Owner, message.Cluster = c.user, j.Cluster
-	// The keeper comes first, so that it also knows of a member whose client dies while it waits.
+	// The tracker comes first, so that it also knows of a member whose client dies while it waits.
 	if err := c.admit(ctx, &groupspb.Admit{Group: group, Member: message.Member.Id, SessionMs: message.Member.SessionMs}); err != nil {
 		return nil, err
 	}
@@ -239,8 +239,8 @@ func (c *Client) Heartbeat(ctx context.Context, group string, who *groupspb.Call
 }
 
 func (c *Client) renew(ctx context.Context, group, member string) {
-	// If the keeper doesn't answer, it is being replaced, and its successor begins all sessions again.
-	_, _ = c.call(ctx, c.keeper.PID(""), &ringactor.Call{Message: &groupspb.Renew{Group: group, Member: member}, Timeout: renewTimeout})
+	// If the tracker doesn't answer, it is being replaced, and its successor begins all sessions again.
+	_, _ = c.call(ctx, c.tracker.PID(""), &ringactor.Call{Message: &groupspb.Renew{Group: group, Member: member}, Timeout: renewTimeout})
 }
 
 // Leave removes members, and returns a code for each.
@@ -277,7 +277,7 @@ func (c *Client) Commit(ctx context.Context, group string, who *groupspb.Caller,
 	if errors.Is(err, ringactor.ErrTooLarge) {
 		return TooManyOffsets
 	}
-	if err == nil && who.Member != "" { // this runs in the background, so that a lost keeper doesn't slow down all commits
+	if err == nil && who.Member != "" { // this runs in the background, so that a lost tracker doesn't slow down all commits
 		live.Ahead(c.system, func() (struct{}, error) {
 			c.renew(context.WithoutCancel(ctx), group, who.Member)
 			return struct{}{}, nil

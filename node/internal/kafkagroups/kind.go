@@ -2,7 +2,7 @@
 //
 // A group is a durable actor, so its members, its generation and its offsets survive the loss of a node, and a failover
 // causes no rebalance. Heartbeats only read that actor. When each member was last heard is in the memory of one
-// ordinary actor for the whole cluster, the keeper, which tells a group when a member's session is over. A new keeper
+// ordinary actor for the whole cluster, the tracker, which tells a group when a member's session is over. A new tracker
 // knows nothing of the past, and gives every member a whole session.
 //
 // The package knows nothing of Kafka's encoding of requests, because every node links it to show groups to operators.
@@ -23,7 +23,7 @@ import (
 const (
 	// KindName is the name of the durable kind whose keys are the groups.
 	KindName = "rivven-kafka-groups"
-	// KeeperName is the name of the singleton that watches the sessions.
+	// KeeperName is the name under which operators see the session tracker, which is a singleton.
 	KeeperName = "rivven-kafka-keeper"
 
 	format                           = 1
@@ -92,18 +92,22 @@ func (c Code) Error() string {
 func answerWith(c Code) *groupspb.Answer { return &groupspb.Answer{Code: int32(c)} }
 
 // Kinds returns what a node runs if it serves Kafka's clients. Other nodes can use a [Client] without them.
-func Kinds() []ringactor.Kind { return []ringactor.Kind{groupsKind(), keeperKind()} }
+func Kinds() []ringactor.Kind { return []ringactor.Kind{groupsKind(), trackerKind()} }
 
 func groupsKind() ringactor.Kind {
 	// Only joins and syncs have request ids, with which they go on waiting.
 	return ringactor.Durable(KindName, handle, ringactor.RequestIDRetention(time.Minute))
 }
 
-func keeperKind() ringactor.Kind {
-	return ringactor.Singleton(KeeperName, actor.PropsFromProducer(func() actor.Actor { return &keeper{} }))
+func trackerKind() ringactor.Kind {
+	return ringactor.Singleton(KeeperName, actor.PropsFromProducer(func() actor.Actor { return &sessionTracker{} }))
 }
 
-// group is a group during one turn.
+// group is a group's state during one turn of its durable actor. All that a turn changes is stored together, before any
+// answer leaves, and a turn that changes nothing writes nothing.
+//
+// Between two turns, no two members have the same id or the same instance. A group without members is in the phase
+// EMPTY, and has a reminder that will delete it. The phases JOINING and SYNCING have a reminder that ends them.
 type group struct {
 	*groupspb.Group
 	turn *ringactor.Turn
@@ -123,7 +127,7 @@ func handle(t *ringactor.Turn, state *groupspb.Group, message proto.Message) (pr
 	case *groupspb.Sync:
 		return g.sync(m), nil
 	case *groupspb.Heartbeat:
-		return answerWith(g.check(m.Caller, groupspb.Phase_PHASE_JOINING)), nil
+		return answerWith(g.checkGeneration(m.Caller, groupspb.Phase_PHASE_JOINING)), nil
 	case *groupspb.Leave:
 		return g.leave(m.Members), nil
 	case *groupspb.Expire:
@@ -152,8 +156,8 @@ func (g group) exists() bool { return g.Format != 0 }
 
 func (g group) now() int64 { return g.turn.Time().UnixMilli() }
 
-// retain begins the time after which a group without members is deleted.
-func (g group) retain() {
+// restartRetention begins the time after which a group without members is deleted.
+func (g group) restartRetention() {
 	period := Retention
 	if offsetItems.Len(g.turn) == 0 {
 		period = emptyRetention

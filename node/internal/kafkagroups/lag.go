@@ -24,13 +24,13 @@ const ConsumerProtocol = "consumer"
 // callsPerLeader is how many logs of one node are asked at the same time.
 const callsPerLeader = 8
 
-// place is a partition of a topic.
-type place struct {
+// topicPartition is a partition of a topic.
+type topicPartition struct {
 	topic     string
 	partition uint32
 }
 
-func comparePlaces(a, b place) int {
+func comparePartitions(a, b topicPartition) int {
 	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 }
 
@@ -40,7 +40,8 @@ type Inspector struct{ groups *Client }
 // NewInspector returns an inspector that works on any full node.
 func NewInspector(n ringactor.Node) *Inspector { return &Inspector{NewClient(n.System())} }
 
-// survey is one look at some groups. It reads each topic and asks each log once, however many groups share it.
+// survey measures the lags of some groups for one request or review, and is then thrown away. It caches topics, and asks
+// each log once, however many groups share it. It isn't safe for concurrent use.
 type survey struct {
 	*Inspector
 	// logs is nil until a log is asked, because it starts actors that a node without logs doesn't need.
@@ -52,7 +53,7 @@ type survey struct {
 	outdated []outdatedOffsets
 	// beforeRestore has, by group, the offsets that are older than the last restore of their topics.
 	// ofOtherTopics has those that were committed in another topic with the same name.
-	beforeRestore, ofOtherTopics map[string]map[place]*groupspb.Offset
+	beforeRestore, ofOtherTopics map[string]map[topicPartition]*groupspb.Offset
 }
 
 type outdatedOffsets struct {
@@ -61,7 +62,7 @@ type outdatedOffsets struct {
 }
 
 func (in *Inspector) newSurvey() *survey {
-	return &survey{Inspector: in, topics: map[string]topic.Description{}, beforeRestore: map[string]map[place]*groupspb.Offset{}, ofOtherTopics: map[string]map[place]*groupspb.Offset{}}
+	return &survey{Inspector: in, topics: map[string]topic.Description{}, beforeRestore: map[string]map[topicPartition]*groupspb.Offset{}, ofOtherTopics: map[string]map[topicPartition]*groupspb.Offset{}}
 }
 
 func (s *survey) topic(ctx context.Context, name string) (topic.Description, error) {
@@ -89,8 +90,8 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 		return nil, explainRead(group, err)
 	}
 	var rows []client.KafkaGroupPartition
-	s.beforeRestore[group] = map[place]*groupspb.Offset{}
-	s.ofOtherTopics[group] = map[place]*groupspb.Offset{}
+	s.beforeRestore[group] = map[topicPartition]*groupspb.Offset{}
+	s.ofOtherTopics[group] = map[topicPartition]*groupspb.Offset{}
 	for _, t := range stored {
 		if s.topics[t.Topic].ID != t.TopicId {
 			delete(s.topics, t.Topic) // the offsets may be newer than what the survey has read of their topic
@@ -102,7 +103,7 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 		if present.ID != t.TopicId {
 			for _, o := range t.Offsets {
 				if o.Epoch < present.RestoreEpoch && s.hasLeader(client.KafkaGroupPartition{Topic: t.Topic, Partition: uint32(o.Partition)}) {
-					s.ofOtherTopics[group][place{t.Topic, uint32(o.Partition)}] = &groupspb.Offset{Epoch: o.Epoch}
+					s.ofOtherTopics[group][topicPartition{t.Topic, uint32(o.Partition)}] = &groupspb.Offset{Epoch: o.Epoch}
 				}
 			}
 			if count > MaxOffsets/2 {
@@ -113,7 +114,7 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 		for _, o := range t.Offsets {
 			if o.Offset >= 0 && int(o.Partition) < len(present.Partitions) {
 				if o.Epoch < present.RestoreEpoch && o.Offset > 0 {
-					s.beforeRestore[group][place{t.Topic, uint32(o.Partition)}] = &groupspb.Offset{Offset: o.Offset, Epoch: o.Epoch}
+					s.beforeRestore[group][topicPartition{t.Topic, uint32(o.Partition)}] = &groupspb.Offset{Offset: o.Offset, Epoch: o.Epoch}
 				}
 				rows = append(rows, client.KafkaGroupPartition{Topic: t.Topic, Partition: uint32(o.Partition), Offset: new(uint64(o.Offset))}) //nolint:gosec // only partitions that exist are committed
 			}
@@ -124,7 +125,7 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 
 // forEach makes a call for each place, and returns their errors. The places of each leader have callers of their own, so
 // that a node which doesn't answer uses up the time of no other.
-func (s *survey) forEach(places []place, call func(i int) error) []error {
+func (s *survey) forEach(places []topicPartition, call func(i int) error) []error {
 	if s.logs == nil && len(places) > 0 {
 		s.logs = topiclog.NewClient(s.groups)
 	}
@@ -154,15 +155,15 @@ func (s *survey) forEach(places []place, call func(i int) error) []error {
 
 // measure fills in the topics and the lags of groups from their partitions. It waits for the logs until ctx ends.
 func (s *survey) measure(ctx context.Context, groups []client.KafkaGroup) {
-	var places []place
+	var places []topicPartition
 	for _, g := range groups {
 		for _, p := range g.Partitions {
 			if s.hasLeader(p) {
-				places = append(places, place{p.Topic, p.Partition})
+				places = append(places, topicPartition{p.Topic, p.Partition})
 			}
 		}
 	}
-	slices.SortFunc(places, comparePlaces)
+	slices.SortFunc(places, comparePartitions)
 	places = slices.Compact(places)
 	starts, ends := make([]topiclog.Cursor, len(places)), make([]topiclog.Cursor, len(places))
 	faults := s.forEach(places, func(i int) (err error) {
@@ -175,7 +176,7 @@ func (s *survey) measure(ctx context.Context, groups []client.KafkaGroup) {
 			if len(g.Topics) == 0 || g.Topics[len(g.Topics)-1] != p.Topic {
 				g.Topics = append(g.Topics, p.Topic)
 			}
-			switch at, found := slices.BinarySearchFunc(places, place{p.Topic, p.Partition}, comparePlaces); {
+			switch at, found := slices.BinarySearchFunc(places, topicPartition{p.Topic, p.Partition}, comparePartitions); {
 			case p.Offset == nil && (!s.exists(p) || s.topics[p.Topic].Partitions[p.Partition].State == topic.Starting): // it has no events
 			case !found || faults[at] != nil:
 				g.Unknown++
@@ -254,18 +255,18 @@ func (s *survey) partitionsOf(ctx context.Context, group string, described *grou
 	if err != nil || described.ProtocolType != ConsumerProtocol {
 		return committed, err
 	}
-	rows := map[place]client.KafkaGroupPartition{}
+	rows := map[topicPartition]client.KafkaGroupPartition{}
 	for _, p := range committed {
-		rows[place{p.Topic, p.Partition}] = p
+		rows[topicPartition{p.Topic, p.Partition}] = p
 	}
 	for _, m := range described.Members {
 		for name, partition := range Assigned(m.Assignment) {
-			if p := (place{name, partition}); len(rows) < 2*MaxOffsets {
+			if p := (topicPartition{name, partition}); len(rows) < 2*MaxOffsets {
 				rows[p] = client.KafkaGroupPartition{Topic: name, Partition: partition, Offset: rows[p].Offset, Member: m.Id}
 			}
 		}
 	}
-	for _, p := range slices.SortedFunc(maps.Keys(rows), comparePlaces) {
+	for _, p := range slices.SortedFunc(maps.Keys(rows), comparePartitions) {
 		if metadata.ValidTopicName(p.topic) == nil {
 			if _, err := s.topic(ctx, p.topic); err != nil {
 				return nil, err

@@ -16,19 +16,20 @@ func (g group) member(id string) *groupspb.Member {
 	return nil
 }
 
-// holder returns the static member that has an instance, or nil.
-func (g group) holder(instance string) *groupspb.Member {
+// staticMember returns the static member that has an instance, or nil.
+func (g group) staticMember(instance string) *groupspb.Member {
 	if i := slices.IndexFunc(g.Members, func(m *groupspb.Member) bool { return m.Instance == instance }); i >= 0 && instance != "" {
 		return g.Members[i]
 	}
 	return nil
 }
 
-// identify returns the member that a request comes from, or why there is none.
+// identify returns the member that a request comes from, or why there is none. If the request names an instance that
+// now has another id, a newer process has replaced the sender, which is fenced.
 func (g group) identify(id, instance string) (*groupspb.Member, Code) {
 	m := g.member(id)
 	if instance != "" {
-		m = g.holder(instance)
+		m = g.staticMember(instance)
 	}
 	switch {
 	case m == nil:
@@ -39,8 +40,8 @@ func (g group) identify(id, instance string) (*groupspb.Member, Code) {
 	return m, 0
 }
 
-// check returns 0 for a member of the present generation, unless the group is in the phase busy.
-func (g group) check(c *groupspb.Caller, busy groupspb.Phase) Code {
+// checkGeneration returns 0 for a member of the present generation, unless the group is in the phase busy.
+func (g group) checkGeneration(c *groupspb.Caller, busy groupspb.Phase) Code {
 	switch _, code := g.identify(c.GetMember(), c.GetInstance()); {
 	case code != 0:
 		return code
@@ -65,13 +66,19 @@ func (g group) assignmentOf(m *groupspb.Member) []byte {
 	return stored.GetData()
 }
 
-// join takes a member in. Its answer waits for the end of the rebalance, if it causes one or finds one.
+// join handles the classic JoinGroup. If it causes a rebalance or finds one, it returns nil, and the answer is deferred
+// until the next generation begins.
+//
+// A static member that restarts causes no rebalance. Say that "a1" leads generation 7 as the instance "pod-0". Its next
+// process joins as "a2", inherits the assignment, and is stored as the leader. It is answered with generation 7 at once,
+// but must not assign again. A newer client is told to skip that step. An older client is told that "a1" still leads,
+// so that it behaves as a follower.
 func (g group) join(j *groupspb.Join) *groupspb.Answer {
 	g.enterCluster(j.Cluster)
 	m := proto.CloneOf(j.Member)
 	old, code := g.predecessor(j)
 	if code == 0 {
-		code = g.fits(j, old)
+		code = g.checkFit(j, old)
 	}
 	if code != 0 {
 		return answerWith(code)
@@ -81,9 +88,9 @@ func (g group) join(j *groupspb.Join) *groupspb.Answer {
 	if j.IsNew && j.WantsInvitation && m.Instance == "" {
 		return g.invite(m)
 	}
-	g.withdraw(m.Id)
+	g.removeInvitation(m.Id)
 	g.ProtocolType = j.ProtocolType
-	isSame := old != nil && g.changesNothing(j, old)
+	isSame := old != nil && g.canSkipRebalance(j, old)
 	formerLeader := g.Leader
 	g.replace(old, m)
 	metadataItems.Put(g.turn, m.Id, j.Metadata)
@@ -108,7 +115,7 @@ func (g group) join(j *groupspb.Join) *groupspb.Answer {
 func (g group) predecessor(j *groupspb.Join) (*groupspb.Member, Code) {
 	m := j.Member
 	if j.IsNew {
-		return g.holder(m.Instance), 0
+		return g.staticMember(m.Instance), 0
 	}
 	isInvited := slices.ContainsFunc(g.Invitations, func(i *groupspb.Invitation) bool { return i.Id == m.Id && i.UntilMs > g.now() })
 	if isInvited && m.Instance == "" {
@@ -122,8 +129,8 @@ func (g group) predecessor(j *groupspb.Join) (*groupspb.Member, Code) {
 	return old, code
 }
 
-// fits compares a join with the limits, and with all members but the one that it replaces.
-func (g group) fits(j *groupspb.Join, old *groupspb.Member) Code {
+// checkFit compares a join with the limits, and with all members but the one that it replaces.
+func (g group) checkFit(j *groupspb.Join, old *groupspb.Member) Code {
 	others := slices.DeleteFunc(slices.Clone(g.Members), func(m *groupspb.Member) bool { return m == old })
 	bytes := int(j.Member.Bytes)
 	for _, m := range others {
@@ -138,8 +145,9 @@ func (g group) fits(j *groupspb.Join, old *groupspb.Member) Code {
 	return 0
 }
 
-// invite gives a newcomer its id. A client that loses this answer asks again, but leaves no member behind for which a
-// rebalance would wait.
+// invite gives a newcomer its id, with which it has to join again (KIP-394, where it is called a pending member). A client
+// that loses this answer asks again, but leaves no member behind for which a rebalance would wait. If there are too many
+// invitations, the oldest is dropped.
 func (g group) invite(m *groupspb.Member) *groupspb.Answer {
 	g.Invitations = slices.DeleteFunc(g.Invitations, func(i *groupspb.Invitation) bool { return i.UntilMs <= g.now() })
 	if len(g.Invitations) >= MaxMembers {
@@ -148,20 +156,20 @@ func (g group) invite(m *groupspb.Member) *groupspb.Answer {
 	until := g.now() + min(int64(m.SessionMs), emptyRetention.Milliseconds())
 	g.Invitations = append(g.Invitations, &groupspb.Invitation{Id: m.Id, UntilMs: until})
 	if len(g.Members) == 0 && offsetItems.Len(g.turn) == 0 {
-		g.retain()
+		g.restartRetention()
 	}
 	return &groupspb.Answer{Code: int32(MemberIDRequired), Member: m.Id}
 }
 
-// withdraw removes an invitation, and reports whether there was one.
-func (g group) withdraw(id string) bool {
+// removeInvitation removes an invitation, and reports whether there was one.
+func (g group) removeInvitation(id string) bool {
 	before := len(g.Invitations)
 	g.Invitations = slices.DeleteFunc(g.Invitations, func(i *groupspb.Invitation) bool { return i.Id == id })
 	return len(g.Invitations) < before
 }
 
-// changesNothing reports whether a member that joins again can simply be told the present generation.
-func (g group) changesNothing(j *groupspb.Join, old *groupspb.Member) bool {
+// canSkipRebalance reports whether a member that joins again can simply be told the present generation.
+func (g group) canSkipRebalance(j *groupspb.Join, old *groupspb.Member) bool {
 	if !slices.Equal(old.Protocols, j.Member.Protocols) {
 		return false
 	}
@@ -184,10 +192,10 @@ func (g group) replace(old, m *groupspb.Member) {
 	}
 	g.Members[slices.Index(g.Members, old)] = m
 	if old.Id == m.Id {
-		g.dismiss(old, Rebalancing)
+		g.failWaitingRequests(old, Rebalancing)
 		return
 	}
-	g.dismiss(old, Fenced)
+	g.failWaitingRequests(old, Fenced)
 	assignmentItems.Put(g.turn, m.Id, &groupspb.Assignment{Data: g.assignmentOf(old)})
 	g.deleteItemsOf(old)
 	if g.Leader == old.Id {
@@ -195,8 +203,8 @@ func (g group) replace(old, m *groupspb.Member) {
 	}
 }
 
-// dismiss ends the requests with which a member waits.
-func (g group) dismiss(m *groupspb.Member, why Code) {
+// failWaitingRequests ends the requests with which a member waits.
+func (g group) failWaitingRequests(m *groupspb.Member, why Code) {
 	g.turn.Reply(m.JoinToken, answerWith(why))
 	g.turn.Reply(m.SyncToken, answerWith(why))
 	m.JoinToken, m.SyncToken = "", ""
@@ -207,9 +215,9 @@ func (g group) deleteItemsOf(m *groupspb.Member) {
 	assignmentItems.Delete(g.turn, m.Id)
 }
 
-// remove must be followed by a rebalance.
+// remove takes a member out of the group. The caller must then call rebalance, so that its partitions go to the others.
 func (g group) remove(m *groupspb.Member) {
-	g.dismiss(m, UnknownMember)
+	g.failWaitingRequests(m, UnknownMember)
 	g.deleteItemsOf(m)
 	g.Members = slices.DeleteFunc(g.Members, func(other *groupspb.Member) bool { return other == m })
 }
@@ -219,12 +227,12 @@ func (g group) leave(leavers []*groupspb.Caller) *groupspb.Answer {
 	for _, c := range leavers {
 		id := c.Member
 		if id == "" { // an operator removes a static member by its instance
-			id = g.holder(c.Instance).GetId()
+			id = g.staticMember(c.Instance).GetId()
 		}
 		m, code := g.identify(id, c.Instance)
 		if code == 0 {
 			g.remove(m)
-		} else if g.withdraw(id) {
+		} else if g.removeInvitation(id) {
 			code = 0
 		}
 		a.Codes = append(a.Codes, int32(code))
@@ -236,7 +244,8 @@ func (g group) leave(leavers []*groupspb.Caller) *groupspb.Answer {
 }
 
 // expire removes a member whose heartbeats have stopped. A member sends none while it waits for a join or a sync, so
-// its session counts only from that answer.
+// its session counts only from that answer. If the member stays, the answer tells the tracker how much longer it may be
+// silent: a whole session while it waits, and 4 s if a session of 6 s began with an answer 2 s ago.
 func (g group) expire(id string) *groupspb.Answer {
 	m := g.member(id)
 	if m == nil {

@@ -32,7 +32,7 @@ func (g group) commit(c *groupspb.Commit) Code {
 		if !g.exists() {
 			return IllegalGeneration
 		}
-		if code := g.check(c.Caller, groupspb.Phase_PHASE_SYNCING); code != 0 {
+		if code := g.checkGeneration(c.Caller, groupspb.Phase_PHASE_SYNCING); code != 0 {
 			return code
 		}
 	}
@@ -50,7 +50,7 @@ func (g group) commit(c *groupspb.Commit) Code {
 		}
 	}
 	if len(g.Members) == 0 {
-		g.retain()
+		g.restartRetention()
 	}
 	return 0
 }
@@ -127,7 +127,7 @@ func (g group) deleteOffsets(topics []*groupspb.TopicPartitions) *groupspb.Answe
 		}
 	}
 	if len(g.Members) == 0 && offsetItems.Len(g.turn) == 0 {
-		g.retain()
+		g.restartRetention()
 	}
 	return a
 }
@@ -168,7 +168,7 @@ func VisitSubscription(metadata []byte, visit func(topic []byte)) bool {
 	return true
 }
 
-// forgetTopic stops after a few MiB, because a turn can't read more. The keeper's next review goes on.
+// forgetTopic stops after a few MiB, because a turn can't read more. The tracker's next review goes on.
 func (g group) forgetTopic(f *groupspb.ForgetTopic) {
 	bytes := 0
 	for name, stored := range g.offsetsIn(f.Topic, "") {

@@ -16,15 +16,15 @@ func (g group) rebalance() {
 		for _, m := range g.Members {
 			g.answerSync(m, answerWith(Rebalancing))
 		}
-		g.enter(groupspb.Phase_PHASE_JOINING)
+		g.enterPhase(groupspb.Phase_PHASE_JOINING)
 	}
 	if !slices.ContainsFunc(g.Members, func(m *groupspb.Member) bool { return !hasJoined(m) }) {
 		g.beginGeneration()
 	}
 }
 
-// enter begins a phase that lasts at most as long as the longest rebalance timeout of the members.
-func (g group) enter(phase groupspb.Phase) {
+// enterPhase begins a phase that lasts at most as long as the longest rebalance timeout of the members.
+func (g group) enterPhase(phase groupspb.Phase) {
 	var longest int32
 	for _, m := range g.Members {
 		longest = max(longest, m.RebalanceMs)
@@ -46,7 +46,7 @@ func (g group) endPhase() {
 			}
 		}
 		if len(g.Members) > 0 && !slices.ContainsFunc(g.Members, hasJoined) { // nobody could lead
-			g.enter(groupspb.Phase_PHASE_JOINING)
+			g.enterPhase(groupspb.Phase_PHASE_JOINING)
 			return
 		}
 		g.beginGeneration()
@@ -60,7 +60,7 @@ func (g group) beginGeneration() {
 	if len(g.Members) == 0 {
 		g.Phase, g.Protocol, g.Leader = groupspb.Phase_PHASE_EMPTY, "", ""
 		g.turn.Cancel(phaseReminder)
-		g.retain()
+		g.restartRetention()
 		return
 	}
 	leader := g.member(g.Leader)
@@ -68,7 +68,7 @@ func (g group) beginGeneration() {
 		leader = g.Members[slices.IndexFunc(g.Members, hasJoined)]
 	}
 	g.Leader, g.Protocol = leader.Id, chooseProtocol(leader, g.Members)
-	g.enter(groupspb.Phase_PHASE_SYNCING)
+	g.enterPhase(groupspb.Phase_PHASE_SYNCING)
 	for _, m := range g.Members {
 		if hasJoined(m) {
 			g.turn.Reply(m.JoinToken, g.joined(m))
@@ -109,7 +109,7 @@ func (g group) joined(m *groupspb.Member) *groupspb.Answer {
 
 // sync gives a member its assignment. A generation takes the assignments only once, and only from its leader.
 func (g group) sync(s *groupspb.Sync) *groupspb.Answer {
-	if code := g.check(s.Caller, groupspb.Phase_PHASE_JOINING); code != 0 {
+	if code := g.checkGeneration(s.Caller, groupspb.Phase_PHASE_JOINING); code != 0 {
 		return answerWith(code)
 	}
 	if s.ProtocolType != "" && s.ProtocolType != g.ProtocolType || s.Protocol != "" && s.Protocol != g.Protocol {
@@ -122,7 +122,7 @@ func (g group) sync(s *groupspb.Sync) *groupspb.Answer {
 		g.assign(s.Assignments)
 		m.AnsweredMs = g.now()
 	default:
-		g.dismiss(m, Rebalancing)
+		g.failWaitingRequests(m, Rebalancing)
 		m.SyncToken = g.turn.Defer()
 	}
 	return g.synced(m)

@@ -81,7 +81,7 @@ func (in *Inspector) Reset(ctx context.Context, name string, r client.ResetKafka
 		}
 	}
 	for _, p := range before {
-		if i, found := slices.BinarySearchFunc(places, place{p.Topic, p.Partition}, comparePlaces); found {
+		if i, found := slices.BinarySearchFunc(places, topicPartition{p.Topic, p.Partition}, comparePartitions); found {
 			moves[i].From = p.Offset
 		}
 	}
@@ -94,7 +94,7 @@ func (in *Inspector) Reset(ctx context.Context, name string, r client.ResetKafka
 }
 
 // placesFor returns the partitions that a reset moves, in order.
-func (s *survey) placesFor(ctx context.Context, r client.ResetKafkaGroup, committed []client.KafkaGroupPartition) ([]place, error) {
+func (s *survey) placesFor(ctx context.Context, r client.ResetKafkaGroup, committed []client.KafkaGroupPartition) ([]topicPartition, error) {
 	names := []string{r.Topic}
 	if r.Topic == "" {
 		names = nil
@@ -109,7 +109,7 @@ func (s *survey) placesFor(ctx context.Context, r client.ResetKafkaGroup, commit
 	case len(names) > 1 && len(r.To.Partitions) > 0:
 		return nil, fmt.Errorf("%w: the group has offsets in %d topics, so name the topic of the partition", ringactor.ErrInvalid, len(names))
 	}
-	var places []place
+	var places []topicPartition
 	for _, name := range names {
 		t, err := s.topic(ctx, name)
 		if err != nil {
@@ -123,7 +123,7 @@ func (s *survey) placesFor(ctx context.Context, r client.ResetKafkaGroup, commit
 		}
 		for _, p := range t.Partitions {
 			if len(r.To.Partitions) == 0 || slices.Contains(r.To.Partitions, p.Key.Partition) {
-				places = append(places, place{name, p.Key.Partition})
+				places = append(places, topicPartition{name, p.Key.Partition})
 			}
 		}
 	}
@@ -134,7 +134,7 @@ func (s *survey) placesFor(ctx context.Context, r client.ResetKafkaGroup, commit
 }
 
 // locate returns the offset for a target.
-func (s *survey) locate(ctx context.Context, p place, to client.ResetConsumer) (uint64, error) {
+func (s *survey) locate(ctx context.Context, p topicPartition, to client.ResetConsumer) (uint64, error) {
 	if to.Time != nil {
 		at, err := s.logs.Seek(ctx, p.topic, p.partition, *to.Time)
 		if err != nil {
@@ -154,7 +154,7 @@ func (s *survey) locate(ctx context.Context, p place, to client.ResetConsumer) (
 }
 
 // firstReadable goes past the events whose loss was accepted. It leaves other errors to the group's consumers.
-func (s *survey) firstReadable(ctx context.Context, p place, at topiclog.Cursor) uint64 {
+func (s *survey) firstReadable(ctx context.Context, p topicPartition, at topiclog.Cursor) uint64 {
 	for {
 		_, err := s.logs.Fetch(ctx, p.topic, p.partition, at, 1, 0)
 		lost, ok := errors.AsType[*topiclog.LostError](err)

@@ -68,7 +68,7 @@ func IsDisplaced(ctx context.Context, logs *topiclog.Client, key topic.Key, o *g
 // noteDisplaced says in which partitions a group has lost its offsets to another topic.
 func (s *survey) noteDisplaced(ctx context.Context, g *client.KafkaGroup) {
 	offsets := s.ofOtherTopics[g.Name]
-	places := slices.SortedFunc(maps.Keys(offsets), comparePlaces)
+	places := slices.SortedFunc(maps.Keys(offsets), comparePartitions)
 	stops := make([]string, len(places))
 	s.forEach(places, func(i int) error {
 		at := places[i]
@@ -87,9 +87,9 @@ func (s *survey) noteDisplaced(ctx context.Context, g *client.KafkaGroup) {
 // noteRestores says in which partitions a restore has stopped a group. It asks only logs that have just told their bounds.
 func (s *survey) noteRestores(ctx context.Context, g *client.KafkaGroup) {
 	older := s.beforeRestore[g.Name]
-	var places []place
+	var places []topicPartition
 	for _, p := range g.Partitions {
-		if at := (place{p.Topic, p.Partition}); older[at] != nil && p.Lag != nil {
+		if at := (topicPartition{p.Topic, p.Partition}); older[at] != nil && p.Lag != nil {
 			places = append(places, at)
 		}
 	}
@@ -109,21 +109,21 @@ func (s *survey) noteRestores(ctx context.Context, g *client.KafkaGroup) {
 }
 
 // reportStopped keeps the finding about stopped groups current.
-func (k *keeper) reportStopped(groups []client.KafkaGroup) {
+func (st *sessionTracker) reportStopped(groups []client.KafkaGroup) {
 	stopped := 0
 	for i := range groups {
 		if groups[i].Stopped != "" {
 			stopped++
 		}
 	}
-	if stopped == k.stoppedGroups {
+	if stopped == st.stoppedGroups {
 		return
 	}
-	k.stoppedGroups = stopped
+	st.stoppedGroups = stopped
 	p := actors.Problem{Cause: string(client.CauseKafkaGroupStopped)}
 	if stopped > 0 {
 		p.Message = "a restore has left " + plural.Of(stopped, "Kafka group") + " past the end of a log, or without its offsets"
 		p.NextStep = `"rivven-node consumers list" says where the new events begin, and "consumers reset" moves a group there`
 	}
-	actors.ReportProblem(k.client.system, p)
+	actors.ReportProblem(st.client.system, p)
 }

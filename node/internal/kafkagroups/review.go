@@ -27,8 +27,8 @@ const (
 	lagMetric = "rivven_kafka_group_lag_events"
 )
 
-// reviewer is the part of the keeper that reads all groups from time to time. It finds the members whose joins went to
-// another keeper, sets the metrics, and makes room in groups that have many offsets in deleted topics.
+// reviewer is the part of the tracker that reads all groups from time to time. It finds the members whose joins went to
+// another tracker, sets the metrics, and makes room in groups that have many offsets in deleted topics.
 type reviewer struct {
 	reviews   uint64 // that have begun
 	cancel    func() // ends the step that runs
@@ -43,54 +43,54 @@ type reviewer struct {
 	lags                                 map[string]actors.Gauge // by group
 }
 
-// continuation takes the result of a step back to its keeper.
+// continuation takes the result of a step back to its tracker.
 type continuation struct {
-	of  *keeper
+	of  *sessionTracker
 	run func(actor.Context)
 }
 
-// IgnoreDeadLetterLogging keeps the last step of a stopped keeper out of protoactor's log.
+// IgnoreDeadLetterLogging keeps the last step of a stopped tracker out of protoactor's log.
 func (*continuation) IgnoreDeadLetterLogging() {}
 
-// step runs something that blocks, and then the function that it returns as the keeper.
-func (k *keeper) step(ctx actor.Context, timeout time.Duration, work func(context.Context) func(actor.Context)) {
+// step runs something that blocks, and then the function that it returns as the tracker.
+func (st *sessionTracker) step(ctx actor.Context, timeout time.Duration, work func(context.Context) func(actor.Context)) {
 	self, root := ctx.Self(), ctx.ActorSystem().Root
-	k.cancel = actors.Go(ctx, timeout, func(ctx context.Context) { root.Send(self, &continuation{k, work(ctx)}) })
+	st.cancel = actors.Go(ctx, timeout, func(ctx context.Context) { root.Send(self, &continuation{st, work(ctx)}) })
 }
 
-func (k *keeper) startReviews(ctx actor.Context) {
-	k.metrics, k.lags = actors.Of(ctx).Metrics(), map[string]actors.Gauge{}
-	k.groupCount = k.metrics.Gauge("rivven_kafka_groups", "Consumer groups of Kafka's clients in the cluster. One node reports them.")
-	k.memberCount = k.metrics.Gauge("rivven_kafka_group_members", "Members of all consumer groups. One node reports them.")
-	k.unknownLags = k.metrics.Gauge("rivven_kafka_groups_with_unknown_lag", "Consumer groups whose lag is unknown in some partition, as before their first commit. One node reports them.")
-	k.review(ctx)
+func (st *sessionTracker) startReviews(ctx actor.Context) {
+	st.metrics, st.lags = actors.Of(ctx).Metrics(), map[string]actors.Gauge{}
+	st.groupCount = st.metrics.Gauge("rivven_kafka_groups", "Consumer groups of Kafka's clients in the cluster. One node reports them.")
+	st.memberCount = st.metrics.Gauge("rivven_kafka_group_members", "Members of all consumer groups. One node reports them.")
+	st.unknownLags = st.metrics.Gauge("rivven_kafka_groups_with_unknown_lag", "Consumer groups whose lag is unknown in some partition, as before their first commit. One node reports them.")
+	st.review(ctx)
 }
 
-func (k *keeper) stopReviews() {
-	k.isStopped = true
-	if k.cancel != nil {
-		k.cancel()
-		k.groupCount.Set(0)
-		k.memberCount.Set(0)
-		k.reportStopped(nil)
-		k.reportUsage(nil)
-		k.reportLags(nil)
+func (st *sessionTracker) stopReviews() {
+	st.isStopped = true
+	if st.cancel != nil {
+		st.cancel()
+		st.groupCount.Set(0)
+		st.memberCount.Set(0)
+		st.reportStopped(nil)
+		st.reportUsage(nil)
+		st.reportLags(nil)
 	}
 }
 
-func (k *keeper) reviewAfter(ctx actor.Context, pause time.Duration) {
-	k.step(ctx, 0, func(ctx context.Context) func(actor.Context) {
-		_ = live.Sleep(ctx, k.client.system, pause) // it fails only if the keeper has stopped
-		return k.review
+func (st *sessionTracker) reviewAfter(ctx actor.Context, pause time.Duration) {
+	st.step(ctx, 0, func(ctx context.Context) func(actor.Context) {
+		_ = live.Sleep(ctx, st.client.system, pause) // it fails only if the tracker has stopped
+		return st.review
 	})
 }
 
-func (k *keeper) review(ctx actor.Context) {
-	k.reviews++
-	k.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
+func (st *sessionTracker) review(ctx actor.Context) {
+	st.reviews++
+	st.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
 		var groups []client.KafkaGroup
 		var members []*groupspb.Admit
-		err := k.client.List(ctx, func(name string, g *groupspb.Group) {
+		err := st.client.List(ctx, func(name string, g *groupspb.Group) {
 			groups = append(groups, client.KafkaGroup{Name: name, Owner: g.Owner, MemberCount: len(g.Members)})
 			for _, m := range g.Members {
 				members = append(members, &groupspb.Admit{Group: name, Member: m.Id, SessionMs: m.SessionMs})
@@ -98,72 +98,72 @@ func (k *keeper) review(ctx actor.Context) {
 		})
 		return func(ctx actor.Context) {
 			if err != nil {
-				k.reviewAfter(ctx, retryPause)
+				st.reviewAfter(ctx, retryPause)
 				return
 			}
-			k.adopt(ctx, groups, members)
-			k.reportUsage(groups)
-			k.measureLags(ctx, groups)
+			st.adopt(ctx, groups, members)
+			st.reportUsage(groups)
+			st.measureLags(ctx, groups)
 		}
 	})
 }
 
 // adopt watches all that a review has found, and forgets the groups that are gone.
-func (k *keeper) adopt(ctx actor.Context, groups []client.KafkaGroup, members []*groupspb.Admit) {
+func (st *sessionTracker) adopt(ctx actor.Context, groups []client.KafkaGroup, members []*groupspb.Admit) {
 	for _, g := range groups {
-		k.watchGroup(g.Name)
+		st.watchGroup(g.Name)
 	}
 	for _, m := range members {
-		if g := k.groups[m.Group]; g.sessions[m.Member] == nil {
-			k.watchMember(ctx, g, m.Member, m.SessionMs)
+		if g := st.groups[m.Group]; g.sessions[m.Member] == nil {
+			st.watchMember(ctx, g, m.Member, m.SessionMs)
 		}
 	}
-	maps.DeleteFunc(k.groups, func(_ string, g *watchedGroup) bool { return g.review < k.reviews && len(g.sessions) == 0 })
-	k.groupCount.Set(float64(len(groups)))
-	k.memberCount.Set(float64(len(members)))
+	maps.DeleteFunc(st.groups, func(_ string, g *watchedGroup) bool { return g.review < st.reviews && len(g.sessions) == 0 })
+	st.groupCount.Set(float64(len(groups)))
+	st.memberCount.Set(float64(len(members)))
 }
 
-func (k *keeper) measureLags(ctx actor.Context, groups []client.KafkaGroup) {
-	k.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
-		s := NewInspector(k.client).newSurvey()
+func (st *sessionTracker) measureLags(ctx actor.Context, groups []client.KafkaGroup) {
+	st.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
+		s := NewInspector(st.client).newSurvey()
 		s.addLags(ctx, groups)
 		for _, o := range s.outdated {
-			_, _ = k.client.ask(ctx, o.group, o.forget) // the next review tries again
+			_, _ = st.client.ask(ctx, o.group, o.forget) // the next review tries again
 		}
 		return func(ctx actor.Context) {
-			k.reportStopped(groups)
-			k.reportLags(groups)
-			k.reviewAfter(ctx, reviewInterval)
+			st.reportStopped(groups)
+			st.reportLags(groups)
+			st.reviewAfter(ctx, reviewInterval)
 		}
 	})
 }
 
 // reportLags replaces the series. A group whose lag is unknown has none, because 0 would look healthy.
-func (k *keeper) reportLags(groups []client.KafkaGroup) {
+func (st *sessionTracker) reportLags(groups []client.KafkaGroup) {
 	unknown := 0
 	for i := range groups {
 		if groups[i].Problem != "" || groups[i].Unknown > 0 {
 			unknown++
 		}
 	}
-	k.unknownLags.Set(float64(unknown))
+	st.unknownLags.Set(float64(unknown))
 	groups = slices.DeleteFunc(groups, func(g client.KafkaGroup) bool {
 		return g.Problem != "" || len(g.Topics) == 0 || g.Unknown > 0 && g.Lag == 0
 	})
 	slices.SortStableFunc(groups, func(a, b client.KafkaGroup) int { return cmp.Compare(b.Lag, a.Lag) })
 	groups = groups[:min(len(groups), maxLagSeries)]
-	for _, name := range slices.Sorted(maps.Keys(k.lags)) {
+	for _, name := range slices.Sorted(maps.Keys(st.lags)) {
 		if slices.ContainsFunc(groups, func(g client.KafkaGroup) bool { return g.Name == name }) {
 			continue
 		}
-		k.lags[name].Set(0)
-		delete(k.lags, name)
-		if remover, ok := k.metrics.(logwatch.SeriesRemover); ok {
+		st.lags[name].Set(0)
+		delete(st.lags, name)
+		if remover, ok := st.metrics.(logwatch.SeriesRemover); ok {
 			remover.RemoveSeries(lagMetric, "group", name)
 		}
 	}
 	for _, g := range groups {
-		k.lags[g.Name] = k.metrics.Gauge(lagMetric, "Events after the committed offsets of a consumer group, for the 100 that lag most. One node reports them.", "group", g.Name)
-		k.lags[g.Name].Set(float64(g.Lag))
+		st.lags[g.Name] = st.metrics.Gauge(lagMetric, "Events after the committed offsets of a consumer group, for the 100 that lag most. One node reports them.", "group", g.Name)
+		st.lags[g.Name].Set(float64(g.Lag))
 	}
 }

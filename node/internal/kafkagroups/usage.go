@@ -41,7 +41,7 @@ func (u Usage) Problem(limit int, what, nextStep string) actors.Problem {
 }
 
 // reportUsage keeps the finding about the limits of groups current.
-func (k *keeper) reportUsage(groups []client.KafkaGroup) {
+func (st *sessionTracker) reportUsage(groups []client.KafkaGroup) {
 	owned, members := Usage{}, Usage{}
 	for i := range groups {
 		owned[groups[i].Owner]++
@@ -51,9 +51,9 @@ func (k *keeper) reportUsage(groups []client.KafkaGroup) {
 		owned.Problem(MaxGroups, "groups", `delete idle groups with "rivven-node consumers delete", by their names or with --owner NAME; try --dry-run first, because their offsets are lost`),
 		members.Problem(maxSessions, "members of groups", "stop the clients that aren't needed, or revoke their token"),
 	)
-	if p != k.usage {
-		k.usage = p
+	if p != st.usage {
+		st.usage = p
 		p.Cause = string(client.CauseKafkaGroupsLimit)
-		actors.ReportProblem(k.client.system, p)
+		actors.ReportProblem(st.client.system, p)
 	}
 }
