@@ -134,3 +134,67 @@ offsets "orders 0000000003" "\n\x021d\x10*"
 		t.Errorf("the golden data has:\n%s", got)
 	}
 }
+
+// seatsOf describes the seats of the group "billing".
+func seatsOf(t *testing.T, s durable.State) string {
+	t.Helper()
+	g := &groupspb.Group{}
+	if err := proto.Unmarshal(s.Get("billing"), g); err != nil {
+		t.Fatal(err)
+	}
+	text := fmt.Sprintln(g.Format, g.Phase, g.ProtocolType, g.Protocol, g.LastEpoch)
+	for _, m := range g.Members {
+		text += fmt.Sprintln(m.Id, m.Instance, m.Seat, m.Epoch, m.PreviousEpoch, m.JoinEpoch, m.RebalanceMs, m.RevokeByMs > 0, m.Subscription == g.Subscriptions[0].Key)
+	}
+	for _, s := range g.Subscriptions {
+		text += fmt.Sprintln(s.Names, s.Pattern, s.Assignor, s.Role, s.MetadataIndex)
+	}
+	for _, table := range g.Tables {
+		text += fmt.Sprintln(table.Topic, table.TopicId, len(table.WantedBy), table.Target, table.Holder, table.Since, table.IsRevoking)
+	}
+	return text
+}
+
+// The golden file is a snapshot in format 2, in the middle of a handover. It is never rewritten.
+func TestGoldenConsumerGroupOpens(t *testing.T) {
+	const want = `2 PHASE_STABLE consumer range 2
+ann pod-ann 1 1 0 1 60000 true true
+bob pod-bob 2 2 0 2 60000 false true
+[orders] sto range admin 1
+orders 1d 1 [1 2] [1 1] [1 1] [false true]
+`
+	play(t, func(w *testkit.World) {
+		send := func(id string, epoch int32) {
+			_, err := via(w, 1).ConsumerHeartbeat(context.Background(), "billing", &groupspb.ConsumerHeartbeat{
+				Caller: &groupspb.Caller{Member: id, Instance: "pod-" + id, Generation: epoch}, RebalanceMs: new(int32(60_000)),
+				Names: &groupspb.TopicNames{Names: []string{"orders"}}, Pattern: new("sto"), Assignor: new("range"), Role: "admin",
+			}, ordersWith(2).resolve)
+			w.Require("the heartbeat succeeds", err == nil, "%v", err)
+		}
+		send("ann", kafkagroups.JoinEpoch)
+		send("bob", kafkagroups.JoinEpoch)
+		send("ann", 1)
+		written, _ := save(w)
+		if got := seatsOf(t, written); got != want {
+			t.Errorf("this version writes:\n%s", got)
+		}
+
+		send("ann", kafkagroups.LeaveEpoch)
+		send("bob", kafkagroups.LeaveEpoch)
+		emptied, _ := save(w)
+		if got := seatsOf(t, emptied); got != "1 PHASE_EMPTY consumer  2\n" {
+			t.Errorf("older versions can't read the empty group:\n%s", got)
+		}
+	})
+	snapshot, err := os.ReadFile("testdata/format-2.snapshot")
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden, err := durable.ReadState(bytes.NewReader(snapshot))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := seatsOf(t, golden); got != want {
+		t.Errorf("the golden data has:\n%s", got)
+	}
+}

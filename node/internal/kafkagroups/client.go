@@ -243,6 +243,14 @@ func (c *Client) renew(ctx context.Context, group, member string) {
 	_, _ = c.call(ctx, c.tracker.PID(""), &ringactor.Call{Message: &groupspb.Renew{Group: group, Member: member}, Timeout: renewTimeout})
 }
 
+// renewInBackground keeps a lost tracker from slowing down the request that renews a session.
+func (c *Client) renewInBackground(ctx context.Context, group, member string) {
+	live.Ahead(c.system, func() (struct{}, error) {
+		c.renew(context.WithoutCancel(ctx), group, member)
+		return struct{}{}, nil
+	})
+}
+
 // Leave removes members, and returns a code for each.
 func (c *Client) Leave(ctx context.Context, group string, members ...*groupspb.Caller) ([]int32, error) {
 	if len(members) > MaxMembers {
@@ -277,11 +285,8 @@ func (c *Client) Commit(ctx context.Context, group string, who *groupspb.Caller,
 	if errors.Is(err, ringactor.ErrTooLarge) {
 		return TooManyOffsets
 	}
-	if err == nil && who.Member != "" { // this runs in the background, so that a lost tracker doesn't slow down all commits
-		live.Ahead(c.system, func() (struct{}, error) {
-			c.renew(context.WithoutCancel(ctx), group, who.Member)
-			return struct{}{}, nil
-		})
+	if err == nil && who.Member != "" {
+		c.renewInBackground(ctx, group, who.Member)
 	}
 	return err
 }
@@ -328,8 +333,13 @@ func (c *Client) Offsets(ctx context.Context, group string, topics []string, vis
 }
 
 // Describe returns a group with its members. They have their metadata and assignments only while the group is stable.
+// Members of the consumer protocol appear in the classic encoding too, so callers needn't tell the two apart.
 func (c *Client) Describe(ctx context.Context, group string) (*groupspb.Answer, error) {
-	return c.ask(ctx, group, &groupspb.Describe{WithMembers: true})
+	a, err := c.ask(ctx, group, &groupspb.Describe{WithMembers: true})
+	if g := a.GetConsumerGroup(); g != nil {
+		a.Members = classicViews(g)
+	}
+	return a, err
 }
 
 // Delete removes a group that has no members, with its offsets.

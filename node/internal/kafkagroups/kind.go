@@ -1,4 +1,5 @@
-// Package kafkagroups coordinates the consumer groups of Kafka's clients, with Kafka's classic protocol.
+// Package kafkagroups coordinates the consumer groups of Kafka's clients, with Kafka's classic protocol (members.go,
+// rebalance.go) and with its newer consumer protocol (consumer.go).
 //
 // A group is a durable actor, so its members, its generation and its offsets survive the loss of a node, and a failover
 // causes no rebalance. Heartbeats only read that actor. When each member was last heard is in the memory of one
@@ -26,7 +27,8 @@ const (
 	// KeeperName is the name under which operators see the session tracker, which is a singleton.
 	KeeperName = "rivven-kafka-keeper"
 
-	format                           = 1
+	// A group has seatsFormat only while a member has a seat, so older versions can read all other groups.
+	format, seatsFormat              = 1, 2
 	phaseReminder, retentionReminder = "phase", "retention"
 )
 
@@ -66,6 +68,7 @@ type Code int16
 
 // The codes with which groups refuse.
 const (
+	UnknownTopic         Code = 3
 	TooLarge             Code = 10 // a member's metadata, or the assignments
 	IllegalGeneration    Code = 22
 	InconsistentProtocol Code = 23
@@ -83,6 +86,13 @@ const (
 	GroupFull            Code = 81
 	Fenced               Code = 82
 	Subscribed           Code = 86
+	FencedEpoch          Code = 110
+	UnreleasedInstance   Code = 111
+	StaleEpoch           Code = 113
+
+	// needsResolution asks the node to repeat a heartbeat with its topics. Should it reach a client, that reads
+	// COORDINATOR_LOAD_IN_PROGRESS, and tries again.
+	needsResolution Code = 14
 )
 
 func (c Code) Error() string {
@@ -114,10 +124,21 @@ type group struct {
 }
 
 func handle(t *ringactor.Turn, state *groupspb.Group, message proto.Message) (proto.Message, error) {
-	if state.Format > format {
-		return nil, fmt.Errorf("the group has the format %d, but this version knows only %d: upgrade the node", state.Format, format)
+	if state.Format > seatsFormat {
+		return nil, fmt.Errorf("the group has the format %d, but this version knows only %d: upgrade the node", state.Format, seatsFormat)
 	}
 	g := group{state, t}
+	answer, err := g.dispatch(message)
+	switch {
+	case len(g.Subscriptions) > 0: // each member with a seat has one
+		g.Format = seatsFormat
+	case g.exists():
+		g.Format = format
+	}
+	return answer, err
+}
+
+func (g group) dispatch(message proto.Message) (proto.Message, error) {
 	if m, ok := message.(interface{ GetCaller() *groupspb.Caller }); ok {
 		g.enterCluster(m.GetCaller().GetCluster())
 	}
@@ -128,6 +149,8 @@ func handle(t *ringactor.Turn, state *groupspb.Group, message proto.Message) (pr
 		return g.sync(m), nil
 	case *groupspb.Heartbeat:
 		return answerWith(g.checkGeneration(m.Caller, groupspb.Phase_PHASE_JOINING)), nil
+	case *groupspb.ConsumerHeartbeat:
+		return g.consumerHeartbeat(m), nil
 	case *groupspb.Leave:
 		return g.leave(m.Members), nil
 	case *groupspb.Expire:
@@ -183,6 +206,10 @@ func (g group) describe(withMembers bool) *groupspb.Answer {
 	a := g.summary()
 	a.Owner = g.Owner
 	if !withMembers {
+		return a
+	}
+	if IsConsumerGroup(g.Group) {
+		a.ConsumerGroup = proto.CloneOf(g.Group)
 		return a
 	}
 	for _, m := range g.Members {

@@ -204,8 +204,8 @@ func (s *survey) hasLeader(p client.KafkaGroupPartition) bool {
 	return s.exists(p) && s.topics[p.Topic].Partitions[p.Partition].Leader != 0
 }
 
-func summaryOf(name, owner string, phase groupspb.Phase, generation int32, members int) client.KafkaGroup {
-	return client.KafkaGroup{Name: name, Owner: owner, State: StateOf(phase), Generation: generation, MemberCount: members, Topics: []string{}}
+func summaryOf(name, owner, state string, generation int32, members int) client.KafkaGroup {
+	return client.KafkaGroup{Name: name, Owner: owner, State: state, Generation: generation, MemberCount: members, Topics: []string{}}
 }
 
 // List returns all groups with their lags. It has none if the cluster has never served Kafka's clients.
@@ -213,7 +213,7 @@ func summaryOf(name, owner string, phase groupspb.Phase, generation int32, membe
 func (in *Inspector) List(ctx context.Context) ([]client.KafkaGroup, error) {
 	groups := []client.KafkaGroup{}
 	err := in.groups.List(ctx, func(name string, g *groupspb.Group) {
-		groups = append(groups, summaryOf(name, g.Owner, g.Phase, g.Generation, len(g.Members)))
+		groups = append(groups, summaryOf(name, g.Owner, StateOfGroup(g), generationOf(g), len(g.Members)))
 	})
 	if err != nil && !errors.Is(err, ringactor.ErrNotFound) {
 		return nil, err
@@ -284,7 +284,10 @@ func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGr
 		return nil, explainRead(name, err)
 	}
 	s := in.newSurvey()
-	g := summaryOf(name, a.Owner, a.Phase, a.Generation, len(a.Members))
+	g := summaryOf(name, a.Owner, StateOf(a.Phase), a.Generation, len(a.Members))
+	if a.ConsumerGroup != nil {
+		g.State, g.Generation = StateOfGroup(a.ConsumerGroup), generationOf(a.ConsumerGroup)
+	}
 	for _, m := range a.Members {
 		g.Members = append(g.Members, client.KafkaMember{ID: m.Id, Instance: m.Instance, Client: m.Client, Host: m.Host})
 	}

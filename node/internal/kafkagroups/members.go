@@ -42,9 +42,11 @@ func (g group) identify(id, instance string) (*groupspb.Member, Code) {
 
 // checkGeneration returns 0 for a member of the present generation, unless the group is in the phase busy.
 func (g group) checkGeneration(c *groupspb.Caller, busy groupspb.Phase) Code {
-	switch _, code := g.identify(c.GetMember(), c.GetInstance()); {
+	switch m, code := g.identify(c.GetMember(), c.GetInstance()); {
 	case code != 0:
 		return code
+	case hasSeat(m):
+		return UnknownMember
 	case c.GetGeneration() != g.Generation:
 		return IllegalGeneration
 	case g.Phase == busy:
@@ -54,6 +56,9 @@ func (g group) checkGeneration(c *groupspb.Caller, busy groupspb.Phase) Code {
 }
 
 func (g group) metadataOf(m *groupspb.Member) []byte {
+	if hasSeat(m) {
+		return classicSubscription(g.Group, m.Subscription)
+	}
 	stored, _ := metadataItems.Get(g.turn, m.Id)
 	if i := slices.Index(m.Protocols, g.Protocol); i >= 0 && i < len(stored.GetByProtocol()) {
 		return stored.ByProtocol[i]
@@ -62,6 +67,9 @@ func (g group) metadataOf(m *groupspb.Member) []byte {
 }
 
 func (g group) assignmentOf(m *groupspb.Member) []byte {
+	if hasSeat(m) {
+		return classicAssignment(g.assignedTo(m))
+	}
 	stored, _ := assignmentItems.Get(g.turn, m.Id)
 	return stored.GetData()
 }
@@ -123,7 +131,7 @@ func (g group) predecessor(j *groupspb.Join) (*groupspb.Member, Code) {
 	}
 	// A member that was removed must learn of it, or it would claim the partitions that it had.
 	old, code := g.identify(m.Id, m.Instance)
-	if code == 0 && old.Instance != m.Instance {
+	if code == 0 && (old.Instance != m.Instance || hasSeat(old)) {
 		return nil, UnknownMember
 	}
 	return old, code
@@ -132,7 +140,7 @@ func (g group) predecessor(j *groupspb.Join) (*groupspb.Member, Code) {
 // checkFit compares a join with the limits, and with all members but the one that it replaces.
 func (g group) checkFit(j *groupspb.Join, old *groupspb.Member) Code {
 	others := slices.DeleteFunc(slices.Clone(g.Members), func(m *groupspb.Member) bool { return m == old })
-	bytes := int(j.Member.Bytes)
+	bytes := int(j.Member.Bytes) + g.classicSubscriptionsBytes(others)
 	for _, m := range others {
 		bytes += int(m.Bytes)
 	}
@@ -196,7 +204,9 @@ func (g group) replace(old, m *groupspb.Member) {
 		return
 	}
 	g.failWaitingRequests(old, Fenced)
-	assignmentItems.Put(g.turn, m.Id, &groupspb.Assignment{Data: g.assignmentOf(old)})
+	if !hasSeat(m) {
+		assignmentItems.Put(g.turn, m.Id, &groupspb.Assignment{Data: g.assignmentOf(old)})
+	}
 	g.deleteItemsOf(old)
 	if g.Leader == old.Id {
 		g.Leader = m.Id

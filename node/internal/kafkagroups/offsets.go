@@ -32,7 +32,7 @@ func (g group) commit(c *groupspb.Commit) Code {
 		if !g.exists() {
 			return IllegalGeneration
 		}
-		if code := g.checkGeneration(c.Caller, groupspb.Phase_PHASE_SYNCING); code != 0 {
+		if code := g.checkCommitter(c); code != 0 {
 			return code
 		}
 	}
@@ -53,6 +53,14 @@ func (g group) commit(c *groupspb.Commit) Code {
 		g.restartRetention()
 	}
 	return 0
+}
+
+// checkCommitter applies the rule of the sender's protocol.
+func (g group) checkCommitter(c *groupspb.Commit) Code {
+	if m := g.member(c.Caller.GetMember()); hasSeat(m) {
+		return g.checkEpoch(m, c)
+	}
+	return g.checkGeneration(c.Caller, groupspb.Phase_PHASE_SYNCING)
 }
 
 // countAfter returns how many offsets the group would have after a commit.
@@ -135,6 +143,9 @@ func (g group) deleteOffsets(topics []*groupspb.TopicPartitions) *groupspb.Answe
 // subscriptions returns the topics of all members, unless the metadata of one is malformed.
 func (g group) subscriptions() (topics map[string]bool, areKnown bool) {
 	topics = map[string]bool{}
+	for _, t := range g.Tables {
+		topics[t.Topic] = true
+	}
 	for _, m := range g.Members {
 		stored, _ := metadataItems.Get(g.turn, m.Id)
 		for _, metadata := range stored.GetByProtocol() {

@@ -10,17 +10,35 @@ import (
 
 func hasJoined(m *groupspb.Member) bool { return m.JoinToken != "" }
 
-// rebalance makes all members join again, unless they are doing so. Once all have, it begins the next generation.
+// rebalance follows each change of the members or their topics. A consumer group gets its new targets at once. In a classic
+// group it makes all members join again, unless they are doing so. Once all have, it begins the next generation.
 func (g group) rebalance() {
+	g.pruneTables()
+	if IsConsumerGroup(g.Group) {
+		g.assignTargets()
+		return
+	}
 	if g.Phase != groupspb.Phase_PHASE_JOINING {
+		g.clearTargets()
 		for _, m := range g.Members {
 			g.answerSync(m, answerWith(Rebalancing))
 		}
 		g.enterPhase(groupspb.Phase_PHASE_JOINING)
 	}
-	if !slices.ContainsFunc(g.Members, func(m *groupspb.Member) bool { return !hasJoined(m) }) {
+	if len(g.awaitedMembers()) == 0 {
 		g.beginGeneration()
 	}
+}
+
+// awaitedMembers returns the members for which the next generation waits. A member with a seat counts as joined once it holds nothing.
+func (g group) awaitedMembers() []*groupspb.Member {
+	isHolding := map[int32]bool{}
+	for t, p := range g.cells() {
+		isHolding[t.Holder[p]] = true
+	}
+	return slices.DeleteFunc(slices.Clone(g.Members), func(m *groupspb.Member) bool {
+		return hasJoined(m) || hasSeat(m) && !isHolding[m.Seat]
+	})
 }
 
 // enterPhase begins a phase that lasts at most as long as the longest rebalance timeout of the members.
@@ -33,17 +51,22 @@ func (g group) enterPhase(phase groupspb.Phase) {
 	g.turn.Remind(phaseReminder, time.Duration(longest)*time.Millisecond, &groupspb.PhaseOver{})
 }
 
-// endPhase goes on without the members that keep the others waiting. A static member stays until its session is over.
+// endPhase goes on without the members that keep the others waiting. A static member of the classic protocol stays until its session is over.
 func (g group) endPhase() {
 	switch g.Phase {
 	case groupspb.Phase_PHASE_SYNCING:
 		g.remove(g.member(g.Leader))
 		g.rebalance()
 	case groupspb.Phase_PHASE_JOINING:
-		for _, m := range slices.Clone(g.Members) {
-			if !hasJoined(m) && m.Instance == "" {
+		for _, m := range g.awaitedMembers() {
+			if m.Instance == "" || hasSeat(m) {
 				g.remove(m)
 			}
+		}
+		g.pruneTables()
+		if IsConsumerGroup(g.Group) {
+			g.assignTargets()
+			return
 		}
 		if len(g.Members) > 0 && !slices.ContainsFunc(g.Members, hasJoined) { // nobody could lead
 			g.enterPhase(groupspb.Phase_PHASE_JOINING)
@@ -77,10 +100,10 @@ func (g group) beginGeneration() {
 	}
 }
 
-// sharedProtocols returns those protocols of m that all the others have too.
+// sharedProtocols returns those protocols of m that all the others have too. Members with seats accept any.
 func sharedProtocols(m *groupspb.Member, others []*groupspb.Member) []string {
 	return slices.DeleteFunc(slices.Clone(m.Protocols), func(name string) bool {
-		return slices.ContainsFunc(others, func(other *groupspb.Member) bool { return !slices.Contains(other.Protocols, name) })
+		return slices.ContainsFunc(others, func(other *groupspb.Member) bool { return !hasSeat(other) && !slices.Contains(other.Protocols, name) })
 	})
 }
 
@@ -89,6 +112,9 @@ func chooseProtocol(leader *groupspb.Member, members []*groupspb.Member) string 
 	shared := sharedProtocols(leader, members)
 	votes := make([]int, len(shared))
 	for _, m := range members {
+		if hasSeat(m) {
+			continue
+		}
 		favourite := slices.IndexFunc(m.Protocols, func(name string) bool { return slices.Contains(shared, name) })
 		votes[slices.Index(shared, m.Protocols[favourite])]++
 	}
@@ -130,7 +156,10 @@ func (g group) sync(s *groupspb.Sync) *groupspb.Answer {
 
 func (g group) assign(assignments []*groupspb.Assignment) {
 	for _, a := range assignments {
-		if g.member(a.Member) != nil {
+		switch m := g.member(a.Member); {
+		case hasSeat(m):
+			g.adoptTargets(m, a.Data)
+		case m != nil:
 			assignmentItems.Put(g.turn, a.Member, &groupspb.Assignment{Data: a.Data})
 		}
 	}

@@ -78,7 +78,7 @@ func (Phase) EnumDescriptor() ([]byte, []int) {
 // Group is the state of a key. Each heartbeat decodes it, so all that is large is in items.
 type Group struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The version of the format. It is 0 while the group doesn't exist.
+	// The version of the format: 2 while a member has a seat, and otherwise 1. It is 0 while the group doesn't exist.
 	Format       uint32 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
 	Phase        Phase  `protobuf:"varint,2,opt,name=phase,proto3,enum=rivven.kafkagroups.v1.Phase" json:"phase,omitempty"`
 	Generation   int32  `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -92,7 +92,13 @@ type Group struct {
 	// The name of the token that has first used the group, or its host if there are no tokens. It needs feature level 11.
 	Owner string `protobuf:"bytes,9,opt,name=owner,proto3" json:"owner,omitempty"`
 	// The id of the cluster in which its members have joined. A restore makes a new cluster. It needs feature level 11.
-	Cluster       string `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster string `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The other fields are for the consumer protocol (KIP-848), and need feature level 12.
+	// All members draw their epochs from this counter, so an epoch is never given twice.
+	LastEpoch int32 `protobuf:"varint,11,opt,name=last_epoch,json=lastEpoch,proto3" json:"last_epoch,omitempty"`
+	// Members with equal subscriptions share one.
+	Subscriptions []*Subscription `protobuf:"bytes,12,rep,name=subscriptions,proto3" json:"subscriptions,omitempty"`
+	Tables        []*Table        `protobuf:"bytes,13,rep,name=tables,proto3" json:"tables,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -197,6 +203,222 @@ func (x *Group) GetCluster() string {
 	return ""
 }
 
+func (x *Group) GetLastEpoch() int32 {
+	if x != nil {
+		return x.LastEpoch
+	}
+	return 0
+}
+
+func (x *Group) GetSubscriptions() []*Subscription {
+	if x != nil {
+		return x.Subscriptions
+	}
+	return nil
+}
+
+func (x *Group) GetTables() []*Table {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
+// Subscription says which topics some members want.
+type Subscription struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A hash of the next four fields.
+	Key uint64 `protobuf:"fixed64,1,opt,name=key,proto3" json:"key,omitempty"`
+	// In ascending order.
+	Names    []string `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
+	Pattern  string   `protobuf:"bytes,3,opt,name=pattern,proto3" json:"pattern,omitempty"`
+	Assignor string   `protobuf:"bytes,4,opt,name=assignor,proto3" json:"assignor,omitempty"`
+	// The subscription covers only the topics that this role may consume.
+	Role string `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
+	// The hash and the index of the Resolution that the tables reflect.
+	TopicsHash    uint64 `protobuf:"fixed64,6,opt,name=topics_hash,json=topicsHash,proto3" json:"topics_hash,omitempty"`
+	MetadataIndex uint64 `protobuf:"varint,7,opt,name=metadata_index,json=metadataIndex,proto3" json:"metadata_index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Subscription) Reset() {
+	*x = Subscription{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Subscription) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Subscription) ProtoMessage() {}
+
+func (x *Subscription) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
+func (*Subscription) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Subscription) GetKey() uint64 {
+	if x != nil {
+		return x.Key
+	}
+	return 0
+}
+
+func (x *Subscription) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *Subscription) GetPattern() string {
+	if x != nil {
+		return x.Pattern
+	}
+	return ""
+}
+
+func (x *Subscription) GetAssignor() string {
+	if x != nil {
+		return x.Assignor
+	}
+	return ""
+}
+
+func (x *Subscription) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *Subscription) GetTopicsHash() uint64 {
+	if x != nil {
+		return x.TopicsHash
+	}
+	return 0
+}
+
+func (x *Subscription) GetMetadataIndex() uint64 {
+	if x != nil {
+		return x.MetadataIndex
+	}
+	return 0
+}
+
+// Table says who has the partitions of one topic. Its last four fields are columns with a cell for each partition.
+type Table struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Topic   string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	TopicId string                 `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// The keys of the subscriptions that cover the topic.
+	WantedBy []uint64 `protobuf:"fixed64,3,rep,packed,name=wanted_by,json=wantedBy,proto3" json:"wanted_by,omitempty"`
+	// The seat that should get the partition, or 0.
+	Target []int32 `protobuf:"varint,4,rep,packed,name=target,proto3" json:"target,omitempty"`
+	// The seat that may be reading the partition, or 0.
+	Holder []int32 `protobuf:"varint,5,rep,packed,name=holder,proto3" json:"holder,omitempty"`
+	// The member epoch in which the holder got it.
+	Since []int32 `protobuf:"varint,6,rep,packed,name=since,proto3" json:"since,omitempty"`
+	// The holder has been told to give it up, but hasn't confirmed that.
+	IsRevoking    []bool `protobuf:"varint,7,rep,packed,name=is_revoking,json=isRevoking,proto3" json:"is_revoking,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Table) Reset() {
+	*x = Table{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Table) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Table) ProtoMessage() {}
+
+func (x *Table) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Table.ProtoReflect.Descriptor instead.
+func (*Table) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Table) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *Table) GetTopicId() string {
+	if x != nil {
+		return x.TopicId
+	}
+	return ""
+}
+
+func (x *Table) GetWantedBy() []uint64 {
+	if x != nil {
+		return x.WantedBy
+	}
+	return nil
+}
+
+func (x *Table) GetTarget() []int32 {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *Table) GetHolder() []int32 {
+	if x != nil {
+		return x.Holder
+	}
+	return nil
+}
+
+func (x *Table) GetSince() []int32 {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *Table) GetIsRevoking() []bool {
+	if x != nil {
+		return x.IsRevoking
+	}
+	return nil
+}
+
 type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -210,20 +432,29 @@ type Member struct {
 	Protocols []string `protobuf:"bytes,7,rep,name=protocols,proto3" json:"protocols,omitempty"`
 	// What the member counts in the size of its group.
 	Bytes int32 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// A hash of the topics that it wants.
+	// A hash of the topics that it wants. For a member with a seat, it is the key of a Subscription.
 	Subscription uint64 `protobuf:"fixed64,9,opt,name=subscription,proto3" json:"subscription,omitempty"`
 	// When its last join or sync was answered. Heartbeats don't change it.
 	AnsweredMs int64 `protobuf:"varint,10,opt,name=answered_ms,json=answeredMs,proto3" json:"answered_ms,omitempty"`
 	// The tokens of its deferred requests.
-	JoinToken     string `protobuf:"bytes,11,opt,name=join_token,json=joinToken,proto3" json:"join_token,omitempty"`
-	SyncToken     string `protobuf:"bytes,12,opt,name=sync_token,json=syncToken,proto3" json:"sync_token,omitempty"`
+	JoinToken string `protobuf:"bytes,11,opt,name=join_token,json=joinToken,proto3" json:"join_token,omitempty"`
+	SyncToken string `protobuf:"bytes,12,opt,name=sync_token,json=syncToken,proto3" json:"sync_token,omitempty"`
+	// Only members of the consumer protocol have the other fields. The seat is their number in the tables.
+	Seat int32 `protobuf:"varint,13,opt,name=seat,proto3" json:"seat,omitempty"`
+	// Its member epoch, which is -2 while a static member is away.
+	Epoch int32 `protobuf:"varint,14,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// The epoch before the present one, and the epoch that its last join was given.
+	PreviousEpoch int32 `protobuf:"varint,15,opt,name=previous_epoch,json=previousEpoch,proto3" json:"previous_epoch,omitempty"`
+	JoinEpoch     int32 `protobuf:"varint,16,opt,name=join_epoch,json=joinEpoch,proto3" json:"join_epoch,omitempty"`
+	// When it is removed unless it has given up the partitions that it is revoking. It is 0 if there are none.
+	RevokeByMs    int64 `protobuf:"varint,17,opt,name=revoke_by_ms,json=revokeByMs,proto3" json:"revoke_by_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[1]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -235,7 +466,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[1]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -248,7 +479,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{1}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Member) GetId() string {
@@ -335,6 +566,41 @@ func (x *Member) GetSyncToken() string {
 	return ""
 }
 
+func (x *Member) GetSeat() int32 {
+	if x != nil {
+		return x.Seat
+	}
+	return 0
+}
+
+func (x *Member) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Member) GetPreviousEpoch() int32 {
+	if x != nil {
+		return x.PreviousEpoch
+	}
+	return 0
+}
+
+func (x *Member) GetJoinEpoch() int32 {
+	if x != nil {
+		return x.JoinEpoch
+	}
+	return 0
+}
+
+func (x *Member) GetRevokeByMs() int64 {
+	if x != nil {
+		return x.RevokeByMs
+	}
+	return 0
+}
+
 type Invitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -345,7 +611,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[2]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -357,7 +623,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[2]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -370,7 +636,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{2}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Invitation) GetId() string {
@@ -397,7 +663,7 @@ type Metadata struct {
 
 func (x *Metadata) Reset() {
 	*x = Metadata{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[3]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -409,7 +675,7 @@ func (x *Metadata) String() string {
 func (*Metadata) ProtoMessage() {}
 
 func (x *Metadata) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[3]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -422,7 +688,7 @@ func (x *Metadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metadata.ProtoReflect.Descriptor instead.
 func (*Metadata) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{3}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Metadata) GetByProtocol() [][]byte {
@@ -443,7 +709,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[4]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -455,7 +721,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[4]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -468,7 +734,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{4}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Assignment) GetMember() string {
@@ -499,7 +765,7 @@ type StoredOffset struct {
 
 func (x *StoredOffset) Reset() {
 	*x = StoredOffset{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[5]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -511,7 +777,7 @@ func (x *StoredOffset) String() string {
 func (*StoredOffset) ProtoMessage() {}
 
 func (x *StoredOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[5]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -524,7 +790,7 @@ func (x *StoredOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredOffset.ProtoReflect.Descriptor instead.
 func (*StoredOffset) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{5}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StoredOffset) GetTopicId() string {
@@ -566,7 +832,7 @@ type TopicOffsets struct {
 
 func (x *TopicOffsets) Reset() {
 	*x = TopicOffsets{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[6]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -578,7 +844,7 @@ func (x *TopicOffsets) String() string {
 func (*TopicOffsets) ProtoMessage() {}
 
 func (x *TopicOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[6]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -591,7 +857,7 @@ func (x *TopicOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicOffsets.ProtoReflect.Descriptor instead.
 func (*TopicOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{6}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TopicOffsets) GetTopic() string {
@@ -627,7 +893,7 @@ type Offset struct {
 
 func (x *Offset) Reset() {
 	*x = Offset{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[7]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +905,7 @@ func (x *Offset) String() string {
 func (*Offset) ProtoMessage() {}
 
 func (x *Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[7]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +918,7 @@ func (x *Offset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offset.ProtoReflect.Descriptor instead.
 func (*Offset) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{7}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Offset) GetPartition() int32 {
@@ -696,7 +962,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[8]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -708,7 +974,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[8]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -721,7 +987,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{8}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Caller) GetMember() string {
@@ -771,7 +1037,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[9]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +1049,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[9]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +1062,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{9}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Join) GetMember() *Member {
@@ -868,7 +1134,7 @@ type Sync struct {
 
 func (x *Sync) Reset() {
 	*x = Sync{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[10]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -880,7 +1146,7 @@ func (x *Sync) String() string {
 func (*Sync) ProtoMessage() {}
 
 func (x *Sync) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[10]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -893,7 +1159,7 @@ func (x *Sync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sync.ProtoReflect.Descriptor instead.
 func (*Sync) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{10}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Sync) GetCaller() *Caller {
@@ -933,7 +1199,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[11]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -945,7 +1211,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[11]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -958,7 +1224,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{11}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Heartbeat) GetCaller() *Caller {
@@ -966,6 +1232,350 @@ func (x *Heartbeat) GetCaller() *Caller {
 		return x.Caller
 	}
 	return nil
+}
+
+// ConsumerHeartbeat is the only request of the consumer protocol. An absent field hasn't changed.
+type ConsumerHeartbeat struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Caller      *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"` // its generation is the member epoch
+	Client      string                 `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`
+	Host        string                 `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
+	Owner       string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that has none yet
+	Role        string                 `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
+	RebalanceMs *int32                 `protobuf:"varint,6,opt,name=rebalance_ms,json=rebalanceMs,proto3,oneof" json:"rebalance_ms,omitempty"`
+	Names       *TopicNames            `protobuf:"bytes,7,opt,name=names,proto3" json:"names,omitempty"`
+	Pattern     *string                `protobuf:"bytes,8,opt,name=pattern,proto3,oneof" json:"pattern,omitempty"`
+	Assignor    *string                `protobuf:"bytes,9,opt,name=assignor,proto3,oneof" json:"assignor,omitempty"`
+	// The partitions that the client reads. Their topics have only ids.
+	Owned *PartitionList `protobuf:"bytes,10,opt,name=owned,proto3" json:"owned,omitempty"`
+	// The node adds this to a join, and when it has found the group's topics to be out of date.
+	Resolution    *Resolution `protobuf:"bytes,11,opt,name=resolution,proto3" json:"resolution,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumerHeartbeat) Reset() {
+	*x = ConsumerHeartbeat{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumerHeartbeat) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumerHeartbeat) ProtoMessage() {}
+
+func (x *ConsumerHeartbeat) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumerHeartbeat.ProtoReflect.Descriptor instead.
+func (*ConsumerHeartbeat) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ConsumerHeartbeat) GetCaller() *Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+func (x *ConsumerHeartbeat) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *ConsumerHeartbeat) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *ConsumerHeartbeat) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *ConsumerHeartbeat) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *ConsumerHeartbeat) GetRebalanceMs() int32 {
+	if x != nil && x.RebalanceMs != nil {
+		return *x.RebalanceMs
+	}
+	return 0
+}
+
+func (x *ConsumerHeartbeat) GetNames() *TopicNames {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *ConsumerHeartbeat) GetPattern() string {
+	if x != nil && x.Pattern != nil {
+		return *x.Pattern
+	}
+	return ""
+}
+
+func (x *ConsumerHeartbeat) GetAssignor() string {
+	if x != nil && x.Assignor != nil {
+		return *x.Assignor
+	}
+	return ""
+}
+
+func (x *ConsumerHeartbeat) GetOwned() *PartitionList {
+	if x != nil {
+		return x.Owned
+	}
+	return nil
+}
+
+func (x *ConsumerHeartbeat) GetResolution() *Resolution {
+	if x != nil {
+		return x.Resolution
+	}
+	return nil
+}
+
+type TopicNames struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicNames) Reset() {
+	*x = TopicNames{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicNames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicNames) ProtoMessage() {}
+
+func (x *TopicNames) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicNames.ProtoReflect.Descriptor instead.
+func (*TopicNames) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *TopicNames) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+type PartitionList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topics        []*TopicPartitions     `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartitionList) Reset() {
+	*x = PartitionList{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartitionList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartitionList) ProtoMessage() {}
+
+func (x *PartitionList) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartitionList.ProtoReflect.Descriptor instead.
+func (*PartitionList) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *PartitionList) GetTopics() []*TopicPartitions {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+// Resolution lists the topics that a subscription covers, according to one node's copy of the metadata.
+type Resolution struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Subscription  uint64                 `protobuf:"fixed64,1,opt,name=subscription,proto3" json:"subscription,omitempty"` // its key
+	Topics        []*Topic               `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	TopicsHash    uint64                 `protobuf:"fixed64,3,opt,name=topics_hash,json=topicsHash,proto3" json:"topics_hash,omitempty"`
+	MetadataIndex uint64                 `protobuf:"varint,4,opt,name=metadata_index,json=metadataIndex,proto3" json:"metadata_index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Resolution) Reset() {
+	*x = Resolution{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Resolution) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Resolution) ProtoMessage() {}
+
+func (x *Resolution) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Resolution.ProtoReflect.Descriptor instead.
+func (*Resolution) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Resolution) GetSubscription() uint64 {
+	if x != nil {
+		return x.Subscription
+	}
+	return 0
+}
+
+func (x *Resolution) GetTopics() []*Topic {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+func (x *Resolution) GetTopicsHash() uint64 {
+	if x != nil {
+		return x.TopicsHash
+	}
+	return 0
+}
+
+func (x *Resolution) GetMetadataIndex() uint64 {
+	if x != nil {
+		return x.MetadataIndex
+	}
+	return 0
+}
+
+type Topic struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Partitions    uint32                 `protobuf:"varint,3,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Topic) Reset() {
+	*x = Topic{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Topic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Topic) ProtoMessage() {}
+
+func (x *Topic) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Topic.ProtoReflect.Descriptor instead.
+func (*Topic) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Topic) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Topic) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Topic) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
 }
 
 type Leave struct {
@@ -977,7 +1587,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[12]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -989,7 +1599,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[12]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1002,7 +1612,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{12}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Leave) GetMembers() []*Caller {
@@ -1016,7 +1626,7 @@ type Commit struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Caller *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
 	Topics []*TopicOffsets        `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// The keeper has found room for the group, in case it is new.
+	// The tracker has found room for the group, in case it is new.
 	MayCreate     bool   `protobuf:"varint,3,opt,name=may_create,json=mayCreate,proto3" json:"may_create,omitempty"`
 	Owner         string `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that has none yet
 	unknownFields protoimpl.UnknownFields
@@ -1025,7 +1635,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[13]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1647,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[13]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1660,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{13}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Commit) GetCaller() *Caller {
@@ -1094,7 +1704,7 @@ type ReadOffsets struct {
 
 func (x *ReadOffsets) Reset() {
 	*x = ReadOffsets{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[14]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1716,7 @@ func (x *ReadOffsets) String() string {
 func (*ReadOffsets) ProtoMessage() {}
 
 func (x *ReadOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[14]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1729,7 @@ func (x *ReadOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadOffsets.ProtoReflect.Descriptor instead.
 func (*ReadOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{14}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReadOffsets) GetTopics() []string {
@@ -1147,7 +1757,7 @@ type ForgetTopic struct {
 
 func (x *ForgetTopic) Reset() {
 	*x = ForgetTopic{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[15]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1769,7 @@ func (x *ForgetTopic) String() string {
 func (*ForgetTopic) ProtoMessage() {}
 
 func (x *ForgetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[15]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1782,7 @@ func (x *ForgetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetTopic.ProtoReflect.Descriptor instead.
 func (*ForgetTopic) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{15}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ForgetTopic) GetTopic() string {
@@ -1199,7 +1809,7 @@ type DeleteOffsets struct {
 
 func (x *DeleteOffsets) Reset() {
 	*x = DeleteOffsets{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1821,7 @@ func (x *DeleteOffsets) String() string {
 func (*DeleteOffsets) ProtoMessage() {}
 
 func (x *DeleteOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1834,7 @@ func (x *DeleteOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsets.ProtoReflect.Descriptor instead.
 func (*DeleteOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{16}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteOffsets) GetTopics() []*TopicPartitions {
@@ -1238,13 +1848,14 @@ type TopicPartitions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	Partitions    []int32                `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
+	TopicId       string                 `protobuf:"bytes,3,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"` // only in the consumer protocol
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopicPartitions) Reset() {
 	*x = TopicPartitions{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1867,7 @@ func (x *TopicPartitions) String() string {
 func (*TopicPartitions) ProtoMessage() {}
 
 func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1880,7 @@ func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPartitions.ProtoReflect.Descriptor instead.
 func (*TopicPartitions) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{17}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TopicPartitions) GetTopic() string {
@@ -1286,6 +1897,13 @@ func (x *TopicPartitions) GetPartitions() []int32 {
 	return nil
 }
 
+func (x *TopicPartitions) GetTopicId() string {
+	if x != nil {
+		return x.TopicId
+	}
+	return ""
+}
+
 type Describe struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	WithMembers   bool                   `protobuf:"varint,1,opt,name=with_members,json=withMembers,proto3" json:"with_members,omitempty"`
@@ -1295,7 +1913,7 @@ type Describe struct {
 
 func (x *Describe) Reset() {
 	*x = Describe{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1925,7 @@ func (x *Describe) String() string {
 func (*Describe) ProtoMessage() {}
 
 func (x *Describe) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1938,7 @@ func (x *Describe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Describe.ProtoReflect.Descriptor instead.
 func (*Describe) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{18}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Describe) GetWithMembers() bool {
@@ -1338,7 +1956,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1968,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,10 +1981,10 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{19}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{26}
 }
 
-// Expire says that the keeper has heard nothing from a member for its whole session.
+// Expire says that the tracker has heard nothing from a member for its whole session.
 type Expire struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Member        string                 `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
@@ -1376,7 +1994,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +2006,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,7 +2019,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{20}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Expire) GetMember() string {
@@ -1420,7 +2038,7 @@ type PhaseOver struct {
 
 func (x *PhaseOver) Reset() {
 	*x = PhaseOver{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1432,7 +2050,7 @@ func (x *PhaseOver) String() string {
 func (*PhaseOver) ProtoMessage() {}
 
 func (x *PhaseOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1445,7 +2063,7 @@ func (x *PhaseOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseOver.ProtoReflect.Descriptor instead.
 func (*PhaseOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{28}
 }
 
 type RetentionOver struct {
@@ -1456,7 +2074,7 @@ type RetentionOver struct {
 
 func (x *RetentionOver) Reset() {
 	*x = RetentionOver{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +2086,7 @@ func (x *RetentionOver) String() string {
 func (*RetentionOver) ProtoMessage() {}
 
 func (x *RetentionOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +2099,7 @@ func (x *RetentionOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionOver.ProtoReflect.Descriptor instead.
 func (*RetentionOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{29}
 }
 
 // Answer is the answer to every message.
@@ -1506,13 +2124,19 @@ type Answer struct {
 	// The member leads, but the generation already has its assignments.
 	SkipsAssignment bool   `protobuf:"varint,14,opt,name=skips_assignment,json=skipsAssignment,proto3" json:"skips_assignment,omitempty"`
 	Owner           string `protobuf:"bytes,15,opt,name=owner,proto3" json:"owner,omitempty"` // only for Describe
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// For a ConsumerHeartbeat, whose member epoch is in generation.
+	Subscription *Subscription      `protobuf:"bytes,16,opt,name=subscription,proto3" json:"subscription,omitempty"`
+	Assigned     []*TopicPartitions `protobuf:"bytes,17,rep,name=assigned,proto3" json:"assigned,omitempty"`
+	IntervalMs   int32              `protobuf:"varint,18,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"`
+	// For a Describe of a group whose members all have seats. It replaces members, which could be far larger.
+	ConsumerGroup *Group `protobuf:"bytes,19,opt,name=consumer_group,json=consumerGroup,proto3" json:"consumer_group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +2148,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +2161,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Answer) GetCode() int32 {
@@ -1645,6 +2269,34 @@ func (x *Answer) GetOwner() string {
 	return ""
 }
 
+func (x *Answer) GetSubscription() *Subscription {
+	if x != nil {
+		return x.Subscription
+	}
+	return nil
+}
+
+func (x *Answer) GetAssigned() []*TopicPartitions {
+	if x != nil {
+		return x.Assigned
+	}
+	return nil
+}
+
+func (x *Answer) GetIntervalMs() int32 {
+	if x != nil {
+		return x.IntervalMs
+	}
+	return 0
+}
+
+func (x *Answer) GetConsumerGroup() *Group {
+	if x != nil {
+		return x.ConsumerGroup
+	}
+	return nil
+}
+
 type MemberView struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1659,7 +2311,7 @@ type MemberView struct {
 
 func (x *MemberView) Reset() {
 	*x = MemberView{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +2323,7 @@ func (x *MemberView) String() string {
 func (*MemberView) ProtoMessage() {}
 
 func (x *MemberView) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +2336,7 @@ func (x *MemberView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberView.ProtoReflect.Descriptor instead.
 func (*MemberView) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MemberView) GetId() string {
@@ -1729,7 +2381,7 @@ func (x *MemberView) GetAssignment() []byte {
 	return nil
 }
 
-// Admit asks the keeper whether a group may exist. If it names a member, that member's session begins.
+// Admit asks the tracker whether a group may exist. If it names a member, that member's session begins.
 type Admit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -1741,7 +2393,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1753,7 +2405,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1766,7 +2418,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{25}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Admit) GetGroup() string {
@@ -1790,7 +2442,7 @@ func (x *Admit) GetSessionMs() int32 {
 	return 0
 }
 
-// Renew tells the keeper of a heartbeat.
+// Renew tells the tracker of a heartbeat.
 type Renew struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -1801,7 +2453,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1813,7 +2465,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1826,7 +2478,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{26}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Renew) GetGroup() string {
@@ -1847,7 +2499,7 @@ var File_node_internal_kafkagroups_groupspb_groups_proto protoreflect.FileDescri
 
 const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\n" +
-	"/node/internal/kafkagroups/groupspb/groups.proto\x12\x15rivven.kafkagroups.v1\"\xfa\x02\n" +
+	"/node/internal/kafkagroups/groupspb/groups.proto\x12\x15rivven.kafkagroups.v1\"\x9a\x04\n" +
 	"\x05Group\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -1861,7 +2513,29 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\vinvitations\x18\b \x03(\v2!.rivven.kafkagroups.v1.InvitationR\vinvitations\x12\x14\n" +
 	"\x05owner\x18\t \x01(\tR\x05owner\x12\x18\n" +
 	"\acluster\x18\n" +
-	" \x01(\tR\acluster\"\xd9\x02\n" +
+	" \x01(\tR\acluster\x12\x1d\n" +
+	"\n" +
+	"last_epoch\x18\v \x01(\x05R\tlastEpoch\x12I\n" +
+	"\rsubscriptions\x18\f \x03(\v2#.rivven.kafkagroups.v1.SubscriptionR\rsubscriptions\x124\n" +
+	"\x06tables\x18\r \x03(\v2\x1c.rivven.kafkagroups.v1.TableR\x06tables\"\xc8\x01\n" +
+	"\fSubscription\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12\x18\n" +
+	"\apattern\x18\x03 \x01(\tR\apattern\x12\x1a\n" +
+	"\bassignor\x18\x04 \x01(\tR\bassignor\x12\x12\n" +
+	"\x04role\x18\x05 \x01(\tR\x04role\x12\x1f\n" +
+	"\vtopics_hash\x18\x06 \x01(\x06R\n" +
+	"topicsHash\x12%\n" +
+	"\x0emetadata_index\x18\a \x01(\x04R\rmetadataIndex\"\xbc\x01\n" +
+	"\x05Table\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
+	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x1b\n" +
+	"\twanted_by\x18\x03 \x03(\x06R\bwantedBy\x12\x16\n" +
+	"\x06target\x18\x04 \x03(\x05R\x06target\x12\x16\n" +
+	"\x06holder\x18\x05 \x03(\x05R\x06holder\x12\x14\n" +
+	"\x05since\x18\x06 \x03(\x05R\x05since\x12\x1f\n" +
+	"\vis_revoking\x18\a \x03(\bR\n" +
+	"isRevoking\"\xeb\x03\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
@@ -1879,7 +2553,14 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\n" +
 	"join_token\x18\v \x01(\tR\tjoinToken\x12\x1d\n" +
 	"\n" +
-	"sync_token\x18\f \x01(\tR\tsyncToken\"7\n" +
+	"sync_token\x18\f \x01(\tR\tsyncToken\x12\x12\n" +
+	"\x04seat\x18\r \x01(\x05R\x04seat\x12\x14\n" +
+	"\x05epoch\x18\x0e \x01(\x05R\x05epoch\x12%\n" +
+	"\x0eprevious_epoch\x18\x0f \x01(\x05R\rpreviousEpoch\x12\x1d\n" +
+	"\n" +
+	"join_epoch\x18\x10 \x01(\x05R\tjoinEpoch\x12 \n" +
+	"\frevoke_by_ms\x18\x11 \x01(\x03R\n" +
+	"revokeByMs\"7\n" +
 	"\n" +
 	"Invitation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
@@ -1927,7 +2608,44 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\rprotocol_type\x18\x03 \x01(\tR\fprotocolType\x12\x1a\n" +
 	"\bprotocol\x18\x04 \x01(\tR\bprotocol\"B\n" +
 	"\tHeartbeat\x125\n" +
-	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\"@\n" +
+	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\"\xea\x03\n" +
+	"\x11ConsumerHeartbeat\x125\n" +
+	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\x12\x16\n" +
+	"\x06client\x18\x02 \x01(\tR\x06client\x12\x12\n" +
+	"\x04host\x18\x03 \x01(\tR\x04host\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04role\x18\x05 \x01(\tR\x04role\x12&\n" +
+	"\frebalance_ms\x18\x06 \x01(\x05H\x00R\vrebalanceMs\x88\x01\x01\x127\n" +
+	"\x05names\x18\a \x01(\v2!.rivven.kafkagroups.v1.TopicNamesR\x05names\x12\x1d\n" +
+	"\apattern\x18\b \x01(\tH\x01R\apattern\x88\x01\x01\x12\x1f\n" +
+	"\bassignor\x18\t \x01(\tH\x02R\bassignor\x88\x01\x01\x12:\n" +
+	"\x05owned\x18\n" +
+	" \x01(\v2$.rivven.kafkagroups.v1.PartitionListR\x05owned\x12A\n" +
+	"\n" +
+	"resolution\x18\v \x01(\v2!.rivven.kafkagroups.v1.ResolutionR\n" +
+	"resolutionB\x0f\n" +
+	"\r_rebalance_msB\n" +
+	"\n" +
+	"\b_patternB\v\n" +
+	"\t_assignor\"\"\n" +
+	"\n" +
+	"TopicNames\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"O\n" +
+	"\rPartitionList\x12>\n" +
+	"\x06topics\x18\x01 \x03(\v2&.rivven.kafkagroups.v1.TopicPartitionsR\x06topics\"\xae\x01\n" +
+	"\n" +
+	"Resolution\x12\"\n" +
+	"\fsubscription\x18\x01 \x01(\x06R\fsubscription\x124\n" +
+	"\x06topics\x18\x02 \x03(\v2\x1c.rivven.kafkagroups.v1.TopicR\x06topics\x12\x1f\n" +
+	"\vtopics_hash\x18\x03 \x01(\x06R\n" +
+	"topicsHash\x12%\n" +
+	"\x0emetadata_index\x18\x04 \x01(\x04R\rmetadataIndex\"K\n" +
+	"\x05Topic\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x03 \x01(\rR\n" +
+	"partitions\"@\n" +
 	"\x05Leave\x127\n" +
 	"\amembers\x18\x01 \x03(\v2\x1d.rivven.kafkagroups.v1.CallerR\amembers\"\xb1\x01\n" +
 	"\x06Commit\x125\n" +
@@ -1943,19 +2661,20 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\"O\n" +
 	"\rDeleteOffsets\x12>\n" +
-	"\x06topics\x18\x01 \x03(\v2&.rivven.kafkagroups.v1.TopicPartitionsR\x06topics\"G\n" +
+	"\x06topics\x18\x01 \x03(\v2&.rivven.kafkagroups.v1.TopicPartitionsR\x06topics\"b\n" +
 	"\x0fTopicPartitions\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\x05R\n" +
-	"partitions\"-\n" +
+	"partitions\x12\x19\n" +
+	"\btopic_id\x18\x03 \x01(\tR\atopicId\"-\n" +
 	"\bDescribe\x12!\n" +
 	"\fwith_members\x18\x01 \x01(\bR\vwithMembers\"\b\n" +
 	"\x06Delete\" \n" +
 	"\x06Expire\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\"\v\n" +
 	"\tPhaseOver\"\x0f\n" +
-	"\rRetentionOver\"\x89\x04\n" +
+	"\rRetentionOver\"\xfc\x05\n" +
 	"\x06Answer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -1976,7 +2695,12 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\x04next\x18\f \x01(\tR\x04next\x12!\n" +
 	"\fremaining_ms\x18\r \x01(\x05R\vremainingMs\x12)\n" +
 	"\x10skips_assignment\x18\x0e \x01(\bR\x0fskipsAssignment\x12\x14\n" +
-	"\x05owner\x18\x0f \x01(\tR\x05owner\"\xa0\x01\n" +
+	"\x05owner\x18\x0f \x01(\tR\x05owner\x12G\n" +
+	"\fsubscription\x18\x10 \x01(\v2#.rivven.kafkagroups.v1.SubscriptionR\fsubscription\x12B\n" +
+	"\bassigned\x18\x11 \x03(\v2&.rivven.kafkagroups.v1.TopicPartitionsR\bassigned\x12\x1f\n" +
+	"\vinterval_ms\x18\x12 \x01(\x05R\n" +
+	"intervalMs\x12C\n" +
+	"\x0econsumer_group\x18\x13 \x01(\v2\x1c.rivven.kafkagroups.v1.GroupR\rconsumerGroup\"\xa0\x01\n" +
 	"\n" +
 	"MemberView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
@@ -2014,59 +2738,77 @@ func file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP() []byte {
 }
 
 var file_node_internal_kafkagroups_groupspb_groups_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_node_internal_kafkagroups_groupspb_groups_proto_goTypes = []any{
-	(Phase)(0),              // 0: rivven.kafkagroups.v1.Phase
-	(*Group)(nil),           // 1: rivven.kafkagroups.v1.Group
-	(*Member)(nil),          // 2: rivven.kafkagroups.v1.Member
-	(*Invitation)(nil),      // 3: rivven.kafkagroups.v1.Invitation
-	(*Metadata)(nil),        // 4: rivven.kafkagroups.v1.Metadata
-	(*Assignment)(nil),      // 5: rivven.kafkagroups.v1.Assignment
-	(*StoredOffset)(nil),    // 6: rivven.kafkagroups.v1.StoredOffset
-	(*TopicOffsets)(nil),    // 7: rivven.kafkagroups.v1.TopicOffsets
-	(*Offset)(nil),          // 8: rivven.kafkagroups.v1.Offset
-	(*Caller)(nil),          // 9: rivven.kafkagroups.v1.Caller
-	(*Join)(nil),            // 10: rivven.kafkagroups.v1.Join
-	(*Sync)(nil),            // 11: rivven.kafkagroups.v1.Sync
-	(*Heartbeat)(nil),       // 12: rivven.kafkagroups.v1.Heartbeat
-	(*Leave)(nil),           // 13: rivven.kafkagroups.v1.Leave
-	(*Commit)(nil),          // 14: rivven.kafkagroups.v1.Commit
-	(*ReadOffsets)(nil),     // 15: rivven.kafkagroups.v1.ReadOffsets
-	(*ForgetTopic)(nil),     // 16: rivven.kafkagroups.v1.ForgetTopic
-	(*DeleteOffsets)(nil),   // 17: rivven.kafkagroups.v1.DeleteOffsets
-	(*TopicPartitions)(nil), // 18: rivven.kafkagroups.v1.TopicPartitions
-	(*Describe)(nil),        // 19: rivven.kafkagroups.v1.Describe
-	(*Delete)(nil),          // 20: rivven.kafkagroups.v1.Delete
-	(*Expire)(nil),          // 21: rivven.kafkagroups.v1.Expire
-	(*PhaseOver)(nil),       // 22: rivven.kafkagroups.v1.PhaseOver
-	(*RetentionOver)(nil),   // 23: rivven.kafkagroups.v1.RetentionOver
-	(*Answer)(nil),          // 24: rivven.kafkagroups.v1.Answer
-	(*MemberView)(nil),      // 25: rivven.kafkagroups.v1.MemberView
-	(*Admit)(nil),           // 26: rivven.kafkagroups.v1.Admit
-	(*Renew)(nil),           // 27: rivven.kafkagroups.v1.Renew
+	(Phase)(0),                // 0: rivven.kafkagroups.v1.Phase
+	(*Group)(nil),             // 1: rivven.kafkagroups.v1.Group
+	(*Subscription)(nil),      // 2: rivven.kafkagroups.v1.Subscription
+	(*Table)(nil),             // 3: rivven.kafkagroups.v1.Table
+	(*Member)(nil),            // 4: rivven.kafkagroups.v1.Member
+	(*Invitation)(nil),        // 5: rivven.kafkagroups.v1.Invitation
+	(*Metadata)(nil),          // 6: rivven.kafkagroups.v1.Metadata
+	(*Assignment)(nil),        // 7: rivven.kafkagroups.v1.Assignment
+	(*StoredOffset)(nil),      // 8: rivven.kafkagroups.v1.StoredOffset
+	(*TopicOffsets)(nil),      // 9: rivven.kafkagroups.v1.TopicOffsets
+	(*Offset)(nil),            // 10: rivven.kafkagroups.v1.Offset
+	(*Caller)(nil),            // 11: rivven.kafkagroups.v1.Caller
+	(*Join)(nil),              // 12: rivven.kafkagroups.v1.Join
+	(*Sync)(nil),              // 13: rivven.kafkagroups.v1.Sync
+	(*Heartbeat)(nil),         // 14: rivven.kafkagroups.v1.Heartbeat
+	(*ConsumerHeartbeat)(nil), // 15: rivven.kafkagroups.v1.ConsumerHeartbeat
+	(*TopicNames)(nil),        // 16: rivven.kafkagroups.v1.TopicNames
+	(*PartitionList)(nil),     // 17: rivven.kafkagroups.v1.PartitionList
+	(*Resolution)(nil),        // 18: rivven.kafkagroups.v1.Resolution
+	(*Topic)(nil),             // 19: rivven.kafkagroups.v1.Topic
+	(*Leave)(nil),             // 20: rivven.kafkagroups.v1.Leave
+	(*Commit)(nil),            // 21: rivven.kafkagroups.v1.Commit
+	(*ReadOffsets)(nil),       // 22: rivven.kafkagroups.v1.ReadOffsets
+	(*ForgetTopic)(nil),       // 23: rivven.kafkagroups.v1.ForgetTopic
+	(*DeleteOffsets)(nil),     // 24: rivven.kafkagroups.v1.DeleteOffsets
+	(*TopicPartitions)(nil),   // 25: rivven.kafkagroups.v1.TopicPartitions
+	(*Describe)(nil),          // 26: rivven.kafkagroups.v1.Describe
+	(*Delete)(nil),            // 27: rivven.kafkagroups.v1.Delete
+	(*Expire)(nil),            // 28: rivven.kafkagroups.v1.Expire
+	(*PhaseOver)(nil),         // 29: rivven.kafkagroups.v1.PhaseOver
+	(*RetentionOver)(nil),     // 30: rivven.kafkagroups.v1.RetentionOver
+	(*Answer)(nil),            // 31: rivven.kafkagroups.v1.Answer
+	(*MemberView)(nil),        // 32: rivven.kafkagroups.v1.MemberView
+	(*Admit)(nil),             // 33: rivven.kafkagroups.v1.Admit
+	(*Renew)(nil),             // 34: rivven.kafkagroups.v1.Renew
 }
 var file_node_internal_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
 	0,  // 0: rivven.kafkagroups.v1.Group.phase:type_name -> rivven.kafkagroups.v1.Phase
-	2,  // 1: rivven.kafkagroups.v1.Group.members:type_name -> rivven.kafkagroups.v1.Member
-	3,  // 2: rivven.kafkagroups.v1.Group.invitations:type_name -> rivven.kafkagroups.v1.Invitation
-	8,  // 3: rivven.kafkagroups.v1.TopicOffsets.offsets:type_name -> rivven.kafkagroups.v1.Offset
-	2,  // 4: rivven.kafkagroups.v1.Join.member:type_name -> rivven.kafkagroups.v1.Member
-	4,  // 5: rivven.kafkagroups.v1.Join.metadata:type_name -> rivven.kafkagroups.v1.Metadata
-	9,  // 6: rivven.kafkagroups.v1.Sync.caller:type_name -> rivven.kafkagroups.v1.Caller
-	5,  // 7: rivven.kafkagroups.v1.Sync.assignments:type_name -> rivven.kafkagroups.v1.Assignment
-	9,  // 8: rivven.kafkagroups.v1.Heartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
-	9,  // 9: rivven.kafkagroups.v1.Leave.members:type_name -> rivven.kafkagroups.v1.Caller
-	9,  // 10: rivven.kafkagroups.v1.Commit.caller:type_name -> rivven.kafkagroups.v1.Caller
-	7,  // 11: rivven.kafkagroups.v1.Commit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	18, // 12: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	0,  // 13: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
-	25, // 14: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
-	7,  // 15: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	4,  // 1: rivven.kafkagroups.v1.Group.members:type_name -> rivven.kafkagroups.v1.Member
+	5,  // 2: rivven.kafkagroups.v1.Group.invitations:type_name -> rivven.kafkagroups.v1.Invitation
+	2,  // 3: rivven.kafkagroups.v1.Group.subscriptions:type_name -> rivven.kafkagroups.v1.Subscription
+	3,  // 4: rivven.kafkagroups.v1.Group.tables:type_name -> rivven.kafkagroups.v1.Table
+	10, // 5: rivven.kafkagroups.v1.TopicOffsets.offsets:type_name -> rivven.kafkagroups.v1.Offset
+	4,  // 6: rivven.kafkagroups.v1.Join.member:type_name -> rivven.kafkagroups.v1.Member
+	6,  // 7: rivven.kafkagroups.v1.Join.metadata:type_name -> rivven.kafkagroups.v1.Metadata
+	11, // 8: rivven.kafkagroups.v1.Sync.caller:type_name -> rivven.kafkagroups.v1.Caller
+	7,  // 9: rivven.kafkagroups.v1.Sync.assignments:type_name -> rivven.kafkagroups.v1.Assignment
+	11, // 10: rivven.kafkagroups.v1.Heartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
+	11, // 11: rivven.kafkagroups.v1.ConsumerHeartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
+	16, // 12: rivven.kafkagroups.v1.ConsumerHeartbeat.names:type_name -> rivven.kafkagroups.v1.TopicNames
+	17, // 13: rivven.kafkagroups.v1.ConsumerHeartbeat.owned:type_name -> rivven.kafkagroups.v1.PartitionList
+	18, // 14: rivven.kafkagroups.v1.ConsumerHeartbeat.resolution:type_name -> rivven.kafkagroups.v1.Resolution
+	25, // 15: rivven.kafkagroups.v1.PartitionList.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	19, // 16: rivven.kafkagroups.v1.Resolution.topics:type_name -> rivven.kafkagroups.v1.Topic
+	11, // 17: rivven.kafkagroups.v1.Leave.members:type_name -> rivven.kafkagroups.v1.Caller
+	11, // 18: rivven.kafkagroups.v1.Commit.caller:type_name -> rivven.kafkagroups.v1.Caller
+	9,  // 19: rivven.kafkagroups.v1.Commit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	25, // 20: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	0,  // 21: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
+	32, // 22: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
+	9,  // 23: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	2,  // 24: rivven.kafkagroups.v1.Answer.subscription:type_name -> rivven.kafkagroups.v1.Subscription
+	25, // 25: rivven.kafkagroups.v1.Answer.assigned:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	1,  // 26: rivven.kafkagroups.v1.Answer.consumer_group:type_name -> rivven.kafkagroups.v1.Group
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_kafkagroups_groupspb_groups_proto_init() }
@@ -2074,13 +2816,14 @@ func file_node_internal_kafkagroups_groupspb_groups_proto_init() {
 	if File_node_internal_kafkagroups_groupspb_groups_proto != nil {
 		return
 	}
+	file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc), len(file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   27,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
