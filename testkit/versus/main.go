@@ -22,7 +22,7 @@ func main() {
 
 func run(ctx context.Context, args []string) (code int) {
 	if len(args) == 0 || args[0] != "manual" {
-		return runner.Main(ctx, suites, args, os.Stdout, os.Stderr)
+		return runner.MainOnOwnNetwork(ctx, suites, args, os.Stdout, os.Stderr)
 	}
 	if err := manual.Main(ctx, args[1:], os.Stderr); err != nil {
 		fmt.Fprintln(os.Stderr, "versus:", err)

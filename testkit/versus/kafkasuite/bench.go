@@ -11,7 +11,6 @@ import (
 )
 
 const (
-	fullWarmUp, quickWarmUp = 2 * time.Minute, 5 * time.Second
 	// quickBacklogMiB replaces the size of a backlog in a quick run and in the warm-up.
 	quickBacklogMiB = 16
 	// Servers are idle if they use less than a quarter of a core for idleFor.
@@ -37,8 +36,8 @@ type bench struct {
 
 // A build identifies a cluster. Our nodes have one listener for clients, so TLS takes a second cluster, while Kafka has both.
 type build struct {
-	system, program string
-	hasOnlyTLS      bool
+	system, program    string
+	hasOnlyTLS, hasTCP bool
 }
 
 func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do round) (sample runner.Sample, err error) {
@@ -71,14 +70,14 @@ func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do ro
 
 // cluster returns the servers of a round, and starts and warms them up for their first.
 func (b *bench) cluster(ctx context.Context, r runner.Round) (c *cluster, err error) {
-	key := build{system: r.System, program: r.Program, hasOnlyTLS: r.System == rivven && b.setup.hasTLS}
+	key := build{system: r.System, program: r.Program, hasOnlyTLS: r.System == rivven && b.setup.hasTLS, hasTCP: r.TCP}
 	if running := b.clusters[key]; running != nil {
 		return running, nil
 	}
 	if r.System == rivven {
-		c, err = newCluster(func(c *cluster) error { return c.configureNodes(ctx, cmp.Or(r.Program, b.node), key.hasOnlyTLS) })
+		c, err = newCluster(func(c *cluster) error { return c.configureNodes(ctx, cmp.Or(r.Program, b.node), key.hasOnlyTLS, r.TCP) })
 	} else {
-		c, err = newCluster(func(c *cluster) error { return c.configureKafka(ctx, r.System == syncingKafka) })
+		c, err = newCluster(func(c *cluster) error { return c.configureKafka(ctx, r.System) })
 	}
 	if err != nil {
 		return nil, err
@@ -88,7 +87,7 @@ func (b *bench) cluster(ctx context.Context, r runner.Round) (c *cluster, err er
 		if r.Quick {
 			usual = quickWarmUp
 		}
-		if err := warmUp(ctx, c, cmp.Or(b.warmUp, usual)); err != nil {
+		if err := warmUp(ctx, c, r.System, cmp.Or(b.warmUp, usual)); err != nil {
 			c.close()
 			return nil, fmt.Errorf("warming up: %w", err)
 		}
@@ -98,30 +97,6 @@ func (b *bench) cluster(ctx context.Context, r runner.Round) (c *cluster, err er
 	}
 	b.clusters[key] = c
 	return c, nil
-}
-
-// warmUp lets Java compile the paths of producers, consumers and groups. Most of its workloads have small requests, because
-// a method is compiled after a number of calls.
-func warmUp(ctx context.Context, c *cluster, length time.Duration) error {
-	if err := c.start(ctx); err != nil {
-		return err
-	}
-	setups := []setup{{smallBatches, true}, {keyed, false}, {backlog, true}, {threeGroups, true}, {smallBatches, false}, {oneCaller, false}}
-	end := time.Now().Add(length)
-	for i := 0; i < len(setups) && time.Now().Before(end); i++ {
-		next := setups[i]
-		next.backlogMiB = min(next.backlogMiB, quickBacklogMiB)
-		s, err := beginSession(ctx, c, next)
-		if err != nil {
-			return err
-		}
-		_, err = s.take(next.round(), time.Until(end)/time.Duration(len(setups)-i))
-		s.end(ctx)
-		if err != nil {
-			return fmt.Errorf("%s: %w", next.name, err)
-		}
-	}
-	return nil
 }
 
 // session returns a cluster's clients for the present case. New ones first go through half a round that doesn't count.

@@ -30,7 +30,13 @@ var (
 		"group.initial.rebalance.delay.ms=0",
 		"log.segment.delete.delay.ms=1000", // or a case's files would be deleted during the rounds of a later one
 	}
-	syncingProperties = []string{"log.flush.interval.messages=1", "inter.broker.listener.name=SSL"}
+	ownProperties = map[string][]string{
+		syncingKafka: {"log.flush.interval.messages=1", "inter.broker.listener.name=SSL"},
+		fastKafka: {
+			"broker.heartbeat.interval.ms=500", "broker.session.timeout.ms=2000",
+			"controller.quorum.fetch.timeout.ms=1000", "controller.quorum.election.timeout.ms=500",
+		},
+	}
 )
 
 const serverProperties = `process.roles=broker,controller
@@ -47,13 +53,13 @@ ssl.truststore.location=%s
 %s
 `
 
-// kafkaSystems describes both Kafkas, and reports whether they can run.
+// kafkaSystems describes the Kafkas, and reports whether they can run.
 func kafkaSystems() (_ []runner.System, isInstalled bool) {
 	libs := os.Getenv(libsVariable)
 	jars, _ := filepath.Glob(filepath.Join(libs, "kafka_2.*.jar")) // a folder that spoils the pattern has none
 	if libs == "" || len(jars) == 0 || runner.FindProgram("java") == "" {
 		const reason = "left out: it needs java, and a folder with Kafka's jars in " + libsVariable
-		return []runner.System{{Name: syncingKafka, Settings: reason}, {Name: defaultKafka, Settings: reason}}, false
+		return []runner.System{{Name: syncingKafka, Settings: reason}, {Name: defaultKafka, Settings: reason}, {Name: fastKafka, Settings: reason}}, false
 	}
 	version := func() string {
 		java, _, _ := strings.Cut(runner.VersionOf("java"), "\n")
@@ -61,13 +67,14 @@ func kafkaSystems() (_ []runner.System, isInstalled bool) {
 	}
 	common := strings.Join(commonProperties, ", ") + "; its memory is mostly the heap that its start script sets: " + javaFlags
 	return []runner.System{
-		{Name: syncingKafka, Version: version, Settings: "promises what we do: " + strings.Join(syncingProperties, ", ") + ", " + common},
+		{Name: syncingKafka, Version: version, Settings: "promises what we do: " + strings.Join(ownProperties[syncingKafka], ", ") + ", " + common},
 		{Name: defaultKafka, Version: version, Settings: "no syncs, and no TLS between replicas: " + common},
+		{Name: fastKafka, Version: version, Settings: "as kafka, only for the failures, with short timers: " + strings.Join(ownProperties[fastKafka], ", ")},
 	}, true
 }
 
 // configureKafka makes each server a broker and a controller, and formats its folder.
-func (c *cluster) configureKafka(ctx context.Context, syncs bool) error {
+func (c *cluster) configureKafka(ctx context.Context, system string) error {
 	addresses, err := runner.FreeAddresses("tcp", 3*replicas)
 	if err != nil {
 		return err
@@ -76,10 +83,7 @@ func (c *cluster) configureKafka(ctx context.Context, syncs bool) error {
 	for i, address := range addresses[:replicas] {
 		voters = append(voters, fmt.Sprintf("%d@%s", i+1, address))
 	}
-	chosen := commonProperties
-	if syncs {
-		chosen = slices.Concat(chosen, syncingProperties)
-	}
+	chosen := slices.Concat(commonProperties, ownProperties[system])
 	c.controller = c.quorumLeader
 	classes := filepath.Join(os.Getenv(libsVariable), "*")
 	return runner.Together(replicas, func(i int) error {

@@ -29,7 +29,7 @@ const nodeSettings = `cluster:
 `
 
 // configureNodes makes the servers run a build of rivven-node, or that of this tree if program is empty.
-func (c *cluster) configureNodes(ctx context.Context, program string, hasTLS bool) (err error) {
+func (c *cluster) configureNodes(ctx context.Context, program string, hasTLS, hasTCP bool) (err error) {
 	if program == "" {
 		if program, err = runner.Build(ctx, ".", "github.com/hupe1980/rivven-cluster/node/rivven-node", rivven); err != nil {
 			return err
@@ -60,6 +60,9 @@ func (c *cluster) configureNodes(ctx context.Context, program string, hasTLS boo
 		cfg := s.config
 		settings := fmt.Appendf(nil, nodeSettings, cfg.ID, cfg.Bind, cfg.DataDir, strings.Join(cfg.Peers, `", "`),
 			cfg.TLS.CA, cfg.TLS.Cert, cfg.TLS.Key, s.adminAddress, tokenFile, bind, addresses[i])
+		if hasTCP {
+			settings = append(settings, "  remote: {tcp: true}\n"...)
+		}
 		if err := os.WriteFile(s.file("node.yaml"), settings, 0o600); err != nil {
 			return err
 		}
@@ -90,6 +93,9 @@ func (c *cluster) profile(ctx context.Context, r runner.Round) (await func() err
 	go func() {
 		done <- runner.Together(replicas, func(i int) error {
 			name := fmt.Sprintf("kafka-%s-%d-node%d.pprof", strings.ReplaceAll(r.Case, "/", "_"), r.Number, i+1)
+			if r.TCP {
+				name = "tcp-" + name
+			}
 			url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", c.servers[i].adminAddress, max(r.For/time.Second, 1))
 			return c.download(ctx, url, filepath.Join(r.Profile, name))
 		})

@@ -20,6 +20,7 @@ const (
 	rivven       = "rivven"
 	syncingKafka = "kafka-sync"
 	defaultKafka = "kafka"
+	fastKafka    = "kafka-fast"
 )
 
 // A workload is what the clients do with one topic.
@@ -53,6 +54,7 @@ var (
 	oneCaller     = workload{name: "one", partitions: 1, open: 1, run: 1}
 	smallBatches  = workload{name: "batches", partitions: 16, codec: kgo.Lz4Compression(), batchBytes: 16 << 10, linger: defaultLinger, open: 2000, run: 1}
 	largeBatches  = workload{name: "large", partitions: 16, isRandom: true, linger: defaultLinger, open: 16_000, run: fullBatch}
+	compressed    = workload{name: "compressed", partitions: 16, codec: kgo.Lz4Compression(), linger: defaultLinger, open: 16_000, run: fullBatch}
 	backlog       = workload{name: "backlog", partitions: 16, codec: kgo.ZstdCompression(), linger: time.Second, open: 32_000, backlogMiB: 256}
 	randomBacklog = workload{name: "backlog/random", partitions: 16, isRandom: true, linger: time.Second, open: 32_000, backlogMiB: 128}
 	threeGroups   = workload{name: "groups", partitions: 16, isSmall: true, codec: kgo.Lz4Compression(), linger: defaultLinger, open: 16_000, run: 1, groups: 3}
@@ -76,14 +78,14 @@ func Suite() runner.Suite {
 	peers, isInstalled := kafkaSystems()
 	measured := []string{rivven}
 	if isInstalled {
-		measured = append(measured, syncingKafka, defaultKafka)
+		measured = append(measured, syncingKafka, defaultKafka, fastKafka)
 	}
-	return runner.Suite{Name: "kafka", Systems: append(systems, peers...), Cases: b.cases(measured), Flags: b.addFlags, Close: b.close, RunsNodes: true}
+	return runner.Suite{Name: "kafka", Systems: append(systems, peers...), Cases: b.cases(measured), Flags: b.addFlags, Close: b.close, RunsNodes: true, HasTCP: true}
 }
 
 func (b *bench) addFlags(flags *flag.FlagSet) {
 	flags.StringVar(&b.node, "node", "", "the build of rivven-node to measure; by default that of this tree is built")
-	flags.DurationVar(&b.warmUp, "warm-up", 0, "how long each Kafka is kept busy before its first round; 0 means 2m, and 5s with -quick")
+	flags.DurationVar(&b.warmUp, "warm-up", 0, "the longest time that each Kafka is kept busy until its rate stops rising; 0 means 10m, and 5s with -quick")
 	flags.Func("failures", "the rounds of the cases cut and kill (default 5)", func(text string) (err error) {
 		b.failures, err = strconv.Atoi(text)
 		if err != nil || b.failures < 1 {
@@ -98,10 +100,13 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 	add := func(c runner.Case, s setup, do round) {
 		measure := func(ctx context.Context, r runner.Round) (runner.Sample, error) { return b.measure(ctx, r, s, do) }
 		c.Measure = runner.Each(measure, systems...)
+		if s.workload != failover {
+			delete(c.Measure, fastKafka)
+		}
 		c.Limits = limits[c.Name]
 		cases = append(cases, c)
 	}
-	for _, w := range []workload{oneCaller, smallBatches, largeBatches, backlog, randomBacklog, threeGroups, keyed, manyLogs} {
+	for _, w := range []workload{oneCaller, smallBatches, largeBatches, compressed, backlog, randomBacklog, threeGroups, keyed, manyLogs} {
 		c := runner.Case{Name: w.name, Unit: "1/s", Per: "1,000 records", Slow: w == manyLogs}
 		if w.isKeyed {
 			c.Unit = "ms"

@@ -61,6 +61,13 @@ func Configs(dir string, count int) ([]node.Config, error) {
 	return configs, nil
 }
 
+// SetTCP turns TCP on or off in all configurations.
+func SetTCP(configs []node.Config, on bool) {
+	for i := range configs {
+		configs[i].Remote.TCP = on
+	}
+}
+
 // TLSFiles returns the files that [Configs] writes for the node with an id.
 func TLSFiles(dir string, id int) config.TLS {
 	home := filepath.Join(dir, fmt.Sprintf("node%d", id))

@@ -54,8 +54,12 @@ func (t table) markdown(rows []runner.Row) string {
 			if ok {
 				cell = number(r.Value, 3) + unit(r.Unit)
 			}
-			if ok && i > 0 && strings.HasSuffix(cell, "/s") {
-				cell += " (" + number(own.Value/r.Value, 2) + ")"
+			if ok && i > 0 && c != withTCP && strings.HasSuffix(cell, "/s") {
+				ratios := number(own.Value/r.Value, 2)
+				if tcp, ok := find(rows, l, withTCP); ok {
+					ratios += "; " + number(tcp.Value/r.Value, 2)
+				}
+				cell += " (" + ratios + ")"
 			}
 			if r.P50 != nil && r.P99 != nil {
 				delay = number(*r.P50, 2) + " and " + number(*r.P99, 2) + " ms"
@@ -161,6 +165,9 @@ func (t table) chartedPeers(l line) []column {
 		return nil
 	case l.against != nil:
 		return l.against
+	}
+	if t.columns[1] == withTCP {
+		return t.columns[2:3]
 	}
 	return t.columns[1:2]
 }

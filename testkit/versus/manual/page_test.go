@@ -69,18 +69,19 @@ func TestTheChartComparesWithThePeersThatALineNames(t *testing.T) {
 func TestATableShowsItsFlagsAndWhatTheServersHaveUsed(t *testing.T) {
 	keep := t.TempDir()
 	page := keep + "/page.md"
-	rows := `{"case":"one","system":"rivven","value":900,"unit":"1/s","server_cpu_us":1234,"memory_mb":56.78}
-{"case":"one","system":"kafka-sync","value":600,"unit":"1/s","server_cpu_us":2000,"memory_mb":1200}
-{"case":"one","system":"before","value":777,"unit":"1/s"}
-{"case":"kill","system":"kafka","value":9000,"unit":"ms"}
+	rows := `{"case":"large","system":"rivven","value":900,"unit":"1/s","server_cpu_us":1234,"memory_mb":56.78}
+{"case":"large","system":"kafka-sync","value":600,"unit":"1/s","server_cpu_us":2000,"memory_mb":1200}
+{"case":"large","system":"rivven-tcp","value":1200,"unit":"1/s","server_cpu_us":800,"memory_mb":60}
+{"case":"large","system":"before","value":777,"unit":"1/s"}
+{"case":"compressed","system":"kafka","value":9000,"unit":"ms"}
 `
-	os.WriteFile(keep+"/kafka.json", []byte(rows), 0o600)
-	os.WriteFile(page, []byte("<!-- measured: chart -->\n<!-- end -->\n<!-- measured: kafka -->\n<!-- end -->\n"), 0o600)
-	if err := Main(t.Context(), []string{"--page", page, "--keep", keep, "--only", "kafka", "--flags", "--warm-up 1m"}, t.Output()); err != nil {
+	os.WriteFile(keep+"/kafka-large.json", []byte(rows), 0o600)
+	os.WriteFile(page, []byte("<!-- measured: chart -->\n<!-- end -->\n<!-- measured: kafka-large -->\n<!-- end -->\n"), 0o600)
+	if err := Main(t.Context(), []string{"--page", page, "--keep", keep, "--only", "kafka-large", "--flags", "--warm-up 1m"}, t.Output()); err != nil {
 		t.Fatal(err)
 	}
 	got, _ := os.ReadFile(page)
-	for _, want := range []string{"| `kafka --warm-up 1m` |", "| `one` | 900/s | 600/s (1.5) |  |", "\n| `one` | 1.2 ms, 57 MB | 2 ms, 1,200 MB |  |\n\n"} {
+	for _, want := range []string{"| `kafka --for 1s --warm-up 1m` |", "| `large` | 900/s | 1,200/s | 600/s (1.5; 2) |  |", "\n| `large` | 1.2 ms, 57 MB | 0.8 ms, 60 MB | 2 ms, 1,200 MB |  |\n\n"} {
 		if !strings.Contains(string(got), want) {
 			t.Errorf("%q is missing in:\n%s", want, got)
 		}

@@ -1,6 +1,6 @@
 package manual
 
-// table is one run of a suite. Its first column is ours.
+// table is one run of a suite. Its first column is ours, and withTCP may be the second.
 type table struct {
 	name, command string
 	columns       []column
@@ -19,6 +19,7 @@ type line struct {
 
 var (
 	ours        = column{"rivven", "rivven"}
+	withTCP     = column{"rivven-tcp", "rivven with TCP"}
 	jetStream   = column{"nats", "JetStream"}
 	compressing = column{"nats-s2", "JetStream, with callers that compress"}
 	kafkas      = []column{{"kafka-sync", "Kafka with syncs"}, {"kafka", "Kafka's defaults"}}
@@ -28,13 +29,20 @@ var (
 )
 
 var tables = []table{
-	{"kafka", "kafka", append([]column{ours}, kafkas...), []line{
+	{"kafka-large", "kafka --for 1s", append([]column{ours, withTCP}, kafkas...), []line{
+		{name: "large", title: "large batches of random bytes", bar: "large batches", against: kafkas},
+		{name: "compressed", title: "large batches with lz4"},
+	}},
+	{"kafka-failover", "kafka --for 1s --warm-up 5s --failures 3", []column{ours, withTCP, kafkas[1], {"kafka-fast", "Kafka with short timers"}}, []line{
+		{name: "kill", title: "the pause after a server is killed"},
+		{name: "cut", title: "the pause after a server goes silent"},
+	}},
+	{"kafka", "kafka", append([]column{ours, withTCP}, kafkas...), []line{
 		{name: "one", title: "one caller", bar: "one caller", against: kafkas},
 		{name: "one/tls", title: "the same with TLS"},
 		{name: "batches", title: "batches of 16 KiB with lz4", bar: "small batches", against: kafkas},
 		{name: "batches/tls", title: "the same with TLS"},
-		{name: "large", title: "large batches of random bytes", bar: "large batches", against: kafkas},
-		{name: "large/tls", title: "the same with TLS"},
+		{name: "large/tls", title: "large batches of random bytes, with TLS"},
 		{name: "backlog", title: "reading a backlog with zstd", bar: "reading a backlog", against: kafkas},
 		{name: "backlog/tls", title: "the same with TLS"},
 		{name: "backlog/bytes", title: "bytes to its consumer, for each byte sent"},
@@ -42,16 +50,14 @@ var tables = []table{
 		{name: "groups", title: "small records through three groups"},
 		{name: "keyed", title: "median time to a group, at 2,000 keyed records a second", delays: "its p50 and p99"},
 		{name: "partitions", title: "producing to 1,000 partitions", bar: "1,000 partitions", against: kafkas},
-		{name: "kill", title: "the pause after a server is killed"},
-		{name: "cut", title: "the pause after a server goes silent"},
 	}},
-	{"json", "topic --for 1s", []column{ours, jetStream, compressing}, []line{
+	{"json", "topic --quick", []column{ours, withTCP, jetStream, compressing}, []line{
 		{name: "append/1x512/json", title: "one caller, batches of 512", bar: "JSON from one caller", against: []column{compressing}},
 		{name: "append/64x64/json", title: "64 callers, batches of 64", bar: "JSON from 64 callers", against: []column{compressing}},
 		{name: "append/64x64/1k/json", title: "the same in 1,000 partitions", bar: "JSON in 1,000 partitions", against: []column{compressing}},
 		{name: "read/1x64/json", title: "one reader", bar: "reading JSON", against: []column{compressing}},
 	}},
-	{"random", "topic --for 1s", []column{ours, jetStream}, []line{
+	{"random", "topic --for 1s", []column{ours, withTCP, jetStream}, []line{
 		{name: "append/1x1", title: "one caller, single events"},
 		{name: "append/1x64", title: "one caller, batches of 64"},
 		{name: "append/1x512", title: "one caller, batches of 512"},
@@ -93,10 +99,12 @@ var tables = []table{
 		{name: "keyed/256/16k/retention", title: "events through 256 partitions"},
 		{name: "keyed/256/steady/retention", title: "median time to the handler", syncs: "syncs of logs for 1,000 of those events"},
 	}},
-	{"raft", "raft --quick", []column{ours, dragonboat, {"hashicorp", "hashicorp/raft"}, etcd}, []line{
+	{"proposals", "raft --quick", []column{ours, withTCP, dragonboat, {"hashicorp", "hashicorp/raft"}, etcd}, []line{
 		{name: "propose/1", title: "one proposer", bar: "Raft with one proposer"},
 		{name: "propose/64", title: "64 proposers", bar: "Raft with 64 proposers"},
 		{name: "propose/1024", title: "1,024 proposers", bar: "Raft with 1,024 proposers"},
+	}},
+	{"raft-failures", "raft --quick", []column{ours, withTCP, dragonboat, {"hashicorp", "hashicorp/raft"}, etcd}, []line{
 		{name: "failover", title: "the leader is killed"},
 		{name: "failover/cut", title: "the leader goes silent"},
 		{name: "catchup/100MB", title: "catching up 100 MB"},
@@ -109,7 +117,7 @@ var tables = []table{
 		{name: "detect-all/N=100", title: "all members know of it"},
 		{name: "bytes/N=100", title: "bytes that a member sends in a second"},
 	}},
-	{"remote", "remote --quick", []column{ours, {"grpc-tls", "gRPC"}, {"raw-quic", "quic-go alone"}}, []line{
+	{"remote", "remote --quick", []column{ours, withTCP, {"grpc-tls", "gRPC"}, {"raw-quic", "quic-go alone"}}, []line{
 		{name: "oneway/16B", title: "small messages", bar: "small messages"},
 		{name: "oneway/1KiB", title: "medium messages"},
 		{name: "oneway/64KiB", title: "large messages", bar: "large messages"},

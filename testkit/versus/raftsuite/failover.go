@@ -117,6 +117,7 @@ func failover(ctx context.Context, r runner.Round) (sample runner.Sample, err er
 		if f.plan.Nodes, err = localnodes.Configs(dir, 3); err != nil {
 			return sample, err
 		}
+		localnodes.SetTCP(f.plan.Nodes, r.TCP)
 	}
 	defer f.close()
 	if err := f.open(ctx); err != nil {

@@ -40,6 +40,7 @@ func openRivven(ctx context.Context, dir string, s setup) (cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	localnodes.SetTCP(configs, s.hasTCP)
 	c := &rivven{configs: configs, pids: make([][]*actor.PID, 3), seen: make([]*bytesMachine, 3)}
 	if s.wholeLog {
 		c.logBytes = 1 << 30

@@ -7,6 +7,7 @@ type setup struct {
 	groups    int
 	timers    timers // of the peers
 	wholeLog  bool   // no snapshot replaces a part of 100 MB of log, as in the peers by default
+	hasTCP    bool   // of our nodes
 	longLinks bool   // the replicas are in different regions
 }
 

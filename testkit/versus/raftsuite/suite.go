@@ -16,7 +16,7 @@ import (
 
 // Suite is the raft suite.
 func Suite() runner.Suite {
-	return runner.Suite{Name: "raft", Systems: systems(), Cases: cases(), Process: runner.Jobs(process), AtDistance: atDistance}
+	return runner.Suite{Name: "raft", HasTCP: true, Systems: systems(), Cases: cases(), Process: runner.Jobs(process), AtDistance: atDistance}
 }
 
 const atDistance = "the proposers are at the leader; between regions hashicorp has MaxRPCsInFlight 130; " +
@@ -89,13 +89,14 @@ type task struct {
 	System   string
 	Case     string
 	For      time.Duration
+	TCP      bool
 	Distance distance.Distance
 	Member   *member // of a cluster whose replicas have a process each; nil: this process measures
 }
 
 // measure runs one sample in a fresh process.
 func measure(ctx context.Context, r runner.Round) (runner.Sample, error) {
-	return runner.SampleOf(runner.Start(ctx, r, runner.Job(task{System: r.System, Case: r.Case, For: r.For, Distance: r.Distance})))
+	return runner.SampleOf(runner.Start(ctx, r, runner.Job(task{System: r.System, Case: r.Case, For: r.For, TCP: r.TCP, Distance: r.Distance})))
 }
 
 // process measures and prints the sample.
@@ -127,7 +128,7 @@ func (t task) run(ctx context.Context, dir string) (runner.Sample, error) {
 	open := map[string]func(context.Context, string, setup) (cluster, error){
 		own: openRivven, oneGroup: openRivven, hashicorp: openHashicorp, etcd: openEtcd, dragon: dragonboatPeer.open,
 	}
-	s := setup{groups: groups, timers: shortTimers, wholeLog: t.Case == catchingUp, longLinks: t.Distance.RoundTrip >= distance.Regions.RoundTrip}
+	s := setup{groups: groups, hasTCP: t.TCP, timers: shortTimers, wholeLog: t.Case == catchingUp, longLinks: t.Distance.RoundTrip >= distance.Regions.RoundTrip}
 	if proposers > 0 {
 		s.timers = longTimers
 	}

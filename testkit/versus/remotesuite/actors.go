@@ -70,7 +70,11 @@ func startRemote(w work, node int) (*actor.ActorSystem, func(), error) {
 	system := localnodes.NewSystem()
 	if w.System == rivven {
 		files := localnodes.TLSFiles(w.Certificates, node)
-		r := remote.NewRemote(system, remote.Configure("127.0.0.1", 0, remote.WithTLS(certs.FromFiles(files.CA, files.Cert, files.Key))))
+		options := []remote.ConfigOption{remote.WithTLS(certs.FromFiles(files.CA, files.Cert, files.Key))}
+		if w.TCP {
+			options = append(options, remote.WithTCP(0))
+		}
+		r := remote.NewRemote(system, remote.Configure("127.0.0.1", 0, options...))
 		r.DeliverAs(actors.Control, &wrapperspb.Int64Value{})
 		return system, func() { r.Shutdown(false) }, r.Start()
 	}

@@ -33,7 +33,7 @@ const idlePeers = 16
 
 // Suite returns the suite "remote".
 func Suite() runner.Suite {
-	return runner.Suite{Name: "remote", Process: runner.Jobs(process), Cases: cases(), Systems: []runner.System{
+	return runner.Suite{Name: "remote", HasTCP: true, Process: runner.Jobs(process), Cases: cases(), Systems: []runner.System{
 		{Name: rivven, Modules: []string{modulePath, actorPath, quicModule},
 			Settings: "defaults; mutual TLS 1.3, ECDSA P-256; class Bulk in bulk, the ping's type as class Control in control-under-bulk"},
 		{Name: grpc, Modules: []string{actorPath, grpcModule},
@@ -70,6 +70,7 @@ type work struct {
 	Certificates       string // folder
 	For                time.Duration
 	Peers              int
+	TCP                bool
 	Addresses          []string // of the servers, for the client
 }
 
@@ -82,7 +83,7 @@ type result struct {
 }
 
 func measure(ctx context.Context, r runner.Round) (runner.Sample, error) {
-	w := work{System: r.System, Case: r.Case, For: r.For, Peers: 1}
+	w := work{System: r.System, Case: r.Case, For: r.For, Peers: 1, TCP: r.TCP}
 	if r.Case == "idle-peer" {
 		w.Peers = idlePeers
 	}

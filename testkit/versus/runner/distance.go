@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"slices"
 	"time"
 
@@ -87,19 +85,10 @@ func (s Suite) atDistance(chosen []string) (Suite, error) {
 	return s, nil
 }
 
-// runDistant runs the command line again in a new network namespace, so the machine's own network stays as it is.
+// runDistant runs the command line again in a new network namespace, whose packets it then delays.
 func runDistant(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	if os.Geteuid() != 0 { // a user namespace has only its root, as whom PostgreSQL refuses to run
-		return errors.New("it needs root")
-	}
-	program, err := os.Executable()
+	c, err := again(ctx, append([]string{distantCommand}, args...), stdout, stderr)
 	if err != nil {
-		return err
-	}
-	c := exec.CommandContext(ctx, program, append([]string{distantCommand}, args...)...)
-	c.Stdout, c.Stderr = stdout, stderr
-	c.Cancel = func() error { return c.Process.Signal(os.Interrupt) } // so that it stops its servers
-	if err := isolate(c); err != nil {
 		return err
 	}
 	return c.Run()

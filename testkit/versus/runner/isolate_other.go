@@ -13,3 +13,5 @@ func isolate(*exec.Cmd) error { return errNoNamespaces }
 
 // StartLoopback fails: only Linux has isolated processes.
 func StartLoopback() error { return errNoNamespaces }
+
+func onOuterNetwork(f func() error) error { return f() }

@@ -23,7 +23,9 @@ func printHead(w io.Writer, s Suite, o Options) {
 	_, _ = fmt.Fprintf(w, "machine: %s\n", Machine())
 	_, _ = fmt.Fprintf(w, "load before: %s; most CPU over %v: %s\n", load(), busyFor, busy(busyFor))
 	_, _ = fmt.Fprintf(w, "%d rounds of %v, systems in turn within a round, medians\n", max(o.Rounds, roundsMin), o.For)
-	if o.distance.IsFar() {
+	if !o.distance.IsFar() {
+		_, _ = fmt.Fprintf(w, "loopback has an MTU of %d\n", mtu())
+	} else {
 		_, _ = fmt.Fprintf(w, "distance %s\n    %s\n", o.distance.Describe(), s.AtDistance)
 	}
 	versions := moduleVersions()

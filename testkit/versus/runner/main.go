@@ -129,6 +129,9 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 	}
 	o.Cases, o.Systems = list(cases), list(systems)
 	s, err := choose(suites, name)
+	if err == nil && s.HasTCP {
+		s = s.withTCP()
+	}
 	if err == nil && *other != "" {
 		s = s.withBefore(*other, o.Systems)
 	}

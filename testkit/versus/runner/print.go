@@ -39,15 +39,22 @@ func (p jsonPrinter) rows(s Suite, c Case, rows []Row) error {
 type tablePrinter struct{ out io.Writer }
 
 func (p tablePrinter) rows(s Suite, c Case, rows []Row) error {
-	own, hasOwn := find(rows, s.Systems[0].Name)
+	ours := []string{s.Systems[0].Name}
+	if _, ok := find(rows, ours[0]+tcpSuffix); ok {
+		ours = append(ours, ours[0]+tcpSuffix)
+	}
 	table := tabwriter.NewWriter(p.out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	_, _ = fmt.Fprintf(table, "%s\tsystem\t%s\tlowest\thighest\tp50 ms\tp99 ms\t%s ÷ it\t\n", c.Name, c.Unit, s.Systems[0].Name)
+	_, _ = fmt.Fprintf(table, "%s\tsystem\t%s\tlowest\thighest\tp50 ms\tp99 ms\t%s ÷ it\t\n", c.Name, c.Unit, strings.Join(ours, " ÷ it\t"))
 	for _, r := range rows {
-		ratio := "–"
-		if hasOwn && r.Value != 0 {
-			ratio = short(own.Value / r.Value)
+		var ratios []string
+		for _, name := range ours {
+			ratio := "–"
+			if own, ok := find(rows, name); ok && r.Value != 0 {
+				ratio = short(own.Value / r.Value)
+			}
+			ratios = append(ratios, ratio)
 		}
-		_, _ = fmt.Fprintf(table, "\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", r.System, short(r.Value), short(r.Low), short(r.High), optional(r.P50), optional(r.P99), ratio)
+		_, _ = fmt.Fprintf(table, "\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", r.System, short(r.Value), short(r.Low), short(r.High), optional(r.P50), optional(r.P99), strings.Join(ratios, "\t"))
 	}
 	if err := table.Flush(); err != nil {
 		return err

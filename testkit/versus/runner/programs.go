@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -35,8 +36,10 @@ func Build(ctx context.Context, module, pkg, name string) (string, error) {
 	path := filepath.Join(cache, "rivven-versus", name)
 	c := exec.CommandContext(ctx, "go", "build", "-C", module, "-o", path, pkg)
 	c.Env = append(os.Environ(), "CGO_ENABLED=0") // as in the releases of these programs
-	if out, err := c.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building %s in %q, which must be the folder testkit/versus of a checkout: %w: %s", pkg, module, err, out)
+	var out bytes.Buffer
+	c.Stdout, c.Stderr = &out, &out
+	if err := onOuterNetwork(c.Run); err != nil {
+		return "", fmt.Errorf("building %s in %q, which must be the folder testkit/versus of a checkout: %w: %s", pkg, module, err, &out)
 	}
 	return path, nil
 }

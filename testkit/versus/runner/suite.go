@@ -29,6 +29,8 @@ type Suite struct {
 	Flags func(*flag.FlagSet)
 	// RunsNodes means that [Round.Program] is a build of rivven-node, which the suite starts by itself.
 	RunsNodes bool
+	// HasTCP adds a variant of the first system, whose name ends in "-tcp". Its rounds have that system's name, and [Round.TCP] set.
+	HasTCP bool
 }
 
 // System is one of those that are compared. The first of a suite is this project's own: ratios are its figure over
@@ -88,6 +90,7 @@ type Round struct {
 	Quick               bool
 	Profile             string // folder for profiles of the processes, empty for none
 	Program             string // another build that [Start] runs, empty for this one
+	TCP                 bool   // our nodes carry their heavy streams over TCP
 	Distance            distance.Distance
 }
 

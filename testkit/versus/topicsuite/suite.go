@@ -38,7 +38,7 @@ var event = make([]byte, 100)
 // Suite returns the suite "topic".
 func Suite() runner.Suite {
 	b := &bench{}
-	s := runner.Suite{Name: "topic", Process: runner.Jobs(serve), Close: b.close, QuickFor: 500 * time.Millisecond, Systems: []runner.System{
+	s := runner.Suite{Name: "topic", HasTCP: true, Process: runner.Jobs(serve), Close: b.close, QuickFor: 500 * time.Millisecond, Systems: []runner.System{
 		{Name: rivven, Settings: "the default settings: 3 replicas, a minimum of 2, synced on all that are in sync, mutual TLS; topics of up to 100 partitions, but one for keyed events; " +
 			"topiclog with its files; log.compression=s2 for JSON"},
 		{Name: expiring, Settings: "the same with log.max_age=8s, only for the cases of the retention"},
@@ -119,6 +119,7 @@ func (f failover) start(ctx context.Context, r runner.Round, dir string) (all []
 	if err != nil {
 		return nil, err
 	}
+	localnodes.SetTCP(configs, r.TCP)
 	routes, err := runner.FreeAddresses("tcp", servers)
 	if err != nil {
 		return nil, err

@@ -80,7 +80,10 @@ type bench struct {
 	running map[build]*deployment
 }
 
-type build struct{ system, program string }
+type build struct {
+	system, program string
+	hasTCP          bool
+}
 
 // aims has the multiples of JetStream's rates that we want. Other cases with 64 producers aim at 1.
 var aims = map[string]float64{
@@ -133,7 +136,7 @@ func (b *bench) measure(ctx context.Context, r runner.Round, t traffic) (sample 
 		b.close()
 		b.traffic, b.running = t, map[build]*deployment{}
 	}
-	key := build{r.System, r.Program}
+	key := build{r.System, r.Program, r.TCP}
 	d := b.running[key]
 	defer func() {
 		if err != nil { // the callers no longer know what the logs hold
@@ -222,6 +225,7 @@ func (d *deployment) startServers(ctx context.Context, r runner.Round, t traffic
 	if err != nil {
 		return j, err
 	}
+	localnodes.SetTCP(configs, r.TCP)
 	addresses, err := runner.FreeAddresses("tcp", 2*servers)
 	if err != nil {
 		return j, err
