@@ -25,7 +25,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/observer"
 )
 
@@ -46,7 +45,7 @@ type root struct {
 	history          *events.History  // for the admin API; nil without it
 	members          membership.View
 	generations      *bootstrap.Generations // generations of the peers' data directories
-	refusals         *eventstream.Subscription
+	refusals, loads  *eventstream.Subscription
 	clusterMembers   *actors.Members // nodes whose messages are accepted; nil without a Raft group: then every node with a certificate is accepted
 	drainingNodes    actors.Members  // as the metadata says
 	observedReplicas []string        // addresses of replicas of the metadata if this node has none
@@ -136,6 +135,11 @@ func (r *root) start(ctx actor.Context) {
 	r.members = make(membership.View)
 	nodeview.RosterOf(n.System()).Clear()
 	n.early.Hold(n.system.Metrics(), r.lateActors()...)
+	r.loads = n.system.EventStream.Subscribe(func(event any) {
+		if _, ok := event.(nodeview.Loaded); ok { // the partition manager would refuse requests before
+			n.early.Release(actors.NameRing)
+		}
+	})
 	if err := r.open(ctx); err != nil {
 		n.setErr(fmt.Errorf("start node %d: %w", n.cfg.ID, err))
 		if ctx.Parent() != nil { // nobody has the Node, so nobody can ask for its error
@@ -254,21 +258,11 @@ func (r *root) onReady(ctx actor.Context, m *bootstrap.Ready) {
 	}
 	r.publish(func(f *nodeState) { f.clusterID, f.peers, f.waitingFor = m.ClusterID, peers, nil })
 	r.node.early.Release(actors.NameSwim, actors.RaftName(r.node.opts.group))
-	if run.ring {
-		r.releaseManager(ctx)
-	}
 	r.log.Info("node runs", zap.Uint64("node_id", r.node.cfg.ID), zap.String("cluster_id", m.ClusterID),
 		zap.String("address", r.node.Address()), zap.String("admin", r.node.AdminAddress()), zap.Bool("joined", m.Joined))
 	if r.spawned = true; !run.swim { // otherwise it is ready once it has a hash ring
 		close(r.node.ready)
 	}
-}
-
-// releaseManager passes the app's early messages to the partition manager once that has the metadata. It would refuse them before.
-func (r *root) releaseManager(ctx actor.Context) {
-	actors.Ask(ctx, r.node.managerPID(), &nodeview.AwaitKinds[metadata.State]{}, nodeview.MaxTopicsWait, func(any, error) {
-		r.node.early.Release(actors.NameRing)
-	})
 }
 
 func (r *root) publish(change func(*nodeState)) {
@@ -331,6 +325,7 @@ func (r *root) close() {
 		r.remote.Shutdown(false) // it was drained before, or there is no time to drain it
 	}
 	r.node.system.EventStream.Unsubscribe(r.refusals)
+	r.node.system.EventStream.Unsubscribe(r.loads)
 	if !lifetime.AwaitFiles(r.node.System(), stopGrace-time.Second) {
 		r.log.Warn("some logs of topics are still being closed, so the next start may have to replay their journal")
 	}

@@ -34,6 +34,9 @@ type AwaitTopics[S any] struct {
 	MayBeStale bool
 }
 
+// Loaded is published on the system's event stream when the partition manager gets its first copy of the metadata.
+type Loaded struct{}
+
 // AwaitKinds is like [AwaitTopics], but waits for a change of the kinds, their partitions or the nodes.
 type AwaitKinds[S any] struct{ Seen *S }
 

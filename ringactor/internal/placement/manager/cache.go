@@ -53,6 +53,9 @@ func (c *metadataCache) onState(ctx actor.Context, index uint64, view any) {
 	if index < c.index {
 		return
 	}
+	if !c.loaded {
+		ctx.ActorSystem().EventStream.Publish(nodeview.Loaded{})
+	}
 	changed := !c.loaded || !state.SameTable(c.state)
 	c.state, c.index, c.loaded, c.loading = state, index, true, index < c.minIndex
 	c.m.view.publish(changed)
