@@ -18,14 +18,14 @@ type agenda struct {
 
 type knownTopic struct {
 	config *metadata.Topic
-	marks  []mark // by partition
+	flags  []agendaFlag // by partition
 }
 
 // mark says in which lists a partition is.
-type mark uint8
+type agendaFlag uint8
 
 const (
-	isUrgent mark = 1 << iota
+	isUrgent agendaFlag = 1 << iota
 	isRoutine
 	hasQueuedMove // in balance.queued
 	wasSkipped    // a planned move couldn't start, and is planned again when the partition changes
@@ -35,21 +35,21 @@ func newAgenda() agenda {
 	return agenda{topics: map[string]*knownTopic{}}
 }
 
-// setMark sets or clears a mark, and reports whether that has changed it.
-func (a *agenda) setMark(key partitionKey, m mark, on bool) bool {
+// setFlag sets or clears a mark, and reports whether that has changed it.
+func (a *agenda) setFlag(key partitionKey, m agendaFlag, on bool) bool {
 	t := a.topics[key.topic]
-	if t == nil || int(key.index) >= len(t.marks) || (t.marks[key.index]&m != 0) == on {
+	if t == nil || int(key.index) >= len(t.flags) || (t.flags[key.index]&m != 0) == on {
 		return false
 	}
-	t.marks[key.index] ^= m
+	t.flags[key.index] ^= m
 	return true
 }
 
 func (a *agenda) add(key partitionKey, urgent bool) {
 	switch {
-	case urgent && a.setMark(key, isUrgent, true):
+	case urgent && a.setFlag(key, isUrgent, true):
 		a.urgent = append(a.urgent, key)
-	case !urgent && a.setMark(key, isRoutine, true):
+	case !urgent && a.setFlag(key, isRoutine, true):
 		a.routine = append(a.routine, key)
 	}
 }
@@ -65,8 +65,8 @@ func (a *agenda) next() (key partitionKey, ok bool) {
 		if key, *list = (*list)[0], (*list)[1:]; len(*list) == 0 {
 			*list = nil
 		}
-		if a.setMark(key, m, false) {
-			a.setMark(key, isRoutine, false) // one look serves both lists
+		if a.setFlag(key, m, false) {
+			a.setFlag(key, isRoutine, false) // one look serves both lists
 			return key, true
 		}
 	}

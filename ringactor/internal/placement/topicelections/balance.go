@@ -208,7 +208,7 @@ func (r *round) balanceLeaders() {
 	}
 	for room := maxBalanced - r.tally.handovers; room > 0 && len(b.leaders) > 0 && !r.isFull(); b.leaders = b.leaders[1:] {
 		m := b.leaders[0]
-		p, ok := r.look(m.partitionKey)
+		p, ok := r.loadPartition(m.partitionKey)
 		if ok && !p.vacant && p.LeaderEpoch == m.epoch && p.Handover == nil && slices.Contains(r.favourites(p), m.to) {
 			r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_HAND_OVER, NodeId: m.to})
 			room--

@@ -72,7 +72,7 @@ func (pl *Planner) know(old, t *metadata.Topic) bool {
 		known = &knownTopic{}
 		pl.agenda.topics[t.Name] = known
 	}
-	known.config, known.marks = t, append(known.marks, make([]mark, max(0, int(t.Partitions)-len(known.marks)))...)
+	known.config, known.flags = t, append(known.flags, make([]agendaFlag, max(0, int(t.Partitions)-len(known.flags)))...)
 	return true
 }
 
@@ -101,7 +101,7 @@ func (pl *Planner) onPartition(old, p *metadata.Partition) {
 		pl.wantLeaders(eventually)
 		return
 	}
-	skipped := pl.agenda.setMark(keyOf(p), wasSkipped, false)
+	skipped := pl.agenda.setFlag(keyOf(p), wasSkipped, false)
 	if skipped || old.Pinned != p.Pinned || (old.Leader == 0) != (p.Leader == 0) || !slices.Equal(old.Target(), p.Target()) {
 		pl.wantReplicas(afterBacklog)
 	}

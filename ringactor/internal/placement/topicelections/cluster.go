@@ -71,18 +71,18 @@ func (c *Cluster) LeaderRuns(p *metadata.Partition) bool {
 // replicas to those nodes. It is "" if all nodes are allowed. Topics with the same nodes share a name, which keeps the
 // placement fast.
 func (c *Cluster) Restrict(allowed func(placement.Node) bool) string {
-	marks := make([]byte, len(c.Nodes))
+	isAllowed := make([]byte, len(c.Nodes))
 	for i, n := range c.Nodes {
 		if allowed(n) {
-			marks[i] = 1
+			isAllowed[i] = 1
 		}
 	}
-	if !slices.Contains(marks, 0) {
+	if !slices.Contains(isAllowed, 0) {
 		return ""
 	}
-	kind := string(marks) // no real kind can have such a name
+	kind := string(isAllowed) // no real kind can have such a name
 	for i := range c.Nodes {
-		if n := &c.Nodes[i]; marks[i] == 1 && !slices.Contains(n.Kinds, kind) {
+		if n := &c.Nodes[i]; isAllowed[i] == 1 && !slices.Contains(n.Kinds, kind) {
 			n.Kinds = append(slices.Clip(n.Kinds), kind)
 		}
 	}

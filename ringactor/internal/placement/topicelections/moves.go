@@ -125,7 +125,7 @@ func (r *round) noteMove(p *part) {
 		}
 	} else if p.Move != nil && p.Move.StartedMs == 0 {
 		added := filter(p.Move.Target, func(node uint64) bool { return !slices.Contains(p.Replicas, node) })
-		if r.agenda.setMark(keyOf(p.Partition), hasQueuedMove, true) {
+		if r.agenda.setFlag(keyOf(p.Partition), hasQueuedMove, true) {
 			r.balance.queued.push(placement.ReplicaMove{Name: p.Topic, Index: p.GetPartition(), Added: added})
 		} else if len(added) == 0 { // it has replaced a move that waits for a busy node
 			r.startMove(p, p.Move.Target, p.Move.Reason)
@@ -138,7 +138,7 @@ func (r *round) startMoves() {
 	b := &r.balance
 	planned := func(p *part, m *placement.ReplicaMove) bool {
 		if p.Leader == 0 && !p.Unused || !isPlannedFrom(m, p.Target()) || isOptional(*m) && (p.Move != nil || p.Pinned || len(p.electable) != len(p.Replicas)) {
-			r.agenda.setMark(keyOf(p.Partition), wasSkipped, true)
+			r.agenda.setFlag(keyOf(p.Partition), wasSkipped, true)
 			return true
 		}
 		started := r.startMove(p, m.Replicas, m.Reason.String())
@@ -148,7 +148,7 @@ func (r *round) startMoves() {
 	r.takeFrom(&b.repairs, planned)
 	r.takeFrom(&b.queued, func(p *part, _ *placement.ReplicaMove) bool {
 		done := p.Move == nil || p.Move.StartedMs != 0 || p.Leader == 0 && !p.Unused || r.startMove(p, p.Move.Target, p.Move.Reason)
-		r.agenda.setMark(keyOf(p.Partition), hasQueuedMove, !done)
+		r.agenda.setFlag(keyOf(p.Partition), hasQueuedMove, !done)
 		return done
 	})
 	r.takeFrom(&b.optional, planned)
@@ -169,7 +169,7 @@ func (r *round) takeFrom(q *moveQueue, start func(*part, *placement.ReplicaMove)
 		line := &(*q)[i]
 		for at := 0; at < min(len(line.moves), maxPassedOver) && r.movesOf(line.node) < movesPerNode && !r.isFull(); {
 			m := &line.moves[at]
-			if p, ok := r.look(partitionKey{m.Name, m.Index}); ok && !start(p, m) {
+			if p, ok := r.loadPartition(partitionKey{m.Name, m.Index}); ok && !start(p, m) {
 				at++
 				continue
 			}

@@ -160,7 +160,7 @@ func (r *round) add(p *part, step *metadata.PartitionStep) {
 }
 
 // look returns a partition as it is, without regard to how long it has waited. ok is false if it isn't the planner's.
-func (r *round) look(key partitionKey) (_ *part, ok bool) {
+func (r *round) loadPartition(key partitionKey) (_ *part, ok bool) {
 	known := r.agenda.topics[key.topic]
 	record := r.State.Partition(key.topic, key.index)
 	if known == nil || record == nil {
@@ -180,7 +180,7 @@ func (r *round) partOf(t *metadata.Topic, record *metadata.Partition) part {
 // review plans the next step of one partition, and notes when to look at it again.
 func (r *round) review(key partitionKey) {
 	r.waits.restart(key)
-	p, ok := r.look(key)
+	p, ok := r.loadPartition(key)
 	if !ok {
 		r.forgetTroubles(key)
 		return

@@ -9,15 +9,15 @@ import (
 
 // These marks are percentages of the room that logs may use on a disk. A node pauses its copying at 95.
 const (
-	// balanceMark limits the moves that only even out counts. It lies far below hotMark, so that they never undo a shedding.
-	balanceMark = 70
-	// A disk above hotMark sheds replicas. Spreading over zones and racks may fill a disk up to it.
-	hotMark = 85
-	// repairMark limits repairs, drains and higher replication factors, and rescueMark those of a partition that can't write.
-	repairMark = 90
-	rescueMark = 93
-	// A move that would end above cancelMark is cancelled. No limit is that high, so the move doesn't start again.
-	cancelMark = 94
+	// balancePercent limits the moves that only even out counts. It lies far below hotPercent, so that they never undo a shedding.
+	balancePercent = 70
+	// A disk above hotPercent sheds replicas. Spreading over zones and racks may fill a disk up to it.
+	hotPercent = 85
+	// repairPercent limits repairs, drains and higher replication factors, and rescuePercent those of a partition that can't write.
+	repairPercent = 90
+	rescuePercent = 93
+	// A move that would end above cancelPercent is cancelled. No limit is that high, so the move doesn't start again.
+	cancelPercent = 94
 )
 
 // Room is a node's report on its disks for logs. It never changes.
@@ -65,9 +65,11 @@ func NewDisk(used, capacity int64, largest []LogSize, others int) *Disk {
 }
 
 // lack returns by how much the capacity must grow, so that further bytes don't take the disk above a mark.
-func (d *Disk) lack(further, mark int64) int64 { return max((d.used+further)*100/mark-d.capacity, 0) }
+func (d *Disk) lack(further, maxPercent int64) int64 {
+	return max((d.used+further)*100/maxPercent-d.capacity, 0)
+}
 
-func (d *Disk) isHot() bool { return d.lack(0, hotMark) > 0 }
+func (d *Disk) isHot() bool { return d.lack(0, hotPercent) > 0 }
 
 // diskFor returns the disk on which a node keeps a topic, or nil if it reports none. If nothing tells which of several
 // disks that is, it assumes the one with the least room.

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// clearlyEmptier is by how many points a target above balanceMark must end below the disk that sheds to it.
+	// clearlyEmptier is by how many points a target above balancePercent must end below the disk that sheds to it.
 	clearlyEmptier = 5
 	// leastRelief is the percentage of a disk that a log and all smaller ones must take together, or shedding them wouldn't help.
 	leastRelief = 1
@@ -15,7 +15,7 @@ const (
 
 // shed moves one replica from each node with a hot disk, unless another is already leaving that node. planned has the
 // solver's moves.
-func (g *gate) shed(planned []placement.ReplicaMove) {
+func (g *moveFilter) shed(planned []placement.ReplicaMove) {
 	var belowShare []uint64
 	for _, m := range planned {
 		if onlyEvensOut(m.Reason) {
@@ -38,7 +38,7 @@ func (g *gate) shed(planned []placement.ReplicaMove) {
 }
 
 // dropped returns the bytes in a report that belong to replicas which have left the node since.
-func (g *gate) dropped(node uint64, d *Disk) (bytes int64) {
+func (g *moveFilter) dropped(node uint64, d *Disk) (bytes int64) {
 	for _, l := range d.largest {
 		if !slices.Contains(g.State.Partition(l.Topic, l.Partition).GetReplicas(), node) {
 			bytes += l.Bytes
@@ -47,19 +47,19 @@ func (g *gate) dropped(node uint64, d *Disk) (bytes int64) {
 	return bytes
 }
 
-// shedLargest moves the largest replica that fits elsewhere. Any node may take it up to balanceMark. A node with less than
+// shedLargest moves the largest replica that fits elsewhere. Any node may take it up to balancePercent. A node with less than
 // its share of replicas, such as one that is back from an absence, may go higher. If other nodes could too, the balance would
 // take the move back whenever the logs shrink, and logs that swell and expire would keep moving.
-func (g *gate) shedLargest(node uint64, d *Disk, belowShare []uint64) {
+func (g *moveFilter) shedLargest(node uint64, d *Disk, belowShare []uint64) {
 	used := d.used - g.dropped(node, d)
-	if d.lack(used-d.used, hotMark) == 0 {
+	if d.lack(used-d.used, hotPercent) == 0 {
 		return
 	}
-	highMark := int64(balanceMark)
+	maxPercent := int64(balancePercent)
 	if len(belowShare) > 0 {
-		highMark = min(hotMark, used*100/max(d.capacity, 1)-clearlyEmptier)
+		maxPercent = min(hotPercent, used*100/max(d.capacity, 1)-clearlyEmptier)
 	}
-	if len(d.largest) == 0 || g.fitsNowhere(d.largest[len(d.largest)-1].Bytes, highMark) {
+	if len(d.largest) == 0 || g.fitsNowhere(d.largest[len(d.largest)-1].Bytes, maxPercent) {
 		return
 	}
 	left := d.inLogs
@@ -68,26 +68,26 @@ func (g *gate) shedLargest(node uint64, d *Disk, belowShare []uint64) {
 			return
 		}
 		left -= l.Bytes
-		if !g.fitsNowhere(l.Bytes, highMark) && g.shedLog(node, l, belowShare, highMark) {
+		if !g.fitsNowhere(l.Bytes, maxPercent) && g.shedLog(node, l, belowShare, maxPercent) {
 			return
 		}
 	}
 }
 
 // shedLog reports whether it has found another node for a log.
-func (g *gate) shedLog(node uint64, l LogSize, belowShare []uint64, highMark int64) bool {
+func (g *moveFilter) shedLog(node uint64, l LogSize, belowShare []uint64, maxPercent int64) bool {
 	p := g.State.Partition(l.Topic, l.Partition)
 	if !slices.Contains(p.GetReplicas(), node) || p.Move != nil || p.Pinned || p.Leader == 0 {
 		return false
 	}
-	c := newCopy{p: p, size: g.sizeOf(p), reason: placement.DiskFilling, mark: balanceMark, replicas: p.Replicas, from: node}
+	c := newCopy{p: p, size: g.sizeOf(p), reason: placement.DiskFilling, maxPercent: balancePercent, replicas: p.Replicas, from: node}
 	limit := g.crowding(&c, node)
 	var to uint64
-	if !g.fitsNowhere(l.Bytes, balanceMark) {
+	if !g.fitsNowhere(l.Bytes, balancePercent) {
 		to = g.search(&c, limit, false)
 	}
 	if to == 0 {
-		c.mark = highMark
+		c.maxPercent = maxPercent
 		to = g.bestAmong(&c, belowShare, limit)
 	}
 	isSame := func(m placement.ReplicaMove) bool { return m.Index == p.Partition && m.Name == p.Topic }
@@ -101,7 +101,7 @@ func (g *gate) shedLog(node uint64, l LogSize, belowShare []uint64, highMark int
 }
 
 // bestAmong is like search, but looks only at some nodes.
-func (g *gate) bestAmong(c *newCopy, nodes []uint64, limit neighbours) uint64 {
+func (g *moveFilter) bestAmong(c *newCopy, nodes []uint64, limit neighbours) uint64 {
 	good := filter(nodes, func(node uint64) bool {
 		return g.fits(c, node) && g.mayTake(c, node) && g.crowding(c, node).isWithin(limit) && !slices.Contains(g.Avoided, node)
 	})

@@ -12,24 +12,24 @@ const enoughChoices = 2
 
 // fits reports whether a copy leaves the node's disk below its mark. A copy of unknown size fits anywhere, except for
 // the balance, which would otherwise move a new topic to the disks that it has just avoided.
-func (g *gate) fits(c *newCopy, node uint64) bool {
+func (g *moveFilter) fits(c *newCopy, node uint64) bool {
 	d := g.Rooms[node].diskFor(c.p.Topic)
 	if d == nil {
 		return true
 	}
-	if !c.size.known && (c.mark != balanceMark || slices.ContainsFunc(c.p.Copies, (*metadata.Copy).GetOwnProtocol)) {
+	if !c.size.known && (c.maxPercent != balancePercent || slices.ContainsFunc(c.p.Copies, (*metadata.Copy).GetOwnProtocol)) {
 		return true
 	}
-	return d.lack(g.promised[d]+d.yetToCopy(c.p, node, c.size.most), c.mark) == 0
+	return d.lack(g.promised[d]+d.yetToCopy(c.p, node, c.size.most), c.maxPercent) == 0
 }
 
 // targetFor returns the wanted node if it has room, or else another that serves the move's purpose, or 0. Only a
 // partition that lacks a working replica gives up its spread over zones and racks to get one.
-func (g *gate) targetFor(c *newCopy, wanted uint64) uint64 {
+func (g *moveFilter) targetFor(c *newCopy, wanted uint64) uint64 {
 	switch {
 	case g.fits(c, wanted) && !slices.Contains(c.replicas, wanted):
 		return wanted
-	case onlyEvensOut(c.reason), c.size.known && c.p.Move == nil && g.fitsNowhere(c.size.most, c.mark):
+	case onlyEvensOut(c.reason), c.size.known && c.p.Move == nil && g.fitsNowhere(c.size.most, c.maxPercent):
 		return 0
 	}
 	lacksReplica := c.isRequired() && !g.isSound(c.p, c.from)
@@ -37,24 +37,24 @@ func (g *gate) targetFor(c *newCopy, wanted uint64) uint64 {
 }
 
 // fitsNowhere saves the searches in a cluster whose disks are all full.
-func (g *gate) fitsNowhere(bytes, mark int64) bool {
-	if largest, known := g.largestFit[mark]; known {
+func (g *moveFilter) fitsNowhere(bytes, maxPercent int64) bool {
+	if largest, known := g.largestFit[maxPercent]; known {
 		return bytes > largest
 	}
 	largest := int64(-1)
 	for i := range g.Nodes {
 		if node := g.Nodes[i].ID; g.Rooms[node] != nil && g.isEligible(node) {
 			for _, d := range g.Rooms[node].Disks {
-				largest = max(largest, d.capacity*mark/100-d.used-g.promised[d])
+				largest = max(largest, d.capacity*maxPercent/100-d.used-g.promised[d])
 			}
 		}
 	}
-	g.largestFit[mark] = largest
+	g.largestFit[maxPercent] = largest
 	return bytes > largest
 }
 
 // search returns a node with room, or 0. It has no more neighbours than the limit, unless there is no other and mayCrowd is set.
-func (g *gate) search(c *newCopy, limit neighbours, mayCrowd bool) uint64 {
+func (g *moveFilter) search(c *newCopy, limit neighbours, mayCrowd bool) uint64 {
 	var good, others []uint64
 	for i := 0; i < len(g.Nodes) && len(good) < enoughChoices; i++ {
 		g.nextNode = (g.nextNode + 1) % len(g.Nodes)
@@ -74,14 +74,14 @@ func (g *gate) search(c *newCopy, limit neighbours, mayCrowd bool) uint64 {
 		good = prefer(others, func(node uint64) bool { return !slices.Contains(g.Avoided, node) })
 	}
 	if len(good) == 0 {
-		delete(g.largestFit, c.mark) // it may have shrunk
+		delete(g.largestFit, c.maxPercent) // it may have shrunk
 		return 0
 	}
 	return g.bestOf(c, good)
 }
 
 // mayTake leaves out a node that doesn't report, because it would get all that the others refuse.
-func (g *gate) mayTake(c *newCopy, node uint64) bool {
+func (g *moveFilter) mayTake(c *newCopy, node uint64) bool {
 	if slices.Contains(c.replicas, node) || g.Rooms[node] == nil {
 		return false
 	}
@@ -95,7 +95,7 @@ func (n neighbours) isWithin(limit neighbours) bool {
 	return n.zone <= limit.zone && n.rack <= limit.rack
 }
 
-func (g *gate) crowding(c *newCopy, node uint64) (count neighbours) {
+func (g *moveFilter) crowding(c *newCopy, node uint64) (count neighbours) {
 	n := g.node(node)
 	for _, id := range c.replicas {
 		if other := g.node(id); id != c.from && other.Zone == n.Zone {
@@ -109,7 +109,7 @@ func (g *gate) crowding(c *newCopy, node uint64) (count neighbours) {
 }
 
 // bestOf returns the emptiest of the candidates that spread best.
-func (g *gate) bestOf(c *newCopy, candidates []uint64) uint64 {
+func (g *moveFilter) bestOf(c *newCopy, candidates []uint64) uint64 {
 	left := func(node uint64) int64 {
 		d := g.Rooms[node].diskFor(c.p.Topic)
 		return d.capacity - d.used - g.promised[d]

@@ -29,7 +29,7 @@ func (pl *Planner) Verify() error {
 		if known == nil {
 			continue
 		}
-		skipped = skipped || known.marks[p.Partition]&wasSkipped != 0
+		skipped = skipped || known.flags[p.Partition]&wasSkipped != 0
 		waits, due, blamed, unfit := pl.waits.since[key], pl.agenda.timers.Due(key), pl.repairs.blamed[key], pl.repairs.unfit[key]
 		if due != 0 && due <= pl.waits.now+refusalPause { // it may be waiting after a refusal
 			continue

@@ -49,12 +49,12 @@ func (p *pass) allowance(hasWritten bool) allowance {
 	}
 	total, gain, dirty := p.total, p.gain(), p.dirtyBytes
 	if hasWritten {
-		total, gain = total-p.marks.deadBytes, 0
+		total, gain = total-p.deduper.deadBytes, 0
 	}
 	if gain == 0 { // the log is clean
 		dirty = 0
 	}
-	slack := max(p.leastGain(total)-gain, 0)
+	slack := max(p.minGain(total)-gain, 0)
 	// One record is kept in reserve for the log's last, which may be a tombstone that only waits for a successor.
 	a := allowance{records: p.sizes.countWithin(slack/2) - 1, bytes: slack / 4}
 	if p.policy.HasDirtyRatio {
@@ -71,12 +71,12 @@ var errUsedUp = errors.New("the allowance is used up")
 // skim reads only the records since the last look, and reports whether that was enough.
 func (t *turn) skim(ctx context.Context, bounds compacted.Bounds) bool {
 	f, began := t.term.latest(), t.env.Boot()
-	hasRipened := began >= t.ripeAt || f.Policy.MaxAge > 0 && began >= t.expiresAt
-	if t.allowance.isUsedUp() || hasRipened || t.needsScanNow(f) || f.Policy != t.policy || t.failures > 0 {
+	hasRemovable := began >= t.removableAt || f.Policy.MaxAge > 0 && began >= t.expiresAt
+	if t.allowance.isUsedUp() || hasRemovable || t.needsScanNow(f) || f.Policy != t.policy || t.failures > 0 {
 		return false
 	}
 	p := &pass{log: t.log, bounds: bounds}
-	_, losses, err := p.scan(ctx, place{offset: t.lookedEnd}, bounds.StoredEnd, func(_ uint64, r compacted.Record) error {
+	_, losses, err := p.scan(ctx, scanPoint{offset: t.scannedEnd}, bounds.StoredEnd, func(_ uint64, r compacted.Record) error {
 		t.allowance.spend(sizeOf(r))
 		if t.allowance.isUsedUp() {
 			return errUsedUp
@@ -86,9 +86,9 @@ func (t *turn) skim(ctx context.Context, bounds compacted.Bounds) bool {
 	if err != nil || len(losses) > 0 { // the scan will report any real error
 		return false
 	}
-	if t.lookedEnd <= bounds.Base.Horizon { // finding the end of the carriers is too dear to be repeated by each leader
+	if t.scannedEnd <= bounds.Base.Horizon { // finding the end of the carriers is too dear to be repeated by each leader
 		t.saved.isStale = true
 	}
-	t.lookedAt, t.lookedEnd = began, bounds.StoredEnd
+	t.scannedAt, t.scannedEnd = began, bounds.StoredEnd
 	return true
 }

@@ -36,7 +36,7 @@ func (f Facts) usesCheckpoints() bool {
 
 // checkpointAt returns when the plan should be saved in the log. That is never worth the last room of a disk.
 func (p *plan) checkpointAt(f Facts) time.Duration {
-	hasGrown := f.RecordsEnd > p.saved.end && f.Bytes-p.saved.bytes >= max(f.Bytes, f.step())/checkpointShare
+	hasGrown := f.RecordsEnd > p.saved.end && f.Bytes-p.saved.bytes >= max(f.Bytes, f.minGrowth())/checkpointShare
 	if !f.usesCheckpoints() || !p.base.IsWhole() || f.Room.Bytes == 0 || !p.saved.isStale && !hasGrown {
 		return never
 	}
@@ -48,7 +48,7 @@ func hashOf(policy logsettings.Compaction) uint64 { return xxhash.Sum64String(fm
 
 // checkpoint appends the plan to the log, if that is still due.
 func (t *turn) checkpoint(ctx context.Context, bounds compacted.Bounds) {
-	f, boot, nowMs := t.term.latest(), t.env.Boot(), t.nowMs()
+	f, boot, latestNowMs := t.term.latest(), t.env.Boot(), t.latestNowMs()
 	if t.checkpointAt(f) > boot {
 		return
 	}
@@ -56,13 +56,13 @@ func (t *turn) checkpoint(ctx context.Context, bounds compacted.Bounds) {
 		if at == never {
 			return math.MaxInt64
 		}
-		return nowMs + (at - boot).Milliseconds()
+		return latestNowMs + (at - boot).Milliseconds()
 	}
 	checkpoint := &compacted.Checkpoint{
 		Records: t.base.Records, Bytes: t.base.Bytes, ClosedMs: t.base.ClosedMs,
-		Policy: hashOf(t.policy), ScannedEnd: t.lookedEnd, ScannedMs: inMs(t.lookedAt),
+		Policy: hashOf(t.policy), ScannedEnd: t.scannedEnd, ScannedMs: inMs(t.scannedAt),
 		CleanEnd: t.cleanEnd, CleanBytes: t.bytes, ScannedBytes: t.scannedBytes,
-		RipeMs: inMs(t.ripeAt), ExpiresMs: inMs(t.expiresAt),
+		RemovableMs: inMs(t.removableAt), ExpiresMs: inMs(t.expiresAt),
 		AllowedRecords: t.allowance.records, AllowedBytes: t.allowance.bytes,
 	}
 	offset, err := t.log.Append(ctx, &compacted.Hidden{Kind: compacted.Closing, Horizon: t.base.Horizon, Checkpoint: checkpoint}, bounds.StoredEnd)
@@ -82,22 +82,22 @@ func (t *turn) resume(ctx context.Context, bounds compacted.Bounds) (bool, error
 	if c == nil {
 		return false, err
 	}
-	boot, nowMs := t.env.Boot(), t.nowMs()
+	boot, latestNowMs := t.env.Boot(), t.latestNowMs()
 	onBoot := func(ms int64) time.Duration {
 		if ms == math.MaxInt64 {
 			return never
 		}
-		return boot + spanOf(ms-nowMs)
+		return boot + spanOf(ms-latestNowMs)
 	}
 	t.startFrom(c.Summary(bounds.Base), bounds, f)
 	t.isResumed = true
 	t.saved.isStale = offset+1 < bounds.StoredEnd
 	t.bytes, t.scannedBytes, t.cleanEnd = c.CleanBytes, c.ScannedBytes, c.CleanEnd
-	t.lookedAt, t.lookedEnd = min(onBoot(c.ScannedMs), boot), c.ScannedEnd
+	t.scannedAt, t.scannedEnd = min(onBoot(c.ScannedMs), boot), c.ScannedEnd
 	t.policy = logsettings.Compaction{}
 	if c.Policy == hashOf(f.Policy) {
 		t.policy = f.Policy
-		t.ripeAt, t.expiresAt = onBoot(c.RipeMs), onBoot(c.ExpiresMs)
+		t.removableAt, t.expiresAt = onBoot(c.RemovableMs), onBoot(c.ExpiresMs)
 		t.allowance = allowance{records: c.AllowedRecords, bytes: c.AllowedBytes}
 	}
 	return true, nil

@@ -24,7 +24,7 @@ func (e *roomError) Error() string {
 func (p *pass) pack(ctx context.Context, horizon uint64, size int, emit func(*compacted.Hidden) error) error {
 	carrier := compacted.FirstCarrier(horizon)
 	err := p.scanAgain(ctx, horizon, func(number uint64, r compacted.Record) (err error) {
-		if p.marks.dead.has(number) {
+		if p.deduper.dead.has(number) {
 			return nil
 		}
 		if carrier.Count > 0 && carrier.Size()+len(r.Data) > size {
@@ -47,12 +47,12 @@ func (p *pass) storedSize(h *compacted.Hidden) int64 {
 }
 
 // survivorBytes returns the size of the survivors without compression.
-func (p *pass) survivorBytes() int64 { return max(p.total-p.marks.deadBytes, 1) }
+func (p *pass) survivorBytes() int64 { return max(p.total-p.deduper.deadBytes, 1) }
 
 // room returns what the pass may take of the disks. Reaching into a disk's margin stops the appends to all its logs until
 // the trim. So a pass does that only if they have stopped already, or if it removes at least a quarter of its log.
 func (p *pass) room(f Facts) Room {
-	if f.Room.Bytes == 0 || p.marks.deadBytes >= p.total/4 {
+	if f.Room.Bytes == 0 || p.deduper.deadBytes >= p.total/4 {
 		return f.RoomWithMargin
 	}
 	return f.Room
@@ -99,13 +99,13 @@ func (t *turn) write(ctx context.Context, p *pass) (*pending, error) {
 		return nil, err
 	}
 	written := &pending{
-		horizon: horizon, kept: p.seen.count - p.marks.deadCount,
+		horizon: horizon, kept: p.seen.count - p.deduper.deadCount,
 		hasNewTombstones: p.newTombstones > 0, isAwaited: p.wantedFloor > p.bounds.Base.Floor,
 	}
-	if err := p.markLatecomers(ctx, horizon); err != nil {
+	if err := p.dedupeLatecomers(ctx, horizon); err != nil {
 		return nil, err
 	}
-	t.meters.memory.Set(float64(p.marks.bytes()))
+	t.meters.memory.Set(float64(p.deduper.bytes()))
 	last, left := horizon, float64(p.survivorBytes())*storedShare
 	needed := int64(left + left/4)
 	err = p.pack(ctx, horizon, f.carrierBytes(), func(h *compacted.Hidden) (err error) {
@@ -120,7 +120,7 @@ func (t *turn) write(ctx context.Context, p *pass) (*pending, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.meters.removed.Add(p.marks.deadCount)
+	t.meters.removed.Add(p.deduper.deadCount)
 	written.end, written.writtenAt, written.bytes = last+1, t.env.Boot(), t.term.latest().Bytes
 	return written, nil
 }

@@ -43,13 +43,13 @@ func (p *pass) expire(number uint64, r compacted.Record) bool {
 	if p.hasSurvivor {
 		return false
 	}
-	hasExpired := p.policy.MaxAge > 0 && r.TimeMs+p.policy.MaxAge.Milliseconds() < p.nowMs
+	hasExpired := p.policy.MaxAge > 0 && r.TimeMs+p.policy.MaxAge.Milliseconds() < p.earliestNowMs
 	if !hasExpired && r.Offset >= p.wantedFloor {
 		p.hasSurvivor, p.survivorMs = true, r.TimeMs
 		return false
 	}
 	p.past.Floor = max(p.past.Floor, r.Offset+1)
-	p.marks.kill(number, sizeOf(r))
+	p.deduper.markDead(number, sizeOf(r))
 	return true
 }
 
@@ -67,7 +67,7 @@ func (p *pass) overdueMs(timeMs int64) int64 {
 // mustRaiseFloor reports whether a client waits for a trim, or an expired record has waited long enough.
 func (p *pass) mustRaiseFloor() bool {
 	old := p.bounds.Base.Floor
-	return p.wantedFloor > old || p.policy.MaxAge > 0 && p.past.Floor > old && p.overdueMs(p.oldestMs) <= p.nowMs
+	return p.wantedFloor > old || p.policy.MaxAge > 0 && p.past.Floor > old && p.overdueMs(p.oldestMs) <= p.earliestNowMs
 }
 
 // nextExpiry returns how long the retention can wait for the next look. Once all records have expired, a pass copies nothing,
@@ -80,14 +80,14 @@ func (p *pass) nextExpiry(hasWritten bool) (_ time.Duration, isNeeded bool) {
 	if p.policy.MaxAge == 0 || p.seen.count == 0 || hasWritten && !p.hasSurvivor {
 		return 0, false
 	}
-	return spanOf(min(p.overdueMs(firstMs), p.newestMs+p.policy.MaxAge.Milliseconds()) + 1 - p.nowMs), true
+	return spanOf(min(p.overdueMs(firstMs), p.newestMs+p.policy.MaxAge.Milliseconds()) + 1 - p.earliestNowMs), true
 }
 
 // limitSize raises the floor as far as the survivors above it still take log.max_bytes on a disk. Only the carriers tell
 // how well the records compress, so it packs them once for a trial, and drops whole carriers from the front.
 func (p *pass) limitSize(ctx context.Context, carrierBytes int) error {
 	limit := p.policy.MaxBytes
-	if limit == 0 || p.total-p.marks.deadBytes <= limit {
+	if limit == 0 || p.total-p.deduper.deadBytes <= limit {
 		return nil
 	}
 	type carrier struct {
@@ -113,7 +113,7 @@ func (p *pass) limitSize(ctx context.Context, carrierBytes int) error {
 	p.survivorMs = math.MaxInt64
 	return p.scanAgain(ctx, p.bounds.StoredEnd, func(number uint64, r compacted.Record) error {
 		if r.Offset < floor {
-			p.marks.kill(number, sizeOf(r))
+			p.deduper.markDead(number, sizeOf(r))
 		} else if p.survivorMs == math.MaxInt64 {
 			p.survivorMs = r.TimeMs
 		}

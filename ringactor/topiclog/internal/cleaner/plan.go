@@ -19,18 +19,18 @@ type plan struct {
 	inheritedEnd uint64
 
 	// These describe the last look at the records, which was a scan of them all, or only of the new ones.
-	lookedAt  time.Duration
-	lookedEnd uint64
-	policy    logsettings.Compaction
+	scannedAt  time.Duration
+	scannedEnd uint64
+	policy     logsettings.Compaction
 	// allowance is what may still be appended before a look has to scan all records again.
 	allowance allowance
 	// bytes is the size from which the log has to double, and scannedBytes its size after the last scan or trim.
 	bytes, scannedBytes int64
 	// cleanEnd is where the last scan ended that found nothing to remove. Only later records count for the dirty ratio.
 	cleanEnd uint64
-	// ripeAt is when another look would find more to remove, even without new records. expiresAt is the same for the
+	// removableAt is when another look would find more to remove, even without new records. expiresAt is the same for the
 	// retention, which doesn't wait for the policy's period. It is 0 if that time is unknown.
-	ripeAt, expiresAt time.Duration
+	removableAt, expiresAt time.Duration
 	// servedFloor is the Facts.WantedFloor that the last scan has applied.
 	servedFloor uint64
 
@@ -59,9 +59,9 @@ type pending struct {
 // dueBytes is the size at which the log gets its next look. That comes early on a disk that is getting full, because a full
 // one stops the producers. Many small logs could otherwise fill it before any of them is due.
 func (p *plan) dueBytes(f Facts) int64 {
-	due := p.bytes + max(p.bytes, f.step())
-	if f.Room.Bytes < 4*(f.Bytes+f.step()) {
-		due = p.bytes + max(p.bytes/2, f.step()/16)
+	due := p.bytes + max(p.bytes, f.minGrowth())
+	if f.Room.Bytes < 4*(f.Bytes+f.minGrowth()) {
+		due = p.bytes + max(p.bytes/2, f.minGrowth()/16)
 	}
 	if f.Policy.HasDirtyRatio { // Kafka would have closed a segment by then, and found the log dirty enough
 		due = min(due, p.scannedBytes+max(f.Policy.SegmentBytes, int64(f.Policy.DirtyRatio*float64(f.Bytes))))
@@ -83,7 +83,7 @@ func (p *plan) dueAt(f Facts) time.Duration {
 	case p.pending != nil:
 		at = p.trimAt(f)
 	default:
-		at = min(p.lookAt(f), p.checkpointAt(f))
+		at = min(p.scanAt(f), p.checkpointAt(f))
 	}
 	return max(at, p.notBefore)
 }
@@ -91,9 +91,9 @@ func (p *plan) dueAt(f Facts) time.Duration {
 // trimAt returns when the pending base should take effect.
 func (p *plan) trimAt(f Facts) time.Duration {
 	switch {
-	case p.pending.isAwaited, p.owesTrim(f), f.Bytes >= p.pending.bytes+f.step():
+	case p.pending.isAwaited, p.owesTrim(f), f.Bytes >= p.pending.bytes+f.minGrowth():
 		return 0
-	case f.Room.Bytes <= f.Bytes+f.step(): // many logs may be waiting like this one, and together they must not fill a disk
+	case f.Room.Bytes <= f.Bytes+f.minGrowth(): // many logs may be waiting like this one, and together they must not fill a disk
 		return 0
 	case f.Policy.MaxAge > 0:
 		return p.pending.writtenAt + min(trimDelay, f.Policy.Period, f.Policy.MaxAge/4)
@@ -113,25 +113,25 @@ func (p *plan) needsScanNow(f Facts) bool {
 	return f.Bytes >= p.dueBytes(f) || p.owesTrim(f) || hasNewRetention
 }
 
-// lookAt returns when the records need their next look.
-func (p *plan) lookAt(f Facts) time.Duration {
-	hasNews := max(f.RecordsEnd, p.inheritedEnd) > p.lookedEnd
-	at := p.lookedAt + f.Policy.Period
+// scanAt returns when the records need their next look.
+func (p *plan) scanAt(f Facts) time.Duration {
+	hasNewRecords := max(f.RecordsEnd, p.inheritedEnd) > p.scannedEnd
+	at := p.scannedAt + f.Policy.Period
 	if f.Room.Bytes == 0 { // the log can't grow to its due size, and producers are waiting
-		at = min(at, p.lookedAt+fullDiskPeriod)
+		at = min(at, p.scannedAt+fullDiskPeriod)
 	}
 	switch {
 	case p.needsScanNow(f):
 		return 0
-	case !hasNews && f.Policy == p.policy:
-		at = max(at, p.ripeAt)
+	case !hasNewRecords && f.Policy == p.policy:
+		at = max(at, p.removableAt)
 	}
 	if f.Policy.MaxAge > 0 {
 		expiresAt := p.expiresAt
-		if hasNews && expiresAt == never { // the log was empty, so its records are newer than the last look
-			expiresAt = p.lookedAt + f.Policy.MaxAge
+		if hasNewRecords && expiresAt == never { // the log was empty, so its records are newer than the last look
+			expiresAt = p.scannedAt + f.Policy.MaxAge
 		}
-		at = min(at, max(expiresAt, p.lookedAt+leastPause))
+		at = min(at, max(expiresAt, p.scannedAt+minScanPause))
 	}
 	return at
 }

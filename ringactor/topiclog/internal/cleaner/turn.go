@@ -49,17 +49,17 @@ func (t *turn) run(ctx context.Context) error {
 		}
 	case t.pending != nil:
 		return t.finish(ctx)
-	case t.failures == 0 && t.lookAt(t.term.latest()) > t.began:
+	case t.failures == 0 && t.scanAt(t.term.latest()) > t.began:
 		t.checkpoint(ctx, bounds)
 		return nil
 	case t.skim(ctx, bounds):
 		return nil
 	}
-	return t.look(ctx, bounds)
+	return t.runPass(ctx, bounds)
 }
 
 // nowMs is too late in doubt, so that nothing goes early.
-func (t *turn) nowMs() int64 { return t.topics.Time().ForWriting(t.env).UnixMilli() }
+func (t *turn) latestNowMs() int64 { return t.topics.Time().ForWriting(t.env).UnixMilli() }
 
 // survey finds out what earlier leaders have done. It finishes a pass that lacks only its trim, because there may be no
 // room for another. Unless isDone, the records need a look at once.
@@ -73,7 +73,7 @@ func (t *turn) survey(ctx context.Context, bounds compacted.Bounds) (isDone bool
 		return false, err
 	}
 	t.startFrom(base, bounds, f)
-	t.lookedAt = t.env.Boot() - time.Duration(min(max(t.nowMs()-f.OldestMs, 0), f.Policy.Period.Milliseconds()))*time.Millisecond
+	t.scannedAt = t.env.Boot() - time.Duration(min(max(t.latestNowMs()-f.OldestMs, 0), f.Policy.Period.Milliseconds()))*time.Millisecond
 	switch {
 	case later.Horizon > 0 && t.mayTakeEffect(later):
 		return true, t.switchTo(ctx, later)
@@ -93,7 +93,7 @@ func (t *turn) startFrom(base compacted.Summary, bounds compacted.Bounds, f Fact
 	t.bytes, t.scannedBytes = base.Bytes, base.Bytes
 	t.inheritedEnd = bounds.End.Offset
 	t.acceptances = f.Acceptances
-	t.ripeAt, t.expiresAt = 0, 0
+	t.removableAt, t.expiresAt = 0, 0
 	t.allowance, t.servedFloor = allowance{}, 0
 	t.saved = lastCheckpoint{at: t.env.Boot(), bytes: f.Bytes, end: bounds.StoredEnd, isStale: true}
 }
@@ -115,7 +115,7 @@ func (t *turn) finish(ctx context.Context) error {
 		t.bytes = int64(float64(base.Bytes) * float64(p.kept) / float64(base.Records))
 	}
 	if p.hasNewTombstones {
-		t.ripeAt = min(t.ripeAt, t.env.Boot()+t.policy.KeepTombstones)
+		t.removableAt = min(t.removableAt, t.env.Boot()+t.policy.KeepTombstones)
 	}
 	return err
 }
@@ -132,7 +132,7 @@ func (t *turn) switchTo(ctx context.Context, base compacted.Summary) error {
 }
 
 func (t *turn) close(ctx context.Context) error {
-	t.base.ClosedMs = t.nowMs()
+	t.base.ClosedMs = t.latestNowMs()
 	return t.log.Close(ctx, t.base)
 }
 

@@ -13,7 +13,7 @@ const (
 	// maxCache is about the memory that a node spends on what it knows of all compacted logs.
 	maxCache = 16 << 20
 	// These limit what it knows of one log.
-	maxRuns, maxSignposts = 1024, 4096
+	maxRuns, maxSeekHints = 1024, 4096
 )
 
 // Cache keeps what a node's readers have learned about compacted logs. Forgetting any of it only costs reads.
@@ -21,12 +21,12 @@ const (
 type Cache struct {
 	mu sync.Mutex
 	// A log moves to recent when it is used. Once that is full, the older ones are forgotten.
-	recent, older           map[topic.Key]cached
+	recent, older           map[topic.Key]cacheEntry
 	recentBytes, olderBytes int
 }
 
-type cached struct {
-	*knowledge
+type cacheEntry struct {
+	*epochCache
 	bytes int
 }
 
@@ -46,25 +46,25 @@ func (c *Cache) CodecAt(key topic.Key, offset uint64) uint64 {
 }
 
 // get returns what is known of a log in an epoch, or with 0 in the epoch that was last seen.
-func (c *Cache) get(key topic.Key, epoch uint64) *knowledge {
+func (c *Cache) get(key topic.Key, epoch uint64) *epochCache {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.recent == nil || c.recentBytes > maxCache/2 {
 		c.older, c.olderBytes = c.recent, c.recentBytes
-		c.recent, c.recentBytes = map[topic.Key]cached{}, 0
+		c.recent, c.recentBytes = map[topic.Key]cacheEntry{}, 0
 	}
-	k := cmp.Or(c.recent[key].knowledge, c.older[key].knowledge)
+	k := cmp.Or(c.recent[key].epochCache, c.older[key].epochCache)
 	if k == nil || epoch != 0 && epoch != k.epoch {
-		k = &knowledge{epoch: epoch}
+		k = &epochCache{epoch: epoch}
 	}
 	bytes := k.bytes()
 	c.recentBytes += bytes - c.recent[key].bytes
-	c.recent[key] = cached{k, bytes}
+	c.recent[key] = cacheEntry{k, bytes}
 	return k
 }
 
 // knowledge holds for one epoch of a log, because an election may accept a loss, and offsets are then used again.
-type knowledge struct {
+type epochCache struct {
 	epoch uint64
 
 	// mu guards the rest, and is never held during a read.
@@ -85,7 +85,7 @@ type run struct {
 	followsRecord bool
 }
 
-func (k *knowledge) bytes() int {
+func (k *epochCache) bytes() int {
 	const fixed, perEntry = 1024, 32
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -93,25 +93,25 @@ func (k *knowledge) bytes() int {
 	if b := k.base; b != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		entries += cap(b.signposts) + len(b.Ends) + len(b.Losses)
+		entries += cap(b.seekHints) + len(b.Ends) + len(b.Losses)
 	}
 	return fixed + entries*perEntry
 }
 
-func (k *knowledge) leaderEpoch() uint64 {
+func (k *epochCache) leaderEpoch() uint64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.ledIn
 }
 
-func (k *knowledge) getBase() *Base {
+func (k *epochCache) getBase() *Base {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.base
 }
 
 // setBase keeps the present base if another reader has been quicker.
-func (k *knowledge) setBase(b *Base) {
+func (k *epochCache) setBase(b *Base) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.base == nil || k.base.Horizon < b.Horizon {
@@ -120,7 +120,7 @@ func (k *knowledge) setBase(b *Base) {
 	}
 }
 
-func (k *knowledge) learn(c *chunk) {
+func (k *epochCache) learn(c *chunk) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.ledIn = max(k.ledIn, c.End.GetEpoch())
@@ -133,18 +133,18 @@ func (k *knowledge) learn(c *chunk) {
 	}
 }
 
-func (k *knowledge) learnHidden(h *Hidden, offset uint64) {
+func (k *epochCache) learnHidden(h *Hidden, offset uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.addHidden(h, offset)
 }
 
-func (k *knowledge) addHidden(h *Hidden, offset uint64) {
+func (k *epochCache) addHidden(h *Hidden, offset uint64) {
 	k.addRun(run{from: offset, to: offset + 1})
 	k.addRun(run{from: h.Visible, to: h.At, followsRecord: true})
 }
 
-func (k *knowledge) addRun(r run) {
+func (k *epochCache) addRun(r run) {
 	first := sort.Search(len(k.runs), func(i int) bool { return k.runs[i].to >= r.from })
 	end := first
 	for ; end < len(k.runs) && k.runs[end].from <= r.to; end++ {
@@ -172,7 +172,7 @@ func (k *knowledge) addRun(r run) {
 }
 
 // runAt returns the run that contains an offset, or the zero value. The caller holds mu.
-func (k *knowledge) runAt(offset uint64) run {
+func (k *epochCache) runAt(offset uint64) run {
 	i := sort.Search(len(k.runs), func(i int) bool { return k.runs[i].to > offset })
 	if i < len(k.runs) && k.runs[i].from <= offset {
 		return k.runs[i]
@@ -181,14 +181,14 @@ func (k *knowledge) runAt(offset uint64) run {
 }
 
 // skip returns the first offset from the given one on that may have a record.
-func (k *knowledge) skip(offset uint64) uint64 {
+func (k *epochCache) skip(offset uint64) uint64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return max(offset, k.runAt(offset).to)
 }
 
 // skipBack moves an end back over the offsets that have no records, and reports whether a record is known to end there.
-func (k *knowledge) skipBack(end uint64) (_ uint64, followsRecord bool) {
+func (k *epochCache) skipBack(end uint64) (_ uint64, followsRecord bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if r := k.runAt(end - 1); r.to > 0 {

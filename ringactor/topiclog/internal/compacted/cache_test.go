@@ -11,15 +11,15 @@ func TestCacheIsBoundedAndKeepsWhatIsUsed(t *testing.T) {
 	busy := c.get(topic.Key{}, 1)
 	busy.setBase(&Base{})
 	busy.addRun(run{from: 0, to: 50})
-	for i := uint64(100); i < 100+4*maxSignposts; i += 2 {
+	for i := uint64(100); i < 100+4*maxSeekHints; i += 2 {
 		busy.addRun(run{from: i, to: i + 1})
-		busy.base.addSignpost(signpost{Reach{Offset: i}, i})
-		if s := busy.base.lastSignpost(func(r Reach) bool { return r.Offset > i }); s.at != i || busy.skip(i) != i+1 {
+		busy.base.addSeekHint(seekHint{Reach{Offset: i}, i})
+		if s := busy.base.lastSeekHint(func(r Reach) bool { return r.Offset > i }); s.at != i || busy.skip(i) != i+1 {
 			t.Fatalf("what was just learned about offset %d is forgotten", i)
 		}
 	}
-	if len(busy.runs) > maxRuns || len(busy.base.signposts) > maxSignposts || busy.skip(0) != 50 {
-		t.Errorf("the log has %d signposts and %d runs, of which the first is %+v", len(busy.base.signposts), len(busy.runs), busy.runs[0])
+	if len(busy.runs) > maxRuns || len(busy.base.seekHints) > maxSeekHints || busy.skip(0) != 50 {
+		t.Errorf("the log has %d signposts and %d runs, of which the first is %+v", len(busy.base.seekHints), len(busy.runs), busy.runs[0])
 	}
 	for partition := range uint32(50_000) {
 		c.get(topic.Key{Topic: "idle", Partition: partition}, 1)

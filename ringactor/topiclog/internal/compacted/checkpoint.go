@@ -23,13 +23,13 @@ type Checkpoint struct {
 	// The other fields are those of the cleaner's plan with the same names.
 	CleanEnd                     uint64
 	CleanBytes, ScannedBytes     int64
-	RipeMs, ExpiresMs            int64
+	RemovableMs, ExpiresMs       int64
 	AllowedRecords, AllowedBytes int64
 }
 
 func (p *Checkpoint) fields(c *codec) {
 	c.unsigned(&p.Records, &p.Policy, &p.ScannedEnd, &p.CleanEnd)
-	for _, field := range []*int64{&p.Bytes, &p.ClosedMs, &p.ScannedMs, &p.CleanBytes, &p.ScannedBytes, &p.RipeMs, &p.ExpiresMs, &p.AllowedRecords, &p.AllowedBytes} {
+	for _, field := range []*int64{&p.Bytes, &p.ClosedMs, &p.ScannedMs, &p.CleanBytes, &p.ScannedBytes, &p.RemovableMs, &p.ExpiresMs, &p.AllowedRecords, &p.AllowedBytes} {
 		c.signed(field)
 	}
 }

@@ -34,7 +34,7 @@ func (v *View) RequestFloor(ctx context.Context, before topic.Position) (floor u
 
 // requestFloor has an effect only in the view's epoch, because an offset may stand for other records in the next.
 func (v *View) requestFloor(ctx context.Context, offset uint64) error {
-	_, err := v.ask(ctx, func() *logpb.Request { return &logpb.Request{Trim: &logpb.Mark{Epoch: v.known.epoch, Offset: offset}} })
+	_, err := v.ask(ctx, func() *logpb.Request { return &logpb.Request{Trim: &logpb.Mark{Epoch: v.cached.epoch, Offset: offset}} })
 	return err
 }
 

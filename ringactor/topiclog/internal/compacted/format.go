@@ -70,9 +70,9 @@ type Hidden struct {
 
 // Past is what a base remembers of the log that it has replaced.
 type Past struct {
-	// No key occurs twice below Unique. Below Aged, readers have seen no key twice since AgedMs.
-	Unique, Aged uint64
-	AgedMs       int64
+	// No key occurs twice below DedupedBelow. Below PreviouslyDedupedBelow, readers have seen no key twice since PreviouslyDedupedMs.
+	DedupedBelow, PreviouslyDedupedBelow uint64
+	PreviouslyDedupedMs                  int64
 	// Ends has the end of the last record of each epoch that has any. It can judge the cursors from the epoch EndsSince on.
 	Ends      []topic.Position
 	EndsSince uint64
@@ -165,8 +165,8 @@ func (h *Hidden) fields(c *codec) {
 
 func (p *Past) fields(c *codec) {
 	ends, losses := uint64(len(p.Ends)), uint64(len(p.Losses))
-	c.unsigned(&p.Unique, &p.Aged, &p.EndsSince, &ends, &losses)
-	c.signed(&p.AgedMs)
+	c.unsigned(&p.DedupedBelow, &p.PreviouslyDedupedBelow, &p.EndsSince, &ends, &losses)
+	c.signed(&p.PreviouslyDedupedMs)
 	if ends > MaxEpochs || losses > MaxLosses {
 		c.failed = true
 		return

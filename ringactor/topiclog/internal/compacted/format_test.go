@@ -23,7 +23,7 @@ func goldenEvents() []*Hidden {
 	}
 	carrier.Epoch, carrier.At, carrier.Visible = 5, 11, 8
 	carrier.last = Record{}
-	past := Past{Unique: 8, Aged: 3, AgedMs: 21, Ends: []topic.Position{{Epoch: 3, Offset: 4}}, EndsSince: 2, Losses: []Loss{{4, 6, 300}}}
+	past := Past{DedupedBelow: 8, PreviouslyDedupedBelow: 3, PreviouslyDedupedMs: 21, Ends: []topic.Position{{Epoch: 3, Offset: 4}}, EndsSince: 2, Losses: []Loss{{4, 6, 300}}}
 	return []*Hidden{
 		{Kind: Opening, Epoch: 5, At: 9, Visible: 8, Past: past},
 		carrier,
@@ -37,7 +37,7 @@ func goldenEventsOfVersion2() []*Hidden {
 	opening.Extension = Extension{Floor: 2, Retention: Retention{MaxAgeMs: 60_000, MaxBytes: 1024}, Codec: 4}
 	checkpoint := &Checkpoint{
 		Records: 1, Bytes: 2, ClosedMs: 3, Policy: 4, ScannedEnd: 5, ScannedMs: 6, CleanEnd: 7, CleanBytes: 8, ScannedBytes: 9,
-		RipeMs: 10, ExpiresMs: math.MaxInt64, AllowedRecords: -1, AllowedBytes: 11,
+		RemovableMs: 10, ExpiresMs: math.MaxInt64, AllowedRecords: -1, AllowedBytes: 11,
 	}
 	return []*Hidden{opening, {Kind: Closing, Epoch: 6, At: 12, Visible: 8, Horizon: 10, Checkpoint: checkpoint}}
 }

@@ -18,10 +18,10 @@ type probe func(at, limit uint64) (next uint64, _ error)
 // It takes steps of four times the distance covered so far, and bisects once it has gone too far. For a target at 140
 // in the range from 100 to 9000, it probes 100, 105, 130 and 255, and then 193, 162, 146 and so on. A plain bisection
 // would begin at 4550, and waste its first probes on records, which take far more offsets than carriers.
-func gallop(low, high uint64, look probe) (uint64, error) {
+func gallop(low, high uint64, probeAt probe) (uint64, error) {
 	for start := low; low < high; {
 		at := low + min(4*(low-start), (high-low)/2)
-		next, err := look(at, high)
+		next, err := probeAt(at, high)
 		switch {
 		case err != nil && !isGap(err):
 			return high, err
@@ -68,7 +68,7 @@ func (s *carrierSearch) probe(ctx context.Context, at, limit uint64) (next uint6
 			if h == nil || h.Kind != Carrier || h.Horizon != s.base.Horizon {
 				continue
 			}
-			s.base.addSignpost(signpost{h.Reach, at})
+			s.base.addSeekHint(seekHint{h.Reach, at})
 			if s.isWanted(h.Reach) {
 				return 0, nil
 			}
@@ -82,9 +82,9 @@ func (s *carrierSearch) probe(ctx context.Context, at, limit uint64) (next uint6
 // skipHidden learns where the run of hidden events ends that contains an offset. Each hidden event says where the last
 // record before it ends. If the one at 900 says 100, there is no record from 100 through 900.
 func (v *View) skipHidden(ctx context.Context, inRun, end uint64) error {
-	_, err := gallop(v.known.skip(inRun), end, func(at, _ uint64) (uint64, error) {
+	_, err := gallop(v.cached.skip(inRun), end, func(at, _ uint64) (uint64, error) {
 		_, err := v.readOne(ctx, at)
-		return v.known.skip(inRun), err
+		return v.cached.skip(inRun), err
 	})
 	return err
 }

@@ -85,20 +85,20 @@ type View struct {
 	stored Stored
 	cache  *Cache
 	key    topic.Key
-	known  *knowledge
+	cached *epochCache
 	// start is the highest stored start that this view has heard of in the present epoch.
 	start uint64
 }
 
 // View returns a view that uses the cache, and adds to it.
 func (c *Cache) View(key topic.Key, stored Stored) *View {
-	return &View{stored: stored, cache: c, key: key, known: c.get(key, 0)}
+	return &View{stored: stored, cache: c, key: key, cached: c.get(key, 0)}
 }
 
 // check returns errOutdated if an answer doesn't fit what the call has assumed so far.
 func (v *View) check(a Answer) error {
-	if a.Epoch != v.known.epoch {
-		v.known = v.cache.get(v.key, a.Epoch)
+	if a.Epoch != v.cached.epoch {
+		v.cached = v.cache.get(v.key, a.Epoch)
 		v.start = a.Start.GetOffset()
 		return errOutdated
 	}
@@ -137,7 +137,7 @@ func (v *View) read(ctx context.Context, q Query) (*chunk, error) {
 	for i, b := range a.Batches {
 		c.hidden[i] = hiddenIn(b)
 	}
-	v.known.learn(c)
+	v.cached.learn(c)
 	return c, nil
 }
 
@@ -161,7 +161,7 @@ func (v *View) bounds(ctx context.Context) (Answer, error) {
 func (v *View) withBase(ctx context.Context, work func(*Base) error) error {
 	for {
 		var err error
-		if b := v.known.getBase(); b != nil && b.Horizon >= v.start {
+		if b := v.cached.getBase(); b != nil && b.Horizon >= v.start {
 			v.start = b.Horizon
 			if err = work(b); err == nil {
 				return nil
@@ -181,7 +181,7 @@ func (v *View) loadBase(ctx context.Context) error {
 	q := Query{MaxBytes: 1}
 	if b.Horizon > 0 {
 		q.From = &topic.Position{Offset: b.Horizon}
-		b.EndsSince = v.known.epoch
+		b.EndsSince = v.cached.epoch
 	}
 	switch c, err := v.read(ctx, q); {
 	case isGap(err): // the carriers are still good
@@ -191,7 +191,7 @@ func (v *View) loadBase(ctx context.Context) error {
 		b.epoch = c.hidden[0].Epoch
 		b.Past = c.hidden[0].Past
 	}
-	v.known.setBase(b)
+	v.cached.setBase(b)
 	return nil
 }
 
@@ -199,7 +199,7 @@ func (v *View) loadBase(ctx context.Context) error {
 func (v *View) visibleEnd(ctx context.Context, end uint64) (uint64, error) {
 	for ; ; end-- {
 		var followsRecord bool
-		end, followsRecord = v.known.skipBack(end)
+		end, followsRecord = v.cached.skipBack(end)
 		if followsRecord || end <= v.start {
 			return end, nil
 		}
@@ -226,12 +226,12 @@ type Bounds struct {
 
 // Bounds asks the leader.
 func (v *View) Bounds(ctx context.Context) (bounds Bounds, _ error) {
-	if v.known.getBase() == nil { // loadBase would read a whole batch of records just to learn that there is no opening
+	if v.cached.getBase() == nil { // loadBase would read a whole batch of records just to learn that there is no opening
 		if _, err := v.bounds(ctx); err != nil && !errors.Is(err, errOutdated) {
 			return bounds, err
 		}
 		if v.start == 0 {
-			v.known.setBase(&Base{})
+			v.cached.setBase(&Base{})
 		}
 	}
 	err := v.withBase(ctx, func(b *Base) error {
@@ -295,7 +295,7 @@ func (v *View) next(ctx context.Context, b *Base, q Query) (page Page, err error
 	}
 	loss := b.nextLoss(cursor.Offset)
 	for at := cursor.Offset; page.IsEmpty() && err == nil; {
-		at = v.known.skip(at)
+		at = v.cached.skip(at)
 		switch {
 		case loss != nil && at >= loss.From:
 			return page, v.confirm(ctx, &Break{From: max(loss.From, cursor.Offset), Next: loss.To, Why: whyLost(loss.From, loss.To)})
@@ -303,9 +303,9 @@ func (v *View) next(ctx context.Context, b *Base, q Query) (page Page, err error
 			page, at, err = v.readCarried(ctx, b, at, loss, q.reserve())
 			continue
 		case at > cursor.Offset: // with the epoch, a leader whose history differs says so instead of letting the reader wait
-			q.From = &topic.Position{Epoch: v.known.leaderEpoch(), Offset: at}
+			q.From = &topic.Position{Epoch: v.cached.leaderEpoch(), Offset: at}
 		}
-		page, at, err = v.readNewer(ctx, q)
+		page, at, err = v.readUncompacted(ctx, q)
 		if at == q.From.Offset {
 			break
 		}
@@ -315,14 +315,14 @@ func (v *View) next(ctx context.Context, b *Base, q Query) (page Page, err error
 
 // checkCursor judges a cursor that the leader wouldn't see otherwise, because the reading begins elsewhere.
 func (v *View) checkCursor(ctx context.Context, b *Base, cursor topic.Position) error {
-	if next, isParted := b.partsFrom(cursor); isParted {
+	if next, hasDiverged := b.divergesFrom(cursor); hasDiverged {
 		why := fmt.Sprintf("a loss of events was accepted, and the log has gone on differently from offset %d", next)
 		return v.confirm(ctx, &Break{From: cursor.Offset, Next: next, Why: why})
 	}
-	if cursor.Epoch == 0 || cursor.Epoch == v.known.epoch || cursor.Offset < b.Horizon || v.known.skip(cursor.Offset) == cursor.Offset {
+	if cursor.Epoch == 0 || cursor.Epoch == v.cached.epoch || cursor.Offset < b.Horizon || v.cached.skip(cursor.Offset) == cursor.Offset {
 		return nil
 	}
-	_, _, err := v.readNewer(ctx, Query{From: &cursor, MaxBytes: 1})
+	_, _, err := v.readUncompacted(ctx, Query{From: &cursor, MaxBytes: 1})
 	return err
 }
 
@@ -334,12 +334,12 @@ func (v *View) confirm(ctx context.Context, verdict *Break) error {
 	return verdict
 }
 
-// readNewer reads after the horizon. If the page is empty, the search goes on at next.
-func (v *View) readNewer(ctx context.Context, q Query) (page Page, next uint64, _ error) {
+// readUncompacted reads after the horizon. If the page is empty, the search goes on at next.
+func (v *View) readUncompacted(ctx context.Context, q Query) (page Page, next uint64, _ error) {
 	c, err := v.read(ctx, q)
-	if parted, ok := errors.AsType[*Break](err); ok && parted.Next <= parted.From {
-		if parted.Next, err = v.visibleEnd(ctx, parted.Next); err == nil {
-			err = parted
+	if diverged, ok := errors.AsType[*Break](err); ok && diverged.Next <= diverged.From {
+		if diverged.Next, err = v.visibleEnd(ctx, diverged.Next); err == nil {
+			err = diverged
 		}
 	}
 	if err != nil {

@@ -19,10 +19,10 @@ func (v *View) Append(ctx context.Context, h *Hidden, end uint64) (offset uint64
 }
 
 func (v *View) append(ctx context.Context, h *Hidden) (uint64, error) {
-	h.Epoch = v.known.epoch
+	h.Epoch = v.cached.epoch
 	offset, err := v.stored.Append(ctx, h.Encode())
 	if err == nil {
-		v.known.learnHidden(h, offset)
+		v.cached.learnHidden(h, offset)
 	}
 	return offset, err
 }
@@ -114,7 +114,7 @@ func (v *View) TrimTo(ctx context.Context, s Summary) error {
 		return fmt.Errorf("the new copy of its records can't be read from offset %d on", s.covered)
 	}
 	a, err := v.stored.Ask(ctx, func() *logpb.Request {
-		return &logpb.Request{Trim: &logpb.Mark{Offset: s.Horizon}, CleanerEpoch: v.known.epoch}
+		return &logpb.Request{Trim: &logpb.Mark{Offset: s.Horizon}, CleanerEpoch: v.cached.epoch}
 	})
 	if err == nil && a.Start.GetOffset() != s.Horizon {
 		err = fmt.Errorf("the log can't be trimmed to offset %d", s.Horizon)

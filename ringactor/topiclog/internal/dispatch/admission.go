@@ -22,13 +22,13 @@ type turn struct {
 	name Name
 }
 
-// admission is a queue's place at the gate. Appends wait there unsent, so their callers can still leave without doubt.
+// admission is a queue's place at the limiter. Appends wait there unsent, so their callers can still leave without doubt.
 type admission struct {
 	ticket schedule.Ticket
 	// ways is empty if the requests don't take the link to the leader.
 	ways     []schedule.Way
 	isAtGate bool
-	// heldSince is since when the gate has given no room.
+	// heldSince is since when the limiter has given no room.
 	heldSince time.Duration
 	patience  schedule.Patience
 }
@@ -46,7 +46,7 @@ func (q *queue) enter(ctx actor.Context, r Route, now time.Duration) (room int) 
 		q.ticket.Topic = r.Key.TopicID
 	}
 	q.ways = append(q.ways[:0], schedule.Way{Node: leader, Lane: schedule.Calls})
-	room = q.gate.Room(&q.ticket, q.ways, now)
+	room = q.limiter.Room(&q.ticket, q.ways, now)
 	if room == 0 && !q.isAtGate {
 		q.isAtGate, q.heldSince = true, now
 	}
@@ -65,14 +65,14 @@ func (q *queue) enter(ctx actor.Context, r Route, now time.Duration) (room int) 
 func (q *queue) leave(used int) {
 	if q.isAtGate {
 		q.isAtGate = false
-		q.gate.Leave(&q.ticket, q.ways, used)
+		q.limiter.Leave(&q.ticket, q.ways, used)
 	}
 }
 
 // refuseLate refuses the appends that have waited for too long, unless the link is silent rather than full. A producer
 // just waits, and so does an append whose outcome is in doubt.
 func (q *queue) refuseLate(ctx actor.Context, now time.Duration) {
-	if link, _ := q.gate.State(q.ways[0], q.ticket.Topic); link.Silence(now) > schedule.SilentAfter {
+	if link, _ := q.limiter.State(q.ways[0], q.ticket.Topic); link.Silence(now) > schedule.SilentAfter {
 		return
 	}
 	q.sweep(ctx, func(a *Append) error {

@@ -59,7 +59,7 @@ type Dispatcher struct {
 	Compacted compacted.Cache
 
 	system  *actor.ActorSystem
-	gate    *exchange.Gate
+	limiter *exchange.SharedLimiter
 	tickets atomic.Uint64
 	links   links
 	// runsIn is the last phase of Life in which the actors were started, or nil. It and meters change under starting.
@@ -93,7 +93,7 @@ func Of(as *actor.ActorSystem) (*Dispatcher, error) {
 	}
 	d := &Dispatcher{
 		PID: as.NewLocalPID(actorName), Exchange: as.NewLocalPID(exchange.Name), Life: lifetime.Of(as), Env: system.Env(), View: topicview.Of(as),
-		system: as, gate: exchange.GateOf(as), links: links{byNode: map[uint64]link{}},
+		system: as, limiter: exchange.LimiterOf(as), links: links{byNode: map[uint64]link{}},
 	}
 	d.meters.Store(newMeters(system.Metrics()))
 	d.id = d.NewWriter()

@@ -206,7 +206,7 @@ func (q *queue) refresh(ctx actor.Context) {
 		if _, err := q.FindRefreshed(q.name, res); err != nil {
 			q.fail(ctx, err, serial)
 		}
-		q.lookSoon(ctx, q)
+		q.advanceSoon(ctx, q)
 	})
 }
 
@@ -338,7 +338,7 @@ func (q *queue) launch(ctx actor.Context, f *flight, request *logpb.Request, lim
 	mustQueue := q.unanswered >= directBytes || slices.ContainsFunc(q.flights, func(f *flight) bool { return f.isScheduled })
 	f.isScheduled = mustQueue && f.via != f.route.Table.Node && f.size > 0
 	if f.isScheduled {
-		message = q.gate.NewSubmit(request, exchange.Peer{Node: f.via, Address: to.Address})
+		message = q.limiter.NewSubmit(request, exchange.Peer{Node: f.via, Address: to.Address})
 		to = q.Exchange
 	}
 	actors.Ask(ctx, to, message, limit, func(res any, err error) {
@@ -348,7 +348,7 @@ func (q *queue) launch(ctx actor.Context, f *flight, request *logpb.Request, lim
 		if slices.Contains(q.flights, f) {
 			answer, err := q.AnswerOf(f.via, res, err)
 			q.land(ctx, f, answer, err)
-			q.lookSoon(ctx, q)
+			q.advanceSoon(ctx, q)
 		}
 	})
 }

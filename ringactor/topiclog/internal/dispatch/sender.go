@@ -52,10 +52,10 @@ func (s *sender) Receive(ctx actor.Context) {
 			s.timers.Push(q)
 		}
 		q.add(m)
-		s.lookSoon(ctx, q)
+		s.advanceSoon(ctx, q)
 	case turn:
 		if q := s.queues[m.name]; q != nil {
-			s.lookSoon(ctx, q)
+			s.advanceSoon(ctx, q)
 		}
 	case probe:
 		s.probe(ctx, m.node)
@@ -83,8 +83,8 @@ func (s *sender) stop(ctx actor.Context) {
 	}
 }
 
-// lookSoon lets all appends that are in the mailbox join the next request.
-func (s *sender) lookSoon(ctx actor.Context, q *queue) {
+// advanceSoon lets all appends that are in the mailbox join the next request.
+func (s *sender) advanceSoon(ctx actor.Context, q *queue) {
 	q.wakeAt = 0
 	if s.timers.Fix(q); !s.flushing {
 		s.flushing = true

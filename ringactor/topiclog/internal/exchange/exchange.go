@@ -32,7 +32,7 @@ var errNameTaken = fmt.Errorf("%w: an actor of the app has the name %q, which th
 // Start returns the exchange of the node in an actor system, and starts it unless it runs. A node that uses no log
 // has none, and leaves the name to its app. The actor is restarted whenever it fails, and keeps only its replicas and its callers.
 func Start(system *actor.ActorSystem) (*actor.PID, error) {
-	e := &exchange{ports: map[partitionID]*Port{}, awaited: map[uint64]*actor.PID{}, view: topicview.Of(system), gate: GateOf(system)}
+	e := &exchange{ports: map[partitionID]*Port{}, awaited: map[uint64]*actor.PID{}, view: topicview.Of(system), limiter: LimiterOf(system)}
 	pid, err := lifetime.Of(system).Spawn(Name, func() actor.Actor { return e })
 	if errors.Is(err, actor.ErrNameExists) {
 		return nil, errNameTaken
@@ -58,7 +58,7 @@ type exchange struct {
 	ports   map[partitionID]*Port
 	links   []*link
 	view    *topicview.View
-	gate    *Gate
+	limiter *SharedLimiter
 	// awaited has the callers on this node by their tickets, and replies the answers that wait for other nodes.
 	awaited map[uint64]*actor.PID
 	replies map[uint64]reply
@@ -137,7 +137,7 @@ func (e *exchange) start(ctx actor.Context) {
 	id, metrics := system.Env().NewID(), system.Metrics()
 	e.env, e.session, e.links, e.flushing = system.Env(), binary.LittleEndian.Uint64(id[:])|1, nil, false
 	e.replies = map[uint64]reply{}
-	e.gate.change(e.gate.gate.Forget)
+	e.limiter.change(e.limiter.limiter.Forget)
 	e.queuedBytes = metrics.Gauge("rivven_topiclog_queued_bytes", "Bytes of batches, appends and pages that wait for their turn on the links to other nodes.")
 	e.relayed = metrics.Counter("rivven_topiclog_relayed_total", "Requests that this node has passed on to the leader of a log, because their senders couldn't reach it.")
 	for lane, name := range [lanes]string{"live", "bulk", "pages"} {

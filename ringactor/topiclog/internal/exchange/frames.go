@@ -199,10 +199,10 @@ func (l *link) post(ctx actor.Context, lane Lane, frame *logpb.Frame, sender *ac
 	}
 }
 
-// dequeue tells the gate that bytes of a message no longer wait. Replies don't pass the gate.
+// dequeue tells the limiter that bytes of a message no longer wait. Replies don't pass the limiter.
 func (l *link) dequeue(m *message, bytes int) {
-	if g := l.exchange.gate; m.Content.reply == nil {
-		g.change(func() { g.gate.Dequeue(schedule.Way{Node: l.Node, Lane: m.Lane}, m.Topic, bytes) })
+	if g := l.exchange.limiter; m.Content.reply == nil {
+		g.change(func() { g.limiter.Dequeue(schedule.Way{Node: l.Node, Lane: m.Lane}, m.Topic, bytes) })
 	}
 }
 

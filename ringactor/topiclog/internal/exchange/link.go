@@ -108,10 +108,10 @@ func (l *link) informGate(lane Lane, now time.Duration) {
 	case out.owedSince == 0:
 		out.owedSince = now
 	}
-	g, way := l.exchange.gate, schedule.Way{Node: l.Node, Lane: lane}
+	g, way := l.exchange.limiter, schedule.Way{Node: l.Node, Lane: lane}
 	path := l.scheduler.Path()
 	path.OwedSince = out.owedSince
-	g.change(func() { g.gate.Observe(way, path) }, way)
+	g.change(func() { g.limiter.Observe(way, path) }, way)
 }
 
 // grant lets replicas read ahead of the window, the urgent ones first.

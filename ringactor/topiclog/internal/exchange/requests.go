@@ -28,7 +28,7 @@ func timeoutOf(m *logpb.Request) time.Duration {
 
 // submit queues a request of this node's dispatcher.
 func (l *link) submit(ctx actor.Context, s *Submit) {
-	if l.scheduler.Queued(calls)+s.size > 2*maxQueued { // requests for a relay don't wait at the gate
+	if l.scheduler.Queued(calls)+s.size > 2*maxQueued { // requests for a relay don't wait at the limiter
 		l.dequeue(&message{Lane: calls, Topic: s.request.TopicId}, s.size)
 		ctx.Respond(&partition.Failed{Code: partition.CodeBusy, Message: "too many appends are waiting for the link"})
 		return

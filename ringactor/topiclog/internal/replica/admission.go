@@ -18,7 +18,7 @@ type admission struct {
 	l      *leader
 	ticket schedule.Ticket
 	ways   []schedule.Way
-	// isWaiting means that the ticket is at the gate. reviewAt is when to compare the appends with their deadlines again.
+	// isWaiting means that the ticket is at the limiter. reviewAt is when to compare the appends with their deadlines again.
 	isWaiting bool
 	reviewAt  time.Duration
 	patience  schedule.Patience
@@ -49,7 +49,7 @@ func (a *admission) enter(ctx actor.Context) (room int) {
 		a.leave(0)
 		return 0
 	}
-	room = l.node.gate.Room(&a.ticket, a.ways, now)
+	room = l.node.limiter.Room(&a.ticket, a.ways, now)
 	if room == 0 {
 		a.isWaiting = true
 		return 0
@@ -62,7 +62,7 @@ func (a *admission) enter(ctx actor.Context) (room int) {
 func (a *admission) leave(used int) {
 	if a.isWaiting {
 		a.isWaiting = false
-		a.l.node.gate.Leave(&a.ticket, a.ways, used)
+		a.l.node.limiter.Leave(&a.ticket, a.ways, used)
 	}
 }
 

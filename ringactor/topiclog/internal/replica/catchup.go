@@ -129,7 +129,7 @@ func (fs *feeds) read(f *feed) *job {
 	round, sent, grant := f.round, f.sent, f.grant
 	from, skip := passGaps(fs.l.disk.Gaps, sent, func(gap *logpb.Gap) bool {
 		_, tried := fs.l.mending.verdictOn(gap)
-		return tried && fs.l.hasLevel()
+		return tried && fs.l.allowsRepair()
 	})
 	return &job{
 		pool: &fs.l.node.reading,

@@ -110,7 +110,7 @@ func (c *cleaning) advance(ctx actor.Context, now time.Duration) (wakeAt time.Du
 	}
 	l, f := c.l, &c.facts
 	_, enough := l.Required()
-	f.CanWrite = enough && l.known && l.disk.isFiles && !l.resigning && !l.isolated && !l.superseded
+	f.CanWrite = enough && l.hasHighWatermark && l.disk.isFiles && !l.resigning && !l.isolated && !l.superseded
 	f.Start = l.disk.start.Offset
 	f.OldestMs = l.disk.OldestMs
 	f.Bytes = l.disk.Bytes

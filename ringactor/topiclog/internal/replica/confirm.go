@@ -64,7 +64,7 @@ func (c *confirmations) advance(ctx actor.Context, now time.Duration) time.Durat
 	c.told = c.probe
 	for ; len(c.waiting) > 0; c.waiting = c.waiting[1:] {
 		switch first := c.waiting[0]; {
-		case l.known && first.probe <= max(echoed, c.read):
+		case l.hasHighWatermark && first.probe <= max(echoed, c.read):
 			first.then(ctx, nil)
 		case now >= first.since+confirmTimeout:
 			first.then(ctx, failure(partition.CodeNoLeader, "its leader can't confirm that it still leads"))
@@ -76,7 +76,7 @@ func (c *confirmations) advance(ctx actor.Context, now time.Duration) time.Durat
 			if now >= readAt && c.read < c.probe {
 				c.readMetadata(ctx)
 			}
-			return min(later(readAt, now), first.since+confirmTimeout)
+			return min(ifFuture(readAt, now), first.since+confirmTimeout)
 		}
 	}
 	c.waiting = nil
@@ -92,7 +92,7 @@ func (c *confirmations) readMetadata(ctx actor.Context) {
 		}
 		refreshed, ok := res.(*topicview.Refreshed)
 		c.readAt = l.env.Boot() + followersFirst
-		if _, p := l.records(); ok && refreshed.Err == nil && p.GetLeaderEpoch() == l.epoch && p.Leader == l.Host().Node {
+		if _, p := l.partitionMetadata(); ok && refreshed.Err == nil && p.GetLeaderEpoch() == l.epoch && p.Leader == l.Host().Node {
 			c.read, c.readAt = probe, 0
 		}
 		l.replica.advance(ctx)

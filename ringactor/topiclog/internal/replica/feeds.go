@@ -45,7 +45,7 @@ type feed struct {
 	startDueAt time.Duration
 	// It was found much slower than another follower at each look from slowSince to slowAt.
 	slowSince, slowAt time.Duration
-	// isLagging is what the gatekeeper has last said of it. isSidelined keeps it out of the in-sync set for its slow disk.
+	// isLagging is what the inSyncPolicy has last said of it. isSidelined keeps it out of the in-sync set for its slow disk.
 	isLagging, isSidelined bool
 
 	want        *exchange.Want // nil unless it stands in the exchange's line
@@ -149,7 +149,7 @@ func (fs *feeds) onReport(ctx actor.Context, node uint64, report *logpb.Report) 
 		return
 	}
 	if report.End.Position() != f.end {
-		l.watchUntil = max(l.watchUntil, l.env.Boot()+3*slowLook)
+		l.watchUntil = max(l.watchUntil, l.env.Boot()+3*slowCheck)
 	}
 	if report.Start.Position() != f.start {
 		f.startDueAt = 0
@@ -215,7 +215,7 @@ func (fs *feeds) advance(ctx actor.Context, now time.Duration, isQuiet bool) tim
 			fs.vouchFor(f)
 		}
 		fs.timeStart(f, now)
-		wakeAt = min(wakeAt, later(f.pausedUntil, now), later(f.verifyAt, now))
+		wakeAt = min(wakeAt, ifFuture(f.pausedUntil, now), ifFuture(f.verifyAt, now))
 	}
 	fs.doubtsRoom = false
 	return wakeAt
@@ -262,5 +262,5 @@ func (fs *feeds) order(f *feed, lane exchange.Lane, batches []*logpb.Batch) *exc
 }
 
 func (fs *feeds) deliveryFor(f *feed, lane exchange.Lane, order *logpb.Order) *exchange.Delivery {
-	return fs.l.node.gate.NewDelivery(fs.noteFor(f, order), f.Node, lane)
+	return fs.l.node.limiter.NewDelivery(fs.noteFor(f, order), f.Node, lane)
 }

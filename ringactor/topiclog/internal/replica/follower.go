@@ -113,7 +113,7 @@ func (f *follower) advance(ctx actor.Context, now time.Duration) time.Duration {
 		f.damaged = f.isDamaged()
 		f.report(ctx)
 	}
-	return min(later(f.roomAt, now), later(f.resumeAt, now))
+	return min(ifFuture(f.roomAt, now), ifFuture(f.resumeAt, now))
 }
 
 func (f *follower) end(ctx actor.Context) {
@@ -148,7 +148,7 @@ func (f *follower) nextJob(ctx actor.Context) *job {
 }
 
 func (f *follower) refuse(bytes int) {
-	if f.refused, f.roomAt = max(bytes, 1), f.env.Boot()+roomPause; !f.hasLevel() { // an older leader would send them again at once
+	if f.refused, f.roomAt = max(bytes, 1), f.env.Boot()+roomPause; !f.allowsRepair() { // an older leader would send them again at once
 		f.resumeAt = f.roomAt
 	}
 }

@@ -76,7 +76,7 @@ func (h *health) isOnTrial(now time.Duration) bool {
 	if !h.report.Full || now >= h.lastFullAt+3*roomPause {
 		return false
 	}
-	_, p := h.r.records()
+	_, p := h.r.partitionMetadata()
 	return !slices.Contains(p.GetIsr(), h.r.Host().Node)
 }
 

@@ -20,15 +20,15 @@ const (
 	diskBehind = maxLag / 4
 )
 
-// gatekeeper is the topic.Replica that the watermark sees. The watermark judges a follower only by the end of its log,
-// and the gatekeeper adds the other reasons to go on without it, or to wait for it.
-type gatekeeper struct {
+// inSyncPolicy is the topic.Replica that the watermark sees. The watermark judges a follower only by the end of its log,
+// and the inSyncPolicy adds the other reasons to go on without it, or to wait for it.
+type inSyncPolicy struct {
 	topic.Replica
 	feeds *feeds
 }
 
 // CaughtUp implements topic.Replica.
-func (g gatekeeper) CaughtUp(p topic.Peer) error {
+func (g inSyncPolicy) CaughtUp(p topic.Peer) error {
 	if f := g.feeds.find(p.Node); f != nil {
 		f.isLagging = f.isSidelined || g.feeds.isUnwanted(f) || g.feeds.holdsUpAppends(f)
 		if f.isLagging {
@@ -39,7 +39,7 @@ func (g gatekeeper) CaughtUp(p topic.Peer) error {
 }
 
 // Lagging implements topic.Replica.
-func (g gatekeeper) Lagging(p topic.Peer) error {
+func (g inSyncPolicy) Lagging(p topic.Peer) error {
 	if f := g.feeds.find(p.Node); f != nil {
 		if g.feeds.confirmsWhatItGets(f) {
 			return g.CaughtUp(p)
@@ -50,7 +50,7 @@ func (g gatekeeper) Lagging(p topic.Peer) error {
 }
 
 func (fs *feeds) linkTo(f *feed) (link schedule.Path, hasQueue bool) {
-	return fs.l.node.gate.State(schedule.Way{Node: f.Node, Lane: schedule.Live}, fs.l.port.Key.TopicID)
+	return fs.l.node.limiter.State(schedule.Way{Node: f.Node, Lane: schedule.Live}, fs.l.port.Key.TopicID)
 }
 
 // confirmsWhatItGets reports whether a follower is behind only because its batches have waited for a full link.
@@ -144,7 +144,7 @@ func (fs *feeds) areFull() bool {
 func (fs *feeds) mayFill(f *feed) bool {
 	if f.room == logpb.Room_ROOM_MARGIN {
 		_, enough := fs.l.Required()
-		return fs.isRequired(f) || !enough || !fs.l.known || f.end.Offset == fs.l.tail.Offset
+		return fs.isRequired(f) || !enough || !fs.l.hasHighWatermark || f.end.Offset == fs.l.tail.Offset
 	}
 	return f.room == logpb.Room_ROOM_ENOUGH
 }
@@ -171,7 +171,7 @@ func (fs *feeds) timeStart(f *feed, now time.Duration) {
 	case f.startDueAt == 0:
 		f.startDueAt = now + maxLag
 	}
-	fs.l.lookAt = min(fs.l.lookAt, later(f.startDueAt, now))
+	fs.l.checkWatermarkAt = min(fs.l.checkWatermarkAt, ifFuture(f.startDueAt, now))
 }
 
 // probe returns the highest probe that all required followers have repeated, and whether more can be expected of them.
@@ -192,5 +192,5 @@ func (fs *feeds) probe(ctx actor.Context, latest uint64, isNew bool) (echoed uin
 	if count < len(required) {
 		return 0, false
 	}
-	return echoed, fs.l.hasLevel()
+	return echoed, fs.l.allowsRepair()
 }

@@ -22,8 +22,8 @@ func (r *replica) assertOffsets(ctx actor.Context) {
 	if r.safe < start || r.safe > end {
 		invariantBroken(ctx, "the safe offset lies in the synced log", "it is %d, and the log has %d to %d", r.safe, start, end)
 	}
-	if l := r.leading(); l != nil && l.known && r.safe > l.high {
-		invariantBroken(ctx, "nothing above the high watermark is safe or removed", "it is %d, the start %d, and the safe offset %d", l.high, start, r.safe)
+	if l := r.leading(); l != nil && l.hasHighWatermark && r.safe > l.highWatermark {
+		invariantBroken(ctx, "nothing above the high watermark is safe or removed", "it is %d, the start %d, and the safe offset %d", l.highWatermark, start, r.safe)
 	}
 }
 

@@ -26,8 +26,8 @@ type journalUse struct {
 	// idleAt is when the log will have been idle for journalIdle.
 	idleAt time.Duration
 	isDue  atomic.Bool
-	// hasLevel says whether the cluster allows version 3 of a log's state. Jobs read it.
-	hasLevel atomic.Bool
+	// allowsRepair says whether the cluster allows version 3 of a log's state. Jobs read it.
+	allowsVersion3 atomic.Bool
 }
 
 func (u *journalUse) start(ctx actor.Context, r *replica) {
@@ -42,8 +42,8 @@ func (u *journalUse) owner(now time.Duration) segments.JournalOwner {
 	if now >= u.idleAt || level < featurelevel.LogJournal {
 		return nil
 	}
-	u.hasLevel.Store(level >= featurelevel.JournalMagic)
-	if _, p := u.r.records(); len(p.GetIsr()) < 2 {
+	u.allowsVersion3.Store(level >= featurelevel.JournalMagic)
+	if _, p := u.r.partitionMetadata(); len(p.GetIsr()) < 2 {
 		return nil
 	}
 	return u
@@ -84,7 +84,7 @@ func (u *journalUse) OnDue() {
 }
 
 // AllowsVersion3 implements segments.JournalOwner.
-func (u *journalUse) AllowsVersion3() bool { return u.hasLevel.Load() }
+func (u *journalUse) AllowsVersion3() bool { return u.allowsVersion3.Load() }
 
 // OnCommit implements segments.JournalOwner.
 func (u *journalUse) OnCommit() { u.r.node.journalSyncs.Add(1) }

@@ -20,7 +20,7 @@ const (
 	// maxWait is how long a request waits for the followers. A leader whose watermark has stood still for as long takes no more.
 	maxWait = 10 * time.Second
 	// The watermark has no timer. It is looked at often while writes wait, and seldom while only a follower is missing.
-	quickLook, slowLook = 500 * time.Millisecond, 5 * time.Second
+	quickCheck, slowCheck = 500 * time.Millisecond, 5 * time.Second
 	// quietAfter is how long after the last append all replicas store the safe offset. Until then it travels with the batches.
 	// Telling it costs nearly as much as an append, so partitions with one append in a second shouldn't pay for that each time.
 	quietAfter = 2 * time.Second
@@ -33,8 +33,8 @@ type leader struct {
 	minimum   int
 	watermark *topic.Watermark
 	// high is the high watermark, if it is known. It always lies at the end of a batch of this epoch.
-	high  uint64
-	known bool
+	highWatermark    uint64
+	hasHighWatermark bool
 	// tail is where the log ends once the running job has ended. It is in an earlier epoch until the first job begins.
 	tail topic.Position
 	// marker is the batch without events with which the epoch begins, and beforeMarker where the log ended before it.
@@ -46,9 +46,9 @@ type leader struct {
 	// atDisk is how long its own disk took for the last batches.
 	atDisk time.Duration
 
-	// movedAt is when the watermark last rose or had nothing to wait for. lookAt is when to look at it again, and
+	// movedAt is when the watermark last rose or had nothing to wait for. checkWatermarkAt is when to look at it again, and
 	// watchUntil how long to go on with that for the sake of followers outside the in-sync set.
-	movedAt, lookAt, watchUntil time.Duration
+	movedAt, checkWatermarkAt, watchUntil time.Duration
 
 	resigning, resigned bool
 	// isolated means that another replica has probably taken over, and superseded that one certainly has.
@@ -66,7 +66,7 @@ type leader struct {
 
 func lead(ctx actor.Context, r *replica, epoch uint64) *leader {
 	l := &leader{replica: r, epoch: epoch, movedAt: r.env.Boot()}
-	l.watermark = topic.NewWatermark(gatekeeper{r.Replica, &l.feeds}, epoch, maxLag)
+	l.watermark = topic.NewWatermark(inSyncPolicy{r.Replica, &l.feeds}, epoch, maxLag)
 	l.writes.l, l.feeds.l, l.confirmations.l, l.retention.l = l, l, l, l
 	l.exports.l = l
 	l.cleaning = startCleaning(ctx, l)
@@ -99,8 +99,8 @@ func (l *leader) receive(ctx actor.Context) {
 }
 
 func (l *leader) onChange(ctx actor.Context) {
-	l.lookAt, l.watchUntil = 0, max(l.watchUntil, l.env.Boot()+3*slowLook)
-	t, p := l.records()
+	l.checkWatermarkAt, l.watchUntil = 0, max(l.watchUntil, l.env.Boot()+3*slowCheck)
+	t, p := l.partitionMetadata()
 	l.minimum = int(t.GetMinIsr())
 	l.feeds.onChange(ctx, p)
 	l.retention.onChange()
@@ -127,7 +127,7 @@ func (l *leader) onRequest(ctx actor.Context, m *logpb.Request) {
 		}
 	case m.Trim != nil && l.cleaning.refusesTrim(m):
 		ctx.Respond(failure(partition.CodeInvalid, "a compacted topic can't be trimmed, because keys would lose their last values: write tombstones instead"))
-	case m.Trim != nil && (l.known || m.Trim.Offset <= l.safe):
+	case m.Trim != nil && (l.hasHighWatermark || m.Trim.Offset <= l.safe):
 		l.retention.admit(ctx, m.Trim.Position())
 	case doubt != nil:
 		ctx.Respond(doubt)
@@ -151,7 +151,9 @@ func cutOff() *partition.Failed {
 }
 
 // committed returns the high watermark as a position.
-func (l *leader) committed() topic.Position { return topic.Position{Epoch: l.epoch, Offset: l.high} }
+func (l *leader) committed() topic.Position {
+	return topic.Position{Epoch: l.epoch, Offset: l.highWatermark}
+}
 
 // answer returns an answer with the log's bounds.
 func (l *leader) answer() *logpb.Answer {
@@ -165,7 +167,7 @@ func (l *leader) lost(next topic.Position, why string, offset uint64) *logpb.Ans
 }
 
 func (l *leader) beyondEnd() *logpb.Answer {
-	return l.lost(l.committed(), "the log ends at offset %d", l.high)
+	return l.lost(l.committed(), "the log ends at offset %d", l.highWatermark)
 }
 
 func (l *leader) parted(at topic.Position) *logpb.Answer {
@@ -176,8 +178,8 @@ func (l *leader) parted(at topic.Position) *logpb.Answer {
 func (l *leader) timeMs() int64 { return l.node.view.Time().ForWriting(l.env).UnixMilli() }
 
 func (l *leader) advance(ctx actor.Context, now time.Duration) time.Duration {
-	if now >= l.lookAt {
-		l.look(ctx, now)
+	if now >= l.checkWatermarkAt {
+		l.checkWatermark(ctx, now)
 	}
 	if l.resigning && !l.resigned {
 		if l.writes.refuseAll(ctx, changing()); len(l.writes.placed) == 0 {
@@ -189,29 +191,31 @@ func (l *leader) advance(ctx actor.Context, now time.Duration) time.Duration {
 	cleanAt := l.cleaning.advance(ctx, now) // before any answer, so that the cleaner finds facts that are as new
 	quietAt := l.movedAt + quietAfter
 	wakeAt := min(l.feeds.advance(ctx, now, now >= quietAt), l.writes.advance(ctx, now), l.retention.advance(ctx, now), l.confirmations.advance(ctx, now))
-	return min(wakeAt, cleanAt, l.admission.advance(ctx, now), l.lookAt, later(quietAt, now), later(l.storeAt, now))
+	return min(wakeAt, cleanAt, l.admission.advance(ctx, now), l.checkWatermarkAt, ifFuture(quietAt, now), ifFuture(l.storeAt, now))
 }
 
 // look moves the watermark, and answers the requests that have waited for it.
-func (l *leader) look(ctx actor.Context, now time.Duration) {
+func (l *leader) checkWatermark(ctx actor.Context, now time.Duration) {
 	high, known := l.watermark.Advance(now)
-	if known && (!l.known || high > l.high) {
-		l.high, l.safe, l.known, l.movedAt = high, high, true, now
+	if known && (!l.hasHighWatermark || high > l.highWatermark) {
+		l.highWatermark, l.safe, l.hasHighWatermark, l.movedAt = high, high, true, now
 		l.reads.wake(ctx, l.writes.acknowledge(ctx), high)
 		l.retention.onGrowth()
 	}
 	hasSidelined := l.feeds.sidelineSlowDisks(ctx)
 	switch waits := l.waitsForFollowers(); {
 	case waits && now-l.movedAt < maxWait:
-		l.lookAt = now + quickLook
+		l.checkWatermarkAt = now + quickCheck
 	case waits, hasSidelined, now < l.watchUntil && l.feeds.anyMissing():
-		l.lookAt = now + slowLook
+		l.checkWatermarkAt = now + slowCheck
 	default:
-		l.lookAt = never
+		l.checkWatermarkAt = never
 	}
 }
 
-func (l *leader) waitsForFollowers() bool { return !l.known || l.high < l.tail.Offset }
+func (l *leader) waitsForFollowers() bool {
+	return !l.hasHighWatermark || l.highWatermark < l.tail.Offset
+}
 
 func (l *leader) isStuck(now time.Duration) bool {
 	return l.waitsForFollowers() && now-l.movedAt > maxWait
@@ -264,7 +268,7 @@ func (l *leader) store(batches []*logpb.Batch, granted int) *job {
 
 func (l *leader) onSynced(replica topic.Peer, end topic.Position) {
 	l.watermark.Synced(replica, end)
-	l.lookAt = 0
+	l.checkWatermarkAt = 0
 }
 
 // dismiss answers the requests that would wait in vain.

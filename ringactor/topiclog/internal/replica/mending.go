@@ -106,7 +106,7 @@ func (m *mending) retryAccepted() {
 
 // hasIntactLeader reports whether another replica leads, and knows of no gap.
 func (m *mending) hasIntactLeader() bool {
-	_, p := m.r.records()
+	_, p := m.r.partitionMetadata()
 	leader := p.GetLeader()
 	return leader != 0 && leader != m.r.Host().Node && len(p.CopyOn(leader).GetGaps()) == 0
 }
@@ -170,7 +170,7 @@ func (m *mending) begin(ctx actor.Context) {
 		return
 	}
 	table, self := r.node.view.Table(), r.Host().Node
-	_, p := r.records()
+	_, p := r.partitionMetadata()
 	for _, c := range p.GetCopies() {
 		if c.NodeId != self && table.State.IsOpen(c) {
 			s := source{c.NodeId, [2]uint64{c.Generation, c.Sequence}}
@@ -307,7 +307,7 @@ func (m *mending) acceptAll(ctx actor.Context, done *logpb.Answer) {
 		ctx.Respond(failure(partition.CodeInvalid, "its storage can't keep a gap: trim the log past the damage instead"))
 	case len(gaps) == 0:
 		ctx.Respond(done)
-	case !m.r.hasLevel():
+	case !m.r.allowsRepair():
 		ctx.Respond(failure(partition.CodeInvalid, "accepting a gap needs feature level 8: upgrade all nodes first"))
 	case m.admits(ctx):
 		m.accept(func(ctx actor.Context) { ctx.Send(caller, done) }, gaps...)

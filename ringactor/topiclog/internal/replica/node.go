@@ -30,7 +30,7 @@ type node struct {
 	// phase tells it apart from an earlier node in the same actor system.
 	phase    uint64
 	exchange *actor.PID
-	gate     *exchange.Gate
+	limiter  *exchange.SharedLimiter
 	view     *topicview.View
 	disks    *vitals.LogDisks
 	log      *zap.Logger
@@ -106,7 +106,7 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	n.lastingWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "lasting")
 	n.singleWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "single")
 	n.rests.gauge = m.Gauge("rivven_topiclog_read_ahead_bytes", "Memory of the events that are kept for readers whose pages are smaller than a batch; at most 64 MiB.")
-	n.gate = exchange.GateOf(ctx.ActorSystem())
+	n.limiter = exchange.LimiterOf(ctx.ActorSystem())
 	n.disks = vitals.LogDisksOf(ctx.ActorSystem())
 	const syncs = "Syncs of the files of logs, and of the journal that their small writes share."
 	n.logSyncs = m.Counter("rivven_topiclog_syncs_total", syncs, "file", "log")

@@ -258,11 +258,11 @@ func (rs *reads) onErrand(ctx actor.Context, r *reader, e *errand) {
 		rs.finishConfirmed(ctx, l, r, l.parted(*e.parted))
 	case r.skip != nil:
 		answer := rs.bounds(r)
-		answer.At = &logpb.Mark{Offset: min(e.from.Offset, l.high)}
+		answer.At = &logpb.Mark{Offset: min(e.from.Offset, l.highWatermark)}
 		answer.Peak = e.peak
 		rs.finish(ctx, r, answer)
 	case r.seekMs != nil:
-		if r.from = e.from; r.from.Offset >= l.high {
+		if r.from = e.from; r.from.Offset >= l.highWatermark {
 			r.from = l.committed()
 		}
 		rs.finishConfirmed(ctx, l, r, rs.bounds(r))
@@ -282,7 +282,7 @@ func (rs *reads) onDamage(ctx actor.Context, r *reader, gap *logpb.Gap) {
 	from, to := gap.Offsets()
 	next := topic.Position{Epoch: gap.Next.Position().Epoch, Offset: to}
 	switch {
-	case to > l.high, !rs.r.mending.isLost(gap) && !gap.Accepted:
+	case to > l.highWatermark, !rs.r.mending.isLost(gap) && !gap.Accepted:
 		rs.finish(ctx, r, unmended(from, to))
 	case gap.Accepted && r.fromStart:
 		r.from, r.fromStart = next, false
@@ -367,7 +367,7 @@ func (rs *reads) advance(ctx actor.Context, now time.Duration) time.Duration {
 	if now >= rs.restsUntil {
 		rs.dropRests()
 	}
-	wakeAt := later(rs.restsUntil, now)
+	wakeAt := ifFuture(rs.restsUntil, now)
 	for rs.parked.Len() > 0 {
 		r := rs.parked.First()
 		if now < r.waitUntil {

@@ -31,7 +31,7 @@ import (
 const never = time.Duration(math.MaxInt64)
 
 // later returns a time if it is still to come, and otherwise never. What is due already waits for its turn at the storage.
-func later(at, now time.Duration) time.Duration {
+func ifFuture(at, now time.Duration) time.Duration {
 	if at > now {
 		return at
 	}
@@ -74,13 +74,13 @@ type replica struct {
 }
 
 // part is anything that has work for the storage.
-type part interface {
+type jobSource interface {
 	// nextJob returns nil if there is none.
 	nextJob(actor.Context) *job
 }
 
 // nextInTurn asks the parts in turn, and skips those that are nil.
-func nextInTurn(ctx actor.Context, turn *int, parts ...part) *job {
+func nextInTurn(ctx actor.Context, turn *int, parts ...jobSource) *job {
 	for range parts {
 		if *turn = (*turn + 1) % len(parts); parts[*turn] == nil {
 			continue
@@ -98,7 +98,7 @@ type role interface {
 	receive(actor.Context)
 	// advance does whatever has become possible, and returns when it has to be called again.
 	advance(ctx actor.Context, now time.Duration) time.Duration
-	part
+	jobSource
 	end(actor.Context)
 }
 
@@ -203,7 +203,7 @@ func (r *replica) authority() (*leader, *partition.Failed) {
 		return nil, changing()
 	case l.isolated:
 		return nil, cutOff()
-	case !l.known:
+	case !l.hasHighWatermark:
 		return nil, failure(partition.CodeUnavailable, "its leader doesn't know the high watermark yet")
 	default:
 		return l, nil
@@ -211,7 +211,7 @@ func (r *replica) authority() (*leader, *partition.Failed) {
 }
 
 // records returns the node's newest records of the partition, or nil. They are at least as new as the replica's role.
-func (r *replica) records() (*metadata.Topic, *metadata.Partition) {
+func (r *replica) partitionMetadata() (*metadata.Topic, *metadata.Partition) {
 	key := r.Key()
 	t, p := r.node.view.Partition(key.Topic, key.Partition)
 	if p == nil { // the view hides a topic for a moment after a request to create it
@@ -224,8 +224,8 @@ func (r *replica) records() (*metadata.Topic, *metadata.Partition) {
 	return t, p
 }
 
-// hasLevel reports whether all nodes know the second version of the files, and the messages that came with it.
-func (r *replica) hasLevel() bool { return r.level() >= featurelevel.LogRepair }
+// allowsRepair reports whether all nodes know the second version of the files, and the messages that came with it.
+func (r *replica) allowsRepair() bool { return r.level() >= featurelevel.LogRepair }
 
 func (r *replica) allowsKafka() bool { return r.level() >= featurelevel.KafkaBatches }
 
@@ -309,7 +309,7 @@ func (r *replica) advance(ctx actor.Context) {
 	}
 	if !r.disk.busy() {
 		if j := r.nextJob(ctx); j != nil {
-			j.safe, j.hasLevel = r.safe, r.hasLevel()
+			j.safe, j.allowsRepair = r.safe, r.allowsRepair()
 			j.keepsWriters, j.writers = r.keepsWriters(), r.disk.Writers.Count
 			j.mayLinger = r.disk.isFiles && r.node.view.Table().Level >= featurelevel.LingeringTrims
 			j.allowsKafka = r.allowsKafka()
@@ -323,8 +323,8 @@ func (r *replica) advance(ctx actor.Context) {
 	if r.disk.isOpen {
 		r.assertOffsets(ctx)
 		_, mendAt := r.mending.due()
-		wakeAt = min(wakeAt, r.reads.advance(ctx, now), r.health.publish(ctx, now), later(mendAt, now), later(r.scrub.dueAt(), now))
-		wakeAt = min(wakeAt, later(r.tableRepair.retryAt, now), later(r.journal.leavesAt(), now), later(r.lingering.removeAt, now))
+		wakeAt = min(wakeAt, r.reads.advance(ctx, now), r.health.publish(ctx, now), ifFuture(mendAt, now), ifFuture(r.scrub.dueAt(), now))
+		wakeAt = min(wakeAt, ifFuture(r.tableRepair.retryAt, now), ifFuture(r.journal.leavesAt(), now), ifFuture(r.lingering.removeAt, now))
 	}
 	if wakeAt = min(wakeAt, r.disk.stallsAt()); wakeAt != never {
 		r.alarm.Set(ctx, wakeAt, tick{})
@@ -459,7 +459,7 @@ func (r *replica) onDamage(ctx actor.Context, j *job) {
 	if r.disk.isFiles {
 		gap = segments.GapOf(j.err)
 	}
-	if (gap == nil || !r.hasLevel()) && r.node.damageOf(r.Key()) == nil {
+	if (gap == nil || !r.allowsRepair()) && r.node.damageOf(r.Key()) == nil {
 		r.node.setDamage(r.Key(), j.err)
 		if gap == nil {
 			r.node.damage.Add(1)

@@ -72,11 +72,11 @@ func (rt *retention) adopt(start topic.Position) {
 	}
 }
 
-func (rt *retention) nextLook() time.Duration {
+func (rt *retention) nextCheck() time.Duration {
 	if l := rt.l; rt.limits == (logsettings.Retention{}) || l.isolated || l.superseded {
 		return never
 	}
-	if !rt.l.known { // it usually is in a moment, but not if the disks have no room at all
+	if !rt.l.hasHighWatermark { // it usually is in a moment, but not if the disks have no room at all
 		return max(rt.dueAt, rt.notBefore, rt.l.movedAt+roomPause)
 	}
 	return max(rt.dueAt, rt.notBefore)
@@ -96,7 +96,7 @@ func (rt *retention) admit(ctx actor.Context, before topic.Position) {
 }
 
 func (rt *retention) advance(ctx actor.Context, now time.Duration) (wakeAt time.Duration) {
-	if wakeAt = rt.nextLook(); wakeAt <= now { // it gets its turn at the storage
+	if wakeAt = rt.nextCheck(); wakeAt <= now { // it gets its turn at the storage
 		wakeAt = now + retentionPause
 	}
 	rt.trims = slices.DeleteFunc(rt.trims, func(t *trim) bool {
@@ -128,7 +128,7 @@ func (rt *retention) nextJob(actor.Context) *job {
 	if i := slices.IndexFunc(rt.trims, func(t *trim) bool { return !t.isDone }); i >= 0 {
 		return rt.trim(rt.trims[i])
 	}
-	if now := rt.l.env.Boot(); now >= rt.nextLook() {
+	if now := rt.l.env.Boot(); now >= rt.nextCheck() {
 		rt.dueAt, rt.notBefore = never, now+retentionPause
 		return rt.expire()
 	}

@@ -37,7 +37,7 @@ func (fs *feeds) canSpare(slow *feed) bool {
 	if !canWrite || !l.disk.isFiles || l.node.disks.IsSlow(l.Self().Node) {
 		return false
 	}
-	if _, p := l.records(); slices.Contains(p.GetMove().GetTarget(), slow.Node) { // the move may be waiting for it
+	if _, p := l.partitionMetadata(); slices.Contains(p.GetMove().GetTarget(), slow.Node) { // the move may be waiting for it
 		return false
 	}
 	count := 0
@@ -53,9 +53,9 @@ func (fs *feeds) canSpare(slow *feed) bool {
 
 // CatchingUp implements topic.Replica. The controller replaces a replica whose reported progress stands still, as that of
 // a sidelined follower does whenever the log is idle. So such reports don't begin, and only earlier ones are kept current.
-func (g gatekeeper) CatchingUp(p topic.Peer, offset, goal uint64) {
+func (g inSyncPolicy) CatchingUp(p topic.Peer, offset, goal uint64) {
 	if f := g.feeds.find(p.Node); f != nil && f.isSidelined {
-		if _, record := g.feeds.l.records(); record == nil || record.CopyOn(p.Node).GetProgress() == nil {
+		if _, record := g.feeds.l.partitionMetadata(); record == nil || record.CopyOn(p.Node).GetProgress() == nil {
 			return
 		}
 		offset = f.end.Offset

@@ -64,7 +64,7 @@ func (t *tableRepair) isPending() bool {
 	if !t.r.disk.Writers.NeedsRepair {
 		return false
 	}
-	_, p := t.r.records()
+	_, p := t.r.partitionMetadata()
 	return len(t.unheard(p.GetIsr())) > 0
 }
 
@@ -77,7 +77,7 @@ func (t *tableRepair) nextJob(ctx actor.Context) *job {
 	if !r.disk.Writers.NeedsRepair || r.role == nil || t.inquiry.request != nil || r.env.Boot() < t.retryAt {
 		return nil
 	}
-	_, p := r.records()
+	_, p := r.partitionMetadata()
 	if nodes := t.unheard(p.GetIsr()); len(nodes) > 0 {
 		t.attempts++
 		t.ask(ctx, nodes[t.attempts%len(nodes)])

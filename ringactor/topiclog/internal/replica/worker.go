@@ -37,9 +37,9 @@ type job struct {
 	granted int
 	// ofRole means that the job belongs to the leader or the follower, and is abandoned with it.
 	ofRole bool
-	// safe and hasLevel are what the replica knew when the job began.
-	safe     uint64
-	hasLevel bool
+	// safe and allowsRepair are what the replica knew when the job began.
+	safe         uint64
+	allowsRepair bool
 	// keepsWriters means that the log has a table of writers, of so many before the job.
 	keepsWriters bool
 	writers      writertable.Count
@@ -128,7 +128,7 @@ func (w *worker) run(ctx context.Context, j *job) error {
 	if j.granted > 0 {
 		defer w.room.Done(j.granted)
 	}
-	if j.hasLevel && w.log != nil {
+	if j.allowsRepair && w.log != nil {
 		w.log.AllowVersion2()
 	}
 	if j.keepsWriters && w.log != nil {

@@ -155,7 +155,7 @@ func (ws *writes) refusal(w *write, size int) *partition.Failed {
 		return failure(partition.CodeUnavailable, "its replicas have not stored earlier events for "+maxWait.String())
 	case total > maxWaitingBytes, total > maxWaitingBytes*3/4 && ws.bytes >= smallShare:
 		return l.node.busy("too many appends are waiting on its leader's node")
-	case w.Batch.Compressed && !l.hasLevel(), w.Batch.IsKafka() && !l.allowsKafka():
+	case w.Batch.Compressed && !l.allowsRepair(), w.Batch.IsKafka() && !l.allowsKafka():
 		return failure(partition.CodeUnavailable, "its leader knows a node that can't read compressed events")
 	case len(w.Batch.Events) > kafkabatch.MaxStored, !l.disk.isFiles && w.Batch.IsLarge():
 		return failure(partition.CodeTooLarge, "the batch is too large for this log's storage, so nothing was stored")
@@ -180,7 +180,7 @@ func (w *write) check(hasRecords bool) (err error) {
 func (ws *writes) noRoom() *partition.Failed {
 	l := ws.l
 	isRecent := !l.health.report.Full || l.env.Boot() < l.health.fullSince+handOverTime
-	if isRecent && l.feeds.withRoom() >= max(l.minimum, 1) && l.hasLevel() {
+	if isRecent && l.feeds.withRoom() >= max(l.minimum, 1) && l.allowsRepair() {
 		l.feeds.doubtsRoom = true
 		return failure(partition.CodeNoLeader, "its leader's disk is full, so another replica will take over")
 	}
@@ -280,7 +280,7 @@ func (ws *writes) nextJob(ctx actor.Context) *job {
 	}
 	ws.queued = slices.Delete(ws.queued, 0, taken)
 	if room > 0 {
-		defer l.admission.leave(used) // by then the gate has counted the batches
+		defer l.admission.leave(used) // by then the limiter has counted the batches
 	}
 	switch {
 	case len(batches) > 0:
@@ -299,7 +299,7 @@ func (ws *writes) nextJob(ctx actor.Context) *job {
 func (ws *writes) acknowledge(ctx actor.Context) (passed []*logpb.Batch) {
 	l, now := ws.l, ws.l.env.Boot()
 	for _, w := range ws.placed {
-		if !l.known || w.stored.End().Offset > l.high {
+		if !l.hasHighWatermark || w.stored.End().Offset > l.highWatermark {
 			continue
 		}
 		if !w.isRepeat && l.reads.parked.Len() > 0 {

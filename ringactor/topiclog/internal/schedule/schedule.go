@@ -1,5 +1,5 @@
 // Package schedule decides how logs share the link to another node. A [Scheduler] picks what is sent next, and keeps little
-// in flight. A [Gate] keeps the scheduler's queues short, by letting appends wait where they can still be refused.
+// in flight. A [QueueLimiter] keeps the scheduler's queues short, by letting appends wait where they can still be refused.
 //
 // The package is pure: it has no clock, and sends nothing. The transcripts in testdata show its rules at work.
 package schedule
@@ -42,7 +42,7 @@ const (
 )
 
 // costs is what a byte counts in each class. So live traffic gets at least half of a link, and the others a quarter each.
-var costs = [classes]int64{liveTraffic: 1, catchingUp: 2, oldPages: 2}
+var byteCosts = [classes]int64{liveTraffic: 1, catchingUp: 2, oldPages: 2}
 
 // Message is something that waits for the link.
 type Message[T any] struct {
@@ -104,7 +104,7 @@ type Scheduler[T any] struct {
 	served [classes]int64
 	clock  int64
 	// cut has the messages that have left in part.
-	cut            [Lanes][Slots]*Message[T]
+	partial        [Lanes][Slots]*Message[T]
 	isPaused       [Lanes]bool
 	queued, flying [Lanes]int
 
@@ -137,22 +137,22 @@ func (s *Scheduler[T]) Remove(m *Message[T]) {
 	}
 	m.hasEnded = true
 	s.queued[m.Lane] -= m.Unsent()
-	if s.cut[m.Lane][m.slot] == m {
-		s.cut[m.Lane][m.slot] = nil
-		s.recall()
+	if s.partial[m.Lane][m.slot] == m {
+		s.partial[m.Lane][m.slot] = nil
+		s.resumeFlows()
 	}
 }
 
-func (s *Scheduler[T]) recall() {
+func (s *Scheduler[T]) resumeFlows() {
 	for class := range s.topics {
-		s.topics[class].recall()
+		s.topics[class].resumeFlows()
 	}
 }
 
 // Pause says whether a lane must begin no further message, because too much waits for the peer's disk.
 func (s *Scheduler[T]) Pause(lane Lane, isPaused bool) {
 	if s.isPaused[lane] && !isPaused {
-		s.recall()
+		s.resumeFlows()
 	}
 	s.isPaused[lane] = isPaused
 }
@@ -222,11 +222,11 @@ func (s *Scheduler[T]) Next(now time.Duration) (_ Piece[T], ok bool) {
 	size := s.nextSize(m)
 	if m.sent == 0 && size < m.Size {
 		m.slot = s.slotFor(m)
-		s.cut[m.Lane][m.slot] = m
+		s.partial[m.Lane][m.slot] = m
 	}
 	s.topics[class].charge(topic, size)
 	s.clock = max(s.clock, s.served[class])
-	s.served[class] += costs[class] * int64(size)
+	s.served[class] += byteCosts[class] * int64(size)
 	s.queued[m.Lane] -= size
 	m.sent += size
 	if m.Unsent() == 0 {
@@ -254,7 +254,7 @@ func (s *Scheduler[T]) firstTopic(class int) *flow[T] {
 // slotFor returns -1 if a message can't begin to travel in pieces. It may interrupt only much larger ones of its class.
 // Messages of like size go one after the other, because side by side they would all arrive as late as the last.
 func (s *Scheduler[T]) slotFor(m *Message[T]) int {
-	slots := s.cut[m.Lane][:]
+	slots := s.partial[m.Lane][:]
 	for _, other := range slots {
 		if other != nil && (!s.Interleaves || other.class() == m.class() && other.Size < 2*m.Size) {
 			return -1

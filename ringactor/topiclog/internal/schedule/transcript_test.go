@@ -29,7 +29,7 @@ func TestTranscripts(t *testing.T) {
 				t.Fatal(err)
 			}
 			s := &story{t: t, now: time.Minute, tickets: map[string]*Ticket{}, random: rand.New(rand.NewPCG(1, 1))}
-			s.gate.Observe(Way{Node: 2}, Path{Window: 256 << 10})
+			s.limiter.Observe(Way{Node: 2}, Path{Window: 256 << 10})
 			paragraphs := strings.Split(strings.TrimSpace(strings.ReplaceAll(string(text), "\r", "")), "\n\n")
 			for i, want := range paragraphs {
 				commands, _, _ := strings.Cut(want, "\n----")
@@ -51,7 +51,7 @@ func TestTranscripts(t *testing.T) {
 	}
 }
 
-// story has a link with a scheduler at each end, and a gate.
+// story has a link with a scheduler at each end, and a limiter.
 type story struct {
 	t   *testing.T
 	out []string
@@ -62,7 +62,7 @@ type story struct {
 	ends    [2]end
 	senders []*sender
 
-	gate     Gate
+	limiter  QueueLimiter
 	tickets  map[string]*Ticket
 	patience Patience
 	random   *rand.Rand
@@ -129,12 +129,12 @@ func (s *story) do(words []string) {
 		s.append(words[1], words[2], ways, number(3)<<10)
 	case "carry": // TOPIC SIZE TIME
 		s.now += ms(3)
-		s.gate.Dequeue(ways[0], words[1], number(2)<<10)
-		for _, t := range s.gate.Call(ways[0]) {
+		s.limiter.Dequeue(ways[0], words[1], number(2)<<10)
+		for _, t := range s.limiter.Call(ways[0]) {
 			t.Wake()
 		}
 	case "silence": // TIME
-		s.gate.Observe(ways[0], Path{OwedSince: s.now})
+		s.limiter.Observe(ways[0], Path{OwedSince: s.now})
 		s.now += ms(1)
 	case "wait": // TIME
 		s.now += ms(1)
@@ -163,12 +163,12 @@ func (s *story) append(topic, partition string, ways []Way, size int) {
 	if s.tickets[name] == nil {
 		s.tickets[name] = &Ticket{Topic: topic, Wake: func() { s.say("%s is called", name) }}
 	}
-	if s.gate.Room(s.tickets[name], ways, s.now) == 0 {
+	if s.limiter.Room(s.tickets[name], ways, s.now) == 0 {
 		s.say("%s waits", name)
 		return
 	}
-	s.gate.Queue(ways[0], topic, size)
-	s.gate.Leave(s.tickets[name], size)
+	s.limiter.Queue(ways[0], topic, size)
+	s.limiter.Leave(s.tickets[name], size)
 	s.say("%s is admitted", name)
 }
 

@@ -74,7 +74,7 @@ func (t *turns[T]) setAside(f *flow[T]) {
 	t.aside = append(t.aside, f)
 }
 
-func (t *turns[T]) recall() {
+func (t *turns[T]) resumeFlows() {
 	for _, f := range t.aside {
 		f.served = max(f.served, t.clock-maxOwed)
 		t.ready.Push(f)

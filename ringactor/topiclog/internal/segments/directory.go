@@ -49,7 +49,7 @@ func InDirectory(dir string) storage.Storage {
 		salt:  func(topic.ID) uint64 { return rand.Uint64() | 1 }, // a producer can't guess it, and so can't forge a frame
 		later: func(f func()) { time.AfterFunc(sealDelay, f) },
 
-		journal: journalOptions{size: 32 << 20, block: blockSize, smallWrite: SmallWrite, crowd: 3, joinAt: 3, maxCredit: 32, often: 4, backoff: 10_000},
+		journal: journalOptions{size: 32 << 20, block: blockSize, smallWrite: SmallWrite, minConcurrent: 3, joinAt: 3, maxCredit: 32, minWritesPerLap: 4, backoff: 10_000},
 	}
 	return newStore(o, func(host topic.Host) (volume, error) { return newLocation(dir, host) })
 }

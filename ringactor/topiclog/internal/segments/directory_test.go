@@ -132,7 +132,7 @@ func TestStopDuringAWriteLeavesNoJournal(t *testing.T) {
 	host := topic.Host{Node: 1, DataDir: t.TempDir()}
 	synctest.Test(t, func(t *testing.T) {
 		s := InDirectory("events").(*store)
-		s.journal.crowd = 1
+		s.journal.minConcurrent = 1
 		l := openAt(t, s, host, 0, 1)
 		l.AllowVersion2()
 		l.UseJournal(new(tally))
@@ -169,7 +169,7 @@ func TestLinksToOneDirectoryShareItsJournal(t *testing.T) {
 			t.Skipf("this system doesn't let us make links: %v", err)
 		}
 		s := InDirectory(name).(*store)
-		s.journal.crowd = 1
+		s.journal.minConcurrent = 1
 		l := openAt(t, s, host, uint32(i), topic.ID(i+1))
 		l.AllowVersion2()
 		l.UseJournal(new(tally))

@@ -23,7 +23,7 @@ func OnDisk(disk func(topic.Host) storage.Disk) storage.Storage {
 		segmentBytes: 4 << 10, checkpointBytes: 2 << 10, snapshotBytes: 128 << 10, slackBytes: 512, lingerBytes: 8 << 10, places: 256,
 		salt: func(id topic.ID) uint64 { return uint64(id) * 0x9e3779b97f4a7c15 },
 		// Every log joins at once, and the ring wraps often.
-		journal: journalOptions{size: 8 << 10, block: 64, smallWrite: 1 << 10, crowd: 1, joinAt: 1, maxCredit: 1, backoff: 4},
+		journal: journalOptions{size: 8 << 10, block: 64, smallWrite: 1 << 10, minConcurrent: 1, joinAt: 1, maxCredit: 1, backoff: 4},
 	}
 	return newStore(o, func(host topic.Host) (volume, error) { return onDisk{Disk: disk(host)}, nil })
 }

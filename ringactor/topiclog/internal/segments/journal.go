@@ -31,19 +31,19 @@ type journalOptions struct {
 	// smallWrite is the most that one record contains.
 	smallWrite int
 	// crowd is how many logs have to sync at the same time before sharing saves a sync.
-	crowd int
+	minConcurrent int
 	// A log counts the writes for which the journal pays, minus those for which it doesn't. It joins when that credit
 	// reaches joinAt, which raises the credit to maxCredit, and it leaves when the credit is used up.
 	joinAt, maxCredit int
 	// A write counts as paying only if the log has written before within one part in often of the ring. Each member
 	// syncs its own segment every half ring, so a log that writes more rarely would only add a record to that sync.
-	often int64
+	minWritesPerLap int64
 	// backoff is how many requests for a journal are ignored after a failure.
 	backoff int
 }
 
 // scheduler is how the callers of a journal wait for each other: as goroutines, or as the tasks of a simulation.
-type scheduler interface {
+type taskRunner interface {
 	newLatch() latch
 	// each calls f with the numbers below n, perhaps with several at once.
 	each(n int, f func(int))
@@ -73,20 +73,20 @@ const (
 // all commits since. So if a replay doesn't find them, it knows that the log may have lost acknowledged events.
 type journal struct {
 	journalOptions
-	scheduler
+	taskRunner
 	volume volume
 	// syncing counts the logs that are syncing a small write, with the journal or without it.
 	syncing atomic.Int32
 	// offered is how far the ring would have advanced if all small writes had used it. ring is the size of the last ring.
 	offered, ring atomic.Int64
 
-	mu      sync.Mutex // guards the fields below and the members' pins, and is never held during I/O
-	phase   journalPhase
-	members []*member
-	logs    map[string]*log // the open ones, by prefix
-	next    *commit         // collects records until it gets its turn
-	turn    latch           // opens when the last turn that was asked for has ended
-	ignored int             // what is left of the backoff
+	mu          sync.Mutex // guards the fields below and the members' pins, and is never held during I/O
+	phase       journalPhase
+	members     []*member
+	logs        map[string]*log // the open ones, by prefix
+	next        *commit         // collects records until it gets its turn
+	turn        latch           // opens when the last turn that was asked for has ended
+	backoffLeft int             // what is left of the backoff
 
 	// Callers use the file one at a time, in the order of lineUp. Only the present one touches the remaining fields.
 	file   files
@@ -125,8 +125,8 @@ type commit struct {
 	err   error
 }
 
-func newJournal(o journalOptions, s scheduler, v volume) *journal {
-	j := &journal{journalOptions: o, scheduler: s, volume: v, logs: map[string]*log{}, turn: s.newLatch()}
+func newJournal(o journalOptions, s taskRunner, v volume) *journal {
+	j := &journal{journalOptions: o, taskRunner: s, volume: v, logs: map[string]*log{}, turn: s.newLatch()}
 	j.turn.open()
 	j.ring.Store(o.size)
 	return j
@@ -194,8 +194,8 @@ func (j *journal) beginCreating() bool {
 	if j.phase != journalAbsent {
 		return false
 	}
-	if j.ignored > 0 {
-		j.ignored--
+	if j.backoffLeft > 0 {
+		j.backoffLeft--
 		return false
 	}
 	j.phase = journalCreating
@@ -209,7 +209,7 @@ func (j *journal) create(ctx context.Context, disk *room.Disk, h journalHeader) 
 		err = j.allocate(ctx, h)
 	}
 	if err != nil {
-		j.locked(func() { j.ignored = j.backoff })
+		j.locked(func() { j.backoffLeft = j.backoff })
 		j.remove(ctx)
 		return fmt.Errorf("create %s: %w", j.volume.describe(journalName), err)
 	}
@@ -363,7 +363,7 @@ func (j *journal) retire() {
 		return
 	}
 	j.phase = journalRetired
-	j.ignored = j.backoff
+	j.backoffLeft = j.backoff
 	for _, m := range j.members {
 		m.remind()
 	}

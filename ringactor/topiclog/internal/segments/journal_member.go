@@ -58,9 +58,9 @@ func (l *log) syncShared(ctx context.Context) error {
 	if s.owner == nil || int64(len(s.frames)) != unsynced || !l.state.isVersion2() {
 		return l.sync(ctx)
 	}
-	crowd := s.journal.syncing.Add(1)
+	concurrent := s.journal.syncing.Add(1)
 	defer s.journal.syncing.Add(-1)
-	if !s.wantsJournal(int(crowd)) || !l.storeRecord(ctx) {
+	if !s.wantsJournal(int(concurrent)) || !l.storeRecord(ctx) {
 		return l.leaveJournal(ctx)
 	}
 	s.dirty = l.active().name
@@ -88,12 +88,12 @@ func (l *log) markReliance(ctx context.Context) error {
 }
 
 // wantsJournal counts a small write. It changes its mind slowly, because joining and leaving cost five syncs together.
-func (s *sharing) wantsJournal(crowd int) bool {
+func (s *sharing) wantsJournal(concurrent int) bool {
 	j := s.journal
-	offered := j.offered.Add(int64(len(s.frames)) + j.block/int64(j.crowd)) // commits are padded to whole blocks
-	isOften := (offered-s.offeredAt)*j.often <= j.ring.Load()
+	offered := j.offered.Add(int64(len(s.frames)) + j.block/int64(j.minConcurrent)) // commits are padded to whole blocks
+	isOften := (offered-s.offeredAt)*j.minWritesPerLap <= j.ring.Load()
 	s.offeredAt = offered
-	if crowd >= j.crowd && isOften {
+	if concurrent >= j.minConcurrent && isOften {
 		s.credit = min(s.credit+1, j.maxCredit)
 	} else {
 		s.credit = max(s.credit-1, 0)

@@ -20,7 +20,7 @@ import (
 func (l *log) Question(ctx context.Context, gap *logpb.Gap) (question *logpb.Mend, _ error) {
 	err := l.use(func() error {
 		if gap != l.filling {
-			if err := l.lookAgain(ctx, gap); err != nil {
+			if err := l.recheckGap(ctx, gap); err != nil {
 				return err
 			}
 		}
@@ -41,9 +41,9 @@ func (l *log) ask(gap *logpb.Gap, anchors ...*logpb.Place) *logpb.Mend {
 	return &logpb.Mend{Gap: gap, Anchors: anchors}
 }
 
-// lookAgain finds out whether a gap's files are back, or its blocks have recovered. It reads through a large gap only
+// recheckGap finds out whether a gap's files are back, or its blocks have recovered. It reads through a large gap only
 // if its first frame has returned, and leaves the rest to the scrub.
-func (l *log) lookAgain(ctx context.Context, gap *logpb.Gap) error {
+func (l *log) recheckGap(ctx context.Context, gap *logpb.Gap) error {
 	l.files.bad = nil
 	for i := l.segmentAt(gap.From.Pos); i <= l.segmentAt(gap.To.Pos-1); i++ {
 		if err := l.revisit(ctx, i); err != nil {

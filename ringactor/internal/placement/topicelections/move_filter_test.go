@@ -74,7 +74,7 @@ func BenchmarkGate(b *testing.B) {
 	for _, percent := range []int64{0, 20, 80, 92} {
 		b.Run(fmt.Sprint(percent), func(b *testing.B) {
 			c := troubledCluster(state, percent)
-			var solver, gate time.Duration
+			var solver, filtering time.Duration
 			for b.Loop() {
 				var moves []placement.ReplicaMove
 				var copying []*metadata.Partition
@@ -83,10 +83,10 @@ func BenchmarkGate(b *testing.B) {
 					sets, copying = c.replicaSets((*metadata.Topic).GetTracked)
 					moves, _ = c.planReplicas(sets, len(sets))
 				})
-				gate += processorTimeOf(func() { c.judge(moves, copying) })
+				filtering += processorTimeOf(func() { c.judge(moves, copying) })
 			}
 			b.ReportMetric(solver.Seconds()*1000/float64(b.N), "solver-ms/op")
-			b.ReportMetric(gate.Seconds()*1000/float64(b.N), "gate-ms/op")
+			b.ReportMetric(filtering.Seconds()*1000/float64(b.N), "gate-ms/op")
 		})
 	}
 }

@@ -12,12 +12,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
 )
 
-// Gate is a node's [schedule.Gate], whose methods it has. The leaders and the dispatcher call it directly, so an append
+// SharedLimiter is a node's [schedule.QueueLimiter], whose methods it has. The leaders and the dispatcher call it directly, so an append
 // on an idle link pays no message for its admission.
-type Gate struct {
-	// mu guards gate, and the tickets that stand in it.
-	mu   sync.Mutex
-	gate schedule.Gate
+type SharedLimiter struct {
+	// mu guards limiter, and the tickets that stand in it.
+	mu      sync.Mutex
+	limiter schedule.QueueLimiter
 }
 
 var (
@@ -27,53 +27,53 @@ var (
 )
 
 // ExtensionID implements protoactor's extensions.Extension.
-func (*Gate) ExtensionID() extensions.ExtensionID { return extensionID }
+func (*SharedLimiter) ExtensionID() extensions.ExtensionID { return extensionID }
 
-// GateOf returns the gate of an actor system.
-func GateOf(system *actor.ActorSystem) *Gate {
+// LimiterOf returns the limiter of an actor system.
+func LimiterOf(system *actor.ActorSystem) *SharedLimiter {
 	registering.Lock()
 	defer registering.Unlock()
-	g, ok := system.Extensions.Get(extensionID).(*Gate)
+	g, ok := system.Extensions.Get(extensionID).(*SharedLimiter)
 	if !ok {
-		g = &Gate{}
+		g = &SharedLimiter{}
 		system.Extensions.Register(g)
 	}
 	return g
 }
 
 // change runs a function under the lock, and then wakes the partitions whose turn has come on some ways.
-func (g *Gate) change(do func(), ways ...schedule.Way) {
+func (g *SharedLimiter) change(do func(), ways ...schedule.Way) {
 	for _, t := range g.changeAndCall(do, ways) {
 		t.Wake()
 	}
 }
 
-func (g *Gate) changeAndCall(do func(), ways []schedule.Way) (called []*schedule.Ticket) {
+func (g *SharedLimiter) changeAndCall(do func(), ways []schedule.Way) (called []*schedule.Ticket) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	do()
 	for _, way := range ways {
-		called = append(called, g.gate.Call(way)...)
+		called = append(called, g.limiter.Call(way)...)
 	}
 	return called
 }
 
 // Room returns how many bytes a partition may queue. If that is 0, its ticket is woken later.
-func (g *Gate) Room(t *schedule.Ticket, ways []schedule.Way, now time.Duration) (room int) {
-	g.change(func() { room = g.gate.Room(t, ways, now) }, ways...)
+func (g *SharedLimiter) Room(t *schedule.Ticket, ways []schedule.Way, now time.Duration) (room int) {
+	g.change(func() { room = g.limiter.Room(t, ways, now) }, ways...)
 	return room
 }
 
 // Leave ends a partition's turn, or gives up its place.
-func (g *Gate) Leave(t *schedule.Ticket, ways []schedule.Way, used int) {
-	g.change(func() { g.gate.Leave(t, used) }, ways...)
+func (g *SharedLimiter) Leave(t *schedule.Ticket, ways []schedule.Way, used int) {
+	g.change(func() { g.limiter.Leave(t, used) }, ways...)
 }
 
 // State returns the state of a way, and whether a topic is waiting for it.
-func (g *Gate) State(way schedule.Way, topic string) (path schedule.Path, hasQueue bool) {
+func (g *SharedLimiter) State(way schedule.Way, topic string) (path schedule.Path, hasQueue bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.gate.State(way, topic)
+	return g.limiter.State(way, topic)
 }
 
 // Delivery is a note for a [Send]. It lets the leader tell the time in its own queue from the follower's lag.
@@ -87,9 +87,9 @@ type Delivery struct {
 func (d *Delivery) ArrivedAt() time.Duration { return time.Duration(d.arrivedAt.Load()) }
 
 // NewDelivery counts a note as queued, so the caller must send it.
-func (g *Gate) NewDelivery(note *logpb.Note, node uint64, lane Lane) *Delivery {
+func (g *SharedLimiter) NewDelivery(note *logpb.Note, node uint64, lane Lane) *Delivery {
 	d := &Delivery{note: note, Size: note.SizeVT()}
-	g.change(func() { g.gate.Queue(schedule.Way{Node: node, Lane: lane}, note.TopicId, d.Size) })
+	g.change(func() { g.limiter.Queue(schedule.Way{Node: node, Lane: lane}, note.TopicId, d.Size) })
 	return d
 }
 
@@ -104,8 +104,8 @@ type Submit struct {
 func (*Submit) IgnoreDeadLetterLogging() {}
 
 // NewSubmit counts a request as queued, so the caller must send it.
-func (g *Gate) NewSubmit(request *logpb.Request, to Peer) *Submit {
+func (g *SharedLimiter) NewSubmit(request *logpb.Request, to Peer) *Submit {
 	m := &Submit{to: to, request: request, size: request.SizeVT()}
-	g.change(func() { g.gate.Queue(schedule.Way{Node: to.Node, Lane: calls}, request.TopicId, m.size) })
+	g.change(func() { g.limiter.Queue(schedule.Way{Node: to.Node, Lane: calls}, request.TopicId, m.size) })
 	return m
 }

@@ -21,7 +21,7 @@ const (
 //
 // Its table has the last record of each key. Once that is full, it admits no new key, and the records of those keys wait
 // for another scan. So each key is followed from its first record to its last within one scan.
-type marks struct {
+type deduper struct {
 	slots []slot
 	// The table takes limit keys, and has count.
 	limit, count int
@@ -31,8 +31,8 @@ type marks struct {
 	// touched only keeps the compiler from removing the loads that warm the cache.
 	touched uint64
 
-	judged, dead bitset
-	hasLeftSome  bool
+	entered, dead bitset
+	hasLeftSome   bool
 	// These sum up the dead records.
 	deadCount uint64
 	deadBytes int64
@@ -93,20 +93,20 @@ func (b *bitset) add(i uint64) {
 
 const secretBytes = 16
 
-func newMarks(records uint64, keys int, secret [secretBytes]byte) *marks {
+func newDeduper(records uint64, keys int, secret [secretBytes]byte) *deduper {
 	block, _ := aes.NewCipher(secret[:]) // it fails only for other sizes
 	limit := int(min(records+1, uint64(keys)))
-	return &marks{
+	return &deduper{
 		slots: make([]slot, (4*limit+2)/3), limit: limit, hasher: hasher{cipher: block},
-		judged: make(bitset, 0, records/64+1), dead: make(bitset, 0, records/64+1),
+		entered: make(bitset, 0, records/64+1), dead: make(bitset, 0, records/64+1),
 	}
 }
 
-func (m *marks) bytes() int { return len(m.slots)*slotBytes + 8*(cap(m.judged)+cap(m.dead)) }
+func (m *deduper) bytes() int { return len(m.slots)*slotBytes + 8*(cap(m.entered)+cap(m.dead)) }
 
 // see marks the previous record with the same key, at the latest in endScan.
-func (m *marks) see(number uint64, key []byte, size int) {
-	if m.judged.has(number) {
+func (m *deduper) see(number uint64, key []byte, size int) {
+	if m.entered.has(number) {
 		return
 	}
 	m.queue = append(m.queue, slot{m.hasher.sum(key), number<<sizeBits | uint64(size)})
@@ -116,7 +116,7 @@ func (m *marks) see(number uint64, key []byte, size int) {
 }
 
 // flush first loads all the slots that it needs. The table is far larger than any cache, and these loads overlap.
-func (m *marks) flush() {
+func (m *deduper) flush() {
 	for i := range m.queue {
 		m.touched += m.slots[m.home(m.queue[i].hash)].record
 	}
@@ -126,12 +126,12 @@ func (m *marks) flush() {
 	m.queue = m.queue[:0]
 }
 
-func (m *marks) home(hash [2]uint64) int {
+func (m *deduper) home(hash [2]uint64) int {
 	i, _ := bits.Mul64(hash[0], uint64(len(m.slots)))
 	return int(i)
 }
 
-func (m *marks) enter(s slot) {
+func (m *deduper) enter(s slot) {
 	i := m.home(s.hash)
 	for m.slots[i].record != 0 && m.slots[i].hash != s.hash {
 		i++
@@ -141,7 +141,7 @@ func (m *marks) enter(s slot) {
 	}
 	switch previous := m.slots[i].record; {
 	case previous != 0:
-		m.kill(previous>>sizeBits, int(previous&(1<<sizeBits-1)))
+		m.markDead(previous>>sizeBits, int(previous&(1<<sizeBits-1)))
 	case m.count == m.limit:
 		m.hasLeftSome = true
 		return
@@ -149,10 +149,10 @@ func (m *marks) enter(s slot) {
 		m.count++
 	}
 	m.slots[i] = s
-	m.judged.add(s.record >> sizeBits)
+	m.entered.add(s.record >> sizeBits)
 }
 
-func (m *marks) kill(number uint64, size int) {
+func (m *deduper) markDead(number uint64, size int) {
 	if !m.dead.has(number) {
 		m.dead.add(number)
 		m.deadCount++
@@ -161,7 +161,7 @@ func (m *marks) kill(number uint64, size int) {
 }
 
 // endScan reports whether another scan is needed. If not, the table stays, so that later records can still be seen.
-func (m *marks) endScan() (again bool) {
+func (m *deduper) endScan() (again bool) {
 	m.flush()
 	again = m.hasLeftSome
 	if again {
@@ -173,7 +173,7 @@ func (m *marks) endScan() (again bool) {
 }
 
 // freeTable ends the marking.
-func (m *marks) freeTable() {
+func (m *deduper) freeTable() {
 	m.flush()
-	m.slots, m.judged = nil, nil
+	m.slots, m.entered = nil, nil
 }

@@ -16,11 +16,11 @@ type Way struct {
 	Lane Lane
 }
 
-// Gate admits appends to the queues of a node's links. An append that has its offsets must be sent, however long the
-// queue is, so without the gate an overloaded link would carry only appends whose callers have left.
+// QueueLimiter admits appends to the queues of a node's links. An append that has its offsets must be sent, however long the
+// queue is, so without the limiter an overloaded link would carry only appends whose callers have left.
 //
 // Each topic has its own account on each way, so it waits only for its own bytes. The zero value is ready for use.
-type Gate struct{ ways map[Way]*way }
+type QueueLimiter struct{ ways map[Way]*way }
 
 type way struct {
 	path     Path
@@ -38,10 +38,10 @@ type account struct {
 	line             []*Ticket
 }
 
-// Ticket is a partition's place at the gate.
+// Ticket is a partition's place at the limiter.
 type Ticket struct {
 	Topic string
-	// Wake tells the partition that its turn has come. The caller of [Gate.Call] runs it.
+	// Wake tells the partition that its turn has come. The caller of [QueueLimiter.Call] runs it.
 	Wake func()
 
 	// at is nil unless it stands in a line, or has been called and may send turn bytes.
@@ -51,7 +51,7 @@ type Ticket struct {
 	excess int
 }
 
-func (g *Gate) way(key Way) *way {
+func (g *QueueLimiter) way(key Way) *way {
 	if g.ways == nil {
 		g.ways = map[Way]*way{}
 	}
@@ -77,7 +77,7 @@ func (a *account) closeIfEmpty() {
 }
 
 // Queue counts bytes that are handed to a way's scheduler.
-func (g *Gate) Queue(key Way, topic string, bytes int) {
+func (g *QueueLimiter) Queue(key Way, topic string, bytes int) {
 	w := g.way(key)
 	if w.accounts[topic] == nil {
 		w.accounts[topic] = &account{way: w, topic: topic}
@@ -86,7 +86,7 @@ func (g *Gate) Queue(key Way, topic string, bytes int) {
 }
 
 // Dequeue counts bytes that were sent or dropped.
-func (g *Gate) Dequeue(key Way, topic string, bytes int) {
+func (g *QueueLimiter) Dequeue(key Way, topic string, bytes int) {
 	if a := g.way(key).accounts[topic]; a != nil {
 		a.queued -= min(bytes, a.queued) // they may be from before Forget
 		a.closeIfEmpty()
@@ -94,16 +94,16 @@ func (g *Gate) Dequeue(key Way, topic string, bytes int) {
 }
 
 // Forget is for when the schedulers have lost their queues. Waiting partitions find out when they next ask for room.
-func (g *Gate) Forget() { g.ways = nil }
+func (g *QueueLimiter) Forget() { g.ways = nil }
 
 // Observe takes the state of a link.
-func (g *Gate) Observe(key Way, path Path) { g.way(key).path = path }
+func (g *QueueLimiter) Observe(key Way, path Path) { g.way(key).path = path }
 
 // Room returns how many bytes a partition may queue on all of some ways. Its last append may exceed that. If there is
-// no room, the ticket stands in the line of the fullest way. Otherwise call [Gate.Leave] afterwards.
+// no room, the ticket stands in the line of the fullest way. Otherwise call [QueueLimiter.Leave] afterwards.
 //
 // A silent follower holds up nothing here, because only a batch that it fails to confirm takes it out of the in-sync set.
-func (g *Gate) Room(t *Ticket, ways []Way, now time.Duration) int {
+func (g *QueueLimiter) Room(t *Ticket, ways []Way, now time.Duration) int {
 	var fullest *account
 	room, keepsPlace := math.MaxInt, false
 	for _, key := range ways {
@@ -139,7 +139,7 @@ func (g *Gate) Room(t *Ticket, ways []Way, now time.Duration) int {
 }
 
 // Leave ends a partition's turn, in which it has queued so many bytes, or gives up its place.
-func (g *Gate) Leave(t *Ticket, used int) {
+func (g *QueueLimiter) Leave(t *Ticket, used int) {
 	a := t.at
 	if a == nil {
 		return
@@ -154,7 +154,7 @@ func (g *Gate) Leave(t *Ticket, used int) {
 }
 
 // Call returns the tickets whose turn has come on a way. A partition skips turns until it has made up for its excess.
-func (g *Gate) Call(key Way) (called []*Ticket) {
+func (g *QueueLimiter) Call(key Way) (called []*Ticket) {
 	w := g.way(key)
 	limit := w.limit()
 	turn := limit / 4
@@ -177,7 +177,7 @@ func (g *Gate) Call(key Way) (called []*Ticket) {
 }
 
 // State returns the state of a way, and whether a topic is waiting for it.
-func (g *Gate) State(key Way, topic string) (path Path, hasQueue bool) {
+func (g *QueueLimiter) State(key Way, topic string) (path Path, hasQueue bool) {
 	w := g.way(key)
 	return w.path, w.accounts[topic] != nil
 }

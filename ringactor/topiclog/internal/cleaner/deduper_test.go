@@ -14,7 +14,7 @@ func TestTooManyKeysCostOnlyFurtherScans(t *testing.T) {
 		last[log[i]] = i
 	}
 	for limit, wantScans := range map[int]int{1: keys, 64: 4, keys - 1: 2, keys: 1} {
-		m, scans := newMarks(uint64(len(log)), limit, [secretBytes]byte{}), 0
+		m, scans := newDeduper(uint64(len(log)), limit, [secretBytes]byte{}), 0
 		for again := true; again; again = m.endScan() {
 			scans++
 			for i, key := range log {
@@ -34,13 +34,13 @@ func TestTooManyKeysCostOnlyFurtherScans(t *testing.T) {
 
 func TestMemoryHasItsStatedLimit(t *testing.T) {
 	const records, rounding = 100_000_000, 16
-	if got := newMarks(records, maxKeys, [secretBytes]byte{}).bytes(); got > 96<<20+records/4+rounding {
+	if got := newDeduper(records, maxKeys, [secretBytes]byte{}).bytes(); got > 96<<20+records/4+rounding {
 		t.Errorf("the marks take %d bytes", got)
 	}
 }
 
 func TestEachByteAndTheLengthOfAKeyCount(t *testing.T) {
-	h := newMarks(0, 1, [secretBytes]byte{}).hasher
+	h := newDeduper(0, 1, [secretBytes]byte{}).hasher
 	seen := map[[2]uint64][]byte{}
 	for length := range 60 {
 		for differsAt := range length + 1 {

@@ -34,11 +34,11 @@ type Verdict struct {
 // the gate then lets each of its moves pass, gives it another target, or holds it back. With ample room it changes nothing.
 //
 // Room that a move will free doesn't count until its node reports it, so the moves that pass can run in any order.
-type gate struct {
+type moveFilter struct {
 	*Cluster
 	Verdict
-	// promised has the bytes that are on their way to each disk, and wished those of the waiting moves.
-	promised, wished map[*Disk]int64
+	// promised has the bytes that are on their way to each disk, and heldBack those of the waiting moves.
+	promised, heldBack map[*Disk]int64
 	// relieved has the nodes that a replica is leaving.
 	relieved map[uint64]bool
 	// diverted has the replicas of the partitions that don't go where the solver thinks.
@@ -53,9 +53,9 @@ func (c *Cluster) judge(moves []placement.ReplicaMove, copying []*metadata.Parti
 	if len(c.Rooms) == 0 {
 		return Verdict{Moves: moves}
 	}
-	g := &gate{
+	g := &moveFilter{
 		Cluster: c, Verdict: Verdict{Moves: make([]placement.ReplicaMove, 0, len(moves)), starved: map[partitionKey]uint64{}},
-		promised: map[*Disk]int64{}, wished: map[*Disk]int64{}, relieved: map[uint64]bool{}, diverted: map[partitionKey][]uint64{},
+		promised: map[*Disk]int64{}, heldBack: map[*Disk]int64{}, relieved: map[uint64]bool{}, diverted: map[partitionKey][]uint64{},
 		largestFit: map[int64]int64{},
 	}
 	g.findStarved(g.countPromises(copying))
@@ -80,7 +80,7 @@ func (c *Cluster) mayBeCopying(p *metadata.Partition) bool {
 }
 
 // countPromises adds up what the replicas have yet to copy, and returns the partitions that are moving.
-func (g *gate) countPromises(copying []*metadata.Partition) (moving []*metadata.Partition) {
+func (g *moveFilter) countPromises(copying []*metadata.Partition) (moving []*metadata.Partition) {
 	for _, p := range copying {
 		size := g.sizeOf(p)
 		for _, node := range p.Target() {
@@ -94,20 +94,20 @@ func (g *gate) countPromises(copying []*metadata.Partition) (moving []*metadata.
 	return moving
 }
 
-func (g *gate) promise(p *metadata.Partition, node uint64, size logSize) {
+func (g *moveFilter) promise(p *metadata.Partition, node uint64, size logSize) {
 	if d := g.Rooms[node].diskFor(p.Topic); d != nil {
 		g.promised[d] += d.yetToCopy(p, node, size.likely)
 	}
 }
 
-func (g *gate) relieve(nodes []uint64) {
+func (g *moveFilter) relieve(nodes []uint64) {
 	for _, node := range nodes {
 		g.relieved[node] = true
 	}
 }
 
 // findStarved chooses as many of the moves to each disk as must go, so that the others can end.
-func (g *gate) findStarved(moving []*metadata.Partition) {
+func (g *moveFilter) findStarved(moving []*metadata.Partition) {
 	freed := map[*Disk]int64{}
 	for _, p := range moving { // these copies are about to be dropped
 		for _, node := range without(p.Replicas, slices.Concat(p.Move.Origin, p.Move.Target)...) {
@@ -124,37 +124,37 @@ func (g *gate) findStarved(moving []*metadata.Partition) {
 			if d == nil || !size.known {
 				continue
 			}
-			if lack := d.lack(g.promised[d]-freed[d], cancelMark); lack > 0 {
+			if lack := d.lack(g.promised[d]-freed[d], cancelPercent); lack > 0 {
 				freed[d] += size.likely
 				g.starved[keyOf(p)] = node
 				m := placement.ReplicaMove{
 					Name: p.Topic, Index: p.Partition, Reason: placement.RoomLacking, Replicas: p.Move.Target,
 					Added: without(p.Move.Target, p.Move.Origin...), Removed: without(p.Move.Origin, p.Move.Target...),
 				}
-				g.Waiting = append(g.Waiting, WaitingMove{m, lack - d.lack(g.promised[d]-freed[d], cancelMark)})
+				g.Waiting = append(g.Waiting, WaitingMove{m, lack - d.lack(g.promised[d]-freed[d], cancelPercent)})
 				break
 			}
 		}
 	}
 }
 
-func (g *gate) liveCopies(p *metadata.Partition) int {
+func (g *moveFilter) liveCopies(p *metadata.Partition) int {
 	return len(filter(p.Isr, func(node uint64) bool { return g.isSound(p, node) }))
 }
 
 // newCopy is a replica that needs a node.
 type newCopy struct {
-	p      *metadata.Partition
-	size   logSize
-	reason placement.Reason
-	mark   int64
+	p          *metadata.Partition
+	size       logSize
+	reason     placement.Reason
+	maxPercent int64
 	// replicas are those before the move, and from is the one that it replaces, or 0.
 	replicas []uint64
 	from     uint64
 }
 
 // isRequired reports whether the copy is for a repair, a drain or a higher replication factor.
-func (c *newCopy) isRequired() bool { return c.mark > hotMark }
+func (c *newCopy) isRequired() bool { return c.maxPercent > hotPercent }
 
 // moveTo returns the move that makes only this copy.
 func (c *newCopy) moveTo(node uint64) placement.ReplicaMove {
@@ -167,31 +167,31 @@ func (c *newCopy) moveTo(node uint64) placement.ReplicaMove {
 	return m
 }
 
-func (g *gate) markFor(p *metadata.Partition, m placement.ReplicaMove) int64 {
+func (g *moveFilter) maxPercentFor(p *metadata.Partition, m placement.ReplicaMove) int64 {
 	switch {
 	case onlyEvensOut(m.Reason):
-		return balanceMark
+		return balancePercent
 	case isOptional(m):
-		return hotMark
+		return hotPercent
 	case g.liveCopies(p) < int(g.State.Topic(p.Topic).MinIsr):
-		return rescueMark
+		return rescuePercent
 	}
-	return repairMark
+	return repairPercent
 }
 
 // pass admits a move as it is if it stays below even the lowest mark, as nearly all do.
-func (g *gate) pass(m placement.ReplicaMove) {
+func (g *moveFilter) pass(m placement.ReplicaMove) {
 	p := g.State.Partition(m.Name, m.Index)
-	c := newCopy{p: p, size: g.sizeOf(p), reason: m.Reason, mark: balanceMark, replicas: g.diverted[keyOf(p)]}
+	c := newCopy{p: p, size: g.sizeOf(p), reason: m.Reason, maxPercent: balancePercent, replicas: g.diverted[keyOf(p)]}
 	if c.replicas != nil || slices.ContainsFunc(m.Added, func(node uint64) bool { return !g.fits(&c, node) }) {
-		c.mark = g.markFor(p, m)
+		c.maxPercent = g.maxPercentFor(p, m)
 		g.divert(&c, m)
 		return
 	}
 	g.admit(&c, m)
 }
 
-func (g *gate) admit(c *newCopy, m placement.ReplicaMove) {
+func (g *moveFilter) admit(c *newCopy, m placement.ReplicaMove) {
 	for _, node := range m.Added {
 		g.promise(c.p, node, c.size)
 	}
@@ -200,7 +200,7 @@ func (g *gate) admit(c *newCopy, m placement.ReplicaMove) {
 }
 
 // divert finds a node for each new replica of a move, and admits the part of the move that has room.
-func (g *gate) divert(c *newCopy, m placement.ReplicaMove) {
+func (g *moveFilter) divert(c *newCopy, m placement.ReplicaMove) {
 	if c.replicas == nil {
 		c.replicas = append(without(m.Replicas, m.Added...), m.Removed...)
 	}
@@ -225,7 +225,7 @@ func (g *gate) divert(c *newCopy, m placement.ReplicaMove) {
 
 // holdBack notes a copy that fits nowhere, with what the wanted node lacks. If another of the move's copies has taken
 // that node, the one that it was meant for stands in.
-func (g *gate) holdBack(c *newCopy, wanted uint64, added []uint64) {
+func (g *moveFilter) holdBack(c *newCopy, wanted uint64, added []uint64) {
 	if free := without(added, c.replicas...); len(free) > 0 && slices.Contains(c.replicas, wanted) {
 		wanted = free[0]
 	}
@@ -234,12 +234,12 @@ func (g *gate) holdBack(c *newCopy, wanted uint64, added []uint64) {
 		return
 	}
 	bytes := d.yetToCopy(c.p, wanted, c.size.likely)
-	missing := d.lack(g.promised[d]+d.yetToCopy(c.p, wanted, c.size.most), c.mark)
-	if earlier, isShort := g.wished[d]; isShort {
+	missing := d.lack(g.promised[d]+d.yetToCopy(c.p, wanted, c.size.most), c.maxPercent)
+	if earlier, isShort := g.heldBack[d]; isShort {
 		earlier += g.promised[d]
-		missing = d.lack(earlier+bytes, c.mark) - d.lack(earlier, c.mark)
+		missing = d.lack(earlier+bytes, c.maxPercent) - d.lack(earlier, c.maxPercent)
 	}
-	g.wished[d] += bytes
+	g.heldBack[d] += bytes
 	if g.Waiting == nil { // where one move waits, most do
 		g.Waiting = make([]WaitingMove, 0, cap(g.Moves)-len(g.Moves))
 	}
