@@ -1,5 +1,16 @@
 // Package replica is the actor that keeps one copy of a partition's log. Begin with this file, then read leader.go and
 // follower.go. ../../DESIGN.md has the reasons.
+//
+// The log is either in the built-in files (package segments), or in an "own storage", which an app supplies. Only the
+// files can mend gaps, survive a full disk, and store the safe offset.
+//
+// A replica deals with four offsets. This leader has synced up to 120, and its slowest in-sync follower up to 100:
+//
+//	start              safe = high watermark      end
+//	40 ─────────────── 100 ────────────────────── 120
+//	   readers see these    not acknowledged yet
+//
+// A follower hears of the watermark with the next batches, so it may have the end 120 and the safe offset 90.
 package replica
 
 import (
@@ -30,7 +41,8 @@ import (
 
 const never = time.Duration(math.MaxInt64)
 
-// later returns a time if it is still to come, and otherwise never. What is due already waits for its turn at the storage.
+// ifFuture returns at if that is still to come, and otherwise never. Work that is already due needs no timer: it is
+// waiting for the storage, and the end of the running job wakes the actor.
 func ifFuture(at, now time.Duration) time.Duration {
 	if at > now {
 		return at
@@ -43,43 +55,63 @@ func Props(r topic.Replica, s storage.Storage, connect cleaner.Connect) *actor.P
 	return actor.PropsFromProducer(func() actor.Actor { return &replica{Replica: r, storage: s, connect: connect} })
 }
 
-// replica connects a role to the storage, the exchange and the clock.
+// replica connects a role, leader or follower, to the storage, the exchange and the clock.
+//
+// The actor never blocks. All calls of the storage are jobs, which run outside of the actor, and whose ends arrive as
+// messages. After every message, advance lets each part do what has become possible, starts the next job if the storage
+// is free, and sets the one timer.
+//
+// These invariants hold:
+//   - At most one job is outstanding, across changes of the role too. disk describes the log as the last job has left
+//     it, and each job leaves the log synced.
+//   - start <= safe <= end, and a leader's safe offset doesn't pass its high watermark.
+//   - Only the role's jobs move the log's start or end. Reading, mending and scrubbing don't.
 type replica struct {
 	topic.Replica
 	storage storage.Storage
 	connect cleaner.Connect
 	env     actors.Env
 	node    *node
-	port    *exchange.Port // nil unless the actor works
-	disk    worker
-	alarm   actors.Alarm
+	// port is nil before a successful start and after stop. The actor then declines all messages.
+	port  *exchange.Port
+	disk  worker
+	alarm actors.Alarm
 
-	role     role // nil while the partition has no leader
+	// role is nil while the partition has no leader.
+	role role
+	// dropping means that the copy is to be deleted, which is the next and last job.
 	dropping bool
-	// The events below the offset safe were acknowledged. It lies at the end of a batch of this log, and may lag.
+	// safe is an offset below which all events were acknowledged, so any replica may serve them, even without a leader.
+	// It is a high watermark that this replica has known, and may lag behind the present one. It lies at the end of a
+	// batch.
+	//
+	// It falls only if the log is cut below it, as after an accepted loss. The files store it with their jobs, so a
+	// restart finds a recent value. With an own storage it begins again at the log's start.
 	safe uint64
 
 	fences fences
 
-	// These parts work in any role, or without one.
+	// The remaining parts work in any role, or without one.
 	reads   reads
 	mending mending
 	scrub   scrub
 	health  health
-	turn    int
+	// turn is the index of the job source that nextJob has asked last.
+	turn int
 
 	tableRepair tableRepair
 	journal     journalUse
 	lingering   lingering
 }
 
-// part is anything that has work for the storage.
+// jobSource is a part of a replica that may have work for the storage.
 type jobSource interface {
 	// nextJob returns nil if there is none.
 	nextJob(actor.Context) *job
 }
 
-// nextInTurn asks the parts in turn, and skips those that are nil.
+// nextInTurn returns the first job that it finds, round robin, so that no source can starve the others. It begins after
+// the source with the index turn, skips those that are nil, and leaves turn at the one whose job it returns.
 func nextInTurn(ctx actor.Context, turn *int, parts ...jobSource) *job {
 	for range parts {
 		if *turn = (*turn + 1) % len(parts); parts[*turn] == nil {
@@ -99,9 +131,12 @@ type role interface {
 	// advance does whatever has become possible, and returns when it has to be called again.
 	advance(ctx actor.Context, now time.Duration) time.Duration
 	jobSource
+	// end answers the requests that wait for the role, and gives back what it holds.
 	end(actor.Context)
 }
 
+// tick makes the actor call advance. It comes from the timer, the cleaner or the journal, and a spurious one does no
+// harm.
 type tick struct{}
 
 // IgnoreDeadLetterLogging keeps a late tick out of protoactor's log.
@@ -171,6 +206,10 @@ func (r *replica) start(ctx actor.Context) {
 	ctx.Send(r.node.exchange, &exchange.Attach{Port: r.port, Node: r.Host().Node})
 }
 
+// onRequest routes a client's or another replica's request. Once the log is open, reads and requests for mending are
+// taken in any role, and without one: a replica that doesn't lead can still serve safe events to a reader that asks for
+// its copy. All else, such as appends and trims, needs the leader, and any other replica answers at once that it
+// doesn't lead.
 func (r *replica) onRequest(ctx actor.Context, m *logpb.Request) {
 	switch {
 	case m.Cancel:
@@ -196,7 +235,9 @@ func (r *replica) leading() *leader {
 	return l
 }
 
-// authority returns the leader, if this replica leads and has no reason to doubt where the log ends.
+// authority returns the leader, if this replica may say where the log ends. Otherwise it returns the refusal for the
+// client. A new leader may not until it knows the high watermark, because an end that is too low would hide
+// acknowledged events.
 func (r *replica) authority() (*leader, *partition.Failed) {
 	switch l := r.leading(); {
 	case l == nil || l.superseded || l.resigned:
@@ -210,7 +251,8 @@ func (r *replica) authority() (*leader, *partition.Failed) {
 	}
 }
 
-// records returns the node's newest records of the partition, or nil. They are at least as new as the replica's role.
+// partitionMetadata returns the node's newest metadata of the topic and the partition, which is at least as new as the
+// replica's role. It returns nil if the topic was deleted, even if another now has its name.
 func (r *replica) partitionMetadata() (*metadata.Topic, *metadata.Partition) {
 	key := r.Key()
 	t, p := r.node.view.Partition(key.Topic, key.Partition)
@@ -224,7 +266,8 @@ func (r *replica) partitionMetadata() (*metadata.Topic, *metadata.Partition) {
 	return t, p
 }
 
-// allowsRepair reports whether all nodes know the second version of the files, and the messages that came with it.
+// allowsRepair reports whether all nodes know version 2 of the files, and the messages that came with it, such as those
+// that mend a gap.
 func (r *replica) allowsRepair() bool { return r.level() >= featurelevel.LogRepair }
 
 func (r *replica) allowsKafka() bool { return r.level() >= featurelevel.KafkaBatches }
@@ -244,7 +287,8 @@ func (r *replica) keepsWriters() bool {
 	return r.disk.isFiles && r.node.view.Table().Level >= featurelevel.WriterTables
 }
 
-// isDamaged reports whether the log is in an own storage, and has to be copied as a whole.
+// isDamaged reports whether the log has damage that can't be mended in place, as in an own storage, so that it has to
+// be copied as a whole.
 func (r *replica) isDamaged() bool { return r.health.state.Damaged != "" }
 
 // isOwn reports false for what the exchange has sent to an earlier actor with the same name.
@@ -253,7 +297,8 @@ func (r *replica) isOwn(message any) bool {
 	return !ok || m.IsFor(r.port)
 }
 
-// decline answers a message that no role wants.
+// decline handles a message that no role wants. A request gets a refusal, and the room that the exchange has set aside
+// for a message is given back, or the link would lose it for good.
 func (r *replica) decline(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *logpb.Request:
@@ -271,12 +316,14 @@ func (r *replica) decline(ctx actor.Context) {
 	}
 }
 
-// giveBack ends a grant. note is what was read for it, or nil.
+// giveBack answers a grant, with which the exchange has reserved room on a link. note has the batches that were read
+// for that room, or is nil if the room isn't used.
 func (r *replica) giveBack(ctx actor.Context, g *exchange.Granted, note *exchange.Delivery) {
 	ctx.Send(r.node.exchange, &exchange.Send{Port: r.port, To: g.To, Lane: g.Lane, Granted: g.Bytes, Note: note})
 }
 
-// release tells the exchange that some notes from one node are done with.
+// release tells the exchange that the batches of some notes, all from one node, are stored or discarded, so that node
+// may send more.
 func (r *replica) release(ctx actor.Context, notes ...*exchange.Received) {
 	released := exchange.Released{Port: r.port}
 	for _, m := range notes {
@@ -290,6 +337,7 @@ func (r *replica) release(ctx actor.Context, notes ...*exchange.Received) {
 	}
 }
 
+// note returns an empty message to another replica of this partition.
 func (r *replica) note(epoch uint64) *logpb.Note {
 	return &logpb.Note{TopicId: r.port.Key.TopicID, Partition: r.port.Key.Partition, Epoch: epoch}
 }
@@ -299,6 +347,8 @@ func (r *replica) peer(node uint64) exchange.Peer {
 	return exchange.Peer{Node: node, Address: r.PID(node).GetAddress()}
 }
 
+// advance runs after every message. It lets the role act, starts the next job if the storage is free, and sets the
+// timer to the earliest time that any part has asked for.
 func (r *replica) advance(ctx actor.Context) {
 	if r.port == nil {
 		return
@@ -309,6 +359,7 @@ func (r *replica) advance(ctx actor.Context) {
 	}
 	if !r.disk.busy() {
 		if j := r.nextJob(ctx); j != nil {
+			// The job runs outside of the actor, so it gets copies of all that it needs.
 			j.safe, j.allowsRepair = r.safe, r.allowsRepair()
 			j.keepsWriters, j.writers = r.keepsWriters(), r.disk.Writers.Count
 			j.mayLinger = r.disk.isFiles && r.node.view.Table().Level >= featurelevel.LingeringTrims
@@ -331,6 +382,7 @@ func (r *replica) advance(ctx actor.Context) {
 	}
 }
 
+// nextJob returns the next work for the storage, or nil.
 func (r *replica) nextJob(ctx actor.Context) *job {
 	switch {
 	case r.dropping:
@@ -340,13 +392,14 @@ func (r *replica) nextJob(ctx actor.Context) *job {
 	}
 	j := nextInTurn(ctx, &r.turn, r.role, &r.reads, &r.mending, &r.scrub, &r.tableRepair, &r.journal, &r.lingering)
 	if j != nil {
-		j.ofRole = r.turn == 0
+		j.ofRole = r.turn == 0 // the role is the first source in the list above
 	}
 	return j
 }
 
-// poolForAppend lets a small append to a member of the journal wait for the shared sync without taking the slot of a
-// write that has a sync of its own. Otherwise those slots would limit how many logs can share a sync.
+// poolForAppend chooses the pool that limits an append. A small append of a log that uses the journal only waits for a
+// shared sync, so it has a larger pool. In the pool for writes with their own syncs, the few slots would limit how many
+// logs can share one.
 func (r *replica) poolForAppend(bytes int) *pool {
 	if r.disk.Journaled && bytes <= segments.SmallWrite {
 		return &r.node.sharing
@@ -354,7 +407,8 @@ func (r *replica) poolForAppend(bytes int) *pool {
 	return &r.node.writing
 }
 
-// saveSafe returns a job that only lets the log note the safe offset, or nil if it has that.
+// saveSafe returns a job that stores the safe offset, or nil if there is no need. The job's work is empty, because
+// every job passes that offset to the files when it ends.
 func (r *replica) saveSafe() *job {
 	if !r.disk.isFiles || r.disk.Safe >= r.safe {
 		return nil
@@ -362,6 +416,7 @@ func (r *replica) saveSafe() *job {
 	return &job{pool: &r.node.writing, work: func(context.Context, packedLog) error { return nil }}
 }
 
+// open opens the log, or creates it with the id newID, and reports its id and its end to the host.
 func (r *replica) open(ctx actor.Context, newID topic.ID) {
 	var id topic.ID
 	var disk *room.Disk
@@ -386,7 +441,8 @@ func (r *replica) open(ctx actor.Context, newID topic.ID) {
 			return nil
 		},
 		then: func(ctx actor.Context) {
-			if r.disk.isOpen, r.disk.isFiles, r.disk.room = true, isFiles, disk; isFiles {
+			r.disk.isOpen, r.disk.isFiles, r.disk.room = true, isFiles, disk
+			if isFiles {
 				r.node.scrubs.schedule(ctx, &r.scrub.turn, r.env.Boot()+firstScrub)
 			}
 			h := &r.health
@@ -401,6 +457,7 @@ func (r *replica) open(ctx actor.Context, newID topic.ID) {
 	})
 }
 
+// drop returns the job that closes and deletes the log, and makes the node forget its damage.
 func (r *replica) drop(then func(actor.Context)) *job {
 	host, key := r.Host(), r.Key()
 	return &job{then: then, work: func(ctx context.Context, _ packedLog) error {
@@ -416,6 +473,12 @@ func (r *replica) drop(then func(actor.Context)) *job {
 	}}
 }
 
+// onJobEnd takes over the state in which a job has left the log, even if the job's role has ended, and then runs the
+// job's callback for that outcome.
+//
+// The replica survives two errors: damage (see onDamage), and a full disk under the built-in files, after which a
+// successor would be no better off. Any other error fails it, and so does every error while the log is opened or
+// dropped. Those two jobs are the ones without a pool.
 func (r *replica) onJobEnd(ctx actor.Context, j *job) {
 	before := r.disk.logState
 	if !r.disk.onEnd(j) {
@@ -452,8 +515,14 @@ func (r *replica) onJobEnd(ctx actor.Context, j *job) {
 	}
 }
 
-// onDamage deletes nothing. A gap is mended by itself. Where that isn't possible, a leader gives way once, because
-// another copy may be intact. If it is elected again, it serves all that it can still read.
+// onDamage handles a job that has met damaged events. It deletes nothing.
+//
+// The files report damage as a gap, which mending fills from other copies while the replica carries on. That isn't
+// possible in an own storage, or before the cluster allows repairs. The node then remembers the damage, and a leader
+// that requires other replicas fails, so that one with an intact copy can take over.
+//
+// It gives way only once, because the node's memory of the damage outlasts the actor. If the replica is elected again,
+// the others were no better, and it serves all that it can still read.
 func (r *replica) onDamage(ctx actor.Context, j *job) {
 	var gap *logpb.Gap
 	if r.disk.isFiles {
@@ -476,6 +545,9 @@ func (r *replica) onDamage(ctx actor.Context, j *job) {
 	}
 }
 
+// endRole ends the present role, if there is one, and abandons its job. A job that still waits for a slot in its pool
+// never starts. One that is running can't be interrupted: it loses its callbacks, but keeps the storage until it ends,
+// and onJobEnd then notes what it has done to the log. The jobs of the other parts, such as a scrub, go on.
 func (r *replica) endRole(ctx actor.Context) {
 	if role := r.role; role != nil {
 		r.role = nil
@@ -488,6 +560,7 @@ func (r *replica) endRole(ctx actor.Context) {
 	r.reads.restart(ctx)
 }
 
+// stop gives up all that the actor holds. The log is closed in the background, once no job uses it.
 func (r *replica) stop(ctx actor.Context) {
 	r.endRole(ctx)
 	r.alarm.Stop()
@@ -500,16 +573,18 @@ func (r *replica) stop(ctx actor.Context) {
 	r.port = nil
 }
 
+// fail stops the replica, and reports the error to its host.
 func (r *replica) fail(ctx actor.Context, err error) {
 	r.stop(ctx)
 	r.Fail(err)
 }
 
-// failure is an answer to a client, which adds the partition's name.
+// failure returns a refusal for a client, which adds the partition's name to the message.
 func failure(code partition.Code, why string) *partition.Failed {
 	return &partition.Failed{Code: code, Message: why}
 }
 
+// because is failure with a reason that programs can compare.
 func because(reason string, code partition.Code, why string) *partition.Failed {
 	return &partition.Failed{Code: code, Message: why, Reason: reason}
 }

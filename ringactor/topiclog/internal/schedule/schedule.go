@@ -1,5 +1,9 @@
-// Package schedule decides how logs share the link to another node. A [Scheduler] picks what is sent next, and keeps little
-// in flight. A [QueueLimiter] keeps the scheduler's queues short, by letting appends wait where they can still be refused.
+// Package schedule decides how logs share the link to another node. A [Scheduler] picks what is sent next, and keeps
+// little in flight, because nothing can overtake once it is in QUIC's or the network's queue. A [QueueLimiter] keeps
+// the scheduler's own queues short, by letting appends wait where they can still be refused.
+//
+// A message is what a log wants to send, and a large one is cut into pieces. A frame is what travels: a piece, or whole
+// messages. The peer confirms frames with receipts, and the window (window.go) limits the unconfirmed bytes.
 //
 // The package is pure: it has no clock, and sends nothing. The transcripts in testdata show its rules at work.
 package schedule
@@ -27,37 +31,46 @@ const (
 // Slots is how many messages of a lane can travel in pieces at once.
 const Slots = 8
 
-// A message that takes the link no longer than wholeWithin isn't cut, because cutting copies it three more times.
+// A message that occupies the link for no longer than wholeWithin isn't cut, because cutting copies it three more
+// times.
 const wholeWithin = 8 * time.Millisecond
 
-// A larger message is always cut, because the remote might refuse it.
+// A message above maxWhole is cut however fast the link is, because the remote might refuse it.
 const maxWhole = 2 << 20
 
 // The classes of traffic.
 const (
+	// liveTraffic is all that someone is waiting for now: batches for in-sync followers, clients' appends, and pages
+	// for readers at the end of a log.
 	liveTraffic = iota
+	// catchingUp is the lane Bulk.
 	catchingUp
+	// oldPages is the pages for readers that lag.
 	oldPages
 	classes
 )
 
-// costs is what a byte counts in each class. So live traffic gets at least half of a link, and the others a quarter each.
+// byteCosts weights the classes: the class that has sent the lowest cost goes next. If all three have a backlog, live
+// traffic gets half of the link, and the others a quarter each. A class with nothing to send leaves its share to the
+// rest, so live traffic and catching up alone get two thirds and one third.
 var byteCosts = [classes]int64{liveTraffic: 1, catchingUp: 2, oldPages: 2}
 
-// Message is something that waits for the link.
+// Message is something that waits for the link. It must not be changed after [Scheduler.Add].
 type Message[T any] struct {
 	Content   T
 	Lane      Lane
 	Topic     string
 	Partition uint32
 	Size      int
-	// IsOld marks a page for a reader that is behind, and IsWhole a message that the peer can't take in pieces.
+	// IsOld marks a page for a reader that lags, and IsWhole a message that the peer can't take in pieces.
 	IsOld, IsWhole bool
 	// Deadline is when the last caller gives up on the message, or 0.
 	Deadline time.Duration
 
+	// sent counts the bytes that have left, and slot is the one that the message occupies while it travels in pieces.
 	sent, slot int
-	hasEnded   bool
+	// hasEnded means that it was sent completely or removed. It may still be in a queue, which then skips it.
+	hasEnded bool
 }
 
 // Unsent returns how many bytes haven't left.
@@ -73,7 +86,8 @@ func (m *Message[T]) class() int {
 	return liveTraffic
 }
 
-// Piece is the bytes of a message from From up to To. If IsLate is set, the message was dropped instead.
+// Piece is the bytes of a message from From up to To, and the slot in which the peer puts them together. If IsLate is
+// set, there is nothing to send: the message was dropped for its deadline, perhaps after some pieces have left.
 type Piece[T any] struct {
 	Of             *Message[T]
 	From, To, Slot int
@@ -82,30 +96,43 @@ type Piece[T any] struct {
 
 // Flight is what the scheduler needs to know when a frame's receipt arrives.
 type Flight struct {
-	// IsTimed means that the peer must confirm the frame at once. Small frames on an idle link save that message.
+	// IsTimed means that the frame measures the round trip, so the peer must confirm it at once. Small frames on an
+	// idle link save that extra message.
 	IsTimed bool
 	Size    int
 	SentAt  time.Duration
 
-	lane    Lane
+	lane Lane
+	// isAlone means that the frame left while the window was draining, so that it met no queue of our own making.
 	isAlone bool
-	// delivered is the scheduler's count when the frame left.
+	// delivered is the number of bytes that had arrived, or were presumed to have, when the frame left.
 	delivered int64
 }
 
-// Scheduler orders all that logs send to one peer, so that no sender makes the others wait in its queue. The classes take
-// turns by bytes, then the topics of a class, and then the partitions of a topic.
+// Scheduler orders all that logs send to one peer, so that no sender makes the others wait behind its backlog. It is a
+// fair queue with three levels: the classes share the link by their byteCosts, the topics of a class share that equally
+// by bytes, and so do the partitions of a topic.
+//
+// Classes and topics take turns piece by piece, but partitions only message by message. So while topic A sends 4 MiB in
+// pieces, a message of 1 KiB for topic B waits for about one piece. One for another partition of A, in the same lane
+// and class, waits for the whole 4 MiB.
+//
+// The caller adds messages, calls Next until that has nothing, and reports each frame to Sent, and later exactly once
+// to Arrived or Lost. A scheduler isn't safe for concurrent use.
 type Scheduler[T any] struct {
-	// Interleaves means that the peer has all Slots. Otherwise it has one for each lane.
+	// Interleaves means that the peer can put together Slots messages of a lane at once. An older peer can only do one.
 	Interleaves bool
 
+	// topics has the queues of each class.
 	topics [classes]turns[T]
-	// served counts each class's costs, and clock is the count at which the latest turn began.
+	// served adds up the cost of what each class has sent. clock is the virtual time of fair queueing: the highest
+	// value that a class had in served when it got a turn.
 	served [classes]int64
 	clock  int64
-	// cut has the messages that have left in part.
-	partial        [Lanes][Slots]*Message[T]
-	isPaused       [Lanes]bool
+	// partial has the messages of which some pieces have left, each in its slot.
+	partial  [Lanes][Slots]*Message[T]
+	isPaused [Lanes]bool
+	// queued counts each lane's unsent bytes, and flying those that were sent, and are neither confirmed nor lost.
 	queued, flying [Lanes]int
 
 	window  window
@@ -114,7 +141,8 @@ type Scheduler[T any] struct {
 	// delivered counts the bytes that have arrived, and timed the timed frames in flight.
 	delivered int64
 	timed     int
-	// Receipts account for the time up to knownAt. presumed is what has probably arrived since.
+	// Receipts account for the time up to knownAt. presumed is the number of bytes in flight that have probably arrived
+	// since then, and which therefore don't count against the window.
 	knownAt  time.Duration
 	presumed int
 }
@@ -130,7 +158,7 @@ func (s *Scheduler[T]) Add(m *Message[T]) {
 	s.queued[m.Lane] += m.Size
 }
 
-// Remove ends a message, even between two pieces.
+// Remove takes a message out of the queue, even between two of its pieces. Removing it twice does no harm.
 func (s *Scheduler[T]) Remove(m *Message[T]) {
 	if m.hasEnded {
 		return
@@ -143,13 +171,15 @@ func (s *Scheduler[T]) Remove(m *Message[T]) {
 	}
 }
 
+// resumeFlows lets the topics that were set aside compete again, because a slot is free or a pause has ended.
 func (s *Scheduler[T]) resumeFlows() {
 	for class := range s.topics {
 		s.topics[class].resumeFlows()
 	}
 }
 
-// Pause says whether a lane must begin no further message, because too much waits for the peer's disk.
+// Pause stops or resumes a lane, for when too much waits for the peer's disk. A paused lane begins no further message,
+// but finishes those of which a piece has left.
 func (s *Scheduler[T]) Pause(lane Lane, isPaused bool) {
 	if s.isPaused[lane] && !isPaused {
 		s.resumeFlows()
@@ -173,8 +203,9 @@ func (s *Scheduler[T]) Messages(lane Lane) (open []*Message[T]) {
 
 func (s *Scheduler[T]) inFlight() int { return s.flying[Live] + s.flying[Calls] + s.flying[Bulk] }
 
-// room returns how much of the window is free for a lane. Bulk frames may be waiting for an operator's limit instead of
-// the link, so they take at most a third of the window from the others.
+// room returns how much of the window is free for a frame, which may be negative. Bulk frames in flight may be waiting
+// for an operator's rate limit instead of the link, so for the other lanes they count as at most a third of the window.
+// With a window of 300 KiB and as much in flight in Bulk, that lane has no room, and the others have 200 KiB.
 func (s *Scheduler[T]) room(isBulk bool) int {
 	limit, bulk := s.window.limit(), s.flying[Bulk]
 	if !isBulk {
@@ -183,8 +214,9 @@ func (s *Scheduler[T]) room(isBulk bool) int {
 	return limit + s.presumed - s.flying[Live] - s.flying[Calls] - bulk
 }
 
-// presume keeps frames leaving evenly while their receipts queue behind the peer's own traffic. Otherwise receipts come
-// in bursts, and the two directions of a full link take turns at standing idle.
+// presume estimates how much has arrived since the last receipt, at the link's measured rate and for a limited time.
+// That keeps frames leaving evenly while their receipts queue behind the peer's own traffic. Otherwise receipts would
+// come in bursts, and the two directions of a full link would take turns at standing idle.
 func (s *Scheduler[T]) presume(now time.Duration) {
 	w := &s.window
 	s.presumed = 0
@@ -195,14 +227,16 @@ func (s *Scheduler[T]) presume(now time.Duration) {
 	}
 }
 
-// Next returns what to send now, if anything. Report each frame with [Scheduler.Sent].
+// Next returns what to send now. ok is false if the window is full, or no message can go. Any free room admits a whole
+// piece, so the window may be exceeded by one. Report each frame with [Scheduler.Sent].
 func (s *Scheduler[T]) Next(now time.Duration) (_ Piece[T], ok bool) {
 	s.window.forget(now)
 	s.presume(now)
 	var topic *flow[T]
 	class := 0
 	for c := range classes {
-		// A reader asks for one page at a time, so a class keeps the share that it has missed during a round trip.
+		// An idle class saves up its share, but only a cost of one window, however long it was idle. It needs that much
+		// because a reader asks for one page at a time, and so has nothing queued for a round trip.
 		s.served[c] = max(s.served[c], s.clock-int64(s.window.size))
 		if s.room(c == catchingUp) <= 0 || topic != nil && s.served[c] >= s.served[class] {
 			continue
@@ -235,7 +269,8 @@ func (s *Scheduler[T]) Next(now time.Duration) (_ Piece[T], ok bool) {
 	return Piece[T]{Of: m, From: m.sent - size, To: m.sent, Slot: m.slot}, true
 }
 
-// firstTopic returns the topic whose turn it is in a class, or nil.
+// firstTopic returns the topic whose turn it is in a class, or nil. On the way it forgets topics that have nothing
+// queued, and sets aside those whose next message can't begin, because its lane is paused or it gets no slot.
 func (s *Scheduler[T]) firstTopic(class int) *flow[T] {
 	for topics := &s.topics[class]; topics.ready.Len() > 0; {
 		f := topics.ready.First()
@@ -251,8 +286,10 @@ func (s *Scheduler[T]) firstTopic(class int) *flow[T] {
 	return nil
 }
 
-// slotFor returns -1 if a message can't begin to travel in pieces. It may interrupt only much larger ones of its class.
-// Messages of like size go one after the other, because side by side they would all arrive as late as the last.
+// slotFor returns the slot in which a message can begin to travel in pieces, or -1 if it has to wait. Within its lane
+// and class, it may only interrupt messages that are at least twice as large: beside one of 800 KiB, one of 400 KiB may
+// begin, and one of 500 KiB may not. Messages of like size go one after the other, because side by side they would all
+// arrive as late as the last. A message that is sent whole needs no slot.
 func (s *Scheduler[T]) slotFor(m *Message[T]) int {
 	slots := s.partial[m.Lane][:]
 	for _, other := range slots {
@@ -266,11 +303,13 @@ func (s *Scheduler[T]) slotFor(m *Message[T]) int {
 // PieceSize returns how many bytes a frame should have.
 func (s *Scheduler[T]) PieceSize() int { return min(max(s.window.limit()/8, MinPiece), MaxPiece) }
 
+// nextSize returns how many bytes of a message to send next. Once the round trip is known, a message goes whole if it
+// fits into the free window or takes no longer than wholeWithin, unless it is in Bulk or above maxWhole.
 func (s *Scheduler[T]) nextSize(m *Message[T]) int {
 	switch w := &s.window; {
 	case m.IsWhole:
 		return m.Size
-	case w.base == 0: // a large frame would add its own length to the base
+	case w.base == 0: // the round trip is unknown, and a large frame would add its own length to the measurement
 		return min(m.Unsent(), MinPiece)
 	case m.Size > maxWhole:
 	case m.sent == 0 && m.Lane != Bulk && m.Size <= max(s.room(false), rateOf(w.limit(), w.allowed()).bytesIn(wholeWithin)):
@@ -279,8 +318,13 @@ func (s *Scheduler[T]) nextSize(m *Message[T]) int {
 	return min(m.Unsent(), s.PieceSize())
 }
 
-// isLate reports whether a message would arrive after its deadline, while others wait. Without this rule a busy link would
-// always be sending the page of the reader that is about to give up.
+// isLate reports whether to drop a message for its deadline. Next asks only when the message's turn has come, so an
+// expired message stays queued until then.
+//
+// A message is late once its deadline has passed, even if it is half sent. It is also late if it wouldn't arrive in
+// time at the link's measured speed, but only if none of it has left and other messages wait in its lane. Without that
+// second rule, a busy link would always be sending the page of the reader that is about to give up. A message that is
+// alone takes nobody's place, so it gets its chance.
 func (s *Scheduler[T]) isLate(m *Message[T], now time.Duration) bool {
 	if m.Deadline == 0 {
 		return false
@@ -291,7 +335,8 @@ func (s *Scheduler[T]) isLate(m *Message[T], now time.Duration) bool {
 	return now >= m.Deadline
 }
 
-// Sent counts a frame with so many bytes of messages as in flight.
+// Sent counts a frame with size bytes of messages as in flight, and decides whether it is timed. It is if it has at
+// least MinPiece bytes, or if more than a quarter of the window is in use, except in Live on a fast and idle link.
 func (s *Scheduler[T]) Sent(lane Lane, size int, now time.Duration) Flight {
 	s.flying[lane] += size
 	f := Flight{Size: size, SentAt: now, lane: lane, isAlone: s.window.isDraining, delivered: s.delivered + int64(s.presumed)}
@@ -319,7 +364,8 @@ func (s *Scheduler[T]) isFastAndIdle() bool {
 	return s.meter.rate() >= fast && s.window.limit() >= firstWindow && s.inFlight() <= few
 }
 
-// Lost takes a frame out of the window.
+// Lost takes a frame out of the window. It neither shrinks the window nor queues anything again: the senders do the
+// latter.
 func (s *Scheduler[T]) Lost(f Flight) {
 	s.flying[f.lane] -= f.Size
 	if f.IsTimed {
@@ -332,6 +378,7 @@ func (s *Scheduler[T]) Lost(f Flight) {
 func (s *Scheduler[T]) Arrived(f Flight, peerTime, now time.Duration) {
 	s.Lost(f)
 	s.delivered += int64(f.Size)
+	// Leave out the time that the receipt has queued on its way back, which says nothing about our direction.
 	if peerTime != 0 {
 		delay := s.wayBack.delay(peerTime, now)
 		if delay > now-f.SentAt { // a clock has jumped
@@ -343,6 +390,7 @@ func (s *Scheduler[T]) Arrived(f Flight, peerTime, now time.Duration) {
 	if !f.IsTimed {
 		return
 	}
+	// gap is the time that this frame has added: since the last receipt, or since its own could first have come.
 	gap := now - max(s.knownAt, f.SentAt+s.window.base)
 	s.window.measure(f, int(min(s.delivered-f.delivered, 2*maxWindow)), f.Size+s.inFlight(), gap, now)
 	if s.flying[Live]+s.flying[Calls] > 0 || f.lane != Bulk { // on its own, Bulk may show only the operator's limit
@@ -358,8 +406,9 @@ func (s *Scheduler[T]) ForgetPath() {
 	s.wayBack = wayBack{}
 }
 
-// Path is the state of a link.
+// Path is what has been measured of a link.
 type Path struct {
+	// Window is the limit on the bytes in flight.
 	Window int
 	// Speed is what the link could carry for all senders together. GrewAt is when the window last proved too small for it.
 	Speed  Rate

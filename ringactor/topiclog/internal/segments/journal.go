@@ -12,37 +12,44 @@ import (
 )
 
 const (
-	// A journal takes at most one part in diskShare of its disk, and one in roomShare of the room for appends.
+	// A journal takes at most 1/diskShare of its disk, and 1/roomShare of the room that is left for appends.
 	diskShare, roomShare = 64, 4
-	// A disk on which it would have less than one part in minShare of its usual size gets none.
+	// If that is less than 1/minShare of its usual size, the disk gets no journal.
 	minShare = 16
+	// unpinned is the pin of a member whose first base record isn't stored yet.
 	unpinned = -1
 )
 
 // SmallWrite is the size up to which writes to real files may use the journal.
 const SmallWrite = 32 << 10
 
-// ErrJournalBusy means that the journal takes no records for now, although nothing is wrong with the disk.
+// ErrJournalBusy means that the journal takes no records for now, although nothing is wrong with the disk. Like any
+// error of the journal, it fails no append: the log leaves the journal, and syncs its own segment.
 var ErrJournalBusy = errors.New("the journal has no room")
 
+// journalOptions has the sizes and thresholds of a journal. Simulations use tiny ones.
 type journalOptions struct {
 	// size is the ring's length in bytes. Commits begin at multiples of block, so that a torn one can't harm its neighbours.
 	size, block int64
-	// smallWrite is the most that one record contains.
+	// smallWrite is the most bytes of frames that one record contains. A log syncs a larger write itself.
 	smallWrite int
-	// crowd is how many logs have to sync at the same time before sharing saves a sync.
+	// minConcurrent is how many logs have to be syncing at the same time before sharing saves a sync.
 	minConcurrent int
-	// A log counts the writes for which the journal pays, minus those for which it doesn't. It joins when that credit
-	// reaches joinAt, which raises the credit to maxCredit, and it leaves when the credit is used up.
+	// Each log has a credit, which rises by one with each small write for which the journal pays, and falls by one with
+	// each other. The log joins when its credit reaches joinAt, which raises it to maxCredit, and leaves when it is
+	// used up. With 3 and 32, three paying writes in a row make a log join, and it takes 32 others in a row to make it
+	// leave. Joining and leaving cost syncs of their own, so a log shouldn't change its mind often.
 	joinAt, maxCredit int
-	// A write counts as paying only if the log has written before within one part in often of the ring. Each member
-	// syncs its own segment every half ring, so a log that writes more rarely would only add a record to that sync.
+	// A write pays only if the log's previous write is at most 1/minWritesPerLap of the ring ago. Each member syncs its
+	// own segment every half ring, so a log that writes more rarely would only add a record to that sync.
 	minWritesPerLap int64
-	// backoff is how many requests for a journal are ignored after a failure.
+	// backoff is how many requests to join are ignored before a new file is created, after the last one was retired or
+	// couldn't be created. It is a count, and no time.
 	backoff int
 }
 
-// scheduler is how the callers of a journal wait for each other: as goroutines, or as the tasks of a simulation.
+// taskRunner is how the callers of a journal run and wait for each other: as goroutines, or as the tasks of a
+// simulation.
 type taskRunner interface {
 	newLatch() latch
 	// each calls f with the numbers below n, perhaps with several at once.
@@ -51,33 +58,51 @@ type taskRunner interface {
 	yield()
 }
 
-// latch opens once. Like a system call, a wait outlasts its context. It fails only if a simulated process has ended.
+// latch is a signal that opens once, and stays open. Like a system call, a wait goes on when its context is cancelled.
+// It fails only if a simulated process has ended.
 type latch interface {
 	wait(ctx context.Context) error
 	open()
 }
 
+// journalPhase is the state of the journal's file. Only an active journal takes members and records.
+//
+//	unread ──▶ absent ──▶ creating ──▶ active ──▶ retired ──▶ absent
+//
+// A file that an earlier process has left is retired as soon as it is read. A failed creation leads back to absent.
 type journalPhase int
 
 const (
 	journalUnread   journalPhase = iota // an earlier process may have left a file
 	journalAbsent                       // no log relies on a file
-	journalCreating                     // logs don't wait for that
+	journalCreating                     // one log creates the file, and the others sync their own segments meanwhile
 	journalActive
 	journalRetired // the file is never written again, and is removed after its last member has left
 )
 
-// journal lets the small writes of all logs in a folder share their syncs. It is a ring of commits, which only a replay reads.
+// journal lets the small writes of all logs in a folder share their syncs, by group commit. A log writes its frames to
+// its own segment without a sync, and stores a copy here as a record. The file is a ring of commits, which is read only
+// for a replay, after a crash or the failure of a log.
 //
-// A log whose state says that it relies on the journal is a member. The ring always contains a member's latest base record and
+// A log that relies on the journal is a member. A base record says that the member's segment is synced up to that
+// record, so a replay needs nothing older. The invariant is that the ring contains each member's latest base record and
 // all commits since. So if a replay doesn't find them, it knows that the log may have lost acknowledged events.
+//
+// Take a ring of 1,000 bytes, and a member whose base record is in the commit at 200, which is its pin. Positions count
+// on through all laps, so 1,200 is the same place in the file as 200.
+//   - When the head passes a point between 700 and 950, the member is reminded to sync its segment and to store a new
+//     base record, which moves its pin.
+//   - If it hasn't done so when a commit would reach beyond 1,200, that whole commit is refused with [ErrJournalBusy],
+//     for all logs in it. Nobody waits for the slow member. Those logs sync their own segments, and the journal stays
+//     active.
 type journal struct {
 	journalOptions
 	taskRunner
 	volume volume
 	// syncing counts the logs that are syncing a small write, with the journal or without it.
 	syncing atomic.Int32
-	// offered is how far the ring would have advanced if all small writes had used it. ring is the size of the last ring.
+	// offered is how far the ring would have advanced if all small writes had used it. ring is the size of the last
+	// ring. With them a log can tell how often it writes in a lap, even while there is no file.
 	offered, ring atomic.Int64
 
 	mu          sync.Mutex // guards the fields below and the members' pins, and is never held during I/O
@@ -86,43 +111,50 @@ type journal struct {
 	logs        map[string]*log // the open ones, by prefix
 	next        *commit         // collects records until it gets its turn
 	turn        latch           // opens when the last turn that was asked for has ended
-	backoffLeft int             // what is left of the backoff
+	backoffLeft int             // how many more requests to join are ignored
 
-	// Callers use the file one at a time, in the order of lineUp. Only the present one touches the remaining fields.
+	// The remaining fields belong to whoever has the turn. Callers get it one at a time, in the order of lineUp.
 	file   files
 	header journalHeader
-	// head counts the bytes of the ring that were used, through all laps, and number the commits.
+	// head is the position after the last commit, counted through all laps. number counts the commits, so that a replay
+	// can tell whether one is missing.
 	head   int64
 	number uint64
 	// backlogs has the content of a retired file by prefix, once it has been read.
 	backlogs map[string]*backlog
 }
 
-// member keeps the records that a log may need from being overwritten. It outlives a log that fails, until the replay.
+// member stands for a log that relies on the journal, and keeps the records that it may need from being overwritten. If
+// the log is closed without leaving, as after a failure, its member stays until the file has been replayed into it.
 type member struct {
 	prefix string
 	// owner is nil once the log is closed.
 	owner JournalOwner
-	// pin is the head at the commit with its latest base record.
+	// pin is the position of the commit with its latest base record, or unpinned.
 	pin int64
-	// spread keeps logs that have joined together from syncing their segments together.
+	// spread delays its reminder by up to a quarter of the ring, so that logs that have joined together don't all sync
+	// their segments at the same moment.
 	spread uint8
 	// isDue asks the log to sync its segment, and to write a new base record.
 	isDue atomic.Bool
 }
 
+// remind asks the member's log for a new base record, unless it has been asked already. In a retired journal that
+// record is refused, which makes the log leave. The caller holds the journal's mu.
 func (m *member) remind() {
 	if m.owner != nil && !m.isDue.Swap(true) {
 		m.owner.OnDue()
 	}
 }
 
-// commit is the records that share a sync.
+// commit is the records that share one write and one sync. They succeed or fail together.
 type commit struct {
-	data  *[]byte // from buffers
+	data *[]byte // from buffers
+	// bases lists the members that have a base record in it, and whose pins move once it is durable.
 	bases []*member
-	done  latch
-	err   error
+	// done opens when err is final.
+	done latch
+	err  error
 }
 
 func newJournal(o journalOptions, s taskRunner, v volume) *journal {
@@ -138,7 +170,8 @@ func (j *journal) locked(f func()) {
 	f()
 }
 
-// lineUp asks for a turn, which begins when one latch opens, and ends by opening the other. The caller holds mu.
+// lineUp queues the caller for a turn at the file. The turn starts when begin opens, and the caller must open end when
+// it has finished. The caller holds mu.
 func (j *journal) lineUp() (begin, end latch) {
 	begin = j.turn
 	j.turn = j.newLatch()
@@ -156,7 +189,8 @@ func (j *journal) inTurn(ctx context.Context, work func(context.Context) error) 
 	return work(context.WithoutCancel(ctx))
 }
 
-// join adds a member, and creates the file if there is none.
+// join adds a member, and creates the file if there is none. It returns [ErrJournalBusy] if the journal isn't active,
+// as while another log creates it, during the backoff, or while a retired file still has members.
 func (j *journal) join(ctx context.Context, l *log, m *member) error {
 	if size := j.sizeOn(l.room); size > 0 && j.beginCreating() {
 		h := journalHeader{l.store.salt(l.state.id), size, j.block}
@@ -173,7 +207,8 @@ func (j *journal) join(ctx context.Context, l *log, m *member) error {
 	return nil
 }
 
-// sizeOn returns 0 if a disk has no room for a journal.
+// sizeOn returns the size for a new ring on a disk, or 0 if the disk should get none. With a usual size of 32 MiB, a
+// disk of 512 MiB gets 8 MiB, and a disk with less than 8 MiB of room for appends gets none.
 func (j *journal) sizeOn(disk *room.Disk) int64 {
 	if disk == nil {
 		return j.size
@@ -188,6 +223,7 @@ func (j *journal) sizeOn(disk *room.Disk) int64 {
 	return size - size%j.block
 }
 
+// beginCreating reports whether the caller is the one to create the file. It counts down the backoff.
 func (j *journal) beginCreating() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -202,6 +238,8 @@ func (j *journal) beginCreating() bool {
 	return true
 }
 
+// create makes the file and activates the journal. After a failure it removes the file, and starts the backoff. The
+// caller has the turn.
 func (j *journal) create(ctx context.Context, disk *room.Disk, h journalHeader) error {
 	err := ErrJournalBusy
 	if disk.Spare(int(h.size)) {
@@ -220,7 +258,8 @@ func (j *journal) create(ctx context.Context, disk *room.Disk, h journalHeader) 
 	return nil
 }
 
-// allocate writes the whole file, so that a commit needs no room and changes none of the file system's own data.
+// allocate fills the whole file with zeros, so that a commit needs no new room, and its sync no change of the file
+// system's metadata.
 func (j *journal) allocate(ctx context.Context, h journalHeader) error {
 	if err := j.openFile(ctx); err != nil {
 		return err
@@ -261,7 +300,11 @@ func (j *journal) writeDurably(ctx context.Context, offset int64, data []byte) e
 	return j.file.Sync(ctx, journalName)
 }
 
-// store makes a member's record durable, and its trim unless that is zero. The first caller of each commit writes it for all.
+// store makes a member's record durable, together with the log's trimmed start unless that is zero.
+//
+// The first caller that finds no open commit begins one, and queues for the file. All who come before it gets its turn
+// add their records, and wait. That first caller then writes and syncs for all, even if its own context is cancelled,
+// and all get the same result.
 func (j *journal) store(ctx context.Context, m *member, r *journalRecord, trimmed cursor) error {
 	j.mu.Lock()
 	owner := m.owner
@@ -285,6 +328,7 @@ func (j *journal) store(ctx context.Context, m *member, r *journalRecord, trimme
 	}
 	j.mu.Unlock()
 
+	// Another caller writes this commit.
 	if begin == nil {
 		if err := c.done.wait(ctx); err != nil {
 			return err
@@ -303,6 +347,9 @@ func (j *journal) store(ctx context.Context, m *member, r *journalRecord, trimme
 	return c.err
 }
 
+// write stores a commit, moves the pins of its base records, and reminds the members whose pins are getting old. An
+// error of the disk retires the journal, because after a failed sync nobody knows what the file contains. The caller
+// has the turn.
 func (j *journal) write(ctx context.Context, c *commit) error {
 	at, ok := j.place(c)
 	defer buffers.Put(c.data)
@@ -337,7 +384,9 @@ func (j *journal) write(ctx context.Context, c *commit) error {
 	return nil
 }
 
-// place closes a commit, and returns where it goes, unless it would overwrite records that are still needed.
+// place closes a commit to further records, and returns its position. A commit never wraps: if it doesn't fit before
+// the end of the ring, it goes to the beginning of the next lap. ok is false if the journal isn't active, or if the
+// commit is larger than the ring or would overwrite a member's base record.
 func (j *journal) place(c *commit) (at int64, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -357,7 +406,9 @@ func (j *journal) place(c *commit) (at int64, ok bool) {
 	return at, ok
 }
 
-// retire ends the use of the file, and asks all members to leave. The caller holds mu.
+// retire ends all writing to the file, and asks all members to leave. It is called after a failed commit, when a log is
+// closed while it is a member, and when the last log is closed. A new file can be created only after this one has lost
+// its last member and is removed, and the backoff has run out. The caller holds mu.
 func (j *journal) retire() {
 	if j.phase != journalActive {
 		return
@@ -373,20 +424,21 @@ func (j *journal) forget(m *member) {
 	j.locked(func() { j.members = slices.DeleteFunc(j.members, func(other *member) bool { return other == m }) })
 }
 
-// release is called when a log's files no longer rely on the journal.
+// release removes a member whose log's files no longer rely on the journal. An active journal keeps its file even
+// without members, but a retired one is removed with its last.
 func (j *journal) release(ctx context.Context, m *member) {
 	j.forget(m)
 	j.tidy(ctx)
 }
 
-// onOpen notes an open log. The file stays as long as there is one. j may be nil.
+// onOpen notes an open log. Closing the last one retires the journal. j may be nil.
 func (j *journal) onOpen(l *log) {
 	if j != nil {
 		j.locked(func() { j.logs[l.prefix] = l })
 	}
 }
 
-// onClose keeps the file for a replay if the log is still a member. j may be nil.
+// onClose notes that a log is closed. If that log is still a member, the file stays for a replay. j may be nil.
 func (j *journal) onClose(ctx context.Context, l *log) {
 	if j == nil {
 		return
@@ -402,7 +454,8 @@ func (j *journal) onClose(ctx context.Context, l *log) {
 	j.tidy(ctx)
 }
 
-// abandon notes that a log is no longer open, and returns its member, or nil. The caller holds mu.
+// abandon notes that a log is no longer open, and returns its member, or nil. Such a member can never move its pin
+// again, and would block the ring, so the journal is retired and all other members leave. The caller holds mu.
 func (j *journal) abandon(prefix string) *member {
 	delete(j.logs, prefix)
 	for _, m := range j.members {
@@ -415,7 +468,8 @@ func (j *journal) abandon(prefix string) *member {
 	return nil
 }
 
-// needs reports whether the file has to stay, and whether it may stay open.
+// needs reports whether the file has to stay, and whether its descriptor may stay open. A retired file stays while it
+// has members, and stays open while any log is.
 func (j *journal) needs() (file, descriptor bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -439,6 +493,7 @@ func (j *journal) tidy(ctx context.Context) {
 	})
 }
 
+// remove deletes the file, so that a new one can be created. The caller has the turn.
 func (j *journal) remove(ctx context.Context) {
 	if j.openFile(ctx) == nil {
 		_ = j.file.Remove(ctx, journalName) // a file that stays is harmless, because no state names its records
