@@ -145,7 +145,7 @@ func (j *Job) Run() {
 	if j.replicas {
 		sets, copying := j.cluster.replicaSets(func(t *metadata.Topic) bool { return t.Cluster == j.clusterID })
 		moves, err := j.cluster.planReplicas(sets, len(sets))
-		j.verdict, j.err = j.cluster.judge(Unpaused(j.cluster.State, moves), copying), cmp.Or(j.err, err)
+		j.verdict, j.err = j.cluster.filterMoves(Unpaused(j.cluster.State, moves), copying), cmp.Or(j.err, err)
 	}
 }
 

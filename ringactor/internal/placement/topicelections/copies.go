@@ -17,7 +17,7 @@ const (
 
 // bestCopies returns the nodes that may lead a partition whose running in-sync replicas are all unconfirmed, or nil
 // while it must wait. Fewer copies than the minimum lose data at once, so among that many members one is intact.
-func (r *round) bestCopies(p *part) []uint64 {
+func (r *round) bestCopies(p *partitionView) []uint64 {
 	best := filter(r.State.BestCopies(p.Partition), r.IsUp)
 	if len(best) == 0 {
 		return nil
@@ -38,14 +38,14 @@ func (r *round) bestCopies(p *part) []uint64 {
 	return best
 }
 
-func (r *round) hasAnswered(p *part, node uint64) bool {
+func (r *round) hasAnswered(p *partitionView, node uint64) bool {
 	return r.IsUp(node) && r.State.HasToldEnd(p.CopyOn(node))
 }
 
 // couldWriteWithout reports whether an election would get the partition anywhere while some members of its in-sync
 // set are missing: either enough other replicas are open, or the missing ones are about to be replaced. That happens
 // to a replica that doesn't open after the same delay as to that of a dead node.
-func (r *round) couldWriteWithout(p *part, missing []uint64) bool {
+func (r *round) couldWriteWithout(p *partitionView, missing []uint64) bool {
 	minimum := int(p.topic.MinIsr)
 	if len(filter(p.Replicas, func(node uint64) bool { return r.hasAnswered(p, node) && !p.CopyOn(node).Held })) >= minimum {
 		return true
@@ -67,7 +67,7 @@ func (r *round) couldWriteWithout(p *part, missing []uint64) bool {
 
 // acceptLoss lets an offline partition go on with the best copy that is left, if an operator or the topic's setting
 // allows that.
-func (r *round) acceptLoss(p *part) {
+func (r *round) acceptLoss(p *partitionView) {
 	asked := p.Search.GetAcceptLoss()
 	patience := r.FailoverGrace
 	if p.Recovery != nil {
@@ -98,7 +98,7 @@ func (r *round) acceptLoss(p *part) {
 // awaitsAnswers reports whether any of the silent nodes can still be expected to tell its end. A large log or a slow
 // disk can take any time to open, so a running node that is known to have a copy is awaited until it answers or fails.
 // Any other node gets as much time as it would have to come back from the dead.
-func (r *round) awaitsAnswers(p *part, silent []uint64) bool {
+func (r *round) awaitsAnswers(p *partitionView, silent []uint64) bool {
 	var patience time.Duration
 	for _, node := range silent {
 		switch n := r.State.Node(node); {

@@ -9,7 +9,7 @@ import (
 
 // finishMove ends a move whose target is in sync, after moving the leadership there. A member of the target
 // that is down may have lost its data, so the old replicas stay until it is back or has left the set.
-func (r *round) finishMove(p *part) {
+func (r *round) finishMove(p *partitionView) {
 	staying := filter(p.Isr, func(node uint64) bool { return slices.Contains(p.Move.Target, node) })
 	surplus := p.topic.Surplus(p.Partition)
 	switch {
@@ -28,7 +28,7 @@ func (r *round) finishMove(p *part) {
 
 // dropAfterRollCall calls the roll if a partition has surplus replicas, and adds the given step once it is answered. It
 // needs no timer, because a replica that can't answer fails or is declared dead, which changes the partition.
-func (r *round) dropAfterRollCall(p *part, drop metadata.PartitionStep_Type) {
+func (r *round) dropAfterRollCall(p *partitionView, drop metadata.PartitionStep_Type) {
 	switch call := p.topic.DueRollCall(p.Partition); {
 	case call == nil || !p.areElectable(call.Staying):
 	case p.Move.StartedMs == 0 && drop == metadata.PartitionStep_FINISH_MOVE: // it starts at once, which would void the roll call
@@ -39,13 +39,13 @@ func (r *round) dropAfterRollCall(p *part, drop metadata.PartitionStep_Type) {
 	}
 }
 
-func (p *part) areElectable(nodes []uint64) bool {
+func (p *partitionView) areElectable(nodes []uint64) bool {
 	return !slices.ContainsFunc(nodes, func(node uint64) bool { return !slices.Contains(p.electable, node) })
 }
 
 // betterSurvivors returns other replicas to keep after the replication factor was lowered, if one of those that were
 // chosen has turned out to be dead or broken. Otherwise it returns nil.
-func (r *round) betterSurvivors(p *part, set placement.ReplicaSet) []uint64 {
+func (r *round) betterSurvivors(p *partitionView, set placement.ReplicaSet) []uint64 {
 	if p.Move.GetReason() != placement.ReplicaSurplus.String() || len(set.Replicas) != set.Factor || len(p.Replicas) <= set.Factor {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // choose returns the favourite that leads least for its weight, or 0. Nodes that drain or have no weight come last.
-func (r *round) choose(p *part, favourites []uint64) (best uint64) {
+func (r *round) choose(p *partitionView, favourites []uint64) (best uint64) {
 	load := func(node, perWeightOf uint64) int {
 		return (r.tally.tracked[node].Leaders + r.gained[node] + 1) * int(max(r.node(perWeightOf).Weight, 1))
 	}
@@ -26,7 +26,7 @@ func (c *Cluster) isEligible(node uint64) bool {
 	return n.Status == placement.Alive && !n.Drain && n.Weight > 0
 }
 
-func (r *round) favourites(p *part) []uint64 {
+func (r *round) favourites(p *partitionView) []uint64 {
 	candidates := r.Staying(r.writers(p, p.electable))
 	switch {
 	case p.Unused && p.leaderZone == "": // keep the spread of leaders from the topic's creation
@@ -40,7 +40,7 @@ func (r *round) favourites(p *part) []uint64 {
 }
 
 // rank returns the best of the candidates for leading a partition, among those that could write at all.
-func (r *round) rank(p *part, candidates []uint64, zone string) []uint64 {
+func (r *round) rank(p *partitionView, candidates []uint64, zone string) []uint64 {
 	candidates = r.writers(p, candidates)
 	if slices.ContainsFunc(p.Copies, func(c *metadata.Copy) bool { return c.Full || len(c.Gaps) > 0 }) {
 		candidates = leastFlawed(p.Partition, prefer(candidates, func(node uint64) bool { return !slices.Contains(p.Failing, node) }))
@@ -60,7 +60,7 @@ func leastFlawed(p *metadata.Partition, nodes []uint64) []uint64 {
 }
 
 // fill finds a leader for a partition that has none.
-func (r *round) fill(p *part) {
+func (r *round) fill(p *partitionView) {
 	choice := p.Handover.GetTo()
 	if !slices.Contains(p.electable, choice) {
 		choice = r.choose(p, r.favourites(p))
@@ -85,14 +85,14 @@ func (r *round) fill(p *part) {
 }
 
 // canBegin reports whether a new partition is ready for its first leader.
-func (r *round) canBegin(p *part) bool {
+func (r *round) canBegin(p *partitionView) bool {
 	isOpening := func(node uint64) bool { return r.IsUp(node) && !slices.Contains(p.electable, node) }
 	return len(p.electable) >= int(p.topic.MinIsr) && (!slices.ContainsFunc(p.Replicas, isOpening) || r.waits.lasted(p.Partition, opening, firstElectionDelay))
 }
 
 // absentees returns the members to remove from the in-sync set because they can't take writes, or are unconfirmed. At
 // least MinIsr members stay.
-func (r *round) absentees(p *part, leader uint64) []uint64 {
+func (r *round) absentees(p *partitionView, leader uint64) []uint64 {
 	spare := len(p.Isr) - int(p.topic.MinIsr)
 	if !slices.Contains(p.Isr, leader) {
 		spare++
@@ -109,7 +109,7 @@ func (r *round) absentees(p *part, leader uint64) []uint64 {
 
 // maintain plans the next step of a partition that has a leader: it shrinks the in-sync set, finishes a move, or asks
 // the leader to resign because it is stopping or another replica should lead.
-func (r *round) maintain(p *part) {
+func (r *round) maintain(p *partitionView) {
 	switch absent := r.absentees(p, p.Leader); {
 	case len(absent) > 0:
 		r.add(p, &metadata.PartitionStep{Type: metadata.PartitionStep_SHRINK, Nodes: absent})
@@ -129,7 +129,7 @@ func (r *round) maintain(p *part) {
 }
 
 // successor returns a replica that should take over from a running leader for another reason than balance, or 0.
-func (r *round) successor(p *part) uint64 {
+func (r *round) successor(p *partitionView) uint64 {
 	if !r.IsUp(p.Leader) || len(p.electable) == 0 {
 		return 0
 	}
@@ -148,7 +148,7 @@ func (r *round) successor(p *part) uint64 {
 }
 
 // onlyLacksRoom reports whether a leader that is otherwise sound would give way to a favourite with room.
-func (r *round) onlyLacksRoom(p *part, favourites []uint64) bool {
+func (r *round) onlyLacksRoom(p *partitionView, favourites []uint64) bool {
 	return p.CopyOn(p.Leader).GetFull() && r.isEligible(p.Leader) && !slices.Contains(p.Failing, p.Leader) &&
 		slices.ContainsFunc(favourites, func(node uint64) bool { return !p.CopyOn(node).GetFull() })
 }

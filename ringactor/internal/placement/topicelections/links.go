@@ -28,7 +28,7 @@ func (l Links) isCut(a, b uint64) bool {
 }
 
 // team returns how many replicas could store a write if a node led the partition, including that node.
-func (r *round) team(p *part, leader uint64) (size int) {
+func (r *round) team(p *partitionView, leader uint64) (size int) {
 	works := func(node uint64) bool {
 		c := p.CopyOn(node)
 		return r.IsUp(node) && r.State.IsOpen(c) && !c.Held && !slices.Contains(r.Links.OutOfTouch, node) &&
@@ -49,7 +49,7 @@ func (r *round) team(p *part, leader uint64) (size int) {
 
 // writers returns the candidates that could get the minimum of replicas together. If none could, the leader stays,
 // because a successor would never learn the high watermark, and so couldn't even serve reads.
-func (r *round) writers(p *part, candidates []uint64) []uint64 {
+func (r *round) writers(p *partitionView, candidates []uint64) []uint64 {
 	if r.Links.allWork() && len(p.Lagging) == 0 {
 		return candidates
 	}
@@ -62,7 +62,7 @@ func (r *round) writers(p *part, candidates []uint64) []uint64 {
 // reach returns the function that says how many replicas a node would keep in sync, or nil if all links work. A leader that
 // could write stays until it has done so, and has gone on without the followers that it can't reach. Only that shows that
 // the disks of the others work.
-func (r *round) reach(p *part) func(node uint64) int {
+func (r *round) reach(p *partitionView) func(node uint64) int {
 	if r.Links.allWork() {
 		return nil
 	}

@@ -49,7 +49,7 @@ type moveFilter struct {
 }
 
 // judge passes moves through the gate, and adds those that relieve hot disks. Balance gets the room that is left.
-func (c *Cluster) judge(moves []placement.ReplicaMove, copying []*metadata.Partition) Verdict {
+func (c *Cluster) filterMoves(moves []placement.ReplicaMove, copying []*metadata.Partition) Verdict {
 	if len(c.Rooms) == 0 {
 		return Verdict{Moves: moves}
 	}

@@ -83,7 +83,7 @@ func BenchmarkGate(b *testing.B) {
 					sets, copying = c.replicaSets((*metadata.Topic).GetTracked)
 					moves, _ = c.planReplicas(sets, len(sets))
 				})
-				filtering += processorTimeOf(func() { c.judge(moves, copying) })
+				filtering += processorTimeOf(func() { c.filterMoves(moves, copying) })
 			}
 			b.ReportMetric(solver.Seconds()*1000/float64(b.N), "solver-ms/op")
 			b.ReportMetric(filtering.Seconds()*1000/float64(b.N), "gate-ms/op")

@@ -54,7 +54,7 @@ func setOf(t *metadata.Topic, p *metadata.Partition, kind string) placement.Repl
 func (c *Cluster) AllMoves() (Verdict, error) {
 	sets, copying := c.replicaSets((*metadata.Topic).GetTracked)
 	moves, err := c.planReplicas(sets, placement.Unlimited)
-	return c.judge(Unpaused(c.State, moves), copying), err
+	return c.filterMoves(Unpaused(c.State, moves), copying), err
 }
 
 // planReplicas is [placement.PlanReplicas], but uses the avoided nodes only for repairs that no other node can take.
@@ -109,7 +109,7 @@ func (q *moveQueue) push(m placement.ReplicaMove) {
 }
 
 // noteMove removes surplus replicas at once, because that copies nothing, and gives a queued move its place in line.
-func (r *round) noteMove(p *part) {
+func (r *round) noteMove(p *partitionView) {
 	set := setOf(p.topic, p.Partition, "")
 	if set.Pinned {
 		return
@@ -136,7 +136,7 @@ func (r *round) noteMove(p *part) {
 // startMoves starts repairs first, then the moves that operators have queued, and then those for balance.
 func (r *round) startMoves() {
 	b := &r.balance
-	planned := func(p *part, m *placement.ReplicaMove) bool {
+	planned := func(p *partitionView, m *placement.ReplicaMove) bool {
 		if p.Leader == 0 && !p.Unused || !isPlannedFrom(m, p.Target()) || isOptional(*m) && (p.Move != nil || p.Pinned || len(p.electable) != len(p.Replicas)) {
 			r.agenda.setFlag(keyOf(p.Partition), wasSkipped, true)
 			return true
@@ -146,7 +146,7 @@ func (r *round) startMoves() {
 		return started
 	}
 	r.takeFrom(&b.repairs, planned)
-	r.takeFrom(&b.queued, func(p *part, _ *placement.ReplicaMove) bool {
+	r.takeFrom(&b.queued, func(p *partitionView, _ *placement.ReplicaMove) bool {
 		done := p.Move == nil || p.Move.StartedMs != 0 || p.Leader == 0 && !p.Unused || r.startMove(p, p.Move.Target, p.Move.Reason)
 		r.agenda.setFlag(keyOf(p.Partition), hasQueuedMove, !done)
 		return done
@@ -164,7 +164,7 @@ func isPlannedFrom(m *placement.ReplicaMove, replicas []uint64) bool {
 }
 
 // takeFrom offers the moves of a queue to start, which reports whether a move is done with.
-func (r *round) takeFrom(q *moveQueue, start func(*part, *placement.ReplicaMove) bool) {
+func (r *round) takeFrom(q *moveQueue, start func(*partitionView, *placement.ReplicaMove) bool) {
 	for i := range *q {
 		line := &(*q)[i]
 		for at := 0; at < min(len(line.moves), maxPassedOver) && r.movesOf(line.node) < movesPerNode && !r.isFull(); {
@@ -203,7 +203,7 @@ func (r *round) movesOf(node uint64) int {
 }
 
 // startMove reports false if the move has to wait.
-func (r *round) startMove(p *part, target []uint64, reason string) bool {
+func (r *round) startMove(p *partitionView, target []uint64, reason string) bool {
 	involved := filter(target, func(node uint64) bool { return !slices.Contains(p.Replicas, node) })
 	if len(involved) > 0 && p.Leader != 0 {
 		involved = append(involved, p.Leader)

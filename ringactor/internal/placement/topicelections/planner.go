@@ -57,7 +57,7 @@ type Planner struct {
 	balance  balance
 	shortage shortage
 	// stepped has the records for which the last plan has made steps.
-	stepped []part
+	stepped []partitionView
 }
 
 // NewPlanner returns a planner that has yet to look at all partitions.
@@ -129,7 +129,7 @@ func (pl *Planner) newRound() *round {
 	return &round{Planner: pl, planned: map[partitionKey]bool{}, gained: map[uint64]int{}, zones: map[*metadata.Topic]string{}}
 }
 
-type part struct {
+type partitionView struct {
 	*metadata.Partition
 	topic *metadata.Topic
 	// leaderZone is the zone that is preferred for the leader, or "".
@@ -146,7 +146,7 @@ func (r *round) isFull() bool {
 }
 
 // add adds a step, unless its partition already has one.
-func (r *round) add(p *part, step *metadata.PartitionStep) {
+func (r *round) add(p *partitionView, step *metadata.PartitionStep) {
 	if r.planned[keyOf(p.Partition)] {
 		return
 	}
@@ -160,7 +160,7 @@ func (r *round) add(p *part, step *metadata.PartitionStep) {
 }
 
 // look returns a partition as it is, without regard to how long it has waited. ok is false if it isn't the planner's.
-func (r *round) loadPartition(key partitionKey) (_ *part, ok bool) {
+func (r *round) loadPartition(key partitionKey) (_ *partitionView, ok bool) {
 	known := r.agenda.topics[key.topic]
 	record := r.State.Partition(key.topic, key.index)
 	if known == nil || record == nil {
@@ -169,8 +169,8 @@ func (r *round) loadPartition(key partitionKey) (_ *part, ok bool) {
 	return new(r.partOf(known.config, record)), true
 }
 
-func (r *round) partOf(t *metadata.Topic, record *metadata.Partition) part {
-	p := part{Partition: record, topic: t, leaderZone: r.leaderZoneOf(t), vacant: !r.LeaderRuns(record)}
+func (r *round) partOf(t *metadata.Topic, record *metadata.Partition) partitionView {
+	p := partitionView{Partition: record, topic: t, leaderZone: r.leaderZoneOf(t), vacant: !r.LeaderRuns(record)}
 	p.electable = filter(p.Isr, func(node uint64) bool {
 		return r.IsUp(node) && r.State.IsOpen(record.CopyOn(node)) && !slices.Contains(record.Unconfirmed, node)
 	})

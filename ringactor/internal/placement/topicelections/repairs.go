@@ -56,7 +56,7 @@ func newRepairs() repairs {
 }
 
 // findTroubles looks for the replicas of a partition that have been broken for the replacement delay.
-func (r *round) findTroubles(p *part) {
+func (r *round) findTroubles(p *partitionView) {
 	key := keyOf(p.Partition)
 	failsToBegin := p.Unused && len(p.electable) > 0 && len(p.Failing) > 0 // it has nothing to copy, and opens elsewhere
 	switch {
@@ -131,7 +131,7 @@ func (r *repairs) nextEnd(now time.Duration) (next time.Duration) {
 }
 
 // isBroken reports whether a running node's replica is of no use, and shows no sign of getting better.
-func (r *round) isBroken(p *part, node uint64) bool {
+func (r *round) isBroken(p *partitionView, node uint64) bool {
 	switch c := p.CopyOn(node); {
 	case !r.IsUp(node), c.GetHeld():
 		return false
@@ -143,7 +143,7 @@ func (r *round) isBroken(p *part, node uint64) bool {
 }
 
 // unfitFor returns the nodes that a partition must leave, or stay away from.
-func (r *round) unfitFor(p *part, broken []uint64) []uint64 {
+func (r *round) unfitFor(p *partitionView, broken []uint64) []uint64 {
 	key := keyOf(p.Partition)
 	before := r.repairs.givenUp[key]
 	unfit := filter(before, func(node uint64) bool { return !slices.Contains(p.Target(), node) })
@@ -158,13 +158,13 @@ func (r *round) unfitFor(p *part, broken []uint64) []uint64 {
 
 // isBeyondHope reports whether a broken replica has made no progress for the replacement delay. The wait goes on
 // through elections.
-func (r *round) isBeyondHope(p *part, node uint64) bool {
+func (r *round) isBeyondHope(p *partitionView, node uint64) bool {
 	stage := goal{cause: repair, node: node, stage: p.CopyOn(node).GetProgress().GetOffset()}
 	return r.waits.isOver(keyOf(p.Partition), stage, max(r.ReplacementDelay, leastRepairDelay))
 }
 
 // giveUp remembers the broken replicas that a move leaves.
-func (r *round) giveUp(p *part, target []uint64) {
+func (r *round) giveUp(p *partitionView, target []uint64) {
 	key := keyOf(p.Partition)
 	for _, node := range r.repairs.unfit[key] {
 		if slices.Contains(target, node) || slices.Contains(r.repairs.givenUp[key], node) {

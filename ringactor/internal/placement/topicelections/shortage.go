@@ -106,7 +106,7 @@ func (pl *Planner) onVerdict(j *Job) {
 }
 
 // cancelIfStarved takes a node without room out of a move's target, so that its unfinished copy is deleted.
-func (r *round) cancelIfStarved(p *part) {
+func (r *round) cancelIfStarved(p *partitionView) {
 	key := keyOf(p.Partition)
 	node, isStarved := r.shortage.starved[key]
 	if !isStarved || p.Leader == 0 || !slices.Contains(p.Incoming(), node) {

@@ -18,7 +18,7 @@ func LeaderZone(s metadata.State, target leaderrank.Target) string {
 
 // zoneFor returns the zone from which a partition should get its leader now. While nodes come and go, a working
 // leader stays. Otherwise a node that keeps crashing would get all leaderships after each start.
-func (r *round) zoneFor(p *part) string {
+func (r *round) zoneFor(p *partitionView) string {
 	if p.vacant || r.calm {
 		return p.leaderZone
 	}

@@ -93,12 +93,12 @@ func (l *link) flush(ctx actor.Context, now time.Duration) time.Duration {
 	if l.receiptAt <= now {
 		l.post(ctx, Live, &logpb.Frame{}, nil)
 	}
-	l.informGate(Live, now)
-	l.informGate(calls, now)
+	l.informLimiter(Live, now)
+	l.informLimiter(calls, now)
 	return min(wakeAt, l.receiptAt)
 }
 
-func (l *link) informGate(lane Lane, now time.Duration) {
+func (l *link) informLimiter(lane Lane, now time.Duration) {
 	out := &l.out[lane]
 	switch isBusy := l.scheduler.IsBusy(lane); {
 	case !isBusy && out.owedSince == 0:

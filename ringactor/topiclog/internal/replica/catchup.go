@@ -29,7 +29,7 @@ var errEndsInGap = errors.New("the log ends in a gap that no other replica can f
 func (fs *feeds) lacksStored(f *feed) bool { return storage.Compare(f.sent, fs.l.disk.end) < 0 }
 
 // wish asks the exchange for room, if a follower lacks batches that only the storage has.
-func (fs *feeds) wish(ctx actor.Context, f *feed) {
+func (fs *feeds) requestGrant(ctx actor.Context, f *feed) {
 	if !fs.lacksStored(f) || f.grant != nil {
 		return
 	}
@@ -68,7 +68,7 @@ func (fs *feeds) nextJob(ctx actor.Context) *job {
 				return fs.read(f)
 			}
 			fs.endGrant(ctx, f, nil)
-			fs.wish(ctx, f)
+			fs.requestGrant(ctx, f)
 		}
 		if f.state == comparing && fs.l.env.Boot() >= f.pausedUntil {
 			return fs.compare(f)

@@ -206,7 +206,7 @@ func (fs *feeds) advance(ctx actor.Context, now time.Duration, isQuiet bool) tim
 		}
 		if f.state == copying && !fs.isBeforeStart(f) {
 			fs.shareStart(ctx, f)
-			fs.wish(ctx, f)
+			fs.requestGrant(ctx, f)
 			if isQuiet && f.toldSafe < l.safe || fs.doubtsRoom {
 				fs.tell(ctx, f)
 			}

@@ -26,9 +26,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
-// Stored names. The mark shows that a directory is the one with the logs, and the reminder in the data directory that there is one.
+// Stored names. The sentinel shows that a directory is the one with the logs, and the reminder in the data directory that there is one.
 const (
-	markName       = ".rivven-logs"
+	sentinelName   = ".rivven-logs"
 	reminderFormat = "logs-%08x.path"
 )
 
@@ -250,24 +250,24 @@ func (d *directory) prepare(again bool) error {
 	if d.ready && !again {
 		return nil
 	}
-	mark := d.describe(markName)
+	sentinel := d.describe(sentinelName)
 	reminder := filepath.Join(d.dataDir, fmt.Sprintf(reminderFormat, crc32.ChecksumIEEE([]byte(filepath.ToSlash(filepath.Clean(d.dir))))))
-	marked, err := exists(mark)
+	hasSentinel, err := exists(sentinel)
 	reminded := false
 	if err == nil && d.dataDir != "" {
 		reminded, err = exists(reminder)
 	}
-	if err == nil && !marked {
+	if err == nil && !hasSentinel {
 		if reminded && d.seemsUnmounted() {
 			return fmt.Errorf("%s is empty, although this node has kept logs there: mount its disk, or delete %s if the logs are lost", d.root, reminder)
 		}
-		err = writeDurably(mark, "")
+		err = writeDurably(sentinel, "")
 	}
 	if err == nil && !reminded && d.dataDir != "" {
 		err = writeDurably(reminder, d.dir+"\n")
 	}
 	if err == nil && d.lock == nil && filepath.IsAbs(d.dir) { // the data directory has a lock of its own
-		if d.lock, err = filesystem.Lock(mark); errors.Is(err, filesystem.ErrLocked) {
+		if d.lock, err = filesystem.Lock(sentinel); errors.Is(err, filesystem.ErrLocked) {
 			err = fmt.Errorf("another process keeps its logs in %s: give each cluster a directory of its own", d.root)
 		}
 	}
@@ -280,7 +280,7 @@ func exists(name string) (bool, error) {
 	return err == nil, unlessMissing(err)
 }
 
-// seemsUnmounted is asked if the mark is gone. A mount point or a link stays when its disk is away, so a folder that
+// seemsUnmounted is asked if the sentinel is gone. A mount point or a link stays when its disk is away, so a folder that
 // has vanished from the data directory was deleted.
 func (d *directory) seemsUnmounted() bool {
 	if filepath.IsLocal(d.dir) {
