@@ -166,6 +166,7 @@ type appendRoom struct {
 	shares map[dispatch.Name]appendShare
 }
 
+// appendShare is the part of the client's memory for waiting appends that one partition uses.
 type appendShare struct {
 	bytes int64
 	// movedAt is when the last append that was stored had begun, or when the share did.

@@ -67,6 +67,7 @@ func New(name, topic string, handle Func, options ...Option) ringactor.Kind {
 	return c.cursors.With(ringactor.AsConsumer(props, c.check))
 }
 
+// config is a consumer's definition with its options applied.
 type config struct {
 	name, topic string
 	handle      Func

@@ -16,12 +16,13 @@ type agenda struct {
 	sweeps []sweep
 }
 
+// knownTopic is a tracked topic, with the flags of each partition.
 type knownTopic struct {
 	config *metadata.Topic
 	flags  []agendaFlag // by partition
 }
 
-// mark says in which lists a partition is.
+// agendaFlag says in which lists a partition is, so that it is never added twice.
 type agendaFlag uint8
 
 const (
@@ -35,7 +36,7 @@ func newAgenda() agenda {
 	return agenda{topics: map[string]*knownTopic{}}
 }
 
-// setFlag sets or clears a mark, and reports whether that has changed it.
+// setFlag sets or clears a flag, and reports whether that has changed it.
 func (a *agenda) setFlag(key partitionKey, m agendaFlag, on bool) bool {
 	t := a.topics[key.topic]
 	if t == nil || int(key.index) >= len(t.flags) || (t.flags[key.index]&m != 0) == on {
@@ -66,7 +67,7 @@ func (a *agenda) next() (key partitionKey, ok bool) {
 			*list = nil
 		}
 		if a.setFlag(key, m, false) {
-			a.setFlag(key, isRoutine, false) // one look serves both lists
+			a.setFlag(key, isRoutine, false) // one review serves both lists
 			return key, true
 		}
 	}

@@ -40,6 +40,7 @@ type balance struct {
 	started bool
 }
 
+// leaderMove is a handover that a job has planned, with the leader epoch that the job has seen.
 type leaderMove struct {
 	partitionKey
 	epoch, to uint64

@@ -16,7 +16,12 @@ const (
 )
 
 // bestCopies returns the nodes that may lead a partition whose running in-sync replicas are all unconfirmed, or nil
-// while it must wait. Fewer copies than the minimum lose data at once, so among that many members one is intact.
+// while it must wait. A replica is unconfirmed if it has opened its data again, and so may have lost its end.
+//
+// The promise is that fewer copies than the minimum lose data at once, so among that many members one is intact. With
+// three members and a minimum of 2, the first to answer may end at 90 although 100 was acknowledged. So the election
+// waits for a second, and takes the one that has more. It does with fewer answers only after doubtTime, and only if the
+// partition could then take writes.
 func (r *round) bestCopies(p *partitionView) []uint64 {
 	best := filter(r.State.BestCopies(p.Partition), r.IsUp)
 	if len(best) == 0 {

@@ -7,7 +7,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
 
-// choose returns the favourite that leads least for its weight, or 0. Nodes that drain or have no weight come last.
+// choose returns the candidate with the fewest leaderships for each unit of weight, counting the one at stake, or 0 if
+// there is no candidate. A node with weight 1 and 3 leaderships would have 4 for each unit, and one with weight 2 and 5
+// would have 3, so the second wins. Nodes that aren't alive, drain or have no weight are chosen only if there is no
+// other.
 func (r *round) choose(p *partitionView, favourites []uint64) (best uint64) {
 	load := func(node, perWeightOf uint64) int {
 		return (r.tally.tracked[node].Leaders + r.gained[node] + 1) * int(max(r.node(perWeightOf).Weight, 1))
@@ -21,11 +24,14 @@ func (r *round) choose(p *partitionView, favourites []uint64) (best uint64) {
 	return best
 }
 
+// isEligible reports whether a node should get new leaderships and replicas.
 func (c *Cluster) isEligible(node uint64) bool {
 	n := c.node(node)
 	return n.Status == placement.Alive && !n.Drain && n.Weight > 0
 }
 
+// favourites returns the electable replicas that are best suited to lead a partition. They are equally good, apart from
+// their load.
 func (r *round) favourites(p *partitionView) []uint64 {
 	candidates := r.Staying(r.writers(p, p.electable))
 	switch {
@@ -91,7 +97,8 @@ func (r *round) canBegin(p *partitionView) bool {
 }
 
 // absentees returns the members to remove from the in-sync set because they can't take writes, or are unconfirmed. At
-// least MinIsr members stay.
+// least MinIsr members stay. With the set {1, 2, 3}, a MinIsr of 2, and the nodes 2 and 3 down, only one of those two
+// is removed.
 func (r *round) absentees(p *partitionView, leader uint64) []uint64 {
 	spare := len(p.Isr) - int(p.topic.MinIsr)
 	if !slices.Contains(p.Isr, leader) {

@@ -30,25 +30,32 @@ type Verdict struct {
 	starved map[partitionKey]uint64
 }
 
-// gate keeps moves from filling a disk, which would stop the appends to all its logs. The solver only counts replicas, and
-// the gate then lets each of its moves pass, gives it another target, or holds it back. With ample room it changes nothing.
+// moveFilter keeps moves from filling a disk, which would stop the appends to all its logs. The solver only counts
+// replicas. The filter then lets each of its moves pass, gives it another target, or holds it back. With ample room it
+// changes nothing. It lives for one call of filterMoves.
+//
+// Take a disk with room for 100 GB of logs, of which 60 are used and 5 are on their way. A log of 10 GB would take it
+// to 75 %. A move that only evens out the counts may go to 70 %, so it is held back. A repair may go to 90 %, so it
+// passes, and the next move finds 15 GB on their way.
 //
 // Room that a move will free doesn't count until its node reports it, so the moves that pass can run in any order.
 type moveFilter struct {
 	*Cluster
 	Verdict
-	// promised has the bytes that are on their way to each disk, and heldBack those of the waiting moves.
+	// promised has the bytes that are on their way to each disk, and heldBack those of the moves that wait for it.
 	promised, heldBack map[*Disk]int64
 	// relieved has the nodes that a replica is leaving.
 	relieved map[uint64]bool
 	// diverted has the replicas of the partitions that don't go where the solver thinks.
 	diverted map[partitionKey][]uint64
-	// largestFit has, for some marks, a size above which nothing fits on any node. nextNode is where the next search begins.
+	// largestFit has, for some percentages, a size above which nothing fits on any node. nextNode is where the next
+	// search begins.
 	largestFit map[int64]int64
 	nextNode   int
 }
 
-// judge passes moves through the gate, and adds those that relieve hot disks. Balance gets the room that is left.
+// filterMoves checks the solver's moves against the room on the disks, and adds those that relieve hot disks. Moves
+// that only even out the counts get the room that is left.
 func (c *Cluster) filterMoves(moves []placement.ReplicaMove, copying []*metadata.Partition) Verdict {
 	if len(c.Rooms) == 0 {
 		return Verdict{Moves: moves}
@@ -144,9 +151,10 @@ func (g *moveFilter) liveCopies(p *metadata.Partition) int {
 
 // newCopy is a replica that needs a node.
 type newCopy struct {
-	p          *metadata.Partition
-	size       logSize
-	reason     placement.Reason
+	p      *metadata.Partition
+	size   logSize
+	reason placement.Reason
+	// maxPercent is how full the copy may make its disk.
 	maxPercent int64
 	// replicas are those before the move, and from is the one that it replaces, or 0.
 	replicas []uint64
@@ -179,7 +187,8 @@ func (g *moveFilter) maxPercentFor(p *metadata.Partition, m placement.ReplicaMov
 	return repairPercent
 }
 
-// pass admits a move as it is if it stays below even the lowest mark, as nearly all do.
+// pass admits a move unchanged if its targets stay below even the lowest limit, as nearly all do. Otherwise it diverts
+// it.
 func (g *moveFilter) pass(m placement.ReplicaMove) {
 	p := g.State.Partition(m.Name, m.Index)
 	c := newCopy{p: p, size: g.sizeOf(p), reason: m.Reason, maxPercent: balancePercent, replicas: g.diverted[keyOf(p)]}

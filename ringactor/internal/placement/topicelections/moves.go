@@ -17,7 +17,7 @@ const (
 )
 
 // replicaSets returns the partitions of tracked topics as placement sees them. The replicas of an offline
-// partition stay, because there is no leader to copy from. It also returns those that may be copying, which saves the gate a second walk.
+// partition stay, because there is no leader to copy from. It also returns those that may be copying, which saves the moveFilter a second walk.
 func (c *Cluster) replicaSets(wanted func(*metadata.Topic) bool) (sets []placement.ReplicaSet, copying []*metadata.Partition) {
 	sets = make([]placement.ReplicaSet, 0, c.State.PartitionCount())
 	for t := range c.State.Topics() {
@@ -91,6 +91,7 @@ func isOptional(m placement.ReplicaMove) bool {
 // no time, however many moves wait for it.
 type moveQueue []nodeMoves
 
+// nodeMoves has the queued moves whose first new replica goes to one node, or to the node 0 if they add none.
 type nodeMoves struct {
 	node  uint64
 	moves []placement.ReplicaMove

@@ -129,6 +129,7 @@ func (pl *Planner) newRound() *round {
 	return &round{Planner: pl, planned: map[partitionKey]bool{}, gained: map[uint64]int{}, zones: map[*metadata.Topic]string{}}
 }
 
+// partitionView is a partition's metadata, with what one plan has derived from it and from the state of the nodes.
 type partitionView struct {
 	*metadata.Partition
 	topic *metadata.Topic
@@ -159,7 +160,7 @@ func (r *round) add(p *partitionView, step *metadata.PartitionStep) {
 	}
 }
 
-// look returns a partition as it is, without regard to how long it has waited. ok is false if it isn't the planner's.
+// loadPartition returns a partition as it is, without regard to how long it has waited. ok is false if it isn't the planner's.
 func (r *round) loadPartition(key partitionKey) (_ *partitionView, ok bool) {
 	known := r.agenda.topics[key.topic]
 	record := r.State.Partition(key.topic, key.index)

@@ -43,6 +43,8 @@ type repairs struct {
 	shunned  map[uint64]shun
 }
 
+// shun keeps new replicas away from a node until the time ends, unless the node restarts and so gets another
+// generation. pause is the length of the last such wait, from which the next one grows.
 type shun struct {
 	generation  uint64
 	pause, ends time.Duration

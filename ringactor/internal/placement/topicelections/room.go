@@ -7,7 +7,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// These marks are percentages of the room that logs may use on a disk. A node pauses its copying at 95.
+// These limits are percentages of the room that logs may use on a disk. A node pauses its copying at 95.
 const (
 	// balancePercent limits the moves that only even out counts. It lies far below hotPercent, so that they never undo a shedding.
 	balancePercent = 70
@@ -64,7 +64,8 @@ func NewDisk(used, capacity int64, largest []LogSize, others int) *Disk {
 	return d
 }
 
-// lack returns by how much the capacity must grow, so that further bytes don't take the disk above a mark.
+// lack returns by how much the capacity must grow, so that further bytes don't take the disk above maxPercent. With 80
+// of 100 GB used, 19 more at 90 % need a capacity of 110 GB, so 10 GB are lacking.
 func (d *Disk) lack(further, maxPercent int64) int64 {
 	return max((d.used+further)*100/maxPercent-d.capacity, 0)
 }

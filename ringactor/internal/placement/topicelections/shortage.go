@@ -19,8 +19,8 @@ const (
 	roomPatience = time.Minute
 )
 
-// shortage is what a planner remembers about the room on the disks. The gate runs in the jobs, so the planner has to
-// begin another job whenever the gate might now decide otherwise. With ample room, reports cause none.
+// shortage is what a planner remembers about the room on the disks. The moveFilter runs in the jobs, so the planner has
+// to begin another job whenever the filter might now decide otherwise. With ample room, reports cause none.
 type shortage struct {
 	// waiting and starved are from the last verdict.
 	waiting []WaitingMove
@@ -32,6 +32,7 @@ type shortage struct {
 	ended []endedMove
 }
 
+// endedMove says when a partition's move has ended.
 type endedMove struct {
 	partitionKey
 	at time.Duration
@@ -40,7 +41,7 @@ type endedMove struct {
 // Waiting returns the moves that lack room. Don't change the result.
 func (pl *Planner) Waiting() []WaitingMove { return pl.shortage.waiting }
 
-// onRooms asks for a job if the input differs from an earlier one in a way that matters to the gate.
+// onRooms asks for a job if the input differs from an earlier one in a way that matters to the moveFilter.
 func (pl *Planner) onRooms(last *Cluster) {
 	s := &pl.shortage
 	expired := false

@@ -10,8 +10,8 @@ import (
 // enoughChoices ends a search for a target. The better of two spreads the replicas well, and a large cluster isn't searched for each move.
 const enoughChoices = 2
 
-// fits reports whether a copy leaves the node's disk below its mark. A copy of unknown size fits anywhere, except for
-// the balance, which would otherwise move a new topic to the disks that it has just avoided.
+// fits reports whether a copy leaves the node's disk within the copy's maxPercent. A copy of unknown size fits
+// anywhere, except for the balance, which would otherwise move a new topic to the disks that it has just avoided.
 func (g *moveFilter) fits(c *newCopy, node uint64) bool {
 	d := g.Rooms[node].diskFor(c.p.Topic)
 	if d == nil {

@@ -22,6 +22,7 @@ type Waits struct {
 	before, since map[partitionKey][]wait
 }
 
+// wait is a goal, and when a partition began to wait for it.
 type wait struct {
 	goal
 	began time.Duration

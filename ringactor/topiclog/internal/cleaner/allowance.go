@@ -9,7 +9,7 @@ import (
 )
 
 // allowance is what can be appended to a log without making a pass worthwhile, whatever keys the new records have.
-// While it lasts, a look reads only the new records. The zero value is used up.
+// While it lasts, a scan reads only the new records. The zero value is used up.
 //
 // Take a table of 50,000 records of 1,000 bytes, none of them dead. A pass is worthwhile once 12.5 MB would go. A new record
 // supersedes at most one old record, so 6,102 new records kill less than half of that amount, even if we round their victims
@@ -60,7 +60,7 @@ func (p *pass) allowance(hasWritten bool) allowance {
 	if p.policy.HasDirtyRatio {
 		a.bytes = min(a.bytes, int64(p.policy.DirtyRatio*float64(total))-dirty)
 	}
-	// The records that the minimum lag protects haven't been judged yet, so they count as new.
+	// The records that the minimum lag protects haven't been deduplicated yet, so they count as new.
 	a.records -= p.youngRecords
 	a.bytes -= p.youngBytes
 	return a
@@ -68,7 +68,7 @@ func (p *pass) allowance(hasWritten bool) allowance {
 
 var errUsedUp = errors.New("the allowance is used up")
 
-// skim reads only the records since the last look, and reports whether that was enough.
+// skim reads only the records since the last scan, and reports whether that was enough.
 func (t *turn) skim(ctx context.Context, bounds compacted.Bounds) bool {
 	f, began := t.term.latest(), t.env.Boot()
 	hasRemovable := began >= t.removableAt || f.Policy.MaxAge > 0 && began >= t.expiresAt

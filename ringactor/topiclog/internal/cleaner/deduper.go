@@ -17,10 +17,17 @@ const (
 	queueLength = 32
 )
 
-// marks finds the superseded records of a log, which it knows by their numbers in a scan.
+// deduper finds the superseded records of a log, as the offset map of Kafka's cleaner does. It knows records by their
+// numbers in a scan, and keeps the set of those that are dead, for whatever reason.
 //
-// Its table has the last record of each key. Once that is full, it admits no new key, and the records of those keys wait
-// for another scan. So each key is followed from its first record to its last within one scan.
+// Its table has the latest record of each key. Once the table is full, it admits no new key, and the records of those
+// keys wait for another scan. So each key is followed from its first record to its last within one scan. With room for
+// two keys:
+//
+//	number       0   1      2   3   4
+//	key          a   b      c   a   c
+//	first scan   in  in     -   in  -      0 is dead
+//	second scan  -   -      in  -   in     2 is dead
 type deduper struct {
 	slots []slot
 	// The table takes limit keys, and has count.
@@ -31,6 +38,8 @@ type deduper struct {
 	// touched only keeps the compiler from removing the loads that warm the cache.
 	touched uint64
 
+	// entered has the records that have been in the table, which later scans skip. dead has those that the new base
+	// leaves out. hasLeftSome means that the table has turned a key away in this scan.
 	entered, dead bitset
 	hasLeftSome   bool
 	// These sum up the dead records.
@@ -104,7 +113,7 @@ func newDeduper(records uint64, keys int, secret [secretBytes]byte) *deduper {
 
 func (m *deduper) bytes() int { return len(m.slots)*slotBytes + 8*(cap(m.entered)+cap(m.dead)) }
 
-// see marks the previous record with the same key, at the latest in endScan.
+// see takes the next record of a scan. The previous one with the same key is marked as dead, at the latest in endScan.
 func (m *deduper) see(number uint64, key []byte, size int) {
 	if m.entered.has(number) {
 		return
@@ -172,7 +181,7 @@ func (m *deduper) endScan() (again bool) {
 	return again
 }
 
-// freeTable ends the marking.
+// freeTable ends the deduplication. Only the set of dead records stays.
 func (m *deduper) freeTable() {
 	m.flush()
 	m.slots, m.entered = nil, nil

@@ -70,8 +70,8 @@ func (p *pass) mustRaiseFloor() bool {
 	return p.wantedFloor > old || p.policy.MaxAge > 0 && p.past.Floor > old && p.overdueMs(p.oldestMs) <= p.earliestNowMs
 }
 
-// nextExpiry returns how long the retention can wait for the next look. Once all records have expired, a pass copies nothing,
-// so it needn't wait for more.
+// nextExpiry returns how long the retention can wait for the next scan. Once all records have expired, a pass copies
+// nothing, so it needn't wait for more.
 func (p *pass) nextExpiry(hasWritten bool) (_ time.Duration, isNeeded bool) {
 	firstMs := p.oldestMs
 	if hasWritten {

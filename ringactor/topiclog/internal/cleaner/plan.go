@@ -18,18 +18,19 @@ type plan struct {
 	// inheritedEnd follows the last record that the survey has found. Facts knows only those of the present epoch.
 	inheritedEnd uint64
 
-	// These describe the last look at the records, which was a scan of them all, or only of the new ones.
+	// These describe the last scan, which has read either all records or only the new ones (see skim).
 	scannedAt  time.Duration
 	scannedEnd uint64
 	policy     logsettings.Compaction
-	// allowance is what may still be appended before a look has to scan all records again.
+	// allowance is what may still be appended before a scan has to read all records again.
 	allowance allowance
-	// bytes is the size from which the log has to double, and scannedBytes its size after the last scan or trim.
+	// bytes is the size from which the log has to double, and scannedBytes its size after the last full scan or trim.
 	bytes, scannedBytes int64
 	// cleanEnd is where the last scan ended that found nothing to remove. Only later records count for the dirty ratio.
 	cleanEnd uint64
-	// removableAt is when another look would find more to remove, even without new records. expiresAt is the same for the
-	// retention, which doesn't wait for the policy's period. It is 0 if that time is unknown.
+	// removableAt is when another scan would find more to remove even without new records, because tombstones or young
+	// records have aged. expiresAt is the same for the retention, which doesn't wait for the policy's period. Each is 0
+	// if the time is unknown, and never if nothing is waiting.
 	removableAt, expiresAt time.Duration
 	// servedFloor is the Facts.WantedFloor that the last scan has applied.
 	servedFloor uint64
@@ -43,9 +44,10 @@ type plan struct {
 	status                  logstatus.Cleaning
 }
 
+// pending is a base that has been written completely, and waits for its trim. Its events lie between horizon and end.
 type pending struct {
 	horizon, end uint64
-	// The log had so many bytes when the last carrier was written.
+	// writtenAt is when the last carrier was written, and bytes the size of the log at that time.
 	writtenAt time.Duration
 	bytes     int64
 	// kept counts the survivors among the records of the first scan. The base also has those of the latecomers.
@@ -56,8 +58,9 @@ type pending struct {
 	isAwaited bool
 }
 
-// dueBytes is the size at which the log gets its next look. That comes early on a disk that is getting full, because a full
-// one stops the producers. Many small logs could otherwise fill it before any of them is due.
+// dueBytes returns the size at which the log gets its next scan, which is usually when it has doubled. That comes
+// earlier on a disk that is getting full, because a full one stops the producers. Many small logs could otherwise fill
+// it before any of them is due.
 func (p *plan) dueBytes(f Facts) int64 {
 	due := p.bytes + max(p.bytes, f.minGrowth())
 	if f.Room.Bytes < 4*(f.Bytes+f.minGrowth()) {
@@ -113,7 +116,7 @@ func (p *plan) needsScanNow(f Facts) bool {
 	return f.Bytes >= p.dueBytes(f) || p.owesTrim(f) || hasNewRetention
 }
 
-// scanAt returns when the records need their next look.
+// scanAt returns when the records need their next scan.
 func (p *plan) scanAt(f Facts) time.Duration {
 	hasNewRecords := max(f.RecordsEnd, p.inheritedEnd) > p.scannedEnd
 	at := p.scannedAt + f.Policy.Period
@@ -128,7 +131,7 @@ func (p *plan) scanAt(f Facts) time.Duration {
 	}
 	if f.Policy.MaxAge > 0 {
 		expiresAt := p.expiresAt
-		if hasNewRecords && expiresAt == never { // the log was empty, so its records are newer than the last look
+		if hasNewRecords && expiresAt == never { // the log was empty, so its records are newer than the last scan
 			expiresAt = p.scannedAt + f.Policy.MaxAge
 		}
 		at = min(at, max(expiresAt, p.scannedAt+minScanPause))

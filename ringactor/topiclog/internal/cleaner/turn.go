@@ -19,7 +19,8 @@ const stalledAfter = time.Minute
 
 var retryPauses = backoff.Policy{Min: time.Second, Max: 20 * time.Second}
 
-// turn is one piece of work on a log. It runs outside of actors, on its own copy of the plan.
+// turn is one piece of work on a log: a survey, a scan that may write a base, the trim to a base, or a checkpoint. It
+// runs outside of actors, on its own copy of the plan, which conclude hands back to the term.
 type turn struct {
 	plan
 	term   *Term
@@ -38,6 +39,10 @@ func newTurn(ctx actor.Context, term *Term, stored compacted.Stored, m *meters) 
 	return t
 }
 
+// run does the most urgent work that the plan asks for. A pass takes two turns, because the trim waits for readers:
+//
+//	runPass   scans the log, appends the opening and the carriers, and leaves the base pending
+//	finish    reads the base back, trims the log to its horizon, and appends the closing
 func (t *turn) run(ctx context.Context) error {
 	bounds, err := t.log.Bounds(ctx)
 	switch {
@@ -58,11 +63,12 @@ func (t *turn) run(ctx context.Context) error {
 	return t.runPass(ctx, bounds)
 }
 
-// nowMs is too late in doubt, so that nothing goes early.
+// latestNowMs returns the latest time that the cluster may have now. Trims are dated with it, so that tombstones never
+// expire early. Ages are measured against the opposite bound, pass.earliestNowMs.
 func (t *turn) latestNowMs() int64 { return t.topics.Time().ForWriting(t.env).UnixMilli() }
 
-// survey finds out what earlier leaders have done. It finishes a pass that lacks only its trim, because there may be no
-// room for another. Unless isDone, the records need a look at once.
+// survey finds out what earlier leaders have done, from a checkpoint or by reading the log. It finishes a pass that
+// lacks only its trim, because there may be no room for another. Unless isDone, the records must be scanned at once.
 func (t *turn) survey(ctx context.Context, bounds compacted.Bounds) (isDone bool, _ error) {
 	if isResumed, err := t.resume(ctx, bounds); isResumed || err != nil {
 		return t.failures == 0, err
@@ -85,7 +91,7 @@ func (t *turn) survey(ctx context.Context, bounds compacted.Bounds) (isDone bool
 	return t.failures == 0, nil
 }
 
-// startFrom makes the plan that of a log of which only the base is known.
+// startFrom resets the plan for a log of which nothing but the base is known.
 func (t *turn) startFrom(base compacted.Summary, bounds compacted.Bounds, f Facts) {
 	t.isSurveyed, t.isResumed = true, false
 	t.pending = nil
@@ -120,6 +126,7 @@ func (t *turn) finish(ctx context.Context) error {
 	return err
 }
 
+// switchTo makes a new base take effect, by trimming the log to its horizon.
 func (t *turn) switchTo(ctx context.Context, base compacted.Summary) error {
 	if err := t.log.TrimTo(ctx, base); err != nil {
 		return err
@@ -131,6 +138,8 @@ func (t *turn) switchTo(ctx context.Context, base compacted.Summary) error {
 	return t.close(ctx)
 }
 
+// close appends the closing, whose time starts that of the base's tombstones. If a leader dies between the trim and the
+// closing, its successor writes one with a later time, so tombstones only stay longer.
 func (t *turn) close(ctx context.Context) error {
 	t.base.ClosedMs = t.latestNowMs()
 	return t.log.Close(ctx, t.base)

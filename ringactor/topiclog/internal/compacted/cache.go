@@ -25,6 +25,7 @@ type Cache struct {
 	recentBytes, olderBytes int
 }
 
+// cacheEntry has the size with which an epochCache was last counted.
 type cacheEntry struct {
 	*epochCache
 	bytes int
@@ -63,7 +64,8 @@ func (c *Cache) get(key topic.Key, epoch uint64) *epochCache {
 	return k
 }
 
-// knowledge holds for one epoch of a log, because an election may accept a loss, and offsets are then used again.
+// epochCache is what a node's readers have learned about one log. It holds for one leader epoch, because an election
+// may accept a loss, and offsets are then used again.
 type epochCache struct {
 	epoch uint64
 

@@ -70,7 +70,8 @@ type Hidden struct {
 
 // Past is what a base remembers of the log that it has replaced.
 type Past struct {
-	// No key occurs twice below DedupedBelow. Below PreviouslyDedupedBelow, readers have seen no key twice since PreviouslyDedupedMs.
+	// No key occurs twice below DedupedBelow. Below PreviouslyDedupedBelow, that has been so for readers since
+	// PreviouslyDedupedMs. Together they tell when a tombstone may go; ../cleaner/pass.go has an example.
 	DedupedBelow, PreviouslyDedupedBelow uint64
 	PreviouslyDedupedMs                  int64
 	// Ends has the end of the last record of each epoch that has any. It can judge the cursors from the epoch EndsSince on.

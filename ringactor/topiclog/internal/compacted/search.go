@@ -34,7 +34,7 @@ func gallop(low, high uint64, probeAt probe) (uint64, error) {
 	return high, nil
 }
 
-// carrierSearch adds signposts towards the first carrier of a base whose reach is wanted.
+// carrierSearch adds seek hints towards the first carrier of a base whose reach is wanted.
 //
 // Producers go on appending during a pass, so a probe may land among records. It reads on for up to patience bytes,
 // and then assumes that it is past the last carrier. If that was wrong, the reader meets an unwanted carrier at or

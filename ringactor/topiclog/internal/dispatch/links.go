@@ -24,6 +24,7 @@ type links struct {
 	byNode map[uint64]link
 }
 
+// link is the result of the last probe of a node, which ended at judgedAt. isProbed means that the next is on its way.
 type link struct {
 	isCut, isProbed bool
 	judgedAt        time.Duration
@@ -31,6 +32,7 @@ type link struct {
 	roundTrip time.Duration
 }
 
+// probe makes the dispatcher's actor send an empty request to a node.
 type probe struct {
 	quiet
 	node uint64

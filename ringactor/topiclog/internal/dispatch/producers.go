@@ -31,6 +31,7 @@ type ProducerHealth struct {
 	total   int
 }
 
+// stoppedPartitions counts those of one topic, and keeps one of their failures for the finding.
 type stoppedPartitions struct {
 	count   int
 	example error

@@ -16,7 +16,7 @@ const never = time.Duration(math.MaxInt64)
 type sender struct {
 	*Dispatcher
 	queues map[Name]*queue
-	// timers has all queues, by when they need a look. flushing means that a flush is in the mailbox.
+	// timers has all queues, by when they next need attention. flushing means that a flush is in the mailbox.
 	timers   priority.Queue[*queue]
 	flushing bool
 	alarm    actors.Alarm

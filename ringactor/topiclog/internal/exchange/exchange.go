@@ -51,6 +51,8 @@ func compareIDs(a, b partitionID) int {
 
 func (p *Port) id() partitionID { return partitionID{p.Key.TopicID, p.Key.Partition} }
 
+// exchange is the actor, of which a node has one. ports and awaited survive its restarts. The links don't: it begins a
+// new session, and tells every replica that all its notes may be lost.
 type exchange struct {
 	node    uint64
 	session uint64

@@ -12,8 +12,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
 )
 
-// SharedLimiter is a node's [schedule.QueueLimiter], whose methods it has. The leaders and the dispatcher call it directly, so an append
-// on an idle link pays no message for its admission.
+// SharedLimiter is a node's [schedule.QueueLimiter] behind a lock. The leaders and the dispatcher call it directly, so
+// an append on an idle link pays no message for its admission.
 type SharedLimiter struct {
 	// mu guards limiter, and the tickets that stand in it.
 	mu      sync.Mutex

@@ -78,7 +78,7 @@ type Withdraw struct {
 	To Peer
 }
 
-// Want asks for a [Granted], in place of any earlier wish for the same peer.
+// Want asks for a [Granted], in place of any earlier Want for the same peer.
 type Want struct {
 	*Port
 	To   Peer
@@ -114,7 +114,7 @@ type Released struct {
 }
 
 // Lost tells a replica that a note to a node may not have arrived. If Node is 0, the exchange has restarted, and
-// has forgotten all notes and wishes.
+// has forgotten all notes and all requests for grants.
 type Lost struct {
 	*Port
 	Node uint64

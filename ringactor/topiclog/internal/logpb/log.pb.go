@@ -72,7 +72,8 @@ func (Room) EnumDescriptor() ([]byte, []int) {
 	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{0}
 }
 
-// Mark is a topic.Position. Two logs that contain a batch with the same end are equal up to it.
+// Mark is a topic.Position: an offset, with the epoch of the leader that wrote the batch ending there. Two logs that
+// contain a batch with the same end are equal up to it.
 type Mark struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
@@ -565,6 +566,7 @@ func (x *Export) GetThrough() *Mark {
 	return nil
 }
 
+// Append is one attempt to store a batch. Its writer and sequence are its stamp, by which a leader recognizes a repeat.
 type Append struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The leader assigns the epoch, the offset and the time.
@@ -785,6 +787,7 @@ func (x *Outcome) GetIsRepeat() bool {
 	return false
 }
 
+// Read asks for a page of events.
 type Read struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without it the leader begins at the log's start. With the epoch 0 only the offset counts.
@@ -893,6 +896,7 @@ func (x *Read) GetKeepsKafka() bool {
 	return false
 }
 
+// Answer is the reply to any Request that hasn't failed. Which fields are set depends on the operation.
 type Answer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Start *Mark                  `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
@@ -1788,7 +1792,8 @@ func (x *Receipt) GetHeld() uint64 {
 	return 0
 }
 
-// Note goes from one replica of a partition to another. With neither an order nor a report it only tells the epoch.
+// Note is the envelope of the replication protocol, and goes from one replica of a partition to another. With neither
+// an order nor a report it only tells the epoch, so that a deposed leader learns of its successor.
 type Note struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TopicId       string                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
@@ -1865,7 +1870,8 @@ func (x *Note) GetReport() *Report {
 	return nil
 }
 
-// Order goes from the leader to a follower, which answers each with a Report.
+// Order goes from the leader to a follower, as Raft's AppendEntries does. It carries batches, or tells the follower to
+// truncate its log, or only asks where that ends. The follower answers with a Report, which may cover several orders.
 type Order struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The leader begins a new round whenever it has to find out again where the follower's log ends.
@@ -2006,7 +2012,7 @@ func (x *Order) GetDiscard() bool {
 	return false
 }
 
-// Report tells the leader what a follower has synced.
+// Report tells the leader what a follower has synced. The high watermark is computed from these ends.
 type Report struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`

@@ -28,7 +28,8 @@ var errEndsInGap = errors.New("the log ends in a gap that no other replica can f
 // lacksStored reports whether the storage has batches that a follower hasn't been sent.
 func (fs *feeds) lacksStored(f *feed) bool { return storage.Compare(f.sent, fs.l.disk.end) < 0 }
 
-// wish asks the exchange for room, if a follower lacks batches that only the storage has.
+// requestGrant asks the exchange for room on the link, if a follower lacks batches that only the storage has. The
+// leader reads them only once the room is granted, so a slow link doesn't fill its memory.
 func (fs *feeds) requestGrant(ctx actor.Context, f *feed) {
 	if !fs.lacksStored(f) || f.grant != nil {
 		return
@@ -99,8 +100,15 @@ func (fs *feeds) reset(f *feed) *job {
 }
 
 // compare looks for a follower's end in the leader's log. If that lacks it, the follower learns the leader's latest
-// epoch that isn't after its own, and where that epoch ends (Kafka's KIP-101). The follower may in turn lack that epoch,
-// so it truncates and reports again until the logs meet (KIP-279).
+// epoch that isn't after its own, and where that epoch ends (Kafka's KIP-101). The follower may in turn lack that
+// epoch, so it truncates and reports again until the logs meet (KIP-279).
+//
+//	leader     epoch 1: 0-9    epoch 3: 10-19
+//	follower   epoch 1: 0-7    epoch 2: 8-14
+//
+// The follower ends at 15 in epoch 2, which the leader never had. It is told to cut all after the end of the leader's
+// epoch 1, at 10. That removes all of its epoch 2, so it reports the end 8 in epoch 1. The leader's log contains that
+// position, and copying goes on from there.
 func (fs *feeds) compare(f *feed) *job {
 	var own topic.Position
 	round, end, contains := f.round, f.sent, false

@@ -18,8 +18,12 @@ const (
 )
 
 // confirmations is the part of a leader that holds back the answers which would be false if another replica had taken
-// over, such as where the log ends. A successor comes from the required replicas. So there was none when a request
-// arrived if they all still follow afterwards, or if a later read of the metadata shows this epoch.
+// over, such as where the log ends. It does the job of Raft's ReadIndex. A successor comes from the required replicas.
+// So there was none when a request arrived if they all still follow afterwards, or if a later read of the metadata
+// shows this epoch.
+//
+// Each waiting answer gets the next probe number, which the followers repeat in their reports. If answers wait with 5,
+// 6 and 7, and the two required followers have repeated 7 and 6, the first two are sent.
 type confirmations struct {
 	l       *leader
 	waiting []confirmation
@@ -28,6 +32,7 @@ type confirmations struct {
 	readAt            time.Duration // never during a read
 }
 
+// confirmation is an answer that waits for its probe.
 type confirmation struct {
 	probe uint64
 	since time.Duration

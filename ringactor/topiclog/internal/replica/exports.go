@@ -27,6 +27,7 @@ type exports struct {
 	waiting []*export
 }
 
+// export is a backup's request for the stored batches between two positions.
 type export struct {
 	exchange.Caller
 	after, through topic.Position

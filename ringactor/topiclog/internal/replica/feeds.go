@@ -25,7 +25,7 @@ type feeds struct {
 	doubtsRoom bool
 }
 
-// feed is the leader's side of one follower.
+// feed is the leader's side of one follower. It lasts for one epoch at most, and progress has its states.
 type feed struct {
 	topic.Peer
 	progress
@@ -43,7 +43,7 @@ type feed struct {
 	// toldSafe is the highest safe offset that was sent. startDueAt is when it must have moved its start, or 0.
 	toldSafe   uint64
 	startDueAt time.Duration
-	// It was found much slower than another follower at each look from slowSince to slowAt.
+	// Every check from slowSince to slowAt has found it much slower than another follower.
 	slowSince, slowAt time.Duration
 	// isLagging is what the inSyncPolicy has last said of it. isSidelined keeps it out of the in-sync set for its slow disk.
 	isLagging, isSidelined bool

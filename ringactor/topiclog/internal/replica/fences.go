@@ -12,7 +12,11 @@ const maxFences = 1024
 // fences keeps an append that its caller has given up from being stored after that caller's next one, which may have
 // come through a relay or a new connection. It lists the highest fence of each dispatcher, the latest to rise last.
 //
-// It needn't be stored or replicated, because only the leader of one epoch takes an attempt.
+// A fence counts the appends that a dispatcher has given up. Say that append A leaves with the fence 3, is stuck in a
+// cut link, and is given up. The next append, B, has the fence 4, and arrives through a relay. When A arrives after
+// all, it is refused.
+//
+// The list needn't be stored or replicated, because only the leader of one epoch takes an attempt.
 type fences []fence
 
 type fence struct{ dispatcher, value uint64 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/copyhealth"
 )
 
-// roomPause is the time between two looks at a disk that is full.
+// roomPause is the time between two checks of a disk that is full.
 const roomPause = time.Second
 
 // health is the part of a replica that describes its copy to the host and to operators.

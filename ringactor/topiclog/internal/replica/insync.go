@@ -20,8 +20,12 @@ const (
 	diskBehind = maxLag / 4
 )
 
-// inSyncPolicy is the topic.Replica that the watermark sees. The watermark judges a follower only by the end of its log,
-// and the inSyncPolicy adds the other reasons to go on without it, or to wait for it.
+// inSyncPolicy has the last word on who leaves the in-sync set, and who joins it. It wraps the topic.Replica to which
+// the watermark reports. The watermark judges a follower only by the end of its log, and this adds what only the leader
+// knows:
+//   - A follower that has caught up is still reported as lagging if its disk is full or slow, or if it holds up trims
+//     or appends.
+//   - A follower that is behind isn't, if it confirms all that reaches it, and its batches only wait for a full link.
 type inSyncPolicy struct {
 	topic.Replica
 	feeds *feeds

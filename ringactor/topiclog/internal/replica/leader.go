@@ -19,7 +19,8 @@ const (
 	maxLag = 4 * time.Second
 	// maxWait is how long a request waits for the followers. A leader whose watermark has stood still for as long takes no more.
 	maxWait = 10 * time.Second
-	// The watermark has no timer. It is looked at often while writes wait, and seldom while only a follower is missing.
+	// topic.Watermark has no timer of its own. The leader checks it every quickCheck while writes wait, and every
+	// slowCheck while only a follower is missing from the in-sync set.
 	quickCheck, slowCheck = 500 * time.Millisecond, 5 * time.Second
 	// quietAfter is how long after the last append all replicas store the safe offset. Until then it travels with the batches.
 	// Telling it costs nearly as much as an append, so partitions with one append in a second shouldn't pay for that each time.
@@ -27,12 +28,17 @@ const (
 )
 
 // leader is a replica's role during one epoch. Its parts have their own files, and take turns at the storage.
+//
+// It begins by appending a marker, which is a batch of its epoch without events. Only when the required followers have
+// synced that does it know the high watermark, much as a Raft leader must commit an entry of its own term. From then on
+// safe = highWatermark <= tail.Offset, and the watermark never falls.
 type leader struct {
 	*replica
 	epoch     uint64
 	minimum   int
 	watermark *topic.Watermark
-	// high is the high watermark, if it is known. It always lies at the end of a batch of this epoch.
+	// highWatermark is the offset below which all required replicas have synced the log. It is valid only with
+	// hasHighWatermark, and always lies at the end of a batch of this epoch.
 	highWatermark    uint64
 	hasHighWatermark bool
 	// tail is where the log ends once the running job has ended. It is in an earlier epoch until the first job begins.
@@ -46,10 +52,12 @@ type leader struct {
 	// atDisk is how long its own disk took for the last batches.
 	atDisk time.Duration
 
-	// movedAt is when the watermark last rose or had nothing to wait for. checkWatermarkAt is when to look at it again, and
-	// watchUntil how long to go on with that for the sake of followers outside the in-sync set.
+	// movedAt is when the watermark last rose or had nothing to wait for. checkWatermarkAt is when to check it again,
+	// and watchUntil how long to go on with that for the sake of followers outside the in-sync set.
 	movedAt, checkWatermarkAt, watchUntil time.Duration
 
+	// resigning means that the controller wants another leader, so no more appends are taken. resigned follows once all
+	// that have offsets are answered.
 	resigning, resigned bool
 	// isolated means that another replica has probably taken over, and superseded that one certainly has.
 	isolated, superseded bool
@@ -194,7 +202,8 @@ func (l *leader) advance(ctx actor.Context, now time.Duration) time.Duration {
 	return min(wakeAt, cleanAt, l.admission.advance(ctx, now), l.checkWatermarkAt, ifFuture(quietAt, now), ifFuture(l.storeAt, now))
 }
 
-// look moves the watermark, and answers the requests that have waited for it.
+// checkWatermark raises the high watermark as far as the followers allow, and answers the requests that have waited for
+// it.
 func (l *leader) checkWatermark(ctx actor.Context, now time.Duration) {
 	high, known := l.watermark.Advance(now)
 	if known && (!l.hasHighWatermark || high > l.highWatermark) {

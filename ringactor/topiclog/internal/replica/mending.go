@@ -43,6 +43,7 @@ type gapID struct{ from, to int64 }
 
 func idOf(g *logpb.Gap) gapID { return gapID{g.From.Pos, g.To.Pos} }
 
+// verdict is the result of the last attempt at a gap that is still open, and says when to try again.
 type verdict struct {
 	// offered means that another copy has the batches, but this disk doesn't take them.
 	offered bool

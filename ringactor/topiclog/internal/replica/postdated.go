@@ -9,8 +9,12 @@ const (
 	postdatedPause = 30 * time.Second
 )
 
-// postdated keeps events that a wrong clock has dated in the future from blocking log.max_age until that date.
-// Whatever their times say, the events that a leader has now are at least as old as the time that passes from now on.
+// postdated keeps events that a wrong clock has dated in the future from blocking log.max_age until that date. Whatever
+// their times say, the events that a leader has now are at least as old as the time that passes from now on.
+//
+// Say that max_age is an hour, and the oldest event is dated next year. The leader notices that at 12:00, when the safe
+// offset is 500. At 13:00 by its monotonic clock it removes the events below 500.
+//
 // The zero value means that the next events to expire have plausible times.
 type postdated struct {
 	timeMs int64 // of the next events to expire

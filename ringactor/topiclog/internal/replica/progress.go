@@ -40,6 +40,7 @@ type progress struct {
 	atDisk time.Duration
 }
 
+// inflightOrder is an order with batches that no report has covered yet. The follower's log will end at end with it.
 type inflightOrder struct {
 	end  topic.Position
 	note *exchange.Delivery

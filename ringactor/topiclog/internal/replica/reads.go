@@ -61,6 +61,7 @@ type query struct {
 
 func (q *query) isSearch() bool { return q.seekMs != nil || q.skip != nil }
 
+// reader is one open request for a page, or for a search by time.
 type reader struct {
 	exchange.Caller
 	query

@@ -34,6 +34,8 @@ type rests struct {
 	gauge actors.Gauge
 }
 
+// rest is the unread end of one batch. If a batch has the offsets 100 to 199, and a page has ended at 120, it has the
+// events from 120 on.
 type rest struct {
 	// history is new whenever a replica's log may be truncated.
 	history uint64

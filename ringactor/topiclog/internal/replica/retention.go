@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// retentionPause is the least time between two looks at what has expired.
+	// retentionPause is the least time between two checks of what has expired.
 	retentionPause = 5 * time.Second
 	maxTrims       = 64
 )

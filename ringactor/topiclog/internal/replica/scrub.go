@@ -39,6 +39,7 @@ func (l *scrubLine) book(now time.Duration, bytes int64) time.Duration {
 	return at
 }
 
+// scrubTurn is a replica's place in the node's schedule of scrubs.
 type scrubTurn struct {
 	priority.Slot
 	owner *actor.PID

@@ -14,7 +14,7 @@ import (
 
 const (
 	// maxWriters limits the entries in all of a node's caches of sequences, and a cache is forgotten after writersIdle
-	// without use. Either costs only another look at the log or its table.
+	// without use. Either costs only another search of the log or its table.
 	maxWriters, writersIdle = 1 << 18, time.Minute
 	// A cache with less than fewWriters is kept in any case, so that one partition doesn't make all others search.
 	fewWriters = 64
@@ -96,7 +96,12 @@ func (r *repeated) isFirstAttempt(m *logpb.Append) bool {
 	return false
 }
 
-// isNextOfWriter reports whether a stamped append that isn't in the log may be stored now. If not, it holds or refuses it.
+// isNextOfWriter reports whether a stamped append that isn't in the log may be stored now. If not, it holds or refuses
+// it.
+//
+// Say that the writer's last sequence is 7. An append with the sequence 8 that must follow 7 is stored. One with 9 that
+// must follow 8 has overtaken its predecessor, and is held until that arrives. One with 6 is refused, and so is one
+// that must follow 5. An append that names no predecessor only needs a sequence above 7.
 func (ws *writes) isNextOfWriter(ctx actor.Context, w *write) bool {
 	highest, known := ws.writers.highest[w.Batch.Writer]
 	switch {

@@ -27,6 +27,9 @@ const (
 )
 
 // writes is the part of a leader that takes appends, and answers them once the watermark has passed them.
+//
+// An open append is in exactly one of three lists. While it is queued or held it has no offsets, so this attempt can
+// still be refused without effect. Once it is placed, it can only be acknowledged, or end with an unknown outcome.
 type writes struct {
 	l *leader
 	// queued has the appends without a place in the log, and placed those that wait for the watermark. held has those
@@ -44,6 +47,8 @@ type stamp struct{ writer, sequence uint64 }
 
 func stampOf(b *logpb.Batch) stamp { return stamp{b.Writer, b.Sequence} }
 
+// write is one open append, with all callers that wait for it. A repeat that arrives meanwhile joins it as a further
+// caller.
 type write struct {
 	*logpb.Append
 	// callers is nil once the append is answered. It begins in first, which saves an allocation.

@@ -16,12 +16,17 @@ type Way struct {
 	Lane Lane
 }
 
-// QueueLimiter admits appends to the queues of a node's links. An append that has its offsets must be sent, however long the
-// queue is, so without the limiter an overloaded link would carry only appends whose callers have left.
+// QueueLimiter admits appends to the queues of a node's links. An append that has its offsets must be sent, however
+// long the queue is. So without the limiter, an overloaded link would carry only appends whose callers have left.
 //
-// Each topic has its own account on each way, so it waits only for its own bytes. The zero value is ready for use.
+// Each topic has its own account on each way, so it waits only for its own bytes. On a link of 10 MB/s, a topic may
+// queue 1 MB, which is a tenth of a second. If two topics have partitions waiting, each may queue 500 KB, and a third
+// that has nothing queued is admitted at once.
+//
+// The zero value is ready for use. It isn't safe for concurrent use.
 type QueueLimiter struct{ ways map[Way]*way }
 
+// way has the last measurement of a link, and the accounts of the topics that use one of its lanes.
 type way struct {
 	path     Path
 	accounts map[string]*account

@@ -103,7 +103,7 @@ func (l location) journal(o journalOptions) (*journal, func(), error) {
 	return d.shared, d.release, nil
 }
 
-// goroutines is the scheduler of a real journal.
+// goroutines is the taskRunner of a real journal.
 type goroutines struct{}
 
 func (goroutines) newLatch() latch { return make(channelLatch) }

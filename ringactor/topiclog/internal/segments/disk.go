@@ -133,7 +133,7 @@ func (d onDisk) journal(o journalOptions) (j *journal, release func(), _ error) 
 	return j, func() {}, nil
 }
 
-// tasks is the scheduler of a simulated journal.
+// tasks is the taskRunner of a simulated journal.
 type tasks struct{ disk journalDisk }
 
 func (t tasks) newLatch() latch { return &polledLatch{disk: t.disk} }
@@ -146,6 +146,7 @@ func (tasks) each(n int, f func(int)) {
 	}
 }
 
+// polledLatch is the latch of a simulation, whose tasks wait through their disk.
 type polledLatch struct {
 	disk   journalDisk
 	isOpen atomic.Bool

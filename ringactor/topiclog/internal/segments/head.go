@@ -13,6 +13,7 @@ import (
 // the beginning of the head file. In version 2 the newer one begins the state file, so that they share no sector.
 const olderSlot, newerSlot = 0, slotSize
 
+// slot is the file and the place of one of the two copies of a log's state.
 type slot struct {
 	name   string
 	offset int64

@@ -12,6 +12,7 @@ type placeCache struct {
 	tokens  uint64
 }
 
+// place says at which pos a read of an offset begins, in the log with a token.
 type place struct {
 	token, offset uint64
 	pos           int64

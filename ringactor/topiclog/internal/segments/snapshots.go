@@ -38,6 +38,7 @@ type snapshots struct {
 	damage error
 }
 
+// snapshotFile is what a log knows about one of the two snapshots of its table of writers.
 type snapshotFile struct {
 	through topic.Position
 	// isWrong means that the file is damaged, or describes batches that were truncated. isDue asks for a newer snapshot.

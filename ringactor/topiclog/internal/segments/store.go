@@ -61,6 +61,7 @@ type files interface {
 	close() error
 }
 
+// options has the sizes and the seams in which real files and simulated disks differ.
 type options struct {
 	// segmentBytes is the size from which a segment takes no further batch.
 	segmentBytes int64

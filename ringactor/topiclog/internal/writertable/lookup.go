@@ -45,6 +45,11 @@ func (t *Table) Last(id uint64) (sequence uint64, known bool) {
 }
 
 // Find answers a question. The stamp belongs to the verdict [Stored].
+//
+// Say that a writer whose sequences rise has appended 1 to 20, so that the table keeps the stamps 13 to 20. Then 15 is
+// Stored, and 21 is Absent, because the stamp 20 is lower and no batch was missed after it. For 5 the answer is
+// Overtaken: it may be in the log, which only a search can tell, but it must not be stored now. If the table has missed
+// batches after the stamp 20, it can no longer say Absent for 21 on that ground.
 func (t *Table) Find(q Question) (Verdict, Stamp) {
 	w := t.writers[q.Writer]
 	if w == nil {

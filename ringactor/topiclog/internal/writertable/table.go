@@ -57,6 +57,7 @@ type Table struct {
 	isBest bool
 }
 
+// writer is what the table knows of one writer, and its links in the queue for eviction.
 type writer struct {
 	id uint64
 	// stamps contains all of the writer's batches that end after since, oldest first. A truncation can leave none.
