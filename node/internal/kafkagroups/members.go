@@ -154,8 +154,8 @@ func (g group) checkFit(j *groupspb.Join, old *groupspb.Member) Code {
 }
 
 // invite gives a newcomer its id, with which it has to join again (KIP-394, where it is called a pending member). A client
-// that loses this answer asks again, but leaves no member behind for which a rebalance would wait. If there are too many
-// invitations, the oldest is dropped.
+// that loses this answer asks again, but leaves no member behind for which a rebalance would wait. If there are MaxMembers
+// invitations, which is 1,000, the oldest is dropped.
 func (g group) invite(m *groupspb.Member) *groupspb.Answer {
 	g.Invitations = slices.DeleteFunc(g.Invitations, func(i *groupspb.Invitation) bool { return i.UntilMs <= g.now() })
 	if len(g.Invitations) >= MaxMembers {
