@@ -131,6 +131,7 @@ func TestFlood(t *testing.T) {
 // The flood has the largest batches as sent, those that expand the most, and consumers for whom such batches must be unpacked.
 // There is only one node, because each node that leads such a log has its own memory for unpacking.
 func TestFloodOfLargeBatches(t *testing.T) {
+	await.Long(t) // under the race detector, the reads of such a flood run into their timeouts
 	const partitions = 8
 	c := startNodes(t, 1, nil)
 	quiet := c.dial(0)
@@ -193,7 +194,8 @@ func TestFloodOfLargeBatches(t *testing.T) {
 			t.Fatalf("the quiet client's fetch %d has %d records", i, len(got))
 		}
 		slowest = max(slowest, time.Since(began))
-		peak = max(peak, liveMemory())
+		// A collection also marks what is allocated while it runs. Here that is hundreds of megabytes if one is held up.
+		peak = max(peak, min(liveMemory(), liveMemory()))
 	}
 	limit := uint64(kafka.MemoryBudget + outsideTheBudget + forUnpacking + *floodConnections*64<<10)
 	t.Logf("%d connections took %d MiB of at most %d, and the quiet client waited for up to %v", *floodConnections, (peak-before)>>20, limit>>20, slowest)
