@@ -200,4 +200,6 @@ const (
 	// LargeBatches lets a log in our own files store a batch of Kafka's clients with more than 1 MiB. Such a log, and restore
 	// points with logs, get formats that older versions refuse.
 	LargeBatches = 12
+	// ConsumerProtocol adds Kafka's newer protocol for groups (KIP-848). A group that uses it has a format that older versions refuse.
+	ConsumerProtocol = 12
 )

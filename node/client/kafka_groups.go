@@ -12,7 +12,7 @@ type KafkaGroup struct {
 	Name string `json:"name"`
 	// Owner is the name of the token that has first used the group, or its host if there are no tokens.
 	Owner string `json:"owner,omitempty"`
-	// State is Empty, PreparingRebalance, CompletingRebalance or Stable, as in Kafka.
+	// State is Empty, PreparingRebalance, CompletingRebalance, Reconciling or Stable, as in Kafka.
 	State       string `json:"state"`
 	Generation  int32  `json:"generation"`
 	MemberCount int    `json:"member_count"`

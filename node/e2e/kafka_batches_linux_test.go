@@ -18,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
 var backfillMegabytes = flag.Int64("e2e.backfill", 2000, "the size of the partition in TestSeekReadsLittle, in MB")
@@ -57,7 +59,7 @@ func (k recordedKafka) restoreAll(backup string) {
 	k.until("the restored log has a leader", patience, func(ctx context.Context) error {
 		out, _ := k.try(first, "topics", "elect", "--all", "--accept-loss") // it fails until all nodes have answered
 		topic, err := k.api.Topic(ctx, recordedKafkaTopic)
-		if err == nil && topic.Partitions[0].Leader == 0 {
+		if err == nil && slices.ContainsFunc(topic.Partitions, func(p client.Partition) bool { return p.Leader == 0 }) {
 			return errors.New(string(out))
 		}
 		return err

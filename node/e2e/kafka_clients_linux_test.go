@@ -12,7 +12,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -28,6 +30,10 @@ const (
 	idempotentProducer kafkaRole = "produce-idempotent"
 	plainProducer      kafkaRole = "produce-plain" // for the clients that are idempotent by default
 	groupConsumer      kafkaRole = "consume"
+	// These consumers can share a group with other clients, and leave it after SIGTERM. The first uses the classic
+	// protocol with the assignor "range", and the second has group.protocol=consumer.
+	classicMember  kafkaRole = "member-classic"
+	consumerMember kafkaRole = "member-consumer"
 )
 
 // kafkaJob is one run of a client.
@@ -46,7 +52,9 @@ type kafkaClient struct {
 	isSilent bool
 	// waitsForMinutes means that the client can wait for a frozen node for five minutes, or longer.
 	waitsForMinutes bool
-	run             func(context.Context, kafkaJob) error
+	// hasOneTopic means that only the default producer runs.
+	hasOneTopic bool
+	run         func(context.Context, kafkaJob) error
 }
 
 var (
@@ -57,6 +65,10 @@ var (
 func (j kafkaJob) execute(ctx context.Context, program string, args ...string) error {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = j.in, j.out, j.log
+	if j.role == classicMember || j.role == consumerMember {
+		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+		cmd.WaitDelay = 15 * time.Second
+	}
 	return cmd.Run()
 }
 
@@ -92,15 +104,23 @@ func runFranz(ctx context.Context, j kafkaJob) error {
 	switch j.role {
 	case groupConsumer:
 		options = append(options, kgo.ConsumerGroup(j.topic), kgo.ConsumeTopics(j.topic))
+	case classicMember:
+		options = append(options, kgo.ConsumerGroup(j.topic), kgo.ConsumeTopics(j.topic), kgo.Balancers(kgo.RangeBalancer()))
+	case consumerMember:
+		options = append(options, kgo.ConsumerGroup(j.topic), kgo.ConsumeTopics(j.topic), kgo.ServerSideBalancer())
 	case plainProducer:
 		options = append(options, kgo.DisableIdempotentWrite())
 	}
-	client, err := kgo.NewClient(append(options, kgo.WithContext(ctx))...)
+	isMember := j.role == classicMember || j.role == consumerMember
+	if !isMember { // a member must still be able to leave when ctx has ended
+		options = append(options, kgo.WithContext(ctx))
+	}
+	client, err := kgo.NewClient(options...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	if j.role == groupConsumer {
+	if j.role == groupConsumer || isMember {
 		for ctx.Err() == nil {
 			fetches := client.PollFetches(ctx)
 			fetches.EachError(func(_ string, partition int32, err error) { fmt.Fprintln(j.log, partition, err) })

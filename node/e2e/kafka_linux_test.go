@@ -43,15 +43,19 @@ func kafkaInFull(t *testing.T, isBalanced bool) {
 	clients := append(pythonClients(t), kcatClient, franzClient, saramaClient(t), javaClient(t), kafkajsClient(t))
 	inNamespaceWith(t, nodeFolder, func(n *network) {
 		k := startKafkaCluster(t, n, isBalanced, clients...)
-		k.restartInTurn()
-		for _, fault := range []func(*member){k.pause, k.kill, k.freeze, k.cut} {
-			for _, m := range k.members {
-				fault(m)
-			}
-		}
-		k.freezeUntilClientsLeave(k.members[0])
+		k.causeAllFaults()
 		k.check()
 	})
+}
+
+func (k *kafkaCluster) causeAllFaults() {
+	k.restartInTurn()
+	for _, fault := range []func(*member){k.pause, k.kill, k.freeze, k.cut} {
+		for _, m := range k.members {
+			fault(m)
+		}
+	}
+	k.freezeUntilClientsLeave(k.members[0])
 }
 
 // kafkaCluster is three processes of rivven-node, with clients that produce and consume all the time.
@@ -86,7 +90,11 @@ func startKafkaCluster(t *testing.T, n *network, isBalanced bool, clients ...kaf
 		if c.isIdempotentByDefault {
 			other = plainProducer
 		}
-		for _, role := range []kafkaRole{defaultProducer, other} {
+		roles := []kafkaRole{defaultProducer, other}
+		if c.hasOneTopic {
+			roles = roles[:1]
+		}
+		for _, role := range roles {
 			topic := c.name + strings.TrimPrefix(string(role), string(defaultProducer))
 			n.until("create "+topic, patience, func(ctx context.Context) error {
 				if _, err := n.api.Topic(ctx, topic); err == nil { // an attempt whose outcome was unknown has created it

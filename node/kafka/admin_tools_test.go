@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
@@ -149,6 +151,15 @@ func (b toolbox) useAll(brokers int) {
 	b.run("consumer-groups --describe --group billing --state", "Empty 0")
 	b.run("consumer-groups --delete-offsets --group billing --topic orders:1", "orders 1 Successful")
 	b.run("consumer-groups --delete --group mail", "was successful")
+
+	reader := b.client(kgo.ConsumerGroup("shipping"), kgo.ConsumeTopics("orders"), kgo.ServerSideBalancer(), kgo.ClientID("packer"), kgo.DisableAutoCommit())
+	must(b.t, reader.CommitRecords(b.ctx, b.poll(reader, 3)[0]))
+	b.run("groups --list", "shipping Consumer consumer")
+	b.run("consumer-groups --list --type consumer", "shipping Consumer exit 0")
+	b.run("consumer-groups --describe --group shipping", `shipping orders 1 3 5 2 \S+ /127.0.0.1 packer`)
+	b.run("consumer-groups --describe --group shipping --state", "uniform Stable 1")
+	b.run("consumer-groups --describe --group shipping --members --verbose", "packer 3 1 orders:0,1,2 1 orders:0,1,2")
+	reader.Close()
 
 	b.run("topics --delete --topic orders", "^exit 0")
 	b.run("topics --list", "^ready exit 0")

@@ -33,13 +33,14 @@ offsets.topic.num.partitions=1
 auto.create.topics.enable=false
 log.retention.ms=604800000
 group.initial.rebalance.delay.ms=0
+group.consumer.assignment.interval.ms=0
 group.coordinator.append.linger.ms=0
 controller.quorum.append.linger.ms=0
 broker.session.timeout.ms=600000
 `
 
 // kafkaLibs returns the folder with Kafka's jars.
-func kafkaLibs(t *testing.T) string {
+func kafkaLibs(t testing.TB) string {
 	libs := os.Getenv("KAFKA_LIBS")
 	if libs == "" {
 		const reason = `KAFKA_LIBS must name a folder with Kafka's jars: "bash .ci/run kafka" installs them`
@@ -69,10 +70,11 @@ type realBroker struct {
 	// kill returns once the process has ended.
 	kill  func()
 	ended context.Context
+	pid   int
 }
 
 // launchKafka starts a broker whose controller has an address. more has properties that replace those of brokerProperties.
-func launchKafka(t *testing.T, libs, controller, more string) realBroker {
+func launchKafka(t testing.TB, libs, controller, more string) realBroker {
 	address, dir := freeBrokerAddress(t), t.TempDir()
 	file := filepath.Join(dir, "server.properties")
 	properties := fmt.Sprintf(brokerProperties+more, address, controller, filepath.ToSlash(dir)+"/logs")
@@ -92,7 +94,7 @@ func launchKafka(t *testing.T, libs, controller, more string) realBroker {
 		<-ended.Done()
 	}
 	t.Cleanup(kill)
-	return realBroker{address, kill, ended}
+	return realBroker{address, kill, ended, java.Process.Pid}
 }
 
 // isRunning waits until the broker answers or has ended.
@@ -105,7 +107,7 @@ func (b realBroker) isRunning() bool {
 	return err == nil
 }
 
-func freeBrokerAddress(t *testing.T) string {
+func freeBrokerAddress(t testing.TB) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer listener.Close()

@@ -154,6 +154,8 @@ func (s *side) textOf(name string, value any) string {
 			return "null"
 		}
 		return strconv.Quote(s.plain(string(v)))
+	case []string:
+		return s.plain(fmt.Sprint(v))
 	case [16]byte:
 		if v == [16]byte{} {
 			return "zero"
@@ -167,6 +169,8 @@ func (s *side) textOf(name string, value any) string {
 		switch {
 		case name == "Port" && strings.HasSuffix(s.address, fmt.Sprint(":", v)):
 			return "own"
+		case (name == "MemberEpoch" || name == "Epoch" || name == "AssignmentEpoch") && v > 0: // of the consumer protocol
+			return "positive"
 		case name == "SessionID" && v != 0:
 			return s.number("session", fmt.Sprint(v))
 		}

@@ -122,6 +122,36 @@ var intended = []intention{
 		reason: "A group's name is the key of an actor, and has 1 to 255 bytes.",
 	},
 
+	// The consumer protocol.
+	{
+		field:  "ConsumerGroupHeartbeat.Assignment*",
+		reason: "We send the whole assignment each time, and at once. The scripts compare what the members have in the end.",
+	},
+	{
+		field: "ConsumerGroupHeartbeat.HeartbeatIntervalMillis", we: "1000",
+		reason: "A member that waits for partitions asks sooner, which shortens their pause.",
+	},
+	{
+		step: "consumer-handover: the classic request", field: "DescribeGroups.*",
+		reason: "Kafka denies knowing such a group. We describe it, so that older tools and lag exporters see it.",
+	},
+	{
+		step: "consumer-handover: an empty group", field: "ConsumerGroupDescribe.*", we: "GROUP_ID_NOT_FOUND",
+		reason: "A group without members is classic, so that older versions can read it. Tools then send DescribeGroups.",
+	},
+	{
+		step: "consumer-refusals: an unknown group", kafka: "GROUP_ID_NOT_FOUND", we: "UNKNOWN_MEMBER_ID",
+		reason: "Kafka's code ends Java's consumer, and a restore could cause it. After ours, the member joins again.",
+	},
+	{
+		step: "consumer-refusals: a group of another type", kafka: "GROUP_ID_NOT_FOUND", we: "INCONSISTENT_GROUP_PROTOCOL",
+		reason: "The group exists, and a classic join gets the same code.",
+	},
+	{
+		step: "consumer-refusals: a costly pattern", we: "INVALID_REGULAR_EXPRESSION",
+		reason: "A pattern is matched against all topics, so its cost has a limit.",
+	},
+
 	// Topics and their settings.
 	{
 		field: "*.Configs[message.timestamp.after.max.ms]*.Value", kafka: `"3600000"`, we: `"9223372036854775807"`,
@@ -169,7 +199,7 @@ var intended = []intention{
 	},
 	{
 		step: "alter-settings: a broker|describe-settings: the broker 1|describe-settings: a group", field: "*.ErrorCode|*.ReadOnly", we: "INVALID_REQUEST|true",
-		reason: "A broker's settings come from its node's configuration, and those of groups are for the newer group protocols.",
+		reason: "A broker's settings come from its node's configuration, and groups have no settings.",
 	},
 	{
 		field: "DescribeConfigs.*.Documentation|DescribeConfigs.*.ErrorMessage", kafka: `"*"`, we: `"It *"|text`,

@@ -60,6 +60,7 @@ func TestAgainstKafka(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
 		all[fmt.Sprint("drawn-records-", seed)] = drawnRecords(seed)
 		all[fmt.Sprint("drawn-group-", seed)] = drawnGroup(seed)
+		all[fmt.Sprint("drawn-consumers-", seed)] = drawnConsumers(seed)
 	}
 	var begun atomic.Int64
 	t.Cleanup(func() { // it follows the parallel subtests

@@ -13,7 +13,7 @@ import (
 // These parts of Kafka's protocol are left out, so clients don't find them in ApiVersions:
 //
 //   - transactions (KIP-98), and DescribeProducers (KIP-664)
-//   - the newer protocols for consumer groups (KIP-848), share groups (KIP-932) and Streams (KIP-1071)
+//   - share groups (KIP-932), and the protocol for the groups of Streams (KIP-1071)
 //   - ACLs, quotas, SCRAM credentials and delegation tokens, because a client's token has a role instead
 //   - OffsetForLeaderEpoch (KIP-320), because we name no leader epochs
 //   - ElectLeaders and AlterReplicaLogDirs, because the cluster places leaders and replicas itself
@@ -50,6 +50,8 @@ func (s *server) routes() []wire.Route {
 		{Key: kmsg.DescribeGroups, MinVersion: 0, MaxVersion: 6, Handler: wire.Decoded(s.groups.DescribeGroups), ChangesNothing: true},
 		{Key: kmsg.ListGroups, MinVersion: 0, MaxVersion: 5, Handler: wire.Decoded(s.groups.ListGroups), ChangesNothing: true},
 		{Key: kmsg.DeleteGroups, MinVersion: 0, MaxVersion: 2, Handler: wire.Decoded(s.groups.DeleteGroups)},
+		{Key: kmsg.ConsumerGroupHeartbeat, MinVersion: 1, MaxVersion: 1, Handler: wire.Decoded(s.groups.ConsumerGroupHeartbeat)},
+		{Key: kmsg.ConsumerGroupDescribe, MinVersion: 0, MaxVersion: 1, Handler: wire.Decoded(s.groups.ConsumerGroupDescribe), ChangesNothing: true},
 
 		// Administration.
 		{Key: kmsg.CreateTopics, MinVersion: 0, MaxVersion: 7, Handler: wire.Decoded(s.admin.CreateTopics)},

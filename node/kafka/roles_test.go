@@ -172,6 +172,8 @@ func groupRoleRows(admin wire) []roleRow {
 		{"describe a group", groupViewers, nil, refused, codeFor(&kmsg.DescribeGroupsRequest{Groups: []string{"billing"}})},
 		{"fetch offsets", groupViewers, nil, refused, codeFor(offsetRequest(5, "billing", "orders"))},
 		{"join", groupUsers, kerr.MemberIDRequired, refused, codeFor(join)},
+		{"a consumer's heartbeat", groupUsers, unknown, refused, codeFor(&kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: "billing", MemberID: "m", MemberEpoch: 1})},
+		{"describe consumers", groupViewers, kerr.GroupIDNotFound, refused, codeFor(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{"billing"}})},
 		{"sync", groupUsers, unknown, refused, codeFor(&kmsg.SyncGroupRequest{Group: "billing", MemberID: "m"})},
 		{"heartbeat", groupUsers, unknown, refused, codeFor(&kmsg.HeartbeatRequest{Group: "billing", MemberID: "m"})},
 		{"leave", groupUsers, unknown, refused, codeFor(&kmsg.LeaveGroupRequest{Group: "billing", MemberID: "m"})},

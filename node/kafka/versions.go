@@ -38,6 +38,9 @@ func (s *server) apiVersions(_ *wire.Call, r *kmsg.ApiVersionsRequest, out *kmsg
 		if hasOldNode {
 			newest, isOffered = versionsOfLevel10[row.Key]
 		}
+		if row.Key == kmsg.ConsumerGroupHeartbeat || row.Key == kmsg.ConsumerGroupDescribe {
+			isOffered = view.HasConsumerProtocol || view.State.NodeCount() == 0
+		}
 		if isOffered {
 			out.ApiKeys = append(out.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: row.Key.Int16(), MinVersion: row.MinVersion, MaxVersion: newest})
 		}

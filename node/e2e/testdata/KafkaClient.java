@@ -7,6 +7,7 @@ import java.util.Properties;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.errors.WakeupException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
@@ -23,7 +24,10 @@ public class KafkaClient {
         if (role.equals("produce-plain")) {
             settings.put("enable.idempotence", "false");
         }
-        if (role.equals("consume")) {
+        if (role.startsWith("member-")) {
+            settings.put("group.protocol", role.substring("member-".length()));
+        }
+        if (!role.startsWith("produce")) {
             consume(settings, topic);
         } else {
             produce(settings, topic);
@@ -51,12 +55,25 @@ public class KafkaClient {
         settings.put("group.id", topic);
         settings.put("auto.offset.reset", "earliest");
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+            Thread polling = Thread.currentThread();
+            Runtime.getRuntime().addShutdownHook(new Thread(() -> stop(consumer, polling)));
             consumer.subscribe(List.of(topic));
             while (true) {
                 for (var record : consumer.poll(Duration.ofSeconds(1))) {
                     System.out.println(record.value() + " " + record.partition() + " " + record.offset());
                 }
             }
+        } catch (WakeupException stopped) {
+            // Closing the consumer has left the group.
+        }
+    }
+
+    static void stop(KafkaConsumer<String, String> consumer, Thread polling) {
+        consumer.wakeup();
+        try {
+            polling.join();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
         }
     }
 }

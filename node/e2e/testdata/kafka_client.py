@@ -4,6 +4,7 @@ The first argument names the library. kafka_clients_linux_test.go describes the 
 """
 
 import logging
+import signal
 import sys
 from functools import partial
 
@@ -48,6 +49,24 @@ def confluent_consume(brokers, topic):
             say(message.value().decode(), message.partition(), message.offset())
 
 
+def confluent_member(brokers, topic, protocol):
+    from confluent_kafka import Consumer
+
+    signals = []
+    signal.signal(signal.SIGTERM, lambda number, _: signals.append(number))
+    consumer = Consumer({"bootstrap.servers": brokers, "group.id": topic, "auto.offset.reset": "earliest", "group.protocol": protocol})
+    consumer.subscribe([topic])
+    while not signals:
+        message = consumer.poll(0.5)
+        if message is None:
+            continue
+        if message.error():
+            logging.warning(message.error())
+        else:
+            say(message.value().decode(), message.partition(), message.offset())
+    consumer.close()
+
+
 def kafka_produce(brokers, topic, is_idempotent):
     from kafka import KafkaProducer
 
@@ -81,6 +100,8 @@ def main(library, role, brokers, topic):
     }[library]
     if role == "consume":
         consume(brokers, topic)
+    elif role.startswith("member-"):
+        confluent_member(brokers, topic, role.removeprefix("member-"))
     else:
         produce(brokers, topic, role == "produce-idempotent")
 

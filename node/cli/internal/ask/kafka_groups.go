@@ -94,9 +94,9 @@ func (a consumerCommands) describeGroup(ctx context.Context, c *client.Client, n
 	return printPartial(a.Program, g, unknownGroupLag(*g), func(b *bytes.Buffer) {
 		a.groupSummary(b, *g)
 		if len(g.Members) > 0 {
-			t := command.Table{Header: []string{"MEMBER", "INSTANCE", "HOST"}}
+			t := command.Table{Header: []string{"MEMBER", "INSTANCE", "HOST", "CLIENT"}}
 			for _, m := range g.Members {
-				t.Row(m.ID, cmp.Or(m.Instance, "-"), m.Host)
+				t.Row(m.ID, cmp.Or(m.Instance, "-"), m.Host, cmp.Or(m.Client, "-"))
 			}
 			b.WriteByte('\n')
 			t.Write(b, a.Color)

@@ -49,6 +49,7 @@ type Brokers struct {
 	exited map[uint64]uint64
 	// state is the node's copy of the metadata, and isOutOfTouch means that the node hears nothing from the majority.
 	state        metadata.State
+	stateIndex   uint64
 	isOutOfTouch bool
 	// sharesAddress means that another node has had the same address for a listener. It stays set while the others restart.
 	sharesAddress [len(addressTags)]bool
@@ -130,7 +131,7 @@ func (b *Brokers) awaitMetadata(ctx context.Context, system *actor.ActorSystem, 
 		if answer, ok := res.(*nodeview.TopicsAnswer[metadata.State]); ok && answer.Err == nil && answer.State != nil {
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			b.state = *answer.State
+			b.state, b.stateIndex = *answer.State, answer.Index
 			b.isOutOfTouch = answer.MayBeStale
 			b.publish()
 			return &metadataRequest{Seen: answer.State, MayBeStale: answer.MayBeStale}
@@ -173,9 +174,10 @@ func (b *Brokers) publish() {
 // viewFor names only the members that have a listener with this index.
 func (b *Brokers) viewFor(listener int) *View {
 	own := b.addresses[listener]
-	v := &View{State: b.state, isUp: map[uint64]bool{}}
+	v := &View{State: b.state, StateIndex: b.stateIndex, isUp: map[uint64]bool{}}
 	v.Self, _ = brokerAt(BrokerID(b.self), own)
 	v.IsUpgraded = b.state.NodeCount() > 0 && b.state.MinFeatureLevel() >= featurelevel.KafkaSettings
+	v.HasConsumerProtocol = v.IsUpgraded && b.state.MinFeatureLevel() >= featurelevel.ConsumerProtocol
 	allShareAddress := true
 	for _, m := range b.members.Sorted() {
 		address := m.Tags[addressTags[listener]]

@@ -3,7 +3,6 @@ package groups
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,15 +13,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
 )
 
-// classicType is Kafka's name for the only type of groups that we have.
-const classicType = "classic"
-
 // DescribeGroups serves versions 0 to 6.
 //
 // Kafka returns each group's state and members, and on request the operations that the client may use (KIP-430). An unknown
 // group has the state Dead. From version 6 on it also gets GROUP_ID_NOT_FOUND (KIP-1043).
 //
-// We hide the members' assignments during a rebalance, because they no longer say who reads a partition.
+// We hide the members' assignments during a rebalance, because they no longer say who reads a partition. We also show
+// the groups of the consumer protocol, which Kafka denies knowing here, so that older tools and lag exporters see them.
 func (h *Handlers) DescribeGroups(c *wire.Call, r *kmsg.DescribeGroupsRequest, out *kmsg.DescribeGroupsResponse) {
 	ctx, cancel := context.WithTimeout(c.Ctx, groupsTimeout)
 	defer cancel()
@@ -91,13 +88,14 @@ func (h *Handlers) ListGroups(c *wire.Call, r *kmsg.ListGroupsRequest, out *kmsg
 	ctx, cancel := context.WithTimeout(c.Ctx, groupsTimeout)
 	defer cancel()
 	view := h.Brokers.ForListener(c.ListenerIndex())
-	isWanted := wantedPhases(r)
+	isWantedType, isWantedState := filterOf(r.TypesFilter), filterOf(r.StatesFilter)
 	err := c.Reserve(scanBytes + kafkagroups.MaxGroups*wire.ElementCost)
 	if err == nil {
 		err = h.Client.List(ctx, func(name string, g *groupspb.Group) {
-			if isWanted[g.Phase] && view.ForKey(name).NodeID == view.Self.NodeID && c.MayDescribeGroup(name) {
+			groupType, state := kafkagroups.TypeOfGroup(g), kafkagroups.StateOfGroup(g)
+			if isWantedType(groupType) && isWantedState(state) && view.ForKey(name).NodeID == view.Self.NodeID && c.MayDescribeGroup(name) {
 				out.Groups = append(out.Groups, kmsg.ListGroupsResponseGroup{
-					Group: name, ProtocolType: g.ProtocolType, GroupState: kafkagroups.StateOf(g.Phase), GroupType: classicType,
+					Group: name, ProtocolType: g.ProtocolType, GroupState: state, GroupType: groupType,
 				})
 			}
 		})
@@ -107,17 +105,13 @@ func (h *Handlers) ListGroups(c *wire.Call, r *kmsg.ListGroupsRequest, out *kmsg
 	}
 }
 
-// wantedPhases applies the filters once, because they can be long.
-func wantedPhases(r *kmsg.ListGroupsRequest) map[groupspb.Phase]bool {
-	passes := func(filter []string, name string) bool {
-		return len(filter) == 0 || slices.ContainsFunc(filter, func(s string) bool { return strings.EqualFold(strings.TrimSpace(s), name) })
+// filterOf reads a filter once, because it can be long. An empty filter passes all names.
+func filterOf(names []string) (passes func(name string) bool) {
+	isWanted := map[string]bool{}
+	for _, name := range names {
+		isWanted[strings.ToLower(strings.TrimSpace(name))] = true
 	}
-	isWanted := map[groupspb.Phase]bool{}
-	for number := range groupspb.Phase_name {
-		phase := groupspb.Phase(number)
-		isWanted[phase] = passes(r.TypesFilter, classicType) && passes(r.StatesFilter, kafkagroups.StateOf(phase))
-	}
-	return isWanted
+	return func(name string) bool { return len(names) == 0 || isWanted[strings.ToLower(name)] }
 }
 
 // DeleteGroups serves versions 0 to 2 (KIP-229).

@@ -28,6 +28,7 @@ type Handlers struct {
 	Logs *topiclog.Client
 
 	safeOffsets safeOffsets
+	resolutions resolutions
 }
 
 // groupCode returns Kafka's code for the error of a request about a group. Whatever isn't a definite answer becomes
