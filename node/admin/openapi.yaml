@@ -4369,7 +4369,7 @@ components:
       properties:
         name: {type: string}
         owner: {type: string, description: '`owner` is the name of the token that has first used the group, or its host if there are no tokens.'}
-        state: {type: string, description: '`state` is Empty, PreparingRebalance, CompletingRebalance or Stable, as in Kafka.'}
+        state: {type: string, description: '`state` is Empty, PreparingRebalance, CompletingRebalance, Reconciling or Stable, as in Kafka.'}
         generation: {type: integer}
         member_count: {type: integer}
         topics:
