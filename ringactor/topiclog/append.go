@@ -173,7 +173,9 @@ type appendShare struct {
 	movedAt time.Duration
 }
 
-// take lets a partition have at most three times the room that it leaves.
+// take reserves memory for an append, unless the partition already has more than three times what would be left. A lone
+// partition can so use about three quarters of the memory. A partition that has stored nothing for stalledAfter gets
+// none of the last quarter.
 func (r *appendRoom) take(n dispatch.Name, size int64, now time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

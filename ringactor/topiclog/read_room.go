@@ -11,7 +11,8 @@ import (
 // are known to have events waiting share loanBudget as well.
 const pageBudget, loanBudget = 32 << 20, 32 << 20
 
-// shareOf rounds down to a power of two. Readers then tend to ask for the same page, which a leader sends only once.
+// shareOf returns one reader's part of a budget. It divides by the next power of two above the number of readers, so 4
+// to 7 readers get an eighth each. Readers then tend to ask for the same page, which a leader sends only once.
 func shareOf(budget, readers int) int { return budget >> bits.Len(uint(readers)) }
 
 // readRoom lends memory to readers that are behind, so that a crowd of idle readers doesn't shrink their pages.

@@ -194,7 +194,7 @@ func TestHotDisksShedReplicas(t *testing.T) {
 	})
 }
 
-// No gate has seen this move, as with an older controller, or a disk that another program fills meanwhile.
+// No filter has checked this move, as with an older controller, or a disk that another program fills meanwhile.
 func TestMoveWithoutRoomPausesAndIsCancelled(t *testing.T) {
 	simulateOnce(t, testkit.Scenario{Nodes: 4}, func(c *cluster) {
 		s := withDisks(c, 128<<10, 1000, 100)

@@ -31,6 +31,9 @@ func cursorsOf(name string) ringactor.Kind {
 }
 
 // apply lets only the latest claim move a cursor. Tokens are random, so that none is issued again after a restore.
+//
+// Say that worker A has committed the offset 100, and worker B then claims the partition and goes on from there. A's
+// late commit of 120 has the old token, and is refused. So B handles the events from 100 to 119 again.
 func apply(r *cursorpb.Record, message proto.Message) (proto.Message, error) {
 	switch m := message.(type) {
 	case *cursorpb.Read:

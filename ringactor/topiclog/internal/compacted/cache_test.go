@@ -19,7 +19,7 @@ func TestCacheIsBoundedAndKeepsWhatIsUsed(t *testing.T) {
 		}
 	}
 	if len(busy.runs) > maxRuns || len(busy.base.seekHints) > maxSeekHints || busy.skip(0) != 50 {
-		t.Errorf("the log has %d signposts and %d runs, of which the first is %+v", len(busy.base.seekHints), len(busy.runs), busy.runs[0])
+		t.Errorf("the log has %d seek hints and %d runs, of which the first is %+v", len(busy.base.seekHints), len(busy.runs), busy.runs[0])
 	}
 	for partition := range uint32(50_000) {
 		c.get(topic.Key{Topic: "idle", Partition: partition}, 1)

@@ -56,7 +56,12 @@ type Append struct {
 	caller *actor.PID
 	serial uint64
 	since  time.Duration
-	// doubtEpoch is the epoch of the last attempt that has had no clear answer, or 0. floor precedes the first of them.
+	// doubtEpoch is the epoch of the last attempt that has had no clear answer, or 0. floor is a position of the log
+	// from before the first such attempt.
+	//
+	// Say that the log was known to end at 500 when the first attempt left, and no answer came. The repeat names 500 as
+	// its floor. If the log ends at 540 by then, the leader only has to find out whether the stamp is in those 40
+	// events.
 	doubtEpoch uint64
 	floor      *logpb.Mark
 	// isEarly means that its predecessor was still open when it was last sent.
@@ -133,7 +138,9 @@ func (a *Append) attempt(m *logpb.Append, r Route, end *logpb.Mark, now time.Dur
 	}
 }
 
-// judge takes the error of an attempt in an epoch, and reports whether another attempt makes sense.
+// judge notes the error of an attempt in an epoch, and reports whether another attempt makes sense. An unknown outcome
+// leaves the append in doubt, and an ordinary refusal of a later attempt doesn't end that doubt, because the earlier
+// one may still be stored.
 func (a *Append) judge(err error, epoch uint64) (passes bool) {
 	reason := ReasonOf(err)
 	brokeChain := reason == logpb.ReasonOutOfSequence || reason == logpb.ReasonUnknownWriter

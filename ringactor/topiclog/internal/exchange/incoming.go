@@ -16,10 +16,17 @@ const (
 	maxPieces = 8 << 20
 )
 
-// incoming is the receiver's side of a lane.
+// incoming is the receiver's side of a lane. The frames from intactFrom to through have arrived, and no earlier one is
+// still on its way, because a lane delivers in order.
+//
+// Say that the frames 1 to 4 have arrived, and then 7 does. intactFrom becomes 7, so the receipt tells the sender that
+// all frames before 7 that it still has in flight count as lost. That may include 3 and 4, if no receipt has confirmed
+// them yet, which only costs a repeat. If the lost frames were the last, the sender's probe shows that: it has the
+// number of the last frame that was sent.
 type incoming struct {
 	session, intactFrom, through uint64
-	held                         int
+	// held counts the bytes of received batches that the replicas have neither stored nor discarded yet.
+	held int
 	// A slot is nil unless all pieces since a first one have arrived. It has the capacity for the whole.
 	slots [schedule.Slots][]byte
 }

@@ -139,8 +139,13 @@ func summaryOf(b *logpb.Batch) summary {
 	return summary{stampOf(b), b.Begin(), b.End(), writertable.Weight(len(b.Events), b.Count)}
 }
 
-// see compares the append with the next older batch, and reports whether to stop looking for it. That is so if the batch
-// is the append, if it proves that the append was never stored, or if the log has kept no older stamp of the writer.
+// see compares the append with the next older batch, and reports whether to stop looking for it. That is so if the
+// batch is the append, if it proves that the append was never stored, or if the log has kept no older stamp of the
+// writer.
+//
+// Take a search for the sequence 8 of a writer whose sequences rise. It passes that writer's 9 at offset 130, and stops
+// at its 7 at offset 110: the 8 would have to lie between them, so it is absent. A search with EndsAtFloor also stops
+// at the first batch that ends at or before its floor.
 func (q *question) see(b *summary, isRemoved bool) bool {
 	if b.stamp == (stamp{q.Writer, q.Sequence}) {
 		q.found = b

@@ -14,8 +14,12 @@ const maxEpochEnds = 24
 // landmarksHeaderSize covers their magic and their length.
 const landmarksHeaderSize = 8 + 2
 
-// landmarks are places that a log is sure of, even if the frames around them are lost. Without them, a gap that spans an
-// election would hide which of a former leader's batches belong to the log, so that copy couldn't fill it.
+// landmarks are places that a log is sure of, even if the frames around them are lost. Without them, a gap that spans
+// an election would hide which of a former leader's batches belong to the log, so that copy couldn't fill it.
+//
+// Say that epoch 1 ends at offset 50 in this log, and that the offsets 40 to 59 are lost. The leader of epoch 1 has its
+// own events up to 55, of which the last five were never acknowledged. The landmark at 50 lets this log ask that copy
+// for 40 to 49 alone.
 //
 // They follow the state in its slot, so they cost no write, and change in one step with the log's bounds. A log works
 // without them, and learns them again from the frames that it verifies.

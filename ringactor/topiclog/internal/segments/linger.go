@@ -9,10 +9,15 @@ import (
 // Removing frames from the files takes about eight syncs, and a retention asks for that every few seconds in every log.
 // So a small trim only notes the new start, as durably as an append, and its frames linger until a later trim removes
 // them together with its own. Readers go by the noted start. Recovery, mending and the table of writers go by the files.
+//
+// Say that the files begin at offset 100. Trims to 120 and to 150 are only noted, in state.trimmed, and readers can't get
+// the events before them any more. A trim to 400 would leave more bytes lingering than the limit allows, so it removes
+// all frames from 100 up to 400 at once.
 
 // lingerShare keeps the frames of even 10,000 logs from taking more than a quarter of a disk's free room.
 const lingerShare = 32 << 10
 
+// lingers reports whether the files still have frames that a trim has removed for readers.
 func (s *state) lingers() bool { return s.trimmed != cursor{} }
 
 // start returns where the log begins for its users.

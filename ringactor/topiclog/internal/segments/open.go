@@ -62,8 +62,16 @@ func (l *log) headSegment() segment {
 	return segment{0, l.head, cursor{l.state.base, l.state.start.end}, headSize}
 }
 
-// recover finds the end of an existing log, and the gaps that show on the way. inDoubt means that the state doesn't tell
-// how far the log was synced.
+// recover finds the end of an existing log, and the gaps that show on the way. inDoubt means that the state doesn't
+// tell how far the log was synced.
+//
+// What bad bytes mean depends on whether anything proves that they were synced. Say that the frame at pos 900 is bad:
+//   - The state and the later frames prove a sync only up to 900. The write counts as torn, so the log is cut at 900,
+//     and keeps its id.
+//   - A sync up to 1,200 is proved, and an intact frame tells the log's position there. The bad frame is a gap, which
+//     other copies can fill.
+//   - That sync is proved, but no header tells the position. The log has lost its end. It keeps its intact frames under
+//     the id newID, so the cluster treats it as a new replica that has to catch up.
 func (l *log) recover(ctx context.Context, newID topic.ID, inDoubt bool) error {
 	l.checkpoint = l.state.synced
 	suspects, isStale, err := l.loadSegments(ctx)

@@ -87,7 +87,8 @@ func (l *log) GiveUpEnd(ctx context.Context, gap *logpb.Gap, newID topic.ID) err
 	})
 }
 
-// StartFor implements [Log].
+// StartFor implements [Log]. A log can only start between two batches, so with batches at 10 to 14 and 15 to 19, the
+// start for the offset 17 is 15.
 func (l *log) StartFor(ctx context.Context, offset uint64) (start topic.Position, _ error) {
 	err := l.use(func() error {
 		for start = l.start().end; offset > start.Offset; {
