@@ -88,6 +88,9 @@ func (r fieldReader) readArray(v reflect.Value) fieldTree {
 				break
 			}
 		}
+		if t, ok := v.Index(i).Interface().(kmsg.MetadataResponseTopic); ok && t.Topic == nil { // so that it is compared with an empty name
+			name = ""
+		}
 		for byName[name].IsValid() { // a request may name something twice
 			name += "'"
 		}

@@ -124,6 +124,10 @@ var intended = []intention{
 
 	// The consumer protocol.
 	{
+		step: "metadata: an unknown id", field: "Metadata.Topics[*].Topic", kafka: "null", we: `""`,
+		reason: "After Kafka's null, a Java consumer with a pattern never reads a topic that was deleted and created again.",
+	},
+	{
 		field:  "ConsumerGroupHeartbeat.Assignment*",
 		reason: "We send the whole assignment each time, and at once. The scripts compare what the members have in the end.",
 	},

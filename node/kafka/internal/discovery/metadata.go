@@ -39,6 +39,7 @@ type Handlers struct {
 //   - The leader that we name is only advice, because any node serves any partition (leaders.go). Leader epochs are -1.
 //   - If all nodes share one address, there is a single broker, with the id 0.
 //   - Topics that aren't logs are hidden, and there is no __consumer_offsets.
+//   - An unknown id has an empty name, where Kafka sends null.
 func (h *Handlers) Metadata(c *wire.Call, r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	// Clients ask as soon as a broker dies, and some don't ask again for seconds. This node often learns of the death only
 	// while it reads from the majority, so the view is taken after that read.
@@ -106,6 +107,8 @@ func (h *Handlers) topicsByID(c *wire.Call, view func() *cluster.View, ids [][16
 			places[id] = len(found)
 			t := kmsg.NewMetadataResponseTopic()
 			t.TopicID, t.ErrorCode = id, kerr.UnknownTopicID.Code
+			// A Java consumer with a pattern asks for its topics by their ids. After a null name, it never finds another topic.
+			t.Topic = new("")
 			found = append(found, t)
 		}
 	}
