@@ -37,11 +37,12 @@ func (c *Client) ConsumerHeartbeat(ctx context.Context, group string, h *groupsp
 	} else { // librdkafka gives up a heartbeat after one interval, so this must not wait for the tracker
 		c.renewInBackground(ctx, group, h.Caller.Member)
 	}
-	return exchangeHeartbeat(h, resolve, func() (*groupspb.Answer, error) { return c.askConsumer(ctx, group, h) })
+	return ExchangeHeartbeat(h, resolve, func() (*groupspb.Answer, error) { return c.askConsumer(ctx, group, h) })
 }
 
-// exchangeHeartbeat calls send, and does so again with the topics in h if the group's are out of date.
-func exchangeHeartbeat(h *groupspb.ConsumerHeartbeat, resolve Resolver, send func() (*groupspb.Answer, error)) (*groupspb.Answer, error) {
+// ExchangeHeartbeat calls send, and does so again with the topics in h if the group's are out of date.
+// It is the part of [Client.ConsumerHeartbeat] that needs no cluster.
+func ExchangeHeartbeat(h *groupspb.ConsumerHeartbeat, resolve Resolver, send func() (*groupspb.Answer, error)) (*groupspb.Answer, error) {
 	if h.Caller.Generation == JoinEpoch { // it has its whole subscription
 		h.Resolution = resolve(subscriptionAfter(nil, h))
 		return send()

@@ -296,6 +296,42 @@ func TestUniformIsEvenAndMovesOnlyWhatItMust(t *testing.T) {
 	}
 }
 
+// Each client spells a pattern in its own way, so their members learn of a new topic one after the other.
+func TestMembersWithDifferentSubscriptionsEndUpSharingANewTopic(t *testing.T) {
+	g, topics := newAlone(t), &catalog{index: 1}
+	ann := g.seat(topics, "ann", "", func(h *groupspb.ConsumerHeartbeat) { h.Pattern = new("sto") })
+	bob := g.seat(topics, "bob", "", func(h *groupspb.ConsumerHeartbeat) { h.Pattern = new("stock") })
+	*topics = catalog{2, []*groupspb.Topic{{Name: "stock", Id: "2d", Partitions: 4}, {Name: "store", Id: "3d", Partitions: 2}}}
+	ann.beat().has("2d[0 1 2 3] 3d[0 1]")
+	converge(ann, bob)
+	ann.has("2d[3] 3d[0 1]")
+	bob.has("2d[0 1 2]")
+}
+
+func TestKilledStaticMemberReturnsOnceItsSessionIsOver(t *testing.T) {
+	g, topics := newAlone(t), ordersWith(1)
+	g.seat(topics, "killed", "pod-0")
+	next := &seated{alone: g, catalog: topics, id: "next", instance: "pod-0"}
+	g.Advance(kafkagroups.ConsumerSession - time.Second)
+	g.expect(&groupspb.Expire{Member: "killed"}, 0)
+	next.send(next.joinRequest(), kafkagroups.UnreleasedInstance)
+	g.Advance(time.Second)
+	g.expect(&groupspb.Expire{Member: "killed"}, 0)
+	next.send(next.joinRequest(), 0)
+	next.has("1d[0]")
+}
+
+func TestRestoreRemovesMembersWithSeats(t *testing.T) {
+	g, topics := newAlone(t), &catalog{900, ordersWith(1).topics}
+	ann := g.seat(topics, "ann", "", func(h *groupspb.ConsumerHeartbeat) { h.Caller.Cluster = "old" })
+	restored := &groupspb.Caller{Member: "ann", Generation: ann.epoch, Cluster: "new"}
+	g.commit(restored, kafkagroups.UnknownMember, offsetsAt(0, 186))
+	ann.send(&groupspb.ConsumerHeartbeat{Caller: restored}, kafkagroups.UnknownMember)
+	*topics = *ordersWith(2) // the new cluster's metadata has a lower index
+	ann.send(ann.joinRequest(), 0)
+	ann.has("1d[0 1]")
+}
+
 func TestStaticInstanceChangesItsProtocolAndBack(t *testing.T) {
 	g, topics := newAlone(t), ordersWith(2)
 	classic := g.settle("classic", "pod-0")

@@ -76,6 +76,20 @@ func beat(w *testkit.World, group string, who *groupspb.Caller) (stop func()) {
 	return func() { isStopped = true }
 }
 
+// beatWithSeat is beat for a member of the consumer protocol, which it joins first.
+func beatWithSeat(w *testkit.World, group string) (stop func()) {
+	isStopped := false
+	w.Go("member", func(ctx context.Context) {
+		h := (&seated{id: "ann"}).joinRequest()
+		for i := 0; !isStopped && testkit.Sleep(ctx, 5*time.Second) == nil; i++ {
+			a, err := via(w, 1+i%3).ConsumerHeartbeat(ctx, group, h, ordersWith(3).resolve)
+			w.Require("a live member keeps its partitions", isStopped || len(a.GetAssigned()) == 1, "%v: %v", a, err)
+			h = &groupspb.ConsumerHeartbeat{Caller: &groupspb.Caller{Member: "ann", Generation: a.GetGeneration()}}
+		}
+	})
+	return func() { isStopped = true }
+}
+
 func membersOf(w *testkit.World, group string) int {
 	a, err := via(w, 1).Describe(context.Background(), group)
 	w.Require("the group is described", err == nil, "%v", err)
@@ -96,6 +110,7 @@ func TestHeartbeatsWriteNothing(t *testing.T) {
 			group := fmt.Sprint("group-", i)
 			defer beat(w, group, settleAlone(w, group, joining("ann")))()
 		}
+		defer beatWithSeat(w, "seated")()
 		w.RunFor(2 * time.Minute) // the ids of the joins have expired
 		before := entries()
 		w.RunFor(time.Minute)

@@ -21,12 +21,15 @@ import (
 // OffsetCommit serves versions 0 to 9.
 //
 // Kafka stores the offsets if the member and its generation are current. A commit with generation -1 comes from outside
-// the group, as a tool's reset does, and is taken only while the group has no members.
+// the group, as a tool's reset does, and is taken only while the group has no members. In the consumer protocol the generation is
+// the member's epoch, and an older epoch may commit the partitions that the member has held since then (KIP-848).
 //
 // We store all valid offsets of a request in one step, and differ in these points:
 //   - The request's retention time and leader epochs are ignored. An offset is stored with our own epoch, and its topic's id.
 //   - A member of an unknown group gets ILLEGAL_GENERATION in all versions. Kafka says GROUP_ID_NOT_FOUND from version 9 on.
 //   - A member can't overwrite an offset that a restore has made invalid (restores.go).
+//   - While a member of the consumer protocol holds a partition of a deleted topic, a commit of the partition with that
+//     name and number fails as a whole. Kafka stores it for the new topic, whose first records are then skipped.
 func (h *Handlers) OffsetCommit(c *wire.Call, r *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitResponse) {
 	// A client may send its last commit and close the connection without waiting.
 	ctx, cancel := context.WithTimeout(c.Awake, groupsTimeout)
@@ -159,6 +162,7 @@ func newCommitted(earlierBytes int) committed {
 //   - If the group can't be reached, we close the connection, because no code makes all clients ask again.
 //   - An offset with which a consumer would skip records after a restore gets POLICY_VIOLATION (checkRestored).
 //   - Leader epochs are -1.
+//   - A member's epoch isn't checked, because reading is harmless, and a client has skipped records after STALE_MEMBER_EPOCH.
 func (h *Handlers) OffsetFetch(c *wire.Call, r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResponse) {
 	ctx, cancel := context.WithTimeout(c.Ctx, groupsTimeout)
 	defer cancel()
