@@ -104,7 +104,8 @@ func (c *Client) append(ctx context.Context, a *dispatch.Append, stamp *Stamp, e
 	a.Stamped, a.First = true, stamp.First
 	a.After, a.AfterIn = stamp.After.mark().Position(), stamp.After.TopicID
 	if stamp.Follows != nil {
-		if a.Follows = new(*stamp.Follows); *a.Follows >= stamp.Sequence {
+		a.Follows = new(*stamp.Follows)
+		if *a.Follows >= stamp.Sequence {
 			return Cursor{}, a.Explain(fmt.Errorf("%w: sequence %d can't follow %d, because sequences rise", partition.ErrInvalid, stamp.Sequence, *a.Follows))
 		}
 	}
@@ -196,10 +197,13 @@ func (r *appendRoom) give(n dispatch.Name, size int64, began time.Duration, wasS
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	share := r.shares[n]
-	if share.bytes -= size; wasStored {
+	share.bytes -= size
+	if wasStored {
 		share.movedAt = max(share.movedAt, began)
 	}
-	if r.shares[n], r.total = share, r.total-size; share.bytes == 0 {
+	r.shares[n] = share
+	r.total -= size
+	if share.bytes == 0 {
 		delete(r.shares, n)
 	}
 }

@@ -168,7 +168,8 @@ func (c *call) checkTopic(ctx context.Context, at Cursor) error {
 	if err != nil {
 		return err
 	}
-	if c.route = r; at.TopicID == r.Key.TopicID {
+	c.route = r
+	if at.TopicID == r.Key.TopicID {
 		return nil
 	}
 	bounds, err := c.ask(ctx, &logpb.Request{})

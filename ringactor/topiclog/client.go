@@ -43,7 +43,8 @@ func NewClient(n interface{ System() *actor.ActorSystem }) *Client { return newC
 func newClient(system *actor.ActorSystem) *Client {
 	c := &Client{system: system, room: appendRoom{shares: map[dispatch.Name]appendShare{}}}
 	c.kafkaSeam = kafkabatch.NewSeam(kafkaLogs{c})
-	if c.node, c.err = dispatch.Of(c.system); c.err == nil {
+	c.node, c.err = dispatch.Of(c.system)
+	if c.err == nil {
 		c.writer = c.node.NewWriter()
 		_ = c.node.Start() // takes the actors' names early; each call tries again, and reports the error
 	}

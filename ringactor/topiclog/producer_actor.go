@@ -111,7 +111,8 @@ func (a *producerActor) Receive(ctx actor.Context) {
 		a.onOutcome(ctx, m)
 	case awaitEnd:
 		a.mu.Lock()
-		if a.waiters = append(a.waiters, ctx.Sender()); a.ended > m.ended {
+		a.waiters = append(a.waiters, ctx.Sender())
+		if a.ended > m.ended {
 			a.wakeWaiters(ctx)
 		}
 		a.mu.Unlock()
@@ -205,7 +206,8 @@ func (a *producerActor) launch(ctx actor.Context, l *lane, wasDue bool) {
 		limit = 0
 	}
 	first := l.sent
-	l.sent, l.isDue = max(first, min(l.sendable(), limit)), l.isDue && !wasDue
+	l.sent = max(first, min(l.sendable(), limit))
+	l.isDue = l.isDue && !wasDue
 	flying := l.batches[:l.sent]
 	isAlone := a.made-a.ended == 1
 	a.mu.Unlock()
@@ -247,7 +249,8 @@ func (a *producerActor) onOutcome(ctx actor.Context, m *dispatch.Append) {
 	if i < 0 { // an earlier batch has failed
 		return
 	}
-	for flying[i].hasOutcome = true; len(flying) > 0 && flying[0].hasOutcome; flying = flying[1:] {
+	flying[i].hasOutcome = true
+	for ; len(flying) > 0 && flying[0].hasOutcome; flying = flying[1:] {
 		first := flying[0].append
 		if reason := dispatch.ReasonOf(first.Err); reason == logpb.ReasonUnknownWriter || reason == logpb.ReasonOutOfSequence {
 			a.send(ctx, l, flying[0], nil) // all before it are acknowledged, so nothing is in doubt
@@ -284,7 +287,9 @@ func (a *producerActor) take(ctx actor.Context, l *lane, failure error) (taken [
 			l.failedAt = a.client.node.Env.Boot()
 		}
 	}
-	if l.batches, l.sent = slices.Delete(l.batches, 0, count), max(l.sent-count, 0); len(l.batches) == 0 && l.failure == nil {
+	l.batches = slices.Delete(l.batches, 0, count)
+	l.sent = max(l.sent-count, 0)
+	if len(l.batches) == 0 && l.failure == nil {
 		delete(a.lanes, l.name.Partition)
 	}
 	return taken

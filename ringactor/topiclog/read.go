@@ -70,7 +70,8 @@ func (c *Client) fetchPage(ctx context.Context, n dispatch.Name, from Cursor, ho
 			keepsKafka: how.KeepsBatches, isFollowUp: how.IsFollowUp,
 		}
 		page, err := f.run(ctx)
-		if from = page.Next; err != nil || len(page.Events)+len(f.kept) > 0 || c.node.Env.Boot() >= until && from.Offset >= page.End.Offset {
+		from = page.Next
+		if err != nil || len(page.Events)+len(f.kept) > 0 || c.node.Env.Boot() >= until && from.Offset >= page.End.Offset {
 			return page, f.kept, err
 		}
 	}
@@ -139,14 +140,16 @@ func (c *Client) read(ctx context.Context, n dispatch.Name, at Cursor, yield fun
 			if ctx.Err() != nil {
 				return cmp.Or(err, ctx.Err())
 			}
-			if at = event.Next; !yield(event, nil) {
+			at = event.Next
+			if !yield(event, nil) {
 				return nil
 			}
 		}
 		if err != nil {
 			return err
 		}
-		if spare = nil; page.Next.Offset < page.End.Offset { // a reader that waits at the end keeps no memory
+		spare = nil
+		if page.Next.Offset < page.End.Offset { // a reader that waits at the end keeps no memory
 			clear(page.Events)
 			spare = page.Events
 		}
@@ -228,7 +231,8 @@ func (f *fetch) fill(page *Page, carried []compacted.Record, batches []*logpb.Ba
 		}
 		f.size += packed.WeightFor(f.keepsKafka)
 	}
-	if page.Events = f.spare[:0]; f.spare == nil {
+	page.Events = f.spare[:0]
+	if f.spare == nil {
 		page.Events = make([]Event, 0, min(count, storage.MaxEvents))
 	}
 	if err := cmp.Or(unpackCarried(page, carried, end), f.unpack(page, batches, end)); err != nil {
@@ -369,7 +373,8 @@ func (f *fetch) askLeader(ctx context.Context, hasCopy bool) (*logpb.Answer, err
 	}
 	request, limit := f.request(wait), longest-logpb.MaxPark+dispatch.AttemptTimeout
 	request.Read.CanGrow = !f.loan.isOpen && int(request.Read.MaxBytes) < f.maxBytes
-	if request.Read.HasCopy = hasCopy; f.needsLeader {
+	request.Read.HasCopy = hasCopy
+	if f.needsLeader {
 		limit = f.limit()
 	}
 	answer, err := f.sendToLeader(ctx, request, limit)

@@ -172,7 +172,8 @@ func (c content) measure(f form) (size int, isWrapped bool, _ error) {
 	if f != formPlain {
 		size = c.size(true)
 	}
-	if isWrapped = f.wraps(size, c.limit()); isWrapped {
+	isWrapped = f.wraps(size, c.limit())
+	if isWrapped {
 		return size, true, checkSize(c.count(), size, c.limit())
 	}
 	if slices.ContainsFunc(c.records, func(r Record) bool { return r.Key != nil || len(r.Headers) > 0 }) {

@@ -264,7 +264,8 @@ func (a *agent) place(p *metadata.Partition) {
 	case !isMine:
 		w.leave()
 	case w.leader != p.Leader:
-		if w.leader = p.Leader; w.phase == fetching { // a dead leader would never answer
+		w.leader = p.Leader
+		if w.phase == fetching { // a dead leader would never answer
 			w.fetch()
 		}
 	}

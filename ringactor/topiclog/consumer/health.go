@@ -188,7 +188,8 @@ func report(system *actor.ActorSystem, name string, p actors.Problem) {
 		all = problems{}
 		system.Extensions.Register(all)
 	}
-	if all[name] = p; p.Message == "" {
+	all[name] = p
+	if p.Message == "" {
 		delete(all, name)
 	}
 	names := slices.Sorted(maps.Keys(all))

@@ -62,7 +62,8 @@ func load(ctx context.Context, n ringactor.Node, name string) (*stored, error) {
 		return nil, fmt.Errorf("the cursors of consumer %s can't be read: %w", name, err)
 	}
 	s := &stored{cursors: cursors, records: records}
-	if s.topic = s.records[subscriptionKey].GetSubscription().GetTopic(); s.topic == "" {
+	s.topic = s.records[subscriptionKey].GetSubscription().GetTopic()
+	if s.topic == "" {
 		s.problem = "it hasn't started yet"
 		return s, nil
 	}

@@ -122,8 +122,11 @@ func (w *worker) claim(seen string) {
 				w.after(&w.step, w.failStore(err), w.confirm)
 				return
 			}
-			w.at, w.sequence, w.progress, w.isDirty, w.maxEvents = at, r.Sequence, proto.CloneOf(r.Progress), false, 0
-			if w.storeFailures = (streak{}); !w.progress.Failing {
+			w.at, w.sequence, w.progress = at, r.Sequence, proto.CloneOf(r.Progress)
+			w.isDirty = false
+			w.maxEvents = 0
+			w.storeFailures = streak{}
+			if !w.progress.Failing {
 				w.pageFailures = streak{}
 			}
 			w.token, w.lastRevoked, w.lag = m.Token, "", 0
@@ -302,7 +305,8 @@ func (w *worker) onHandled(page topiclog.Page, err error) {
 		w.health.handled.Add(uint64(count))
 		w.lag -= min(w.lag, page.Next.Offset-w.at.Offset)
 		w.pace.observe(count, took)
-		if w.maxEvents *= 2; w.maxEvents > storage.MaxEvents {
+		w.maxEvents *= 2
+		if w.maxEvents > storage.MaxEvents {
 			w.maxEvents = 0
 		}
 		if took >= slowCall && !w.buffer.fills(w.nextLimit(), w.pageBytes) {
@@ -395,7 +399,8 @@ func (w *worker) commitDeferred() {
 // commit stores the progress now, or after the commit that is under way.
 func (w *worker) commit() {
 	w.isDeferred = false
-	if w.isDirty = w.committing.runs(); !w.isDirty {
+	w.isDirty = w.committing.runs()
+	if !w.isDirty {
 		w.sequence++
 		w.send(&cursorpb.Commit{Token: w.token, Sequence: w.sequence, Progress: proto.CloneOf(w.progress)})
 	}

@@ -153,7 +153,8 @@ func (a *Append) judge(err error, epoch uint64) (passes bool) {
 	if brokeChain && a.isEarly {
 		err = fmt.Errorf("%w: the append before it is still open", partition.ErrUnavailable)
 	}
-	if a.last.Store(&err); a.doubtEpoch == 0 {
+	a.last.Store(&err)
+	if a.doubtEpoch == 0 {
 		a.flags.And(^uint32(exposed))
 	}
 	isPatient := a.doubtEpoch != 0 || a.OnlyCall && !errors.Is(err, partition.ErrOverBudget) // a producer has a limit of its own

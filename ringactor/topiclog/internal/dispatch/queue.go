@@ -79,7 +79,8 @@ func (q *queue) Before(other *queue) bool { return q.wakeAt < other.wakeAt }
 func (q *queue) isIdle() bool { return len(q.waiting)+len(q.flights) == 0 && !q.isAsking }
 
 func (q *queue) add(a *Append) {
-	if q.waiting = append(q.waiting, a); a.Stamped {
+	q.waiting = append(q.waiting, a)
+	if a.Stamped {
 		if q.stamps == nil {
 			q.stamps = map[stamp]int{}
 		}
@@ -90,7 +91,8 @@ func (q *queue) add(a *Append) {
 // finish ends an append, which the caller takes out of its list.
 func (q *queue) finish(ctx actor.Context, a *Append, err error) {
 	if s := (stamp{a.Batch.Writer, a.Batch.Sequence}); a.Stamped {
-		if q.stamps[s]--; q.stamps[s] == 0 {
+		q.stamps[s]--
+		if q.stamps[s] == 0 {
 			delete(q.stamps, s)
 		}
 	}
@@ -254,7 +256,8 @@ func (q *queue) send(ctx actor.Context, r Route, now time.Duration) (wakeAt time
 	})
 	shares := r.HasLevel(r.Record.Leader)
 	if shares && len(q.flights) > 0 && 0 < ready && ready < requestBytes {
-		if q.lingerUntil = cmp.Or(q.lingerUntil, now+linger); now < q.lingerUntil {
+		q.lingerUntil = cmp.Or(q.lingerUntil, now+linger)
+		if now < q.lingerUntil {
 			return min(wakeAt, q.lingerUntil)
 		}
 	}
@@ -296,10 +299,12 @@ func (q *queue) sendReady(ctx actor.Context, r Route, room int, now time.Duratio
 			group, size = nil, 0
 		}
 		used += a.Batch.WireSize()
-		group, size = append(group, a), size+a.Batch.Weight()+appendOverhead
+		group = append(group, a)
+		size += a.Batch.Weight() + appendOverhead
 		return true
 	})
-	if q.lingerUntil = 0; len(group) > 0 {
+	q.lingerUntil = 0
+	if len(group) > 0 {
 		q.sendGroup(ctx, r, group, fence, now)
 	}
 	return used
@@ -313,7 +318,8 @@ func (q *queue) sendGroup(ctx actor.Context, r Route, group []*Append, fence uin
 		f.size += a.Batch.WireSize()
 		a.attempt(&messages[i], r, q.end, now)
 		messages[i].TimeoutMs = uint32(min(max(a.Deadline-now, time.Millisecond), time.Hour).Milliseconds())
-		a.isEarly, left = a.Follows != nil && q.stamps[stamp{a.Batch.Writer, *a.Follows}] > 0, max(left, a.Deadline-now)
+		a.isEarly = a.Follows != nil && q.stamps[stamp{a.Batch.Writer, *a.Follows}] > 0
+		left = max(left, a.Deadline-now)
 	}
 	// Only an outcome can carry the writer's last sequence.
 	f.hasOutcomes = len(group) > 1 || group[0].First != 0 && r.HasLevel(r.Record.Leader)
@@ -332,7 +338,8 @@ func (q *queue) sendGroup(ctx actor.Context, r Route, group []*Append, fence uin
 func (q *queue) launch(ctx actor.Context, f *flight, request *logpb.Request, limit time.Duration) {
 	var to *actor.PID
 	f.via, to = q.Address(f.route, f.route.Record.Leader, request, limit)
-	f.watchAt, q.flights = q.Env.Boot()+watchInterval, append(q.flights, f)
+	f.watchAt = q.Env.Boot() + watchInterval
+	q.flights = append(q.flights, f)
 	q.unanswered += f.size
 	var message any = request
 	mustQueue := q.unanswered >= directBytes || slices.ContainsFunc(q.flights, func(f *flight) bool { return f.isScheduled })
@@ -359,7 +366,9 @@ func (q *queue) land(ctx actor.Context, f *flight, answer *logpb.Answer, err err
 	q.flights = slices.DeleteFunc(q.flights, func(other *flight) bool { return other == f })
 	q.unanswered -= f.size
 	if f.appends == nil {
-		if q.isAsking, succeeded = false, err == nil; err != nil {
+		q.isAsking = false
+		succeeded = err == nil
+		if err != nil {
 			q.fail(ctx, WithoutEffect(err), q.serial)
 		}
 	}
@@ -369,7 +378,8 @@ func (q *queue) land(ctx actor.Context, f *flight, answer *logpb.Answer, err err
 		if err == nil {
 			failure = f.takeOutcome(answer, i)
 		}
-		if succeeded = succeeded || failure == nil; failure == nil || !a.judge(failure, f.route.Record.LeaderEpoch) {
+		succeeded = succeeded || failure == nil
+		if failure == nil || !a.judge(failure, f.route.Record.LeaderEpoch) {
 			q.finish(ctx, a, failure)
 			continue
 		}

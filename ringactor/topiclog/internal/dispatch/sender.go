@@ -86,7 +86,8 @@ func (s *sender) stop(ctx actor.Context) {
 // advanceSoon lets all appends that are in the mailbox join the next request.
 func (s *sender) advanceSoon(ctx actor.Context, q *queue) {
 	q.wakeAt = 0
-	if s.timers.Fix(q); !s.flushing {
+	s.timers.Fix(q)
+	if !s.flushing {
 		s.flushing = true
 		ctx.Send(ctx.Self(), flush{})
 	}

@@ -66,7 +66,8 @@ func (l *link) receive(ctx actor.Context, frame *logpb.Frame) {
 		return
 	}
 	whole := in.take(frame)
-	if l.receiptAt = min(l.receiptAt, now+receiptDelay); frame.Probe || frame.Prompt || lane != Live || len(whole.GetNotes()) >= receiptNotes {
+	l.receiptAt = min(l.receiptAt, now+receiptDelay)
+	if frame.Probe || frame.Prompt || lane != Live || len(whole.GetNotes()) >= receiptNotes {
 		l.receiptAt = now
 	}
 	for _, note := range whole.GetNotes() {

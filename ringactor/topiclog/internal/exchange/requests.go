@@ -47,7 +47,8 @@ func (e *exchange) forward(ctx actor.Context, m *logpb.Request) {
 	case m.RelayTo != 0:
 		e.relay(ctx, m)
 	case m.Cancel:
-		if e.cancel(ctx, m.Ticket); p != nil {
+		e.cancel(ctx, m.Ticket)
+		if p != nil {
 			ctx.Send(p.PID, m)
 		}
 	case p == nil: // this also answers the probe of a link, which mustn't wait for other traffic
@@ -75,7 +76,8 @@ func (e *exchange) relay(ctx actor.Context, m *logpb.Request) {
 	e.relaying += size
 	e.relayed.Add(1)
 	actors.Ask(ctx, to, m, timeoutOf(m), func(res any, err error) {
-		if e.relaying -= size; err != nil {
+		e.relaying -= size
+		if err != nil {
 			res = &partition.Failed{Code: partition.CodeUnknownOutcome, Message: "its leader has not answered another replica either"}
 		}
 		ctx.Send(caller, res)

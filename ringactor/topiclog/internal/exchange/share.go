@@ -100,7 +100,8 @@ func (s *share) leaveLine() {
 
 func (s *share) release(held [lanes]int) {
 	for lane, bytes := range held {
-		if bytes = min(bytes, s.held[lane]); bytes > 0 {
+		bytes = min(bytes, s.held[lane])
+		if bytes > 0 {
 			s.held[lane] -= bytes
 			s.link.in[lane].held -= bytes
 			s.link.receiptAt = 0
@@ -134,7 +135,8 @@ func (l *line) next() (s *share) {
 	if l.byGap.Len() == 0 {
 		return nil
 	}
-	if s = l.byGap.First(); l.oldest {
+	s = l.byGap.First()
+	if l.oldest {
 		s, _ = l.byAge.Front().Value.(*share)
 	}
 	l.oldest = !l.oldest

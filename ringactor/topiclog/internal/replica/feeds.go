@@ -113,7 +113,8 @@ func (fs *feeds) tellWith(ctx actor.Context, f *feed, order *logpb.Order) {
 }
 
 func (fs *feeds) noteFor(f *feed, order *logpb.Order) *logpb.Note {
-	if order.Round, order.Instance = f.round, f.instance; f.state == copying {
+	order.Round, order.Instance = f.round, f.instance
+	if f.state == copying {
 		order.Safe, f.toldSafe = fs.l.safe, fs.l.safe
 	}
 	note := fs.l.note(fs.l.epoch)
@@ -235,7 +236,8 @@ func (fs *feeds) shareStart(ctx actor.Context, f *feed) {
 
 // laneFor returns the lane on which a follower gets its next batches, and whether they may leave now.
 func (fs *feeds) laneFor(f *feed) (lane exchange.Lane, isOpen bool) {
-	if lane = exchange.Bulk; fs.isRequired(f) {
+	lane = exchange.Bulk
+	if fs.isRequired(f) {
 		lane = exchange.Live
 	}
 	return lane, f.canSend(lane) && fs.mayFill(f)

@@ -82,7 +82,8 @@ func (f *follower) onOrder(m *exchange.Received) {
 	if order.Instance != f.instance {
 		return
 	}
-	if f.leaderSafe = max(f.leaderSafe, order.Safe); order.Start != nil {
+	f.leaderSafe = max(f.leaderSafe, order.Safe)
+	if order.Start != nil {
 		f.wantedStart = order.Start.Position()
 	}
 	if order.Discard && f.isDamaged() {
@@ -96,7 +97,8 @@ func (f *follower) advance(ctx actor.Context, now time.Duration) time.Duration {
 	}
 	f.safe = max(f.safe, min(f.leaderSafe, f.disk.end.Offset))
 	if f.refused > 0 && now >= f.roomAt {
-		if f.roomAt = now + roomPause; f.takeRoom(f.refused) {
+		f.roomAt = now + roomPause
+		if f.takeRoom(f.refused) {
 			f.disk.room.Abandon(f.refused)
 			f.refused = 0
 		}
@@ -148,7 +150,8 @@ func (f *follower) nextJob(ctx actor.Context) *job {
 }
 
 func (f *follower) refuse(bytes int) {
-	if f.refused, f.roomAt = max(bytes, 1), f.env.Boot()+roomPause; !f.allowsRepair() { // an older leader would send them again at once
+	f.refused, f.roomAt = max(bytes, 1), f.env.Boot()+roomPause
+	if !f.allowsRepair() { // an older leader would send them again at once
 		f.resumeAt = f.roomAt
 	}
 }
@@ -156,7 +159,8 @@ func (f *follower) refuse(bytes int) {
 // onDamage gets a gap only if a truncation can't find its place. The log then has to end before the gap, which may lose
 // events that it has reported.
 func (f *follower) onDamage(ctx actor.Context, gap *logpb.Gap) {
-	if f.finishOrders(ctx); gap == nil {
+	f.finishOrders(ctx)
+	if gap == nil {
 		f.resumeAt = f.env.Boot() + roomPause
 		return
 	}

@@ -57,7 +57,8 @@ func (h *health) onTrim() {
 	if r := h.r; r.isDamaged() && r.env.Boot() >= h.rereadAt {
 		h.rereadAt = never
 		r.scrub.verify(func(_ actor.Context, intact bool) {
-			if h.rereadAt = r.env.Boot() + damagePause; intact {
+			h.rereadAt = r.env.Boot() + damagePause
+			if intact {
 				r.node.setDamage(r.Key(), nil)
 				h.describeGaps()
 			}

@@ -189,7 +189,8 @@ func (fs *feeds) probe(ctx actor.Context, latest uint64, isNew bool) (echoed uin
 		if !slices.Contains(required, f.Peer) {
 			continue
 		}
-		if echoed, count = min(echoed, f.probe), count+1; isNew {
+		echoed, count = min(echoed, f.probe), count+1
+		if isNew {
 			fs.tell(ctx, f)
 		}
 	}

@@ -190,7 +190,8 @@ func (l *leader) advance(ctx actor.Context, now time.Duration) time.Duration {
 		l.checkWatermark(ctx, now)
 	}
 	if l.resigning && !l.resigned {
-		if l.writes.refuseAll(ctx, changing()); len(l.writes.placed) == 0 {
+		l.writes.refuseAll(ctx, changing())
+		if len(l.writes.placed) == 0 {
 			l.resigned = true
 			l.Resigned()
 			l.dismiss(ctx)

@@ -131,7 +131,8 @@ func (n *node) countWriters(before, after writertable.Count) {
 func (n *node) setInUse(key topic.Key, value bool) (was bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if was = n.inUse[key]; value {
+	was = n.inUse[key]
+	if value {
 		n.inUse[key] = true
 	} else {
 		delete(n.inUse, key)
@@ -143,7 +144,8 @@ func (n *node) setInUse(key topic.Key, value bool) (was bool) {
 func (n *node) setDamage(key topic.Key, damage error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.damaged[key] = damage; damage == nil {
+	n.damaged[key] = damage
+	if damage == nil {
 		delete(n.damaged, key)
 	}
 }

@@ -56,7 +56,8 @@ func (p *pool) pass(j *job, now time.Duration) *job {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	held := j.slot == slotHeld
-	if j.slot = slotNone; !held {
+	j.slot = slotNone
+	if !held {
 		return nil
 	}
 	p.releasedAt = now

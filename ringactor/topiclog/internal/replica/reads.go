@@ -159,7 +159,8 @@ func (rs *reads) bounds(r *reader) *logpb.Answer {
 // place answers a reader, or lets it wait for the storage or for events.
 func (rs *reads) place(ctx actor.Context, r *reader) {
 	l, high, ok := rs.check(ctx, r)
-	switch r.since = rs.r.env.Boot(); {
+	r.since = rs.r.env.Boot()
+	switch {
 	case !ok:
 	case r.isSearch(), !r.isChecked, r.from.Offset < high && !r.hasCopy:
 		rs.queued = append(rs.queued, r)
@@ -263,7 +264,8 @@ func (rs *reads) onErrand(ctx actor.Context, r *reader, e *errand) {
 		answer.Peak = e.peak
 		rs.finish(ctx, r, answer)
 	case r.seekMs != nil:
-		if r.from = e.from; r.from.Offset >= l.highWatermark {
+		r.from = e.from
+		if r.from.Offset >= l.highWatermark {
 			r.from = l.committed()
 		}
 		rs.finishConfirmed(ctx, l, r, rs.bounds(r))
@@ -346,7 +348,8 @@ func (rs *reads) wake(ctx actor.Context, passed []*logpb.Batch, high uint64) {
 		isLarge := sizeOf(page) > smallPage
 		for ; len(woken) > 0 && order(first, woken[0]) == 0 && first.keepsKafka == woken[0].keepsKafka; woken = woken[1:] {
 			r := woken[0]
-			switch rs.parked.Remove(r); {
+			rs.parked.Remove(r)
+			switch {
 			case errors.Is(err, errMustGrow) && r.canGrow && !r.hasCopy:
 				rs.finish(ctx, r, rs.bounds(r))
 			case len(page) == 0, isLarge && r.hasCopy:

@@ -227,20 +227,24 @@ func (s *search) run(ctx context.Context, log packedLog) error {
 		if err != nil {
 			return err
 		}
-		if step = nextStep(step, span.size); span.size > largeSpan {
+		step = nextStep(step, span.size)
+		if span.size > largeSpan {
 			continue
 		}
 		for i := len(span.batches) - 1; i >= 0; i-- {
 			b := &span.batches[i]
-			if s.see(b, false); len(s.open) == 0 {
+			s.see(b, false)
+			if len(s.open) == 0 {
 				return nil
 			}
-			if left -= b.size; left <= 0 {
+			left -= b.size
+			if left <= 0 {
 				s.endAt(b.end)
 				return nil
 			}
 		}
-		if high, s.gap = span.low, span.gap; s.gap != nil {
+		high, s.gap = span.low, span.gap
+		if s.gap != nil {
 			s.endAt(s.gap.To.Position())
 			return nil
 		}
@@ -304,7 +308,8 @@ func readSpan(ctx context.Context, log packedLog, low, high uint64) (span, error
 		before := low
 		batches, err := log.ReadPacked(ctx, low, smallSpan)
 		if gap := segments.GapOf(err); gap != nil {
-			if _, low = gap.Offsets(); !gap.Accepted {
+			_, low = gap.Offsets()
+			if !gap.Accepted {
 				s.batches, s.gap = nil, gap
 			}
 		} else if err != nil {

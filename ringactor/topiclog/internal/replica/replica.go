@@ -114,7 +114,8 @@ type jobSource interface {
 // the source with the index turn, skips those that are nil, and leaves turn at the one whose job it returns.
 func nextInTurn(ctx actor.Context, turn *int, parts ...jobSource) *job {
 	for range parts {
-		if *turn = (*turn + 1) % len(parts); parts[*turn] == nil {
+		*turn = (*turn + 1) % len(parts)
+		if parts[*turn] == nil {
 			continue
 		}
 		if j := parts[*turn].nextJob(ctx); j != nil {
@@ -377,7 +378,8 @@ func (r *replica) advance(ctx actor.Context) {
 		wakeAt = min(wakeAt, r.reads.advance(ctx, now), r.health.publish(ctx, now), ifFuture(mendAt, now), ifFuture(r.scrub.dueAt(), now))
 		wakeAt = min(wakeAt, ifFuture(r.tableRepair.retryAt, now), ifFuture(r.journal.leavesAt(), now), ifFuture(r.lingering.removeAt, now))
 	}
-	if wakeAt = min(wakeAt, r.disk.stallsAt()); wakeAt != never {
+	wakeAt = min(wakeAt, r.disk.stallsAt())
+	if wakeAt != never {
 		r.alarm.Set(ctx, wakeAt, tick{})
 	}
 }

@@ -56,7 +56,8 @@ func (rt *retention) onChange() {
 		limits = logsettings.Retention{}
 		rt.l.node.warn("the retention of a topic is ignored", rt.l.Key().Topic, err)
 	}
-	if limits.Compress = false; limits != rt.limits {
+	limits.Compress = false
+	if limits != rt.limits {
 		rt.limits, rt.dueAt, rt.waitsForClocks = limits, 0, false
 	}
 	if limits.MaxAge == 0 {
@@ -96,7 +97,8 @@ func (rt *retention) admit(ctx actor.Context, before topic.Position) {
 }
 
 func (rt *retention) advance(ctx actor.Context, now time.Duration) (wakeAt time.Duration) {
-	if wakeAt = rt.nextCheck(); wakeAt <= now { // it gets its turn at the storage
+	wakeAt = rt.nextCheck()
+	if wakeAt <= now { // it gets its turn at the storage
 		wakeAt = now + retentionPause
 	}
 	rt.trims = slices.DeleteFunc(rt.trims, func(t *trim) bool {
@@ -159,7 +161,8 @@ func (rt *retention) trim(t *trim) *job {
 			return remove(ctx, log, before.Offset)
 		},
 		then: func(ctx actor.Context) {
-			if t.isDone, t.start = true, l.disk.start; parted != nil && withdraw() {
+			t.isDone, t.start = true, l.disk.start
+			if parted != nil && withdraw() {
 				l.confirmations.answer(ctx, t.caller, l.parted(*parted))
 			}
 		},
@@ -207,7 +210,8 @@ func (rt *retention) expire() *job {
 				return
 			}
 			rt.watchDates(next)
-			switch rt.waitsForClocks = false; {
+			rt.waitsForClocks = false
+			switch {
 			case limits.MaxAge == 0 || next.IsZero():
 			case !clocks.IsAgreed():
 				rt.dueAt, rt.waitsForClocks = 0, next.Add(limits.MaxAge).Before(clocks.ForWriting(l.env))

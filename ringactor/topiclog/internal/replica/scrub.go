@@ -53,7 +53,8 @@ func (t *scrubTurn) Before(other *scrubTurn) bool { return t.dueAt < other.dueAt
 func (l *scrubLine) schedule(ctx actor.Context, t *scrubTurn, dueAt time.Duration) {
 	l.mu.Lock()
 	l.queue.Remove(t)
-	if t.dueAt = dueAt; dueAt != never {
+	t.dueAt = dueAt
+	if dueAt != never {
 		t.owner = ctx.Self()
 		l.queue.Push(t)
 	}

@@ -154,7 +154,8 @@ func (w *worker) run(ctx context.Context, j *job) error {
 		}
 		w.room.Failed()
 	}
-	if j.after.start, j.after.end = w.log.Bounds(); j.after.start != w.start {
+	j.after.start, j.after.end = w.log.Bounds()
+	if j.after.start != w.start {
 		w.room.Freed()
 	}
 	var failed error
@@ -181,7 +182,8 @@ func (w *worker) onEnd(j *job) bool {
 		return false
 	}
 	w.cancel()
-	if w.job, w.cancel = nil, nil; leavesLogOpen(j.err) {
+	w.job, w.cancel = nil, nil
+	if leavesLogOpen(j.err) {
 		w.logState = j.after
 	}
 	return true
@@ -231,7 +233,8 @@ func (w *worker) stop(ctx actor.Context) {
 // can't be interrupted, and its successor must not open the log before that write has ended.
 func (w *worker) claim(ctx context.Context) error {
 	for !w.claimed {
-		if w.claimed = !w.node.setInUse(w.key, true); !w.claimed {
+		w.claimed = !w.node.setInUse(w.key, true)
+		if !w.claimed {
 			if err := live.Sleep(ctx, nil, 20*time.Millisecond); err != nil {
 				return err
 			}

@@ -207,7 +207,8 @@ func (ws *writes) tell(ctx actor.Context, c caller, stored *logpb.Batch, refusal
 	case c.shared != nil:
 		o := c.outcome
 		o.Epoch, o.Offset, o.Code, o.Message, o.Reason = stored.GetEpoch(), stored.GetOffset(), int32(refusal.GetCode()), refusal.GetMessage(), refusal.GetReason()
-		if c.shared.open--; c.shared.open == 0 {
+		c.shared.open--
+		if c.shared.open == 0 {
 			ctx.Send(c.pid, &logpb.Answer{End: logpb.MarkOf(ws.l.committed()), Outcomes: c.shared.outcomes})
 		}
 	case refusal != nil:
@@ -223,7 +224,8 @@ func (ws *writes) close(w *write) []caller {
 		ws.noteLast(w)
 	}
 	callers := w.callers
-	if w.callers = nil; w.stored != nil && !w.isRepeat {
+	w.callers = nil
+	if w.stored != nil && !w.isRepeat {
 		ws.uncommittedBytes -= w.weight()
 	}
 	ws.count(-w.size)

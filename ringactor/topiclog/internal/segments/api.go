@@ -152,7 +152,8 @@ func (l *log) AllowKafka() { l.mayHoldKafka = true }
 // Settle implements [Log].
 func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) {
 	err := l.change(ctx, func() error {
-		if safe = min(safe, l.tail.end.Offset); safe > l.state.safe {
+		safe = min(safe, l.tail.end.Offset)
+		if safe > l.state.safe {
 			l.state.safe = safe
 			if _, err := l.tryUpgrade(ctx); err != nil {
 				return err

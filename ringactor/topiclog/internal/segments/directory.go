@@ -235,7 +235,8 @@ func (l location) acquire() (*directory, error) {
 func (d *directory) release() {
 	directories.Lock()
 	defer directories.Unlock()
-	if d.users--; d.users == 0 {
+	d.users--
+	if d.users == 0 {
 		delete(directories.byRoot, d.key)
 		if d.lock != nil {
 			_ = d.lock.Close() // nothing was written to it

@@ -62,7 +62,8 @@ func (d onDisk) size(ctx context.Context, name string) (size int64, _ error) {
 		if errors.Is(err, syscall.EIO) {
 			return d.probeSize(ctx, name, err)
 		}
-		if size += int64(len(data)); err != nil || len(data) < step {
+		size += int64(len(data))
+		if err != nil || len(data) < step {
 			return size, err
 		}
 	}

@@ -326,7 +326,8 @@ func decodeFrame(data []byte, salt uint64, pos int64) (f frame, ok bool) {
 		writer: le.Uint64(data[32:]), sequence: le.Uint64(data[40:]), count: le.Uint32(data[48:]) & (1<<24 - 1), run: le.Uint32(data[52:]),
 		unsynced: le.Uint32(data[56:]), bodySize: le.Uint32(data[60:]), bodySum: le.Uint32(data[64:]), layout: layout(data[51]),
 	}
-	if f.weight = f.bodySize; f.layout == compressed {
+	f.weight = f.bodySize
+	if f.layout == compressed {
 		size, _ := binary.Uvarint(data[frameHeaderSize:])
 		f.weight = max(f.bodySize, f.count, uint32(min(size, logpb.MaxBody)))
 	}

@@ -86,11 +86,13 @@ func (l *log) gapAround(ctx context.Context, pos int64) (_ *logpb.Gap, next int6
 			return nil, 0, err
 		}
 		if intact {
-			if to, after = at, f.after(); f.pos != at.pos {
+			to, after = at, f.after()
+			if f.pos != at.pos {
 				to = f.before()
 			}
 		}
-		if at = f.after(); intact || !ok {
+		at = f.after()
+		if intact || !ok {
 			break
 		}
 	}
@@ -149,7 +151,8 @@ func (l *log) onNewBounds() {
 		if g.To.Pos <= l.state.start.pos || g.From.Pos >= l.tail.pos {
 			continue
 		}
-		if g = proto.CloneOf(g); g.From.Pos <= l.state.start.pos {
+		g = proto.CloneOf(g)
+		if g.From.Pos <= l.state.start.pos {
 			g.From = l.state.start.place()
 		}
 		if g.Next.Pos > l.tail.pos {

@@ -280,7 +280,8 @@ func (l *log) sweep(ctx context.Context) error {
 
 func (l *log) drop(ctx context.Context, seen bool) error {
 	s, found, err := l.load(ctx)
-	if l.state = s; err == nil && found == headUnsettled && l.state.high > 0 {
+	l.state = s
+	if err == nil && found == headUnsettled && l.state.high > 0 {
 		err = l.restoreSlots(ctx)
 	}
 	if err == nil && l.state.id != 0 && l.state.high > 0 { // otherwise the id and the batches go in one step

@@ -83,7 +83,8 @@ func (l *log) loadSegment(ctx context.Context, number uint64) (_ segment, exists
 		return s, false, err
 	}
 	if h, ok := decodeSegmentHeader(data); ok {
-		if s.from = h.from; h.salt != l.state.salt || h.number != number {
+		s.from = h.from
+		if h.salt != l.state.salt || h.number != number {
 			return s, false, l.unplaceable(s.name)
 		}
 		return s, true, nil
@@ -250,7 +251,8 @@ func (l *log) rebuild(ctx context.Context, newID topic.ID) error {
 	if first != nil {
 		s.low, s.first, s.base, s.start = 0, 0, head.from.pos, cursor{pos: head.from.pos}
 		if first.pos == s.base && first.offset > 0 { // the log was reset to this place
-			if s.start = first.before(); first.count == 0 {
+			s.start = first.before()
+			if first.count == 0 {
 				s.start = first.after()
 			}
 		}

@@ -42,7 +42,8 @@ func (l *log) readMemo(ctx context.Context) (*logpb.Memo, error) {
 func (l *log) writeMemo(ctx context.Context, memo *logpb.Memo) error {
 	data, _ := memo.MarshalVT() // numbers and texts can't fail
 	old := l.state.memo
-	if l.state.memo = (extent{}); len(data) == 0 || len(data) > maxMemo {
+	l.state.memo = extent{}
+	if len(data) == 0 || len(data) > maxMemo {
 		return nil
 	}
 	if ok, err := l.tryUpgrade(ctx); !ok {
@@ -127,7 +128,9 @@ func (l *log) keepStamps(ctx context.Context, start cursor) error {
 			recent = recentStamps{since: f.before().end}
 		}
 		recent.add(f)
-		if pos, w.ahead = f.after().pos, maxProbe; f.size() >= largeFrame {
+		pos = f.after().pos
+		w.ahead = maxProbe
+		if f.size() >= largeFrame {
 			w.ahead = frameHeaderSize
 		}
 	}
@@ -151,7 +154,9 @@ func (r *recentStamps) load(s *logpb.Stamps) {
 }
 
 func (r *recentStamps) add(f frame) {
-	if f.time, r.through = 0, f.end(); f.count > 0 {
+	f.time = 0
+	r.through = f.end()
+	if f.count > 0 {
 		r.frames = append(r.frames, f)
 	}
 	if len(r.frames) >= 2*writertable.RemovedPerWriter*maxWriters {
@@ -163,7 +168,8 @@ func (r *recentStamps) add(f frame) {
 func (r *recentStamps) thin() {
 	counts, kept := map[uint64]int{}, len(r.frames)
 	for _, f := range slices.Backward(r.frames) {
-		if counts[f.writer]++; len(counts) > maxWriters {
+		counts[f.writer]++
+		if len(counts) > maxWriters {
 			r.since = f.end()
 			break
 		}

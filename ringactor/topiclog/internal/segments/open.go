@@ -86,7 +86,8 @@ func (l *log) recover(ctx context.Context, newID topic.ID, inDoubt bool) error {
 	if l.state.start.pos >= from.pos {
 		from = l.state.start
 	}
-	if inDoubt = inDoubt || isStale; !inDoubt && l.state.check.pos > from.pos && l.state.synced-from.pos > smallSegment {
+	inDoubt = inDoubt || isStale
+	if !inDoubt && l.state.check.pos > from.pos && l.state.synced-from.pos > smallSegment {
 		from = l.state.check
 	}
 	l.unreadable = nil

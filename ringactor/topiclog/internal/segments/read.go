@@ -118,11 +118,15 @@ func (l *log) read(ctx context.Context, pos int64, maxBytes int) (batches []*log
 		if !ok {
 			break
 		}
-		if data, pos = data[f.size():], f.after().pos; storage.Compare(f.end(), l.start().end) <= 0 {
+		data, pos = data[f.size():], f.after().pos
+		if storage.Compare(f.end(), l.start().end) <= 0 {
 			continue // see placeAfter
 		}
-		if batches, size = append(batches, b), size+f.eventBytes(); f.count > 0 {
-			if last = f.after(); f.size() >= largeFrame {
+		batches = append(batches, b)
+		size += f.eventBytes()
+		if f.count > 0 {
+			last = f.after()
+			if f.size() >= largeFrame {
 				l.store.cache.put(l.token, last.end.Offset, last.pos)
 			}
 		}
@@ -152,7 +156,8 @@ func (l *log) readSize(ctx context.Context, pos int64, maxBytes int) (int64, err
 		if plain := frameHeaderSize + int64(f.weight); plain < int64(maxBytes/8) { // the next frames probably shrink as much
 			return max(guess*int64(f.size())/plain, end-pos), nil
 		}
-		if size += f.eventBytes(); size > maxBytes {
+		size += f.eventBytes()
+		if size > maxBytes {
 			return cmp.Or(end-pos, int64(f.size())), nil
 		}
 		end = f.after().pos
@@ -162,10 +167,12 @@ func (l *log) readSize(ctx context.Context, pos int64, maxBytes int) (int64, err
 // EpochEnd implements [storage.Log].
 func (l *log) EpochEnd(ctx context.Context, epoch uint64) (end topic.Position, _ error) {
 	err := l.use(func() error {
-		if end = l.tail.end; epoch >= end.Epoch {
+		end = l.tail.end
+		if epoch >= end.Epoch {
 			return nil
 		}
-		if end = l.start().end; epoch < end.Epoch {
+		end = l.start().end
+		if epoch < end.Epoch {
 			return nil
 		}
 		b, err := l.searchEnd(ctx, func(p topic.Position) bool { return p.Epoch > epoch })
@@ -191,7 +198,8 @@ func (l *log) Expired(ctx context.Context, before time.Time, keepBytes int64) (o
 			from = b.before
 		}
 		b, err := l.searchTime(ctx, from, before)
-		if offset = b.before.end.Offset; b.next.pos < l.tail.pos {
+		offset = b.before.end.Offset
+		if b.next.pos < l.tail.pos {
 			next = time.UnixMilli(b.next.time)
 		}
 		return err

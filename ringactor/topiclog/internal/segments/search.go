@@ -47,7 +47,9 @@ func (l *log) readAt(ctx context.Context, pos int64, buffer []byte) (absent bool
 		if unlessMissing(err) != nil {
 			return false, err
 		}
-		pos, buffer, absent = pos+int64(len(part)), buffer[len(part):], absent || i == first && n == 0
+		absent = absent || i == first && n == 0
+		pos += int64(len(part))
+		buffer = buffer[len(part):]
 	}
 	return absent, nil
 }
@@ -88,7 +90,8 @@ func (w *window) from(ctx context.Context, pos int64, n int) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if w.absentTo = 0; absent {
+		w.absentTo = 0
+		if absent {
 			w.absentTo = min(w.end, w.log.endOf(w.log.segmentAt(pos)))
 		}
 	}

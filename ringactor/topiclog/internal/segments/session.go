@@ -169,7 +169,8 @@ func (s *session) evict() bool {
 	if f.dirty {
 		f.owner.err = errors.Join(f.owner.err, filesystem.SyncData(f.File))
 	}
-	if f.discard(); f.owner != s {
+	f.discard()
+	if f.owner != s {
 		<-f.owner.turn
 	}
 	return true
