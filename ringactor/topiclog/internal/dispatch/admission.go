@@ -26,8 +26,8 @@ type turn struct {
 type admission struct {
 	ticket schedule.Ticket
 	// ways is empty if the requests don't take the link to the leader.
-	ways     []schedule.Way
-	isAtGate bool
+	ways        []schedule.Way
+	isAtLimiter bool
 	// heldSince is since when the limiter has given no room.
 	heldSince time.Duration
 	patience  schedule.Patience
@@ -47,13 +47,13 @@ func (q *queue) enter(ctx actor.Context, r Route, now time.Duration) (room int) 
 	}
 	q.ways = append(q.ways[:0], schedule.Way{Node: leader, Lane: schedule.Calls})
 	room = q.limiter.Room(&q.ticket, q.ways, now)
-	if room == 0 && !q.isAtGate {
-		q.isAtGate, q.heldSince = true, now
+	if room == 0 && !q.isAtLimiter {
+		q.isAtLimiter, q.heldSince = true, now
 	}
 	if room == 0 && now-q.heldSince >= watchInterval {
-		q.doubt(leader)
+		q.probeSoon(leader)
 	}
-	if q.isAtGate {
+	if q.isAtLimiter {
 		q.refuseLate(ctx, now)
 	}
 	if room > 0 {
@@ -63,8 +63,8 @@ func (q *queue) enter(ctx actor.Context, r Route, now time.Duration) (room int) 
 }
 
 func (q *queue) leave(used int) {
-	if q.isAtGate {
-		q.isAtGate = false
+	if q.isAtLimiter {
+		q.isAtLimiter = false
 		q.limiter.Leave(&q.ticket, q.ways, used)
 	}
 }

@@ -138,10 +138,10 @@ func (a *Append) attempt(m *logpb.Append, r Route, end *logpb.Mark, now time.Dur
 	}
 }
 
-// judge notes the error of an attempt in an epoch, and reports whether another attempt makes sense. An unknown outcome
+// noteFailure records the error of an attempt in an epoch, and reports whether another attempt makes sense. An unknown outcome
 // leaves the append in doubt, and an ordinary refusal of a later attempt doesn't end that doubt, because the earlier
 // one may still be stored.
-func (a *Append) judge(err error, epoch uint64) (passes bool) {
+func (a *Append) noteFailure(err error, epoch uint64) (passes bool) {
 	reason := ReasonOf(err)
 	brokeChain := reason == logpb.ReasonOutOfSequence || reason == logpb.ReasonUnknownWriter
 	switch {

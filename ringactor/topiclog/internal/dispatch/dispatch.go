@@ -285,7 +285,7 @@ func (d *Dispatcher) AnswerOf(node uint64, res any, err error) (*logpb.Answer, e
 	case errors.Is(err, actors.ErrDeadLetter) && !errors.Is(err, actors.ErrLost):
 		return nil, fmt.Errorf("%w: its leader's replica isn't running", partition.ErrNoLeader)
 	case err != nil:
-		d.doubt(node)
+		d.probeSoon(node)
 		return nil, fmt.Errorf("%w: its leader has not answered: %w", partition.ErrUnknownOutcome, err)
 	}
 	return partition.Reply[*logpb.Answer](res, nil)

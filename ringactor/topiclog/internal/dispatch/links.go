@@ -50,22 +50,22 @@ func (d *Dispatcher) IsCut(node uint64) bool {
 	l := d.links.byNode[node]
 	d.links.mu.Unlock()
 	if l.isCut {
-		d.doubt(node)
+		d.probeSoon(node)
 	}
 	return l.isCut && d.Env.Boot()-l.judgedAt < verdictLife
 }
 
 // IsNear reports whether a node has answered its last probe within a time. It also asks for another probe.
 func (d *Dispatcher) IsNear(node uint64, within time.Duration) bool {
-	d.doubt(node)
+	d.probeSoon(node)
 	d.links.mu.Lock()
 	defer d.links.mu.Unlock()
 	l := d.links.byNode[node]
 	return node == d.View.Table().Node || l.judgedAt > 0 && !l.isCut && l.roundTrip < within
 }
 
-// doubt probes the link to a node, unless that has just been done.
-func (d *Dispatcher) doubt(node uint64) {
+// probeSoon probes the link to a node, unless that has just been done.
+func (d *Dispatcher) probeSoon(node uint64) {
 	d.links.mu.Lock()
 	l, known := d.links.byNode[node]
 	isDue := node != d.View.Table().Node && !l.isProbed && (!known || d.Env.Boot()-l.judgedAt >= probePause)

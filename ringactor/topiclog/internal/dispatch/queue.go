@@ -162,7 +162,7 @@ func (q *queue) advance(ctx actor.Context, now time.Duration) time.Duration {
 // watch gives up a flight if another attempt would take a better way.
 func (q *queue) watch(ctx actor.Context, f *flight, now time.Duration) {
 	f.watchAt = now + watchInterval
-	q.doubt(f.via)
+	q.probeSoon(f.via)
 	q.sweep(ctx, func(a *Append) error { return timeIsUp(a, now, errNoAnswer) })
 	r, err := q.Find(q.name, false)
 	if err == nil && (r.Record.LeaderEpoch > f.route.Record.LeaderEpoch || len(q.relays(r, f.via)) > 0) {
@@ -379,7 +379,7 @@ func (q *queue) land(ctx actor.Context, f *flight, answer *logpb.Answer, err err
 			failure = f.takeOutcome(answer, i)
 		}
 		succeeded = succeeded || failure == nil
-		if failure == nil || !a.judge(failure, f.route.Record.LeaderEpoch) {
+		if failure == nil || !a.noteFailure(failure, f.route.Record.LeaderEpoch) {
 			q.finish(ctx, a, failure)
 			continue
 		}
