@@ -83,7 +83,8 @@ func (s *share) giveBack(lane Lane, bytes int) {
 func (s *share) want(m *Want) {
 	s.leaveLine()
 	out := &s.link.out[m.Lane]
-	if s.line, s.gap = &out.others, m.Gap; m.Urgent {
+	s.line, s.gap = &out.others, m.Gap
+	if m.Urgent {
 		s.line = &out.urgent
 	}
 	s.line.byGap.Push(s)

@@ -208,7 +208,8 @@ func (fs *feeds) vouchFor(f *feed) {
 	l := fs.l
 	f.verifyAt = never
 	l.scrub.verify(func(ctx actor.Context, intact bool) {
-		if f.verifyAt = l.env.Boot() + damagePause; intact && l.leading() == l && fs.find(f.Node) == f {
+		f.verifyAt = l.env.Boot() + damagePause
+		if intact && l.leading() == l && fs.find(f.Node) == f {
 			note := fs.deliveryFor(f, exchange.Live, &logpb.Order{Discard: true})
 			ctx.Send(l.node.exchange, &exchange.Send{Port: l.port, To: f.to, Note: note})
 		}

@@ -194,7 +194,8 @@ func (l *log) scan(ctx context.Context, from cursor) (found scanned, _ error) {
 		if !ok {
 			return found, err
 		}
-		pos, found.synced = f.after().pos, max(found.synced, f.syncedBefore())
+		pos = f.after().pos
+		found.synced = max(found.synced, f.syncedBefore())
 		if f.pos != l.tail.pos || pos > w.end || f.offset != l.tail.end.Offset || storage.Compare(f.end(), l.tail.end) <= 0 {
 			continue
 		}
@@ -206,7 +207,9 @@ func (l *log) scan(ctx context.Context, from cursor) (found scanned, _ error) {
 			if l.tail != l.active().from || l.tail == l.state.start { // a segment's header may have a guess
 				l.noteFrame(l.tail, f.epoch)
 			}
-			l.tail, l.beforeTail, l.state.run = f.after(), l.tail, max(l.state.run, f.run)
+			l.beforeTail = l.tail
+			l.tail = f.after()
+			l.state.run = max(l.state.run, f.run)
 		}
 	}
 }
