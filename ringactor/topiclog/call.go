@@ -41,7 +41,8 @@ func (c *Client) callFor(ctx context.Context, topic string, partition uint32) *c
 	return c.newCall(dispatch.Name{Topic: topic, Partition: partition}, live.Remaining(ctx, dispatch.DefaultTimeout))
 }
 
-// repeat makes attempts while they fail for a reason that passes.
+// repeat makes attempts until one succeeds, one fails for a reason that isn't temporary, or the time is up. Once an attempt
+// may have had an effect, any error that ends the call reports an unknown outcome.
 func (c *call) repeat(ctx context.Context, attempt func() (*logpb.Answer, error)) (*logpb.Answer, error) {
 	if c.err != nil {
 		return nil, c.name.Explain(c.err)

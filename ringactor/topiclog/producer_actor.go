@@ -27,14 +27,18 @@ const producerIdle = 5 * time.Second
 // resuming it, and the finding would otherwise stay for ever.
 const stopReportedFor = 5 * time.Minute
 
-// producerActor hands a producer's batches to the dispatcher, and reports their outcomes in order. A batch names its
-// predecessor only while that is in flight. So each burst is a chain of its own, and a log may forget a quiet producer.
+// producerActor hands a producer's batches to the dispatcher, and reports each partition's outcomes in order. It runs only
+// while the producer has work, and a later event starts a new one.
+//
+// A batch names its predecessor only while that is in flight. Say that the batches 7, 9 and 12 of a partition are sent
+// together. 9 names 7 and 12 names 9, so the leader stores neither without the one before. If batch 15 is sent after all
+// three are acknowledged, it names none. So the log needn't remember a producer that has been quiet.
 type producerActor struct {
 	*Producer
 	health  *dispatch.ProducerHealth
 	waiters []*actor.PID
 	alarm   actors.Alarm
-	// seen is how many batches had been made when the alarm was set.
+	// seen is how many batches had been made at the last idle check. The actor stops only if none was made since.
 	seen uint64
 	// reported is how many stopped lanes it has added to the node's finding. It keeps running until that is 0.
 	reported int
@@ -237,6 +241,8 @@ func (a *producerActor) send(ctx actor.Context, l *lane, b *producedEvents, foll
 	ctx.Request(node.PID, b.append)
 }
 
+// onOutcome takes the dispatcher's result for a batch. Results can arrive in any order, so one is kept until all earlier
+// batches of its lane have theirs.
 func (a *producerActor) onOutcome(ctx actor.Context, m *dispatch.Append) {
 	var flying []*producedEvents
 	a.mu.Lock()
@@ -295,7 +301,9 @@ func (a *producerActor) take(ctx actor.Context, l *lane, failure error) (taken [
 	return taken
 }
 
-// stop fails all batches of a lane. A later batch can have been stored only together with the first.
+// stop fails all batches of a lane, because its first has failed. A later batch can have been stored only if the first was.
+// So if the first has an unknown outcome, the later ones that were sent get that error too. All others are certainly not
+// stored, and get ErrProducerStopped.
 func (a *producerActor) stop(ctx actor.Context, l *lane, failure error) {
 	failed := a.take(ctx, l, failure)
 	a.health.LogFailure(ctx, l.name, failure, l.failure != nil)

@@ -14,6 +14,9 @@ const gapPerBatch, maxWaveGap = 4 * time.Millisecond, 25 * time.Millisecond
 
 // waves sends the small batches of all partitions together, once the previous wave has its outcomes. With many partitions, each
 // event would otherwise travel alone, and share neither packets nor syncs with others. It belongs to the producer's actor.
+//
+// Say that a wave of 10 batches leaves. The next one waits for up to 25 ms, but only until 8 ms after that wave once all
+// but two batches have their outcomes, and no longer at all once every batch has.
 type waves struct {
 	held []*lane
 	// number identifies the latest wave, and open counts its batches that have no outcome yet.

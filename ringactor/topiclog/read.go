@@ -158,6 +158,8 @@ func (c *Client) read(ctx context.Context, n dispatch.Name, at Cursor, yield fun
 
 // nextPageSize returns what to ask for after this page. A reader gets one page in each round trip, so on a long,
 // wide link it needs larger pages to keep up. On a short or a narrow link they would only cost memory and time.
+//
+// It aims at 250 ms for a page. If 1 MiB took 100 ms from a distant leader, the next page may have 2.5 MiB.
 func (f *fetch) nextPageSize(took time.Duration) int {
 	const shortTrip, slowPage, pageTime = 10 * time.Millisecond, 25 * time.Millisecond, 250 * time.Millisecond
 	if took < slowPage {
@@ -171,13 +173,15 @@ func (f *fetch) nextPageSize(took time.Duration) int {
 	return int(min(fits, logpb.MaxPage))
 }
 
-// fetch gets one page, from the leader if it can.
+// fetch is the state of one request for a page, across its retries. It asks the leader, and falls back on the in-sync
+// replicas while the leader can't be reached or can't serve it. Only its caller's goroutine uses it.
 type fetch struct {
 	*call
 	from      Cursor
 	maxBytes  int
 	waitUntil time.Duration
-	// needsLeader rules out a page that doesn't know the end of the log, and goesOn means that the result is such a page.
+	// goesOn means that the page's sender didn't know the end of the log, so more events may follow its End. needsLeader
+	// rules out such a page.
 	needsLeader, goesOn bool
 	// With keepsKafka, whole batches of Kafka's go into kept instead of the page.
 	keepsKafka bool
@@ -185,7 +189,8 @@ type fetch struct {
 	// isFollowUp is the field of kafkabatch.Reading.
 	isFollowUp bool
 	// copiesAt is when the followers may be asked again.
-	copiesAt  time.Duration
+	copiesAt time.Duration
+	// hasFailed means that the last request to the leader has failed, so the next one doesn't extend the deadline.
 	hasFailed bool
 	// spare is memory that the page may use for its list of events.
 	spare []Event

@@ -60,7 +60,8 @@ func (r *readRoom) noteEnd(key topic.Key, end uint64) {
 	r.ends[key] = end
 }
 
-// isBehind reports false for the zero cursor, because all events may have been removed.
+// isBehind reports whether events are known to be waiting after a cursor. It reports false for the zero cursor, which
+// means the start of the log, because all events may have been removed.
 func (r *readRoom) isBehind(key topic.Key, at Cursor) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

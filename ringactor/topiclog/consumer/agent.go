@@ -61,7 +61,7 @@ type agent struct {
 	health                        health
 }
 
-// task is a place for one blocking call at a time.
+// task runs one blocking call at a time outside the actor. The result of a call that was stopped is discarded.
 type task struct {
 	cancel func() // nil while nothing runs
 	number uint64

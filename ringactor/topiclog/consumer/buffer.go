@@ -43,7 +43,8 @@ func (b *buffer) fills(maxEvents, maxBytes int) bool {
 
 func (b *buffer) clear() { b.rest = topiclog.Page{} }
 
-// fetchBytes returns how much data will probably fit into a share of the budget.
+// fetchBytes returns how much data will probably fit into a share of the budget. Each event also takes eventOverhead, so
+// with events of 56 bytes, only a quarter of the share is left for data.
 func (b *buffer) fetchBytes(share int) int {
 	size := int64(max(b.meanBytes, 1))
 	return int(int64(share) * size / (size + eventOverhead))

@@ -56,6 +56,9 @@ func (w *worker) isHeldElsewhere(r *cursorpb.Record) bool {
 // takeOver claims the partition once no other node works on it.
 func (w *worker) takeOver() { w.awaitRelease(w.env.Boot()) }
 
+// awaitRelease polls the cursor's record until the previous worker has released it, and then claims it. It waits no longer
+// than an orderly handover can take. By default that is 8 s: 4 s for the running call, 2 s for that call to notice that its
+// context has ended, and 2 s for the last commit.
 func (w *worker) awaitRelease(since time.Duration) {
 	w.run(&w.step, 0, func(ctx context.Context) func() {
 		r, err := request(ctx, w, w.cursors, w.key, &cursorpb.Read{})
@@ -92,7 +95,8 @@ func (w *worker) leave() {
 	}
 }
 
-// handOver stores the cursor and releases the claim. If that fails, the successor's patience ends by itself.
+// handOver stores the cursor and releases the claim. If that fails, the successor claims the partition anyway once its
+// wait in awaitRelease is over.
 func (w *worker) handOver() {
 	last := &cursorpb.Commit{Token: w.token, Sequence: releasedSequence, Progress: proto.CloneOf(w.progress)}
 	w.dropClaim()

@@ -30,8 +30,9 @@ func hostsOf(state metadata.State, kind string) hosts {
 	return staying
 }
 
-// choose returns the node that runs a partition, or 0 while it has no leader or no host. It prefers the leader, and then the in-sync replicas. Among equals
-// it uses rendezvous hashing, so that a node which comes or goes moves only its own share.
+// choose returns the node that runs a partition, or 0 while it has no leader or no host. It prefers the leader, and then the
+// in-sync replicas. Among equals it uses rendezvous hashing, so that a node which comes or goes moves only its own share.
+// With the hosts 2, 3 and 4, the leader 1 and the in-sync set 1, 2 and 3, the hash decides between 2 and 3.
 func (h hosts) choose(partition uint32, leader uint64, inSync []uint64) (chosen uint64) {
 	if leader == 0 || slices.Contains(h, leader) {
 		return leader

@@ -47,23 +47,28 @@ const (
 	awaitingCommit // so that a successor has to repeat at most two pages
 )
 
-// worker consumes one partition. It claims the cursor, and then fetches and handles one page after the other. The commit of
-// a page runs while the next page is handled.
+// worker consumes one partition. It claims the cursor, and then fetches and handles one page after the other. It commits
+// only positions before which all events were handled or reported as lost, and has at most one commit under way.
+//
+// The commit of a page runs while the next page is handled. Say that the offsets 100 to 109 are handled. The worker commits
+// 110, and meanwhile handles 110 to 119. If that commit is still under way afterwards, no further call begins. So after a
+// crash, a successor repeats at most those two pages, unless commits are deferred (see deferCommit).
 type worker struct {
 	*agent
 	partition uint32
 	key       string
 	leader    uint64
 
-	phase            phase
+	phase phase
+	// step runs the work of the current phase, and committing the commit that goes on beside it.
 	step, committing task
 	// isLeaving means that the worker is handing its partition over, and deadline limits each step of that.
 	isLeaving bool
 	deadline  task
 
-	token    string // empty while it has no claim
-	sequence uint64
-	at       topiclog.Cursor
+	token    string          // empty while it has no claim
+	sequence uint64          // numbers the commits of a claim, so that a late one can't undo a newer one
+	at       topiclog.Cursor // before the first event that isn't handled yet
 	progress *cursorpb.Progress
 	// isDirty means that a commit is due, but has to wait for the one before. No call begins meanwhile.
 	isDirty bool
@@ -104,7 +109,8 @@ func (w *worker) dropEvents() {
 	w.lastEvent = nil
 }
 
-// claim takes the partition from the worker whose token it has seen.
+// claim takes the partition over. seen is the token that was last read from the cursor's record. From the feature level
+// ConditionalClaims on, the claim fails if that has changed, so only one of two competing workers wins.
 func (w *worker) claim(seen string) {
 	w.phase = claiming
 	m := &cursorpb.Claim{Token: w.newToken()}
@@ -135,7 +141,9 @@ func (w *worker) claim(seen string) {
 	})
 }
 
-// takeCursor runs in a task. It stores where a new consumer begins, so that no successor chooses a later place.
+// takeCursor stores a claim, and returns where to go on. It runs in a task. If the partition has no cursor yet, it commits
+// the starting position at once. Otherwise a consumer that starts at the end of the log could crash at offset 100, and its
+// successor would start at 120 and skip the events in between.
 func (w *worker) takeCursor(ctx context.Context, claim *cursorpb.Claim) (r *cursorpb.Record, at topiclog.Cursor, err error) {
 	if r, err = request(ctx, w, w.cursors, w.key, claim); err != nil {
 		return nil, at, err
@@ -299,6 +307,11 @@ func (w *worker) call(ctx context.Context, page topiclog.Page) (err error) {
 	return nil
 }
 
+// onHandled moves the cursor after a successful call, and otherwise retries from the same place.
+//
+// Repeated failures narrow the page down to the event that causes them. A page of 64 events that fails is first retried
+// without a new limit. If it keeps failing, the next pages have at most 16, 4 and then 1 event. Each success doubles that
+// limit again, so the events before the bad one get through.
 func (w *worker) onHandled(page topiclog.Page, err error) {
 	count, took := len(page.Events), w.env.Boot()-w.calledAt
 	if err == nil {

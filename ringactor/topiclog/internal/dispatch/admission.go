@@ -22,11 +22,13 @@ type turn struct {
 	name Name
 }
 
-// admission is a queue's place at the limiter. Appends wait there unsent, so their callers can still leave without doubt.
+// admission is a queue's place in line at the limiter, which holds appends back while the link to the leader is full. They
+// wait there unsent, so a caller who gives up before the first attempt knows that nothing was stored.
 type admission struct {
 	ticket schedule.Ticket
 	// ways is empty if the requests don't take the link to the leader.
-	ways        []schedule.Way
+	ways []schedule.Way
+	// isAtLimiter means that the limiter has refused room, and that leave hasn't been called since.
 	isAtLimiter bool
 	// heldSince is since when the limiter has given no room.
 	heldSince time.Duration

@@ -138,9 +138,11 @@ func (a *Append) attempt(m *logpb.Append, r Route, end *logpb.Mark, now time.Dur
 	}
 }
 
-// noteFailure records the error of an attempt in an epoch, and reports whether another attempt makes sense. An unknown outcome
-// leaves the append in doubt, and an ordinary refusal of a later attempt doesn't end that doubt, because the earlier
-// one may still be stored.
+// noteFailure records the error of an attempt in an epoch, and reports whether another attempt makes sense.
+//
+// An unknown outcome leaves the append in doubt. Say that an attempt in epoch 3 times out, and that the retry is refused
+// because the leader is busy. The append stays in doubt, because the first attempt may still be stored. But if the leader
+// of epoch 4 answers that the append is out of sequence, it lacks that attempt, which can then never be stored.
 func (a *Append) noteFailure(err error, epoch uint64) (passes bool) {
 	reason := ReasonOf(err)
 	brokeChain := reason == logpb.ReasonOutOfSequence || reason == logpb.ReasonUnknownWriter

@@ -47,8 +47,8 @@ const (
 // Pauses lie between the attempts at a request.
 var Pauses = backoff.Policy{Min: 5 * time.Millisecond, Max: 100 * time.Millisecond}
 
-// Dispatcher belongs to one actor system, so that a client can go on with a later node. Its actor belongs to the running
-// node. It is safe for concurrent use.
+// Dispatcher routes a node's requests to the leaders of logs, for all of its clients and producers. It belongs to one actor
+// system, so that a client can go on with a later node. Its actor belongs to the running node. It is safe for concurrent use.
 type Dispatcher struct {
 	// PID takes each [*Append], and Exchange is this node's. Both run once [Dispatcher.Start] has succeeded.
 	PID, Exchange *actor.PID

@@ -22,18 +22,23 @@ import (
 )
 
 const (
-	// A request takes no further append once it has so many bytes. Each counts appendOverhead more than its events.
+	// A request takes no further append once it has requestBytes. Each append counts as its events plus appendOverhead.
 	requestBytes, appendOverhead = 256 << 10, 256
 	// While a request is on its way, further appends wait for its answer, but no longer than linger, and only until they
 	// fill a request. So a lone caller never waits, and a long link costs no further round trip.
 	linger = 2 * time.Millisecond
-	// A request is looked after at this interval, in case its leader has been replaced or can't be reached.
+	// An unanswered request is checked at this interval, in case its leader has been replaced or can't be reached.
 	watchInterval = 500 * time.Millisecond
 	// endLife is how long the end of a log counts as recent.
 	endLife = 5 * time.Second
 )
 
-// queue has a node's open appends for one partition. Each is either waiting or in one flight.
+// queue holds a node's unfinished appends for one partition, and combines them into requests to the leader. Only the
+// dispatcher's actor uses it. Each append is either in waiting, which is in order of arrival, or in exactly one flight.
+//
+// Say that append A finds the queue empty, and is sent at once. B and C, both small, arrive while A has no answer. They
+// leave together in one request when that answer comes, or after linger. If that request fails for a temporary reason,
+// they return to waiting, ahead of any append that has arrived since, and are retried after a pause.
 type queue struct {
 	*sender
 	priority.Slot
@@ -48,8 +53,8 @@ type queue struct {
 	// lingerUntil is 0 unless appends wait for a flight.
 	lingerUntil time.Duration
 
-	// end is the high watermark of the topic with the id endIn, at the time endAt. A repeat has to say how far back its
-	// first attempt can be, which takes a recent end.
+	// end is the high watermark of the topic with the id endIn, at the time endAt. A retry tells the leader where to begin
+	// looking for its first attempt (see Append.floor), and a recent end keeps that search short.
 	end   *logpb.Mark
 	endIn string
 	endAt time.Duration
@@ -133,7 +138,7 @@ func (q *queue) sweep(ctx actor.Context, why func(*Append) error) {
 	})
 }
 
-// advance returns when it has to be called again.
+// advance checks the flights that are due, and sends what can be sent. It returns when it has to be called again.
 func (q *queue) advance(ctx actor.Context, now time.Duration) time.Duration {
 	for i := len(q.flights) - 1; i >= 0; i-- {
 		if f := q.flights[i]; now >= f.watchAt {
@@ -159,7 +164,8 @@ func (q *queue) advance(ctx actor.Context, now time.Duration) time.Duration {
 	return wakeAt
 }
 
-// watch gives up a flight if another attempt would take a better way.
+// watch gives up a flight if the partition has a newer leader epoch, or if the request could now go through a relay around
+// a cut link. The outcome of its appends is then unknown, and they are retried while they have time.
 func (q *queue) watch(ctx actor.Context, f *flight, now time.Duration) {
 	f.watchAt = now + watchInterval
 	q.probeSoon(f.via)
@@ -212,7 +218,11 @@ func (q *queue) refresh(ctx actor.Context) {
 	})
 }
 
-// fail takes an error that has kept the appends from being sent. It can be final only for those up to a serial.
+// fail handles an error that has kept the waiting appends from being sent. After a temporary error, they wait for a retry
+// if they have time. Any other error ends only the appends up to serial, which had arrived when the failed lookup began.
+//
+// Say that append 7 causes a lookup, which finds no such topic. Append 8 arrives before that answer does. Its caller may
+// have just created the topic, so only append 7 fails, and 8 gets a lookup of its own.
 func (q *queue) fail(ctx actor.Context, err error, serial uint64) {
 	passes := Passes(err, false)
 	if passes {
@@ -278,7 +288,8 @@ func (q *queue) send(ctx actor.Context, r Route, now time.Duration) (wakeAt time
 	return wakeAt
 }
 
-// sendReady launches appends until they have used some room, and returns how much they have used.
+// sendReady launches the appends that are due until they have used up room, and returns their bytes. The last append may
+// exceed the room.
 func (q *queue) sendReady(ctx actor.Context, r Route, room int, now time.Duration) (used int) {
 	var group []*Append
 	size, shares := 0, r.HasLevel(r.Record.Leader)
@@ -349,7 +360,7 @@ func (q *queue) launch(ctx actor.Context, f *flight, request *logpb.Request, lim
 		to = q.Exchange
 	}
 	actors.Ask(ctx, to, message, limit, func(res any, err error) {
-		if f.isScheduled && errors.Is(err, actors.ErrDeadLetter) { // it comes from the way beyond the exchange
+		if f.isScheduled && errors.Is(err, actors.ErrDeadLetter) { // the dead letter is from a hop after the exchange
 			err = actors.ErrLost
 		}
 		if slices.Contains(q.flights, f) {

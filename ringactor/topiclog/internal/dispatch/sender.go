@@ -20,7 +20,8 @@ type sender struct {
 	timers   priority.Queue[*queue]
 	flushing bool
 	alarm    actors.Alarm
-	serial   uint64
+	// serial numbers the appends in order of arrival.
+	serial uint64
 	// unanswered is the size of the appends in all flights.
 	unanswered int
 }
@@ -83,7 +84,8 @@ func (s *sender) stop(ctx actor.Context) {
 	}
 }
 
-// advanceSoon lets all appends that are in the mailbox join the next request.
+// advanceSoon makes a queue due, and sends the actor a flush. That message comes after the appends that are already in the
+// mailbox, so they can all join the next request.
 func (s *sender) advanceSoon(ctx actor.Context, q *queue) {
 	q.wakeAt = 0
 	s.timers.Fix(q)

@@ -182,10 +182,12 @@ var directories = struct {
 // directory is what the open logs of one node share.
 type directory struct {
 	location
-	key   string // in directories
-	users int    // guarded by directories
-	calls chan struct{}
+	key   string        // in directories
+	users int           // guarded by directories
+	calls chan struct{} // a semaphore for the calls that wait for the disk
 
+	// setup serializes prepare. ready means that it has succeeded, and lock keeps other processes out of a directory that
+	// was given by an absolute path.
 	setup sync.Mutex
 	ready bool
 	lock  *os.File

@@ -17,7 +17,8 @@ type JournalOwner interface {
 // sharing is a log's side of the journal. Every save of the state ends a membership, so a member only ever appends to
 // one segment, and no replay can undo another change.
 type sharing struct {
-	// journal is nil on a disk without one, owner while the log may not use it, and member while it doesn't.
+	// journal is nil on a disk that has none. owner is nil while the log may not use the journal, and member is nil while
+	// the log doesn't use it.
 	journal *journal
 	owner   JournalOwner
 	member  *member
@@ -87,7 +88,8 @@ func (l *log) markReliance(ctx context.Context) error {
 	return l.writeSlots(ctx)
 }
 
-// wantsJournal counts a small write. It changes its mind slowly, because joining and leaving cost five syncs together.
+// wantsJournal updates the log's credit for a small write, and reports whether the write should go through the journal.
+// The answer changes slowly (see journalOptions), because joining and leaving cost five syncs together.
 func (s *sharing) wantsJournal(concurrent int) bool {
 	j := s.journal
 	offered := j.offered.Add(int64(len(s.frames)) + j.block/int64(j.minConcurrent)) // commits are padded to whole blocks
@@ -148,7 +150,7 @@ func (l *log) settleJournal(ctx context.Context) error {
 	return l.leaveJournal(ctx)
 }
 
-// leaveJournal makes the log's own files contain all of its frames durably, and say so.
+// leaveJournal syncs all of the log's frames in its own files, and then saves a state that no longer relies on the journal.
 func (l *log) leaveJournal(ctx context.Context) error {
 	if err := l.sync(ctx); err != nil {
 		return err

@@ -14,7 +14,8 @@ import (
 // the events before them any more. A trim to 400 would leave more bytes lingering than the limit allows, so it removes
 // all frames from 100 up to 400 at once.
 
-// lingerShare keeps the frames of even 10,000 logs from taking more than a quarter of a disk's free room.
+// A log may let at most one part in lingerShare of the disk's free room linger, which is 1 MiB if 32 GiB are free. So even
+// 10,000 logs take less than a third of that room.
 const lingerShare = 32 << 10
 
 // lingers reports whether the files still have frames that a trim has removed for readers.

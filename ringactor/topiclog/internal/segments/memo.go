@@ -37,8 +37,9 @@ func (l *log) readMemo(ctx context.Context) (*logpb.Memo, error) {
 	return memo, nil
 }
 
-// writeMemo stores a memo beside the present one. The caller saves the state. If the disk is full the memo is
-// given up, because nothing may keep a log from freeing room.
+// writeMemo stores a memo without overwriting the present one, which stays valid until the caller saves the state. If the
+// present memo begins 600 bytes after the slot, a new one of 500 bytes goes before it, and one of 700 bytes after it.
+// If the disk is full the memo is given up, because nothing may keep a log from freeing room.
 func (l *log) writeMemo(ctx context.Context, memo *logpb.Memo) error {
 	data, _ := memo.MarshalVT() // numbers and texts can't fail
 	old := l.state.memo
@@ -140,7 +141,8 @@ func (l *log) keepStamps(ctx context.Context, start cursor) error {
 	return l.writeMemo(ctx, &logpb.Memo{Stamps: recent.stamps(), Gaps: l.gaps})
 }
 
-// recentStamps collects the headers that a memo keeps, oldest first.
+// recentStamps collects the headers of removed batches that a memo keeps, oldest first. Every writer with a batch between
+// the positions since and through has its last batch in frames.
 type recentStamps struct {
 	frames         []frame
 	since, through topic.Position
@@ -164,7 +166,9 @@ func (r *recentStamps) add(f frame) {
 	}
 }
 
-// thin keeps the last batches of each writer, and nothing from before the last batch of a writer that has to go.
+// thin keeps the last few batches of the maxWriters most recent writers. If there is a further writer, whose last batch ends
+// at offset 700, then all batches up to 700 are dropped, and since moves there. Otherwise the memo would claim that this
+// writer has stored nothing in the range that it covers.
 func (r *recentStamps) thin() {
 	counts, kept := map[uint64]int{}, len(r.frames)
 	for _, f := range slices.Backward(r.frames) {

@@ -18,7 +18,7 @@ type place struct {
 	pos           int64
 }
 
-// newToken returns a name for a log. A log takes another to forget its entries.
+// newToken returns a number under which a log stores its entries. A log invalidates them all by taking a new token.
 func (c *placeCache) newToken() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -219,6 +219,9 @@ func (l *log) FindTime(ctx context.Context, t time.Time) (at topic.Position, _ e
 
 // searchTime finds the first batch after a place that has events, and wasn't written before a time. It needs one
 // search for each run that it passes. A damaged frame expires with the next intact one.
+//
+// Times rise only within a run. Say that the batches have the times 10, 20 and 30, and then 15, 25 and 40 after the clock
+// was set back. A search for 35 bisects its way to the batch at 15, where the second run begins, and from there to 40.
 func (l *log) searchTime(ctx context.Context, from cursor, before time.Time) (boundary, error) {
 	isOld := func(f *frame) bool { return !before.IsZero() && time.UnixMilli(f.time).Before(before) }
 	b, err := l.search(ctx, from, from.pos, func(*frame) bool { return true })

@@ -2,13 +2,14 @@ package segments
 
 import "context"
 
-// scrubPass is the state of one pass through a log.
+// scrubPass is the state of one pass that verifies a log against the disk. A pass takes many calls of Scrub, each of which
+// reads a limited number of bytes.
 type scrubPass struct {
-	// end is where the log ended at first. A pass that followed the tail of a busy log would never finish.
+	// end is where the log ended when the pass began. A pass that followed the tail of a busy log would never finish.
 	end int64
 	// The segments below the number unseen have been checked, and dropped from the cache.
 	unseen uint64
-	// renewals is the guard's count at first. A later renewal may leave a gap where the pass has been already.
+	// renewals is the blockGuard's count when the pass began. A later renewal may leave a gap where the pass has been already.
 	renewals int
 	// last is the place after the last frame that was verified.
 	last cursor

@@ -62,7 +62,8 @@ func (l *log) endOf(index int) int64 {
 	return math.MaxInt64
 }
 
-// window reads a log through a pooled buffer.
+// window reads a log through a pooled buffer, so that a scan of many small frames needs few reads of the files. It keeps
+// one contiguous range of bytes, and replaces that when a caller asks for bytes outside it.
 type window struct {
 	log    *log
 	buffer *[]byte
@@ -153,6 +154,10 @@ func (b *boundary) hasGap() bool { return b.before.pos != b.next.pos }
 
 // search finds the first frame after a place that matches. All later ones must match too. It needs no index, because
 // the salt shows where frames begin: it bisects the bytes up to limit, from where all frames are known to match.
+//
+// Say that 1 MiB of frames holds the offsets 0 to 999, and that offset 700 is wanted. The search scans for the salt from
+// the middle on, and finds the header of offset 500. That doesn't match, so it goes on in the upper half. After about
+// eight such steps no more than minProbe bytes are left, whose frames it checks one by one.
 func (l *log) search(ctx context.Context, from cursor, limit int64, matches func(*frame) bool) (boundary, error) {
 	w := l.newWindow(l.tail.pos, minProbe)
 	defer w.close()
@@ -180,7 +185,8 @@ func (l *log) search(ctx context.Context, from cursor, limit int64, matches func
 	}
 }
 
-// placeAfter allows for frames from before the log's start. They can turn up if the start was moved into a gap.
+// placeAfter returns the place after a frame, with a position no earlier than the log's start. Frames from before the start
+// can turn up if the start was moved into a gap.
 func (l *log) placeAfter(f *frame) cursor {
 	if start := l.state.start.end; storage.Compare(f.end(), start) < 0 {
 		return cursor{f.after().pos, start}
@@ -206,7 +212,7 @@ func (l *log) searchIn(ctx context.Context, index int, limit int64, matches func
 	return l.search(ctx, l.state.start, limit, matches)
 }
 
-// searchSegment is search in the last segment that doesn't begin after a position that is past.
+// searchSegment is search in the last segment whose starting position doesn't satisfy past.
 func (l *log) searchSegment(ctx context.Context, past func(topic.Position) bool, matches func(*frame) bool) (boundary, error) {
 	limit, later := l.tail.pos, l.segments[1:]
 	i := sort.Search(len(later), func(i int) bool { return past(later[i].from.end) })
@@ -222,7 +228,7 @@ func (l *log) searchOffset(ctx context.Context, offset uint64) (boundary, error)
 		func(f *frame) bool { return f.offset >= offset || f.end().Offset > offset })
 }
 
-// searchEnd finds the first batch whose end is past.
+// searchEnd finds the first batch whose end satisfies past.
 func (l *log) searchEnd(ctx context.Context, past func(topic.Position) bool) (boundary, error) {
 	return l.searchSegment(ctx, past, func(f *frame) bool { return past(f.end()) })
 }

@@ -12,7 +12,8 @@ const maxSpans = 64
 // span is a range of bytes. It includes from, but not to.
 type span struct{ from, to int64 }
 
-// spans is a sorted set of ranges that aren't worth reading again. Forgetting one only costs time.
+// spans is a sorted set of byte ranges that aren't worth reading again. They neither overlap nor touch: adding 20 to 30 to
+// the ranges 10 to 20 and 30 to 40 leaves one range, 10 to 40. Forgetting a range only costs time.
 type spans []span
 
 // after returns the index of the first span that ends after a byte.

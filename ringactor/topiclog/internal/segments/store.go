@@ -82,7 +82,7 @@ type options struct {
 	journal journalOptions
 }
 
-// store is a storage.Storage.
+// store is the storage.Storage that keeps logs in segment files, in a real directory or on a simulated disk.
 type store struct {
 	options
 	volume func(topic.Host) (volume, error)

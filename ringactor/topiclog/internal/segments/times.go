@@ -15,6 +15,9 @@ import (
 // Producers give their records any times, so a search by those can't bisect. A log with records therefore notes the highest
 // time of each stretch of a few megabytes, and a search passes over the stretches that are too old.
 //
+// Say that the offsets 0 to 999 have the highest time 50, 1,000 to 1,999 have 90, and 2,000 to 2,999 have 70. A search for
+// the time 80 skips the first stretch without reading it, and scans the second.
+//
 // The file of stretches is only a cache, and is never synced. Each entry has its own checksum, and is true of every log that
 // contains its end, because such logs have the same batches up to there. So truncations, crashes and mending needn't know
 // the file. What no valid entry covers is read by the first search that comes to it, which adds the entry.
@@ -22,7 +25,8 @@ import (
 // maxStretches limits the file to 52 KiB. When it is full, the smallest neighbours are joined.
 const maxStretches = 1024
 
-// A stretch covers the events from an offset up to a position.
+// A stretch is an entry of the time index. It covers the events from an offset up to a position, and latest is the
+// highest time of their records.
 type stretch struct {
 	from   uint64
 	end    topic.Position

@@ -198,8 +198,10 @@ func (l *log) moveStart(ctx context.Context, at cursor, isExact bool) error {
 	return l.commit(ctx)
 }
 
-// freeFirstSegment gives back the room of the frames before the start. A hole needs no room to make, but not every
-// file system has holes.
+// freeFirstSegment gives back the disk space of the frames before the start. It punches a hole, which works even on a full
+// disk. But not every file system has holes, so it also copies a log that has become small. If 60 MiB of the first segment
+// are removed and 2 MiB are left, it copies those to a new segment, and deletes the old one. With 20 MiB removed and 40
+// left, it only punches the hole.
 func (l *log) freeFirstSegment(ctx context.Context) error {
 	first, live := &l.segments[0], l.liveBytes()
 	removed := l.state.start.pos - first.from.pos
