@@ -6,12 +6,16 @@ const { setTimeout } = require("node:timers/promises");
 const { Kafka, Partitioners } = require("kafkajs");
 
 const partitions = 3;
+const notConnected = "Broker not connected";
 const [role, brokers, topic] = process.argv.slice(2);
 const logCreator = () => ({ log }) => console.error(log.timestamp, log.message, log.error ?? "");
 const kafka = new Kafka({ brokers: brokers.split(","), logCreator });
 
 // kafkajs gives the sequences of a failed attempt to whatever it sends next, even if that attempt was stored. So it is
 // idempotent only if the app waits for each send to a partition, and repeats it until it succeeds.
+//
+// Any app has to repeat a send that fails with notConnected. When its last connection has ended, kafkajs takes the next one
+// for ready before that has asked for the broker's versions, and fails concurrent sends meanwhile, without a retry.
 async function send(producer, messages) {
   for (;;) {
     try {
@@ -19,7 +23,7 @@ async function send(producer, messages) {
       messages.forEach(({ value }, i) => console.log(`ok ${value} ${partition} ${Number(baseOffset) + i}`));
       return;
     } catch (error) {
-      if (!producer.isIdempotent()) {
+      if (!producer.isIdempotent() && error.message !== notConnected) {
         messages.forEach(({ value }) => console.log(`failed ${value} ${error}`));
         return;
       }
