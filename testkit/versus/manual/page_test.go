@@ -75,9 +75,9 @@ func TestATableShowsItsFlagsAndWhatTheServersHaveUsed(t *testing.T) {
 {"case":"large","system":"before","value":777,"unit":"1/s"}
 {"case":"compressed","system":"kafka","value":9000,"unit":"ms"}
 `
-	os.WriteFile(keep+"/kafka-large.json", []byte(rows), 0o600)
-	os.WriteFile(page, []byte("<!-- measured: chart -->\n<!-- end -->\n<!-- measured: kafka-large -->\n<!-- end -->\n"), 0o600)
-	if err := Main(t.Context(), []string{"--page", page, "--keep", keep, "--only", "kafka-large", "--flags", "--warm-up 1m"}, t.Output()); err != nil {
+	os.WriteFile(keep+"/kafka-writes.json", []byte(rows), 0o600)
+	os.WriteFile(page, []byte("<!-- measured: chart -->\n<!-- end -->\n<!-- measured: kafka-writes -->\n<!-- end -->\n"), 0o600)
+	if err := Main(t.Context(), []string{"--page", page, "--keep", keep, "--only", "kafka-writes", "--flags", "--warm-up 1m"}, t.Output()); err != nil {
 		t.Fatal(err)
 	}
 	got, _ := os.ReadFile(page)

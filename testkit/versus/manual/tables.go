@@ -29,19 +29,19 @@ var (
 )
 
 var tables = []table{
-	{"kafka-large", "kafka --for 1s", append([]column{ours, withTCP}, kafkas...), []line{
+	{"kafka-writes", "kafka --for 1s", append([]column{ours, withTCP}, kafkas...), []line{
 		{name: "large", title: "large batches of random bytes", bar: "large batches", against: kafkas},
 		{name: "compressed", title: "large batches with lz4"},
+		{name: "one", title: "one caller", bar: "one caller", against: kafkas},
+		{name: "batches", title: "batches of 16 KiB with lz4", bar: "small batches", against: kafkas},
 	}},
 	{"kafka-failover", "kafka --for 1s --warm-up 5s --failures 3", []column{ours, withTCP, kafkas[1], {"kafka-fast", "Kafka with short timers"}}, []line{
 		{name: "kill", title: "the pause after a server is killed"},
 		{name: "cut", title: "the pause after a server goes silent"},
 	}},
 	{"kafka", "kafka", append([]column{ours, withTCP}, kafkas...), []line{
-		{name: "one", title: "one caller", bar: "one caller", against: kafkas},
-		{name: "one/tls", title: "the same with TLS"},
-		{name: "batches", title: "batches of 16 KiB with lz4", bar: "small batches", against: kafkas},
-		{name: "batches/tls", title: "the same with TLS"},
+		{name: "one/tls", title: "one caller, with TLS"},
+		{name: "batches/tls", title: "batches of 16 KiB with lz4 and TLS"},
 		{name: "large/tls", title: "large batches of random bytes, with TLS"},
 		{name: "backlog", title: "reading a backlog with zstd", bar: "reading a backlog", against: kafkas},
 		{name: "backlog/tls", title: "the same with TLS"},
