@@ -55,7 +55,7 @@ func TestThePageHasAPlaceForEachTable(t *testing.T) {
 }
 
 func TestTheChartComparesWithThePeersThatALineNames(t *testing.T) {
-	got := barsOf(chart(tables, map[string][]runner.Row{"kafka": {
+	got := barsOf(chart(tables, map[string][]runner.Row{"kafka-writes": {
 		{Case: "one", System: "rivven", Value: 6},
 		{Case: "one", System: "kafka-sync", Value: 3},
 		{Case: "one", System: "kafka", Value: 12},
