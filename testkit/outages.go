@@ -10,7 +10,8 @@ var Thorough = func() Plan {
 	return p
 }()
 
-const outageKind = "outage"
+// outageKind isn't "outage", because saved plans have that name for the outage of an activity's service.
+const outageKind = "node-outage"
 
 // What happens to the node in an outage. These are the values of Fault.Arg.
 const (
