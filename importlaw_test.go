@@ -43,8 +43,8 @@ var rules = []rule{
 
 	// The two halves of ringactor. All that the first half may import of ringactor belongs to it, so it has no indirect way either.
 	{
-		"ringactor/... !ringactor !ringactor/topiclog !ringactor/topiclog/consumer !ringactor/durable !ringactor/router/... !ringactor/workflow/... !ringactor/internal/durable/...",
-		"ringactor ringactor/topiclog ringactor/topiclog/consumer ringactor/durable ringactor/router/... ringactor/workflow/... ringactor/internal/durable/...",
+		"ringactor/... !ringactor !ringactor/topiclog !ringactor/topiclog/consumer !ringactor/topiclog/internal/ledgerkind !ringactor/topiclog/internal/ledgerclient !ringactor/durable !ringactor/router/... !ringactor/workflow/... !ringactor/internal/durable/...",
+		"ringactor ringactor/topiclog ringactor/topiclog/consumer ringactor/topiclog/internal/ledgerkind ringactor/topiclog/internal/ledgerclient ringactor/durable ringactor/router/... ringactor/workflow/... ringactor/internal/durable/...",
 		"the partition manager and the topics know nothing of the durable actors that are built on them",
 	},
 	{"ringactor/internal/storage/... ringactor/internal/keymap ringactor/internal/logsettings", "ringactor/... !ringactor/internal/storage/...", "what several parts share knows none of them"},
@@ -77,7 +77,7 @@ var rules = []rule{
 			"~replication/entry ~replication/split raftactor/members raftactor/guard raftactor/elections raftactor/readindex node/internal/slowness internal/leaderrank ringactor/topiclog/internal/schedule",
 		"actors github.com/asynkron/protoactor-go/... go.uber.org/zap/...", "a pure core has no actor, no clock and no log",
 	},
-	{"ours !node/... !testkit/... !remote !internal/process/lifetime !ringactor/router !ringactor/topic !ringactor/topiclog !ringactor/topiclog/consumer !ringactor/topiclog/internal/replica !ringactor/topiclog/internal/cleaner !~fronts/kindclient !~serving/activityrunner", "actors/live", "simulated code takes its time from actors.Env, and only calls from outside of actors wait"},
+	{"ours !node/... !testkit/... !remote !internal/process/lifetime !ringactor/router !ringactor/topic !ringactor/topiclog !ringactor/topiclog/consumer !ringactor/topiclog/internal/replica !ringactor/topiclog/internal/cleaner !ringactor/topiclog/internal/ledgerclient !~fronts/kindclient !~serving/activityrunner", "actors/live", "simulated code takes its time from actors.Env, and only calls from outside of actors wait"},
 	{"ours !node/examples/feeds", "github.com/asynkron/protoactor-go/... " + protoactorCore, "the rest of protoactor-go has clocks and goroutines that the simulator can't replace"},
 	{"ours !raftactor/logstore !internal/disk/boltfile !internal/disk/checkpoint/statefile", "go.etcd.io/bbolt/...", "files lie behind the seams of the log store and of checkpoints"},
 	{"ours !remote/internal/quictransport", "github.com/quic-go/...", "the network lies behind the seam of transports"},

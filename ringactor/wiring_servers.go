@@ -34,7 +34,7 @@ type nodeServers struct {
 
 func newNodeServers(c *Config) *nodeServers {
 	kinds := slices.DeleteFunc(slices.Clone(withValues(c.Kinds)), Kind.IsForTopics)
-	s := &nodeServers{nodeID: c.NodeID, meta: c.Meta, given: c.Kinds, kinds: withLimiters(kinds, c.Meta)}
+	s := &nodeServers{nodeID: c.NodeID, meta: c.Meta, given: c.Kinds, kinds: withLedger(withLimiters(kinds, c.Meta), c.Kinds)}
 	s.cluster.ID = c.ClusterID
 	return s
 }

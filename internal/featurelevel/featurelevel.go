@@ -202,4 +202,7 @@ const (
 	LargeBatches = 12
 	// ConsumerProtocol adds Kafka's newer protocol for groups (KIP-848). A group that uses it has a format that older versions refuse.
 	ConsumerProtocol = 12
+	// Transactions adds the ledger of transactions, and records that carry a transaction's number. Older versions would show
+	// aborted records, so they refuse the metadata of a cluster that has asked for the ledger.
+	Transactions = 12
 )

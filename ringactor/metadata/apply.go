@@ -83,6 +83,8 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 		return LevelCancelSplits, true
 	case *RecordOwner:
 		return featurelevel.PerPartition, true
+	case *UseTransactions:
+		return featurelevel.Transactions, true
 	case *CreateKind:
 		if c.GetType() == KindPerPartition {
 			return featurelevel.PerPartition, true
@@ -214,6 +216,8 @@ func (s *transition) apply(command proto.Message, inBatch bool) (proto.Message, 
 		return s.preferLeader(c)
 	case *SetKindHome:
 		return s.changeKind(c.Name, c.Id, func(k *Kind) { k.Home = c.Home })
+	case *UseTransactions:
+		return &Noop{}, s.useTransactions(c)
 	case *SetConfig:
 		return s.setConfig(c)
 	case *Batch:

@@ -13,6 +13,7 @@
 //	SetConfig, Txn                                                      configuration keys
 //	BeginEpoch, RaiseTokens, IssueToken                                 the counter of tokens
 //	RecordOwner                                                         who runs the actor of a partition
+//	UseTransactions                                                     the ledger of the transactions of logs
 //	GrantLease, RevokeLease, StartKeeper, KeepLeases                    leases
 //	AcquireLock, ReleaseLock                                            locks, semaphores and elections
 //	Batch (all or nothing), Noop

@@ -44,7 +44,7 @@ func (s State) KindPartitionCount() int { return treeOf(s.kindPartitions).Len() 
 
 // SameKinds reports whether two states have the same nodes, preferred zones, kinds and partitions of kinds. It is fast, but only correct if one state was made from the other with Apply.
 func (s State) SameKinds(o State) bool {
-	return s.nodes == o.nodes && s.kinds == o.kinds && s.kindPartitions == o.kindPartitions && s.zoneChanges == o.zoneChanges
+	return s.nodes == o.nodes && s.kinds == o.kinds && s.kindPartitions == o.kindPartitions && s.transactions == o.transactions && s.zoneChanges == o.zoneChanges
 }
 
 func (s *draft) putKind(k *Kind) { put(&s.State, &s.kinds, recordKind, name(k.Name), k) }
@@ -191,6 +191,9 @@ func (s *transition) changeKind(kind string, id uint64, change func(*Kind)) (pro
 func (s *transition) deleteKind(c *DeleteKind) (proto.Message, error) {
 	k, err := s.currentKind(c.Name, c.Id)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.spareLedger(k.Name, "deleted"); err != nil {
 		return nil, err
 	}
 	if k.Id == s.index {

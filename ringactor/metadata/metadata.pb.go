@@ -4416,6 +4416,8 @@ type Export struct {
 	Leases        []*Lease        `protobuf:"bytes,10,rep,name=leases,proto3" json:"leases,omitempty"`
 	Claims        []*Claim        `protobuf:"bytes,11,rep,name=claims,proto3" json:"claims,omitempty"`
 	DeletedTopics []*DeletedTopic `protobuf:"bytes,12,rep,name=deleted_topics,json=deletedTopics,proto3" json:"deleted_topics,omitempty"`
+	// At most one.
+	Transactions  []*UseTransactions `protobuf:"bytes,13,rep,name=transactions,proto3" json:"transactions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4534,6 +4536,51 @@ func (x *Export) GetDeletedTopics() []*DeletedTopic {
 	return nil
 }
 
+func (x *Export) GetTransactions() []*UseTransactions {
+	if x != nil {
+		return x.Transactions
+	}
+	return nil
+}
+
+// UseTransactions makes the controller create the ledger of the transactions of logs. The command stays as a record, which older
+// versions refuse, because they would show aborted records. Feature level 12.
+type UseTransactions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UseTransactions) Reset() {
+	*x = UseTransactions{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UseTransactions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UseTransactions) ProtoMessage() {}
+
+func (x *UseTransactions) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UseTransactions.ProtoReflect.Descriptor instead.
+func (*UseTransactions) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{62}
+}
+
 // SnapshotEnd is the last record of a snapshot.
 type SnapshotEnd struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -4555,7 +4602,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4567,7 +4614,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4580,7 +4627,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{62}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SnapshotEnd) GetNodes() uint64 {
@@ -5029,7 +5076,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\tGetDigest\"%\n" +
 	"\vStateDigest\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\x04R\x06digest\"\v\n" +
-	"\tGetExport\"\x8d\x05\n" +
+	"\tGetExport\"\xd6\x05\n" +
 	"\x06Export\x12.\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x18.rivven.metadata.v1.NodeR\x05nodes\x121\n" +
 	"\x06topics\x18\x02 \x03(\v2\x19.rivven.metadata.v1.TopicR\x06topics\x12=\n" +
@@ -5046,7 +5093,9 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x06leases\x18\n" +
 	" \x03(\v2\x19.rivven.metadata.v1.LeaseR\x06leases\x121\n" +
 	"\x06claims\x18\v \x03(\v2\x19.rivven.metadata.v1.ClaimR\x06claims\x12G\n" +
-	"\x0edeleted_topics\x18\f \x03(\v2 .rivven.metadata.v1.DeletedTopicR\rdeletedTopics\"\xc2\x02\n" +
+	"\x0edeleted_topics\x18\f \x03(\v2 .rivven.metadata.v1.DeletedTopicR\rdeletedTopics\x12G\n" +
+	"\ftransactions\x18\r \x03(\v2#.rivven.metadata.v1.UseTransactionsR\ftransactions\"\x11\n" +
+	"\x0fUseTransactions\"\xc2\x02\n" +
 	"\vSnapshotEnd\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x04R\x05nodes\x12\x16\n" +
 	"\x06topics\x18\x02 \x01(\x04R\x06topics\x12\x1e\n" +
@@ -5089,7 +5138,7 @@ func file_ringactor_metadata_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_metadata_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(NodeState)(0),                // 0: rivven.metadata.v1.NodeState
 	(KindType)(0),                 // 1: rivven.metadata.v1.KindType
@@ -5155,30 +5204,31 @@ var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(*StateDigest)(nil),           // 61: rivven.metadata.v1.StateDigest
 	(*GetExport)(nil),             // 62: rivven.metadata.v1.GetExport
 	(*Export)(nil),                // 63: rivven.metadata.v1.Export
-	(*SnapshotEnd)(nil),           // 64: rivven.metadata.v1.SnapshotEnd
-	(*PartitionMove)(nil),         // 65: rivven.metadata.v1.PartitionMove
-	(*Handover)(nil),              // 66: rivven.metadata.v1.Handover
-	(*Copy)(nil),                  // 67: rivven.metadata.v1.Copy
-	(*CopyID)(nil),                // 68: rivven.metadata.v1.CopyID
-	(*Recovery)(nil),              // 69: rivven.metadata.v1.Recovery
-	(*Search)(nil),                // 70: rivven.metadata.v1.Search
-	(*LogEnd)(nil),                // 71: rivven.metadata.v1.LogEnd
-	(*anypb.Any)(nil),             // 72: google.protobuf.Any
-	(*Coordination)(nil),          // 73: rivven.metadata.v1.Coordination
-	(*Lease)(nil),                 // 74: rivven.metadata.v1.Lease
-	(*Claim)(nil),                 // 75: rivven.metadata.v1.Claim
-	(*DeletedTopic)(nil),          // 76: rivven.metadata.v1.DeletedTopic
+	(*UseTransactions)(nil),       // 64: rivven.metadata.v1.UseTransactions
+	(*SnapshotEnd)(nil),           // 65: rivven.metadata.v1.SnapshotEnd
+	(*PartitionMove)(nil),         // 66: rivven.metadata.v1.PartitionMove
+	(*Handover)(nil),              // 67: rivven.metadata.v1.Handover
+	(*Copy)(nil),                  // 68: rivven.metadata.v1.Copy
+	(*CopyID)(nil),                // 69: rivven.metadata.v1.CopyID
+	(*Recovery)(nil),              // 70: rivven.metadata.v1.Recovery
+	(*Search)(nil),                // 71: rivven.metadata.v1.Search
+	(*LogEnd)(nil),                // 72: rivven.metadata.v1.LogEnd
+	(*anypb.Any)(nil),             // 73: google.protobuf.Any
+	(*Coordination)(nil),          // 74: rivven.metadata.v1.Coordination
+	(*Lease)(nil),                 // 75: rivven.metadata.v1.Lease
+	(*Claim)(nil),                 // 76: rivven.metadata.v1.Claim
+	(*DeletedTopic)(nil),          // 77: rivven.metadata.v1.DeletedTopic
 }
 var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	0,  // 0: rivven.metadata.v1.Node.state:type_name -> rivven.metadata.v1.NodeState
 	4,  // 1: rivven.metadata.v1.Topic.settings:type_name -> rivven.metadata.v1.TopicSetting
-	65, // 2: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
-	66, // 3: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
-	67, // 4: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
-	68, // 5: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
-	69, // 6: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
-	70, // 7: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
-	71, // 8: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
+	66, // 2: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
+	67, // 3: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
+	68, // 4: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
+	69, // 5: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
+	70, // 6: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
+	71, // 7: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
+	72, // 8: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
 	1,  // 9: rivven.metadata.v1.Kind.type:type_name -> rivven.metadata.v1.KindType
 	8,  // 10: rivven.metadata.v1.KindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
 	2,  // 11: rivven.metadata.v1.RegisterNode.node:type_name -> rivven.metadata.v1.Node
@@ -5196,13 +5246,13 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	8,  // 23: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
 	8,  // 24: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
 	8,  // 25: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
-	72, // 26: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
+	73, // 26: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
 	2,  // 27: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
 	47, // 28: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
 	5,  // 29: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
 	51, // 30: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
 	7,  // 31: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
-	72, // 32: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
+	73, // 32: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
 	3,  // 33: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
 	5,  // 34: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
 	47, // 35: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
@@ -5217,15 +5267,16 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	9,  // 44: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
 	6,  // 45: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
 	7,  // 46: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
-	73, // 47: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
-	74, // 48: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
-	75, // 49: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
-	76, // 50: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	74, // 47: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
+	75, // 48: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
+	76, // 49: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
+	77, // 50: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
+	64, // 51: rivven.metadata.v1.Export.transactions:type_name -> rivven.metadata.v1.UseTransactions
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_metadata_metadata_proto_init() }
@@ -5246,7 +5297,7 @@ func file_ringactor_metadata_metadata_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_metadata_proto_rawDesc), len(file_ringactor_metadata_metadata_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   63,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

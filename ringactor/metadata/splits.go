@@ -52,6 +52,9 @@ func validSplits(k *Kind) error {
 }
 
 func (s *transition) setKindSplits(c *SetKindSplits) (proto.Message, error) {
+	if err := s.spareLedger(c.Name, "split"); err != nil && (c.GetAutoSplit() || c.GetMinPartitions() > 1) {
+		return nil, err
+	}
 	return s.changeKind(c.Name, c.Id, func(k *Kind) {
 		setIfGiven(&k.AutoSplit, c.AutoSplit)
 		setIfGiven(&k.MinPartitions, c.MinPartitions)
@@ -68,7 +71,7 @@ func (s *transition) beginSplit(c *BeginSplit) (proto.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(s.CanSplit(parent), checkText("reason", c.Reason, false)); err != nil {
+	if err := cmp.Or(s.spareLedger(k.Name, "split"), s.CanSplit(parent), checkText("reason", c.Reason, false)); err != nil {
 		return nil, err
 	}
 	if c.Child != k.Child(parent) {

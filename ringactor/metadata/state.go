@@ -26,7 +26,8 @@ type State struct {
 	kindPartitions rows[partitionKey, *KindPartition]
 	deleted        rows[name, *DeletedTopic] // by the topic's id
 
-	coordination rows[nodeKey, *Coordination] // at most one record
+	coordination rows[nodeKey, *Coordination]    // at most one record
+	transactions rows[nodeKey, *UseTransactions] // the same
 	leases       rows[nodeKey, *Lease]
 	claims       rows[claimKey, *Claim]
 	leasedKeys   rows[ownedKey, struct{}] // an index of config
@@ -234,6 +235,7 @@ const (
 	recordLease         = 8
 	recordClaim         = 9
 	recordDeletedTopic  = 10
+	recordTransactions  = 11
 )
 
 func recordHash(typ byte, r record) uint64 {

@@ -43,6 +43,9 @@ var tables = []table{
 	declare(recordDeletedTopic, MaxTopics, "deleted topics", (*draft).loadDeletedTopic,
 		State.DeletedTopics,
 		func(e *Export) *[]*DeletedTopic { return &e.DeletedTopics }),
+	declare(recordTransactions, 1, "uses of transactions", (*draft).useTransactions,
+		func(s State) iter.Seq[*UseTransactions] { return values(treeOf(s.transactions).All()) },
+		func(e *Export) *[]*UseTransactions { return &e.Transactions }),
 }
 
 // table is what those loops know of a sort, whatever the type of its records.
@@ -111,9 +114,10 @@ func (x *Kind) position() (major, minor string)        { return x.GetName(), "" 
 func (x *KindPartition) position() (major, minor string) {
 	return x.GetKind(), fmt.Sprintf("%010d", x.GetPartition())
 }
-func (*Coordination) position() (major, minor string)   { return "", "" }
-func (x *Lease) position() (major, minor string)        { return fmt.Sprintf("%020d", x.GetId()), "" }
-func (x *DeletedTopic) position() (major, minor string) { return fmt.Sprintf("%x", x.GetId()), "" }
+func (*UseTransactions) position() (major, minor string) { return "", "" }
+func (*Coordination) position() (major, minor string)    { return "", "" }
+func (x *Lease) position() (major, minor string)         { return fmt.Sprintf("%020d", x.GetId()), "" }
+func (x *DeletedTopic) position() (major, minor string)  { return fmt.Sprintf("%x", x.GetId()), "" }
 func (x *Claim) position() (major, minor string) {
 	return x.GetLock(), fmt.Sprintf("%020d", x.GetTicket())
 }

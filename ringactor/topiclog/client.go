@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/compacted"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/ledgerclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 )
 
@@ -35,6 +36,8 @@ type Client struct {
 	readers  atomic.Int64
 	room     appendRoom
 	pages    readRoom
+	ledger   *ledgerclient.Client
+	decided  decidedEnds
 }
 
 // NewClient returns a client for a node, such as a *node.Node or a *cli.Node.
@@ -45,7 +48,7 @@ func newClient(system *actor.ActorSystem) *Client {
 	c.kafkaSeam = kafkabatch.NewSeam(kafkaLogs{c})
 	c.node, c.err = dispatch.Of(c.system)
 	if c.err == nil {
-		c.writer = c.node.NewWriter()
+		c.writer, c.ledger = c.node.NewWriter(), ledgerclient.Of(system)
 		_ = c.node.Start() // takes the actors' names early; each call tries again, and reports the error
 	}
 	return c
@@ -61,6 +64,7 @@ func (c *Client) ready() error {
 
 // Bounds returns the cursors before a partition's oldest event, and after its newest acknowledged one. The leader first
 // makes sure that it still leads, so the end includes every append that had returned before the call.
+// It includes the records of open transactions too.
 // A compacted log starts at offset 0, unless a retention or a trim has removed records.
 func (c *Client) Bounds(ctx context.Context, topic string, partition uint32) (start, end Cursor, err error) {
 	call := c.callFor(ctx, topic, partition)

@@ -12,15 +12,20 @@ import (
 // kafkaSeam is embedded in a client, so that [kafkabatch.LogsOf] finds its kafkaLogs.
 type kafkaSeam = kafkabatch.Seam[Stamp, Record, Cursor, Page]
 
-// kafkaLogs is the part of a client that only the server for Kafka's clients uses.
+// kafkaLogs is the part of a client that only the server for Kafka's clients and the consumers use.
 type kafkaLogs struct{ client *Client }
 
 // Append implements [kafkabatch.Logs].
-func (k kafkaLogs) Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, records []Record, batches []kafkabatch.Checked) (_ Cursor, isRepeat bool, _ error) {
+func (k kafkaLogs) Append(ctx context.Context, topic string, partition uint32, stamp *Stamp, transaction uint64, records []Record, batches []kafkabatch.Checked) (_ Cursor, isRepeat bool, _ error) {
 	a := appendTo(topic, partition)
 	mayBeLarge := k.client.err == nil && k.client.node.View.Table().Level >= featurelevel.LargeBatches
-	at, err := k.client.append(ctx, a, stamp, content{records: records, kafka: batches, mayBeLarge: mayBeLarge})
+	at, err := k.client.append(ctx, a, stamp, content{records: records, transaction: transaction, kafka: batches, mayBeLarge: mayBeLarge})
 	return at, err == nil && a.IsRepeat, err
+}
+
+// AppendIn implements [kafkabatch.Logs].
+func (k kafkaLogs) AppendIn(ctx context.Context, transaction uint64, topic string, partition uint32, records []Record) (Cursor, error) {
+	return k.client.append(ctx, appendTo(topic, partition), nil, content{records: records, transaction: transaction})
 }
 
 // Fetch implements [kafkabatch.Logs].

@@ -6,7 +6,8 @@
 //	n, err := node.Start(ctx, system, cfg, node.WithKinds(topics, billing))
 //
 // The nodes that have the kind share the topic's partitions, each on its leader's node where possible. The cursors are
-// durable actors, so they survive failovers and are in backups. [Describe] shows them, and [Reset] moves them.
+// durable actors, so they survive failovers and are in backups. [Describe] shows them, and [Reset] moves them. With
+// [ExactlyOnce], the function can append to other logs exactly once.
 package consumer
 
 import (
@@ -17,6 +18,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -73,13 +75,14 @@ type config struct {
 	handle      Func
 	cursors     ringactor.Kind
 
-	start        Target
-	skipsLost    bool
-	hasFullPages bool
-	pageBytes    int
-	timeout      time.Duration
-	handover     time.Duration
-	commitEvery  time.Duration
+	start         Target
+	skipsLost     bool
+	hasFullPages  bool
+	isExactlyOnce bool
+	pageBytes     int
+	timeout       time.Duration
+	handover      time.Duration
+	commitEvery   time.Duration
 }
 
 func (c *config) check() error {
@@ -92,6 +95,8 @@ func (c *config) check() error {
 		return fmt.Errorf("the consumer commits every %v, want 0 or more", c.commitEvery)
 	case c.timeout <= 0:
 		return fmt.Errorf("the consumer's timeout is %v, want a positive one", c.timeout)
+	case c.isExactlyOnce && c.timeout > ledger.MaxTimeout:
+		return fmt.Errorf("the consumer's timeout is %v, want at most %v with ExactlyOnce", c.timeout, ledger.MaxTimeout)
 	case c.handover <= 0:
 		return fmt.Errorf("the consumer's time for a handover is %v, want a positive one", c.handover)
 	}

@@ -8,14 +8,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
-// In the test kit, events come again in pages with other boundaries, as they do after a crash.
+// In the test kit, events come again in pages with other boundaries, as they do after a crash. That doesn't go for a consumer
+// with ExactlyOnce, to which only the events of an aborted call come again.
 
 func (w *worker) who() boundary.Actor { return boundary.Actor{Kind: w.name, Key: w.key} }
 
 // takePage removes the next page from the buffer. In the test kit, it sometimes begins with the last event of the page before.
 func (w *worker) takePage(maxEvents int) topiclog.Page {
 	test := boundary.TestOf(w.system)
-	if test == nil {
+	if test == nil || w.isExactlyOnce {
 		return w.buffer.take(maxEvents, w.pageBytes)
 	}
 	last, next := w.lastEvent, w.buffer.rest.Events[0]

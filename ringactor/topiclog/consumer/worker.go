@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -70,6 +71,8 @@ type worker struct {
 	sequence uint64          // numbers the commits of a claim, so that a late one can't undo a newer one
 	at       topiclog.Cursor // before the first event that isn't handled yet
 	progress *cursorpb.Progress
+	// producer is the worker's identity in the ledger of transactions. Without it, a worker with ExactlyOnce begins no call.
+	producer *ledger.Identity
 	// isDirty means that a commit is due, but has to wait for the one before. No call begins meanwhile.
 	isDirty bool
 	// isDeferred means that the cursor has moved, and waits for the agent's next round of commits.
@@ -98,7 +101,7 @@ func (w *worker) dropClaim() {
 	w.measuring.stop()
 	w.deadline.stop()
 	w.dropEvents()
-	w.token, w.phase = "", unclaimed
+	w.token, w.phase, w.producer = "", unclaimed, nil
 	w.isDeferred = false
 	w.eventFailures = 0
 }
@@ -148,18 +151,28 @@ func (w *worker) takeCursor(ctx context.Context, claim *cursorpb.Claim) (r *curs
 	if r, err = request(ctx, w, w.cursors, w.key, claim); err != nil {
 		return nil, at, err
 	}
-	if text := r.Progress.GetCursor(); text != "" {
-		at, err = topiclog.ParseCursor(text)
-		return r, at, err
+	progress := proto.CloneOf(r.Progress)
+	if progress.GetCursor() == "" {
+		at, err = locate(ctx, w.logs, w.topic, w.partition, w.firstTarget())
+		progress = &cursorpb.Progress{Cursor: at.String()}
+	} else {
+		at, err = topiclog.ParseCursor(progress.Cursor)
 	}
-	var start Target
-	if t, _ := w.view.Partition(w.topic, 0); w.partition < w.subscription.Partitions && hex.EncodeToString(t.GetId()) == w.subscription.TopicId {
-		start = w.start
+	if w.isExactlyOnce && progress.Lineage == "" { // it must be stored before the first commit that names it
+		progress.Lineage = claim.Token
 	}
-	if at, err = locate(ctx, w.logs, w.topic, w.partition, start); err == nil {
-		r, err = request(ctx, w, w.cursors, w.key, &cursorpb.Commit{Token: claim.Token, Sequence: 1, Progress: &cursorpb.Progress{Cursor: at.String()}})
+	if err == nil && !proto.Equal(progress, r.Progress) {
+		r, err = request(ctx, w, w.cursors, w.key, &cursorpb.Commit{Token: claim.Token, Sequence: 1, Progress: progress})
 	}
 	return r, at, err
+}
+
+// firstTarget returns where a partition without a cursor begins.
+func (w *worker) firstTarget() Target {
+	if t, _ := w.view.Partition(w.topic, 0); w.partition < w.subscription.Partitions && hex.EncodeToString(t.GetId()) == w.subscription.TopicId {
+		return w.start
+	}
+	return Target{}
 }
 
 func (w *worker) onRevoked() {
@@ -203,6 +216,8 @@ func (w *worker) proceed() {
 	switch {
 	case w.isLeaving:
 		w.handOver()
+	case w.isExactlyOnce && w.producer == nil:
+		w.startProducer()
 	case w.buffer.isEmpty() && (!w.isDirty || w.lag > 0): // at the end of the log, a later fetch gathers more
 		w.fetch()
 	case w.isDirty:
@@ -277,19 +292,23 @@ func (w *worker) nextLimit() int {
 func (w *worker) beginCall() {
 	page, failures := w.takePage(w.nextLimit()), w.eventFailures
 	w.phase, w.calledAt, w.isOverdue = handling, w.env.Boot(), false
+	tx := w.newTransaction(page)
 	w.calls.Add(1)
 	w.run(&w.step, w.timeout, func(ctx context.Context) func() {
 		defer w.calls.Add(-1)
 		if failures > 0 {
 			ctx = context.WithValue(ctx, failuresKey{}, failures)
 		}
-		err := w.call(ctx, page)
-		return func() { w.onHandled(page, err) }
+		err := w.call(ctx, page, tx)
+		return func() {
+			w.onTransactionEnded(tx)
+			w.onHandled(page, err)
+		}
 	})
 }
 
-// call runs the app's function in a task.
-func (w *worker) call(ctx context.Context, page topiclog.Page) (err error) {
+// call runs the app's function in a task. tx is nil unless the consumer has ExactlyOnce.
+func (w *worker) call(ctx context.Context, page topiclog.Page, tx *transaction) (err error) {
 	test := boundary.TestOf(w.system)
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -298,7 +317,12 @@ func (w *worker) call(ctx context.Context, page topiclog.Page) (err error) {
 			w.health.firstPanic.Do(func() { w.log.Error("a consumer has panicked", zap.Error(err), zap.Stack("stack")) })
 		}
 	}()
-	if err = ctx.Err(); err == nil {
+	switch {
+	case ctx.Err() != nil:
+		err = ctx.Err()
+	case tx != nil:
+		err = tx.end(ctx, w.handle(context.WithValue(ctx, transactionKey{}, tx), w.agent, page))
+	default:
 		err = w.deliver(ctx, test, page)
 	}
 	if err != nil {

@@ -258,7 +258,7 @@ func (a *pendingAppend) store(ctx context.Context, logs *topiclog.Client, stamp 
 		at, err := a.appendLarge(ctx, logs)
 		return at, false, err
 	}
-	return kafkabatch.LogsOf(logs).Append(ctx, a.key.Topic, a.key.Partition, stamp, a.records, a.kept)
+	return kafkabatch.LogsOf(logs).Append(ctx, a.key.Topic, a.key.Partition, stamp, 0, a.records, a.kept)
 }
 
 // appendIdempotent stores the batch of an idempotent producer. recent is any earlier stamp in the partition, or zero.

@@ -177,6 +177,7 @@ func (g *kindGroups) compareSettings() {
 		case own.Type != created.Type:
 			g.m.log.Error("kind has another type in the cluster, this node doesn't run it: give one of the two another name", fields...)
 		case len(g.m.cfg.Kinds[i].NeededBy) > 0: // raiseReplicas changes this kind's replication factor
+		case isLedger(g.m.cfg.Kinds[i]): // the controller has chosen its replication factor
 		case own.Partitions != created.Partitions && !own.AutoSplit || own.ReplicationFactor != created.ReplicationFactor:
 			g.m.log.Warn(`kind was created with other settings, which stay: "kinds update" changes the replicas`, fields...)
 		}

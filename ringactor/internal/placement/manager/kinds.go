@@ -47,7 +47,7 @@ func kindTagValue(k *metadata.Kind) string {
 // KindTags returns the tags by which a node announces that it runs kinds.
 func KindTags(kinds []Kind) map[string]string {
 	tags := make(map[string]string, len(kinds))
-	for _, k := range kinds {
+	for _, k := range announceable(kinds) {
 		tags[kindTag+k.Name] = kindTagValue(k.toMetadata())
 	}
 	return tags

@@ -31,8 +31,8 @@ func newKindReporter(m *manager) kindReporter {
 	if m.cfg.CheckTags == nil {
 		return r
 	}
-	for i := range m.cfg.Kinds {
-		r.kinds = append(r.kinds, m.cfg.Kinds[i].toMetadata())
+	for _, k := range announceable(m.cfg.Kinds) {
+		r.kinds = append(r.kinds, k.toMetadata())
 	}
 	slices.SortFunc(r.kinds, func(a, b *metadata.Kind) int { return strings.Compare(a.Name, b.Name) })
 	return r
@@ -65,7 +65,7 @@ func announcesKinds(tag string) bool { return tag == TagManyKinds || strings.Has
 // isKnown reports whether this generation of the node is registered with its kinds, and they all exist.
 func (r *kindReporter) isKnown(self *membership.Member, state metadata.State) bool {
 	registered := state.Node(self.GetNodeId())
-	return registered.GetGeneration() == self.GetGeneration() && slices.Equal(registered.GetKinds(), runnable(state, r.kinds)) &&
+	return registered.GetGeneration() == self.GetGeneration() && slices.Equal(registered.GetKinds(), runnable(state, r.m.withLedger(self, r.kinds))) &&
 		!slices.ContainsFunc(r.kinds, func(k *metadata.Kind) bool { return state.Kind(k.Name) == nil })
 }
 
@@ -132,10 +132,10 @@ func (m *manager) onKinds(ctx actor.Context, from uint64, report *ReportKinds) {
 // kindsOf returns the kinds that a member runs, in the order of their names, and false if its report is missing.
 func (n *nodeMonitor) kindsOf(member *membership.Member) ([]*metadata.Kind, bool) {
 	if member.GetTags()[TagManyKinds] == "" {
-		return announcedKinds(member), true
+		return n.m.withLedger(member, announcedKinds(member)), true
 	}
 	if report := n.reports[member.GetNodeId()]; report != nil && report.Generation == member.GetGeneration() {
-		return report.Kinds, true
+		return n.m.withLedger(member, report.Kinds), true
 	}
 	return nil, false
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/compacted"
 )
 
 const (
@@ -26,7 +25,7 @@ const (
 )
 
 // Connect gives the cleaner of a node its way to the logs.
-type Connect func(*actor.ActorSystem) func(topic.Key) compacted.Stored
+type Connect func(*actor.ActorSystem) func(topic.Key) Log
 
 // These messages ask for a turn, cancel one, and report its end.
 type (
@@ -47,7 +46,7 @@ func (finished) IgnoreDeadLetterLogging() {}
 // cleaner runs one turn at a time, in the order of the requests. It keeps its state when it is restarted.
 type cleaner struct {
 	connect Connect
-	open    func(topic.Key) compacted.Stored
+	open    func(topic.Key) Log
 	meters  *meters
 	logged  backoff.LogLimit
 

@@ -57,6 +57,9 @@ func RefuseAndCommit(t *Turn, why error) { t.refusal = why }
 // RandomNumber returns a random number, which differs if the turn is evaluated again.
 func RandomNumber(t *Turn) uint64 { return t.invoker.p.Runner.RandomNumber() }
 
+// Origin returns a value that changes whenever a restore or a repair takes the turn's partition back in time.
+func Origin(t *Turn) uint64 { return t.invoker.p.Origin }
+
 // WithID gives an activity an id in place of a random one.
 func WithID(id string) Option { return Option{func(w *work) { w.id = id }} }
 

@@ -174,7 +174,11 @@ type Progress struct {
 	Failing bool   `protobuf:"varint,4,opt,name=failing,proto3" json:"failing,omitempty"`
 	Lost    bool   `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`
 	// The number of events that were gone before the consumer got to them.
-	Skipped       uint64 `protobuf:"varint,6,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	Skipped uint64 `protobuf:"varint,6,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	// With ExactlyOnce: a random text that a reset clears, and the number of transactions that have led to the cursor since.
+	// The ledger of transactions stores these two and the cursor with each commit.
+	Lineage       string `protobuf:"bytes,7,opt,name=lineage,proto3" json:"lineage,omitempty"`
+	Commits       uint64 `protobuf:"varint,8,opt,name=commits,proto3" json:"commits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -247,6 +251,20 @@ func (x *Progress) GetLost() bool {
 func (x *Progress) GetSkipped() uint64 {
 	if x != nil {
 		return x.Skipped
+	}
+	return 0
+}
+
+func (x *Progress) GetLineage() string {
+	if x != nil {
+		return x.Lineage
+	}
+	return ""
+}
+
+func (x *Progress) GetCommits() uint64 {
+	if x != nil {
+		return x.Commits
 	}
 	return 0
 }
@@ -507,14 +525,16 @@ const file_ringactor_topiclog_consumer_internal_cursorpb_cursor_proto_rawDesc = 
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x03 \x01(\rR\n" +
-	"partitions\"\x9b\x01\n" +
+	"partitions\"\xcf\x01\n" +
 	"\bProgress\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\tR\x06cursor\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x19\n" +
 	"\berror_ms\x18\x03 \x01(\x03R\aerrorMs\x12\x18\n" +
 	"\afailing\x18\x04 \x01(\bR\afailing\x12\x12\n" +
 	"\x04lost\x18\x05 \x01(\bR\x04lost\x12\x18\n" +
-	"\askipped\x18\x06 \x01(\x04R\askipped\"K\n" +
+	"\askipped\x18\x06 \x01(\x04R\askipped\x12\x18\n" +
+	"\alineage\x18\a \x01(\tR\alineage\x12\x18\n" +
+	"\acommits\x18\b \x01(\x04R\acommits\"K\n" +
 	"\x05Claim\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1f\n" +
 	"\breplaces\x18\x02 \x01(\tH\x00R\breplaces\x88\x01\x01B\v\n" +

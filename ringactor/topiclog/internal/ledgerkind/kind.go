@@ -1,0 +1,134 @@
+// Package ledgerkind is the durable actor that decides the transactions of logs. Package ledger has its vocabulary.
+//
+// It has one key, so each request sees all others whole, and a commit is one write. accounts.go follows a producer from
+// its Init to the end of a transaction, numbers.go says what each number means, parcels.go brings offsets to their groups,
+// losses.go handles what a restore or a repair has made unknown, and views.go answers operators.
+package ledgerkind
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
+)
+
+// Key, format, and the names of the collections and reminders are a stored format.
+const (
+	// Key is the kind's only key.
+	Key    = "0"
+	format = 1
+
+	closeLostReminder, expiryReminder, searchActivity = "close lost", "expire ids", "search"
+)
+
+var (
+	accountItems = ringactor.Items[string, *Account]("accounts")             // by id
+	openItems    = ringactor.Items[uint64, *wrapperspb.StringValue]("open")  // the id, by number
+	topicItems   = ringactor.Items[string, *Began]("topics")                 // of open transactions, by numbered(topic)
+	failureItems = ringactor.Items[uint64, *Failures]("failures")            // by block
+	parcelItems  = ringactor.Items[string, *ledger.Parcel]("parcels")        // by numbered(receiverName)
+	loadItems    = ringactor.Items[string, *wrapperspb.UInt32Value]("loads") // the bytes of all parcels, by receiverName
+	lossItems    = ringactor.Items[string, *ledger.Loss]("losses")           // by numbered(topic), with the first number
+	verdictItems = ringactor.Items[string, *Verdict]("verdicts")             // the same
+)
+
+// numbered returns the name of an item that sorts by some text, and then by a number.
+func numbered(text string, number uint64) string { return fmt.Sprintf("%s %016x", text, number) }
+
+// Searcher reads all logs with records from a time on, and resolves the transactions that it meets.
+type Searcher func(ctx context.Context, n ringactor.Node, since time.Time) error
+
+// New returns the kind.
+func New(search Searcher) ringactor.Kind {
+	return newKind(search, turn.Origin, limits{ids: ledger.MaxIDs, open: ledger.MaxOpen})
+}
+
+// limits are those that are too high for a test to reach.
+type limits struct{ ids, open int }
+
+func newKind(search Searcher, origin func(*turn.Turn) uint64, most limits) ringactor.Kind {
+	handle := func(t *ringactor.Turn, state *State, message proto.Message) (proto.Message, error) {
+		if state.Format > format {
+			return nil, fmt.Errorf("the ledger has the format %d, but this version knows only %d: upgrade the node", state.Format, format)
+		}
+		b := book{State: state, turn: t, most: most}
+		b.noticeOrigin(origin((*turn.Turn)(t)))
+		return b.dispatch(message)
+	}
+	searchLogs := func(ctx context.Context, _ string, m *Search) (*Search, error) {
+		return m, search(ctx, ringactor.NodeOf(ctx), time.UnixMilli(m.SinceMs))
+	}
+	return ringactor.Durable(ledger.KindName, handle, ringactor.Partitions(1),
+		ringactor.EventRetention(10*time.Second, 256<<10), // the events only wake readers, who also ask
+		ringactor.Activity(searchLogs, ringactor.AttemptTimeout(24*time.Hour), ringactor.Backoff(time.Second, 5*time.Minute)))
+}
+
+// book is the ledger during one turn. All that a turn changes is stored together before its answer leaves, and a turn that
+// changes nothing writes nothing. A request is refused before it changes anything.
+//
+// Between two turns, a number is in openItems exactly if one account has it as its open transaction. That transaction has an
+// item in topicItems for each of its topics, and a reminder for its timeout.
+type book struct {
+	*State
+	turn *ringactor.Turn
+	most limits
+}
+
+func (b book) now() int64 { return b.turn.Time().UnixMilli() }
+
+func refuse(r ledger.Refusal) *ledger.Refused { return &ledger.Refused{Refusal: r} }
+
+func (b book) dispatch(message proto.Message) (proto.Message, error) {
+	switch m := message.(type) {
+	case *ledger.Init:
+		return b.initProducer(m), nil
+	case *ledger.Join:
+		return b.join(m), nil
+	}
+	// Nothing else adds work, and readers wait for much of it. So it goes on even if the node is over its budget.
+	turn.Urge((*turn.Turn)(b.turn))
+	if kind, key := b.turn.Sender(); kind != "" && b.turn.Cause() != "" {
+		b.onDelivered(&ledger.Receiver{Kind: kind, Key: key}, b.turn.Cause())
+		return nil, nil
+	}
+	switch m := message.(type) {
+	case *ledger.End:
+		return b.end(m), nil
+	case *ledger.Receiver:
+		return b.parcelsOf(m), nil
+	case *ReadBlocks:
+		return b.readBlocks(m), nil
+	case *FindOldest:
+		return b.findOldest(m.Topic), nil
+	case *ReportLost:
+		return b.reportLost(m), nil
+	case *ledger.List:
+		return b.list(m), nil
+	case *ledger.Abort:
+		return b.abort(m), nil
+	case *ledger.GetStatus:
+		return b.status(), nil
+	case *ledger.ListLosses:
+		return b.listLosses(m.From), nil
+	case *ledger.Decide:
+		return b.decideLosses(m), nil
+	case *Overdue:
+		b.expelNumber(m.Number)
+	case *CloseLost:
+		b.closeLost()
+	case *ExpireIds:
+		b.expireIDs(m.From)
+	case *Search:
+		b.onSearched(m)
+	case *ringactor.Failure: // of a search that a newer one has replaced
+	default:
+		return nil, ringactor.Unhandled(message)
+	}
+	return nil, nil
+}
