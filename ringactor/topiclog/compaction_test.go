@@ -39,17 +39,9 @@ func withReplicas(factor int, cfg topic.Config) topic.Config {
 	return cfg
 }
 
-// put appends records to "orders". Each text is a value that begins with its key and "=", or the key of a tombstone.
+// put appends the records of keyed to "orders".
 func (c *cluster) put(n *testkit.Node, texts ...string) topiclog.Cursor {
-	records := make([]topiclog.Record, len(texts))
-	for i, text := range texts {
-		key, _, hasValue := strings.Cut(text, "=")
-		records[i].Key = []byte(key)
-		if hasValue {
-			records[i].Data = []byte(text)
-		}
-	}
-	at, err := c.logs(n).AppendRecords(c.ctx, "orders", 0, nil, records...)
+	at, err := c.logs(n).AppendRecords(c.ctx, "orders", 0, nil, keyed(texts...)...)
 	c.must(err)
 	return at
 }

@@ -57,7 +57,7 @@ func TestKafkasBatchesOutlastAPowerCutAndDamage(t *testing.T) {
 		for _, name := range names {
 			c.create(name, topic.Config{Partitions: 1, Settings: &topic.Settings{"log.records": "true", "log.compression": "producer"}})
 			for two := range slices.Chunk(batches, 2) {
-				_, _, err := c.batchLogs(c.follower(name)).Append(c.ctx, name, 0, nil, nil, two)
+				_, _, err := c.batchLogs(c.follower(name)).Append(c.ctx, name, 0, nil, 0, nil, two)
 				c.must(err)
 			}
 		}

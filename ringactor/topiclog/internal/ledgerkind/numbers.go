@@ -85,7 +85,7 @@ func (b book) noticeOrigin(origin uint64) {
 	hasGoneBack := len(b.Eras) > 0
 	first := uint64(max(b.now(), 1)) * numbersPerMs
 	if hasGoneBack && first < b.era().End+eraRoom { // the era is very young, or a clock was wrong
-		first = (b.era().End + eraRoom + origin%eraSpread) / BlockSize * BlockSize
+		first = (b.era().End+eraRoom+origin%eraSpread)/BlockSize*BlockSize + BlockSize
 	}
 	b.Format, b.Origin = format, origin
 	b.Eras = append(b.Eras, &Era{First: first, End: first})

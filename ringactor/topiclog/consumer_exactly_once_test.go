@@ -1,0 +1,117 @@
+package topiclog_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
+	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
+)
+
+// copier is a consumer with ExactlyOnce that copies "orders" to "invoices". after runs at the end of each call.
+type copier struct {
+	*cluster
+	after func(ctx context.Context, page topiclog.Page) error
+}
+
+func (k *copier) scenario(options ...consumer.Option) testkit.Scenario {
+	return testkit.Scenario{AllowPanics: true, KindsOf: func(int) []ringactor.Kind {
+		return []ringactor.Kind{consumer.New("copier", "orders", k.handle, append(options, consumer.ExactlyOnce())...)}
+	}}
+}
+
+func (k *copier) start(c *cluster) {
+	k.cluster, k.after = c, nil
+	c.create("orders", topic.Config{Partitions: 1})
+	c.create("invoices", withRecords("true"))
+}
+
+func (k *copier) handle(ctx context.Context, _ ringactor.Node, page topiclog.Page) error {
+	var records []topiclog.Record
+	for _, e := range page.Events {
+		records = append(records, topiclog.Record{Data: e.Data})
+	}
+	if _, err := consumer.Append(ctx, "invoices", 0, records...); err != nil || k.after == nil {
+		return err
+	}
+	return k.after(ctx, page)
+}
+
+func (k *copier) hasCopied(want ...string) {
+	k.sleep(40 * time.Second)
+	k.expect(k.Node(1), "invoices", fromStart, want...)
+}
+
+func TestExactlyOnceDiscardsFailedCalls(t *testing.T) {
+	await.Medium(t)
+	k := &copier{}
+	simulate(t, k.scenario(consumer.Timeout(2*time.Second)), func(c *cluster) {
+		k.start(c)
+		var ended context.Context
+		failures := []func(ctx context.Context) error{
+			func(context.Context) error { return errors.New("it fails") },
+			func(context.Context) error { panic("it panics") },
+			func(ctx context.Context) error { _ = testkit.Sleep(ctx, time.Hour); return nil },
+			func(ctx context.Context) error {
+				_, err := ledger.Of(c.Node(1).System()).Abort(ctx, &ledger.Abort{Id: "rivven-consumer-copier/orders/0"})
+				return err
+			},
+		}
+		k.after = func(ctx context.Context, _ topiclog.Page) error {
+			ended = ctx
+			if len(failures) == 0 {
+				return nil
+			}
+			fail := failures[0]
+			failures = failures[1:]
+			return fail(ctx)
+		}
+		c.append(c.Node(1), "orders", "tea", "milk")
+		k.hasCopied("tea", "milk")
+		c.check(len(failures) == 0, "%d failures are left", len(failures))
+		for _, ctx := range []context.Context{c.ctx, ended} {
+			_, err := consumer.Append(ctx, "invoices", 0, topiclog.Record{})
+			c.check(errors.Is(err, ringactor.ErrInvalid), "outside of a call, Append gives %v", err)
+		}
+	})
+}
+
+// With CommitEvery the stored cursor lags for sure, so only the ledger knows how far the consumer has come.
+func TestExactlyOnceGoesOnFromItsLastCommitUnlessReset(t *testing.T) {
+	await.Medium(t)
+	k := &copier{}
+	simulate(t, k.scenario(consumer.CommitEvery(time.Hour)), func(c *cluster) {
+		k.start(c)
+		crashAll := func() {
+			c.crash(c.Nodes()...)
+			c.restart(c.Nodes()...)
+		}
+		c.append(c.Node(1), "orders", "tea", "milk")
+		k.hasCopied("tea", "milk")
+		crashAll()
+		c.append(c.Node(1), "orders", "jam")
+		k.hasCopied("tea", "milk", "jam")
+
+		_, err := consumer.Reset(c.ctx, c.Node(1), "copier", consumer.Target{Start: true})
+		c.must(err)
+		crashAll()
+		k.hasCopied(slices.Repeat([]string{"tea", "milk", "jam"}, 2)...)
+	})
+}
+
+func TestExactlyOnceRefusesAnOverlongTimeout(t *testing.T) {
+	kind := consumer.New("copier", "orders", new(copier).handle, consumer.ExactlyOnce(), consumer.Timeout(2*time.Hour))
+	err := (&ringactor.Config{NodeID: 1, Kinds: []ringactor.Kind{kind}}).Validate()
+	if err == nil || !strings.Contains(err.Error(), "want at most 1h0m0s with ExactlyOnce") {
+		t.Errorf("the error is %v", err)
+	}
+}
