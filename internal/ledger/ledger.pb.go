@@ -739,7 +739,8 @@ func (x *Parcels) GetParcels() []*Parcel {
 	return nil
 }
 
-// Delivery brings the messages of a committed parcel to their receiver, exactly once and in the order of the commits.
+// Delivery brings the messages of committed parcels to their receiver, in the order of the commits. If its answer is lost, the next
+// delivery begins with the same messages.
 type Delivery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Messages      [][]byte               `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`

@@ -8,6 +8,8 @@ package ledgerkind
 import (
 	"context"
 	"fmt"
+	"iter"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -18,28 +20,40 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 )
 
-// Key, format, and the names of the collections and reminders are a stored format.
+// Key, format, and the names of the collections, reminders, calls and activities are a stored format.
 const (
 	// Key is the kind's only key.
 	Key    = "0"
 	format = 1
 
-	closeLostReminder, expiryReminder, searchActivity = "close lost", "expire ids", "search"
+	closeLostReminder, expiryReminder = "close lost", "expire ids"
+	deliveryCall, searchActivity      = "deliver", "search"
 )
 
 var (
-	accountItems = ringactor.Items[string, *Account]("accounts")             // by id
-	openItems    = ringactor.Items[uint64, *wrapperspb.StringValue]("open")  // the id, by number
-	topicItems   = ringactor.Items[string, *Began]("topics")                 // of open transactions, by numbered(topic)
-	failureItems = ringactor.Items[uint64, *Failures]("failures")            // by block
-	parcelItems  = ringactor.Items[string, *ledger.Parcel]("parcels")        // by numbered(receiverName)
-	loadItems    = ringactor.Items[string, *wrapperspb.UInt32Value]("loads") // the bytes of all parcels, by receiverName
-	lossItems    = ringactor.Items[string, *ledger.Loss]("losses")           // by numbered(topic), with the first number
-	verdictItems = ringactor.Items[string, *Verdict]("verdicts")             // the same
+	accountItems = ringactor.Items[string, *Account]("accounts")            // by id
+	openItems    = ringactor.Items[uint64, *wrapperspb.StringValue]("open") // the id, by number
+	topicItems   = ringactor.Items[string, *Began]("topics")                // of open transactions, by numbered(topic)
+	failureItems = ringactor.Items[uint64, *Failures]("failures")           // by block
+	parcelItems  = ringactor.Items[string, *ledger.Parcel]("parcels")       // by numbered(receiverName)
+	routeItems   = ringactor.Items[string, *Route]("routes")                // by receiverName
+	lossItems    = ringactor.Items[string, *ledger.Loss]("losses")          // by numbered(topic), with the first number
+	verdictItems = ringactor.Items[string, *Verdict]("verdicts")            // the same
 )
 
 // numbered returns the name of an item that sorts by some text, and then by a number.
 func numbered(text string, number uint64) string { return fmt.Sprintf("%s %016x", text, number) }
+
+// itemsOf iterates over the items whose names numbered has made of a text.
+func itemsOf[V proto.Message](b book, items ringactor.Collection[string, V], text string) iter.Seq2[string, V] {
+	return func(yield func(string, V) bool) {
+		for name, value := range items.From(b.turn, text+" ") {
+			if !strings.HasPrefix(name, text+" ") || !yield(name, value) {
+				return
+			}
+		}
+	}
+}
 
 // Searcher reads all logs with records from a time on, and resolves the transactions that it meets.
 type Searcher func(ctx context.Context, n ringactor.Node, since time.Time) error
@@ -93,8 +107,8 @@ func (b book) dispatch(message proto.Message) (proto.Message, error) {
 	}
 	// Nothing else adds work, and readers wait for much of it. So it goes on even if the node is over its budget.
 	turn.Urge((*turn.Turn)(b.turn))
-	if kind, key := b.turn.Sender(); kind != "" && b.turn.Cause() != "" {
-		b.onDelivered(&ledger.Receiver{Kind: kind, Key: key}, b.turn.Cause())
+	if kind, key := b.turn.Sender(); b.turn.Cause() == deliveryCall {
+		b.onDelivered(&ledger.Receiver{Kind: kind, Key: key}, message)
 		return nil, nil
 	}
 	switch m := message.(type) {

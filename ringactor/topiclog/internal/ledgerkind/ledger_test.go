@@ -26,6 +26,8 @@ type desk struct {
 	// origin stands for the partition's. A change is what a restore or a repair looks like to the ledger.
 	origin   uint64
 	searches []time.Time
+	// isDeaf makes the groups take deliveries without answering.
+	isDeaf bool
 }
 
 func newDesk(t *testing.T) *desk {
@@ -35,9 +37,12 @@ func newDesk(t *testing.T) *desk {
 		return nil
 	}
 	d.kind = newKind(search, func(*turn.Turn) uint64 { return d.origin }, limits{ids: 600, open: 20})
-	d.groups = ringactor.Durable("groups", func(_ *ringactor.Turn, got *wrapperspb.StringValue, message proto.Message) (proto.Message, error) {
+	d.groups = ringactor.Durable("groups", func(t *ringactor.Turn, got *wrapperspb.StringValue, message proto.Message) (proto.Message, error) {
 		if delivery, ok := message.(*ledger.Delivery); ok {
 			got.Value += fmt.Sprintf("%s", delivery.Messages)
+			if d.isDeaf {
+				t.Defer()
+			}
 		}
 		return got, nil
 	})
@@ -182,7 +187,7 @@ func TestExhaustedEpochsGiveAnotherProducerID(t *testing.T) {
 	}
 }
 
-func TestParcelsArriveInTheOrderOfTheirCommits(t *testing.T) {
+func TestParcelsArriveInTheOrderOfTheirCommitsAndAgainWithoutAnAnswer(t *testing.T) {
 	d, group := newDesk(t), &ledger.Receiver{Kind: "groups", Key: "g"}
 	who := map[string]*ledger.Identity{}
 	for _, id := range []string{"a", "b", "aborted", "doomed"} {
@@ -196,11 +201,17 @@ func TestParcelsArriveInTheOrderOfTheirCommits(t *testing.T) {
 	}
 	answerTo[*ledger.Joined](d, &ledger.Join{Id: "doomed", Identity: who["doomed"], Doom: true})
 	d.refuses(ending("doomed", who["doomed"], true), ledger.Doomed)
+	d.isDeaf = true
 	for _, id := range []string{"b", "aborted", "doomed", "a"} {
 		d.end(id, who[id], len(id) == 1)
 	}
+	if travelling := answerTo[*ledger.Parcels](d, group).Parcels; len(travelling) != 2 || string(travelling[0].Messages[0]) != "b" {
+		t.Errorf("the parcels are %v", travelling)
+	}
+	d.isDeaf = false
+	d.h.Advance(deliveryTimeout)
 	got, err := ringactor.Request[*wrapperspb.StringValue](t.Context(), d.h, d.groups, "g", &wrapperspb.StringValue{})
-	if left := answerTo[*ledger.Parcels](d, group).Parcels; err != nil || got.Value != "[b +][a +]" || len(left) > 0 {
+	if left := answerTo[*ledger.Parcels](d, group).Parcels; err != nil || got.Value != "[b +][b + a +]" || len(left) > 0 {
 		t.Errorf("the group has got %v, and the parcels %v are left: %v", got, left, err)
 	}
 }
@@ -280,6 +291,7 @@ func TestGoingBackLosesWhatWasOpen(t *testing.T) {
 	}
 	d.refuses(joining("idle", idle, "orders"), ledger.Fenced)
 	d.refuses(&ledger.Init{Id: "idle", Current: idle, TimeoutMs: 1}, ledger.Fenced)
+	d.refuses(&ledger.Init{Id: "younger than the backup", Current: &ledger.Identity{Producer: int64(committed + 1)}, TimeoutMs: 1}, ledger.Fenced)
 	if again := d.init("idle"); again.Producer == idle.Producer || d.begin("idle", again) < committed+eraRoom {
 		t.Errorf("%v is followed by %v, or by a number near %d", idle, again, committed)
 	}

@@ -2,9 +2,7 @@ package ledgerkind
 
 import (
 	"cmp"
-	"iter"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -74,21 +72,10 @@ func (b book) rangeOf(number uint64) (first, end uint64) {
 	return min(max(aligned, b.era().End+eraRoom/2), number), aligned + eraRoom
 }
 
-// ofTopic iterates over a topic's items.
-func ofTopic[V proto.Message](b book, items ringactor.Collection[string, V], topic string) iter.Seq2[string, V] {
-	return func(yield func(string, V) bool) {
-		for name, value := range items.From(b.turn, topic+" ") {
-			if !strings.HasPrefix(name, topic+" ") || !yield(name, value) {
-				return
-			}
-		}
-	}
-}
-
 // reportLost returns the verdict on each number, and notes the places of those that have none.
 func (b book) reportLost(m *ReportLost) *Fates {
 	var verdicts []*Verdict
-	for _, v := range ofTopic(b, verdictItems, m.Topic) {
+	for _, v := range itemsOf(b, verdictItems, m.Topic) {
 		verdicts = append(verdicts, v)
 	}
 	answer := &Fates{}
@@ -109,7 +96,7 @@ func (b book) reportLost(m *ReportLost) *Fates {
 func (b book) noteLoss(topic string, partition uint32, s *Sighting) *ledger.Loss {
 	loss := &ledger.Loss{Topic: topic, NoticedMs: b.now()}
 	loss.First, loss.End = b.rangeOf(s.Number)
-	for _, known := range ofTopic(b, lossItems, topic) {
+	for _, known := range itemsOf(b, lossItems, topic) {
 		if known.First <= s.Number && s.Number < known.End {
 			loss = known
 		}
@@ -133,7 +120,7 @@ func (b book) decideLosses(m *ledger.Decide) proto.Message {
 		fate = ledger.Committed
 	}
 	answer := &ledger.Losses{}
-	for name, loss := range ofTopic(b, lossItems, m.Topic) {
+	for name, loss := range itemsOf(b, lossItems, m.Topic) {
 		lossItems.Delete(b.turn, name)
 		verdictItems.Put(b.turn, numbered(name, loss.End), &Verdict{First: loss.First, End: loss.End, Fate: fate})
 		answer.Losses = append(answer.Losses, loss)

@@ -1,10 +1,6 @@
 package ledgerkind
 
-import (
-	"strings"
-
-	"github.com/hupe1980/rivven-cluster/internal/ledger"
-)
+import "github.com/hupe1980/rivven-cluster/internal/ledger"
 
 // A number that the ledger has issued is committed, unless it is open or among the failures. So a commit leaves nothing
 // behind. Any other number is lost.
@@ -145,12 +141,8 @@ func (b book) block(index uint64) *Block {
 }
 
 func (b book) findOldest(topic string) *Began {
-	prefix := topic + " "
-	for name, began := range topicItems.From(b.turn, prefix) {
-		if strings.HasPrefix(name, prefix) {
-			return began
-		}
-		break
+	for _, began := range itemsOf(b, topicItems, topic) {
+		return began
 	}
 	return &Began{}
 }

@@ -324,6 +324,61 @@ func (x *Account) GetMessageBytes() uint32 {
 	return 0
 }
 
+// Route is what the ledger knows of a receiver that has parcels.
+type Route struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The weight of all its parcels.
+	Bytes uint32 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The commit of the last parcel in the delivery that is under way, or 0.
+	Sent          uint64 `protobuf:"varint,2,opt,name=sent,proto3" json:"sent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Route) Reset() {
+	*x = Route{}
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Route) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Route) ProtoMessage() {}
+
+func (x *Route) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Route.ProtoReflect.Descriptor instead.
+func (*Route) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Route) GetBytes() uint32 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *Route) GetSent() uint64 {
+	if x != nil {
+		return x.Sent
+	}
+	return 0
+}
+
 // Failures has one bit for each number of a block. A missing bitmap has no bit set.
 type Failures struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -335,7 +390,7 @@ type Failures struct {
 
 func (x *Failures) Reset() {
 	*x = Failures{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[3]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -347,7 +402,7 @@ func (x *Failures) String() string {
 func (*Failures) ProtoMessage() {}
 
 func (x *Failures) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[3]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -360,7 +415,7 @@ func (x *Failures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failures.ProtoReflect.Descriptor instead.
 func (*Failures) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Failures) GetAborted() []byte {
@@ -389,7 +444,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -401,7 +456,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -414,7 +469,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Verdict) GetFirst() uint64 {
@@ -448,7 +503,7 @@ type ReadBlocks struct {
 
 func (x *ReadBlocks) Reset() {
 	*x = ReadBlocks{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -460,7 +515,7 @@ func (x *ReadBlocks) String() string {
 func (*ReadBlocks) ProtoMessage() {}
 
 func (x *ReadBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -473,7 +528,7 @@ func (x *ReadBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadBlocks.ProtoReflect.Descriptor instead.
 func (*ReadBlocks) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReadBlocks) GetIndexes() []uint64 {
@@ -492,7 +547,7 @@ type Blocks struct {
 
 func (x *Blocks) Reset() {
 	*x = Blocks{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +559,7 @@ func (x *Blocks) String() string {
 func (*Blocks) ProtoMessage() {}
 
 func (x *Blocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +572,7 @@ func (x *Blocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Blocks.ProtoReflect.Descriptor instead.
 func (*Blocks) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Blocks) GetBlocks() []*Block {
@@ -539,7 +594,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -551,7 +606,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -564,7 +619,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Block) GetCommitted() []byte {
@@ -600,7 +655,7 @@ type ReportLost struct {
 
 func (x *ReportLost) Reset() {
 	*x = ReportLost{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -612,7 +667,7 @@ func (x *ReportLost) String() string {
 func (*ReportLost) ProtoMessage() {}
 
 func (x *ReportLost) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -625,7 +680,7 @@ func (x *ReportLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportLost.ProtoReflect.Descriptor instead.
 func (*ReportLost) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReportLost) GetTopic() string {
@@ -659,7 +714,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +726,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +739,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Sighting) GetNumber() uint64 {
@@ -710,7 +765,7 @@ type Fates struct {
 
 func (x *Fates) Reset() {
 	*x = Fates{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -722,7 +777,7 @@ func (x *Fates) String() string {
 func (*Fates) ProtoMessage() {}
 
 func (x *Fates) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -735,7 +790,7 @@ func (x *Fates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fates.ProtoReflect.Descriptor instead.
 func (*Fates) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Fates) GetFates() []ledger.Fate {
@@ -755,7 +810,7 @@ type FindOldest struct {
 
 func (x *FindOldest) Reset() {
 	*x = FindOldest{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -767,7 +822,7 @@ func (x *FindOldest) String() string {
 func (*FindOldest) ProtoMessage() {}
 
 func (x *FindOldest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -780,7 +835,7 @@ func (x *FindOldest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindOldest.ProtoReflect.Descriptor instead.
 func (*FindOldest) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FindOldest) GetTopic() string {
@@ -799,7 +854,7 @@ type Began struct {
 
 func (x *Began) Reset() {
 	*x = Began{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -811,7 +866,7 @@ func (x *Began) String() string {
 func (*Began) ProtoMessage() {}
 
 func (x *Began) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -824,7 +879,7 @@ func (x *Began) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Began.ProtoReflect.Descriptor instead.
 func (*Began) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Began) GetMs() int64 {
@@ -845,7 +900,7 @@ type Decided struct {
 
 func (x *Decided) Reset() {
 	*x = Decided{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -857,7 +912,7 @@ func (x *Decided) String() string {
 func (*Decided) ProtoMessage() {}
 
 func (x *Decided) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -870,7 +925,7 @@ func (x *Decided) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decided.ProtoReflect.Descriptor instead.
 func (*Decided) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Decided) GetNumber() uint64 {
@@ -896,7 +951,7 @@ type Overdue struct {
 
 func (x *Overdue) Reset() {
 	*x = Overdue{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +963,7 @@ func (x *Overdue) String() string {
 func (*Overdue) ProtoMessage() {}
 
 func (x *Overdue) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +976,7 @@ func (x *Overdue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overdue.ProtoReflect.Descriptor instead.
 func (*Overdue) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Overdue) GetNumber() uint64 {
@@ -939,7 +994,7 @@ type CloseLost struct {
 
 func (x *CloseLost) Reset() {
 	*x = CloseLost{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -951,7 +1006,7 @@ func (x *CloseLost) String() string {
 func (*CloseLost) ProtoMessage() {}
 
 func (x *CloseLost) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -964,7 +1019,7 @@ func (x *CloseLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseLost.ProtoReflect.Descriptor instead.
 func (*CloseLost) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{16}
 }
 
 type ExpireIds struct {
@@ -976,7 +1031,7 @@ type ExpireIds struct {
 
 func (x *ExpireIds) Reset() {
 	*x = ExpireIds{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1043,7 @@ func (x *ExpireIds) String() string {
 func (*ExpireIds) ProtoMessage() {}
 
 func (x *ExpireIds) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1056,7 @@ func (x *ExpireIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireIds.ProtoReflect.Descriptor instead.
 func (*ExpireIds) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExpireIds) GetFrom() string {
@@ -1023,7 +1078,7 @@ type Search struct {
 
 func (x *Search) Reset() {
 	*x = Search{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1035,7 +1090,7 @@ func (x *Search) String() string {
 func (*Search) ProtoMessage() {}
 
 func (x *Search) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1048,7 +1103,7 @@ func (x *Search) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Search.ProtoReflect.Descriptor instead.
 func (*Search) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Search) GetSinceMs() int64 {
@@ -1090,7 +1145,10 @@ const file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDesc = "" +
 	"\x05cause\x18\x03 \x01(\x0e2\x1b.rivven.ledgerkind.v1.CauseR\x05cause\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\fR\bposition\x12\x1b\n" +
 	"\tis_doomed\x18\x05 \x01(\bR\bisDoomed\x12#\n" +
-	"\rmessage_bytes\x18\x06 \x01(\rR\fmessageBytes\"8\n" +
+	"\rmessage_bytes\x18\x06 \x01(\rR\fmessageBytes\"1\n" +
+	"\x05Route\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\rR\x05bytes\x12\x12\n" +
+	"\x04sent\x18\x02 \x01(\x04R\x04sent\"8\n" +
 	"\bFailures\x12\x18\n" +
 	"\aaborted\x18\x01 \x01(\fR\aaborted\x12\x12\n" +
 	"\x04lost\x18\x02 \x01(\fR\x04lost\"]\n" +
@@ -1152,41 +1210,42 @@ func file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP() []byt
 }
 
 var file_ringactor_topiclog_internal_ledgerkind_state_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_ringactor_topiclog_internal_ledgerkind_state_proto_goTypes = []any{
 	(Cause)(0),              // 0: rivven.ledgerkind.v1.Cause
 	(*State)(nil),           // 1: rivven.ledgerkind.v1.State
 	(*Era)(nil),             // 2: rivven.ledgerkind.v1.Era
 	(*Account)(nil),         // 3: rivven.ledgerkind.v1.Account
-	(*Failures)(nil),        // 4: rivven.ledgerkind.v1.Failures
-	(*Verdict)(nil),         // 5: rivven.ledgerkind.v1.Verdict
-	(*ReadBlocks)(nil),      // 6: rivven.ledgerkind.v1.ReadBlocks
-	(*Blocks)(nil),          // 7: rivven.ledgerkind.v1.Blocks
-	(*Block)(nil),           // 8: rivven.ledgerkind.v1.Block
-	(*ReportLost)(nil),      // 9: rivven.ledgerkind.v1.ReportLost
-	(*Sighting)(nil),        // 10: rivven.ledgerkind.v1.Sighting
-	(*Fates)(nil),           // 11: rivven.ledgerkind.v1.Fates
-	(*FindOldest)(nil),      // 12: rivven.ledgerkind.v1.FindOldest
-	(*Began)(nil),           // 13: rivven.ledgerkind.v1.Began
-	(*Decided)(nil),         // 14: rivven.ledgerkind.v1.Decided
-	(*Overdue)(nil),         // 15: rivven.ledgerkind.v1.Overdue
-	(*CloseLost)(nil),       // 16: rivven.ledgerkind.v1.CloseLost
-	(*ExpireIds)(nil),       // 17: rivven.ledgerkind.v1.ExpireIds
-	(*Search)(nil),          // 18: rivven.ledgerkind.v1.Search
-	(*ledger.Producer)(nil), // 19: rivven.ledger.v1.Producer
-	(*ledger.Identity)(nil), // 20: rivven.ledger.v1.Identity
-	(ledger.Fate)(0),        // 21: rivven.ledger.v1.Fate
+	(*Route)(nil),           // 4: rivven.ledgerkind.v1.Route
+	(*Failures)(nil),        // 5: rivven.ledgerkind.v1.Failures
+	(*Verdict)(nil),         // 6: rivven.ledgerkind.v1.Verdict
+	(*ReadBlocks)(nil),      // 7: rivven.ledgerkind.v1.ReadBlocks
+	(*Blocks)(nil),          // 8: rivven.ledgerkind.v1.Blocks
+	(*Block)(nil),           // 9: rivven.ledgerkind.v1.Block
+	(*ReportLost)(nil),      // 10: rivven.ledgerkind.v1.ReportLost
+	(*Sighting)(nil),        // 11: rivven.ledgerkind.v1.Sighting
+	(*Fates)(nil),           // 12: rivven.ledgerkind.v1.Fates
+	(*FindOldest)(nil),      // 13: rivven.ledgerkind.v1.FindOldest
+	(*Began)(nil),           // 14: rivven.ledgerkind.v1.Began
+	(*Decided)(nil),         // 15: rivven.ledgerkind.v1.Decided
+	(*Overdue)(nil),         // 16: rivven.ledgerkind.v1.Overdue
+	(*CloseLost)(nil),       // 17: rivven.ledgerkind.v1.CloseLost
+	(*ExpireIds)(nil),       // 18: rivven.ledgerkind.v1.ExpireIds
+	(*Search)(nil),          // 19: rivven.ledgerkind.v1.Search
+	(*ledger.Producer)(nil), // 20: rivven.ledger.v1.Producer
+	(*ledger.Identity)(nil), // 21: rivven.ledger.v1.Identity
+	(ledger.Fate)(0),        // 22: rivven.ledger.v1.Fate
 }
 var file_ringactor_topiclog_internal_ledgerkind_state_proto_depIdxs = []int32{
 	2,  // 0: rivven.ledgerkind.v1.State.eras:type_name -> rivven.ledgerkind.v1.Era
-	19, // 1: rivven.ledgerkind.v1.Account.producer:type_name -> rivven.ledger.v1.Producer
-	20, // 2: rivven.ledgerkind.v1.Account.previous:type_name -> rivven.ledger.v1.Identity
+	20, // 1: rivven.ledgerkind.v1.Account.producer:type_name -> rivven.ledger.v1.Producer
+	21, // 2: rivven.ledgerkind.v1.Account.previous:type_name -> rivven.ledger.v1.Identity
 	0,  // 3: rivven.ledgerkind.v1.Account.cause:type_name -> rivven.ledgerkind.v1.Cause
-	21, // 4: rivven.ledgerkind.v1.Verdict.fate:type_name -> rivven.ledger.v1.Fate
-	8,  // 5: rivven.ledgerkind.v1.Blocks.blocks:type_name -> rivven.ledgerkind.v1.Block
-	10, // 6: rivven.ledgerkind.v1.ReportLost.sightings:type_name -> rivven.ledgerkind.v1.Sighting
-	21, // 7: rivven.ledgerkind.v1.Fates.fates:type_name -> rivven.ledger.v1.Fate
-	21, // 8: rivven.ledgerkind.v1.Decided.fate:type_name -> rivven.ledger.v1.Fate
+	22, // 4: rivven.ledgerkind.v1.Verdict.fate:type_name -> rivven.ledger.v1.Fate
+	9,  // 5: rivven.ledgerkind.v1.Blocks.blocks:type_name -> rivven.ledgerkind.v1.Block
+	11, // 6: rivven.ledgerkind.v1.ReportLost.sightings:type_name -> rivven.ledgerkind.v1.Sighting
+	22, // 7: rivven.ledgerkind.v1.Fates.fates:type_name -> rivven.ledger.v1.Fate
+	22, // 8: rivven.ledgerkind.v1.Decided.fate:type_name -> rivven.ledger.v1.Fate
 	9,  // [9:9] is the sub-list for method output_type
 	9,  // [9:9] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name
@@ -1205,7 +1264,7 @@ func file_ringactor_topiclog_internal_ledgerkind_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDesc), len(file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
