@@ -28,13 +28,25 @@ type backupSource struct{ client *Client }
 
 // Describe implements [logcopy.Source].
 func (s backupSource) Describe(ctx context.Context, key logcopy.Key) (logcopy.Log, error) {
-	answer, err := s.ask(ctx, key, &logpb.Export{}, describeTimeout)
+	return s.describe(ctx, key, &logpb.Export{})
+}
+
+// KeepStart implements [logcopy.Source].
+func (s backupSource) KeepStart(ctx context.Context, key logcopy.Key) (logcopy.Log, error) {
+	return s.describe(ctx, key, &logpb.Export{KeepStartMs: logcopy.StartKeptFor.Milliseconds()})
+}
+
+// IsCompacted implements [logcopy.Source].
+func (backupSource) IsCompacted(key logcopy.Key) bool { return logsettings.IsCompactedHex(key.TopicID) }
+
+func (s backupSource) describe(ctx context.Context, key logcopy.Key, export *logpb.Export) (logcopy.Log, error) {
+	answer, err := s.ask(ctx, key, export, describeTimeout)
 	if err != nil {
 		return logcopy.Log{}, err
 	}
 	return logcopy.Log{
 		Key: key, Start: logcopy.Position(answer.Start.Position()), End: logcopy.Position(answer.End.Position()), Bytes: answer.Bytes,
-		IsCompacted: logsettings.IsCompactedHex(key.TopicID),
+		IsCompacted: s.IsCompacted(key),
 	}, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 )
@@ -77,10 +78,18 @@ func (l *Log) Lacks(live Log) uint64 {
 // ErrLasting marks an error of a [Source] that another attempt would meet again.
 var ErrLasting = errors.New("it can't be saved")
 
+// StartKeptFor is how long [Source.KeepStart] lasts.
+const StartKeptFor = 30 * time.Second
+
 // Source reads the logs of a running cluster. Each call makes one attempt, which blocks for a few seconds at most.
 type Source interface {
 	// Describe returns an end that includes all appends that were acknowledged before the call.
 	Describe(ctx context.Context, key Key) (Log, error)
+	// KeepStart is Describe, and also asks a compacted log to put off its next trim. That is no promise: the log may get another
+	// leader, run short of room, or have waited for too long.
+	KeepStart(ctx context.Context, key Key) (Log, error)
+	// IsCompacted needs no request.
+	IsCompacted(key Key) bool
 	// Read returns about a megabyte of the batches after a position, and stops with the first that reaches through.
 	// If the log doesn't contain the position, the piece begins at the log's start instead. It is empty only if that
 	// start has reached through.

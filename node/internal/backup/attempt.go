@@ -40,6 +40,10 @@ type attempt struct {
 	chains   map[string]*points.Chain
 	renewed  map[string]bool // the groups whose chains begin in this attempt
 	logs     []*points.Log   // of topics; those of the previous point until saveTopics
+
+	// These are for the compacted logs of a cluster that uses transactions (compaction.go).
+	early          earlyLogs
+	needsSecondCut bool
 }
 
 func (a *attempt) run(ctx context.Context) {
@@ -48,8 +52,10 @@ func (a *attempt) run(ctx context.Context) {
 	for _, step := range []func() error{
 		func() error { return a.claim(ctx) },
 		func() error { return a.findPrevious(ctx) },
+		func() error { return a.noteStarts(ctx) },
 		func() (err error) { cut, err = a.extendChains(ctx); return err },
 		func() error { return a.saveTopics(ctx, cut) },
+		func() (err error) { cut, err = a.repeatCut(ctx, cut); return err },
 		func() (err error) { name, err = a.nameOf(ctx, cut); return err },
 		func() error { return a.writer.Close(ctx, name, a.manifestOf(cut)) },
 		func() error { return a.commit(ctx, name, cut) },
@@ -114,6 +120,8 @@ func (a *attempt) claim(ctx context.Context) error {
 }
 
 func (a *attempt) keep() time.Duration { return cmp.Or(a.note.Policy.Keep, a.Keep) }
+
+func (a *attempt) every() time.Duration { return cmp.Or(a.note.Policy.Every, a.Every) }
 
 // findPrevious finds the point that this one follows, and continues its chains if it can.
 func (a *attempt) findPrevious(ctx context.Context) error {

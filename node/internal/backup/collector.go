@@ -33,6 +33,9 @@ type collector struct {
 	withLogs     bool
 	stopLogs     func()
 	hasShortLogs bool
+	// early is empty, and stopKeeping nil, unless the cluster uses transactions (compaction.go).
+	early       earlyLogs
+	stopKeeping func()
 
 	caller  *actor.PID    // waits for a part
 	askedAt time.Duration // when the caller asked last
@@ -73,6 +76,7 @@ type group struct {
 
 	durable  bool      // it is a partition of a durable kind
 	stage    stage     // in which it is marked
+	isLedger bool      // it is the partition of the ledger of transactions
 	share    share     // of a durable partition
 	answered bool      // a probe has succeeded before
 	probe    *probe    // nil until it has answered one
@@ -110,6 +114,11 @@ func (c *collector) Receive(ctx actor.Context) {
 	case *logRecord:
 		sender := ctx.Sender()
 		c.emit(ctx, &Part{LogData: m.data}, func() { ctx.Send(sender, &jobDone{}) })
+	case *startsKept:
+		if !c.ended {
+			c.early, c.progressAt = m.early, c.env.Boot()
+			c.prepare(ctx)
+		}
 	case *logsSent:
 		if m.err != nil {
 			c.fail(ctx, m.err)
@@ -121,6 +130,9 @@ func (c *collector) Receive(ctx actor.Context) {
 		c.ended = true
 		if c.stopLogs != nil {
 			c.stopLogs()
+		}
+		if c.stopKeeping != nil {
+			c.stopKeeping()
 		}
 		c.endBothCuts(ctx)
 		c.answer(ctx, &Part{Err: fmt.Errorf("node %d stopped collecting the backup", c.cfg.NodeID)})

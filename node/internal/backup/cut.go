@@ -148,10 +148,10 @@ func hasMessages(answer *consensus.Answer, err error) (bool, error) {
 	return info.GetMessages(), nil
 }
 
-// holdAll begins or ends the holds of all groups of the cut.
-func (c *collector) holdAll(ctx actor.Context, step durable.Hold_Step, then func(failed []*group)) {
+// holdAll begins or ends the holds of some groups of the cut.
+func (c *collector) holdAll(ctx actor.Context, groups []*group, step durable.Hold_Step, then func(failed []*group)) {
 	var failed []*group
-	fanout.Each(c.cut.groups, holdsMax, func(g *group, done func()) {
+	fanout.Each(groups, holdsMax, func(g *group, done func()) {
 		if step == durable.Hold_STEP_BEGIN {
 			g.source, g.heldVia = nil, g.probe.via
 			if leader := c.nodes[g.probe.status.GetLeader().GetNodeId()]; leader != nil && c.throughServer(g) {
@@ -171,7 +171,7 @@ func (c *collector) holdAll(ctx actor.Context, step durable.Hold_Step, then func
 
 func (c *collector) beginHolds(ctx actor.Context) {
 	cut := c.cut
-	c.holdAll(ctx, durable.Hold_STEP_BEGIN, func(failed []*group) {
+	c.holdAll(ctx, cut.groups, durable.Hold_STEP_BEGIN, func(failed []*group) {
 		if len(failed) > 0 {
 			c.endCut(ctx)
 			c.prepareGroups(ctx, failed)

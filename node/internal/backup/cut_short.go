@@ -24,7 +24,7 @@ var errKindsChanged = errors.New("the kinds changed while messages were held")
 // counts only if no group has failed and there is no error.
 func (c *collector) noteIndexes(ctx actor.Context, then func(failed []*group, err error)) {
 	c.cut.short = true
-	c.holdAll(ctx, durable.Hold_STEP_BEGIN, func(failed []*group) {
+	c.holdAll(ctx, c.cut.groups, durable.Hold_STEP_BEGIN, func(failed []*group) {
 		if len(failed) > 0 {
 			then(failed, nil)
 			return
@@ -38,8 +38,28 @@ func (c *collector) noteIndexes(ctx actor.Context, then func(failed []*group, er
 				then(nil, err)
 				return
 			}
-			c.holdAll(ctx, durable.Hold_STEP_END, func(failed []*group) { then(failed, nil) })
+			c.endHolds(ctx, func(failed []*group) { then(failed, nil) })
 		})
+	})
+}
+
+// endHolds fixes the copies of the cut, and that of the ledger after all others. A hold stops only messages, so transactions go on
+// committing meanwhile, and their readers store cursors.
+func (c *collector) endHolds(ctx actor.Context, then func(failed []*group)) {
+	var first, last []*group
+	for _, g := range c.cut.groups {
+		if g.isLedger {
+			last = append(last, g)
+		} else {
+			first = append(first, g)
+		}
+	}
+	c.holdAll(ctx, first, durable.Hold_STEP_END, func(failed []*group) {
+		if len(failed) > 0 || len(last) == 0 {
+			then(failed)
+			return
+		}
+		c.holdAll(ctx, last, durable.Hold_STEP_END, then)
 	})
 }
 

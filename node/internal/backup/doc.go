@@ -11,9 +11,9 @@
 //
 // If durable actors exchange messages, the first phase makes their snapshots a consistent cut
 // (cut.go). These can't be replaced in the second phase. The cursors of consumers get a cut of their
-// own, before all other groups (cursors.go).
+// own, with the ledger of transactions, before all other groups (cursors.go).
 //
-// The logs of topics come after all groups (topics.go).
+// The logs of topics come after all groups (topics.go). Compacted ones must also fit the ledger (compaction.go).
 //
 // A collector keeps the metadata and one chunk in memory, and nothing on disk. So a group can't
 // change its source after its first chunk: if that node stays away, the backup fails.

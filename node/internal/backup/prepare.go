@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -29,6 +30,8 @@ func (c *collector) prepare(ctx actor.Context) {
 	}
 	c.readMetadata(ctx, func(err error) {
 		switch {
+		case err == nil && c.lacksStarts():
+			c.keepStarts(ctx)
 		case err == nil:
 			c.survey(ctx, func() {
 				c.listGroups(kindsOf(c.metadata))
@@ -133,6 +136,7 @@ func (c *collector) listGroups(kinds []*metadata.KindView) {
 			g := add(k.GetKind().Group(p).Name(), p)
 			g.durable = k.GetKind().GetType() == metadata.KindDurable
 			g.stage = c.stageOf(k.GetKind())
+			g.isLedger = k.GetKind().GetName() == ledger.KindName
 		}
 	}
 	var ofApps []string

@@ -73,6 +73,8 @@ type liveLog struct {
 
 func (l *liveLog) isHopeless() bool { return errors.Is(l.err, logcopy.ErrLasting) }
 
+func (l *liveLog) isAwaited() bool { return !l.hasEnd && !l.isHopeless() }
+
 // logReader reads logs for one backup. Its methods block.
 type logReader struct {
 	logcopy.Source

@@ -51,7 +51,7 @@ func (c *collector) sendLogs(ctx actor.Context) {
 	}
 	c.endBothCuts(ctx)
 	system := ctx.ActorSystem()
-	s := &logSender{logReader: logReader{logcopy.NewSource(system), system, c.env}, collector: ctx.Self(), partial: c.partial, timeout: c.timeout}
+	s := &logSender{logReader: logReader{logcopy.NewSource(system), system, c.env}, collector: ctx.Self(), partial: c.partial, timeout: c.timeout, early: c.early}
 	c.stopLogs = actors.Go(ctx, 0, func(ctx context.Context) {
 		result := &logsSent{err: errors.New("reading the logs has panicked")}
 		defer system.Root.Send(s.collector, result)
@@ -66,6 +66,7 @@ type logSender struct {
 	collector *actor.PID
 	partial   bool
 	timeout   time.Duration
+	early     earlyLogs
 
 	hasShortLogs bool
 }
@@ -75,9 +76,8 @@ func (s *logSender) run(ctx context.Context, keys []logcopy.Key) error {
 	for i, key := range keys {
 		logs[i] = &liveLog{Log: logcopy.Log{Key: key}}
 	}
-	isAwaited := func(l *liveLog) bool { return !l.hasEnd && !l.isHopeless() }
 	s.askForEnds(ctx, logs, math.MaxInt64)
-	for until := s.env.Boot() + s.timeout; slices.ContainsFunc(logs, isAwaited) && s.mayRetry(ctx, until); {
+	for until := s.env.Boot() + s.timeout; slices.ContainsFunc(logs, (*liveLog).isAwaited) && s.mayRetry(ctx, until); {
 		s.askForEnds(ctx, logs, until)
 	}
 	for _, l := range logs {
@@ -113,6 +113,9 @@ func (s *logSender) sendLog(ctx context.Context, l *liveLog) error {
 		saved.Add(piece)
 		until = s.env.Boot() + s.timeout
 	}
+	if l.err == nil && s.mayTear(l, saved.Start, s.early) {
+		l.err = errCleanedAfterCut
+	}
 	if l.err != nil {
 		s.hasShortLogs = true
 		saved.MarkShort(l.Log, oneLine(l.err))
@@ -122,6 +125,9 @@ func (s *logSender) sendLog(ctx context.Context, l *liveLog) error {
 
 // sendAbout sends a record, unless its log has failed and the caller wants a whole backup.
 func (s *logSender) sendAbout(ctx context.Context, l *liveLog, record []byte) error {
+	if errors.Is(l.err, errCleanedAfterCut) && !s.partial {
+		return fmt.Errorf("the log of %v isn't whole: %w: take the backup again", l.Key, l.err)
+	}
 	if l.err != nil && !s.partial {
 		return fmt.Errorf("the log of %v can't be read: %w\n\"backup save --partial\" saves the rest, and marks this log as short", l.Key, l.err)
 	}

@@ -32,6 +32,7 @@ type logUpload struct {
 	writer *points.Writer
 	until  time.Duration // on Env.Boot
 	logs   []*pointLog
+	early  earlyLogs
 	// extents is at least the number of extents in all logs.
 	extents int
 
@@ -45,6 +46,10 @@ type pointLog struct {
 	// inPoint is what a restore gets. The upload adds to saved, which is the same log or its Next.
 	inPoint, saved *points.Log
 	live           liveLog
+	// inherited is the start that saved had before this upload, and so before its cut.
+	inherited logcopy.Position
+	// isTorn means that saved may have been cleaned after the cut.
+	isTorn bool
 }
 
 func (l *pointLog) isWhole() bool { return l.live.hasEnd && !l.saved.End.Before(l.live.End) }
@@ -65,6 +70,10 @@ type packedBatches struct {
 	plain int64
 }
 
+func (a *attempt) newLogReader() logReader {
+	return logReader{logcopy.NewSource(a.system), a.system, a.scheduler.env}
+}
+
 // saveTopics fails only if the attempt has to end.
 func (a *attempt) saveTopics(ctx context.Context, cut *view) error {
 	before := make(map[logcopy.Key]*points.Log, len(a.logs))
@@ -75,8 +84,11 @@ func (a *attempt) saveTopics(ctx context.Context, cut *view) error {
 	if len(cut.logs) == 0 {
 		return nil
 	}
-	env, every := a.scheduler.env, cmp.Or(a.note.Policy.Every, a.Every)
-	u := &logUpload{logReader: logReader{logcopy.NewSource(a.system), a.system, env}, writer: &a.writer, until: env.Boot() + every/2}
+	env, allowed := a.scheduler.env, a.every()/2
+	if a.needsSecondCut { // the first upload has left at least that much
+		allowed /= 2
+	}
+	u := &logUpload{logReader: a.newLogReader(), writer: &a.writer, until: env.Boot() + allowed, early: a.early}
 	u.notedAt = env.Boot()
 	u.note = func(progress client.BackupUpload) {
 		_ = a.update(ctx, func(n *note) { n.Logs.Upload = progress }) // the upload goes on without it
@@ -84,7 +96,8 @@ func (a *attempt) saveTopics(ctx context.Context, cut *view) error {
 	for _, key := range cut.logs {
 		saved := cmp.Or(before[key], &points.Log{Log: logcopy.Log{Key: key}})
 		a.logs = append(a.logs, saved)
-		u.logs = append(u.logs, &pointLog{inPoint: saved, saved: cmp.Or(saved.Next, saved), live: liveLog{Log: logcopy.Log{Key: key}}})
+		growing := cmp.Or(saved.Next, saved)
+		u.logs = append(u.logs, &pointLog{inPoint: saved, saved: growing, inherited: growing.Start, live: liveLog{Log: logcopy.Log{Key: key}}})
 		u.extents += len(saved.Extents)
 		if saved.Next != nil {
 			u.extents += len(saved.Next.Extents)
@@ -92,7 +105,11 @@ func (a *attempt) saveTopics(ctx context.Context, cut *view) error {
 	}
 	first := int(a.token % uint64(len(u.logs))) // if the time is too short, it isn't always the same logs that wait
 	u.logs = slices.Concat(u.logs[first:], u.logs[:first])
-	return u.run(ctx, a.note.Logs.Lost)
+	if err := u.run(ctx, a.note.Logs.Lost); err != nil {
+		return err
+	}
+	a.needsSecondCut = u.until-env.Boot() >= allowed/2 && slices.ContainsFunc(u.logs, func(l *pointLog) bool { return l.isTorn })
+	return nil
 }
 
 func (u *logUpload) run(ctx context.Context, lost map[string]uint64) error {
@@ -115,23 +132,39 @@ func (u *logUpload) run(ctx context.Context, lost map[string]uint64) error {
 		return err
 	}
 	for _, l := range u.logs {
-		l.conclude(isLost)
+		l.isTorn = l.saved.Start != l.inherited && u.mayTear(&l.live, l.saved.Start, u.early)
+		l.conclude(u.startFor(l), isLost)
 	}
 	return u.work(ctx, u.joins())
 }
 
-// conclude forgets what the live log has removed, and notes whether the saved one is short. If a lost extent couldn't be
+// startFor returns the latest start that a saved log may get once it has the live log's end.
+func (u *logUpload) startFor(l *pointLog) logcopy.Position {
+	early := u.early[l.live.Key]
+	switch {
+	case !u.mayTear(&l.live, l.live.Start, u.early):
+		return l.live.Start
+	case early.End.Epoch == l.live.End.Epoch: // no accepted loss has come between, so both starts belong to one history
+		return early.Start
+	}
+	return l.saved.Start
+}
+
+// conclude forgets what lies before a start, and notes whether the saved one is short. If a lost extent couldn't be
 // replaced, the saved log has to end before it.
-func (l *pointLog) conclude(isLost func(points.LogExtent) bool) {
+func (l *pointLog) conclude(start logcopy.Position, isLost func(points.LogExtent) bool) {
 	if l.saved.End == l.live.End { // only this proves that the start belongs to the saved history
-		l.saved.Trim(l.live.Start)
+		l.saved.Trim(start)
 	}
 	for _, log := range []*points.Log{l.saved, l.inPoint} {
 		if i := slices.IndexFunc(log.Extents, isLost); i >= 0 {
 			log.Truncate(i)
 		}
 	}
-	if !l.isWhole() {
+	if l.isWhole() && l.isTorn {
+		l.live.err = errCleanedAfterCut
+	}
+	if !l.isWhole() || l.isTorn {
 		l.inPoint.MarkShort(l.live.Log, oneLine(cmp.Or(l.live.err, errNoTime)))
 		l.inPoint.Missing = l.saved.Lacks(l.live.Log) // operators watch this number for progress
 		return

@@ -70,6 +70,14 @@ func (f *pageFates) of(r compacted.Record) ledger.Fate {
 	return ledger.Committed
 }
 
+// hasFailed reports whether the page has a lost or an aborted record. A base that an earlier leader has left with such a record
+// must not take effect, because that leader may have had the ledger from before a restore or a repair. If it has dropped k=1 for
+// k=2, which is now lost or discarded, the trim would leave k without a value. A record that was carried while it was open, and
+// has aborted since, looks the same, but that costs only another pass.
+func (f *pageFates) hasFailed() bool {
+	return slices.ContainsFunc(f.runs, func(r ledger.Run) bool { return r.Fate == ledger.Lost || r.Fate == ledger.Aborted })
+}
+
 // protectIfOpen begins the young records at the first open one.
 func (p *pass) protectIfOpen(r compacted.Record) {
 	if r.Offset < p.youngFrom && p.fates.of(r) == ledger.Open {

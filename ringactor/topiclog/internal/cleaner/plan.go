@@ -93,15 +93,30 @@ func (p *plan) dueAt(f Facts) time.Duration {
 
 // trimAt returns when the pending base should take effect.
 func (p *plan) trimAt(f Facts) time.Duration {
+	delay := min(trimDelay, f.Policy.Period)
 	switch {
-	case p.pending.isAwaited, p.owesTrim(f), f.Bytes >= p.pending.bytes+f.minGrowth():
+	case p.isTrimUrgent(f):
 		return 0
-	case f.Room.Bytes <= f.Bytes+f.minGrowth(): // many logs may be waiting like this one, and together they must not fill a disk
-		return 0
+	case f.Bytes >= p.pending.bytes+f.minGrowth():
+		return p.keptUntil(f)
 	case f.Policy.MaxAge > 0:
-		return p.pending.writtenAt + min(trimDelay, f.Policy.Period, f.Policy.MaxAge/4)
+		delay = min(delay, f.Policy.MaxAge/4)
 	}
-	return p.pending.writtenAt + min(trimDelay, f.Policy.Period)
+	return max(p.pending.writtenAt+delay, p.keptUntil(f))
+}
+
+// isTrimUrgent reports whether a client waits for the trim, or a disk is short of room. Many logs may be waiting like this one,
+// and together they must not fill a disk.
+func (p *plan) isTrimUrgent(f Facts) bool {
+	return p.pending.isAwaited || p.owesTrim(f) || f.Room.Bytes <= f.Bytes+f.minGrowth()
+}
+
+// keptUntil returns until when the pending base waits for a backup.
+func (p *plan) keptUntil(f Facts) time.Duration {
+	if p.isTrimUrgent(f) {
+		return 0
+	}
+	return min(f.KeepStartUntil, p.pending.writtenAt+maxBackupDelay)
 }
 
 // owesTrim reports whether a client has asked for a floor that no scan has applied yet.

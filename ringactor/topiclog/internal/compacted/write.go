@@ -45,7 +45,7 @@ type Summary struct {
 // IsWhole reports whether all carriers were found.
 func (s *Summary) IsWhole() bool { return s.covered == s.Horizon }
 
-func (s *Summary) add(h *Hidden, batch *logpb.Batch) error {
+func (s *Summary) add(h *Hidden, batch *logpb.Batch, visit func([]Record) error) error {
 	switch {
 	case h.Horizon != s.Horizon:
 	case h.Checkpoint != nil: // its own time is later than the trim
@@ -53,6 +53,9 @@ func (s *Summary) add(h *Hidden, batch *logpb.Batch) error {
 		s.ClosedMs = max(s.ClosedMs, batch.Time)
 	case h.Kind == Carrier:
 		records, err := h.Records()
+		if err == nil && visit != nil {
+			err = visit(records)
+		}
 		if err != nil {
 			return err
 		}
@@ -69,8 +72,9 @@ func (s *Summary) add(h *Hidden, batch *logpb.Batch) error {
 }
 
 // Survey reads the stored events from a horizon up to an end. It describes the base with that horizon, and the last
-// whole base that begins later. Without one, later is the zero value.
-func (v *View) Survey(ctx context.Context, horizon, end uint64) (first, later Summary, _ error) {
+// whole base that begins later. Without one, later is the zero value. visitLater may be nil, and otherwise gets the
+// records of each carrier of all later bases.
+func (v *View) Survey(ctx context.Context, horizon, end uint64, visitLater func([]Record) error) (first, later Summary, _ error) {
 	var latest Summary
 	first.Horizon = horizon
 	for at := horizon; at < end; {
@@ -92,9 +96,9 @@ func (v *View) Survey(ctx context.Context, horizon, end uint64) (first, later Su
 					first.Extension = h.Extension
 				}
 			case h.Horizon == horizon:
-				err = first.add(h, batch)
+				err = first.add(h, batch, nil)
 			default:
-				err = latest.add(h, batch)
+				err = latest.add(h, batch, visitLater)
 				if latest.IsWhole() {
 					later = latest
 				}

@@ -517,7 +517,9 @@ type Export struct {
 	After *Mark `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
 	// The batches end with the first that reaches this acknowledged position. Without it, the answer has only the
 	// confirmed bounds and the size.
-	Through       *Mark `protobuf:"bytes,2,opt,name=through,proto3" json:"through,omitempty"`
+	Through *Mark `protobuf:"bytes,2,opt,name=through,proto3" json:"through,omitempty"`
+	// Without through: the cleaner should not trim the log for this long. Feature level 12.
+	KeepStartMs   int64 `protobuf:"varint,3,opt,name=keep_start_ms,json=keepStartMs,proto3" json:"keep_start_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -564,6 +566,13 @@ func (x *Export) GetThrough() *Mark {
 		return x.Through
 	}
 	return nil
+}
+
+func (x *Export) GetKeepStartMs() int64 {
+	if x != nil {
+		return x.KeepStartMs
+	}
+	return 0
 }
 
 // Append is one attempt to store a batch. Its writer and sequence are its stamp, by which a leader recognizes a repeat.
@@ -2187,10 +2196,11 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\b_seek_ms\"/\n" +
 	"\tSkipOlder\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
-	"\x02ms\x18\x02 \x01(\x03R\x02ms\"l\n" +
+	"\x02ms\x18\x02 \x01(\x03R\x02ms\"\x90\x01\n" +
 	"\x06Export\x12.\n" +
 	"\x05after\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05after\x122\n" +
-	"\athrough\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\athrough\"\xc7\x02\n" +
+	"\athrough\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\athrough\x12\"\n" +
+	"\rkeep_start_ms\x18\x03 \x01(\x03R\vkeepStartMs\"\xc7\x02\n" +
 	"\x06Append\x12/\n" +
 	"\x05batch\x18\x01 \x01(\v2\x19.rivven.topiclog.v1.BatchR\x05batch\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +

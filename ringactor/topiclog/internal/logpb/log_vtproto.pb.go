@@ -425,6 +425,11 @@ func (m *Export) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.KeepStartMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.KeepStartMs))
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.Through != nil {
 		size, err := m.Through.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -2080,6 +2085,9 @@ func (m *Export) SizeVT() (n int) {
 		l = m.Through.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.KeepStartMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.KeepStartMs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3726,6 +3734,25 @@ func (m *Export) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeepStartMs", wireType)
+			}
+			m.KeepStartMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.KeepStartMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

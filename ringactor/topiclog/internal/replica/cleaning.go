@@ -92,6 +92,13 @@ func (c *cleaning) refusesTrim(m *logpb.Request) bool {
 	return c != nil && m.CleanerEpoch != c.l.epoch
 }
 
+// keepStart puts off the cleaner's next trim for a backup.
+func (c *cleaning) keepStart(span time.Duration) {
+	if c != nil && span > 0 {
+		c.facts.KeepStartUntil = c.l.env.Boot() + span
+	}
+}
+
 func (c *cleaning) onAcceptance() {
 	if c != nil {
 		c.facts.Acceptances++

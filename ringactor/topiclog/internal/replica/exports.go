@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -20,7 +21,7 @@ import (
 const maxExports = 32
 
 // exports is the part of a leader that serves backups. They get what a new follower gets, and not a reader's pages, which
-// lack the batches that begin epochs. It keeps nothing between two requests, so no trim ever waits for a backup.
+// lack the batches that begin epochs. It keeps nothing between two requests, so no trim waits for a backup, unless that asks the cleaner to.
 type exports struct {
 	l *leader
 	// waiting begins with the request of the running job, if there is one.
@@ -39,6 +40,7 @@ func (es *exports) admit(ctx actor.Context, m *logpb.Request) {
 	case !l.disk.isFiles:
 		ctx.Respond(failure(partition.CodeInvalid, "it is in a storage of the app's own"))
 	case m.Export.Through == nil:
+		l.cleaning.keepStart(time.Duration(m.Export.KeepStartMs) * time.Millisecond)
 		answer := l.answer()
 		answer.Bytes = l.disk.Bytes
 		l.confirmations.answer(ctx, ctx.Sender(), answer)
