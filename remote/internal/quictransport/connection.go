@@ -226,6 +226,9 @@ func (c *Connection) writeStream(class actors.Class, out transport.Outbox, wake 
 		}
 		if len(buf) == 0 {
 			buf = out.Fill(buf)
+			if switching != nil && switching.tcp != nil && class != actors.Bulk {
+				buf = gather(buf, out)
+			}
 		}
 		if len(buf) > 0 {
 			if class == actors.Bulk && !pace.wait(c.Conn.Context(), len(buf)) {

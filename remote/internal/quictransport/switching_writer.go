@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
 
 // TCPRetries are the pauses between attempts to use TCP. They begin again after a connection has lasted for the longest of them.
@@ -16,6 +17,9 @@ var TCPRetries = backoff.Policy{Min: time.Second, Max: 30 * time.Second}
 const (
 	// tcpPieceBytes is the most that is encrypted and written at once. With the overhead of TLS it fits into a pooled buffer of 256 KiB.
 	tcpPieceBytes = 240 << 10
+	// fullFillBytes is what an outbox hands out at once if more frames wait. gatherBytes is the size at which gather stops, which leaves
+	// room for one more fill within tcpPieceBytes.
+	fullFillBytes, gatherBytes = 32 << 10, 160 << 10
 	// lastAcksWait is how long a stream that ends waits for TCP. It leaves QUIC time for the rest before the session stops waiting.
 	lastAcksWait = time.Second
 	// recordHeadBytes is how much data is copied behind its record, so that the record doesn't get a packet of its own.
@@ -60,6 +64,16 @@ func (w *switchingWriter) Write(p []byte) (int, error) {
 		rest = rest[n:]
 	}
 	return len(p), nil
+}
+
+// gather appends further frames to a full buffer, so that a backlog takes fewer writes to TCP. It never waits for frames, so it delays
+// none. It is not for the class Bulk, whose limit paces each write and would then allow larger bursts.
+func gather(buf []byte, out transport.Outbox) []byte {
+	for before := 0; len(buf)-before >= fullFillBytes && len(buf) < gatherBytes; {
+		before = len(buf)
+		buf = out.Fill(transport.Grow(buf, tcpPieceBytes-len(buf)))
+	}
+	return buf
 }
 
 // choosePath leaves a TCP connection that has failed, and takes one that is ready.
