@@ -9,8 +9,8 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -76,6 +76,10 @@ func (k *kindRoute) accept(ctx actor.Context, q *request) {
 		k.r.finish(ctx, q, failure)
 		return
 	}
+	if q.droppedHeaderBytes > 0 && k.kind.GetType().IsOrdinary() {
+		k.r.largeHeaders.Dropped(actors.Of(ctx), k.name, false, q.droppedHeaderBytes)
+		q.droppedHeaderBytes = 0 // a request that is routed again counts once
+	}
 	q.to, q.lockedOut = to, nil
 	to.waiting().add(q)
 	to.add(ctx, q)
@@ -91,8 +95,6 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 		return nil, failed(partition.CodeInvalid, "the keys of kind %q are %s, which take messages only: use ringactor.Request, also to read", k.name, k.sortOfActors())
 	case len(q.id) > 0 && k.kind.GetType().IsOrdinary():
 		return nil, failed(partition.CodeInvalid, "the keys of kind %q are ordinary actors, which remember no request ids: send the request without one", k.name)
-	case q.headers.Bytes() > protocol.MaxHeaderBytes && k.kind.GetType().IsOrdinary():
-		return nil, failed(partition.CodeTooLarge, "a message to kind %q has %d bytes of headers: want at most %d", k.name, q.headers.Bytes(), protocol.MaxHeaderBytes)
 	}
 	index := q.index
 	switch {

@@ -68,6 +68,8 @@ type request struct {
 	answered bool
 	// ambiguous is true if the request may have taken effect, although there is no answer.
 	ambiguous bool
+	// droppedHeaderBytes is the size of headers that were too large to keep. The loss is reported once the kind is known to be ordinary.
+	droppedHeaderBytes int
 
 	// Of a message.
 	firstStream, stream uint64        // in which it was sent first and last, 0 if it never was

@@ -20,6 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limitreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
@@ -35,6 +36,8 @@ type router struct {
 	rand    *rand.Rand
 	metrics instruments
 	tracer  actors.Tracer
+
+	largeHeaders limitreport.Headers
 
 	*memory
 	kinds     map[string]*kindRoute
@@ -197,6 +200,7 @@ func (r *router) accept(ctx actor.Context, q *request) {
 	q.arrived = r.env.Boot()
 	q.deadline = q.arrived + min(q.timeout, maxTimeout)
 	q.class = loadshedding.ClassOf(q.timeout)
+	q.headers, q.droppedHeaderBytes = q.headers.WithinLimit()
 	q.bytes = len(q.content.GetValue()) + len(q.key) + len(q.id) + len(q.trace.Baggage()) + len(q.principal) + q.headers.Bytes()
 	q.route = r.route(q.kind)
 	if over := r.overLimit(q); over != nil {

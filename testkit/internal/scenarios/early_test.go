@@ -135,31 +135,42 @@ func TestScenarioHeadersReachOrdinaryActors(t *testing.T) {
 	}
 	props := actor.PropsFromFunc(func(ctx actor.Context) {
 		if m, ok := ctx.Message().(*wrapperspb.StringValue); ok {
-			ctx.Send(ctx.Sender(), withHeader(m, nil, "of "+ctx.MessageHeader().Get("tenant")))
+			ctx.Send(ctx.Sender(), withHeader(m, nil, m.GetValue()+ctx.MessageHeader().Get("tenant")))
 		}
 	})
+	// The actor answers with the request's text and its header, joined into one header.
+	largest := strings.Repeat("x", 64<<10-48-len("tenant"))
+	cases := []struct{ name, prefix, tenant, want string }{
+		{"small headers arrive", "of ", "acme", "of acme"},
+		{"headers need not be UTF-8", "of ", "\xff", "of \xff"},
+		{"headers at the limit arrive", "", largest, largest},
+		{"a message beyond the limit arrives without headers", "of ", largest + "x", "of "},
+		{"a reply beyond the limit arrives without headers", "x", largest, ""},
+	}
 	kinds := []ringactor.Kind{ringactor.Actors("keyed", props), ringactor.Singleton("single", props), ringactor.PerPartition("each", 3, props)}
 	play(t, testkit.Scenario{Kinds: kinds}, func(w *testkit.World) {
 		w.Await("all nodes have joined", time.Minute, testkit.AllSeeEachOther)
 		for _, n := range w.Nodes() {
 			for _, k := range kinds {
-				for i, tenant := range []string{"acme", "\xff" + strings.Repeat("x", 60_000), strings.Repeat("x", 70_000)} {
+				for i, c := range cases {
 					var answer any
 					var header string
 					spawnOn(w, n, fmt.Sprint(k.Name, i), func(ctx actor.Context) {
 						switch ctx.Message().(type) {
 						case *actor.Started:
-							ctx.Send(k.PID("key"), withHeader(wrapperspb.String("hello"), ctx.Self(), tenant))
+							ctx.Send(k.PID("key"), withHeader(wrapperspb.String(c.prefix), ctx.Self(), c.tenant))
 						case *wrapperspb.StringValue:
-							answer, header = ctx.Message(), ctx.MessageHeader().Get("tenant")
+							answer = ctx.Message()
+							if headers := ctx.MessageHeader(); headers != nil {
+								header = headers.Get("tenant")
+							}
 						case *partition.Failed:
 							answer = ctx.Message()
 						}
 					})
 					w.RunUntil(func() bool { return answer != nil }, 15*time.Second)
-					failure, _ := answer.(*partition.Failed)
-					isRight := header == "of "+tenant || len(tenant) > 64<<10 && failure.GetCode() == partition.CodeTooLarge
-					w.Require("headers arrive, or the message is refused", isRight, "%s answers %v with the header %.20q", k.Name, answer, header)
+					_, isReply := answer.(*wrapperspb.StringValue)
+					w.Require(c.name, isReply && header == c.want, "%s answers %v with the header %.20q", k.Name, answer, header)
 				}
 			}
 		}

@@ -72,10 +72,8 @@ func (a *returnAddress) Waits(sender *actor.PID) bool {
 // SendUserMessage takes the first answer to a request. It encodes it in the turn of the actor.
 func (a *returnAddress) SendUserMessage(pid *actor.PID, answer any) {
 	header, content, _ := actor.UnwrapEnvelope(answer)
-	reply, headers := replyOf(content), protocol.PackHeaders(header)
-	if reply.Headers = headers; headers.Bytes() > protocol.MaxHeaderBytes {
-		reply = &durable.Reply{Failed: unknown("the answer has %d bytes of headers: want at most %d", headers.Bytes(), protocol.MaxHeaderBytes)}
-	}
+	reply := replyOf(content)
+	reply.Headers = protocol.PackHeaders(header)
 	a.complete(pid, reply)
 }
 

@@ -9,10 +9,12 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 const (
@@ -235,6 +237,10 @@ func (s *server) collectAnswers(ctx actor.Context) {
 			s.overload.Note(m.key.name, now)
 		} else {
 			s.overload.NoteWait(now - m.arrived)
+		}
+		var dropped int
+		if m.reply.Headers, dropped = protocol.Headers(m.reply.GetHeaders()).WithinLimit(); dropped > 0 {
+			s.largeHeaders.Dropped(actors.Of(ctx), s.id.Kind, true, dropped)
 		}
 		s.answer(m, m.reply)
 		s.onRequestEnded(ctx, m.key, now)

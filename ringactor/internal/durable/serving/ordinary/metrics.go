@@ -1,6 +1,9 @@
 package ordinary
 
-import "github.com/hupe1980/rivven-cluster/actors"
+import (
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limitreport"
+)
 
 type instruments struct {
 	running, waitingBytes      actors.Gauge
@@ -12,9 +15,6 @@ type instruments struct {
 }
 
 func newInstruments(m actors.Metrics, kind string) instruments {
-	refused := func(reason string) actors.Counter {
-		return m.Counter("rivven_ordinary_refused_total", "Messages to ordinary actors that were refused at a limit, by kind and limit.", "kind", kind, "limit", reason)
-	}
 	return instruments{
 		running:       m.Gauge("rivven_ordinary_actors", "Ordinary actors and singletons that run on this node, by kind.", "kind", kind),
 		waitingBytes:  m.Gauge("rivven_ordinary_mailbox_bytes", "Memory of the messages that wait for ordinary actors, by kind.", "kind", kind),
@@ -24,8 +24,8 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		dropped:       m.Counter("rivven_ordinary_dropped_total", "Messages that were taken out of mailboxes unhandled, by kind.", "kind", kind),
 		tokens:        m.Counter("rivven_ordinary_tokens_total", "Fencing tokens that this node got for partitions, by kind.", "kind", kind),
 		tokenFailures: m.Counter("rivven_ordinary_token_failures_total", "Failed attempts to get a fencing token, by kind.", "kind", kind),
-		tooManyActors: refused("actors"),
-		fullMailbox:   refused("mailbox"),
-		longWait:      refused("wait"),
+		tooManyActors: limitreport.Counter(m, kind, "actors"),
+		fullMailbox:   limitreport.Counter(m, kind, "mailbox"),
+		longWait:      limitreport.Counter(m, kind, "wait"),
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limitreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
 )
 
@@ -66,6 +67,8 @@ type server struct {
 	replying []*session            // the sessions with replies to send
 	ackAlarm actors.Alarm
 	answers  *returnAddress
+
+	largeHeaders limitreport.Headers // of replies
 
 	keys       map[string]*key
 	byActor    map[string]*key // by the id of the actor
