@@ -27,7 +27,7 @@ const txnTimeout = 3 * time.Second
 var offsetsKind = ringactor.Durable("rivven-kafka-groups", func(t *ringactor.Turn, got *wrapperspb.StringValue, message proto.Message) (proto.Message, error) {
 	switch m := message.(type) {
 	case *ledger.Delivery:
-		if t.Time().UnixMilli()%4 == 0 {
+		if t.Time().Unix()%3 == 0 { // the delivery comes again a second later
 			return nil, errors.New("the group is slow")
 		}
 		for _, text := range m.Messages {
