@@ -177,7 +177,7 @@ func (k *bookkeeping) abort(ctx context.Context, n *node.Node, x *txn) error {
 }
 
 func (k *bookkeeping) commit(ctx context.Context, n *node.Node, x *txn) error {
-	x.commitAt = k.Now()
+	x.commitAt, k.committer = k.Now(), n.Config().ID
 	err := k.end(ctx, n, x.session, true)
 	if _, isRefusal := errors.AsType[ledger.Refusal](err); isRefusal {
 		k.onRefused(x)

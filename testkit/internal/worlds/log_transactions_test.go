@@ -39,6 +39,8 @@ type bookkeeping struct {
 	txns     []*txn
 	byNumber map[uint64]*txn
 	sessions []*txnSession
+	// committer is the node through which the last commit was sent.
+	committer uint64
 	// spans are what readers of entriesTopic have been given, since the ledger last went back in time.
 	spans []*readSpan
 	// wentBackTo is when the backup began from which the ledger was restored or repaired, and wentBackAt when that was done.
@@ -68,7 +70,7 @@ func TestLogTransactions(t *testing.T) {
 			k = &bookkeeping{compaction: &compaction{logBackups: backups}, byNumber: map[uint64]*txn{}}
 			ending := []func(){func() {}, k.restoreAll, k.repairLedger}[k.rand.IntN(3)]
 			k.start()
-			drills := []func(){k.crash, k.crashLedger, k.powerCut, k.cutOff, k.freeze, k.stepClock, k.electLeaders, k.abortOldest}
+			drills := []func(){k.crashCommitter, k.crashLedger, k.powerCut, k.cutOff, k.freeze, k.stepClock, k.electLeaders, k.abortOldest}
 			for i := 0; i < 4 && w.Failure() == nil; i++ {
 				k.saveFile(k.anyNode())
 				drills[k.rand.IntN(len(drills))]()
@@ -115,6 +117,17 @@ func (k *bookkeeping) settle() {
 		}
 		return nil
 	})
+}
+
+// crashCommitter kills a node within the few milliseconds that a commit through it takes.
+func (k *bookkeeping) crashCommitter() {
+	k.committer = 0
+	k.RunUntil(func() bool { return k.committer != 0 }, 5*time.Second)
+	n := k.Node(max(int(k.committer), 1))
+	k.pause(3 * time.Millisecond)
+	n.Crash(testkit.LoseUnsynced)
+	k.pause(5 * time.Second)
+	n.Restart()
 }
 
 func (k *bookkeeping) crashLedger() {
